@@ -119,9 +119,10 @@ const listNotes = z.object({ truncated: z.boolean(), warnings: texts });
 const listed = listNotes.extend({ items: z.unknown() });
 
 /** JSON; after it, on a line of their own, the bytes of `given`, of which the JSON has the sizes. */
-export function encodeQueryRequest({ given, ...asked }: QueryRequest): string | Uint8Array {
+export function encodeQueryRequest(asked: QueryRequest): Uint8Array {
+  const { given } = asked;
   const json = only(queryFields, asked);
-  if (given === undefined) return JSON.stringify(json);
+  if (given === undefined) return Buffer.from(JSON.stringify(json));
   const sizes = given.map(({ length }) => length);
   return Buffer.concat([Buffer.from(`${JSON.stringify({ ...json, given: sizes })}\n`), ...given]);
 }
@@ -140,7 +141,9 @@ export function encodeReadRequest(asked: ReadRequest): string {
 
 /** What the other side expects, whatever else the object has in it. */
 function only({ shape }: z.ZodObject, asked: object): object {
-  return Object.fromEntries(Object.entries(asked).filter(([key]) => Object.hasOwn(shape, key)));
+  const known: Record<string, unknown> = {};
+  for (const key of Object.keys(shape)) known[key] = Reflect.get(asked, key);
+  return known;
 }
 
 export function decodeQueryRequest(body: Buffer): QueryRequest {
@@ -237,7 +240,7 @@ function plain(stats: QueryStats): object {
   return { ...stats, blocks: [...stats.blocks], resolutionsMs: [...stats.resolutionsMs] };
 }
 
-function ofPlain({ blocks, resolutionsMs, ...others }: z.infer<typeof queryStats>): QueryStats {
-  const sets = { blocks: new Set(blocks), resolutionsMs: new Set(resolutionsMs) };
-  return { ...newQueryStats(), ...others, ...sets };
+function ofPlain(told: z.infer<typeof queryStats>): QueryStats {
+  const sets = { blocks: new Set(told.blocks), resolutionsMs: new Set(told.resolutionsMs) };
+  return Object.assign(newQueryStats(), told, sets);
 }

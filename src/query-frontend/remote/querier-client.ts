@@ -11,8 +11,9 @@ import type {
 import { addPiece, type QueryStats } from "../../querier/query-stats.ts";
 import type { ReadAnswer, RemoteReader } from "../../querier/remote-read/remote-reader.ts";
 import { bodyOf, JSON_MAX_BYTES, preambleOf } from "../../rpc/http/answers.ts";
-import { observedCall } from "../../rpc/http/observed-call.ts";
+import { type CallObserver, observedCall } from "../../rpc/http/observed-call.ts";
 import type { RpcClientOptions } from "../../rpc/http/options.ts";
+import { OutgoingStreams } from "../../rpc/http/outgoing-stream.ts";
 import type { Peer } from "../../rpc/http/peer-error.ts";
 import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../../rpc/http/protocol.ts";
 import {
@@ -46,6 +47,8 @@ export interface QuerierClient
   ) => Promise<QueryAnswer>;
   /** Calls under way may finish; later ones are refused. */
   close(): Promise<void>;
+  /** Calls under way fail with the error. Only `close` may follow. */
+  abandon(error: OpError): void;
 }
 
 export interface HttpQuerierClientDependencies {
@@ -56,13 +59,22 @@ export interface HttpQuerierClientDependencies {
 /** A querier in another process. Its errors come back as they were; those of the way there name the querier. */
 export class HttpQuerierClient implements QuerierClient {
   readonly #options: RpcClientOptions;
-  readonly #deps: HttpQuerierClientDependencies;
+  readonly #observer: CallObserver;
+  readonly #queries: OutgoingStreams;
   readonly #connection: RpcConnection;
 
   constructor(peer: Peer, options: RpcClientOptions, deps: HttpQuerierClientDependencies) {
     this.#options = options;
-    this.#deps = deps;
-    this.#connection = new RpcConnection({ ...peer, component: "querier" }, options, deps.clock);
+    const querier: Peer = { ...peer, component: "querier" };
+    this.#observer = { ...deps, peer: querier };
+    const streams = {
+      path: QUERIER_PATHS.query,
+      timeoutMs: options.readTimeoutMs,
+      answerMaxBytes: options.responseSizeMaxBytes,
+      isExclusive: true,
+    };
+    this.#queries = new OutgoingStreams(querier, { ...options, ...streams }, deps.clock);
+    this.#connection = new RpcConnection(querier, options, deps.clock);
   }
 
   query(
@@ -71,11 +83,13 @@ export class HttpQuerierClient implements QuerierClient {
     signal: AbortSignal,
     stats: QueryStats,
   ): Promise<QueryAnswer> {
+    const call = (): Promise<RpcResponse> =>
+      this.#queries.call(tenant, encodeQueryRequest(asked), signal);
     return addingStats(stats, () =>
-      this.#call("query", { tenant, body: encodeQueryRequest(asked), signal }, (response) => {
-        const { stats: spent, ...notes } = decodeQueryPreamble(preambleOf(response));
+      observedCall(this.#observer, QUERIER_OPERATIONS.query, call, (response) => {
+        const { stats: spent, warnings, infos } = decodeQueryPreamble(preambleOf(response));
         addPiece(stats, spent);
-        return { ...notes, json: bodyOf(response) };
+        return { warnings, infos, json: bodyOf(response) };
       }),
     );
   }
@@ -122,8 +136,13 @@ export class HttpQuerierClient implements QuerierClient {
     }));
   }
 
-  close(): Promise<void> {
-    return this.#connection.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#queries.close(), this.#connection.close()]);
+  }
+
+  abandon(error: OpError): void {
+    this.#queries.abandon(error);
+    this.#connection.abandon(error);
   }
 
   #call<Answer>(
@@ -141,11 +160,10 @@ export class HttpQuerierClient implements QuerierClient {
         ? Math.min(responseSizeMaxBytes, JSON_MAX_BYTES)
         : responseSizeMaxBytes,
     };
-    const connection = this.#connection;
     return observedCall(
-      { ...this.#deps, peer: connection.peer },
+      this.#observer,
       QUERIER_OPERATIONS[name],
-      () => connection.call(call),
+      () => this.#connection.call(call),
       decode,
     );
   }

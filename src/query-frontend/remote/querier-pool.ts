@@ -35,8 +35,6 @@ interface Querier {
   readonly id: string;
   readonly address: string;
   readonly client: QuerierClient;
-  /** Fires when the ring says that nothing is heard of it: its answers would not come. */
-  readonly silent: AbortController;
   calls: number;
   failedAtMs: number;
   /** When it was chosen last, as a number that grows. */
@@ -117,8 +115,7 @@ export class QuerierPool {
       tried.add(querier);
       querier.calls++;
       try {
-        const either = AbortSignal.any([signal, querier.silent.signal]);
-        const answer = await question(querier.client, either);
+        const answer = await question(querier.client, signal);
         querier.failedAtMs = Number.NEGATIVE_INFINITY;
         return { answer, retries };
       } catch (error) {
@@ -168,7 +165,7 @@ export class QuerierPool {
     const members = new Map(view.members.map((member) => [member.instance.id, member]));
     for (const querier of this.#queriers.values()) {
       const member = members.get(querier.id);
-      if (member?.isAlive === false) querier.silent.abort(silent(querier));
+      if (member?.isAlive === false) querier.client.abandon(silent(querier));
       else if (member?.instance.address === querier.address) continue;
       this.#close(querier);
     }
@@ -184,7 +181,6 @@ export class QuerierPool {
       id,
       address,
       client: this.#deps.clientFor({ instanceId: id, address }),
-      silent: new AbortController(),
       calls: 0,
       failedAtMs: Number.NEGATIVE_INFINITY,
       turn: 0,

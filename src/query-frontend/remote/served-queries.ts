@@ -93,6 +93,7 @@ export class ServedQueries {
       path: QUERIER_PATHS[call],
       operation: QUERIER_OPERATIONS[call],
       forTenant: "several",
+      isStreamed: call === "query",
       answer: async (asked) => {
         if (this.#isFinishing) throw new OpError("stopping", "the querier is shutting down");
         this.#underWay++;

@@ -5,7 +5,7 @@ import type { LateSamples } from "../../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/queryable.ts";
 import type { IngesterClient, PushAnswer, UserStats } from "../ingester.ts";
 import type { CallMetrics } from "../metrics.ts";
-import { bodyOf, failureOf, JSON_MAX_BYTES, seriesOf } from "./answers.ts";
+import { bodyOf, JSON_MAX_BYTES, seriesOf } from "./answers.ts";
 import {
   decodeLateSamples,
   decodePushAnswer,
@@ -20,12 +20,12 @@ import {
 } from "./messages.ts";
 import { type CallObserver, observedCall } from "./observed-call.ts";
 import type { RpcClientOptions } from "./options.ts";
-import { OutgoingStreams, type StreamResponse } from "./outgoing-stream.ts";
+import { OutgoingStreams } from "./outgoing-stream.ts";
 import type { Peer } from "./peer-error.ts";
 import { type IngesterCall, OPERATIONS, PATHS } from "./protocol.ts";
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "./rpc-connection.ts";
 
-type BytesResponse = Extract<RpcResponse, { readonly kind: "bytes" }>;
+const PUSHES = { path: PATHS.push, answerMaxBytes: 64 * 1024 * 1024, isExclusive: false };
 
 const ALL_STORED: PushAnswer = { unknownSeries: new Uint32Array(0), rejected: [] };
 
@@ -48,17 +48,15 @@ export class HttpIngesterClient implements IngesterClient {
   constructor(peer: Peer, options: RpcClientOptions, deps: HttpIngesterClientDependencies) {
     this.#options = options;
     this.#observer = { ...deps, peer };
-    this.#pushes = new OutgoingStreams(peer, PATHS.push, options, {
-      clock: deps.clock,
-      refusal: (response) => failureOf(peer, response),
-    });
+    const pushes = { ...options, ...PUSHES, timeoutMs: options.pushTimeoutMs };
+    this.#pushes = new OutgoingStreams(peer, pushes, deps.clock);
     this.#reads = new RpcConnection(peer, options, deps.clock);
   }
 
   pushFrame(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<PushAnswer> {
     return this.#run(
       "push",
-      () => this.#pushes.call(tenant, frame, signal).then(asBytes),
+      () => this.#pushes.call(tenant, frame, signal),
       (response) => (response.status === 204 ? ALL_STORED : decodePushAnswer(bodyOf(response))),
     );
   }
@@ -160,8 +158,4 @@ export class HttpIngesterClient implements IngesterClient {
   ): Promise<Answer> {
     return observedCall(this.#observer, OPERATIONS[name], call, decode);
   }
-}
-
-function asBytes(response: StreamResponse): BytesResponse {
-  return { kind: "bytes", ...response };
 }

@@ -1,16 +1,21 @@
 /** Server's side of a stream of calls: each message is a call of the same route, answered in whatever order they finish. */
 import { OpError } from "../../base/errors.ts";
-import { tenantOf } from "./admit-caller.ts";
 import { Outbox, type Socket } from "./outbox.ts";
 import { GOING_AWAY } from "./protocol.ts";
 import type { RpcAnswer } from "./rpc-route.ts";
-import { MessageReader, messageHeader, type StreamMessage } from "./stream-message.ts";
+import {
+  BODY_MAX_BYTES,
+  MessageReader,
+  messageHeader,
+  type StreamMessage,
+} from "./stream-message.ts";
 
 export interface IncomingStreamDependencies {
   /** Takes room for a body, which `giveBack` ends; false if there is none, for the reason that `whyNoRoom` gives. */
   readonly take: (sizeBytes: number) => boolean;
   readonly whyNoRoom: (sizeBytes: number) => OpError;
   readonly giveBack: (sizeBytes: number) => void;
+  readonly tenantOf: (name: string) => string | OpError;
   /** Never rejects. */
   readonly answer: (tenant: string, body: Buffer) => Promise<StreamAnswer>;
   readonly refusal: (error: OpError) => StreamAnswer;
@@ -20,6 +25,8 @@ export interface StreamAnswer {
   readonly status: number;
   /** JSON. */
   readonly text: string;
+  /** Sent behind the text, which is their preamble then. */
+  readonly bytes?: Uint8Array;
 }
 
 const NO_BODY = new Uint8Array(0);
@@ -44,7 +51,7 @@ export class IncomingStream {
 
   /** Asks the caller to make no more calls here; it closes the stream when the last one is answered. */
   goAway(): void {
-    this.#outbox.write(messageHeader({ call: 0, code: GOING_AWAY, name: "" }, 0), NO_BODY);
+    this.#outbox.write(messageHeader({ call: 0, code: GOING_AWAY, name: "" }, 0));
   }
 
   #receive(piece: Buffer): void {
@@ -57,14 +64,16 @@ export class IncomingStream {
       this.#send(call, refusal(whyNoRoom(sizeBytes)));
       return;
     }
-    const tenant = tenantOf(name);
+    const tenant = this.#deps.tenantOf(name);
     this.#send(call, tenant instanceof OpError ? refusal(tenant) : await answer(tenant, body));
     giveBack(sizeBytes);
   }
 
-  #send(call: number, { status, text }: StreamAnswer): void {
-    const body = text === "" ? NO_BODY : Buffer.from(text, "utf8");
-    this.#outbox.write(messageHeader({ call, code: status, name: "" }, body.length), body);
+  #send(call: number, { status, text, bytes }: StreamAnswer): void {
+    const json = text === "" ? NO_BODY : Buffer.from(text, "utf8");
+    const name = bytes === undefined ? "" : String(json.length);
+    const header = messageHeader({ call, code: status, name }, json.length + (bytes?.length ?? 0));
+    this.#outbox.write(header, json, bytes ?? NO_BODY);
   }
 }
 
@@ -72,5 +81,13 @@ export class IncomingStream {
 export function streamAnswer(answer: RpcAnswer): StreamAnswer {
   if (answer.kind === "done") return { status: 204, text: "" };
   if (answer.kind === "json") return { status: 200, text: answer.text };
-  throw new OpError("rpc-malformed-request", "this call cannot be made on a stream");
+  if (answer.kind === "series") {
+    throw new OpError("rpc-malformed-request", "this call cannot be made on a stream");
+  }
+  const { preamble: text, bytes } = answer;
+  if (Buffer.byteLength(text) + bytes.length <= BODY_MAX_BYTES) return { status: 200, text, bytes };
+  throw new OpError(
+    "ingester-answer-too-large",
+    `the answer of ${bytes.length} bytes is larger than the 4 GiB that members can send each other; ask for fewer series or a shorter time`,
+  );
 }

@@ -11,7 +11,7 @@ export class Outbox {
     this.#socket = socket;
   }
 
-  write(header: Uint8Array, body: Uint8Array): void {
+  write(...parts: readonly Uint8Array[]): void {
     const socket = this.#socket;
     if (!socket.writable) return;
     if (!this.#isCorked) {
@@ -22,7 +22,6 @@ export class Outbox {
         socket.uncork();
       });
     }
-    socket.write(header);
-    if (body.length > 0) socket.write(body);
+    for (const part of parts) if (part.length > 0) socket.write(part);
   }
 }

@@ -1,38 +1,43 @@
 /**
- * Client's side of streams of calls to one member: any number of calls on one connection, answered in whatever order. A
- * connection is opened when a call needs one. It saves what HTTP costs for each push (docs/decisions/0014-streams-of-pushes.md).
+ * Client's side of streams of calls to one path of one member. A connection is opened when a call needs one. Streams save what HTTP costs for
+ * each push and query (docs/decisions/0014-streams-of-pushes.md, 0018-small-queries.md).
  */
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import { failureOf } from "./answers.ts";
 import { request as httpRequest } from "./node-http.ts";
 import type { RpcClientOptions } from "./options.ts";
 import { Outbox, type Socket } from "./outbox.ts";
 import { answerTooLarge, malformedAnswer, type Peer, timedOut, unreachable } from "./peer-error.ts";
 import { GOING_AWAY, memberHeaders, STREAM_PROTOCOL } from "./protocol.ts";
 import { reasonOf } from "./reason-of.ts";
+import { type BytesResponse, bytesResponse } from "./rpc-connection.ts";
 import { MessageReader, messageHeader, type StreamMessage } from "./stream-message.ts";
 
-const ANSWER_MAX_BYTES = 64 * 1024 * 1024;
 /** What says why a stream is refused. */
 const REFUSAL_MAX_BYTES = 1024 * 1024;
 const CALL_NUMBER_MAX = 0xffffffff;
 
-export interface StreamResponse {
-  readonly status: number;
-  readonly body: Buffer;
+export interface StreamOptions {
+  readonly path: string;
+  /** From a call to the last byte of its answer. */
+  readonly timeoutMs: number;
+  readonly answerMaxBytes: number;
+  /**
+   * False: all calls share a stream, and one that is given up is carried out all the same.
+   * True: a call has a stream to itself while it is under way. A long answer then holds up no other one, and a call that is given up ends
+   * on the other side too, with its connection. The caller limits how many there are.
+   */
+  readonly isExclusive: boolean;
 }
 
-export interface OutgoingStreamDependencies {
-  readonly clock: Clock;
-  /** The error that a refusal of the stream stands for. */
-  readonly refusal: (response: StreamResponse) => OpError;
-}
+type Options = RpcClientOptions & StreamOptions;
 
 interface PendingCall {
   readonly sentMs: number;
-  readonly resolve: (response: StreamResponse) => void;
+  readonly resolve: (response: BytesResponse) => void;
   readonly reject: (error: OpError) => void;
   readonly signal: AbortSignal | undefined;
   readonly onAbort: () => void;
@@ -44,30 +49,22 @@ interface WaitingCall {
   readonly body: Uint8Array;
 }
 
-/** Opens streams as they are needed: one at a time, unless an old one still waits for answers. */
+/** Opens streams as they are needed. */
 export class OutgoingStreams {
   readonly #peer: Peer;
-  readonly #path: string;
-  readonly #options: RpcClientOptions;
-  readonly #deps: OutgoingStreamDependencies;
+  readonly #options: Options;
+  readonly #clock: Clock;
   readonly #open = new Set<OutgoingStream>();
-  #current: OutgoingStream | undefined;
   #isClosed = false;
 
-  constructor(
-    peer: Peer,
-    path: string,
-    options: RpcClientOptions,
-    deps: OutgoingStreamDependencies,
-  ) {
+  constructor(peer: Peer, options: Options, clock: Clock) {
     this.#peer = peer;
-    this.#path = path;
     this.#options = options;
-    this.#deps = deps;
+    this.#clock = clock;
   }
 
   /** Rejects with an OpError if there is no answer, or `signal` fires; an answer of any status is a value. */
-  call(tenant: string, body: Uint8Array, signal?: AbortSignal): Promise<StreamResponse> {
+  call(tenant: string, body: Uint8Array, signal?: AbortSignal): Promise<BytesResponse> {
     if (signal?.aborted === true) return Promise.reject(reasonOf(signal));
     const stream = this.#stream();
     if (stream instanceof OpError) return Promise.reject(stream);
@@ -77,17 +74,21 @@ export class OutgoingStreams {
   /** Calls under way may finish. May be called again. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#current = undefined;
     await Promise.all([...this.#open].map((stream) => stream.finish()));
+  }
+
+  /** Calls under way fail with the error. */
+  abandon(error: OpError): void {
+    for (const stream of this.#open) stream.end(error);
   }
 
   #stream(): OutgoingStream | OpError {
     if (this.#isClosed) return unreachable(this.#peer, CLOSED);
-    if (this.#current?.takesCalls === true) return this.#current;
+    // The oldest first, so that those beyond what is needed fall idle.
+    for (const stream of this.#open) if (stream.takesCalls) return stream;
     try {
       const opened = this.#newRequest();
-      const stream = new OutgoingStream(this.#peer, opened, this.#options, this.#deps);
-      this.#current = stream;
+      const stream = new OutgoingStream(this.#peer, opened, this.#options, this.#clock);
       this.#open.add(stream);
       void stream.closed.then(() => this.#open.delete(stream));
       return stream;
@@ -98,9 +99,9 @@ export class OutgoingStreams {
 
   /** Throws if the address is none. */
   #newRequest(): ClientRequest {
-    const { tls } = this.#options;
+    const { tls, path } = this.#options;
     const origin = new URL(`${tls === undefined ? "http" : "https"}://${this.#peer.address}`);
-    const url = new URL(this.#path, origin);
+    const url = new URL(path, origin);
     const headers = {
       ...memberHeaders(this.#options, this.#peer.lifeMs),
       connection: "upgrade",
@@ -118,11 +119,11 @@ class OutgoingStream {
   readonly closed: Promise<void>;
   readonly #peer: Peer;
   readonly #request: ClientRequest;
-  readonly #timeoutMs: number;
-  readonly #deps: OutgoingStreamDependencies;
+  readonly #options: StreamOptions;
+  readonly #clock: Clock;
   /** In the order of their sending, and so of their ends of time. */
   readonly #pending = new Map<number, PendingCall>();
-  readonly #reader = new MessageReader((sizeBytes) => sizeBytes <= ANSWER_MAX_BYTES);
+  readonly #reader: MessageReader;
   readonly #connecting: Timer;
   /** Before the stream is open. */
   #waiting: WaitingCall[] = [];
@@ -135,47 +136,44 @@ class OutgoingStream {
   #isClosed = false;
   #resolveClosed = (): void => {};
 
-  constructor(
-    peer: Peer,
-    request: ClientRequest,
-    { connectTimeoutMs, pushTimeoutMs }: RpcClientOptions,
-    deps: OutgoingStreamDependencies,
-  ) {
+  constructor(peer: Peer, request: ClientRequest, options: Options, clock: Clock) {
     this.#peer = peer;
     this.#request = request;
-    this.#timeoutMs = pushTimeoutMs;
-    this.#deps = deps;
+    this.#options = options;
+    this.#clock = clock;
+    this.#reader = new MessageReader((sizeBytes) => this.#isWanted(sizeBytes));
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
-    this.#connecting = deps.clock.after(connectTimeoutMs, () =>
-      this.#end(unreachable(peer, CONNECT_TIMEOUT)),
+    this.#connecting = clock.after(options.connectTimeoutMs, () =>
+      this.end(unreachable(peer, CONNECT_TIMEOUT)),
     );
+    // The request is out, so there is a connection. A busy member may take as long for the upgrade as for the only call that waits for it.
+    if (options.isExclusive) request.on("finish", () => this.#connecting.cancel());
     request.on("upgrade", (_response, socket, head) => this.#opened(socket as Socket, head));
     request.on("response", (response) => this.#refused(response));
-    request.on("error", (error) => this.#end(unreachable(peer, error)));
+    request.on("error", (error) => this.end(unreachable(peer, error)));
     request.end();
   }
 
   get takesCalls(): boolean {
+    if (this.#options.isExclusive && this.#pending.size > 0) return false;
     return !this.#isClosed && !this.#isFinishing && this.#lastCall < CALL_NUMBER_MAX;
   }
 
-  call(tenant: string, body: Uint8Array, signal?: AbortSignal): Promise<StreamResponse> {
+  call(tenant: string, body: Uint8Array, signal?: AbortSignal): Promise<BytesResponse> {
     const call = ++this.#lastCall;
     const header = messageHeader({ call, code: 0, name: tenant }, body.length);
     if (this.#outbox === undefined) this.#waiting.push({ call, header, body });
     else this.#outbox.write(header, body);
     return new Promise((resolve, reject) => {
-      const { clock } = this.#deps;
       const onAbort = (): void => {
-        if (signal !== undefined) this.#taken(call)?.reject(reasonOf(signal));
-        this.#endIfDone();
+        if (signal !== undefined) this.#giveUp(call, reasonOf(signal));
       };
       signal?.addEventListener("abort", onAbort);
-      const sentMs = clock.monotonicMs();
+      const sentMs = this.#clock.monotonicMs();
       this.#pending.set(call, { sentMs, resolve, reject, signal, onAbort });
-      this.#timer ??= clock.after(this.#timeoutMs, () => this.#lookAtTimes());
+      this.#timer ??= this.#clock.after(this.#options.timeoutMs, () => this.#lookAtTimes());
     });
   }
 
@@ -195,8 +193,8 @@ class OutgoingStream {
     this.#socket = socket;
     socket.setNoDelay(true);
     socket.on("data", (piece: Buffer) => this.#receive(piece));
-    socket.on("error", (error) => this.#end(unreachable(this.#peer, error)));
-    socket.on("close", () => this.#end(unreachable(this.#peer, BROKEN)));
+    socket.on("error", (error) => this.end(unreachable(this.#peer, error)));
+    socket.on("close", () => this.end(unreachable(this.#peer, BROKEN)));
     const outbox = new Outbox(socket);
     this.#outbox = outbox;
     for (const { call, header, body } of this.#waiting) {
@@ -213,26 +211,39 @@ class OutgoingStream {
     response.on("data", (piece: Buffer) => {
       sizeBytes += piece.length;
       if (sizeBytes <= REFUSAL_MAX_BYTES) pieces.push(piece);
-      else this.#end(malformedAnswer(this.#peer, "it refuses the stream with an endless answer"));
+      else this.end(malformedAnswer(this.#peer, "it refuses the stream with an endless answer"));
     });
     response.on("close", () => {
       const status = response.statusCode ?? 0;
-      this.#end(this.#deps.refusal({ status, body: Buffer.concat(pieces) }));
+      this.end(failureOf(this.#peer, { status, body: Buffer.concat(pieces) }));
     });
   }
 
   #receive(piece: Buffer): void {
-    this.#receivedMs = this.#deps.clock.monotonicMs();
+    this.#receivedMs = this.#clock.monotonicMs();
     for (const message of this.#reader.read(piece)) this.#settle(message);
   }
 
-  #settle({ call, code, body, sizeBytes }: StreamMessage): void {
+  #isWanted(sizeBytes: number): boolean {
+    const { answerMaxBytes, isExclusive } = this.#options;
+    if (sizeBytes <= answerMaxBytes) return true;
+    if (isExclusive) this.end(answerTooLarge(this.#peer, answerMaxBytes, sizeBytes));
+    return false;
+  }
+
+  #settle({ call, code, name, body, sizeBytes }: StreamMessage): void {
     if (call === 0 && code === GOING_AWAY) this.#isFinishing = true;
     // Of a call that nobody waits for any more nothing is known here.
     const pending = this.#taken(call);
-    if (body !== undefined) pending?.resolve({ status: code, body });
-    else pending?.reject(answerTooLarge(this.#peer, ANSWER_MAX_BYTES, sizeBytes));
+    if (body !== undefined) pending?.resolve(bytesResponse(code, body, Number(name)));
+    else pending?.reject(answerTooLarge(this.#peer, this.#options.answerMaxBytes, sizeBytes));
     this.#endIfDone();
+  }
+
+  #giveUp(call: number, error: OpError): void {
+    this.#taken(call)?.reject(error);
+    if (this.#options.isExclusive) this.end(error);
+    else this.#endIfDone();
   }
 
   #taken(call: number): PendingCall | undefined {
@@ -243,32 +254,35 @@ class OutgoingStream {
     return pending;
   }
 
+  /** Does not wait for the other side to close too: one that is frozen never would. */
   #endIfDone(): void {
-    if (!this.#isFinishing || this.#pending.size > 0 || this.#isClosed) return;
-    this.#timer?.cancel();
-    if (this.#socket === undefined) this.#end(unreachable(this.#peer, CLOSED));
-    else this.#socket.end();
+    if (this.#isFinishing && this.#pending.size === 0) this.end(unreachable(this.#peer, CLOSED));
   }
 
   /** One timer for all: the oldest call is the next one whose time is over. */
   #lookAtTimes(): void {
     this.#timer = undefined;
-    const { clock } = this.#deps;
-    const nowMs = clock.monotonicMs();
+    const { timeoutMs, isExclusive } = this.#options;
     for (const [call, { sentMs }] of this.#pending) {
-      if (nowMs - sentMs < this.#timeoutMs) {
-        this.#timer = clock.after(sentMs + this.#timeoutMs - nowMs, () => this.#lookAtTimes());
-        return;
-      }
-      const error = timedOut(this.#peer, this.#timeoutMs);
-      this.#taken(call)?.reject(error);
+      if (this.#waitsAfter(sentMs)) return;
+      const error = timedOut(this.#peer, timeoutMs);
+      this.#giveUp(call, error);
       // Not a sign of life since then: who knows whether anybody is still there.
-      if (this.#receivedMs <= sentMs) this.#end(error);
+      if (this.#receivedMs <= sentMs) this.end(error);
     }
-    this.#endIfDone();
+    // What a burst of calls has opened does not stay.
+    if (isExclusive && this.takesCalls && !this.#waitsAfter(this.#receivedMs)) void this.finish();
   }
 
-  #end(error: OpError): void {
+  /** Sets the timer for the time of a call after `sinceMs`; false if that is over already. */
+  #waitsAfter(sinceMs: number): boolean {
+    const leftMs = sinceMs + this.#options.timeoutMs - this.#clock.monotonicMs();
+    if (leftMs > 0) this.#timer = this.#clock.after(leftMs, () => this.#lookAtTimes());
+    return leftMs > 0;
+  }
+
+  /** Calls under way fail with the error. */
+  end(error: OpError): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#connecting.cancel();

@@ -33,14 +33,23 @@ export interface OutgoingCall {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface BytesResponse {
+  readonly kind: "bytes";
+  readonly status: number;
+  readonly body: Buffer;
+  /** JSON that came before the body. */
+  readonly preamble?: Buffer;
+}
+
+/** `preambleBytes`: how many of the bytes are the preamble, as the other side says. */
+export function bytesResponse(status: number, bytes: Buffer, preambleBytes: number): BytesResponse {
+  if (!(preambleBytes > 0)) return { kind: "bytes", status, body: bytes };
+  const preamble = bytes.subarray(0, preambleBytes);
+  return { kind: "bytes", status, body: bytes.subarray(preamble.length), preamble };
+}
+
 export type RpcResponse =
-  | {
-      readonly kind: "bytes";
-      readonly status: number;
-      readonly body: Buffer;
-      /** JSON that came before the body. */
-      readonly preamble?: Buffer;
-    }
+  | BytesResponse
   /** Whole as far as its length goes; it may be malformed. */
   | {
       readonly kind: "series";
@@ -82,6 +91,13 @@ export class RpcConnection {
   close(): Promise<void> {
     this.#closed ??= this.#pool instanceof OpError ? Promise.resolve() : this.#pool.close();
     return this.#closed;
+  }
+
+  /** Closes it at once: calls under way fail with the error. */
+  abandon(error: OpError): void {
+    if (this.#pool instanceof OpError) return;
+    const destroyed = this.#pool.destroy(error);
+    this.#closed ??= destroyed;
   }
 }
 
@@ -195,14 +211,13 @@ class PendingCall implements Dispatcher.DispatchHandler {
     } else {
       const only = this.#chunks.length === 1 ? this.#chunks[0] : undefined;
       const bytes = only ?? Buffer.concat(this.#chunks);
-      const preamble = bytes.subarray(0, this.#preambleBytes);
-      const body = bytes.subarray(preamble.length);
-      this.#waiter.resolve({ kind: "bytes", status: this.#status, body, preamble });
+      this.#waiter.resolve(bytesResponse(this.#status, bytes, this.#preambleBytes));
     }
   }
 
   onResponseError(_controller: Dispatcher.DispatchController, error: Error): void {
-    if (this.#settle()) this.#waiter.reject(unreachable(this.#peer, error));
+    if (!this.#settle()) return;
+    this.#waiter.reject(error instanceof OpError ? error : unreachable(this.#peer, error));
   }
 
   get #limitBytes(): number {

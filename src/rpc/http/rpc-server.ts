@@ -197,6 +197,7 @@ export class RpcServer {
       giveBack: (sizeBytes) => {
         this.#bodiesSizeBytes -= sizeBytes;
       },
+      tenantOf: (name) => tenantOf(name, endpoint.route.forTenant === "several"),
       answer: (tenant, body) =>
         this.#answerOnStream(endpoint, { tenant, body, signal: gone.signal }),
       refusal: (error) => this.#refusalOnStream(error, socket),
@@ -237,7 +238,7 @@ export class RpcServer {
     }
     metrics.inflight--;
     metrics.durationFor(answer.status).observe((this.#clock.monotonicMs() - startMs) / 1000);
-    metrics.responseBytes.observe(answer.text.length);
+    metrics.responseBytes.observe(answer.text.length + (answer.bytes?.length ?? 0));
     return answer;
   }
 

@@ -3,9 +3,11 @@
  *
  *     u32 size of the body · u32 number of the call · u16 code · u16 size of the name · name · body
  *
- * little-endian. Of a call the name is the tenant and the code 0; of an answer the code is its status and the name empty.
+ * little-endian. Of a call the name is the tenant and the code 0. Of an answer the code is its status, and the name is empty or says in
+ * decimal digits how many bytes of the body are a preamble.
  */
 const HEADER_BYTES = 12;
+export const BODY_MAX_BYTES = 0xffff_ffff;
 
 export interface StreamMessage {
   readonly call: number;

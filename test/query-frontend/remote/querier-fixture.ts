@@ -59,6 +59,9 @@ export class FakeQueriers {
     return {
       query: (tenant, { query }, signal) => this.#hold(id, tenant, query, signal),
       ...{ read: other, labelNames: other, labelValues: other, series: other },
+      abandon: (error) => {
+        for (const held of this.held) if (held.querier === id) held.fail(error);
+      },
       close: async () => void this.closed.push(id),
     };
   }

@@ -17,11 +17,13 @@ import { question } from "./querier-fixture.ts";
 const CLIENT = new AbortController().signal;
 const JSON_TEXT = new TextEncoder().encode('{"resultType":"vector","result":[]}');
 
+const never = (): Promise<never> => new Promise(() => {});
+
 async function served(query: QueryService["query"]) {
   const rpc = await RpcFixture.open(new MemoryIngester());
   const other = (): never => assert.fail("only queries are asked here");
   const queries = new ServedQueries({
-    querier: { query, explain: other, labelNames: other, labelValues: other, series: other },
+    querier: { query, explain: other, labelNames: never, labelValues: other, series: other },
     reader: { read: other },
     clock: rpc.clock,
   });
@@ -168,6 +170,20 @@ test("a querier that shuts down finishes what it has, and refuses what comes", a
   assert.equal(isFinished, false);
   answer.resolve();
   await Promise.all([early, finished]);
-  assert.equal(querier.clock.timersWaiting, 0);
   await late();
+  await querier.client.close();
+  assert.equal(querier.clock.timersWaiting, 0);
+});
+
+test("a querier that is abandoned fails all that is under way with the reason", async () => {
+  await using querier = await served(never);
+  const labels = { matcherSets: [], startMs: 0, endMs: 1, limit: 0 };
+  const reason = new OpError("ingester-unreachable", "it has fallen silent");
+  const failed = [
+    querier.client.query("t", question("up"), CLIENT, newQueryStats()),
+    querier.client.labelNames("t", labels, CLIENT),
+  ].map((answer) => assert.rejects(answer, reason));
+  while (querier.queries.underWay < 2) await settle();
+  querier.client.abandon(reason);
+  await Promise.all(failed);
 });
