@@ -273,6 +273,7 @@ export const modules: readonly Module<Parts>[] = [
       const options = {
         ...httpOptions(config),
         build: BUILD,
+        isSharding: config.queryFrontend.parallelizeShardableQueries,
         formKey: formKey(context, cluster),
       };
       http.routes((app) =>

@@ -25,6 +25,8 @@ export interface PagesOptions {
   readonly prometheusPrefix: string;
   readonly multitenancyEnabled: boolean;
   readonly build: BuildView;
+  /** Whether queries are calculated in shards; absent: no. */
+  readonly isSharding?: boolean;
   /** Secret of the forms, see FormGuard; needed where there are pages of a cluster or of queries. */
   readonly formKey?: Uint8Array;
 }
@@ -123,10 +125,10 @@ function tenantPaths({ pathPrefix }: PagesOptions, { cluster, blocks }: PagesSou
 /** Prometheus' status API, at the root and below the Prometheus prefix. */
 function registerPrometheusStatus(
   app: FastifyInstance,
-  { prometheusPrefix, build }: PagesOptions,
+  { prometheusPrefix, build, isSharding = false }: PagesOptions,
   sources: PagesSources,
 ): void {
-  const built = buildInfo(build);
+  const built = buildInfo(build, isSharding);
   const success = (data: unknown): object => ({ status: "success", data });
   for (const prefix of new Set(["", prometheusPrefix])) {
     app.get(`${prefix}/api/v1/status/buildinfo`, () => built);

@@ -19,7 +19,7 @@ const TENANT: TenantView = {
 
 function pages(
   sources: Partial<PagesSources> = {},
-  options: Partial<Pick<PagesOptions, "pathPrefix" | "multitenancyEnabled" | "formKey">> = {},
+  options: Partial<PagesOptions> = {},
 ): HttpFixture {
   const fixture = newHttpFixture(options);
   fixture.server.routes((app) =>
@@ -176,6 +176,8 @@ test("build information under both paths, with what Grafana looks for", async ()
     assert.equal(data.application, "Muninn");
     assert.equal(data.version, "1.2.3");
     assert.equal(data.features.ruler_config_api, "false");
+    assert.equal(data.features.query_sharding, "false");
+    assert.match((await get(pages({}, { isSharding: true }), url)).body, /"query_sharding":"true"/);
   }
 });
 
