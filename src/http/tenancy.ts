@@ -29,14 +29,14 @@ export function parseTenant(value: string | undefined): ParsedTenant {
  * Several tenants, separated by "|", for reads: their names sorted, each once, and joined again, so that a question has one name whoever asks it.
  */
 export function parseTenants(value: string | undefined, tenantsMax: number): ParsedTenant {
-  const names = [...new Set(value?.split("|"))].sort();
+  if (value?.includes("|") !== true) return parseTenant(value);
+  const names = [...new Set(value.split("|"))].sort();
   const parsed = names.map(parseTenant);
   const fault = parsed.find(({ kind }) => kind !== "tenant");
   if (fault !== undefined) {
     const isEmptyPart = fault.kind === "missing" && names.length > 1;
     return isEmptyPart ? { kind: "invalid", message: "one of the tenant IDs is empty" } : fault;
   }
-  if (names.length === 0) return { kind: "missing" };
   if (tenantsMax > 0 && names.length > tenantsMax) {
     const message = `too many tenants, max: ${tenantsMax}, actual: ${names.length}; the limit is set by -tenant-federation.max-tenants`;
     return { kind: "invalid", message };

@@ -135,6 +135,10 @@ test("a client that goes away ends its query", async () => {
   const line = () => api.logger.lines.find(({ message }) => message === "query stats");
   await until(() => line() !== undefined);
   assert.equal(line()?.fields["status"], "canceled");
+  assert.match(
+    await api.registry.metrics(),
+    /^cortex_querier_request_duration_seconds_count\{.*status_code="499".*\} 1$/m,
+  );
   assert.equal(await inflight(api, "muninn_querier_inflight_queries"), 0);
   await until(() => api.clock.timersWaiting === 0);
   assert.match(

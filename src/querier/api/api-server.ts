@@ -20,6 +20,7 @@ import { finishedQuery, type Outcome, serverTiming, statsFields } from "./query-
 
 const JSON_HEADERS = { "content-type": "application/json; charset=utf-8" };
 
+const NO_BODY = Buffer.alloc(0);
 const GONE = new OpError("canceled", "the client has gone");
 
 /** What is under way, and what was. */
@@ -62,7 +63,7 @@ export class ApiServer {
     const call: Call = {
       tenant,
       parameters: requestParameters(request),
-      body: Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0),
+      body: Buffer.isBuffer(request.body) ? request.body : NO_BODY,
       labelName: (request.params as { name?: string }).name ?? "",
       noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
       client: end.signal,
@@ -89,9 +90,12 @@ export class ApiServer {
     } finally {
       outcome.wallMs = clock.monotonicMs() - startMs;
       void reply.header("server-timing", serverTiming(call.stats, outcome.wallMs));
-      this.#observe(request, reply, url, outcome.wallMs);
       leave?.();
-      if (isQuery) this.#note(request, call, url, outcome);
+      // The client does not wait for these. And the status of a failure is decided by the server's error table, after this.
+      whenClosed(reply, () => {
+        this.#observe(request, reply, url, outcome.wallMs);
+        if (isQuery) this.#note(request, call, url, outcome);
+      });
     }
   }
 
@@ -105,11 +109,8 @@ export class ApiServer {
   #observe(request: FastifyRequest, reply: FastifyReply, url: string, wallMs: number): void {
     const labels = { method: request.method, route: routeName(url), ws: "false" };
     const { requestDuration } = this.#deps.metrics;
-    // The status of a failure is decided by the server's error table, after this.
-    reply.raw.once("close", () => {
-      const statusCode = reply.raw.writableEnded ? reply.raw.statusCode : 499;
-      requestDuration.observe({ ...labels, status_code: String(statusCode) }, wallMs / 1000);
-    });
+    const statusCode = reply.raw.writableEnded ? reply.raw.statusCode : 499;
+    requestDuration.observe({ ...labels, status_code: String(statusCode) }, wallMs / 1000);
   }
 
   #note(request: FastifyRequest, call: Call, url: string, outcome: Outcome): void {
@@ -137,6 +138,12 @@ function taken(answer: JsonParts | Buffer | OtherAnswer): {
 function askerOf({ ip, headers }: FastifyRequest, { op }: ApiRoute): Asker {
   const clientAddress = ip.replace(/^::ffff:/, "");
   return { op, clientAddress, userAgent: headers["user-agent"] ?? "" };
+}
+
+/** When the answer is out, or at once if the client has gone. */
+function whenClosed({ raw }: FastifyReply, run: () => void): void {
+  if (raw.closed) run();
+  else raw.once("close", run);
 }
 
 /** Aborts when the connection closes before the answer is out. */
