@@ -107,7 +107,7 @@ for (const { id, unit, budget, values: byServer } of table.figures) {
   const verdict = budget === undefined ? "" : ours <= budget ? "  within budget" : "  OVER BUDGET";
   const all = [...byServer].map(([server, value]) => `${server} ${format(value)}`).join(" · ");
   console.log(
-    `${id.padEnd(24)}${all} ${unit}${budget === undefined ? "" : ` · budget ${format(budget)}`}${verdict}`,
+    `${id.padEnd(23)} ${all} ${unit}${budget === undefined ? "" : ` · budget ${format(budget)}`}${verdict}`,
   );
 }
 if (values.write) {

@@ -18,7 +18,8 @@ const ROWS = {
     unit: "ms",
     budget: 1,
   },
-  addedInstant: { id: "hop-added-instant", what: "the same of one moment", unit: "ms" },
+  addedInstant: { id: "hop-added-instant", what: "the same of one moment", unit: "ms", budget: 1 },
+  addedHour: { id: "hop-added-hour", what: "the same of the last hour", unit: "ms", budget: 1 },
   cpu: { id: "hop-cpu", what: "CPU of the frontend for a query", unit: "ms" },
 } as const;
 
@@ -28,7 +29,7 @@ export const frontendHop: BenchProgram = {
   async run({ table, scale }: BenchContext) {
     // As Grafana asks: at multiples of the step.
     const endMs = Math.floor(Date.now() / STEP_MS) * STEP_MS;
-    const load = buildLoad({ profile: "m:100", rounds: 120, endMs });
+    const load = buildLoad({ profile: "m:100", rounds: 280, endMs });
     await using cluster = await Cluster.start({ frontends: 1 });
     const { name, tenant } = cluster.kind;
     await send(load, { url: cluster.writeUrl, tenant });
@@ -45,6 +46,11 @@ export const frontendHop: BenchProgram = {
       await cluster.apiOf(process).instant("sum(rate(m[5m]))", load.endMs);
     });
     table.add(name, ROWS.addedInstant, instant.frontendMs - instant.querierMs);
+    const lastHour = { ...bounds, startMs: load.endMs - 60 * MINUTE_MS };
+    const hour = await inTurns(cluster, rounds, async (process) => {
+      await cluster.apiOf(process).range("sum(rate(m[5m]))", lastHour);
+    });
+    table.add(name, ROWS.addedHour, hour.frontendMs - hour.querierMs);
   },
 };
 

@@ -131,6 +131,7 @@ export const queryModules: readonly Module<Parts>[] = [
         splitQueriesByIntervalMs: splitIntervalMs,
         parallelizeShardableQueries: isSharding,
         queryShardingTargetSeriesPerShard: seriesPerShard,
+        smallQuerySamples,
       } = config.queryFrontend;
       const common = {
         queue: queriers.newQueue(),
@@ -148,7 +149,7 @@ export const queryModules: readonly Module<Parts>[] = [
       );
       const cache = answerCache(config, registry, parts, machine);
       const part = new QueryFrontend(
-        { ...querierOptions(config), splitIntervalMs },
+        { ...querierOptions(config), splitIntervalMs, smallQuerySamples },
         { ...common, querier, queries, cache },
       );
       return { part, stop: async () => cache?.results.written() };

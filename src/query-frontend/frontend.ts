@@ -6,6 +6,7 @@
  *                                     └─ gaps ──► querier ──┘
  */
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Explanation } from "../querier/evaluation.ts";
 import type { QuerierOptions } from "../querier/options.ts";
@@ -26,11 +27,14 @@ import type { AnswerCache } from "./answer-cache.ts";
 import { KeptLists, type ListQuestion } from "./kept-lists.ts";
 import { KeptSeries, type SeriesQuestion } from "./kept-series.ts";
 import { RangeQuery } from "./range-query.ts";
-import { isMostlyNew, isSplittable } from "./split.ts";
+import { SmallQueries } from "./small-queries.ts";
+import { isMostlyNew, isRecent, isSplittable } from "./split.ts";
 
 export interface QueryFrontendOptions extends QuerierOptions {
   /** Length of a piece; 0: queries stay whole. */
   readonly splitIntervalMs: number;
+  /** A query up to now that costs less than so many samples goes past the cache; 0: none does. */
+  readonly smallQuerySamples: number;
 }
 
 export interface QueryFrontendDependencies {
@@ -50,6 +54,7 @@ export class QueryFrontend implements QueryService {
   readonly #deps: QueryFrontendDependencies;
   readonly #lists: KeptLists;
   readonly #series: KeptSeries;
+  readonly #small: SmallQueries;
   readonly cache: AnswerCache | undefined;
 
   constructor(options: QueryFrontendOptions, dependencies: QueryFrontendDependencies) {
@@ -58,6 +63,7 @@ export class QueryFrontend implements QueryService {
     this.cache = dependencies.cache;
     this.#lists = new KeptLists(dependencies.cache);
     this.#series = new KeptSeries(this.#lists);
+    this.#small = new SmallQueries(options.smallQuerySamples);
   }
 
   async query(
@@ -66,17 +72,54 @@ export class QueryFrontend implements QueryService {
     client: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<QueryAnswer> {
-    const { queries, queue, limits, clock } = this.#deps;
+    const { queries, limits, clock } = this.#deps;
     const { splitIntervalMs } = this.#options;
-    const own = limits.forTenant(tenant);
-    const nowMs = clock.nowMs();
-    const steadyMs = nowMs - own.maxCacheFreshnessMs;
     // Without an interval nothing is cut or kept.
-    const isWhole = asked.stepMs === 0 || splitIntervalMs <= 0;
-    if (isWhole || isMostlyNew(asked, steadyMs, splitIntervalMs)) {
+    if (asked.stepMs === 0 || splitIntervalMs <= 0) {
       return await queries.query(tenant, asked, client, stats);
     }
-    const work = queryWork(asked, own, this.#options, nowMs);
+    const steadyMs = clock.nowMs() - limits.forTenant(tenant).maxCacheFreshnessMs;
+    if (!isRecent(asked, steadyMs, splitIntervalMs)) {
+      return await this.#inPieces(tenant, asked, client, stats);
+    }
+    if (isMostlyNew(asked, steadyMs)) return await queries.query(tenant, asked, client, stats);
+    return await this.#wholeIfSmall(tenant, asked, client, stats);
+  }
+
+  async #wholeIfSmall(
+    tenant: string,
+    asked: QueryRequest,
+    client: AbortSignal,
+    stats: QueryStats,
+  ): Promise<QueryAnswer> {
+    if (!this.#small.isSmall(tenant, asked)) {
+      const answer = await this.#inPieces(tenant, asked, client, stats);
+      this.#small.noteInPieces(tenant, asked, stats);
+      return answer;
+    }
+    this.cache?.metrics.attempted.inc();
+    this.cache?.metrics.skipped.inc({ reason: "small" });
+    try {
+      const answer = await this.#deps.queries.query(tenant, asked, client, stats);
+      this.#small.noteWhole(tenant, asked, stats);
+      return answer;
+    } catch (error) {
+      this.#small.noteWrongGuess(tenant, asked);
+      // Limits on what is read and held are those of each piece: the guess must not decide whether there is an answer.
+      if (!(error instanceof OpError && /^max-|^execution$/.test(error.code))) throw error;
+      return await this.#inPieces(tenant, asked, client, stats);
+    }
+  }
+
+  async #inPieces(
+    tenant: string,
+    asked: QueryRequest,
+    client: AbortSignal,
+    stats: QueryStats,
+  ): Promise<QueryAnswer> {
+    const { queries, queue, limits, clock } = this.#deps;
+    const nowMs = clock.nowMs();
+    const work = queryWork(asked, limits.forTenant(tenant), this.#options, nowMs);
     if (!isSplittable(work)) {
       return await queries.query(tenant, asked, client, stats);
     }

@@ -29,7 +29,7 @@ export function answerCacheMetrics(registry: Registry): AnswerCacheMetrics {
     }),
     skipped: new Counter({
       name: "cortex_frontend_query_result_cache_skipped_total",
-      help: "Pieces of range queries of which nothing may be kept: `unaligned-time-range` (steps are no multiples of the step), `too-new`.",
+      help: "Pieces of range queries of which nothing is kept: `unaligned-time-range` (steps are no multiples of the step), `too-new`, `small` (quicker without the cache).",
       labelNames: ["reason"],
       registers,
     }),

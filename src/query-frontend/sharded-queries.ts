@@ -65,6 +65,10 @@ export class ShardedQueries implements Pick<QueryService, "query"> {
     client: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<QueryAnswer> {
+    const { querier, limits } = this.#deps;
+    if (!this.#options.isSharding && !maySlice(asked, limits.forTenant(tenant))) {
+      return await querier.query(tenant, asked, client, stats);
+    }
     const question = await this.#inParts(tenant, asked, client);
     if (question === undefined) return await this.#askWhole(tenant, asked, client, stats);
     const { answer, hasPaid } = await this.#askInParts(question, client, stats);
@@ -101,8 +105,7 @@ export class ShardedQueries implements Pick<QueryService, "query"> {
     const own = limits.forTenant(tenant);
     const seen = this.#seen.of(tenant, asked.query);
     const mayShard = this.#shardCount(asked, seen ?? Infinity, own) > 1;
-    const maySlice = asked.stepMs === 0 && own.splitInstantQueriesByIntervalMs > 0;
-    if (seen === STAYS_WHOLE || !(mayShard || maySlice)) return undefined;
+    if (seen === STAYS_WHOLE || !(mayShard || maySlice(asked, own))) return undefined;
     const nowMs = clock.nowMs();
     const work = queryWork(asked, own, this.#options, nowMs);
     const sliceCount = sliceCountFor(work);
@@ -170,4 +173,8 @@ export class ShardedQueries implements Pick<QueryService, "query"> {
       this.#seen.note(tenant, query, stats.fetchedSeries);
     }
   }
+}
+
+function maySlice({ stepMs }: QueryRequest, limits: Limits): boolean {
+  return stepMs === 0 && limits.splitInstantQueriesByIntervalMs > 0;
 }

@@ -26,16 +26,20 @@ function callsInfo(expr: Expr): boolean {
 }
 
 /**
- * Whether less than half of the steps could be kept, because their samples are newer than `steadyMs`, and there is no more than a piece of it.
- * To find out whether the rest is still right would take as long as the query. With an offset or `@` a step may look at anything.
+ * Whether the query is shorter than a piece, and its last steps cannot be kept, because their samples are newer than `steadyMs`. With an
+ * offset or `@` a step may look at anything.
  */
-export function isMostlyNew(
+export function isRecent(
   { query, startMs, endMs }: QueryRequest,
   steadyMs: number,
   intervalMs: number,
 ): boolean {
-  const isShort = endMs - startMs < intervalMs;
-  return isShort && steadyMs - startMs < endMs - steadyMs && !/offset|@/i.test(query);
+  return endMs - startMs < intervalMs && endMs > steadyMs && !/offset|@/i.test(query);
+}
+
+/** Whether less than half of a recent query could be kept. To find out whether that is still right would take as long as the query. */
+export function isMostlyNew({ startMs, endMs }: QueryWindow, steadyMs: number): boolean {
+  return steadyMs - startMs < endMs - steadyMs;
 }
 
 /** A longer query has longer pieces, so that no setting makes a thousand of them. */

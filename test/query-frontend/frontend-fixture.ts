@@ -31,8 +31,12 @@ export interface FrontendFixture extends AsyncDisposable {
   readonly registry: Registry;
   readonly results: ResultsCache;
   readonly frontend: QueryFrontend;
-  /** Another one with the same cache. `seriesPerShard`: its queries are sharded, too. */
-  frontendWith(options: { splitIntervalMs: number; seriesPerShard?: number }): QueryFrontend;
+  /** Another one with the same cache. `seriesPerShard`: its queries are sharded, too. Without `smallQuerySamples` no query is too small for the cache. */
+  frontendWith(options: {
+    splitIntervalMs: number;
+    seriesPerShard?: number;
+    smallQuerySamples?: number;
+  }): QueryFrontend;
   /** Before the querier: a query has a shard for so many series that it reads. */
   inShardsOf(seriesPerShard: number): ShardedQueries;
   /** What the bucket has, and when somebody deleted series there. */
@@ -69,7 +73,7 @@ export function frontendFixture(
   const { querier, reader } = component;
   const results = new ResultsCache(cache);
   const registry = new Registry();
-  const options = { ...QUERIER_DEFAULTS, splitIntervalMs };
+  const options = { ...QUERIER_DEFAULTS, splitIntervalMs, smallQuerySamples: 0 };
   const bucket: FrontendFixture["bucket"] = {
     index: { blocks: [], deletionMarks: [], updatedAtMs: 0 },
     deletedAtMs: 0,

@@ -34,9 +34,13 @@ after(async () => {
 });
 
 const INTERVALS_MS = [10 * MINUTE_MS, 60 * MINUTE_MS, 1440 * MINUTE_MS, 0];
-const whole = INTERVALS_MS.map((splitIntervalMs) => fixture.frontendWith({ splitIntervalMs }));
-const sharded = INTERVALS_MS.map((splitIntervalMs) =>
-  fixture.frontendWith({ splitIntervalMs, seriesPerShard: 0 }),
+const SETTINGS = [
+  ...INTERVALS_MS.map((splitIntervalMs) => ({ splitIntervalMs })),
+  { splitIntervalMs: 1440 * MINUTE_MS, smallQuerySamples: 75_000 },
+];
+const whole = SETTINGS.map((settings) => fixture.frontendWith(settings));
+const sharded = SETTINGS.map((settings) =>
+  fixture.frontendWith({ ...settings, seriesPerShard: 0 }),
 );
 
 const aggregations = fc
@@ -87,7 +91,7 @@ const dashboards = fc.record({
   steadyMinutes: fc.nat(120),
   refreshes: fc.array(
     fc.record({
-      interval: fc.nat(INTERVALS_MS.length - 1),
+      setting: fc.nat(SETTINGS.length - 1),
       isSharded: fc.boolean(),
       /** The same query in another text. */
       isPretty: fc.boolean(),
@@ -129,7 +133,7 @@ test("answers are those of a querier, however they came about", async () => {
       const comparable = (outcome: Outcome): object =>
         inShards ? rounded(outcome, digits) : outcome;
       for (const refresh of refreshes) {
-        const { interval, isSharded, isPretty, fromMinute, minutes, noStore } = refresh;
+        const { setting, isSharded, isPretty, fromMinute, minutes, noStore } = refresh;
         const { lateMinute, passMs } = refresh;
         if (lateMinute !== null) await pushLate(lateMinute);
         await clock.advance(passMs);
@@ -137,7 +141,7 @@ test("answers are those of a querier, however they came about", async () => {
         const endMs = startMs + minutes * MINUTE_MS;
         const text = isPretty ? printPretty(parseExpr(query, ALL)) : query;
         const question = { query: text, stepMs, startMs, endMs, noStore, replicaLabels };
-        const frontend = (inShards && isSharded ? sharded : whole)[interval] ?? assert.fail();
+        const frontend = (inShards && isSharded ? sharded : whole)[setting] ?? assert.fail();
         const expected = comparable(await ask(fixture.querier, question));
         for (const time of ["first", "again"]) {
           const stats = newQueryStats();

@@ -100,6 +100,12 @@ export const queryFrontendOptions = {
     default: 25_000,
     doc: "A query has as many shards as its series need at so many a shard, and none below two. They are counted in its last answer, or else in the index. 0: always all that it may have. (Mimir's default is 0.)",
   }),
+  smallQuerySamples: int({
+    yaml: "frontend.small_query_samples",
+    flag: "query-frontend.small-query-samples",
+    default: 75_000,
+    doc: "A range query up to now that read fewer samples last time (a step counts as 50), all from ingesters, goes to a querier as it is: that is quicker than to check what the results cache has of it. 0: none does.",
+  }),
   logQueriesLongerThanMs: duration({
     yaml: "frontend.log_queries_longer_than",
     flag: "query-frontend.log-queries-longer-than",

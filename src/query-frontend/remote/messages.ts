@@ -113,6 +113,8 @@ const queryStats = z.object({
   peakSamples: amount,
 } satisfies Record<Exclude<keyof QueryStats, OfWhole>, z.ZodType>);
 
+const TOLD_STATS = queryStats.keyof().options;
+
 const queryPreamble = z.object({ warnings: texts, infos: texts, stats: queryStats });
 const readPreamble = z.object({ format: z.enum(["samples", "chunks"]), stats: queryStats });
 const listNotes = z.object({ truncated: z.boolean(), warnings: texts });
@@ -236,8 +238,16 @@ export function statsOfFailure({ data }: OpError): QueryStats | undefined {
   return result.success ? ofPlain(result.data) : undefined;
 }
 
+/** Without what is 0 or empty: of a small query that is most of it. */
 function plain(stats: QueryStats): object {
-  return { ...stats, blocks: [...stats.blocks], resolutionsMs: [...stats.resolutionsMs] };
+  const told: Record<string, unknown> = {};
+  for (const name of TOLD_STATS) {
+    const value = stats[name];
+    if (value instanceof Set) {
+      if (value.size > 0) told[name] = [...value];
+    } else if (value !== 0) told[name] = value;
+  }
+  return told;
 }
 
 function ofPlain(told: z.infer<typeof queryStats>): QueryStats {
