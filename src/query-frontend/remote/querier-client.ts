@@ -35,6 +35,9 @@ import {
   statsOfFailure,
 } from "./messages.ts";
 
+/** The deadline of a query is as long as the limit of a call, and must come first: a slow query is no fault of its querier. */
+const DEADLINE_GRACE_MS = 1000;
+
 /** A querier, wherever it runs. */
 export interface QuerierClient
   extends Omit<QueryService, "explain" | "query">,
@@ -69,7 +72,7 @@ export class HttpQuerierClient implements QuerierClient {
     this.#observer = { ...deps, peer: querier };
     const streams = {
       path: QUERIER_PATHS.query,
-      timeoutMs: options.readTimeoutMs,
+      timeoutMs: options.readTimeoutMs + DEADLINE_GRACE_MS,
       answerMaxBytes: options.responseSizeMaxBytes,
       isExclusive: true,
     };

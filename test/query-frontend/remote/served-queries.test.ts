@@ -187,3 +187,14 @@ test("a querier that is abandoned fails all that is under way with the reason", 
   querier.client.abandon(reason);
   await Promise.all(failed);
 });
+
+test("a query whose time is up ends by its own deadline, and the querier is not blamed", async () => {
+  await using querier = await served(never);
+  const deadline = new AbortController();
+  const asked = querier.client.query("t", question("up"), deadline.signal, newQueryStats());
+  const failed = assert.rejects(asked, { code: "timeout" });
+  while (querier.queries.underWay === 0) await settle();
+  await querier.clock.advance(RPC_CLIENT_DEFAULTS.readTimeoutMs);
+  deadline.abort(new OpError("timeout", "query timed out"));
+  await failed;
+});
