@@ -30,6 +30,9 @@ import { RangeQuery } from "./range-query.ts";
 import { SmallQueries } from "./small-queries.ts";
 import { isMostlyNew, isRecent, isSplittable } from "./split.ts";
 
+/** Codes of failures that may come from the size of a query. Too many samples are "execution". */
+const TOO_LARGE = /^(?:max-.*|execution|timeout)$/;
+
 export interface QueryFrontendOptions extends QuerierOptions {
   /** Length of a piece; 0: queries stay whole. */
   readonly splitIntervalMs: number;
@@ -99,15 +102,20 @@ export class QueryFrontend implements QueryService {
     }
     this.cache?.metrics.attempted.inc();
     this.cache?.metrics.skipped.inc({ reason: "small" });
+    const { queries, clock } = this.#deps;
+    const endMs =
+      clock.monotonicMs() + Math.min(asked.timeoutMs ?? Infinity, this.#options.timeoutMs);
     try {
-      const answer = await this.#deps.queries.query(tenant, asked, client, stats);
+      const answer = await queries.query(tenant, asked, client, stats);
       this.#small.noteWhole(tenant, asked, stats);
       return answer;
     } catch (error) {
+      if (!(error instanceof OpError && TOO_LARGE.test(error.code))) throw error;
       this.#small.noteWrongGuess(tenant, asked);
+      if (error.code === "timeout") throw error;
       // Limits on what is read and held are those of each piece: the guess must not decide whether there is an answer.
-      if (!(error instanceof OpError && /^max-|^execution$/.test(error.code))) throw error;
-      return await this.#inPieces(tenant, asked, client, stats);
+      const timeoutMs = endMs - clock.monotonicMs();
+      return await this.#inPieces(tenant, { ...asked, timeoutMs }, client, stats);
     }
   }
 

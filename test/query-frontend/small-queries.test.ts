@@ -72,6 +72,7 @@ function opened() {
   const fixture = frontendFixture(ingester, { clock: new TestClock(NOW_MS), splitIntervalMs });
   return {
     ...fixture,
+    ingester,
     frontend: fixture.frontendWith({ splitIntervalMs, smallQuerySamples: SAMPLES_MAX }),
   };
 }
@@ -103,4 +104,31 @@ test("a query that keeps to a limit only in pieces is answered each time", async
     assert.deepEqual(await ask(fixture.frontend, LAST_HOUR), expected, time);
   }
   assert.match(await fixture.registry.metrics(), /cache_skipped_total\{reason="small"\} 1$/m);
+});
+
+test("a client that goes away says nothing about the size of its query", async () => {
+  await using fixture = opened();
+  await ask(fixture.frontend, LAST_HOUR);
+  await assert.rejects(fixture.frontend.query("t", LAST_HOUR, AbortSignal.abort()), {
+    code: "canceled",
+  });
+  const stats = newQueryStats();
+  await ask(fixture.frontend, LAST_HOUR, stats);
+  assert.equal(stats.pieces, 0);
+});
+
+test("a query that is asked again in pieces has only the rest of its time", async () => {
+  await using fixture = opened();
+  const { ingester, clock } = fixture;
+  fixture.setLimits({ maxFetchedSeriesPerQuery: 1 });
+  await ask(fixture.frontend, LAST_HOUR);
+  await fixture.results.written();
+  const select = ingester.select.bind(ingester);
+  ingester.select = async (tenant, request) => {
+    await clock.advance(6000);
+    return await select(tenant, request);
+  };
+  assert.deepEqual(await ask(fixture.frontend, { ...LAST_HOUR, timeoutMs: 10_000 }), {
+    failure: "timeout",
+  });
 });
