@@ -8,3 +8,7 @@ test("a short run of the fuzzer from a fixed seed", () => {
   assert.ok(verdicts.filter((verdict) => verdict === "accepted").length > 300);
   assert.ok(verdicts.filter((verdict) => verdict === "refused").length > 300);
 });
+
+test("a finding: a tag that is padded to six bytes is refused", () => {
+  assert.equal(new IntakeTarget(1_392_917_641).run(90_418), "refused");
+});

@@ -99,6 +99,12 @@ export function readVarint(p: usize, end: usize): usize {
   return 0;
 }
 
+/** The same for tags and lengths, which have five bytes at most: protobufjs, on the cold paths, refuses longer ones too. */
+export function readVarint32(p: usize, end: usize): usize {
+  const after = readVarint(p, end);
+  return after == 0 || after - p > 5 ? 0 : after;
+}
+
 /** Address after a field of no interest whose tag has been read, or 0. Groups are refused. */
 export function skipField(tag: u64, p: usize, end: usize): usize {
   if (tag > 0xffffffff || tag >> 3 == 0) return 0;
@@ -107,7 +113,7 @@ export function skipField(tag: u64, p: usize, end: usize): usize {
   if (wireType == 1) return end - p < 8 ? 0 : p + 8;
   if (wireType == 5) return end - p < 4 ? 0 : p + 4;
   if (wireType != 2) return 0;
-  p = readVarint(p, end);
+  p = readVarint32(p, end);
   if (p == 0 || varint > <u64>(end - p)) return 0;
   return p + <usize>varint;
 }
@@ -120,7 +126,7 @@ function decodeLabel(p: usize, end: usize, slot: usize): i32 {
     let tag: u64 = load<u8>(p);
     if (tag < 128) p++;
     else {
-      p = readVarint(p, end);
+      p = readVarint32(p, end);
       if (p == 0) return MALFORMED;
       tag = varint;
     }
@@ -133,7 +139,7 @@ function decodeLabel(p: usize, end: usize, slot: usize): i32 {
     let length: u64 = load<u8>(p);
     if (length < 128) p++;
     else {
-      p = readVarint(p, end);
+      p = readVarint32(p, end);
       if (p == 0) return MALFORMED;
       length = varint;
     }

@@ -31,7 +31,7 @@ import {
   MALFORMED,
   METRIC_NAME_MISSING,
   prepareCanonical,
-  readVarint,
+  readVarint32,
   setHaLabels,
   skipField,
   varint,
@@ -216,7 +216,7 @@ function walkRequest(start: usize, end: usize): i32 {
     let tag: u64 = load<u8>(p);
     if (tag < 128) p++;
     else {
-      p = readVarint(p, end);
+      p = readVarint32(p, end);
       if (p == 0) return malformed(fieldAt);
       tag = varint;
     }
@@ -228,7 +228,7 @@ function walkRequest(start: usize, end: usize): i32 {
       if (p == 0) return malformed(fieldAt);
       continue;
     }
-    p = readVarint(p, end);
+    p = readVarint32(p, end);
     if (p == 0 || varint > <u64>(end - p)) return malformed(fieldAt);
     const seriesEnd = p + <usize>varint;
     const code = walkSeries(p, seriesEnd);
@@ -268,7 +268,7 @@ function walkSeries(start: usize, end: usize): i32 {
     let tag: u64 = load<u8>(p);
     if (tag < 128) p++;
     else {
-      p = readVarint(p, end);
+      p = readVarint32(p, end);
       if (p == 0) return malformed(fieldAt);
       tag = varint;
     }
@@ -277,7 +277,7 @@ function walkSeries(start: usize, end: usize): i32 {
       let length: u64 = load<u8>(p);
       if (length < 128) p++;
       else {
-        p = readVarint(p, end);
+        p = readVarint32(p, end);
         if (p == 0) return malformed(fieldAt);
         length = varint;
       }
@@ -373,7 +373,7 @@ function gatherLabels(start: usize, end: usize): u32 {
   let p = start;
   while (p < end) {
     const fieldAt = p;
-    p = readVarint(p, end);
+    p = readVarint32(p, end);
     const tag = varint;
     p = skipField(tag, p, end);
     if (tag != 10) continue;

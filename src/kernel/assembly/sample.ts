@@ -2,7 +2,7 @@
  * Sample { value = 1 double, timestamp = 2 int64 } in any legal form. The form that every sender writes is read where
  * series are walked (remote-write.ts).
  */
-import { readVarint, skipField, varint } from "./canonical";
+import { readVarint, readVarint32, skipField, varint } from "./canonical";
 
 /** Timestamp and value (as bits) of the sample that `readSample` read. */
 export let sampleTime: i64 = 0;
@@ -13,7 +13,7 @@ export function readSample(p: usize, end: usize): bool {
   sampleTime = 0;
   sampleValue = 0;
   while (p < end) {
-    p = readVarint(p, end);
+    p = readVarint32(p, end);
     if (p == 0) return false;
     const tag = varint;
     if (tag == 9) {
