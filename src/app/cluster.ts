@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import type { Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
 import { addressText } from "../base/network.ts";
 import { isClusterMember } from "../config/cluster-checks.ts";
 import type { Config } from "../config/config.ts";
@@ -13,10 +14,12 @@ import { Gossip, type JoinOutcome } from "../gossip/gossip.ts";
 import { KvStore } from "../gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../gossip/kv/options.ts";
+import { encodePairs } from "../gossip/kv/pairs.ts";
 import type { ValueType } from "../gossip/kv/value-type.ts";
 import { newGossipMetrics } from "../gossip/metrics.ts";
 import { GOSSIP_DEFAULTS, type GossipOptions } from "../gossip/options.ts";
-import { isMember } from "../ring/instance.ts";
+import { ringOf } from "../ring/descriptor.ts";
+import { type Instance, isMember } from "../ring/instance.ts";
 import { RingMemory } from "../ring/ring-memory.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Acquaintance, type Acquainted } from "./acquaintance.ts";
@@ -26,6 +29,7 @@ import { instanceId, RING_KEYS, tokensFile } from "./rings.ts";
 
 /** How long a change that others must know of is given to reach them. */
 const TELL_TIMEOUT_MS = 3_000;
+const TELL_AT_ONCE_MAX = 64;
 /** How often a starting process asks for somebody who knows the cluster, and how often one that has gone on without. */
 const RETRY_MS_MAX = 500;
 const ASK_AGAIN_MS = 5_000;
@@ -90,11 +94,32 @@ export class Cluster {
     return this.gossip === undefined;
   }
 
-  /** Resolves when the other members have been told of our changes, or cannot be told soon. */
-  readonly told = async (): Promise<void> => {
+  /**
+   * Resolves when the other members have been told of an instance that is in our store, or cannot be told soon. Each one is told itself: in a
+   * rolling restart the next ingester goes as soon as this one is back, and whom gossip had passed by would find two of three away.
+   */
+  async announce(ringKey: string, instance: Instance): Promise<void> {
     if (this.gossip === undefined || this.gossip.liveCount < 2) return;
-    await this.store.waitUntilSent(TELL_TIMEOUT_MS);
-  };
+    const value = RING_VALUE.encode(ringOf([instance]));
+    const message = encodePairs([{ key: ringKey, type: RING_VALUE.id, value }]);
+    await Promise.all([
+      this.#sendToEach(this.gossip, message),
+      this.store.waitUntilSent(TELL_TIMEOUT_MS),
+    ]);
+  }
+
+  async #sendToEach(gossip: Gossip, message: Uint8Array): Promise<void> {
+    const { clock, logger } = this.#context.machine;
+    const untilMs = clock.monotonicMs() + TELL_TIMEOUT_MS;
+    await mapConcurrently(others(gossip), TELL_AT_ONCE_MAX, async (member) => {
+      const leftMs = untilMs - clock.monotonicMs();
+      try {
+        if (leftMs > 0) await gossip.sendReliably(member, message, leftMs);
+      } catch (err) {
+        logger.debug({ err, node: member.name }, "a member was not reached; gossip will tell it");
+      }
+    });
+  }
 
   /** Listens, and asks those of `join_members` that answer for what they know. */
   async start(): Promise<void> {

@@ -188,7 +188,7 @@ export class Rings {
         clock: machine.clock,
         logger: this.#logger,
         metrics: this.#metrics,
-        told: this.#cluster.told,
+        announce: (instance) => this.#cluster.announce(RING_KEYS[name], instance),
       },
     );
   }

@@ -278,8 +278,8 @@ export class Gossip {
   }
 
   /** A user message to one member, by TCP: it arrives, or this rejects. */
-  async sendReliably(to: NetworkAddress, payload: Uint8Array): Promise<void> {
-    await this.#streams.tell(to, { type: "user", payload });
+  async sendReliably(to: NetworkAddress, payload: Uint8Array, timeoutMs?: number): Promise<void> {
+    await this.#streams.tell(to, { type: "user", payload }, timeoutMs);
   }
 
   get #running(): Membership {

@@ -58,8 +58,12 @@ export class Streams {
   }
 
   /** Says something; resolves when it was sent. */
-  async tell(to: NetworkAddress, message: StreamMessage): Promise<void> {
-    await this.#dial(to, this.#options.timeoutMs, async (stream) => {
+  async tell(
+    to: NetworkAddress,
+    message: StreamMessage,
+    timeoutMs = this.#options.timeoutMs,
+  ): Promise<void> {
+    await this.#dial(to, timeoutMs, async (stream) => {
       await stream.write(this.#opening(message));
     });
   }

@@ -2,6 +2,7 @@
  * The membership of this process in one ring: publishes what the lifecycle (lifecycle.ts) says, keeps the tokens on disk,
  * beats, and leaves in an order in which nobody is surprised.
  */
+import { must } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -30,7 +31,7 @@ export interface RingMemberDependencies {
   readonly logger: Logger;
   readonly metrics: RingMetrics;
   /** Resolves when the others have been told what was published, or there is no hope of that. */
-  readonly told: () => Promise<void>;
+  readonly announce: (published: Instance) => Promise<void>;
 }
 
 export class RingMember {
@@ -87,7 +88,7 @@ export class RingMember {
     }
     // A crash now must find them again: what is acknowledged from here on lies where they say.
     await this.#writing;
-    await this.#deps.told();
+    await this.#announce();
   }
 
   setReadOnly(readOnly: boolean): void {
@@ -96,12 +97,12 @@ export class RingMember {
 
   /** LEAVING, told to the others, the final sleep, then the last words, told too. Beats no more. */
   async leave({ unregister }: { readonly unregister: boolean }): Promise<void> {
-    const { watch, told, clock } = this.#deps;
+    const { watch, clock } = this.#deps;
     const { finalSleepMs } = this.#options;
     if (this.#lifecycle.instance === undefined || this.#isGone) return;
     if (this.#lifecycle.isActive) {
       this.#publish(this.#lifecycle.leave(watch.nowMs()));
-      await told();
+      await this.#announce();
       if (finalSleepMs > 0) {
         await new Promise<void>((resolve) => void clock.after(finalSleepMs, resolve));
       }
@@ -112,7 +113,11 @@ export class RingMember {
     this.#publish(this.#lifecycle.lastWords(watch.nowMs(), { unregister }));
     for (const resolve of this.#activeWaiters) resolve();
     await this.#writing;
-    await told();
+    await this.#announce();
+  }
+
+  #announce(): Promise<void> {
+    return this.#deps.announce(must(this.instance, "an instance enters the ring first"));
   }
 
   /** What we publish ourselves comes back as a change of the ring: only the timer may beat, or this could go round. */

@@ -8,6 +8,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
+import type { Instance } from "../../src/ring/instance.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { UndiciClient } from "../../src/sys/http-client.ts";
 import { workshopOn } from "../compactor/fixture.ts";
@@ -21,6 +22,12 @@ import { TestClock } from "../testkit/test-clock.ts";
 import { during, until } from "./app-fixture.ts";
 
 const KEY = "collectors/ring";
+const ONE = must(grow({ count: 1 })[0], "one was asked for");
+
+function announce(cluster: Cluster, instance: Instance): Promise<void> {
+  cluster.store.update(KEY, RING_VALUE, () => ringOf([instance]));
+  return cluster.announce(KEY, instance);
+}
 
 /** Clusters on one network: `at(3)` is the process on 10.0.0.3. */
 class Processes {
@@ -115,12 +122,7 @@ test("a process that is alone has no gossip, opens no port, and waits for nobody
   const alone = processes.at(1, {}, []);
   assert.equal(alone.isAlone, true);
   await alone.start();
-  alone.store.update(
-    KEY,
-    RING_VALUE,
-    () => new Map(grow({ count: 1 }).map((one) => [one.id, one])),
-  );
-  await alone.told();
+  await announce(alone, ONE);
   await alone.stop();
   assert.equal(processes.network.sent.datagrams, 0);
   assert.equal(processes.clock.timersWaiting, 0);
@@ -160,16 +162,51 @@ test("members that start at the same time find each other, and one hears what th
   await during(processes.clock, Promise.all(all.map((cluster) => cluster.start())));
   await until(processes.clock, () => all.every(({ gossip }) => gossip?.liveCount === 3));
   const [first, , third] = all;
-  const [one] = grow({ count: 1 });
-  must(first, "there are three").store.update(
-    KEY,
-    RING_VALUE,
-    () => new Map(one === undefined ? [] : [[one.id, one]]),
-  );
   const startMs = processes.clock.monotonicMs();
-  await during(processes.clock, must(first, "there are three").told());
+  await during(processes.clock, announce(must(first, "there are three"), ONE));
   assert.ok(processes.clock.monotonicMs() - startMs <= 3_020);
   assert.equal(third?.store.get(KEY, RING_VALUE).size, 1);
+  await during(processes.clock, Promise.all(all.map((cluster) => cluster.stop())));
+});
+
+async function sixMembers(processes: Processes): Promise<[Cluster, ...Cluster[]]> {
+  const at = (host: number): Cluster => processes.at(host, { joinMembers: ["10.0.0.1"] });
+  const all: [Cluster, ...Cluster[]] = [at(1), ...[2, 3, 4, 5, 6].map(at)];
+  await during(processes.clock, Promise.all(all.map((cluster) => cluster.start())));
+  await until(processes.clock, () => all.every(({ gossip }) => gossip?.liveCount === 6));
+  return all;
+}
+
+test("what is announced is known to every member, each time: gossip alone passes one by now and then", async () => {
+  const processes = new Processes();
+  const all = await sixMembers(processes);
+  let missed = 0;
+  for (let round = 0; round < 50; round++) {
+    const heartbeatMs = processes.clock.nowMs();
+    await during(processes.clock, announce(all[0], { ...ONE, heartbeatMs }));
+    const known = all.map(({ store }) => store.get(KEY, RING_VALUE).get(ONE.id)?.heartbeatMs);
+    if (known.some((knownMs) => knownMs !== heartbeatMs)) missed++;
+  }
+  assert.equal(missed, 0);
+  await during(processes.clock, Promise.all(all.map((cluster) => cluster.stop())));
+});
+
+test("a member that cannot be reached holds up an announcement for 3 s at most, and not for the others", async () => {
+  const processes = new Processes();
+  const all = await sixMembers(processes);
+  processes.network.partition(
+    ["10.0.0.2"],
+    [1, 3, 4, 5, 6].map((host) => `10.0.0.${host}`),
+  );
+  const startMs = processes.clock.monotonicMs();
+  const announced = announce(all[0], ONE);
+  await processes.clock.advance(20);
+  assert.deepEqual(
+    all.map(({ store }) => store.get(KEY, RING_VALUE).size),
+    [1, 0, 1, 1, 1, 1],
+  );
+  await during(processes.clock, announced);
+  assert.ok(processes.clock.monotonicMs() - startMs <= 3_020);
   await during(processes.clock, Promise.all(all.map((cluster) => cluster.stop())));
 });
 

@@ -94,7 +94,7 @@ export class RingNode {
         clock,
         logger,
         metrics,
-        told: async () => void this.toldAt.push(this.said.length),
+        announce: async () => void this.toldAt.push(this.said.length),
       },
     );
     kv.watchKey(KEY, RING_VALUE, (ring) => {
