@@ -6,7 +6,7 @@ import type { StoredHistory } from "../querier/stored-history.ts";
 import { type AnswerCache, historyOf } from "./answer-cache.ts";
 import { readRange, steadyWindow, type TimeRange } from "./cacheable.ts";
 import { coverPiece, type Extent, type Found, type Gap } from "./extents.ts";
-import { clippedExtent, entryKeys, type KnownExtent } from "./results-cache.ts";
+import { clippedExtent, entryKeys, type KnownExtent, provisionalExtent } from "./results-cache.ts";
 import type { Piece } from "./split.ts";
 import {
   type CheckedAnswer,
@@ -61,7 +61,9 @@ export class KeptAnswers {
     if (history === undefined) return pieces.map(unknownPiece);
     this.#storedHistory = history;
     const lookups = pieces.map((piece, i) => {
-      const known = (entries[i] ?? []).flatMap((extent) => this.#stillRight(extent, history) ?? []);
+      const known = (entries[i] ?? [])
+        .flatMap((extent) => this.#stillRight(extent, history) ?? [])
+        .flatMap((extent) => this.#notExpired(extent) ?? []);
       return { key: keys[i], known, ...coverPiece(known, piece, steady[i]) };
     });
     const hits = lookups.filter(({ found }) => found.length > 0).length;
@@ -86,7 +88,8 @@ export class KeptAnswers {
       const added = gaps
         .filter(({ isSteady }) => isSteady)
         .map((gap) => answers.get(gap))
-        .filter((extent) => extent !== undefined);
+        .filter((extent) => extent !== undefined)
+        .map((extent) => (this.#isProvisional(extent) ? provisionalExtent(extent, nowMs) : extent));
       const isDue = added.length > 0 || known.some((extent) => this.#hasSettled(extent));
       if (key !== undefined && isDue)
         this.#cache?.results.write(key, [...known, ...added], options);
@@ -113,23 +116,49 @@ export class KeptAnswers {
   /** The steps that look at nothing so new that more of it may come, nor at what is about to be out of reach. */
   #steady(piece: Piece): QueryWindow | undefined {
     const { work, nowMs } = this.#question;
-    const maxTimeMs = nowMs - work.limits.maxCacheFreshnessMs;
+    const { limits } = work;
+    const isWindowKept = limits.resultsCacheTtlForOutOfOrderTimeWindowMs > 0;
+    const maxTimeMs =
+      nowMs -
+      Math.max(limits.maxCacheFreshnessMs, isWindowKept ? 0 : limits.outOfOrderTimeWindowMs + 1);
     return steadyWindow(work.plan, piece, { minTimeMs: work.earliestMs, maxTimeMs });
   }
 
   /** The extent, or what is left of it: late samples change nothing before their time. */
   #stillRight(extent: KnownExtent, history: StoredHistory): KnownExtent | undefined {
-    const { work } = this.#question;
     const { stored } = extent;
     const reads = this.#readsOf(extent);
     if (stored === undefined || reads === undefined) return undefined;
     const reading = { reads, resolutionMaxMs: this.#resolutionMaxMs, lateMaxMs: this.#lateMaxMs };
     if (!isStillRight(stored, reading, history)) return undefined;
     const changedMs = changedFromMs(stored, reads, history);
-    if (changedMs === undefined) return extent;
+    return changedMs === undefined ? extent : this.#before(extent, changedMs);
+  }
+
+  /** Whether some of its steps look into the out-of-order window. */
+  #isProvisional(extent: Extent): boolean {
+    const { work, nowMs } = this.#question;
+    const windowMs = work.limits.outOfOrderTimeWindowMs;
+    const reads = this.#readsOf(extent);
+    return windowMs > 0 && reads !== undefined && reads.maxTimeMs >= nowMs - windowMs;
+  }
+
+  /** The extent, or what is left of it: steps that looked into the out-of-order window have a short life, the rest of the day has not. */
+  #notExpired(extent: KnownExtent): KnownExtent | undefined {
+    const { work, nowMs } = this.#question;
+    const { provisionalSinceMs: sinceMs } = extent;
+    const ttlMs = work.limits.resultsCacheTtlForOutOfOrderTimeWindowMs;
+    if (sinceMs === undefined || nowMs < sinceMs + ttlMs) return extent;
+    const left = this.#before(extent, sinceMs - work.limits.outOfOrderTimeWindowMs);
+    return left && provisionalExtent(left, undefined);
+  }
+
+  /** Its steps that look at no sample from `timeMs` on. */
+  #before(extent: KnownExtent, timeMs: number): KnownExtent | undefined {
+    const { plan, window } = this.#question.work;
     const { startMs, endMs } = extent;
-    const before = { minTimeMs: reads.minTimeMs, maxTimeMs: changedMs - 1 };
-    const left = steadyWindow(work.plan, { startMs, endMs, stepMs: work.window.stepMs }, before);
+    const before = { minTimeMs: Number.NEGATIVE_INFINITY, maxTimeMs: timeMs - 1 };
+    const left = steadyWindow(plan, { startMs, endMs, stepMs: window.stepMs }, before);
     return left && clippedExtent(extent, left);
   }
 

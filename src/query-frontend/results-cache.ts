@@ -31,6 +31,8 @@ export interface KnownExtent extends Extent {
   readonly infos: readonly string[];
   /** Each info is about some of these steps, which may be more than those of the extent. */
   readonly infosOf: Extent;
+  /** When the first of its steps was calculated that looked into the out-of-order window; undefined: none did. */
+  readonly provisionalSinceMs?: number | undefined;
   /** Rejects if it is damaged. Read once, whoever asks. */
   readonly matrix: () => Promise<MatrixText>;
   /** Its text is at hand, so it costs little to store it together with others. */
@@ -149,13 +151,14 @@ function textBytesOf({ entry, extents }: RecentEntry): number {
 }
 
 function knownExtent(stored: StoredExtent): KnownExtent {
-  const { startMs, endMs, infos, infosOf, body } = stored;
+  const { startMs, endMs, infos, infosOf, provisionalSinceMs, body } = stored;
   let matrix: Promise<MatrixText> | undefined;
   return {
     startMs,
     endMs,
     infos,
     infosOf,
+    provisionalSinceMs,
     stored,
     matrix: () => (matrix ??= decompressMatrix(body)),
     get isRead() {
@@ -183,14 +186,26 @@ export function newExtent(
 export function clippedExtent(extent: KnownExtent, window: Extent): KnownExtent {
   const isWhole = window.startMs <= extent.startMs && window.endMs >= extent.endMs;
   if (isWhole) return extent;
-  const { infos, infosOf } = extent;
+  const { infos, infosOf, provisionalSinceMs } = extent;
   let matrix: Promise<MatrixText> | undefined;
   return {
     startMs: window.startMs,
     endMs: window.endMs,
     infos,
     infosOf,
+    provisionalSinceMs,
     matrix: () => (matrix ??= extent.matrix().then((all) => clipMatrix(all, window))),
+    get isRead() {
+      return extent.isRead;
+    },
+  };
+}
+
+/** The same steps; `sinceMs` as `provisionalSinceMs`. */
+export function provisionalExtent(extent: KnownExtent, sinceMs: number | undefined): KnownExtent {
+  return {
+    ...extent,
+    provisionalSinceMs: sinceMs,
     get isRead() {
       return extent.isRead;
     },
@@ -223,7 +238,9 @@ async function storedExtent(
     startMs: Math.min(...group.map((extent) => extent.infosOf.startMs)),
     endMs: Math.max(...group.map((extent) => extent.infosOf.endMs)),
   };
-  const extent = { ...times, infos, infosOf, ...check(times) };
+  const sincesMs = group.flatMap((extent) => extent.provisionalSinceMs ?? []);
+  const provisionalSinceMs = sincesMs.length === 0 ? undefined : Math.min(...sincesMs);
+  const extent = { ...times, infos, infosOf, provisionalSinceMs, ...check(times) };
   if (group.length === 1 && first.stored !== undefined) {
     return { ...extent, body: first.stored.body };
   }

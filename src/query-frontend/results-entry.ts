@@ -18,6 +18,8 @@ export interface StoredExtent extends Extent, CheckedAnswer {
   readonly infos: readonly string[];
   /** As KnownExtent has it. */
   readonly infosOf: Extent;
+  /** As KnownExtent has it. */
+  readonly provisionalSinceMs?: number | undefined;
   readonly body: CompressedMatrix;
 }
 

@@ -137,6 +137,58 @@ test("tenants have nothing in common, whatever they call themselves", async () =
   }
 });
 
+/** The last hour that is steady: its last 21 steps lie in the out-of-order window of 30 minutes. */
+const RECENT: Question = {
+  ...QUESTION,
+  startMs: NOW_MS - 69 * MINUTE_MS,
+  endMs: NOW_MS - 10 * MINUTE_MS,
+};
+
+test("steps inside the out-of-order window are kept for ten minutes, until they were calculated outside of it", async () => {
+  await using fixture = opened();
+  const asked: number[] = [];
+  for (const minutes of [0, 9, 1, 9, 1, 10, 10, 24 * 60]) {
+    await fixture.clock.advance(minutes * MINUTE_MS);
+    asked.push(await askedSteps(fixture, RECENT));
+  }
+  assert.deepEqual(asked, [60, 0, 21, 0, 11, 1, 0, 0]);
+});
+
+test("steps that are added to an entry do not lengthen the life of those in the out-of-order window", async () => {
+  await using fixture = opened();
+  await askedSteps(fixture, RECENT);
+  const later = { ...RECENT, endMs: RECENT.endMs + 5 * MINUTE_MS };
+  await fixture.clock.advance(5 * MINUTE_MS);
+  assert.equal(await askedSteps(fixture, later), 5);
+  assert.equal(await askedSteps(fixture, later), 0);
+  await fixture.clock.advance(5 * MINUTE_MS);
+  assert.equal(await askedSteps(fixture, later), 21 + 5);
+});
+
+test("the short life goes by what steps read, and by the tenant's limits", async () => {
+  const cases = [
+    { query: "m offset 15m", limits: {}, asked: [0, 6] },
+    { query: "m @ end()", limits: {}, asked: [0, 60] },
+    { query: "m", limits: { outOfOrderTimeWindowMs: 0 }, asked: [0, 0] },
+    { query: "m", limits: { outOfOrderTimeWindowMs: 2 * HOUR_MS }, asked: [0, 60] },
+    { query: "m", limits: { resultsCacheTtlForOutOfOrderTimeWindowMs: HOUR_MS }, asked: [0, 0] },
+    { query: "m", limits: { resultsCacheTtlForOutOfOrderTimeWindowMs: 0 }, asked: [21, 21] },
+  ];
+  for (const { query, limits, asked } of cases) {
+    await using fixture = opened();
+    fixture.setLimits(limits);
+    const question = { ...RECENT, query };
+    await askedSteps(fixture, question);
+    const atOnce = await askedSteps(fixture, question);
+    await fixture.clock.advance(10 * MINUTE_MS);
+    assert.deepEqual(
+      [atOnce, await askedSteps(fixture, question)],
+      asked,
+      JSON.stringify({ query, limits }),
+    );
+  }
+});
+
 test("after a deletion nothing that was kept before is used", async () => {
   await using fixture = opened();
   await askedSteps(fixture);

@@ -34,6 +34,9 @@ const steps = fc.oneof(
   },
 );
 
+/** What ends by its age would hide a late sample that nobody noticed. */
+const NO_EXPIRY = { resultsCacheTtlForOutOfOrderTimeWindowMs: 7 * 24 * HOUR_MS };
+
 test("late samples in between", async () => {
   const clock = new TestClock(START_MS);
   const store = await IngesterFixture.start({
@@ -41,6 +44,7 @@ test("late samples in between", async () => {
     limits: { outOfOrderTimeWindowMs: 3 * HOUR_MS },
   });
   await using fixture = frontendFixture(store.ingester, { clock, splitIntervalMs: HOUR_MS });
+  fixture.setLimits(NO_EXPIRY);
   const frontends = [fixture.frontend, fixture.frontendWith({ splitIntervalMs: 24 * HOUR_MS })];
   const push = (series: number, timeMs: number, value: number): Promise<unknown> =>
     store.push("t", [
@@ -74,6 +78,7 @@ test("what a late sample does not touch stays in the cache", async () => {
   const clock = new TestClock(START_MS);
   const store = await IngesterFixture.start({ clock });
   await using fixture = frontendFixture(store.ingester, { clock, splitIntervalMs: HOUR_MS });
+  fixture.setLimits(NO_EXPIRY);
   const labels = { __name__: "m" };
   for (let minute = 0; minute < 240; minute++) {
     await clock.advance(MINUTE_MS);
@@ -106,6 +111,7 @@ test("a day is right up to the hour in which samples come late all the time", as
   const clock = new TestClock(START_MS);
   const store = await IngesterFixture.start({ clock });
   await using fixture = frontendFixture(store.ingester, { clock, splitIntervalMs: 24 * HOUR_MS });
+  fixture.setLimits(NO_EXPIRY);
   const labels = { __name__: "m" };
   const asked: number[] = [];
   for (let minute = 0; minute < 360; minute++) {

@@ -16,6 +16,7 @@ import { TestClock } from "../testkit/test-clock.ts";
 import { ask, frontendFixture, hasInexactSums, type Outcome, rounded } from "./frontend-fixture.ts";
 
 const MINUTE_MS = 60_000;
+const WEEK_MS = 7 * 1440 * MINUTE_MS;
 const ALL = { experimentalFunctions: ["all"], durationExpressions: true };
 
 const clock = new TestClock(DATA_END_MS);
@@ -89,6 +90,14 @@ const dashboards = fc.record({
   cacheUnalignedRequests: fc.boolean(),
   /** Of the data; what is later is too new to be kept. */
   steadyMinutes: fc.nat(120),
+  /** For the second half of what is steady. Mostly long: what ends by its age would hide a late sample that nobody noticed. */
+  resultsCacheTtlForOutOfOrderTimeWindowMs: fc.constantFrom(
+    WEEK_MS,
+    WEEK_MS,
+    WEEK_MS,
+    2 * MINUTE_MS,
+    0,
+  ),
   refreshes: fc.array(
     fc.record({
       setting: fc.nat(SETTINGS.length - 1),
@@ -127,7 +136,11 @@ test("answers are those of a querier, however they came about", async () => {
         dashboard;
       const { query, inShards } = queried;
       const steadyMs = DATA_START_MS + steadyMinutes * MINUTE_MS;
-      fixture.setLimits({ ...limits, maxCacheFreshnessMs: clock.nowMs() - steadyMs });
+      fixture.setLimits({
+        ...limits,
+        maxCacheFreshnessMs: clock.nowMs() - steadyMs,
+        outOfOrderTimeWindowMs: clock.nowMs() - (DATA_START_MS + steadyMs) / 2,
+      });
       const firstMs = Math.ceil(DATA_START_MS / stepMs) * stepMs + offsetMs;
       const digits = hasInexactSums(query) ? 12 : 17;
       const comparable = (outcome: Outcome): object =>

@@ -46,6 +46,15 @@ test("golden bytes", () => {
   assert.deepEqual(read, EXTENTS);
 });
 
+test("golden bytes of an extent that looked into the out-of-order window", () => {
+  const entry = encodeExtents(EXTENTS.slice(1).map((one) => ({ ...one, provisionalSinceMs: 5 })));
+  assert.match(
+    Buffer.from(entry).toString("latin1"),
+    /"blocks":"x","provisionalSinceMs":5,"bytes":1,/,
+  );
+  assert.equal(decodeExtents(entry)[0]?.provisionalSinceMs, 5);
+});
+
 test("another version, or no entry at all, has nothing", () => {
   const later = encodeExtents(EXTENTS);
   later[2] = 3;

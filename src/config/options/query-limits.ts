@@ -116,8 +116,7 @@ export const queryLimits = {
     yaml: "limits.results_cache_ttl_for_out_of_order_time_window",
     flag: "query-frontend.results-cache-ttl-for-out-of-order-time-window",
     default: "10m",
-    noEffect: "an answer is kept for as long as no sample has come late for its time",
-    doc: "How long results inside the out-of-order window stay cached.",
+    doc: "How long those steps of an answer are kept that looked into the out-of-order window when they were calculated. 0 is not at all. Late samples end them at once in any case, so with a window of days this may well be longer.",
   }),
   resultsCacheTtlForCardinalityQueryMs: duration({
     yaml: "limits.results_cache_ttl_for_cardinality_query",
