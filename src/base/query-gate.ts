@@ -9,7 +9,7 @@ export interface QueryGateOptions {
   readonly concurrentMax: number;
   /** Over these: for a tenant that has none under way while others have them all. Absent: none. */
   readonly guestPlaces?: number;
-  /** Places that one tenant may have. Absent: all. */
+  /** Places that one tenant may have; it has one in any case. Absent: all. */
   readonly placesFor?: (tenant: string) => number;
   readonly waitingPerTenantMax: number;
   /** Over all tenants: bounds the memory that waiting requests hold. */
@@ -56,12 +56,17 @@ export class QueryGate {
    */
   async enter(tenant: string, signal: AbortSignal, isAdmitted = false): Promise<() => void> {
     signal.throwIfAborted();
-    if (this.#hasPlace(tenant)) {
-      this.#take(tenant);
-    } else {
-      if (!isAdmitted) this.#refuseCrowds(tenant);
-      await this.#wait(tenant, signal);
-    }
+    const leave = this.tryEnter(tenant);
+    if (leave !== undefined) return leave;
+    if (!isAdmitted) this.#refuseCrowds(tenant);
+    await this.#wait(tenant, signal);
+    return () => this.#leave(tenant);
+  }
+
+  /** As `enter`, if there is a place at once. */
+  tryEnter(tenant: string): (() => void) | undefined {
+    if (!this.#hasPlace(tenant)) return undefined;
+    this.#take(tenant);
     return () => this.#leave(tenant);
   }
 
@@ -69,7 +74,7 @@ export class QueryGate {
     const { guestPlaces = 0, placesFor } = this.#options;
     const own = this.#running.get(tenant) ?? 0;
     if (this.#runningCount >= this.#concurrentMax + (own === 0 ? guestPlaces : 0)) return false;
-    return placesFor === undefined || own < placesFor(tenant);
+    return own === 0 || placesFor === undefined || own < placesFor(tenant);
   }
 
   #take(tenant: string): void {

@@ -14,7 +14,8 @@ export class QueryDeadline {
   /** For the text of the error. */
   stage: QueryStage = "query queue";
   readonly #controller = new AbortController();
-  readonly #close: () => void;
+  /** As `close`, but the signal does not abort. */
+  readonly release: () => void;
 
   constructor(timeoutMs: number, client: AbortSignal, clock: Clock) {
     const gone = (): void => {
@@ -29,10 +30,9 @@ export class QueryDeadline {
     };
     client.addEventListener("abort", gone, { once: true });
     const timer = timeoutMs > 0 ? clock.after(timeoutMs, late) : undefined;
-    this.#close = () => {
+    this.release = () => {
       client.removeEventListener("abort", gone);
       timer?.cancel();
-      this.#controller.abort(OVER);
     };
     if (client.aborted) gone();
     else if (timeoutMs <= 0) late();
@@ -61,6 +61,7 @@ export class QueryDeadline {
   }
 
   close(): void {
-    this.#close();
+    this.release();
+    this.#controller.abort(OVER);
   }
 }

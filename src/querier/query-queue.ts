@@ -15,6 +15,8 @@ export interface QueryTurn {
   readonly stats: QueryStats;
   /** A part of a query that was let in before: it waits, but is not refused. */
   readonly isAdmitted?: boolean;
+  /** Nothing of the work can be under way once it has ended, so nobody is told of that. */
+  readonly isOneCall?: boolean;
 }
 
 export interface QueryQueueDependencies {
@@ -38,19 +40,22 @@ export class QueryQueue {
     turn: QueryTurn,
     work: (deadline: QueryDeadline) => Promise<Answer>,
   ): Promise<Answer> {
-    const { client, stats, timeoutMs = Infinity } = turn;
-    const ownMs = Math.min(timeoutMs, this.#options.timeoutMs);
-    const deadline = new QueryDeadline(ownMs, client, this.#deps.clock);
+    const { tenant, client, stats, timeoutMs = Infinity } = turn;
+    const { gate, clock, metrics } = this.#deps;
+    const deadline = new QueryDeadline(Math.min(timeoutMs, this.#options.timeoutMs), client, clock);
+    const atOnce = deadline.signal.aborted ? undefined : gate.tryEnter(tenant);
+    let leave = atOnce;
     try {
-      const leave = await this.#enter(turn, deadline.signal);
-      try {
-        deadline.stage = stats.stage = "query execution";
-        return await work(deadline);
-      } finally {
-        leave();
-      }
+      leave ??= await this.#enter(turn, deadline.signal);
+      deadline.stage = stats.stage = "query execution";
+      const answer = work(deadline);
+      // Only now: meanwhile the question is on its way.
+      if (atOnce !== undefined) metrics.queueDuration.observe({ user: tenant }, 0);
+      return await answer;
     } finally {
-      deadline.close();
+      leave?.();
+      if (turn.isOneCall === true) deadline.release();
+      else deadline.close();
     }
   }
 

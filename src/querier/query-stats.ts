@@ -59,8 +59,20 @@ export function addSourceRead(stats: QueryStats, read: SourceRead): void {
   stats.bucketBytes += read.bucketBytes;
 }
 
+/** Those statistics of a piece that count for its query. */
+export interface PieceCost
+  extends Pick<
+    QueryStats,
+    (typeof SUMMED)[number] | "fromIngesters" | "fromBlocks" | "peakSamples"
+  > {
+  readonly pieces?: number;
+  readonly blocks: Iterable<string>;
+  readonly resolutionsMs: Iterable<number>;
+}
+
 /** Adds what a piece of the query cost. */
-export function addPiece(stats: QueryStats, piece: QueryStats): void {
+export function addPiece(stats: QueryStats, piece: PieceCost): void {
+  stats.pieces += piece.pieces ?? 0;
   for (const name of SUMMED) stats[name] += piece[name];
   for (const part of ["fromIngesters", "fromBlocks"] as const) {
     stats[part].series += piece[part].series;
@@ -83,7 +95,6 @@ const SUMMED = [
   "bucketRequests",
   "bucketBytes",
   "decodedSamples",
-  "pieces",
   "shards",
 ] as const satisfies readonly (keyof QueryStats)[];
 

@@ -26,3 +26,32 @@ test("whoever waits is counted, in whichever of the queues of a process", async 
   await Promise.all(queries);
   assert.doesNotMatch(await length(), /user="a"/);
 });
+
+test("a query that finds a place begins at once, is counted as one that waited is, and gives the place back however it ends", async () => {
+  const registry = new Registry();
+  const gate = new QueryGate({ concurrentMax: 1, waitingPerTenantMax: 10, waitingMax: 10 });
+  const clock = new TestClock();
+  const queue = new QueryQueue(
+    { timeoutMs: 1000 },
+    { gate, clock, metrics: queryQueueMetrics(registry) },
+  );
+  const turn = { tenant: "a", client: new AbortController().signal, stats: newQueryStats() };
+  const signals: AbortSignal[] = [];
+  const both = [false, true].map((isOneCall) =>
+    queue.run({ ...turn, isOneCall }, async ({ signal }) => signals.push(signal)),
+  );
+  assert.equal(signals.length, 1);
+  await Promise.all(both);
+  assert.deepEqual(
+    signals.map(({ aborted }) => aborted),
+    [true, false],
+  );
+  assert.match(await registry.metrics(), /queue_duration_seconds_count\{user="a"\} 2$/m);
+
+  const fail = (): never => assert.fail("it has begun");
+  await assert.rejects(queue.run(turn, fail), /it has begun/);
+  await assert.rejects(queue.run({ ...turn, client: AbortSignal.abort() }, fail), {
+    code: "canceled",
+  });
+  assert.deepEqual([gate.runningCount, clock.timersWaiting], [0, 0]);
+});

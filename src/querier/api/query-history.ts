@@ -3,7 +3,7 @@
  * they were about.
  */
 import { Buffer } from "node:buffer";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import type { Question } from "../query-window.ts";
 
@@ -125,8 +125,7 @@ function addedTo(known: QueryShape | undefined, id: string, last: KnownQuery): Q
 }
 
 function shapeId({ tenant, question }: FinishedQuery): string {
-  const hash = createHash("sha256").update(`${tenant}\n${question.query}`);
-  return hash.digest("base64url").slice(0, 16);
+  return hash("sha256", `${tenant}\n${question.query}`, "base64url").slice(0, 16);
 }
 
 /** A copy: a part of a string keeps the whole of it in memory. */

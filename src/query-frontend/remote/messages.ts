@@ -12,7 +12,7 @@ import type {
   QueryRequest,
   WholeQuery,
 } from "../../querier/query-service.ts";
-import { newQueryStats, type QueryStats } from "../../querier/query-stats.ts";
+import type { PieceCost, QueryStats } from "../../querier/query-stats.ts";
 import type { ReadAnswer } from "../../querier/remote-read/remote-reader.ts";
 import { matcher, parsed, queryShard, stringsOf } from "../../rpc/http/messages.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
@@ -54,9 +54,13 @@ const queryFields = z.strictObject({
   given: z.array(count).optional(),
 } satisfies Record<keyof QueryRequest, z.ZodType>);
 
-const queryRequest = queryFields.refine(
-  ({ startMs, endMs, stepMs }) => stepMs === 0 || (endMs - startMs) / stepMs <= STEPS_MAX,
-  { path: ["stepMs"], error: `more than ${STEPS_MAX} steps` },
+/** Compiled, as its answer is: every query waits for these two checks. */
+const queryRequest = z.compile(
+  queryFields.refine(
+    ({ startMs, endMs, stepMs }) => stepMs === 0 || (endMs - startMs) / stepMs <= STEPS_MAX,
+    { path: ["stepMs"], error: `more than ${STEPS_MAX} steps` },
+  ),
+  { strict: true },
 );
 
 const labelsQuery = z.strictObject({
@@ -115,7 +119,9 @@ const queryStats = z.object({
 
 const TOLD_STATS = queryStats.keyof().options;
 
-const queryPreamble = z.object({ warnings: texts, infos: texts, stats: queryStats });
+const queryPreamble = z.compile(z.object({ warnings: texts, infos: texts, stats: queryStats }), {
+  strict: true,
+});
 const readPreamble = z.object({ format: z.enum(["samples", "chunks"]), stats: queryStats });
 const listNotes = z.object({ truncated: z.boolean(), warnings: texts });
 const listed = listNotes.extend({ items: z.unknown() });
@@ -144,7 +150,10 @@ export function encodeReadRequest(asked: ReadRequest): string {
 /** What the other side expects, whatever else the object has in it. */
 function only({ shape }: z.ZodObject, asked: object): object {
   const known: Record<string, unknown> = {};
-  for (const key of Object.keys(shape)) known[key] = Reflect.get(asked, key);
+  for (const key in asked) {
+    const value: unknown = asked[key as keyof object];
+    if (value !== undefined && Object.hasOwn(shape, key)) known[key] = value;
+  }
   return known;
 }
 
@@ -193,8 +202,7 @@ export function encodeQueryPreamble(
 }
 
 export function decodeQueryPreamble(preamble: Buffer): WithStats<Omit<QueryAnswer, "json">> {
-  const { stats, ...notes } = parsed("answer", queryPreamble, preamble);
-  return { ...notes, stats: ofPlain(stats) };
+  return parsed("answer", queryPreamble, preamble);
 }
 
 export function encodeReadPreamble(
@@ -205,11 +213,10 @@ export function encodeReadPreamble(
 }
 
 export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadAnswer, "format">> {
-  const { stats, format } = parsed("answer", readPreamble, preamble);
-  return { format, stats: ofPlain(stats) };
+  return parsed("answer", readPreamble, preamble);
 }
 
-export type WithStats<Answer> = Answer & { readonly stats: QueryStats };
+export type WithStats<Answer> = Answer & { readonly stats: PieceCost };
 
 export function encodeListed(answer: Listed<string>): string {
   return JSON.stringify(answer);
@@ -233,9 +240,8 @@ export function statsForFailure(stats: QueryStats): Readonly<Record<string, unkn
   return { stats: plain(stats) };
 }
 
-export function statsOfFailure({ data }: OpError): QueryStats | undefined {
-  const result = queryStats.safeParse(data["stats"]);
-  return result.success ? ofPlain(result.data) : undefined;
+export function statsOfFailure({ data }: OpError): PieceCost | undefined {
+  return queryStats.safeParse(data["stats"]).data;
 }
 
 /** Without what is 0 or empty: of a small query that is most of it. */
@@ -248,9 +254,4 @@ function plain(stats: QueryStats): object {
     } else if (value !== 0) told[name] = value;
   }
   return told;
-}
-
-function ofPlain(told: z.infer<typeof queryStats>): QueryStats {
-  const sets = { blocks: new Set(told.blocks), resolutionsMs: new Set(told.resolutionsMs) };
-  return Object.assign(newQueryStats(), told, sets);
 }

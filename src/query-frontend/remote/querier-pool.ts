@@ -69,8 +69,8 @@ export class QuerierPool {
       ...options,
       concurrentMax: this.places,
       guestPlaces: 1,
-      // Also when all have gone: whoever waits is told so.
-      placesFor: (tenant) => Math.max(1, placesOf(this.#shard(tenant))),
+      // A tenant has one also when all have gone: whoever waits is told so.
+      placesFor: (tenant) => placesOf(this.#shard(tenant)),
     });
     this.#gates.push(gate);
     return gate;
@@ -130,20 +130,19 @@ export class QuerierPool {
   }
 
   #choose(tenant: string, tried: ReadonlySet<Querier>): Querier {
-    const [best] = this.#shard(tenant)
-      .flatMap((member) => {
-        const querier = this.#queriers.get(member.instance.id);
-        if (querier === undefined) return [];
-        const load = querier.calls / placesOf([member]);
-        const rank = [
-          Number(tried.has(querier)),
-          Number(this.#isAvoided(querier)),
-          load,
-          querier.turn,
-        ];
-        return [{ querier, rank }];
-      })
-      .sort((left, right) => compareInOrder(left.rank, right.rank));
+    let best: { readonly querier: Querier; readonly rank: readonly number[] } | undefined;
+    for (const member of this.#shard(tenant)) {
+      const querier = this.#queriers.get(member.instance.id);
+      if (querier === undefined) continue;
+      const load = querier.calls / placesOf([member]);
+      const rank = [
+        Number(tried.has(querier)),
+        Number(this.#isAvoided(querier)),
+        load,
+        querier.turn,
+      ];
+      if (best === undefined || compareInOrder(rank, best.rank) < 0) best = { querier, rank };
+    }
     if (best === undefined) throw noQuerier();
     best.querier.turn = ++this.#turns;
     return best.querier;

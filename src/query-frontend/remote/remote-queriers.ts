@@ -49,7 +49,7 @@ export class RemoteQueriers implements QueryService, Pick<RemoteReader, "read"> 
     stats: QueryStats = newQueryStats(),
   ): Promise<QueryAnswer> {
     const isAdmitted = asked.whole !== undefined;
-    const turn = { tenant, client, timeoutMs: asked.timeoutMs, stats, isAdmitted };
+    const turn = { tenant, client, timeoutMs: asked.timeoutMs, stats, isAdmitted, isOneCall: true };
     return this.#ask(turn, (querier, signal) => querier.query(tenant, asked, signal, stats));
   }
 

@@ -73,7 +73,9 @@ export class IncomingStream {
     const json = text === "" ? NO_BODY : Buffer.from(text, "utf8");
     const name = bytes === undefined ? "" : String(json.length);
     const header = messageHeader({ call, code: status, name }, json.length + (bytes?.length ?? 0));
-    this.#outbox.write(header, json, bytes ?? NO_BODY);
+    // Pushes are answered in groups, as their log is written; a query has its stream to itself.
+    if (bytes === undefined) this.#outbox.write(header, json);
+    else this.#outbox.writeNow(header, json, bytes);
   }
 }
 

@@ -2,6 +2,9 @@ import type { IncomingMessage } from "node:http";
 
 export type Socket = IncomingMessage["socket"];
 
+/** So little is sooner copied into one buffer than handed over in parts. */
+const COPIED_MAX_BYTES = 4096;
+
 /** Writes of one turn of the event loop go out together. */
 export class Outbox {
   readonly #socket: Socket;
@@ -23,5 +26,12 @@ export class Outbox {
       });
     }
     for (const part of parts) if (part.length > 0) socket.write(part);
+  }
+
+  /** For a message that no other one will follow in this turn. */
+  writeNow(...parts: readonly Uint8Array[]): void {
+    const sizeBytes = parts.reduce((sum, { length }) => sum + length, 0);
+    if (sizeBytes > COPIED_MAX_BYTES) this.write(...parts);
+    else if (this.#socket.writable) this.#socket.write(Buffer.concat(parts, sizeBytes));
   }
 }

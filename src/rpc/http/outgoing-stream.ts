@@ -165,6 +165,7 @@ class OutgoingStream {
     const call = ++this.#lastCall;
     const header = messageHeader({ call, code: 0, name: tenant }, body.length);
     if (this.#outbox === undefined) this.#waiting.push({ call, header, body });
+    else if (this.#options.isExclusive) this.#outbox.writeNow(header, body);
     else this.#outbox.write(header, body);
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
