@@ -20,6 +20,12 @@ const ROWS = {
   },
   addedInstant: { id: "hop-added-instant", what: "the same of one moment", unit: "ms", budget: 1 },
   addedHour: { id: "hop-added-hour", what: "the same of the last hour", unit: "ms", budget: 1 },
+  addedOffset: {
+    id: "hop-added-offset",
+    what: "the same of the last hour with `offset 1m`",
+    unit: "ms",
+    budget: 1,
+  },
   cpu: { id: "hop-cpu", what: "CPU of the frontend for a query", unit: "ms" },
 } as const;
 
@@ -51,6 +57,10 @@ export const frontendHop: BenchProgram = {
       await cluster.apiOf(process).range("sum(rate(m[5m]))", lastHour);
     });
     table.add(name, ROWS.addedHour, hour.frontendMs - hour.querierMs);
+    const offset = await inTurns(cluster, rounds, async (process) => {
+      await cluster.apiOf(process).range("sum(rate(m[5m] offset 1m))", lastHour);
+    });
+    table.add(name, ROWS.addedOffset, offset.frontendMs - offset.querierMs);
   },
 };
 

@@ -25,21 +25,21 @@ function callsInfo(expr: Expr): boolean {
   return (expr.kind === "call" && expr.name === "info") || inputsOf(expr).some(callsInfo);
 }
 
-/**
- * Whether the query is shorter than a piece, and its last steps cannot be kept, because their samples are newer than `steadyMs`. With an
- * offset or `@` a step may look at anything.
- */
+/** Whether the query is shorter than a piece, and its last steps are later than `steadyMs`. */
 export function isRecent(
-  { query, startMs, endMs }: QueryRequest,
+  { startMs, endMs }: QueryWindow,
   steadyMs: number,
   intervalMs: number,
 ): boolean {
-  return endMs - startMs < intervalMs && endMs > steadyMs && !/offset|@/i.test(query);
+  return endMs - startMs < intervalMs && endMs > steadyMs;
 }
 
-/** Whether less than half of a recent query could be kept. To find out whether that is still right would take as long as the query. */
-export function isMostlyNew({ startMs, endMs }: QueryWindow, steadyMs: number): boolean {
-  return steadyMs - startMs < endMs - steadyMs;
+/**
+ * Whether less than half of a recent query could be kept. To find out whether that is still right would take as long as the query. With an
+ * offset or `@` a step may look at anything.
+ */
+export function isMostlyNew({ query, startMs, endMs }: QueryRequest, steadyMs: number): boolean {
+  return steadyMs - startMs < endMs - steadyMs && !/offset|@/i.test(query);
 }
 
 /** A longer query has longer pieces, so that no setting makes a thousand of them. */

@@ -95,6 +95,21 @@ test("from the second time on a small query goes past the cache, unless the cach
   assert.match(await fixture.registry.metrics(), /cache_skipped_total\{reason="small"\} 1$/m);
 });
 
+test("so does one with an offset or @, which goes by way of the cache at first however short it is", async () => {
+  await using fixture = opened();
+  for (const query of ["m or m offset 50m", "m @ end()"]) {
+    const asked = { ...LAST_HOUR, query, startMs: NOW_MS - 15 * MINUTE_MS };
+    for (const isInPieces of [true, false]) {
+      const stats = newQueryStats();
+      assert.deepEqual(
+        await ask(fixture.frontend, asked, stats),
+        await ask(fixture.querier, asked),
+      );
+      assert.equal(stats.pieces > 0, isInPieces, query);
+    }
+  }
+});
+
 test("a query that keeps to a limit only in pieces is answered each time", async () => {
   await using fixture = opened();
   const expected = await ask(fixture.querier, LAST_HOUR);
