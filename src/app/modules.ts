@@ -289,6 +289,7 @@ export const modules: readonly Module<Parts>[] = [
           blocks: blocksSources(context.machine.clock, parts),
           queries: parts.queryOverview && {
             ...parts.queryOverview,
+            multitenancyEnabled: config.auth.multitenancyEnabled,
             nowMs: () => context.machine.clock.nowMs(),
           },
         }),

@@ -30,6 +30,7 @@ export function fakeQueries(): FakeQueries {
   return {
     active,
     history,
+    multitenancyEnabled: true,
     nowMs: () => nowMs + 1500,
     ask: (tenant, query) => {
       const end = new AbortController();

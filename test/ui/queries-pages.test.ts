@@ -118,6 +118,47 @@ test("what queries cost: by text, by tenant, one by one", async () => {
   assert.equal(json.recent[1].error, "too <b>much</b>");
 });
 
+test("a request that names tenants sees their queries only", async () => {
+  const queries = fakeQueries();
+  for (const [index, tenant] of ["a", "ab", "b", "a|b"].entries()) {
+    queries.ask(tenant, `secret_${index}`);
+    queries.remember(tenant, `secret_${index}`, 1);
+  }
+  const seen = async (
+    url: string,
+    headers: Record<string, string>,
+    source = queries,
+  ): Promise<string> => {
+    const { body } = await pagesOf(source).get(url, headers);
+    return [0, 1, 2, 3].filter((index) => body.includes(`secret_${index}`)).join("");
+  };
+  for (const url of ["/queries", "/queries/statistics"]) {
+    for (const accept of [BROWSER, JSON_ACCEPTED]) {
+      assert.equal(await seen(url, accept), "0123");
+      for (const [named, wanted] of Object.entries({ a: "0", "b|a": "023", "*": "", "": "" })) {
+        assert.equal(
+          await seen(url, { ...accept, "x-scope-orgid": named }),
+          wanted,
+          `${url} as ${named}`,
+        );
+      }
+    }
+  }
+  const asA = { "x-scope-orgid": "a" };
+  assert.equal(await seen("/queries/statistics?tenant=b", asA), "");
+  assert.equal(await seen("/queries", asA, { ...queries, multitenancyEnabled: false }), "0123");
+});
+
+test("a request that names a tenant ends no query of another one", async () => {
+  const queries = fakeQueries();
+  const signal = queries.ask("a", "up");
+  const kill = queries.active.all()[0]?.id ?? "";
+  const killAs = (tenant: string) =>
+    pagesOf(queries).kill({ kill }, { ...JSON_ACCEPTED, "x-scope-orgid": tenant });
+  assert.deepEqual([(await killAs("b")).statusCode, signal.aborted], [404, false]);
+  assert.deepEqual([(await killAs("a")).statusCode, signal.aborted], [200, true]);
+});
+
 test("a query leads to its plan, and to the line that blocks it", async () => {
   const queries = fakeQueries();
   const query = 'sum by (a) (\n  up{b="\\"c\\\\"}\n)';

@@ -15,6 +15,7 @@ import { type Column, sortedTable } from "../sorted-table.ts";
 import type { QueriesPagesSource } from "./queries-source.ts";
 import { queryLink, rangeText } from "./query-texts.ts";
 import { ACTIVE_PATH, queriesTabs } from "./tabs.ts";
+import { visibleTenants } from "./visible-tenants.ts";
 
 const FORM_BYTES_MAX = 64 * 1024;
 
@@ -28,7 +29,7 @@ export function registerActivePage(
 ): void {
   const guard = new FormGuard(formKey);
   app.get(ACTIVE_PATH, (request, reply) => {
-    const queries = source.active.all();
+    const queries = visibleQueries(source, request);
     const nowMs = source.nowMs();
     if (wantsJson(request)) {
       return reply.send({ now: rfc3339(nowMs), queries: queries.map(queryJson) });
@@ -50,8 +51,13 @@ export function registerActivePage(
   );
 }
 
+function visibleQueries(source: QueriesPagesSource, request: FastifyRequest): ActiveQuery[] {
+  const isVisible = visibleTenants(request, source);
+  return source.active.all().filter(({ call }) => isVisible(call.tenant));
+}
+
 /** `POST kill=ID` */
-function kill({ active }: QueriesPagesSource, guard: FormGuard, request: FastifyRequest): string {
+function kill(source: QueriesPagesSource, guard: FormGuard, request: FastifyRequest): string {
   guard.refuseCrossSite(request);
   const parameters = requestParameters(request);
   const id = parameters.get("kill") ?? "";
@@ -62,7 +68,8 @@ function kill({ active }: QueriesPagesSource, guard: FormGuard, request: Fastify
       "the page was out of date; nothing was done: load it again",
     );
   }
-  if (!active.kill(id)) {
+  const isVisible = visibleQueries(source, request).some((query) => query.id === id);
+  if (!isVisible || !source.active.kill(id)) {
     throw new OpError("query-unknown", `no query ${id} is under way here: it is over by now`);
   }
   return id;

@@ -2,5 +2,6 @@ import type { QueryOverview } from "../../querier/api/api-server.ts";
 
 /** Where the pages about queries get what they show. */
 export interface QueriesPagesSource extends QueryOverview {
+  readonly multitenancyEnabled: boolean;
   nowMs(): number;
 }

@@ -8,6 +8,7 @@ import {
   formatBytes,
   formatCount,
   formatElapsed,
+  formatNumberOf,
   formatShare,
   formatTime,
   rfc3339,
@@ -18,6 +19,7 @@ import { type Column, sortedTable } from "../sorted-table.ts";
 import type { QueriesPagesSource } from "./queries-source.ts";
 import { blockingRule, queryLink, rangeText, type ShownQuery } from "./query-texts.ts";
 import { queriesTabs, STATISTICS_PATH } from "./tabs.ts";
+import { visibleTenants } from "./visible-tenants.ts";
 
 /** Of each table; the JSON has all. */
 const ROWS_MAX = 100;
@@ -30,8 +32,9 @@ export function registerStatisticsPage(
   app.get(STATISTICS_PATH, (request, reply) => {
     const parameters = requestParameters(request);
     const tenant = parameters.get("tenant");
+    const isVisible = visibleTenants(request, source);
     const isAsked = (query: { readonly tenant: string }): boolean =>
-      tenant === null || query.tenant === tenant;
+      isVisible(query.tenant) && (tenant === null || query.tenant === tenant);
     const shapes = source.history.shapes().filter(({ last }) => isAsked(last));
     const recent = source.history.recent().filter(isAsked);
     const nowMs = source.nowMs();
@@ -133,7 +136,7 @@ ${
     rowsMax: ROWS_MAX,
     parameters,
   })}</section>
-<p class="soft" data-key="more">Of this process alone: the last ${formatCount(recent.length)} queries, and sums over ${formatCount(shapes.length)} texts. At most ${ROWS_MAX} rows are shown; this address with <code>Accept: application/json</code> has all.</p>`;
+<p class="soft" data-key="more">Of this process alone: the last ${formatNumberOf(recent.length, "query", "queries")}, and sums over ${formatNumberOf(shapes.length, "text", "texts")}. At most ${ROWS_MAX} rows are shown; this address with <code>Accept: application/json</code> has all.</p>`;
 }
 
 interface TenantCost extends Sums {
