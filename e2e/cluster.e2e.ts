@@ -11,7 +11,7 @@
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
-import { Cluster, HEARTBEAT_TIMEOUT_MS } from "./harness/cluster.ts";
+import { Cluster, HEARTBEAT_TIMEOUT_MS, ringOf } from "./harness/cluster.ts";
 import { ClusterReader, ClusterWriter } from "./harness/cluster-writer.ts";
 import { delay, pollUntil } from "./harness/poll.ts";
 import { unlessRoot } from "./harness/requirements.ts";
@@ -104,6 +104,18 @@ test("rolling restart of all ingesters, then of the distributors", async (contex
   }
   context.diagnostic(load.writer.refusalText());
   context.diagnostic(await load.finish());
+});
+
+test("every member knows that an ingester is back when it says that it is ready", async () => {
+  await using cluster = await Cluster.start();
+  // Gossip alone passes somebody by in about one restart of eight.
+  for (const ingester of [1, 2, 3, 4].flatMap(() => cluster.ingesters)) {
+    await ingester.stop();
+    await ingester.start();
+    const rings = await Promise.all(cluster.nodes.map(({ muninn }) => ringOf(muninn)));
+    const states = rings.map((ring) => ring.find(({ id }) => id === ingester.name)?.state);
+    assert.deepEqual(new Set(states), new Set(["ACTIVE"]));
+  }
 });
 
 test("one ingester is frozen", async (context) => {

@@ -46,7 +46,9 @@ export class NodeNetwork implements Network {
   async dial(to: NetworkAddress, timeoutMs: number): Promise<Stream> {
     const socket = connect({ host: to.host, port: to.port, noDelay: true });
     try {
-      await once(socket, "connect", { signal: AbortSignal.timeout(Math.max(1, timeoutMs)) });
+      // What is left of a deadline has a fraction, which Node refuses here.
+      const signal = AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs)));
+      await once(socket, "connect", { signal });
     } catch (error) {
       socket.on("error", () => {});
       socket.destroy();

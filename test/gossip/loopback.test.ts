@@ -129,5 +129,6 @@ test("a stream to nobody is refused, and a name resolves", async () => {
   const listener = await network.listen({ host: "127.0.0.1", port: 0 }, () => {});
   await listener.close();
   await assert.rejects(network.dial(listener.address, 1000), /ECONNREFUSED/);
+  await assert.rejects(network.dial(listener.address, 999.5), /ECONNREFUSED/);
   assert.ok((await network.lookup("localhost")).length > 0);
 });
