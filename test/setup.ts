@@ -4,8 +4,7 @@ import { enableCompileCache } from "node:module";
 // Otherwise each of them strips the types of the whole program and compiles it again.
 enableCompileCache();
 
-/** In CI a change is judged by the same cases as the one before it. Elsewhere each run tries others; a failure prints its seed. */
-if (process.env["CI"] !== undefined) {
-  const { default: fc } = await import("fast-check");
-  fc.configureGlobal({ seed: 20_261_221 });
-}
+// Imported dynamically so that they come from the compile cache.
+const { default: fc } = await import("fast-check");
+const { SEED } = await import("./testkit/seed.ts");
+fc.configureGlobal({ seed: SEED });

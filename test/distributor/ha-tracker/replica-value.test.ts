@@ -14,13 +14,16 @@ import { ProtocolError } from "../../../src/gossip/codec/protocol-error.ts";
 type Value = ElectedReplica | undefined;
 
 /** Few values, so that equal ones and ties come up. */
-const anyReplica: fc.Arbitrary<ElectedReplica> = fc.record({
-  replica: fc.constantFrom("a", "b", "c"),
-  receivedAtMs: fc.nat(4),
-  electedAtMs: fc.nat(4),
-  electedChanges: fc.nat(2),
-  deletedAtMs: fc.nat(2),
-});
+const anyReplica: fc.Arbitrary<ElectedReplica> = fc.record(
+  {
+    replica: fc.constantFrom("a", "b", "c"),
+    receivedAtMs: fc.nat(4),
+    electedAtMs: fc.nat(4),
+    electedChanges: fc.nat(2),
+    deletedAtMs: fc.nat(2),
+  },
+  { noNullPrototype: true },
+);
 const anyValue: fc.Arbitrary<Value> = fc.option(anyReplica, { nil: undefined });
 
 function join(...values: readonly Value[]): Value {
