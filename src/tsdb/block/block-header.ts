@@ -66,11 +66,12 @@ export class BlockHeader {
       },
       signal,
     );
+    places.push(section.end);
     return new BlockHeader({
       source: index,
       toc,
       symbolCount: section.count,
-      symbolPlaces: Float64Array.of(...places, section.end),
+      symbolPlaces: Float64Array.from(places),
       postings: await PostingsTable.open(index, toc, signal),
     });
   }

@@ -162,6 +162,13 @@ export class Block implements SeriesSource {
   /** All batches share one symbol table, that of the block. Deleted samples are not in them. */
   async *batches(): AsyncGenerator<EncodedSeriesSet> {
     const merger = this.#tombstones && new ChunkMerger();
+    for await (const { set, entries } of this.scan()) {
+      yield merger?.merge(set, { clipped: entries.clipped }) ?? set;
+    }
+  }
+
+  /** As `batches`, with chunks as stored: a tombstone only narrows a chunk's time range (`entries.clipped`). */
+  async *scan(): AsyncGenerator<{ set: EncodedSeriesSet; entries: SeriesEntries }> {
     const texts: Texts = await this.header.allTexts();
     const refs = await selectSeries(this, []);
     const { numChunks, numSeries } = this.meta.stats;
@@ -176,7 +183,7 @@ export class Block implements SeriesSource {
         labels: entries.labels,
         labelOffsets: entries.labelOffsets,
       });
-      yield merger?.merge(set, { clipped: entries.clipped }) ?? set;
+      yield { set, entries };
     }
   }
 

@@ -63,7 +63,7 @@ export class ChunkWriter {
       const sizeBytes = buffer.length - begin;
       this.#segmentBytes += sizeBytes;
       if (sizeBytes > this.chunkBytesMax) this.chunkBytesMax = sizeBytes;
-      this.sampleCount += samplesOf(data, offset, encoding);
+      this.sampleCount += chunkSampleCount(set, chunk);
     }
     this.chunkCount += count;
     return refs;
@@ -120,9 +120,11 @@ export class ChunkWriter {
 }
 
 /** All of Prometheus' encodings begin with the number of samples; an aggregate has those of its first part, the count. */
-function samplesOf(data: Uint8Array, offset: number, encoding: number): number {
-  let at = offset;
-  if (encoding === CHUNK_ENCODING.aggregates) {
+export function chunkSampleCount(set: EncodedSeriesSet, chunk: number): number {
+  const { data } = set;
+  if ((set.chunkByteLengths[chunk] as number) < 2) return 0;
+  let at = set.chunkByteOffsets[chunk] as number;
+  if (set.chunkEncodings[chunk] === CHUNK_ENCODING.aggregates) {
     if (data[at] === 0) return 0;
     while ((data[at] as number) >= 128) at++;
     at += 2;

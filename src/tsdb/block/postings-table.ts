@@ -237,7 +237,7 @@ interface Samples {
   readonly postings: number[];
 }
 
-function numberEnd(piece: Uint8Array, at: number): number {
+export function numberEnd(piece: Uint8Array, at: number): number {
   for (let next = at; next < piece.length; next++) {
     if ((piece[next] as number) < 128) return next + 1;
   }

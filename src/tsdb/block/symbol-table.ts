@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { grown } from "./columns.ts";
+import { hashBytes } from "./hash.ts";
 
 /**
  * The texts of a block, in byte order, as they stand in its index (length and bytes of each), with a hash table over them.
@@ -49,7 +50,7 @@ export class SymbolTable {
   find(bytes: Uint8Array, begin: number, end: number): number | undefined {
     if (this.#slots.length === 0) this.#makeSlots();
     const mask = this.#slots.length - 1;
-    for (let slot = hash(bytes, begin, end) & mask; ; slot = (slot + 1) & mask) {
+    for (let slot = hashBytes(bytes, begin, end) & mask; ; slot = (slot + 1) & mask) {
       const found = this.#slots[slot] as number;
       if (found === 0) return undefined;
       if (this.#equals(found - 1, bytes, begin, end)) return found - 1;
@@ -62,7 +63,7 @@ export class SymbolTable {
     const entries = this.#entries.buffer;
     for (let symbol = 0; symbol < this.count; symbol++) {
       const begin = this.#begins[symbol] as number;
-      let slot = hash(entries, begin, this.#ends[symbol] as number) & mask;
+      let slot = hashBytes(entries, begin, this.#ends[symbol] as number) & mask;
       while (slots[slot] !== 0) slot = (slot + 1) & mask;
       slots[slot] = symbol + 1;
     }
@@ -90,13 +91,4 @@ export class SymbolTable {
     if (b === rightEnd) return false;
     return a === leftEnd || (entries[a] as number) < (entries[b] as number);
   }
-}
-
-/** FNV-1a with a last stir, since the table looks at the low bits. */
-function hash(bytes: Uint8Array, begin: number, end: number): number {
-  let value = 0x811c9dc5;
-  for (let at = begin; at < end; at++) {
-    value = Math.imul(value ^ (bytes[at] as number), 0x01000193);
-  }
-  return value ^ (value >>> 15);
 }

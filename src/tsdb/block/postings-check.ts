@@ -1,0 +1,138 @@
+import type { SeriesLabels } from "../../storage/encoded-series.ts";
+import { ByteReader } from "./byte-reader.ts";
+import { grown } from "./columns.ts";
+import { hashBytes, mix32 } from "./hash.ts";
+import { numberEnd } from "./postings-table.ts";
+import { readParts } from "./read-ranges.ts";
+import { scanSection, textEnd } from "./section-scan.ts";
+import type { OpenIndex } from "./select-series.ts";
+
+const EMPTY_TEXT = hashBytes(new Uint8Array(0), 0, 0);
+
+/**
+ * Checks that an index's postings agree with its series entries. Both are sets of (name, value, series ref): the hash of each
+ * triple is added for the entries and subtracted for the postings, which must leave zero.
+ */
+export class PostingsCheck {
+  readonly #block: OpenIndex;
+  #symbolHashes: Int32Array | undefined;
+  readonly #balance = new Int32Array(3);
+
+  constructor(block: OpenIndex) {
+    this.#block = block;
+  }
+
+  /** All batches must share the block's symbol table. */
+  addSeries(set: SeriesLabels, refs: Uint32Array): void {
+    const { labels, labelOffsets } = set;
+    this.#symbolHashes ??= hashSymbols(set);
+    const hashes = this.#symbolHashes;
+    for (let series = 0; series < refs.length; series++) {
+      const ref = refs[series] as number;
+      // The empty pair lists all series.
+      this.#count(hashPair(EMPTY_TEXT, EMPTY_TEXT), ref, 1);
+      const end = 2 * (labelOffsets[series + 1] as number);
+      for (let at = 2 * (labelOffsets[series] as number); at < end; at += 2) {
+        const name = hashes[labels[at] as number] as number;
+        this.#count(hashPair(name, hashes[labels[at + 1] as number] as number), ref, 1);
+      }
+    }
+  }
+
+  /** Call once, after all series. Throws a CorruptionError if they disagree. */
+  async finish(): Promise<void> {
+    const { index, header } = this.#block;
+    const { pairs, offsets, count } = await readOffsetTable(this.#block);
+    const ranges = { begins: offsets, ends: offsets.subarray(1), count };
+    await readParts(index, ranges, ({ bytes, begin, from, to }) => {
+      const reader = new ByteReader(bytes, index.name, begin);
+      for (let i = from; i < to; i++) {
+        reader.at = (offsets[i] as number) - begin;
+        this.#subtractList(reader, pairs[i] as number);
+      }
+    });
+    if (this.#balance.some((word) => word !== 0)) {
+      new ByteReader(new Uint8Array(0), index.name, header.toc.postings).fail(
+        "the postings do not agree with the labels of the series",
+      );
+    }
+  }
+
+  #subtractList(reader: ByteReader, pair: number): void {
+    const length = reader.uint32();
+    const begin = reader.at;
+    const count = reader.uint32();
+    if (length !== 4 + 4 * count) reader.fail("the number of postings is wrong", begin);
+    let last = -1;
+    for (let i = 0; i < count; i++) {
+      const ref = reader.uint32();
+      if (ref <= last) reader.fail("postings do not ascend");
+      last = ref;
+      this.#count(pair, ref, -1);
+    }
+    reader.checksum(begin, "postings");
+  }
+
+  #count(pair: number, ref: number, sign: 1 | -1): void {
+    const balance = this.#balance;
+    const hash = mix32(pair ^ mix32(ref));
+    balance[0] = (balance[0] as number) + sign;
+    balance[1] = (balance[1] as number) + sign * hash;
+    balance[2] = (balance[2] as number) + sign * mix32(hash ^ ref);
+  }
+}
+
+/** The hash of each label pair and the offset of its postings, with one more offset for the end. */
+async function readOffsetTable({ index, header: { toc } }: OpenIndex) {
+  let pairs = new Uint32Array(1024);
+  let offsets = new Float64Array(1024);
+  let count = 0;
+  let last: readonly [name: Uint8Array, value: Uint8Array] | undefined;
+  await scanSection(
+    index,
+    { sectionAt: toc.postingsOffsets, endMax: toc.toc, what: "the postings offset table" },
+    (piece, at, pieceAt) => {
+      const nameEnd = textEnd(piece, at + 1);
+      const valueEnd = nameEnd < 0 ? -1 : textEnd(piece, nameEnd);
+      if (valueEnd < 0 || numberEnd(piece, valueEnd) < 0) return -1;
+      const reader = new ByteReader(piece, index.name, pieceAt);
+      reader.at = at + 1;
+      const name = reader.take(reader.uvarint());
+      const value = reader.take(reader.uvarint());
+      // Queries find a pair by binary search.
+      if (last !== undefined && (compare(last[0], name) || compare(last[1], value)) >= 0) {
+        reader.fail("label pairs are not in order", at);
+      }
+      last = [name, value];
+      if (count + 1 === pairs.length) {
+        pairs = grown(pairs);
+        offsets = grown(offsets);
+      }
+      pairs[count] = hashPair(hashBytes(name, 0, name.length), hashBytes(value, 0, value.length));
+      offsets[count++] = reader.uvarint();
+      return reader.at;
+    },
+  );
+  offsets[count] = toc.labelOffsets;
+  return { pairs, offsets, count };
+}
+
+function compare(left: Uint8Array, right: Uint8Array): number {
+  const length = Math.min(left.length, right.length);
+  for (let i = 0; i < length; i++) {
+    if (left[i] !== right[i]) return (left[i] as number) - (right[i] as number);
+  }
+  return left.length - right.length;
+}
+
+function hashSymbols({ symbolBytes, symbolOffsets }: SeriesLabels): Int32Array {
+  const hashes = new Int32Array(symbolOffsets.length - 1);
+  for (let i = 0; i < hashes.length; i++) {
+    hashes[i] = hashBytes(symbolBytes, symbolOffsets[i] as number, symbolOffsets[i + 1] as number);
+  }
+  return hashes;
+}
+
+function hashPair(name: number, value: number): number {
+  return mix32(mix32(name) ^ value);
+}
