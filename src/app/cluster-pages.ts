@@ -1,5 +1,6 @@
 /** What the pages of a cluster show, from the parts that this process has. */
 import { createHmac } from "node:crypto";
+import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { addressText } from "../base/network.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
@@ -83,7 +84,7 @@ function oldestNewsMs(rings: Rings): number | undefined {
     .flatMap((ring) => ring.status().instances)
     .filter(({ isAlive }) => isAlive)
     .map(({ heartbeatAgeMs }) => heartbeatAgeMs);
-  return ages.length === 0 ? undefined : Math.max(...ages);
+  return ages.length === 0 ? undefined : maxOf(ages);
 }
 
 function memberView(member: GossipMember, nowMs: number): MemberView {

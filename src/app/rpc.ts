@@ -3,6 +3,7 @@
  * alone has neither.
  */
 
+import { pushAll } from "../base/arrays.ts";
 import { must } from "../base/assert.ts";
 import type { NetworkAddress } from "../base/network.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
@@ -61,17 +62,17 @@ export class Rpc {
   serveIngester(ingester: IngesterClient, lifeMs: () => number | undefined): void {
     const { config, machine } = this.#context;
     this.#local = { id: instanceId("ingester", config, machine.hostName), ingester, lifeMs };
-    this.#routes.push(...ingesterRoutes(ingester));
+    pushAll(this.#routes, ingesterRoutes(ingester));
   }
 
   /** Before `start`. */
   serveStoreGateway(gateway: StoreGatewayClient): void {
-    this.#routes.push(...storeGatewayRoutes(gateway));
+    pushAll(this.#routes, storeGatewayRoutes(gateway));
   }
 
   /** Before `start`. */
   serveQueries({ routes }: ServedQueries): void {
-    this.#routes.push(...routes);
+    pushAll(this.#routes, routes);
   }
 
   /** For members whose clients are not kept here. */

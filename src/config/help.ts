@@ -1,4 +1,5 @@
 /** The texts of -help and -help-all. */
+import { pushAll } from "../base/arrays.ts";
 import { commandFlags } from "./flags.ts";
 import { type Option, placeholderOf, shownDefault } from "./option.ts";
 import { type PlacedOption, placedOptions } from "./schema.ts";
@@ -42,7 +43,7 @@ export function helpText(all: boolean): string {
     "",
     "Command",
   ];
-  for (const { name, value, doc } of commandFlags) parts.push(...flagLines(name, value, doc));
+  for (const { name, value, doc } of commandFlags) pushAll(parts, flagLines(name, value, doc));
   for (const [section, title] of sectionTitles) {
     const options = placedOptions
       .filter((placed) => sectionOf(placed) === section)
@@ -51,7 +52,7 @@ export function helpText(all: boolean): string {
     if (options.length === 0) continue;
     parts.push("", title);
     for (const option of options) {
-      parts.push(...flagLines(option.flag as string, placeholderOf(option), textOf(option)));
+      pushAll(parts, flagLines(option.flag as string, placeholderOf(option), textOf(option)));
     }
   }
   if (!all) parts.push("", "All flags: muninn -help-all. All keys: docs/configuration.md.");

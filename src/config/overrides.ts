@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import type { Registry } from "prom-client";
 import { stringify } from "yaml";
+import { pushAll } from "../base/arrays.ts";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
@@ -144,7 +145,10 @@ export class Overrides implements LimitsSource {
       lines.push(`in force since: ${new Date(loadedAtMs).toISOString()}`);
     if (errors.length > 0) {
       lines.push("the last reading failed, what follows is from the one before:");
-      lines.push(...errors.flatMap((error) => error.split("\n")).map((error) => `  ${error}`));
+      pushAll(
+        lines,
+        errors.flatMap((error) => error.split("\n")).map((error) => `  ${error}`),
+      );
     }
     return lines.map((line) => `# ${line}\n`).join("");
   }

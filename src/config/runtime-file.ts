@@ -8,6 +8,7 @@
  *     ingester_limits: { <instance limit>: <value> }
  */
 import { isMap, type Node } from "yaml";
+import { pushAll } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
 import { limitFaults } from "./checks.ts";
 import { closest, type KeyTable, keysUnder } from "./key-table.ts";
@@ -76,7 +77,7 @@ class RuntimeReader {
         file.problem(keyNode, `${key}: unknown key${hint}`);
       }
     }
-    this.#errors.push(...file.problems);
+    pushAll(this.#errors, file.problems);
   }
 
   #readTenants(file: YamlFile, value: Node | null): void {

@@ -15,6 +15,7 @@ import {
   type Scalar,
   type YAMLMap,
 } from "yaml";
+import { pushAll } from "../base/arrays.ts";
 
 const DEPTH_MAX = 32;
 
@@ -78,7 +79,7 @@ export class YamlFile {
       const keyNode = pair.key as Node;
       const key = isScalar(keyNode) ? scalarText(keyNode) : String(keyNode);
       const value = this.resolve(pair.value);
-      if (key === "<<") merged.push(...this.#mapsOf(value));
+      if (key === "<<") pushAll(merged, this.#mapsOf(value));
       else found.set(key, { key, keyNode, value });
     }
     if (merged.length > 0 && depth >= DEPTH_MAX) {

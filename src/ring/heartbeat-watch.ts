@@ -12,6 +12,7 @@
  *
  * `nowMs` must not jump: take the wall clock at the start plus the monotonic time since.
  */
+import { minOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "./descriptor.ts";
 
 /** Times the heartbeat period this must stay below the timeout, for after a jump of its clock backwards an instance is that much silent. */
@@ -42,7 +43,7 @@ export class HeartbeatWatch {
   silenceMs(id: string, nowMs: number): number {
     const watched = this.#watched.get(id);
     if (watched === undefined) return Number.POSITIVE_INFINITY;
-    return Math.max(0, nowMs - watched.heartbeatMs - Math.min(...watched.delaysMs));
+    return Math.max(0, nowMs - watched.heartbeatMs - minOf(watched.delaysMs));
   }
 
   /** How long we have waited for news of it ourselves: 0 when it is seen first, whatever its heartbeat says. */

@@ -9,6 +9,7 @@
  * what it held is past the look-back, a sample may be on minSuccess − 1 of the others only: so all of them are waited
  * for. If then others are missing too, the answer says that it may be incomplete.
  */
+import { maxOf } from "../base/arrays.ts";
 import {
   answersReads,
   describeMembers,
@@ -120,7 +121,7 @@ export class ReadQuorum {
     const gone = new Set(lost.map((instance) => (this.#byZone ? instance.zone : instance.id)));
     const away = new Set([...this.#missing, ...this.#failed]);
     if (gone.union(away).size <= tolerated) return undefined;
-    const atMs = Math.max(...lost.map(({ lostDataAtMs }) => lostDataAtMs));
+    const atMs = maxOf(lost.map(({ lostDataAtMs }) => lostDataAtMs));
     const absent = away.size === 0 ? "" : `, and there is no answer from ${[...away].join(", ")}`;
     return `samples from before ${new Date(atMs).toISOString()} may be missing: ${lost.map(({ id }) => id).join(", ")} left the ring or lost the disk with what was stored there${absent}`;
   }

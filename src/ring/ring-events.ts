@@ -1,4 +1,5 @@
 /** What a person would say about the difference between two views: one line for each change. */
+import { pushAll } from "../base/arrays.ts";
 import { type Member, type RingView, shownState } from "./ring-view.ts";
 
 export function ringEvents(before: RingView, after: RingView): string[] {
@@ -9,7 +10,7 @@ export function ringEvents(before: RingView, after: RingView): string[] {
     const earlier = old.get(id);
     if (earlier === undefined) {
       texts.push(`${id} (${member.instance.address}) is new in the ring: ${shownState(member)}`);
-    } else texts.push(...changesOf(earlier, member));
+    } else pushAll(texts, changesOf(earlier, member));
   }
   for (const [id, { instance }] of old) {
     if (!now.has(id)) texts.push(`${id} (${instance.address}) left the ring`);

@@ -2,6 +2,7 @@
  * The ring as an ingester last knew it, on its disk (docs/formats/ring.md). When all processes were down, nobody else can tell
  * those that start who belongs to the cluster, and that one which comes back empty has lost its data.
  */
+import { maxOf } from "../base/arrays.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -46,7 +47,7 @@ export class RingMemory {
     const { store, clock } = this.#deps;
     const { key, ageMsMax } = this.#options;
     const ring = await this.#read();
-    const lastMs = Math.max(0, ...[...ring.values()].map(({ heartbeatMs }) => heartbeatMs));
+    const lastMs = Math.max(0, maxOf([...ring.values()].map(({ heartbeatMs }) => heartbeatMs)));
     if (lastMs > clock.nowMs() - ageMsMax) store.update(key, RING_VALUE, () => ring);
     this.#written = ring;
     this.#watch = store.watchKey(key, RING_VALUE, () => this.#keep());

@@ -8,6 +8,7 @@
  * **Reads** look back: who is in the shard now only because others came, went read-only or came back within the lookback is
  * not counted, so all that were in the shard at some time since then are there, as long as they are in the ring.
  */
+import { minOf } from "../base/arrays.ts";
 import { hashText } from "./hash-text.ts";
 import { compareText } from "./instance.ts";
 import type { Member, RingView } from "./ring-view.ts";
@@ -31,8 +32,7 @@ export function shuffleShard(view: RingView, request: ShardRequest): Shard {
   const sinceMs = lookBack === undefined ? undefined : lookBack.nowMs - lookBack.lookBackMs;
   const candidates = view.members.filter((member) => mayBeIn(member, sinceMs));
   const changesMs = view.members.map(({ instance }) => changeAfter(instance, sinceMs));
-  const validUntilMs =
-    Math.min(...changesMs, Number.POSITIVE_INFINITY) + (lookBack?.lookBackMs ?? 0);
+  const validUntilMs = minOf(changesMs) + (lookBack?.lookBackMs ?? 0);
   if (size <= 0) return { members: candidates, validUntilMs };
   const wanted = Math.max(size, view.options.replicationFactor);
   const perZone = Math.ceil(wanted / Math.max(zoneCount(view, sinceMs), 1));
@@ -102,5 +102,5 @@ function changeAfter(
 ): number {
   if (sinceMs === undefined) return Number.POSITIVE_INFINITY;
   const changes = [registeredAtMs, readOnlyUpdatedAtMs].filter((atMs) => atMs >= sinceMs);
-  return Math.min(...changes, Number.POSITIVE_INFINITY);
+  return minOf(changes);
 }

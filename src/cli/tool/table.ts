@@ -1,4 +1,5 @@
 /** Text tables for terminals. What comes from a server is made harmless: no control characters reach the terminal. */
+import { maxOf } from "../../base/arrays.ts";
 
 export interface Column {
   readonly title: string;
@@ -10,7 +11,7 @@ export function tableLines(
   rows: readonly (readonly string[])[],
 ): string[] {
   const all = [columns.map(({ title }) => title), ...rows.map((row) => row.map(harmless))];
-  const widths = columns.map((_, at) => Math.max(...all.map((row) => (row[at] ?? "").length)));
+  const widths = columns.map((_, at) => maxOf(all.map((row) => (row[at] ?? "").length)));
   return all.map((row) =>
     row
       .map((text, at) => {

@@ -2,6 +2,7 @@
  * IP addresses as text and as the 4 or 16 bytes that the protocol carries. Text is canonical (RFC 5952), so equal
  * addresses are equal strings; IPv4 inside IPv6 is IPv4, as in Go.
  */
+import { pushAll } from "../../base/arrays.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 /** No bytes are no address: "". */
@@ -73,7 +74,7 @@ function tryGroups(text: string): number[] | undefined {
     if (index === parts.length - 1 && part.includes(".")) {
       const ipv4 = tryIpv4(part);
       if (ipv4 === undefined) return undefined;
-      bytes.push(...ipv4);
+      pushAll(bytes, ipv4);
     } else if (/^[0-9a-f]{1,4}$/i.test(part)) {
       const group = Number.parseInt(part, 16);
       bytes.push(group >> 8, group & 255);

@@ -10,7 +10,6 @@
  * A value may be a part of what its sender knows: the receiver merges it.
  */
 
-import { concatBytes } from "../../base/concat-bytes.ts";
 import { encodeText } from "../../base/short-text.ts";
 import { ByteReader } from "../codec/byte-reader.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";
@@ -50,7 +49,7 @@ function writeSized(writer: ByteWriter, bytes: Uint8Array): void {
 /** Several messages as one. */
 export function joinMessages(messages: readonly Uint8Array[]): Uint8Array {
   const bodies = messages.map((message) => message.subarray(HEADER_BYTES));
-  return concatBytes(Uint8Array.of(MAGIC, VERSION), ...bodies);
+  return new Uint8Array(Buffer.concat([Uint8Array.of(MAGIC, VERSION), ...bodies]));
 }
 
 /** Throws a ProtocolError at the first fault; pairs before it have been given. Values are views. */

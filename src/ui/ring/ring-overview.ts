@@ -1,4 +1,5 @@
 /** The ring at a glance: the drawing, and beside it figures, states, zones and what changed of late. */
+import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Loss } from "../../ring/impact.ts";
 import type { RingStatus, ZoneStatus } from "../../ring/status.ts";
 import { formatShare, formatTime } from "../format.ts";
@@ -59,8 +60,8 @@ function figures(source: RingPageSource, status: RingStatus): Html {
 }
 
 function spread(shares: readonly number[]): string {
-  const least = formatShare(Math.min(...shares));
-  const most = formatShare(Math.max(...shares));
+  const least = formatShare(minOf(shares));
+  const most = formatShare(maxOf(shares));
   return least === most ? least : `${least} to ${most}`;
 }
 

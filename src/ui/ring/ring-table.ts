@@ -1,3 +1,4 @@
+import { maxOf } from "../../base/arrays.ts";
 import type { RingStatus } from "../../ring/status.ts";
 import { formatCount, formatDuration, formatShare, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
@@ -58,7 +59,7 @@ function columnsOf(status: RingStatus, parameters: URLSearchParams): Column<Numb
       cell: ({ instance }) =>
         html`<span title="${formatTime(instance.heartbeatMs)} by its own clock"${instance.isAlive ? undefined : html` class="bad"`}>${formatDuration(instance.heartbeatAgeMs)} ago</span>`,
     },
-    ...(hasTokens ? shareColumns(Math.max(...instances.map(({ owned }) => owned))) : []),
+    ...(hasTokens ? shareColumns(maxOf(instances.map(({ owned }) => owned))) : []),
     {
       key: "address",
       title: "Address",

@@ -1,4 +1,5 @@
 /** `muninn tool ring list`: every instance in a row. `status`: whether the ring is well, in some lines. */
+import { pushAll } from "../../../base/arrays.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { age, type Column, percent, some, tableLines } from "../table.ts";
 import { quorumLines } from "./quorum-text.ts";
@@ -104,7 +105,7 @@ function summaryLines(page: RingPage): string[] {
   }
   const silent = instances.filter(({ isAlive }) => !isAlive);
   if (silent.length > 0) lines.push(`unhealthy: ${some(silent.map(({ id }) => id))}`);
-  if (page.quorum !== undefined) lines.push(...quorumLines(page.quorum));
+  if (page.quorum !== undefined) pushAll(lines, quorumLines(page.quorum));
   return lines;
 }
 

@@ -1,4 +1,5 @@
 /** `muninn tool ring verify`: status 1 and the reasons if something is wrong. Every member that is named is asked. */
+import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless } from "../table.ts";
@@ -26,7 +27,7 @@ export async function verify(
     );
   }
   const found = findingsOf(first.page);
-  problems.push(...found.problems, ...disagreements(views));
+  pushAll(problems, [...found.problems, ...disagreements(views)]);
   if (json) {
     out(JSON.stringify({ ring, ok: problems.length === 0, problems, notes: found.notes }, null, 2));
   } else {
