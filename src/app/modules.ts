@@ -4,6 +4,7 @@
  * while the ingester replays, and `traffic` is last: it lets pushes and queries in once everything runs, and
  * on the way out it is first: no new work, then the work under way, then the parts below.
  */
+import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
 import { flagTexts, limitsTree, printConfig } from "../config/print.ts";
@@ -92,6 +93,11 @@ export const modules: readonly Module<Parts>[] = [
   })),
 
   ...bucketModules,
+
+  module("deletedTenants", ["bucket"], ({ machine }, { bucket }) => {
+    const part = new DeletedTenants({ ...machine, bucket: bucket.bucketFor("deleted-tenants") });
+    return { part, start: () => part.start(), stop: async () => part.stop() };
+  }),
 
   module("cluster", [], (context) => {
     const part = new Cluster(context, [RING_VALUE, REPLICA_VALUE]);

@@ -1,5 +1,6 @@
 /** What the program is made of: a name for each module (modules.ts) and what it gives to those that need it. */
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../blocks/deletions/known-deletions.ts";
 import type { CompactorComponent } from "../compactor/component.ts";
 import type { Overrides } from "../config/overrides.ts";
@@ -29,6 +30,7 @@ export interface Parts {
   readonly bucket: ObjectStorage;
   /** What each tenant has in the bucket, for queriers and store-gateways of this process. */
   readonly bucketIndexes: BucketIndexes;
+  readonly deletedTenants: DeletedTenants;
   readonly caches: Caches;
   readonly http: HttpServer;
   readonly gate: TrafficGate;

@@ -1,0 +1,119 @@
+/**
+ * Which tenants were deleted, and when (docs/formats/deleted-tenants.md). A tenant's deletion mark is not enough for that:
+ * watching it costs one request per tenant, and it may be gone before a stopped ingester comes back.
+ */
+import { type Clock, every, type Timer } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import { SharedWork } from "../base/shared-work.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import { tenantDeletionMark } from "./layout.ts";
+
+const PREFIX = "__mimir_cluster/muninn-deleted-tenants/";
+const REFRESH_PERIOD_MS = 5_000;
+/** A slow bucket delays a start or an upload by no more than this. */
+const REFRESH_WAIT_MS = 2_000;
+
+export interface DeletedTenantsDependencies {
+  readonly bucket: Bucket;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class DeletedTenants {
+  readonly #deps: DeletedTenantsDependencies;
+  readonly #latest = new Map<string, { readonly atMs: number; isFinished: boolean }>();
+  readonly #markChecks = new SharedWork<boolean>();
+  readonly #listeners: (() => Promise<void>)[] = [];
+  readonly #stopped = new AbortController();
+  #listing: Promise<void> | undefined;
+  #lastListing: "none" | "succeeded" | "failed" = "none";
+  #timer: Timer | undefined;
+
+  constructor(deps: DeletedTenantsDependencies) {
+    this.#deps = deps;
+  }
+
+  async start(): Promise<void> {
+    await this.refresh();
+    this.#timer = every(this.#deps.clock, REFRESH_PERIOD_MS, () => this.refresh());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#stopped.abort();
+  }
+
+  /** False while the bucket cannot be listed: deletions may be missing. */
+  get isCurrent(): boolean {
+    return this.#lastListing === "succeeded";
+  }
+
+  /** When the tenant's latest deletion was requested, finished or not. */
+  deletedAtMs(tenant: string): number | undefined {
+    return this.#latest.get(tenant)?.atMs;
+  }
+
+  /** Whether the compactor still deletes whatever the tenant uploads. Asks the bucket only during a deletion. */
+  async isDeleting(tenant: string): Promise<boolean> {
+    const deletion = this.#latest.get(tenant);
+    if (deletion === undefined || deletion.isFinished) return false;
+    const key = `${tenant}@${deletion.atMs}`;
+    return await this.#markChecks.get(key, this.#stopped.signal, async (signal) => {
+      const mark = await this.#deps.bucket.attributes(tenantDeletionMark(tenant), signal);
+      deletion.isFinished = mark === undefined;
+      return !deletion.isFinished;
+    });
+  }
+
+  /** `listener` runs after each listing and each `record`. */
+  onRefresh(listener: () => Promise<void>): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Announces a deletion whose mark is already in the bucket. Idempotent. */
+  async record(tenant: string, requestedAtMs: number): Promise<void> {
+    const atMs = Math.max(0, Math.floor(requestedAtMs));
+    if (atMs > (this.deletedAtMs(tenant) ?? -1)) {
+      await this.#deps.bucket.put(`${PREFIX}${tenant}@${atMs}`, new Uint8Array(0));
+      this.#learn(tenant, atMs);
+    }
+    await this.#notify();
+  }
+
+  /** Never rejects: while the bucket is down, the last listing holds. */
+  async refresh(): Promise<void> {
+    this.#listing ??= this.#list().finally(() => {
+      this.#listing = undefined;
+    });
+    const waited = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(REFRESH_WAIT_MS, waited.resolve);
+    await Promise.race([this.#listing, waited.promise]);
+    timer.cancel();
+  }
+
+  async #list(): Promise<void> {
+    const { signal } = this.#stopped;
+    try {
+      for await (const { key } of this.#deps.bucket.list(PREFIX, { signal })) {
+        const [, tenant, atMs] = /^(.+)@(\d+)$/.exec(key.slice(PREFIX.length)) ?? [];
+        if (tenant !== undefined) this.#learn(tenant, Number(atMs));
+      }
+      await this.#notify();
+      this.#lastListing = "succeeded";
+    } catch (err) {
+      if (this.#lastListing !== "failed" && !signal.aborted) {
+        this.#deps.logger.warn({ err }, "cannot check the bucket for deleted tenants");
+      }
+      this.#lastListing = "failed";
+    }
+  }
+
+  #learn(tenant: string, atMs: number): void {
+    if (atMs <= (this.deletedAtMs(tenant) ?? -1)) return;
+    this.#latest.set(tenant, { atMs, isFinished: false });
+  }
+
+  async #notify(): Promise<void> {
+    await Promise.all(this.#listeners.map((listener) => listener()));
+  }
+}
