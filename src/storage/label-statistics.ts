@@ -1,4 +1,5 @@
 /** How many series have which labels: what ingesters know of the series that they hold, and how several say it together. */
+import { maxOf, minOf } from "../base/arrays.ts";
 import { Pace } from "../base/pace.ts";
 import type { Matcher } from "../model/matchers.ts";
 
@@ -85,8 +86,8 @@ export async function mergeLabelStatistics(
   return {
     seriesCount: shared(answers, copies, ({ seriesCount }) => seriesCount),
     chunkCount: shared(answers, copies, ({ chunkCount }) => chunkCount),
-    minTimeMs: minTimes.length === 0 ? null : Math.min(...minTimes),
-    maxTimeMs: maxTimes.length === 0 ? null : Math.max(...maxTimes),
+    minTimeMs: minTimes.length === 0 ? null : minOf(minTimes),
+    maxTimeMs: maxTimes.length === 0 ? null : maxOf(maxTimes),
     labels,
   };
 }

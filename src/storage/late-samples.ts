@@ -1,3 +1,4 @@
+import { maxOf } from "../base/arrays.ts";
 /**
  * Samples that came when answers about their time could be kept already. Whoever keeps answers asks for these first, and so never gives one
  * that a late sample has made wrong.
@@ -25,7 +26,7 @@ export function mergeLateSamples(all: readonly LateSamples[]): LateSamples {
     changes.set(startMs, Math.max(changedAtMs, changes.get(startMs) ?? changedAtMs));
   }
   return {
-    knownSinceMs: Math.max(Number.NEGATIVE_INFINITY, ...all.map((one) => one.knownSinceMs)),
+    knownSinceMs: Math.max(Number.NEGATIVE_INFINITY, maxOf(all.map((one) => one.knownSinceMs))),
     hours: lateHours(changes),
   };
 }

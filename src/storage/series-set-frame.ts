@@ -285,27 +285,15 @@ function symbolFault(labels: Uint32Array, symbolCount: number): string | undefin
   return undefined;
 }
 
-/** What is read, or passed over, by whoever decodes. */
-const BIT_STREAMS: ReadonlySet<number> = new Set([
-  CHUNK_ENCODING.xor,
-  CHUNK_ENCODING.histogram,
-  CHUNK_ENCODING.floatHistogram,
-  CHUNK_ENCODING.windows,
-]);
-
 function chunksFault(set: EncodedSeriesSet, chunkCount: number): string | undefined {
   const dataBytes = set.data.length;
   for (let chunk = 0; chunk < chunkCount; chunk++) {
     const lengthBytes = set.chunkByteLengths[chunk] as number;
     const end = (set.chunkByteOffsets[chunk] as number) + lengthBytes;
     if (end > dataBytes) return `chunk ${chunk} ends at byte ${end} of ${dataBytes}`;
-    const encoding = set.chunkEncodings[chunk] as number;
-    if (encoding === CHUNK_ENCODING.raw) {
-      if (lengthBytes % RAW_SAMPLE_BYTES !== 0) {
-        return `chunk ${chunk} of raw samples has ${lengthBytes} bytes`;
-      }
-    } else if (!BIT_STREAMS.has(encoding)) {
-      return `chunk ${chunk} has encoding ${encoding}, which this program does not read`;
+    // Unknown encodings pass, so that the query can name them.
+    if (set.chunkEncodings[chunk] === CHUNK_ENCODING.raw && lengthBytes % RAW_SAMPLE_BYTES !== 0) {
+      return `chunk ${chunk} of raw samples has ${lengthBytes} bytes`;
     }
     // Written so that NaN is a fault.
     if (!((set.chunkMinTimesMs[chunk] as number) <= (set.chunkMaxTimesMs[chunk] as number))) {

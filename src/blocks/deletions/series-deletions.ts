@@ -4,6 +4,7 @@
  * blocks again without it, and then take the entry out.
  */
 import { z } from "zod";
+import { maxOf } from "../../base/arrays.ts";
 import { CorruptionError, errorMessage } from "../../base/errors.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
 import { isUlid } from "../layout.ts";
@@ -99,7 +100,7 @@ export function decodeDeletions(bytes: Uint8Array, file: string): DeletionList {
 
 /** `beforeMs`: of those that are not in the list any more. */
 export function lastOf(deletions: readonly SeriesDeletion[], beforeMs: number): number {
-  return Math.max(beforeMs, ...deletions.map(({ requestedAtMs }) => requestedAtMs));
+  return Math.max(beforeMs, maxOf(deletions.map(({ requestedAtMs }) => requestedAtMs)));
 }
 
 function checksum(rows: unknown, lastRequestedAtMs: number): string {

@@ -20,7 +20,7 @@ import { editsOf, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import type { Job } from "../plan/job.ts";
 import { blockSizeBytes, downloadBlock } from "./download-block.ts";
 import { describeOutputs } from "./outputs.ts";
-import { errorCode, type Task, type TaskAnswer } from "./task.ts";
+import { errorCode, type Task, type TaskFailure } from "./task.ts";
 import type { Workshop } from "./workshop.ts";
 
 export interface JobRunnerDependencies {
@@ -37,7 +37,7 @@ export type JobOutcome =
   | { readonly kind: "outdated" }
   | { readonly kind: "disk-full"; readonly message: string }
   | { readonly kind: "damaged"; readonly ulid: string; readonly message: string }
-  | { readonly kind: "failed"; readonly code: string; readonly message: string };
+  | ({ readonly kind: "failed" } & Pick<TaskFailure, "code" | "message" | "unsupported">);
 
 export class JobRunner {
   readonly #directory: string;
@@ -164,8 +164,9 @@ async function damageOf(download: () => Promise<void>): Promise<string | undefin
   }
 }
 
-function outcomeOfTask(answer: Extract<TaskAnswer, { ok: false }>): JobOutcome {
-  const { code, message, damaged } = answer;
+function outcomeOfTask(answer: TaskFailure): JobOutcome {
+  const { code, message, damaged, unsupported } = answer;
+  if (unsupported !== undefined) return { kind: "failed", code, message, unsupported };
   if (damaged !== undefined) return { kind: "damaged", ulid: damaged, message };
   return code === "ENOSPC" ? { kind: "disk-full", message } : { kind: "failed", code, message };
 }

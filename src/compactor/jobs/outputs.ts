@@ -1,3 +1,4 @@
+import { maxOf } from "../../base/arrays.ts";
 import { compactedSource } from "../../blocks/block-source.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
@@ -23,7 +24,7 @@ export function describeOutputs(
   const hints = isCopy(job) ? (first.compaction.hints ?? []) : hintsAfter(blocks, edits.ids);
   const compaction = {
     // A downsampled block stands beside its source; others come after it.
-    level: Math.max(...blocks.map((block) => block.compaction.level)) + (isCopy(job) ? 0 : 1),
+    level: maxOf(blocks.map((block) => block.compaction.level)) + (isCopy(job) ? 0 : 1),
     sources: [...new Set(blocks.flatMap((block) => block.compaction.sources))].sort(),
     parents: blocks.map(({ ulid, ...block }) => ({
       ulid,

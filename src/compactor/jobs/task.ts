@@ -42,6 +42,8 @@ export interface TaskFailure {
   readonly message: string;
   /** ULID of the input that cannot be read. */
   readonly damaged?: string;
+  /** ULIDs of the inputs with opaque chunks that the job would have to decode. */
+  readonly unsupported?: readonly string[];
 }
 
 /** Never rejects; what is left of a failure on the disk is the caller's to remove. */

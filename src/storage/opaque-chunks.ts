@@ -1,0 +1,114 @@
+/**
+ * Opaque chunks are those of other programs that this version cannot decode: native histograms, XOR2, any later encoding. They may
+ * be copied or dropped whole. Code that needs their samples must say so instead of skipping them.
+ */
+import { OpError } from "../base/errors.ts";
+import { decodeText } from "../base/short-text.ts";
+import { formatLabels, type Label } from "../model/labels.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "./encoded-series.ts";
+
+const ENCODING_NAMES: Readonly<Record<number, string>> = {
+  2: "native histogram",
+  3: "native float histogram",
+  4: "XOR2",
+};
+
+/** Inclusive. */
+interface TimeRange {
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+}
+
+/** The encoding that makes the chunk opaque; undefined if it can be decoded. */
+export function opaqueEncoding(set: EncodedSeriesSet, chunk: number): number | undefined {
+  const encoding = set.chunkEncodings[chunk] as number;
+  switch (encoding) {
+    case CHUNK_ENCODING.xor:
+    case CHUNK_ENCODING.raw:
+    case CHUNK_ENCODING.windows:
+      return undefined;
+    case CHUNK_ENCODING.aggregates:
+      return opaqueAggregate(chunkBytes(set, chunk));
+    default:
+      return encoding;
+  }
+}
+
+export function chunkBytes(set: EncodedSeriesSet, chunk: number): Uint8Array {
+  const offset = set.chunkByteOffsets[chunk] as number;
+  return set.data.subarray(offset, offset + (set.chunkByteLengths[chunk] as number));
+}
+
+/** Each of the five aggregates has its own encoding, and Thanos stores histograms in them. */
+function opaqueAggregate(bytes: Uint8Array): number | undefined {
+  let at = 0;
+  for (let part = 0; part < 5; part++) {
+    let length = 0;
+    for (let scale = 1, byte = 128; byte >= 128; scale *= 128) {
+      byte = bytes[at++] ?? 0;
+      length += (byte & 127) * scale;
+    }
+    if (length === 0) continue;
+    if (bytes[at] !== CHUNK_ENCODING.xor) return bytes[at];
+    at += 1 + length;
+  }
+  return undefined;
+}
+
+/** Names the chunk's series, time range and encoding, for an error message. */
+export function describeOpaqueChunk(set: EncodedSeriesSet, chunk: number): string {
+  const series = set.chunkOffsets.findIndex((offset) => offset > chunk) - 1;
+  const text = (at: number): string => {
+    const symbol = set.labels[at] as number;
+    return decodeText(set.symbolBytes, set.symbolOffsets[symbol], set.symbolOffsets[symbol + 1]);
+  };
+  const labels: Label[] = [];
+  const end = set.labelOffsets[series + 1] as number;
+  for (let i = set.labelOffsets[series] as number; i < end; i++) {
+    labels.push({ name: text(2 * i), value: text(2 * i + 1) });
+  }
+  const encoding = opaqueEncoding(set, chunk) ?? (set.chunkEncodings[chunk] as number);
+  // A query may have asked for none of the labels.
+  const subject = labels.length === 0 ? "a selected series" : `series ${formatLabels(labels)}`;
+  const range = `${timeText(set.chunkMinTimesMs[chunk] as number)} to ${timeText(set.chunkMaxTimesMs[chunk] as number)}`;
+  return `${subject} has a chunk from ${range} with unsupported encoding ${encoding} (${ENCODING_NAMES[encoding] ?? "unknown"})`;
+}
+
+function timeText(timeMs: number): string {
+  const date = new Date(timeMs);
+  return Number.isNaN(date.getTime()) ? `${timeMs} ms` : date.toISOString();
+}
+
+/** The first chunk in the time range that the kernel cannot turn into samples, other than those with an `ignored` encoding. */
+export function findOpaqueChunk(
+  set: EncodedSeriesSet,
+  { minTimeMs, maxTimeMs }: TimeRange,
+  ignored: readonly number[] = [],
+): number | undefined {
+  const { xor, raw, windows } = CHUNK_ENCODING;
+  const count = set.chunkOffsets[set.seriesCount] as number;
+  for (let chunk = 0; chunk < count; chunk++) {
+    const encoding = set.chunkEncodings[chunk] as number;
+    if (encoding === xor || encoding === raw || encoding === windows) continue;
+    if (ignored.includes(encoding)) continue;
+    const isOutside =
+      (set.chunkMinTimesMs[chunk] as number) > maxTimeMs ||
+      (set.chunkMaxTimesMs[chunk] as number) < minTimeMs;
+    if (!isOutside) return chunk;
+  }
+  return undefined;
+}
+
+/**
+ * For PromQL, which skips native histograms with a warning. Any other encoding may hold floats, without which the result would be
+ * wrong: throws OpError "execution".
+ */
+export function refuseUnknownEncodings(set: EncodedSeriesSet, range: TimeRange): void {
+  const { histogram, floatHistogram } = CHUNK_ENCODING;
+  const chunk = findOpaqueChunk(set, range, [histogram, floatHistogram]);
+  if (chunk === undefined) return;
+  throw new OpError(
+    "execution",
+    `${describeOpaqueChunk(set, chunk)}: this version stores such chunks but cannot query them`,
+  );
+}
