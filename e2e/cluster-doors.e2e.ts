@@ -1,11 +1,12 @@
 /** Who may talk to a cluster: its two listeners, its secret, its label, and strangers at its ports. */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { request } from "undici";
+import { SEED } from "../test/testkit/seed.ts";
 import { Cluster, ringOf } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import { ClusterReader, ClusterWriter } from "./harness/cluster-writer.ts";
@@ -144,7 +145,8 @@ async function askRpc(
 async function bother({ place: { host, rpcPort, gossipPort } }: ClusterNode): Promise<void> {
   const datagrams = createSocket("udp4");
   for (let at = 0; at < STRANGERS; at++) {
-    const bytes = randomBytes(1 + Math.floor((1400 * at) / STRANGERS));
+    const outputLength = 1 + Math.floor((1400 * at) / STRANGERS);
+    const bytes = createHash("shake128", { outputLength }).update(`${SEED} ${at}`).digest();
     // Types of messages are small numbers: some should get beyond the first byte.
     if (at % 2 === 0) bytes[0] = at % 16;
     await new Promise((resolve) => datagrams.send(bytes, gossipPort, host, resolve));

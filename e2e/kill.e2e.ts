@@ -3,10 +3,11 @@
  * same data directory. After each restart every acknowledged sample is there. (The kernel keeps written pages
  * when a process dies, so this holds with the default `wal.sync`; loss of power is the file system's test.)
  *
- * Replay a run with SEED=number (moments of the kills; the scheduling of the machine stays what it is).
+ * Vary a run with SEED=number (moments of the kills; the scheduling of the machine stays what it is).
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SEED } from "../test/testkit/seed.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { delay } from "./harness/poll.ts";
@@ -20,9 +21,8 @@ const FLAGS = [
 ];
 
 test(`${KILLS} kills, nothing acknowledged is lost`, async (context) => {
-  const seed = Number(process.env["SEED"] ?? Date.now() % 2 ** 32);
-  context.diagnostic(`SEED=${seed}`);
-  const random = mulberry32(seed);
+  context.diagnostic(`SEED=${SEED}`);
+  const random = mulberry32(SEED);
   await using folder = await temporaryFolder("kill");
   const writer = new RecordingWriter({
     tenant: "kill",

@@ -3,10 +3,11 @@
  * the query API of a running Muninn, with the limits, chunks and workers that are between the two.
  */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { after, before, describe, test } from "node:test";
 import { parseScript } from "../test/promql/script.ts";
+import { PROMQL_SCRIPTS } from "../test/testkit/corpora.ts";
 import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { ScriptClient } from "./harness/script-client.ts";
@@ -14,7 +15,7 @@ import { ScriptClient } from "./harness/script-client.ts";
 const SCRIPTS = new URL("../test/promql/", import.meta.url).pathname;
 const OWN = path.join(SCRIPTS, "scripts");
 /** Prometheus' own scripts, where they are at hand: an extra. */
-const UPSTREAM = process.env["PROMQL_SCRIPTS"] ?? "/work/shared/promqltest";
+const UPSTREAM = PROMQL_SCRIPTS.folder;
 const PENDING = JSON.parse(
   readFileSync(path.join(SCRIPTS, "upstream-expected-failures.json"), "utf8"),
 ) as Readonly<Record<string, unknown>>;
@@ -28,14 +29,15 @@ const FLAGS = [
 ];
 
 function scriptsOf(folder: string): string[] {
-  if (!existsSync(folder)) return [];
   const names = readdirSync(folder).filter((name) => name.endsWith(".test"));
   return names.map((name) => path.join(folder, name));
 }
 
+if (PROMQL_SCRIPTS.skip) test("Prometheus' scripts over HTTP", { skip: PROMQL_SCRIPTS.skip });
+
 for (const isDelayed of [false, true]) {
   const own = scriptsOf(OWN).filter((file) => file.includes("delayed") === isDelayed);
-  const files = isDelayed ? [...own, ...scriptsOf(UPSTREAM)] : own;
+  const files = isDelayed && !PROMQL_SCRIPTS.skip ? [...own, ...scriptsOf(UPSTREAM)] : own;
   describe(`PromQL scripts, names dropped ${isDelayed ? "late" : "early"}`, () => {
     let folder: TemporaryFolder;
     let muninn: Muninn;

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { test } from "node:test";
 import {
   catalogueFaults,
@@ -16,6 +16,7 @@ import {
 import { determinismFaults } from "./structure/determinism.ts";
 import { lengthFaults, linkFaults, noteFaults } from "./structure/housekeeping.ts";
 import { layerFaults } from "./structure/layers.ts";
+import { machinePathFaults } from "./structure/machine-paths.ts";
 import type { SourceFile } from "./structure/source-text.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -46,6 +47,20 @@ test("clock, chance, disk and sockets are used in src/sys only", () => {
 test("files are short, or say why not", () => none(lengthFaults(files)));
 
 test("notes to self have an issue", () => none(noteFaults(files)));
+
+test("no file names a path of one machine", () => {
+  const texts = [".", ".ci", "config", "docs", ...folders]
+    .flatMap((folder) =>
+      readdirSync(join(root, folder), { recursive: folder !== ".", withFileTypes: true }),
+    )
+    .filter((entry) => entry.isFile())
+    .map((entry) => relative(root, join(entry.parentPath, entry.name)))
+    // By name, so that a log or a profile left in the checkout fails nothing.
+    .filter((path) => /\.(?:ts|js|json|md|ya?ml|sh|go|test)$|^\.ci\/|^Dockerfile$/.test(path))
+    .filter((path) => !path.startsWith("src/ui/explore/bundle/"))
+    .map((path) => ({ path, text: page(path) }));
+  none(machinePathFaults(texts));
+});
 
 test("links in the documentation lead somewhere", () => {
   const paths = [

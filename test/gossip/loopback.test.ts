@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { every } from "../../src/base/clock.ts";
-import { SeededRandom } from "../../src/base/random.ts";
+import { SeededRandom, SeededRandom } from "../../src/base/random.ts";
 import { Keyring } from "../../src/gossip/codec/keyring.ts";
 import { Gossip } from "../../src/gossip/gossip.ts";
 import { LAN_MEMBERSHIP } from "../../src/gossip/membership/options.ts";
@@ -11,11 +11,12 @@ import { newGossipMetrics } from "../../src/gossip/metrics.ts";
 import { GOSSIP_DEFAULTS, type GossipOptions } from "../../src/gossip/options.ts";
 import { NodeNetwork } from "../../src/sys/node-network.ts";
 import { SystemClock } from "../../src/sys/system-clock.ts";
-import { SystemRandom } from "../../src/sys/system-random.ts";
 import { SILENT } from "../testkit/loggers.ts";
+import { SEED } from "../testkit/seed.ts";
 import { NO_USER } from "./cluster.ts";
 
 const clock = new SystemClock();
+const seeds = new SeededRandom(SEED);
 const network = new NodeNetwork();
 
 /** Faster than the defaults, so that the test is. */
@@ -38,7 +39,7 @@ async function start(name: string, options: Partial<GossipOptions> = {}): Promis
     },
     {
       clock,
-      random: new SystemRandom(),
+      random: new SeededRandom(seeds.uint32()),
       network,
       logger: SILENT,
       metrics: newGossipMetrics(new Registry(), () => gossip),

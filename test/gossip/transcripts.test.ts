@@ -1,6 +1,5 @@
 /** Real packets of HashiCorp's memberlist: see testdata/README.md. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { makeCompounds } from "../../src/gossip/codec/compound.ts";
@@ -15,6 +14,7 @@ import {
 import type { Effect } from "../../src/gossip/membership/events.ts";
 import { Membership } from "../../src/gossip/membership/membership.ts";
 import { LAN_MEMBERSHIP } from "../../src/gossip/membership/options.ts";
+import { MEMBERLIST_TRANSCRIPTS } from "../testkit/corpora.ts";
 import {
   isCompressed,
   OWN_TRANSCRIPTS,
@@ -24,12 +24,16 @@ import {
   type Utterance,
 } from "./transcript.ts";
 
-const SHARED = process.env.MEMBERLIST_TRANSCRIPTS ?? "/work/shared/testdata/memberlist";
-const folders = [OWN_TRANSCRIPTS, ...(existsSync(SHARED) ? [SHARED] : [])];
+const corpora = {
+  committed: { folder: OWN_TRANSCRIPTS, skip: false },
+  external: MEMBERLIST_TRANSCRIPTS,
+};
 
-for (const folder of folders) {
+for (const [origin, { folder, skip }] of Object.entries(corpora)) {
   for (const name of TRANSCRIPTS) {
-    test(`${name}: every packet and stream decodes, and encodes to the same (${folder})`, () => {
+    test(`${name}: every packet and stream decodes, and encodes to the same (${origin})`, {
+      skip,
+    }, () => {
       const security = securityOf(name);
       for (const utterance of readTranscript(name, folder)) {
         if (utterance.kind === "packet") checkPacket(utterance.bytes, name, security);

@@ -1,14 +1,15 @@
 /** Runs PromQL scripts in this process: our own, one per topic, and Prometheus' where they are at hand. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import test from "node:test";
+import { PROMQL_SCRIPTS } from "../testkit/corpora.ts";
 import { parseScript } from "./script.ts";
 import { type Report, runScript } from "./script-runner.ts";
 
 /** Answers in them were given by Prometheus 3.5.3, or follow from what its documentation says. */
 const OWN = new URL("./scripts/", import.meta.url).pathname;
-const UPSTREAM = process.env.PROMQL_SCRIPTS ?? "/work/shared/promqltest";
+const UPSTREAM = PROMQL_SCRIPTS.folder;
 
 /**
  * Evals of Prometheus' scripts that wait for native histograms: how many, and their lines by file. What is listed must fail, and must select
@@ -26,11 +27,7 @@ for (const file of readdirSync(OWN).filter((name) => name.endsWith(".test"))) {
   });
 }
 
-/** They are not ours to keep here. In CI no test may be skipped, so where they are absent there is none. */
-const isSkipped = !existsSync(UPSTREAM) && `${UPSTREAM} is absent`;
-const testOrNothing = isSkipped && process.env.CI !== undefined ? () => {} : test;
-
-void testOrNothing("Prometheus' scripts", { skip: isSkipped }, async (t) => {
+test("Prometheus' scripts", { skip: PROMQL_SCRIPTS.skip }, async (t) => {
   const waiting: string[] = [];
   for (const file of readdirSync(UPSTREAM).filter((name) => name.endsWith(".test"))) {
     await t.test(file, () => {

@@ -5,6 +5,7 @@ import { catalogueFaults, errorCodes, listedNames, metricNames } from "./catalog
 import { determinismFaults } from "./determinism.ts";
 import { FILE_LINES_MAX, lengthFaults, linkFaults, noteFaults } from "./housekeeping.ts";
 import { layerFaults } from "./layers.ts";
+import { machinePathFaults } from "./machine-paths.ts";
 import { codeOnly, importsOf, withoutComments } from "./source-text.ts";
 
 function check(faults: readonly string[], want: RegExp | "none"): void {
@@ -154,4 +155,14 @@ test("catalogues: missing, stale and double rows are found", () => {
   check(of(["a", "b"], ["a"]), /`b` is in the source.*add a row/);
   check(of(["a"], ["a", "b"]), /`b` is not in the source/);
   check(of(["a"], ["a", "a"]), /two rows/);
+});
+
+test("machine paths: absolute ones are found, relative and standard ones are not", () => {
+  const of = (text: string) => machinePathFaults([{ path: "docs/a.md", text }]);
+  for (const top of ["home", "Users", "work", "tmp"]) {
+    check(of(`\nread("/${top}/corpus")`), /a\.md:2: .*corpus is a path of one machine/);
+    check(of(`file:///${top}/corpus`), /one machine/);
+    check(of(`../${top}/corpus https://example.com/${top}/page`), "none");
+  }
+  check(of("-data-dir=/var/lib/muninn"), "none");
 });

@@ -1,0 +1,22 @@
+/** Optional test data that is not kept in this repository. */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+
+const DEFAULT_ROOT = resolve(import.meta.dirname, "../../../shared");
+
+export interface Corpus {
+  readonly folder: string;
+  /** For the `skip` option of a test. `.ci/run` accepts this reason and no other. */
+  readonly skip: string | false;
+}
+
+function corpus(variable: string, defaultFolder: string): Corpus {
+  const given = process.env[variable];
+  const folder = given ? resolve(given) : resolve(DEFAULT_ROOT, defaultFolder);
+  return { folder, skip: !existsSync(folder) && `corpus absent: set ${variable} to its folder` };
+}
+
+/** The `.test` files of Prometheus' promqltest. */
+export const PROMQL_SCRIPTS = corpus("PROMQL_SCRIPTS", "promqltest");
+/** A second recording of the memberlist sessions in test/gossip/testdata. */
+export const MEMBERLIST_TRANSCRIPTS = corpus("MEMBERLIST_TRANSCRIPTS", "testdata/memberlist");
