@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { every } from "../../src/base/clock.ts";
-import { SeededRandom, SeededRandom } from "../../src/base/random.ts";
+import { SeededRandom } from "../../src/base/random.ts";
 import { Keyring } from "../../src/gossip/codec/keyring.ts";
 import { Gossip } from "../../src/gossip/gossip.ts";
 import { LAN_MEMBERSHIP } from "../../src/gossip/membership/options.ts";
