@@ -86,7 +86,12 @@ function addLabels(set: EncodedSeriesSet, external: LabelRecord): EncodedSeriesS
   const symbols = new SymbolTexts(set);
   const places = new LabelPlaces(symbols, added);
   const firstSymbol = set.symbolOffsets.length - 1;
-  const labels: number[] = [];
+  const labels = new Uint32Array(set.labels.length + 2 * added.length * set.seriesCount);
+  let length = 0;
+  const push = (name: number, value: number): void => {
+    labels[length++] = name;
+    labels[length++] = value;
+  };
   const labelOffsets = new Uint32Array(set.seriesCount + 1);
   for (let series = 0; series < set.seriesCount; series++) {
     let next = 0;
@@ -94,15 +99,20 @@ function addLabels(set: EncodedSeriesSet, external: LabelRecord): EncodedSeriesS
     for (let label = set.labelOffsets[series] as number; label < end; label++) {
       const name = set.labels[2 * label] as number;
       const { before, isReplaced } = places.of(name);
-      for (; next < before; next++) labels.push(firstSymbol + 2 * next, firstSymbol + 2 * next + 1);
-      if (!isReplaced) labels.push(name, set.labels[2 * label + 1] as number);
+      for (; next < before; next++) push(firstSymbol + 2 * next, firstSymbol + 2 * next + 1);
+      if (!isReplaced) push(name, set.labels[2 * label + 1] as number);
     }
     for (; next < added.length; next++) {
-      labels.push(firstSymbol + 2 * next, firstSymbol + 2 * next + 1);
+      push(firstSymbol + 2 * next, firstSymbol + 2 * next + 1);
     }
-    labelOffsets[series + 1] = labels.length / 2;
+    labelOffsets[series + 1] = length / 2;
   }
-  return { ...set, ...symbols.with(added.flat()), labelOffsets, labels: Uint32Array.from(labels) };
+  return {
+    ...set,
+    ...symbols.with(added.flat()),
+    labelOffsets,
+    labels: labels.subarray(0, length),
+  };
 }
 
 /** How many of the added labels come before one with the name of this symbol, and whether one of them replaces it. */

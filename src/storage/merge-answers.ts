@@ -35,7 +35,11 @@ export function mergeTexts(
   lists: readonly (readonly string[])[],
   { limit }: { readonly limit: number },
 ): string[] {
-  const sorted = [...new Set(lists.flat())].sort(compareText);
+  // A Set would hold only 2^24 of them.
+  const sorted = lists
+    .flat()
+    .sort(compareText)
+    .filter((text, i, all) => text !== all[i - 1]);
   return limit > 0 ? sorted.slice(0, limit) : sorted;
 }
 

@@ -5,8 +5,8 @@
  * they lie side by side, and `data` of the first set stays as it is, with what the others add behind it.
  */
 import { Buffer } from "node:buffer";
-import { OpError } from "../base/errors.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
+import { checkAddressable } from "./select-limits.ts";
 
 /** Which series of which sets a merged series is made of. */
 export interface SeriesMembers {
@@ -278,14 +278,7 @@ class KeptChunks {
       if (whole === undefined) sizeBytes += this.#lengthBytes(setIndex, chunk);
     }
     if (sizeBytes === first.byteLength) return { data: first, addedOffsets };
-    // Offsets are 32 bits wide.
-    if (sizeBytes > 0xffffffff) {
-      throw new OpError(
-        "max-chunks-bytes-per-query",
-        "the query needs more than 4 GiB of chunks: ask for fewer series or a shorter time range",
-        { sizeBytes },
-      );
-    }
+    checkAddressable(sizeBytes, "chunks");
     // Every byte of it is written, so it need not be zeroed first.
     const data = new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer);
     data.set(first);

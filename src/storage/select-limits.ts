@@ -40,3 +40,13 @@ function refused(code: string, what: string, limit: number, flag: string): OpErr
     { limit },
   );
 }
+
+/** Offsets in an EncodedSeriesSet are 32 bits wide. */
+export function checkAddressable(sizeBytes: number, what: "chunks" | "labels"): void {
+  if (sizeBytes < 2 ** 32) return;
+  throw new OpError(
+    "max-chunks-bytes-per-query",
+    `the query needs more than 4 GiB of ${what}: ask for fewer series or a shorter time range`,
+    { sizeBytes },
+  );
+}

@@ -85,13 +85,14 @@ function rowsOf(
   offsets: Uint32Array,
   series: Uint32Array,
 ): { readonly offsets: Uint32Array; readonly rows: Uint32Array } {
-  const rows: number[] = [];
+  const rows = new Uint32Array(offsets[(series.at(-1) ?? -1) + 1] as number);
+  let count = 0;
   const kept = new Uint32Array(series.length + 1);
   series.forEach((place, i) => {
     for (let row = offsets[place] as number; row < (offsets[place + 1] as number); row++) {
-      rows.push(row);
+      rows[count++] = row;
     }
-    kept[i + 1] = rows.length;
+    kept[i + 1] = count;
   });
-  return { offsets: kept, rows: Uint32Array.from(rows) };
+  return { offsets: kept, rows: rows.subarray(0, count) };
 }

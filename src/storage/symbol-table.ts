@@ -2,7 +2,9 @@
  * Numbers for texts, in the order in which they are first met. Bytes are hashed and compared where they lie: strings for a `Map` would cost ten
  * times as much, and replicas answer with hundreds of thousands of texts.
  */
+
 import { Buffer } from "node:buffer";
+import { checkAddressable } from "./select-limits.ts";
 
 /**
  * What meets more others than this on its way to a free slot is kept in a `Map`, whose hash nobody outside can foresee: tenants choose labels, and
@@ -63,6 +65,7 @@ export class SymbolTable {
   #add(bytes: Uint8Array, from: number, to: number, hash: number): number {
     const number = this.#count++;
     const start = this.#offsets[number] as number;
+    checkAddressable(start + to - from, "labels");
     for (let i = from; i < to; i++) this.#bytes[start + i - from] = bytes[i] as number;
     this.#offsets[number + 1] = start + to - from;
     this.#hashes[number] = hash;

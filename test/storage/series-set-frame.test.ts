@@ -3,7 +3,6 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import {
-  CHUNK_ENCODING,
   type EncodedSeriesSet,
   emptySeriesSet,
   transferList,
@@ -200,10 +199,6 @@ test("a sender that is wrong is told apart, by column and place", () => {
     /chunk 0 of raw samples has 15 bytes/,
   );
   assert.match(
-    faultAfter((view) => view.setUint8(at.chunkOffsets + 25, 4)),
-    /chunk 1 has encoding 4/,
-  );
-  assert.match(
     faultAfter((view) => view.setFloat64(40, Number.NaN, true)),
     /chunk 0 ends before it begins/,
   );
@@ -246,8 +241,12 @@ function assertInBounds(set: EncodedSeriesSet): void {
   }
   set.chunkByteOffsets.forEach((offset, chunk) => {
     assert.ok(offset + (set.chunkByteLengths[chunk] as number) <= set.data.length);
-    assert.ok(
-      (Object.values(CHUNK_ENCODING) as number[]).includes(set.chunkEncodings[chunk] as number),
-    );
   });
 }
+
+test("an unknown chunk encoding reaches the querier, which reports it", () => {
+  const chunkEncodings = Uint8Array.of(4, 77);
+  const decoded = decodeSeriesSet(encodeSeriesSet({ ...TWO_CHUNKS, chunkEncodings }));
+  assert.ok(decoded.kind === "set");
+  assert.deepEqual(decoded.set.chunkEncodings, chunkEncodings);
+});

@@ -20,25 +20,32 @@ export function withoutLost(
   cuts: SeriesCuts,
   { minTimeMs, maxTimeMs }: TimeSpan,
 ): EncodedSeriesSet {
-  const labels: number[] = [];
-  const labelOffsets = [0];
+  const kept: number[] = [];
   for (let series = 0; series < set.seriesCount; series++) {
     const spans = cuts.of(set, series);
     if (spans.some((span) => span.minTimeMs <= minTimeMs && span.maxTimeMs >= maxTimeMs)) continue;
+    kept.push(series);
+  }
+  return withoutChunks({ ...set, ...labelsOf(set, kept) });
+}
+
+function labelsOf(set: EncodedSeriesSet, kept: readonly number[]) {
+  const labels = new Uint32Array(set.labels.length);
+  const labelOffsets = new Uint32Array(kept.length + 1);
+  let length = 0;
+  for (const [index, series] of kept.entries()) {
     const end = 2 * (set.labelOffsets[series + 1] as number);
     for (let i = 2 * (set.labelOffsets[series] as number); i < end; i++) {
-      labels.push(set.labels[i] as number);
+      labels[length++] = set.labels[i] as number;
     }
-    labelOffsets.push(labels.length / 2);
+    labelOffsets[index + 1] = length / 2;
   }
-  const kept = { labels: Uint32Array.from(labels), labelOffsets: Uint32Array.from(labelOffsets) };
-  return withoutChunks({ ...set, ...kept });
+  return { labels: labels.subarray(0, length), labelOffsets };
 }
 
 class KeptSeries {
   readonly #set: EncodedSeriesSet;
-  readonly #labelOffsets = [0];
-  readonly #labels: number[] = [];
+  readonly #series: number[] = [];
   readonly #chunkOffsets = [0];
   /** Chunks of the set, and what of their time stays. */
   readonly #chunks: number[] = [];
@@ -51,7 +58,7 @@ class KeptSeries {
 
   /** Without chunks the series goes too. */
   add(series: number, cuts: readonly TimeSpan[]): void {
-    const { chunkOffsets, labels, labelOffsets } = this.#set;
+    const { chunkOffsets } = this.#set;
     const parts: (TimeSpan & { readonly chunk: number })[] = [];
     const end = chunkOffsets[series + 1] as number;
     for (let chunk = chunkOffsets[series] as number; chunk < end; chunk++) {
@@ -68,11 +75,7 @@ class KeptSeries {
       this.#maxTimesMs.push(maxTimeMs);
     }
     this.#chunkOffsets.push(this.#chunks.length);
-    const labelsEnd = 2 * (labelOffsets[series + 1] as number);
-    for (let i = 2 * (labelOffsets[series] as number); i < labelsEnd; i++) {
-      this.#labels.push(labels[i] as number);
-    }
-    this.#labelOffsets.push(this.#labels.length / 2);
+    this.#series.push(series);
   }
 
   finish(): EncodedSeriesSet {
@@ -81,8 +84,7 @@ class KeptSeries {
     return {
       ...this.#set,
       seriesCount: this.#chunkOffsets.length - 1,
-      labelOffsets: Uint32Array.from(this.#labelOffsets),
-      labels: Uint32Array.from(this.#labels),
+      ...labelsOf(this.#set, this.#series),
       chunkOffsets: Uint32Array.from(this.#chunkOffsets),
       chunkMinTimesMs: Float64Array.from(this.#minTimesMs),
       chunkMaxTimesMs: Float64Array.from(this.#maxTimesMs),

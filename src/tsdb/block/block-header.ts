@@ -84,7 +84,9 @@ export class BlockHeader {
   async texts(symbols: Uint32Array, signal?: AbortSignal): Promise<Texts> {
     const groups = this.#groupsOf(symbols);
     const offsets = new Uint32Array(symbols.length + 1);
-    const parts: Uint8Array[] = [];
+    // A view per symbol would exhaust the heap at some ten million symbols.
+    const begins = new Uint32Array(symbols.length);
+    const groupBytes: Uint8Array[] = [];
     await readRanges(
       this.#source,
       groups,
@@ -92,19 +94,26 @@ export class BlockHeader {
         const reader = new ByteReader(bytes, this.#source.name, groups.begins[index] as number);
         const first = (groups.groups[index] as number) * SYMBOLS_SAMPLED;
         let at = groups.firsts[index] as number;
+        groupBytes[index] = bytes;
         for (let symbol = first; ; symbol++) {
-          const text = reader.take(reader.uvarint());
+          const { length } = reader.take(reader.uvarint());
           if (symbol !== symbols[at]) continue;
-          parts[at] = text;
+          begins[at] = reader.at - length;
+          offsets[at + 1] = length;
           if (++at === symbols.length || (symbols[at] as number) >= first + SYMBOLS_SAMPLED) break;
         }
       },
       { gapBytesMax: GAP_BYTES_MAX, signal },
     );
-    parts.forEach((part, i) => {
-      offsets[i + 1] = (offsets[i] as number) + part.length;
-    });
-    return { bytes: new Uint8Array(Buffer.concat(parts)), offsets };
+    const bytes = new Uint8Array(offsets.reduce((sum, length) => sum + length, 0));
+    for (let i = 0, group = -1, to = 0; i < symbols.length; i++) {
+      if (i === groups.firsts[group + 1]) group++;
+      const source = groupBytes[group] as Uint8Array;
+      const end = (begins[i] as number) + (offsets[i + 1] as number);
+      for (let from = begins[i] as number; from < end; from++) bytes[to++] = source[from] as number;
+      offsets[i + 1] = to;
+    }
+    return { bytes, offsets };
   }
 
   /** Names for the symbols that labels have as their names: there are few of them, and each is read once. */

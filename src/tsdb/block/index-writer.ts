@@ -3,6 +3,7 @@ import type { FileSystem } from "../../base/file-system.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { INDEX_MAGIC, INDEX_VERSION, SERIES_ALIGNMENT } from "./block-files.ts";
+import { blockTooLarge } from "./block-limits.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { LabelPairs, type SortedPairs } from "./label-pairs.ts";
 import { OutputFile } from "./output-file.ts";
@@ -12,6 +13,8 @@ import { SymbolTable } from "./symbol-table.ts";
 const FLUSH_BYTES = 1024 * 1024;
 /** Lists of postings are made for so many series refs at a time. */
 const POSTINGS_AT_ONCE = 4 * 1024 * 1024;
+/** Each pass reads all series, so without a bound the work would be quadratic. */
+const POSTINGS_PASSES_MAX = 8;
 /** Length, count and checksum of a list of postings; its refs take 4 bytes each. */
 const POSTINGS_FRAME_BYTES = 12;
 
@@ -129,7 +132,7 @@ export class IndexWriter {
       if (firstChunk === chunksEnd) continue;
       this.#align(SERIES_ALIGNMENT);
       const ref = this.#offset / SERIES_ALIGNMENT;
-      assert(ref < 2 ** 32, "the series of a block take less than 64 GiB of its index");
+      if (ref >= 2 ** 32) throw blockTooLarge("its series take over 64 GiB of the index");
       const begin = buffer.length;
       const firstLabel = labelOffsets[series] as number;
       const labelsEnd = labelOffsets[series + 1] as number;
@@ -234,10 +237,12 @@ export class IndexWriter {
     }
     this.#writeList(all, 0, all.length);
     await this.#flushIfLong();
+    const refCount = sorted.counts.reduce((sum, count) => sum + count, 0);
+    const atOnce = Math.max(POSTINGS_AT_ONCE, refCount / POSTINGS_PASSES_MAX);
     for (let from = 0; from < sorted.pairs.length; ) {
       let to = from;
       let total = 0;
-      while (to < sorted.pairs.length && (to === from || total < POSTINGS_AT_ONCE)) {
+      while (to < sorted.pairs.length && (to === from || total < atOnce)) {
         total += sorted.counts[to++] as number;
       }
       const postings = this.#pairs.postings(sorted, from, to);
@@ -252,6 +257,7 @@ export class IndexWriter {
 
   #writeList(postings: Uint32Array, from: number, to: number): void {
     const buffer = this.#buffer;
+    if (4 + 4 * (to - from) >= 2 ** 32) throw blockTooLarge("it has 2^30 series or more");
     buffer.uint32(4 + 4 * (to - from));
     const begin = buffer.length;
     buffer.uint32(to - from);
@@ -314,7 +320,7 @@ export class IndexWriter {
     }
     crc = crc32c(buffer.written, crc);
     const length = this.#offset - begin;
-    assert(length < 2 ** 32, "an offset table takes less than 4 GiB");
+    if (length >= 2 ** 32) throw blockTooLarge("its label pairs take over 4 GiB of the index");
     buffer.uint32(crc);
     await this.#file.take(buffer);
     buffer.uint32(length);

@@ -1,3 +1,4 @@
+import { blockTooLarge } from "./block-limits.ts";
 import { grown } from "./columns.ts";
 
 /**
@@ -47,18 +48,12 @@ export class LabelPairs {
 
   /** In the order of their symbols: name, then value. */
   sorted(): SortedPairs {
-    const names = new Set<number>();
-    for (let pair = 0; pair < this.#count; pair++) names.add(this.#names[pair] as number);
-    const sortedNames = Uint32Array.from(names).sort();
-    const rankOf = new Map<number, number>();
-    sortedNames.forEach((name, rank) => {
-      rankOf.set(name, rank);
-    });
-    // One number a pair sorts without a comparison function: 21 bits of name and 32 of value are exact.
-    const keys = new Float64Array(this.#count);
+    // One little-endian 64-bit key per pair sorts without a comparison function.
+    const keys = new BigUint64Array(this.#count);
+    const words = new Uint32Array(keys.buffer);
     for (let pair = 0; pair < this.#count; pair++) {
-      const rank = rankOf.get(this.#names[pair] as number) as number;
-      keys[pair] = rank * 2 ** 32 + (this.#values[pair] as number);
+      words[2 * pair] = this.#values[pair] as number;
+      words[2 * pair + 1] = this.#names[pair] as number;
     }
     keys.sort();
     const sorted = {
@@ -68,9 +63,8 @@ export class LabelPairs {
       counts: new Uint32Array(this.#count),
     };
     for (let i = 0; i < keys.length; i++) {
-      const key = keys[i] as number;
-      const name = sortedNames[Math.floor(key / 2 ** 32)] as number;
-      const value = key % 2 ** 32;
+      const value = words[2 * i] as number;
+      const name = words[2 * i + 1] as number;
       const pair = (this.#slots[this.#slotOf(name, value)] as number) - 1;
       sorted.pairs[i] = pair;
       sorted.names[i] = name;
@@ -123,6 +117,8 @@ export class LabelPairs {
   }
 
   #growSlots(): void {
+    // The slot mask must stay a positive 32-bit integer.
+    if (this.#slots.length >= 2 ** 30) throw blockTooLarge("it has over 2^29 label pairs");
     this.#slots = new Uint32Array(4 * this.#slots.length);
     for (let pair = 0; pair < this.#count; pair++) {
       const slot = this.#slotOf(this.#names[pair] as number, this.#values[pair] as number);

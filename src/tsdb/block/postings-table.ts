@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
+import { blockTooLarge, MAP_ENTRIES_MAX } from "./block-limits.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import type { IndexToc } from "./index-toc.ts";
@@ -84,6 +85,8 @@ export class PostingsTable {
           name = { from: samples.places.length, to: samples.places.length, valueCount: 0 };
           const text = textOf(piece, at + 1, nameEnd);
           if (names.has(text)) reader.fail("the pairs of a name are not together", at);
+          if (names.size === MAP_ENTRIES_MAX)
+            throw blockTooLarge(`${index.name} has 2^24 label names or more`);
           names.set(text, name);
         }
         if (name.valueCount++ % VALUES_SAMPLED === 0) {

@@ -1,5 +1,7 @@
 import type { ByteSource } from "../../base/byte-source.ts";
-import { CorruptionError, OpError } from "../../base/errors.ts";
+import { CorruptionError } from "../../base/errors.ts";
+import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
+import { checkAddressable } from "../../storage/select-limits.ts";
 import { SEGMENT_REFS, segmentFile } from "./block-files.ts";
 import type { ByteReader } from "./byte-reader.ts";
 import { grown } from "./columns.ts";
@@ -114,9 +116,14 @@ class ChunkColumns {
   /** The reader stands at the encoding, `length` bytes of data follow. */
   add(chunk: number, reader: ByteReader, length: number): void {
     const begin = reader.at;
-    this.#encodings[chunk] = reader.byte();
+    const encoding = reader.byte();
     reader.at += length;
     reader.checksum(begin, "a chunk");
+    // These numbers mean something else in memory, so the chunk would be misread.
+    if (encoding === CHUNK_ENCODING.raw || encoding === CHUNK_ENCODING.windows) {
+      reader.fail(`a chunk has unsupported encoding ${encoding}`, begin);
+    }
+    this.#encodings[chunk] = encoding;
     this.#lengths[chunk] = length;
     this.#offsets[chunk] = this.#place(reader.bytes, begin + 1, length);
     this.#chunkBytes += length;
@@ -131,8 +138,8 @@ class ChunkColumns {
     }
     if (bytes === this.#data) return at;
     const offset = this.#dataBytes;
+    checkAddressable(offset + length, "chunks");
     if (offset + length > this.#data.length) {
-      checkAddressable(offset + length);
       const sizeBytes = Math.max(offset + length, CHUNK_BYTES_EXPECTED * this.#lengths.length);
       this.#data = grown(this.#data as Uint8Array<ArrayBuffer>, sizeBytes);
     }
@@ -150,16 +157,6 @@ class ChunkColumns {
       data: this.#data.subarray(0, this.#dataBytes),
     };
   }
-}
-
-/** Places in the answer are 32 bits wide. */
-function checkAddressable(sizeBytes: number): void {
-  if (sizeBytes < 2 ** 32) return;
-  throw new OpError(
-    "max-chunks-bytes-per-query",
-    "the query needs more than 4 GiB of chunks of one block: ask for fewer series or a shorter time range",
-    { sizeBytes },
-  );
 }
 
 /** Order of the refs. Blocks are mostly written so that it is the given one. */

@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { blockTooLarge } from "./block-limits.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { grown } from "./columns.ts";
 import { hashBytes } from "./hash.ts";
@@ -27,7 +28,8 @@ export class SymbolTable {
     this.#begins[count] = this.#entries.length;
     this.#entries.append(text);
     this.#ends[count] = this.#entries.length;
-    assert(this.#entries.length < 2 ** 32, "the texts of a block take less than 4 GiB");
+    // The section's 32-bit length includes its count.
+    if (this.#entries.length + 4 >= 2 ** 32) throw blockTooLarge("its symbols take over 4 GiB");
     assert(count === 0 || this.#isBefore(count - 1, count), "symbols come in byte order");
     this.count = count + 1;
   }

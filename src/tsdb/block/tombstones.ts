@@ -1,7 +1,9 @@
 /**
  * Samples of a block that were deleted and are still in it: https://github.com/prometheus/prometheus/blob/main/tsdb/docs/format/tombstones.md
  */
+
 import { TOMBSTONES_MAGIC, TOMBSTONES_VERSION } from "./block-files.ts";
+import { MAP_ENTRIES_MAX } from "./block-limits.ts";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 
@@ -61,8 +63,12 @@ export function parseTombstones(bytes: Uint8Array, file: string): Tombstones {
     const ref = reader.uvarint();
     const range = { minTimeMs: reader.varint(), maxTimeMs: reader.varint() };
     const known = ranges.get(ref);
-    if (known === undefined) ranges.set(ref, [range]);
-    else known.push(range);
+    if (known !== undefined) known.push(range);
+    else if (ranges.size < MAP_ENTRIES_MAX) ranges.set(ref, [range]);
+    else
+      reader.fail(
+        "tombstones for over 2^24 series are not supported: run Prometheus' clean_tombstones on the block",
+      );
   }
   reader.checksum(begin, "the tombstones");
   return new Map([...ranges].map(([ref, all]) => [ref, joinedRanges(all)]));
