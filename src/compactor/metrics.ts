@@ -49,6 +49,14 @@ export function compactorMetrics(registry: Registry) {
       "Jobs whose blocks are in the bucket.",
     ),
     jobsFailed: counter("cortex_compactor_group_compactions_failures_total", "Jobs that failed."),
+    verificationFailures: counter(
+      "muninn_compactor_block_verification_failures_total",
+      "Jobs whose new block did not match its sources. Nothing was uploaded and the sources are kept.",
+    ),
+    unsupportedChunks: counter(
+      "muninn_compactor_unsupported_chunk_failures_total",
+      "Jobs that would have had to merge or cut a chunk of an unsupported encoding. The sources are kept.",
+    ),
     jobSeconds: new Histogram({
       name: "cortex_compactor_compaction_job_duration_seconds",
       help: "Time (in seconds) that a job took, by kind.",

@@ -10,7 +10,8 @@ export interface SeriesFixture {
 
 export interface ChunkFixture {
   readonly columns: SampleColumns;
-  readonly encoding?: "xor" | "raw";
+  /** A number labels the bytes with that encoding. */
+  readonly encoding?: "xor" | "raw" | number;
   /** These bytes in place of the encoded columns. */
   readonly bytes?: Uint8Array;
 }
@@ -83,9 +84,8 @@ export function seriesSet(series: readonly SeriesFixture[]): EncodedSeriesSet {
     chunkMaxTimesMs: Float64Array.from(chunks, ({ fixture }) =>
       Number(fixture.columns.timestampsMs.at(-1) ?? 0n),
     ),
-    chunkEncodings: Uint8Array.from(
-      chunks,
-      ({ fixture }) => CHUNK_ENCODING[fixture.encoding ?? "xor"],
+    chunkEncodings: Uint8Array.from(chunks, ({ fixture: { encoding = "xor" } }) =>
+      typeof encoding === "number" ? encoding : CHUNK_ENCODING[encoding],
     ),
     chunkByteOffsets: Uint32Array.from(offsetsOf(chunks.map(({ bytes }) => bytes)).slice(0, -1)),
     chunkByteLengths: Uint32Array.from(chunks, ({ bytes }) => bytes.length),

@@ -92,10 +92,37 @@ export class JobDesk {
     }
     metrics.jobsFailed.inc();
     if (outcome.kind === "disk-full") metrics.diskFull.inc();
+    if (outcome.kind === "failed") {
+      if (outcome.code === "block-verification") metrics.verificationFailures.inc();
+      if (outcome.code === "unsupported-chunk-encoding") metrics.unsupportedChunks.inc();
+      // A rewrite has no other blocks to free, and succeeds once the deletion covers the whole chunk.
+      if (outcome.unsupported !== undefined && job.kind !== "rewrite") {
+        await this.#excludeUnsupported(tenant, outcome.unsupported, message);
+        return true;
+      }
+    }
     logger.warn({ ...about, reason: message }, "the job failed and is tried again later");
     if (outcome.kind === "damaged" && (await this.#setAside(tenant, outcome))) return true;
     this.#retries.failed(tenant, job.key, clock.nowMs(), message);
     return false;
+  }
+
+  /** A retry would fail the same way, so the other blocks of the job go on without these. */
+  async #excludeUnsupported(
+    tenant: string,
+    ulids: readonly string[],
+    details: string,
+  ): Promise<void> {
+    const { bucket, clock, logger, metrics } = this.#deps;
+    const mark = { nowMs: clock.nowMs(), reason: "unsupported-chunk-encoding" as const, details };
+    logger.error(
+      { user: tenant, blocks: ulids, reason: details },
+      "the job failed on chunks that cannot be decoded; their blocks are kept and marked no-compact",
+    );
+    for (const ulid of ulids) {
+      await markNotToCompact(bucket, { tenant, ulid }, mark);
+      metrics.markedNotToCompact.inc({ reason: mark.reason });
+    }
   }
 
   /** True: the block is left as it is from now on, and the others can go on without it. */

@@ -4,14 +4,19 @@
  */
 import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
+import type { Block } from "../../tsdb/block/block.ts";
+import { verifyWrittenBlock } from "../../tsdb/block/block-digest.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type LocalBlock, openLocalBlock } from "../../tsdb/block/local-block.ts";
+import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { downsample } from "../../tsdb/downsample/downsample.ts";
+import { expectedDigests, UnsupportedChunksError } from "../merge/expected-digests.ts";
 import { type MergeOutput, mergeBlocks } from "../merge/merge-blocks.ts";
 import { SeriesEdits } from "../merge/series-edits.ts";
 import type { BlockEdits, BlockRange } from "../plan/edits.ts";
-import { verifyBlock } from "./verify-block.ts";
+import { StructureCheck } from "./verify-block.ts";
 
 export interface Task {
   readonly range: BlockRange;
@@ -62,22 +67,56 @@ async function run(
   const open: LocalBlock[] = [];
   try {
     for (const { directory } of inputs) open.push(await openLocalBlock(files, directory));
-    const sources = open.map(({ block }): SeriesSource => {
-      if (downsampleToMs === 0) return block;
+    const blocks = open.map(({ block }) => block);
+    const seriesEdits = new SeriesEdits(edits, range);
+    const digests = await expectedDigests(blocks, {
+      shardCount: outputs.length,
+      edits: seriesEdits,
+      downsamples: downsampleToMs > 0,
+    });
+    const sources = blocks.map((block): SeriesSource => {
+      if (downsampleToMs === 0) return mergeSource(block);
       const fromMs = block.meta.thanos?.resolutionMs ?? 0;
       return downsample(block, { fromMs, toMs: downsampleToMs });
     });
-    const metas = await mergeBlocks(files, sources, outputs, new SeriesEdits(edits, range));
-    for (const { directory } of outputs) await verifyBlock(files, directory);
+    const metas = await mergeBlocks(files, sources, outputs, seriesEdits);
+    for (const [i, digest] of digests.entries()) {
+      const { directory } = outputs[i] as MergeOutput;
+      const structure = new StructureCheck(metas[i] as BlockMeta, directory);
+      await verifyWrittenBlock(files, directory, digest, structure);
+    }
     return metas;
   } finally {
     for (const local of open) await local.close();
   }
 }
 
+/**
+ * As the block's own batches, except that an opaque chunk cut by a tombstone is no error: `expectedDigests` has established that
+ * the job deletes the rest of it.
+ */
+function mergeSource(block: Block): SeriesSource {
+  return {
+    symbols: () => block.symbols(),
+    async *batches() {
+      let merger: ChunkMerger | undefined;
+      for await (const { set, entries } of block.scan()) {
+        const clipped = entries.clipped.map((isCut, chunk) =>
+          Number(isCut === 1 && opaqueEncoding(set, chunk) === undefined),
+        );
+        if (clipped.includes(1)) merger ??= new ChunkMerger();
+        yield merger?.merge(set, { clipped }) ?? set;
+      }
+    },
+  };
+}
+
 function failureOf(error: unknown, { inputs }: Task): TaskFailure {
   const message = errorMessage(error);
   const code = errorCode(error);
+  if (error instanceof UnsupportedChunksError) {
+    return { ok: false, code, message, unsupported: error.ulids };
+  }
   if (!(error instanceof CorruptionError)) return { ok: false, code, message };
   const file = String(error.data["file"]);
   const damaged = inputs.find(({ directory }) => file.startsWith(`${directory}/`));

@@ -1,49 +1,66 @@
 import { CorruptionError } from "../../base/errors.ts";
-import type { FileSystem } from "../../base/file-system.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { Block } from "../../tsdb/block/block.ts";
-import { openLocalBlock } from "../../tsdb/block/local-block.ts";
-import { compareSeries, SeriesCursor, type SeriesPlace } from "../merge/series-cursor.ts";
+import type { BatchCheck } from "../../tsdb/block/block-digest.ts";
+import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { PostingsCheck } from "../../tsdb/block/postings-check.ts";
+import { compareSeries, type SeriesPlace } from "../merge/series-cursor.ts";
 
-/** Of a block just written, which must not go to the bucket if this throws. */
-export async function verifyBlock(files: FileSystem, directory: string): Promise<void> {
-  const local = await openLocalBlock(files, directory);
-  try {
-    await verifyOpenBlock(local.block, directory);
-  } finally {
-    await local.close();
+/** Reads all of a block: checksums, structure and postings. Throws a CorruptionError that says what is wrong. */
+export async function verifyOpenBlock(block: Block, name: string): Promise<void> {
+  const structure = new StructureCheck(block.meta, name);
+  const postings = new PostingsCheck(block);
+  for await (const { set, entries } of block.withoutTombstones().scan()) {
+    structure.add(set);
+    postings.addSeries(set, entries.refs);
   }
+  structure.finish();
+  await postings.finish();
 }
 
-/**
- * Reads a block as others will: every checksum, series in order, chunks in order and inside of the block's time, as many of all as
- * meta.json says. Throws a CorruptionError that says what is wrong.
- */
-export async function verifyOpenBlock(block: Block, name: string): Promise<void> {
-  const fail = (message: string): never => {
-    throw new CorruptionError(`the block is wrong: ${message}`, { file: name, offsetBytes: 0 });
-  };
-  const { stats, minTimeMs, maxTimeMs } = block.meta;
-  let seriesCount = 0;
-  let chunkCount = 0;
-  const cursor = new SeriesCursor(block, 0);
-  let before: SeriesPlace | undefined;
-  while (await cursor.nextBatch()) {
-    do {
-      const { set, series } = cursor;
-      const isInOrder = before === undefined || compareSeries(before, cursor) < 0;
-      if (!isInOrder) fail("series are not in order");
-      before = { set, series };
-      seriesCount++;
-      let endMs = minTimeMs - 1;
+/** Series in order, chunks in order and inside the block's time range, as many of both as meta.json says. */
+export class StructureCheck implements BatchCheck {
+  readonly #meta: BlockMeta;
+  readonly #name: string;
+  #before: SeriesPlace | undefined;
+  #seriesCount = 0;
+  #chunkCount = 0;
+
+  constructor(meta: BlockMeta, name: string) {
+    this.#meta = meta;
+    this.#name = name;
+  }
+
+  add(set: EncodedSeriesSet): void {
+    for (let series = 0; series < set.seriesCount; series++) {
+      const place = { set, series };
+      if (this.#before !== undefined && compareSeries(this.#before, place) >= 0) {
+        this.#fail("series are not in order");
+      }
+      this.#before = place;
+      this.#seriesCount++;
+      let endMs = this.#meta.minTimeMs - 1;
       const end = set.chunkOffsets[series + 1] as number;
       for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-        if ((set.chunkMinTimesMs[chunk] as number) <= endMs) fail("chunks overlap or are too old");
+        if ((set.chunkMinTimesMs[chunk] as number) <= endMs) {
+          this.#fail("chunks overlap or are too old");
+        }
         endMs = set.chunkMaxTimesMs[chunk] as number;
-        chunkCount++;
+        this.#chunkCount++;
       }
-      if (endMs >= maxTimeMs) fail("a chunk ends after the block");
-    } while (cursor.advance());
+      if (endMs >= this.#meta.maxTimeMs) this.#fail("a chunk ends after the block");
+    }
   }
-  if (seriesCount !== stats.numSeries) fail(`${seriesCount} series, not ${stats.numSeries}`);
-  if (chunkCount !== stats.numChunks) fail(`${chunkCount} chunks, not ${stats.numChunks}`);
+
+  finish(): void {
+    const { numSeries, numChunks } = this.#meta.stats;
+    if (this.#seriesCount !== numSeries)
+      this.#fail(`${this.#seriesCount} series, not ${numSeries}`);
+    if (this.#chunkCount !== numChunks) this.#fail(`${this.#chunkCount} chunks, not ${numChunks}`);
+  }
+
+  #fail(message: string): never {
+    const where = { file: this.#name, offsetBytes: 0 };
+    throw new CorruptionError(`the block is wrong: ${message}`, where);
+  }
 }

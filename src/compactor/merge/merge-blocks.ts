@@ -152,9 +152,9 @@ class Merge {
       if (isWhole) batch.addChunks(set, chunk, chunk + 1);
       else if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.aggregates) batch.addPart(ref, span);
       else {
-        const left = this.#cutter.cut(set, chunk, span);
-        if (left === undefined) continue;
-        batch.addChunks(left, 0, 1);
+        const pieces = [...this.#cutter.cutAll(set, chunk, span)];
+        if (pieces.length === 0) continue;
+        for (const piece of pieces) batch.addChunks(piece, 0, 1);
       }
       added++;
     }

@@ -2,12 +2,14 @@
  * What a thread of the querier's pool does for remote read: chunks as they were found become the bytes of the answer. Chunks
  * that overlap (replicas, late samples) are merged on the way, since Prometheus takes each sample once and in order.
  */
+
 import snappy from "snappyjs";
 import { concatBytes } from "../../base/concat-bytes.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
 import { SetReader } from "../../promql/set-reader.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { chunkBytes, describeOpaqueChunk, findOpaqueChunk } from "../../storage/opaque-chunks.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import {
   encodeList,
@@ -40,10 +42,11 @@ const FRAME_BYTES = 1024 * 1024;
 
 export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobAnswer {
   try {
+    for (const part of parts) refuseOpaqueChunks(part);
     if (format === "chunks") {
       const frames = new FrameList();
       for (const [index, part] of parts.entries()) frames.add(part, index);
-      return { ok: true, bytes: concatBytes(...frames.all), samples: frames.samples };
+      return { ok: true, bytes: concatBytes(Buffer.concat(frames.all)), samples: frames.samples };
     }
     const results = new ResultList(samplesMax);
     const answer = encodeList(parts.map((part) => results.encode(part)));
@@ -52,6 +55,16 @@ export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobAnswe
     const code = error instanceof OpError ? error.code : "internal";
     return { ok: false, code, message: errorMessage(error) };
   }
+}
+
+/** The protocol has no warnings, and a chunk passed on undecoded could hold deleted or duplicate samples. */
+function refuseOpaqueChunks(part: ReadPart): void {
+  const chunk = findOpaqueChunk(part.set, part);
+  if (chunk === undefined) return;
+  throw new OpError(
+    "execution",
+    `${describeOpaqueChunk(part.set, chunk)}: remote read cannot return it, exclude the series with a matcher`,
+  );
 }
 
 /** STREAMED_XOR_CHUNKS. */
@@ -71,7 +84,7 @@ class FrameList {
       let sizeBytes = 0;
       const end = merged.chunkOffsets[series + 1] as number;
       for (let chunk = merged.chunkOffsets[series] as number; chunk < end; chunk++) {
-        const data = chunkData(merged, chunk);
+        const data = chunkBytes(merged, chunk);
         this.samples += ((data[0] as number) << 8) | (data[1] as number);
         chunks.push({
           minTimeMs: merged.chunkMinTimesMs[chunk] as number,
@@ -87,11 +100,6 @@ class FrameList {
       }
     }
   }
-}
-
-function chunkData({ data, chunkByteOffsets, chunkByteLengths }: EncodedSeriesSet, chunk: number) {
-  const offset = chunkByteOffsets[chunk] as number;
-  return data.subarray(offset, offset + (chunkByteLengths[chunk] as number));
 }
 
 /** SAMPLES. */
@@ -121,7 +129,9 @@ class ResultList {
           maxTimeMs: Math.min(maxTimeMs, set.chunkMaxTimesMs[chunk] as number),
         });
       }
-      const { times, values } = this.#kernel.decode(chunks);
+      const { times, values } = this.#kernel.decode(
+        chunks.filter((chunk) => chunk.minTimeMs <= chunk.maxTimeMs),
+      );
       this.#count(times.length);
       if (times.length > 0) all.push(encodeTimeSeries(reader.labels(series), times, values));
     }

@@ -1,12 +1,12 @@
 /** Verifies a newly written block against its source, before the source is dropped. */
-import { CorruptionError, OpError } from "../../base/errors.ts";
+import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { SeriesIdHasher } from "../../kernel/host/series-id.ts";
 import type { EncodedSeriesSet, SeriesLabels } from "../../storage/encoded-series.ts";
-import { chunkSampleCount } from "./chunk-writer.ts";
 import { mix32 } from "./hash.ts";
 import { openLocalBlock } from "./local-block.ts";
 import { PostingsCheck } from "./postings-check.ts";
+import { representedSamples } from "./sample-counts.ts";
 
 let hasher: SeriesIdHasher | undefined;
 
@@ -31,20 +31,7 @@ export class BlockDigest {
     this.#sampleCount += sampleCount;
   }
 
-  /** As `add`, with the id computed from the labels. */
-  addSeries(set: SeriesLabels, series: number, sampleCount: number): void {
-    const { labels, labelOffsets, symbolBytes, symbolOffsets } = set;
-    hasher ??= new SeriesIdHasher();
-    const end = 2 * (labelOffsets[series + 1] as number);
-    for (let at = 2 * (labelOffsets[series] as number); at < end; at++) {
-      const symbol = labels[at] as number;
-      hasher.text(
-        symbolBytes,
-        symbolOffsets[symbol] as number,
-        symbolOffsets[symbol + 1] as number,
-      );
-    }
-    const id = hasher.take();
+  addId(id: Uint32Array, sampleCount: number): void {
     this.add(id[0] as number, id[1] as number, id[2] as number, id[3] as number, sampleCount);
   }
 
@@ -58,6 +45,24 @@ export class BlockDigest {
   }
 }
 
+/** Valid until the next call. */
+export function seriesIdOf(set: SeriesLabels, series: number): Uint32Array {
+  const { labels, labelOffsets, symbolBytes, symbolOffsets } = set;
+  hasher ??= new SeriesIdHasher();
+  const end = 2 * (labelOffsets[series + 1] as number);
+  for (let at = 2 * (labelOffsets[series] as number); at < end; at++) {
+    const symbol = labels[at] as number;
+    hasher.text(symbolBytes, symbolOffsets[symbol] as number, symbolOffsets[symbol + 1] as number);
+  }
+  return hasher.take();
+}
+
+/** A further check made in the same pass. Both methods may throw a CorruptionError. */
+export interface BatchCheck {
+  add(set: EncodedSeriesSet): void;
+  finish(): void;
+}
+
 /**
  * Reads the whole block back and throws OpError "block-verification" unless it is intact, its postings agree with its series, and
  * its labels and chunks give the `expected` digest. Holds the symbols and one batch in memory.
@@ -66,14 +71,15 @@ export async function verifyWrittenBlock(
   files: FileSystem,
   directory: string,
   expected: BlockDigest,
+  check?: BatchCheck,
 ): Promise<void> {
   let problem: string;
   try {
-    const actual = await digestBlock(files, directory);
+    const actual = await digestBlock(files, directory, check);
     if (actual.equals(expected)) return;
     problem = `it has ${actual.toString()}, its source has ${expected.toString()}`;
   } catch (error) {
-    if (!(error instanceof CorruptionError)) throw error;
+    if (!(error instanceof OpError && error.code === "corruption")) throw error;
     problem = error.message;
   }
   throw new OpError(
@@ -83,17 +89,23 @@ export async function verifyWrittenBlock(
   );
 }
 
-async function digestBlock(files: FileSystem, directory: string): Promise<BlockDigest> {
+async function digestBlock(
+  files: FileSystem,
+  directory: string,
+  check: BatchCheck | undefined,
+): Promise<BlockDigest> {
   const local = await openLocalBlock(files, directory);
   try {
     const digest = new BlockDigest();
     const postings = new PostingsCheck(local.block);
     for await (const { set, entries } of local.block.scan()) {
+      check?.add(set);
       postings.addSeries(set, entries.refs);
       for (let series = 0; series < set.seriesCount; series++) {
-        digest.addSeries(set, series, seriesSampleCount(set, series));
+        digest.addId(seriesIdOf(set, series), seriesSampleCount(set, series));
       }
     }
+    check?.finish();
     await postings.finish();
     return digest;
   } finally {
@@ -105,7 +117,7 @@ function seriesSampleCount(set: EncodedSeriesSet, series: number): number {
   let count = 0;
   const end = set.chunkOffsets[series + 1] as number;
   for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-    count += chunkSampleCount(set, chunk);
+    count += representedSamples(set, chunk);
   }
   return count;
 }

@@ -5,7 +5,6 @@ import {
   compileMatcher,
   type PatternCache,
 } from "../../model/compiled-matcher.ts";
-import type { Label, Labels } from "../../model/labels.ts";
 import { MatcherTests } from "../../model/matcher-tests.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import { type EncodedSeriesSet, withoutChunks } from "../../storage/encoded-series.ts";
@@ -73,6 +72,12 @@ export class Block implements SeriesSource {
   static async open(files: BlockFiles, options: BlockOptions = {}): Promise<Block> {
     const header = options.header ?? (await BlockHeader.open(files.index, options.signal));
     return new Block(files, header, options.patterns);
+  }
+
+  /** The block as its index and meta.json describe it. */
+  withoutTombstones(): Block {
+    const { meta, index, segments } = this;
+    return new Block({ meta, index, segments }, this.header, this.#patterns);
   }
 
   /** Series that satisfy all matchers, by the refs under which tombstones name them. */
@@ -221,12 +226,15 @@ export class Block implements SeriesSource {
   /** Values that the series have, found in the series themselves. */
   async #valuesOf(name: string, refs: Uint32Array, signal?: AbortSignal): Promise<string[]> {
     const entries = await this.#entries(refs, ALL_TIME, signal);
-    const labels = labelsOf(await readLabelTexts(this.header, entries, [name], signal));
-    const values = new Set(labels.flatMap((series) => series.map(({ value }) => value)));
-    return [...values]
-      .map((value) => Buffer.from(value, "utf8"))
-      .sort((a, b) => Buffer.compare(a, b))
-      .map((value) => value.toString("utf8"));
+    const found = await readLabelTexts(this.header, entries, [name], signal);
+    const { symbolBytes, symbolOffsets, labels } = found;
+    // Symbols are numbered in byte order.
+    const sorted = labels.filter((_, at) => at % 2 === 1).sort();
+    const text = Buffer.from(symbolBytes.buffer, symbolBytes.byteOffset, symbolBytes.length);
+    return Array.from(
+      sorted.filter((symbol, i) => symbol !== sorted[i - 1]),
+      (symbol) => text.toString("utf8", symbolOffsets[symbol], symbolOffsets[symbol + 1]),
+    );
   }
 
   /** Series that satisfy one of the sets; all for none. */
@@ -281,27 +289,4 @@ function selectsAll(sets: readonly (readonly CompiledMatcher[])[]): boolean {
 
 function cut<Item>(items: Item[], limit: number): Item[] {
   return limit > 0 && items.length > limit ? items.slice(0, limit) : items;
-}
-
-function labelsOf({
-  symbolBytes,
-  symbolOffsets,
-  labelOffsets,
-  labels,
-}: Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets" | "labels" | "labelOffsets">): Labels[] {
-  const text = Buffer.from(symbolBytes.buffer, symbolBytes.byteOffset, symbolBytes.length);
-  const symbols = Array.from({ length: symbolOffsets.length - 1 }, (_, i) =>
-    text.toString("utf8", symbolOffsets[i], symbolOffsets[i + 1]),
-  );
-  return Array.from({ length: labelOffsets.length - 1 }, (_, series) => {
-    const all: Label[] = [];
-    const end = labelOffsets[series + 1] as number;
-    for (let label = labelOffsets[series] as number; label < end; label++) {
-      all.push({
-        name: symbols[labels[2 * label] as number] as string,
-        value: symbols[labels[2 * label + 1] as number] as string,
-      });
-    }
-    return all;
-  });
 }

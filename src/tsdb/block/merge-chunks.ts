@@ -1,6 +1,9 @@
 import { Buffer } from "node:buffer";
+import { OpError } from "../../base/errors.ts";
 import { ChunkKernel, type EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
+import { checkAddressable } from "../../storage/select-limits.ts";
 import { ByteWriter } from "./byte-writer.ts";
 
 export interface MergeOptions {
@@ -22,7 +25,7 @@ export interface MergeOptions {
 export class ChunkMerger {
   readonly #kernel = new ChunkKernel();
 
-  /** The set itself where nothing is to be done. Series may lose all of their chunks. Throws OpError "corruption". */
+  /** The set itself where nothing is to be done. Series may lose all of their chunks. Throws OpError "corruption" or "unsupported-chunk-encoding". */
   merge(set: EncodedSeriesSet, options: MergeOptions = {}): EncodedSeriesSet {
     const { minTimeMs = -Infinity, maxTimeMs = Infinity, clipped } = options;
     if (isClean(set, minTimeMs, maxTimeMs, clipped)) return set;
@@ -73,6 +76,11 @@ export class ChunkMerger {
       const bytes = set.data.subarray(offset, offset + (set.chunkByteLengths[first] as number));
       output.add(firstMs, lastMs, encoding, bytes);
       return;
+    }
+    const opaque = group.find((chunk) => opaqueEncoding(set, chunk) !== undefined);
+    if (opaque !== undefined) {
+      const message = `${describeOpaqueChunk(set, opaque)}, which cannot be merged or cut`;
+      throw new OpError("unsupported-chunk-encoding", message);
     }
     const { times } = this.#kernel.decode(
       group.map((chunk) => describe(set, chunk, minTimeMs, maxTimeMs)),
@@ -168,6 +176,7 @@ export class ChunkList {
   }
 
   add(minTimeMs: number, maxTimeMs: number, encoding: number, bytes: Uint8Array): void {
+    checkAddressable(this.#data.length + bytes.length, "chunks");
     this.#minTimes.push(minTimeMs);
     this.#maxTimes.push(maxTimeMs);
     this.#encodings.push(encoding);

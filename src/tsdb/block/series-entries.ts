@@ -170,6 +170,8 @@ class EntryDecoder {
     deleted: readonly TimeRange[],
   ): void {
     for (const range of remainingRanges({ minTimeMs, maxTimeMs }, deleted)) {
+      if (range.minTimeMs > this.#filter.maxTimeMs) break;
+      if (range.maxTimeMs < this.#filter.minTimeMs) continue;
       const isWhole = range.minTimeMs === minTimeMs && range.maxTimeMs === maxTimeMs;
       this.#addChunk(range.minTimeMs, range.maxTimeMs, chunkRef, isWhole ? 0 : 1);
     }

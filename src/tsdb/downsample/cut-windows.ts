@@ -2,7 +2,12 @@ import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { AGGREGATES } from "../../storage/queryable.ts";
 import { ByteWriter } from "../block/byte-writer.ts";
+import { windowCounts } from "../block/sample-counts.ts";
+import type { TimeRange } from "../block/tombstones.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
+
+/** The encoder takes 255 points a chunk, and a counter has two more points than windows. */
+const WINDOWS_MAX = 253;
 
 /** Takes time out of chunks of aggregates: by whole windows, since nobody knows what a part of one has. */
 export class WindowCutter {
@@ -13,6 +18,19 @@ export class WindowCutter {
     this.#resolutionMs = resolutionMs;
   }
 
+  /** As `cut`, for chunks of any length: Thanos writes longer ones than the encoder can, and those are split. */
+  *cutAll(set: EncodedSeriesSet, chunk: number, span: TimeRange): Generator<EncodedSeriesSet> {
+    const { times } = windowCounts(set, chunk);
+    const splits = times.filter((_, i) => i > 0 && i % WINDOWS_MAX === 0);
+    let { minTimeMs } = span;
+    for (const timeMs of [...splits, Infinity]) {
+      const maxTimeMs = Math.min(span.maxTimeMs, this.#windowOf(timeMs) - 1);
+      const left = this.cut(set, chunk, { minTimeMs, maxTimeMs });
+      if (left !== undefined) yield left;
+      minTimeMs = Math.max(minTimeMs, maxTimeMs + 1);
+    }
+  }
+
   /**
    * The chunk with the windows that lie in this time (inclusive) as a whole, as the only chunk of a set with the same symbols. Undefined:
    * none does. Throws OpError "corruption".
@@ -20,7 +38,7 @@ export class WindowCutter {
   cut(
     set: EncodedSeriesSet,
     chunk: number,
-    { minTimeMs, maxTimeMs }: { readonly minTimeMs: number; readonly maxTimeMs: number },
+    { minTimeMs, maxTimeMs }: TimeRange,
   ): EncodedSeriesSet | undefined {
     const offset = set.chunkByteOffsets[chunk] as number;
     const bytes = set.data.subarray(offset, offset + (set.chunkByteLengths[chunk] as number));

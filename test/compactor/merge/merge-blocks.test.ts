@@ -1,18 +1,20 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import { verifyBlock } from "../../../src/compactor/jobs/verify-block.ts";
+import { StructureCheck } from "../../../src/compactor/jobs/verify-block.ts";
+import { expectedDigests } from "../../../src/compactor/merge/expected-digests.ts";
 import { mergeBlocks } from "../../../src/compactor/merge/merge-blocks.ts";
 import { SeriesEdits } from "../../../src/compactor/merge/series-edits.ts";
 import type { BlockEdits } from "../../../src/compactor/plan/edits.ts";
 import { xxhash64 } from "../../../src/promql/xxhash64.ts";
+import { verifyWrittenBlock } from "../../../src/tsdb/block/block-digest.ts";
 import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 import { readSeriesSet } from "../../testkit/read-series-set.ts";
 import { cutChunks, type SeriesFixture } from "../../testkit/series-set.ts";
 import { seriesSource } from "../../testkit/series-source.ts";
 import { columnsOf } from "../../testkit/xor.ts";
-import { description } from "../../tsdb/block/fixtures.ts";
+import { blockOf, description } from "../../tsdb/block/fixtures.ts";
 
 const RANGE = { minTimeMs: 0, maxTimeMs: 10_000 };
 const NO_EDITS = { deletions: [] };
@@ -29,16 +31,24 @@ async function merge(
     directory: `out/${i}`,
     description: description(RANGE.minTimeMs, RANGE.maxTimeMs),
   }));
+  const seriesEdits = new SeriesEdits(edits, RANGE);
   const metas = await mergeBlocks(
     disk,
     sources.map((fixtures) => seriesSource(fixtures, 2)),
     outputs,
-    new SeriesEdits(edits, RANGE),
+    seriesEdits,
   );
+  const blocks = await Promise.all(sources.map((fixtures) => blockOf(fixtures)));
+  const digests = await expectedDigests(blocks, { shardCount: shards, edits: seriesEdits });
   const contents: Content[] = [];
   const symbols: string[][] = [];
-  for (const { directory } of outputs) {
-    await verifyBlock(disk, directory);
+  for (const [i, { directory }] of outputs.entries()) {
+    await verifyWrittenBlock(
+      disk,
+      directory,
+      digests[i]!,
+      new StructureCheck(metas[i]!, directory),
+    );
     const local = await openLocalBlock(disk, directory);
     const { block } = local;
     const content: Content = {};

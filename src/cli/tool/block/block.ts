@@ -26,7 +26,8 @@ For dump:
   --min-time=MS        only samples from this time on, in ms since 1970
   --max-time=MS        only samples until this time
 
-Status: 0 done; 1 the block is damaged; 2 there is no block, or the words make no sense.`;
+Status: 0 done; 1 the block is damaged, has chunks that cannot be decoded, or its copy failed verification;
+2 there is no block, or the words make no sense.`;
 
 export interface BlockArguments {
   readonly target: string | undefined;
@@ -64,8 +65,10 @@ export async function blockTool(
     if (isMissing(error)) {
       throw new CommandError(`${directory} holds no whole block: ${errorMessage(error)}`);
     }
-    if (!(error instanceof OpError) || error.code !== "corruption") throw error;
-    machine.err(`the block is damaged: ${error.message}`);
+    if (!(error instanceof OpError)) throw error;
+    machine.err(
+      `${error.code === "corruption" ? "the block is damaged" : error.code}: ${error.message}`,
+    );
     return EXIT.refused;
   } finally {
     await local?.close();

@@ -1,9 +1,11 @@
 /** `muninn tool block dump`: the text of `promtool tsdb dump`, so that the two can be compared. */
+import { OpError } from "../../../base/errors.ts";
 import { ChunkKernel, type EncodedChunk } from "../../../kernel/host/chunk-kernel.ts";
 import { formatFloat, quoteGo } from "../../../promql/go-text.ts";
 import { parseMatcherSets } from "../../../querier/evaluation.ts";
 import { badData } from "../../../querier/parameters.ts";
-import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
 import type { BlockArguments } from "./block.ts";
@@ -20,7 +22,10 @@ export async function dump(
     throw new CommandError("a downsampled block has aggregates, no samples: dump the raw one");
   }
   const kernel = new ChunkKernel();
+  let skipped: string | undefined;
   for await (const set of setsOf(block, range)) {
+    const opaque = findOpaqueChunk(set, range);
+    if (opaque !== undefined) skipped ??= describeOpaqueChunk(set, opaque);
     for (let series = 0; series < set.seriesCount; series++) {
       const labels = labelText(set, series);
       const { times, values } = kernel.decode(chunksOf(set, series));
@@ -33,13 +38,18 @@ export async function dump(
       if (lines.length > 0) out(lines.join("\n"));
     }
   }
+  if (skipped === undefined) return;
+  throw new OpError("unsupported-chunk-encoding", `the dump is incomplete: ${skipped}`);
 }
 
 async function* setsOf(
   block: Block,
   { match, minTimeMs, maxTimeMs }: BlockArguments,
 ): AsyncGenerator<EncodedSeriesSet> {
-  if (match === undefined) return yield* block.batches();
+  if (match === undefined) {
+    for await (const { set } of block.scan()) yield set;
+    return;
+  }
   const refuse = (reason: string) => badData(reason);
   let matchers: ReturnType<typeof parseMatcherSets>[number];
   try {
@@ -60,7 +70,7 @@ function chunksOf(set: EncodedSeriesSet, series: number): EncodedChunk[] {
     length: set.chunkByteLengths[first + i] as number,
     minTimeMs: set.chunkMinTimesMs[first + i] as number,
     maxTimeMs: set.chunkMaxTimesMs[first + i] as number,
-  }));
+  })).filter(({ encoding }) => encoding === CHUNK_ENCODING.xor);
 }
 
 /** `{job="a", zone="b"}` */

@@ -1,5 +1,7 @@
 /** `muninn tool block rewrite`: reads all of a block, checks it on the way, and writes it again. */
+import { expectedDigests } from "../../../compactor/merge/expected-digests.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
+import { type BlockDigest, verifyWrittenBlock } from "../../../tsdb/block/block-digest.ts";
 import { writeBlock } from "../../../tsdb/block/block-writer.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
 import type { BlockArguments } from "./block.ts";
@@ -22,9 +24,16 @@ export async function rewrite(
   );
   if (isThere) throw new CommandError(`${directory} exists: nothing was written`);
   const { labels = {}, resolutionMs = 0, source = "" } = meta.thanos ?? {};
+  const [digest] = await expectedDigests([block]);
   const { stats } = await writeBlock(fileSystem, directory, block, {
     ...meta,
     thanos: { labels, resolutionMs, source },
   });
+  try {
+    await verifyWrittenBlock(fileSystem, directory, digest as BlockDigest);
+  } catch (error) {
+    await fileSystem.removeDirectory(directory);
+    throw error;
+  }
   out(`${directory}: ${stats.numSeries} series, ${stats.numSamples} samples`);
 }

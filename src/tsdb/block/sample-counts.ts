@@ -1,0 +1,22 @@
+import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
+import { readAggregates } from "../downsample/aggregate-chunk.ts";
+import { chunkSampleCount } from "./chunk-writer.ts";
+
+let kernel: ChunkKernel | undefined;
+
+/** How many raw samples a whole chunk counts as in a block's digest. Downsampling preserves this number, NaNs apart. */
+export function representedSamples(set: EncodedSeriesSet, chunk: number): number {
+  // A future encoding need not begin with its sample count, but losing the chunk must still show.
+  if (opaqueEncoding(set, chunk) !== undefined) return Math.max(1, chunkSampleCount(set, chunk));
+  if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.aggregates) return chunkSampleCount(set, chunk);
+  return windowCounts(set, chunk).values.reduce((sum, count) => sum + count, 0);
+}
+
+/** The `count` aggregate of a downsampled chunk. Valid until the next call. */
+export function windowCounts(set: EncodedSeriesSet, chunk: number): Columns {
+  const { count } = readAggregates(chunkBytes(set, chunk));
+  kernel ??= new ChunkKernel();
+  return count === undefined ? kernel.decode([]) : kernel.decodePoints(count);
+}
