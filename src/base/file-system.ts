@@ -10,7 +10,7 @@ export interface FileSystem {
   list(path: string): Promise<string[]>;
   stat(path: string): Promise<FileStat>;
   /** "read": must exist. "write": creates if missing, keeps what is there. */
-  open(path: string, mode: "read" | "write"): Promise<FileHandle>;
+  open(path: string, mode: "read" | "write", options?: OpenOptions): Promise<FileHandle>;
   readFile(path: string): Promise<Uint8Array>;
   /** Writes to a temporary name beside it, syncs, renames, syncs the folder: all or nothing. */
   writeFileAtomic(path: string, bytes: Uint8Array): Promise<void>;
@@ -23,6 +23,14 @@ export interface FileSystem {
   removeEmptyDirectory(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the folder durable. */
   syncDirectory(path: string): Promise<void>;
+}
+
+export interface OpenOptions {
+  /**
+   * A file for writing shares the bounded pool of descriptors, as all files for reading do. Not for a file that is synced through
+   * this handle: only a descriptor that stayed open is sure to report a failed write-back.
+   */
+  readonly isPooled?: boolean;
 }
 
 export interface FileStat {

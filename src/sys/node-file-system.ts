@@ -1,23 +1,27 @@
 import { constants } from "node:fs";
-import {
-  mkdir,
-  type FileHandle as NodeFileHandle,
-  open,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  rmdir,
-  stat,
-} from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { FileHandle, FileStat, FileSystem } from "../base/file-system.ts";
+import { isMainThread } from "node:worker_threads";
+import type { FileHandle, FileStat, FileSystem, OpenOptions } from "../base/file-system.ts";
+import { type Descriptor, DescriptorPool } from "./descriptor-pool.ts";
+import { openFilesMax } from "./process-limits.ts";
+
+/** Leaves most of the process's descriptors to sockets and to the pools of other threads. */
+function defaultPoolSize(): number {
+  return Math.min(4096, Math.ceil(openFilesMax() / (isMainThread ? 4 : 16)));
+}
 
 /**
  * The machine's disk. Short reads and writes, which the operating system may make at any time, are
  * continued here, so that callers see all or an error.
  */
 export class NodeFileSystem implements FileSystem {
+  readonly #pool: DescriptorPool;
+
+  constructor(descriptorsMax = defaultPoolSize()) {
+    this.#pool = new DescriptorPool(descriptorsMax);
+  }
+
   async makeDirectory(path: string): Promise<void> {
     await mkdir(path, { recursive: true });
   }
@@ -35,27 +39,29 @@ export class NodeFileSystem implements FileSystem {
     };
   }
 
-  async open(path: string, mode: "read" | "write"): Promise<FileHandle> {
+  async open(path: string, mode: "read" | "write", options?: OpenOptions): Promise<FileHandle> {
     // Not "a" (Linux then ignores positions) and not "w" (it would empty the file).
     const flags = mode === "read" ? constants.O_RDONLY : constants.O_RDWR | constants.O_CREAT;
-    return new NodeHandle(await open(path, flags, 0o644));
+    if (mode === "read" || options?.isPooled) {
+      return new NodeHandle(await this.#pool.open(path, flags));
+    }
+    const file = await open(path, flags, 0o644);
+    return new NodeHandle({ use: (work) => work(file), close: () => file.close() });
   }
 
   async readFile(path: string): Promise<Uint8Array> {
-    return await readFile(path);
+    return await this.#pool.withSlot(() => readFile(path));
   }
 
   async writeFileAtomic(path: string, bytes: Uint8Array): Promise<void> {
     const temporary = `${path}.tmp`;
     try {
-      const file = await open(temporary, "w", 0o644);
-      try {
+      await this.#pool.withSlot(async () => {
+        await using file = await open(temporary, "w", 0o644);
         await file.writeFile(bytes);
         await file.sync();
-      } finally {
-        await file.close();
-      }
-      await rename(temporary, path);
+      });
+      await this.rename(temporary, path);
     } catch (error) {
       // The old content stays; half of the new one must not lie about.
       await rm(temporary, { force: true });
@@ -65,14 +71,18 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async rename(from: string, to: string): Promise<void> {
+    await this.#pool.pin(from);
+    await this.#pool.pin(to);
     await rename(from, to);
   }
 
   async remove(path: string): Promise<void> {
+    await this.#pool.pin(path);
     await rm(path, { force: true });
   }
 
   async removeDirectory(path: string): Promise<void> {
+    await this.#pool.pin(path);
     await rm(path, { recursive: true, force: true });
   }
 
@@ -90,33 +100,32 @@ export class NodeFileSystem implements FileSystem {
   async syncDirectory(path: string): Promise<void> {
     // Windows cannot open a folder for syncing; NTFS journals names by itself.
     if (process.platform === "win32") return;
-    const directory = await open(path, constants.O_RDONLY);
-    try {
+    await this.#pool.withSlot(async () => {
+      await using directory = await open(path, constants.O_RDONLY);
       await directory.sync();
-    } finally {
-      await directory.close();
-    }
+    });
   }
 }
 
 /** The most buffers that one writev takes (IOV_MAX of Linux and macOS). */
 const BUFFERS_MAX = 1024;
+/** Node takes the length of one read or write as a 32-bit integer. */
+const CALL_BYTES_MAX = 2 ** 30;
 
 class NodeHandle implements FileHandle {
-  readonly #file: NodeFileHandle;
+  readonly #file: Descriptor;
 
-  constructor(file: NodeFileHandle) {
+  constructor(file: Descriptor) {
     this.#file = file;
   }
 
   async read(target: Uint8Array, offset: number): Promise<number> {
     let done = 0;
     while (done < target.length) {
-      const { bytesRead } = await this.#file.read(
-        target,
-        done,
-        target.length - done,
-        offset + done,
+      const length = Math.min(target.length - done, CALL_BYTES_MAX);
+      const part = target.subarray(done, done + length);
+      const { bytesRead } = await this.#file.use((file) =>
+        file.read(part, 0, length, offset + done),
       );
       if (bytesRead === 0) break;
       done += bytesRead;
@@ -130,7 +139,9 @@ class NodeHandle implements FileHandle {
     let rest = bytes.filter((part) => part.length > 0);
     let at = offset;
     while (rest.length > 0) {
-      const { bytesWritten } = await this.#file.writev(rest.slice(0, BUFFERS_MAX), at);
+      const { bytesWritten } = await this.#file.use((file) =>
+        file.writev(rest.slice(0, BUFFERS_MAX), at),
+      );
       if (bytesWritten === 0) throw noProgress();
       at += bytesWritten;
       rest = without(rest, bytesWritten);
@@ -140,11 +151,9 @@ class NodeHandle implements FileHandle {
   async #writeOne(bytes: Uint8Array, offset: number): Promise<void> {
     let done = 0;
     while (done < bytes.length) {
-      const { bytesWritten } = await this.#file.write(
-        bytes,
-        done,
-        bytes.length - done,
-        offset + done,
+      const length = Math.min(bytes.length - done, CALL_BYTES_MAX);
+      const { bytesWritten } = await this.#file.use((file) =>
+        file.write(bytes, done, length, offset + done),
       );
       if (bytesWritten === 0) throw noProgress();
       done += bytesWritten;
@@ -152,11 +161,11 @@ class NodeHandle implements FileHandle {
   }
 
   async truncate(sizeBytes: number): Promise<void> {
-    await this.#file.truncate(sizeBytes);
+    await this.#file.use((file) => file.truncate(sizeBytes));
   }
 
   async sync(): Promise<void> {
-    await this.#file.datasync();
+    await this.#file.use((file) => file.datasync());
   }
 
   async close(): Promise<void> {

@@ -204,7 +204,7 @@ export class HeadChunkFiles {
       await this.#syncFile(file);
     }
     if (this.#syncFailure !== undefined) throw this.#syncFailure;
-    await this.#deps.files.syncDirectory(this.#directory);
+    if (this.#known.size > 0) await this.#deps.files.syncDirectory(this.#directory);
   }
 
   /** False for the current file and for those that wait for the disk. */
@@ -318,7 +318,7 @@ export class HeadChunkFiles {
     const previous = this.#open?.handle;
     this.#open = undefined;
     await previous?.close();
-    const handle = await this.#deps.files.open(this.path(file), "write");
+    const handle = await this.#deps.files.open(this.path(file), "write", { isPooled: true });
     try {
       await handle.write(encodeFileHeader(file), 0);
     } catch (error) {

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { mkdir, mkdtemp, rename, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { type TestContext, test } from "node:test";
+import type { FileHandle } from "../../src/base/file-system.ts";
+import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
+
+const descriptors = (): number => readdirSync("/dev/fd").length;
+
+/** Each file holds its name. */
+async function folderWith(t: TestContext, names: readonly string[]): Promise<string> {
+  const root = await mkdtemp(`${tmpdir()}/muninn-pool-`);
+  t.after(() => rm(root, { recursive: true }));
+  await mkdir(`${root}/block`);
+  for (const name of names) await writeFile(`${root}/${name}`, name);
+  return root;
+}
+
+async function textOf(handle: FileHandle): Promise<string> {
+  const bytes = Buffer.alloc(100);
+  return bytes.toString("utf8", 0, await handle.read(bytes, 0));
+}
+
+test("100 files are written and read at once on 3 descriptors", async (t) => {
+  const names = Array.from({ length: 100 }, (_, i) => `f${i}`);
+  const root = await folderWith(t, names);
+  const files = new NodeFileSystem(3);
+  const before = descriptors();
+  const use = async (name: string): Promise<FileHandle[]> => {
+    const reader = await files.open(`${root}/${name}`, "read");
+    const writer = await files.open(`${root}/${name}`, "write", { isPooled: true });
+    await assert.rejects(files.open(`${root}/missing`, "read"), { code: "ENOENT" });
+    await writer.write(Buffer.from("+"), name.length);
+    assert.deepEqual(await Promise.all([textOf(reader), textOf(reader)]), [`${name}+`, `${name}+`]);
+    assert.equal((await files.readFile(`${root}/${name}`)).length, name.length + 1);
+    assert.ok(descriptors() <= before + 3);
+    return [reader, writer];
+  };
+  const handles = (await Promise.all(names.map(use))).flat();
+  await Promise.all(handles.map((handle) => handle.close()));
+  assert.equal(descriptors(), before);
+});
+
+test("an open file stays readable when it is removed, renamed or replaced", async (t) => {
+  const names = ["removed", "renamed", "replaced", "block/index", "other"];
+  const root = await folderWith(t, names);
+  const files = new NodeFileSystem(1);
+  const before = descriptors();
+  const opening = Promise.all(names.map((name) => files.open(`${root}/${name}`, "read")));
+  await files.removeDirectory(`${root}/block/`);
+  await files.remove(`${root}/removed`);
+  await files.rename(`${root}/renamed`, `${root}/elsewhere`);
+  await files.writeFileAtomic(`${root}/replaced`, Buffer.from("new"));
+  const handles = await opening;
+  assert.deepEqual(await Promise.all(handles.map(textOf)), names);
+  for (const handle of handles) {
+    await handle.close();
+    await assert.rejects(textOf(handle), { code: "EBADF" });
+  }
+  assert.equal(descriptors(), before);
+});
+
+test("a file that another program replaced is an error, never other bytes", async (t) => {
+  const root = await folderWith(t, ["a", "longer"]);
+  const files = new NodeFileSystem(1);
+  const handle = await files.open(`${root}/a`, "read");
+  await files.readFile(`${root}/longer`);
+  await rename(`${root}/longer`, `${root}/a`);
+  await assert.rejects(textOf(handle), { code: "ESTALE" });
+  await handle.close();
+  assert.equal((await files.readFile(`${root}/a`)).length, 6);
+});
