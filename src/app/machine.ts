@@ -18,6 +18,8 @@ export interface Machine {
   readonly network: Network;
   /** Names instances that were given no name. */
   readonly hostName: string;
+  /** WebAssembly instances that fit in the process; absent: unknown. */
+  readonly wasmInstancesMax?: number;
   readonly logger: Logger;
   /** Keeps other processes out of the data directory until it is released; rejects if one is in. */
   readonly lockDirectory: (path: string) => Promise<DataDirLock>;

@@ -120,48 +120,53 @@ export const modules: readonly Module<Parts>[] = [
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 
-  module("ingester", ["dataDir", "limits", "bucket", "rings", "rpc"], (context, parts) => {
-    const { config, machine, registry } = context;
-    const { limits, bucket, rings, rpc } = parts;
-    const cuts = machine.openCutThread();
-    const part: Ingester = new Ingester(ingesterOptions(config), {
-      ...machine,
-      files: machine.fileSystem,
-      logger: machine.logger.child({ component: "ingester" }),
-      limits,
-      seriesMax: (tenant) => localSeriesMax(limits.forTenant(tenant), rings.ingester, tenant),
-      instanceLimits: () => limits.instanceLimits.ingester,
-      metrics: ingesterMetrics(registry, () => part.gauges),
-      walMetrics: walMetrics(registry),
-      chunkMetrics: headChunkMetrics(registry),
-      writeCut: cuts.writeCut,
-      storage: {
-        bucket: bucket.bucketFor("ingester"),
-        metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
-      },
-    });
-    rpc.serveIngester(part, () => life.beganAtMs);
-    const life: IngesterLife = new IngesterLife(ingesterLifeOptions(config), {
-      ...machine,
-      files: machine.fileSystem,
-      logger: machine.logger.child({ component: "ingester" }),
-      ingester: part,
-      member: rings.ingesterMember(),
-    });
-    return {
-      part: { ingester: part, life },
-      start: async () => {
-        await life.enter(instanceAddress(context, "ingester", rpc.address));
-        await part.start();
-      },
-      stop: async () => {
-        await part.stop();
-        await cuts.close();
-      },
-      discard: () => cuts.close(),
-      progress: () => replayText(part.status.replay),
-    };
-  }),
+  module(
+    "ingester",
+    ["dataDir", "limits", "bucket", "deletedTenants", "rings", "rpc"],
+    (context, parts) => {
+      const { config, machine, registry } = context;
+      const { limits, bucket, rings, rpc } = parts;
+      const cuts = machine.openCutThread();
+      const part: Ingester = new Ingester(ingesterOptions(config), {
+        ...machine,
+        files: machine.fileSystem,
+        logger: machine.logger.child({ component: "ingester" }),
+        limits,
+        seriesMax: (tenant) => localSeriesMax(limits.forTenant(tenant), rings.ingester, tenant),
+        instanceLimits: () => limits.instanceLimits.ingester,
+        metrics: ingesterMetrics(registry, () => part.gauges),
+        walMetrics: walMetrics(registry),
+        chunkMetrics: headChunkMetrics(registry),
+        writeCut: cuts.writeCut,
+        deletedTenants: parts.deletedTenants,
+        storage: {
+          bucket: bucket.bucketFor("ingester"),
+          metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
+        },
+      });
+      rpc.serveIngester(part, () => life.beganAtMs);
+      const life: IngesterLife = new IngesterLife(ingesterLifeOptions(config), {
+        ...machine,
+        files: machine.fileSystem,
+        logger: machine.logger.child({ component: "ingester" }),
+        ingester: part,
+        member: rings.ingesterMember(),
+      });
+      return {
+        part: { ingester: part, life },
+        start: async () => {
+          await life.enter(instanceAddress(context, "ingester", rpc.address));
+          await part.start();
+        },
+        stop: async () => {
+          await part.stop();
+          await cuts.close();
+        },
+        discard: () => cuts.close(),
+        progress: () => replayText(part.status.replay),
+      };
+    },
+  ),
 
   module("ingesterRing", ["ingester", "http"], (_context, { ingester: { life }, http }) => {
     http.routes((app) => registerIngesterLifeRoutes(app, life));

@@ -55,6 +55,7 @@ export function ingesterOptions({ ingester, tsdb }: Config): IngesterOptions {
     },
     chunkRangeMs: tsdb.blockRangeMs,
     retentionPeriodMs: tsdb.retentionPeriodMs,
+    maintenancePeriodMs: tsdb.headCompactionIntervalMs,
     chunkIdleTimeoutMs: tsdb.headChunkIdleTimeoutMs,
     headChunkWriteBufferBytes: tsdb.headChunksWriteBufferSizeBytes,
     closeIdleTimeoutMs: tsdb.closeIdleTsdbTimeoutMs,

@@ -161,13 +161,18 @@ export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "ingester-max-tenants": rule(
     500,
     "unavailable",
-    "The ingester has as many tenants as `-ingester.instance-limits.max-tenants` allows.",
+    "The ingester has as many tenants as `-ingester.instance-limits.max-tenants` allows, or as fit in its process.",
     "debug",
+  ),
+  "tenant-deleted": rule(
+    409,
+    "bad_data",
+    "The tenant is being deleted. It accepts samples again `-compactor.tenant-cleanup-delay` after its last block is gone.",
   ),
   "head-full": rule(
     500,
     "unavailable",
-    "A tenant's head takes all the memory that one ingester can give it. Lower its series limit or add ingesters.",
+    "A tenant's head has reached its 3.5 GiB on this ingester. Pushes resume after the next head compaction (POST /ingester/flush). Lower the tenant's series limit or add ingesters.",
   ),
   "malformed-batch": rule(
     500,

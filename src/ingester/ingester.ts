@@ -7,6 +7,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Random } from "../base/random.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -32,7 +33,6 @@ import type { PushFrameHeader } from "../wire/push-frame.ts";
 import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { headGauges } from "./head-gauges.ts";
-import { HeadReplay } from "./head-replay.ts";
 import { LateLog, oldBeforeMs } from "./late-log.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
@@ -40,7 +40,9 @@ import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
 import { PushAdmission } from "./push-admission.ts";
 import { batchRows, frameRows, type PushRows } from "./push-rows.ts";
 import { RECORD } from "./record-types.ts";
+import { recoverTenants } from "./recover.ts";
 import { Shipping } from "./shipping.ts";
+import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
 import { type Tenant, Tenants } from "./tenants.ts";
 import { Turns } from "./turns.ts";
@@ -59,6 +61,8 @@ export interface IngesterDependencies {
   readonly walMetrics: WalMetrics;
   readonly chunkMetrics: HeadChunkMetrics;
   readonly writeCut: WriteCut;
+  readonly deletedTenants?: DeletedTenants;
+  readonly wasmInstancesMax?: number;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
   readonly storage?: { readonly bucket: Bucket; readonly metrics: ShippingMetrics };
 }
@@ -124,8 +128,14 @@ export class Ingester implements LocalIngester {
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
       const tenants = (): string[] => Array.from(this.#tenants.all(), ({ name }) => name);
-      this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants });
+      const isLive = (name: string): boolean => this.#tenants.getLive(name) !== undefined;
+      this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants, isLive });
     }
+    const { deletedTenants } = deps;
+    deletedTenants?.onRefresh(async () => {
+      await expireMarked(this.#tenants, deletedTenants);
+      void this.#removeDeleted();
+    });
     this.#admission = new PushAdmission(deps.instanceLimits, (reason) =>
       deps.metrics.instanceRejected.inc({ reason }),
     );
@@ -142,7 +152,12 @@ export class Ingester implements LocalIngester {
       const names = await this.#tenants.onDisk();
       await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, (name) => this.#tenants.mustOpen(name));
       this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
-      await this.#replayLog(this.#wal);
+      const { directory } = this.#options.wal;
+      const onProgress = (progress: ReplayProgress): void => {
+        this.#replay = progress;
+      };
+      await recoverTenants(this.#tenants, { ...this.#deps, wal: this.#wal, directory, onProgress });
+      this.#replay = undefined;
       this.#startMaintenance(this.#wal);
     } catch (error) {
       this.#state = "failed";
@@ -161,37 +176,6 @@ export class Ingester implements LocalIngester {
     );
   }
 
-  async #replayLog(wal: Wal): Promise<void> {
-    const { logger } = this.#deps;
-    const replay = new HeadReplay(this.#tenants, this.#options.wal.directory);
-    let loggedPercent = 0;
-    const report = await wal.replay(replay.visit, {
-      onProgress: (progress) => {
-        this.#replay = progress;
-        const percent = Math.floor((100 * progress.bytesDone) / Math.max(1, progress.bytesTotal));
-        if (percent < loggedPercent + 10) return;
-        loggedPercent = percent;
-        logger.info({ ...progress, percent }, "replaying the write-ahead log");
-      },
-    });
-    const { samples, lostSamples, blocks } = await replay.finish();
-    this.#replay = undefined;
-    logger.info({ ...report, samples }, "write-ahead log replayed");
-    if (lostSamples > 0) {
-      this.#deps.walMetrics.corruptions.inc();
-      logger.error(
-        { samples: lostSamples },
-        "the write-ahead log holds samples of series that it does not define; a segment is missing or was set aside",
-      );
-    }
-    for (const tenant of [...this.#tenants.all()]) {
-      await tenant.blocks.settle(blocks);
-      const isEmpty = tenant.head.seriesCount === 0 && tenant.blocks.isEmpty;
-      if (isEmpty) await this.#tenants.remove(tenant.name);
-      else await tenant.head.finishReplay();
-    }
-  }
-
   #startMaintenance(wal: Wal): void {
     const checkpoint = new Checkpoint(
       { growthBytes: this.#options.checkpointBytes },
@@ -203,7 +187,7 @@ export class Ingester implements LocalIngester {
       this.#shipping?.isFound(tenant, ulid) ?? true;
     const maintenance = new Maintenance(
       this.#options,
-      { ...this.#deps, isFoundElsewhere },
+      { ...this.#deps, isFoundElsewhere, uploadsFinished: async () => this.#shipping?.finished() },
       wal,
       this.#tenants,
       { cutter, checkpoint },
@@ -234,6 +218,7 @@ export class Ingester implements LocalIngester {
     await this.#maintenance?.finished();
     if (flush && wasRunning) await this.#flushAtLast();
     await this.#shipping?.stop();
+    await this.#maintenance?.removeDeleted();
     await this.#wal?.close();
     await this.#tenants.closeAll();
     this.#state = "stopped";
@@ -268,7 +253,7 @@ export class Ingester implements LocalIngester {
       state: this.#state,
       replay: this.#replay,
       blocked: this.#wal?.blocked?.message,
-      tenants: [...this.#tenants.all()].map(({ name, head }) => ({ tenant: name, ...head.stats })),
+      tenants: this.#tenants.allLive().map(({ name, head }) => ({ tenant: name, ...head.stats })),
     };
   }
 
@@ -313,13 +298,40 @@ export class Ingester implements LocalIngester {
     this.#askLog(rows.size);
     const sizeBytes = this.#admission.enter(rows.size);
     try {
-      const open = this.#tenants.get(tenant);
-      if (open) return await this.#pushOpen(open, rows);
-      const kept = rows.kept();
-      return await this.#pushOpen(await this.#tenants.openForPush(tenant), kept);
+      const open = this.#tenants.getLive(tenant);
+      return await (open ? this.#pushOpen(open, rows) : this.#pushNew(tenant, rows.kept()));
     } finally {
       this.#admission.leave(sizeBytes);
     }
+  }
+
+  async #pushNew(name: string, rows: PushRows): Promise<PushAnswer> {
+    await mustNotBeDeleting(name, this.#deps.deletedTenants);
+    if (this.#tenants.get(name) !== undefined) await this.#removeDeleted();
+    const tenant = await this.#tenants.openForPush(name);
+    if (this.#tenants.getLive(name) !== tenant) {
+      throw new OpError(
+        "unavailable",
+        `the earlier data of tenant ${name} is being removed; retry`,
+      );
+    }
+    let labelsFollow = false;
+    try {
+      // The log may have filled up or closed meanwhile.
+      this.#askLog(rows.size);
+      const answer = await this.#pushOpen(tenant, rows);
+      labelsFollow = answer.unknownSeries.length > 0;
+      return answer;
+    } finally {
+      if (!labelsFollow) await this.#maintenance?.removeIfUnused(tenant);
+    }
+  }
+
+  async #removeDeleted(): Promise<void> {
+    if (this.#state !== "running") return;
+    const before = this.#tenants.size;
+    await this.#maintenance?.removeDeleted();
+    if (this.#tenants.size !== before) this.#countSeries();
   }
 
   #mustRun(): void {
@@ -465,7 +477,7 @@ export class Ingester implements LocalIngester {
 
   async allUserStats(): Promise<UserStats[]> {
     this.#mustRead();
-    return Array.from(this.#tenants.all(), ({ name, head, rate }) => ({
+    return this.#tenants.allLive().map(({ name, head, rate }) => ({
       tenant: name,
       seriesCount: head.seriesCount,
       samplesPerSecond: rate.perSecond,
@@ -475,7 +487,7 @@ export class Ingester implements LocalIngester {
   #tenantToRead(tenant: string): Tenant | undefined {
     this.#mustRead();
     this.#deps.metrics.queries.inc();
-    return this.#tenants.get(tenant);
+    return this.#tenants.getLive(tenant);
   }
 
   /** Reads go on while the ingester shuts down. */

@@ -7,6 +7,9 @@ import { HOUR_MS, type LateSamples, lateHours } from "../storage/late-samples.ts
 /** Of a tenant: three months. Beyond, the hours that changed longest ago are forgotten, and it is said so. */
 const HOURS_MAX = 2_000;
 
+/** More than an ingester holds at a time, so only tenant churn reaches it. */
+const TENANTS_MAX = 20_000;
+
 /** Clocks of members may differ by this. */
 const CLOCK_MARGIN_MS = 60_000;
 
@@ -23,16 +26,24 @@ interface Noted {
 
 export class LateLog {
   readonly #clock: Clock;
-  readonly #beganAtMs: number;
+  /** For tenants without an entry. */
+  #knownSinceMs: number;
   readonly #tenants = new Map<string, Noted>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#beganAtMs = clock.nowMs();
+    this.#knownSinceMs = clock.nowMs();
   }
 
   note(tenant: string, { oldestMs, newestMs }: SampleTimes): void {
-    const noted = this.#tenants.get(tenant) ?? { knownSinceMs: this.#beganAtMs, hours: new Map() };
+    if (this.#tenants.size >= TENANTS_MAX) {
+      this.#tenants.clear();
+      this.#knownSinceMs = this.#clock.nowMs();
+    }
+    const noted = this.#tenants.get(tenant) ?? {
+      knownSinceMs: this.#knownSinceMs,
+      hours: new Map(),
+    };
     this.#tenants.set(tenant, noted);
     const nowMs = this.#clock.nowMs();
     const { hours } = noted;
@@ -52,7 +63,7 @@ export class LateLog {
 
   of(tenant: string): LateSamples {
     const noted = this.#tenants.get(tenant);
-    if (noted === undefined) return { knownSinceMs: this.#beganAtMs, hours: [] };
+    if (noted === undefined) return { knownSinceMs: this.#knownSinceMs, hours: [] };
     return { knownSinceMs: noted.knownSinceMs, hours: lateHours(noted.hours) };
   }
 }

@@ -14,7 +14,12 @@ interface MaintenanceDependencies {
   readonly metrics: IngesterMetrics;
   /** Whether queries do without the block here. */
   readonly isFoundElsewhere: (tenant: string, ulid: string) => boolean;
+  /** Resolves when the uploads under way have ended. */
+  readonly uploadsFinished: () => Promise<void>;
 }
+
+/** A replay opens a head for every tenant in the log, closed or not, so a checkpoint follows after this many have closed. */
+const CLOSED_TENANTS_LOGGED_MAX = 500;
 
 /**
  * What an ingester does by the clock: cutting blocks, retention, idle chunks and tenants, checkpoints, active series. One run at a
@@ -30,6 +35,9 @@ export class Maintenance {
   /** Until when a tenant's head was cut last; unknown after a restart. */
   readonly #cutUntilMs = new WeakMap<Tenant, number>();
   #last: Promise<void> = Promise.resolve();
+  #removingDeleted: Promise<void> | undefined;
+  /** Since the last checkpoint. */
+  #removed = { closed: 0, deleted: 0 };
 
   constructor(
     options: IngesterOptions,
@@ -59,7 +67,7 @@ export class Maintenance {
   async flush(name?: string): Promise<void> {
     await this.#afterOthers(async () => {
       const failures: unknown[] = [];
-      for (const tenant of [...this.#tenants.all()]) {
+      for (const tenant of this.#tenants.allLive()) {
         if (name !== undefined && tenant.name !== name) continue;
         await this.#cutter.cut(tenant, Number.POSITIVE_INFINITY).catch((err: unknown) => {
           this.#deps.logger.error({ err, user: tenant.name }, "cutting a block from a head failed");
@@ -68,6 +76,46 @@ export class Maintenance {
       }
       if (failures.length > 0) throw failures[0];
     });
+  }
+
+  /** Removes the heads and blocks of deleted tenants. A failure is logged, and the next call tries again. */
+  removeDeleted(): Promise<void> {
+    this.#removingDeleted ??= this.#removeDeleted().finally(() => {
+      this.#removingDeleted = undefined;
+    });
+    return this.#removingDeleted;
+  }
+
+  async #removeDeleted(): Promise<void> {
+    const deleted = [...this.#tenants.all()].filter((tenant) => this.#tenants.isDeleted(tenant));
+    if (deleted.length === 0) return;
+    await this.#deps.uploadsFinished();
+    await this.#afterOthers(async () => {
+      for (const tenant of deleted) {
+        await this.#try("removing a deleted tenant", undefined, () => this.#remove(tenant));
+      }
+    });
+  }
+
+  async #remove(tenant: Tenant): Promise<void> {
+    if (this.#tenants.get(tenant.name) !== tenant) return;
+    await this.#cutter.finish(tenant);
+    // Durable before the folder goes, or a replay would bring the samples back in a new folder.
+    await this.#wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0));
+    await this.#wal.sync();
+    this.#removed.deleted++;
+    this.#forgetMetrics(tenant.name);
+    await this.#tenants.remove(tenant.name);
+    this.#deps.logger.info({ user: tenant.name }, "removed the data of a deleted tenant");
+  }
+
+  /** Frees the slot of a tenant that was opened for a push and has logged nothing. */
+  async removeIfUnused(tenant: Tenant): Promise<void> {
+    const { seriesCount, labelPairCount } = tenant.head.stats;
+    if (seriesCount > 0 || labelPairCount > 0 || !tenant.blocks.isEmpty) return;
+    if (this.#tenants.get(tenant.name) !== tenant) return;
+    this.#forgetMetrics(tenant.name);
+    await this.#tenants.remove(tenant.name);
   }
 
   async #afterOthers(work: () => Promise<void>): Promise<void> {
@@ -79,16 +127,20 @@ export class Maintenance {
   async #runAll(): Promise<void> {
     const { metrics } = this.#deps;
     for (const tenant of [...this.#tenants.all()]) {
+      if (this.#tenants.getLive(tenant.name) !== tenant) continue;
       await this.#try("cutting a block from a head", undefined, () => this.#cut(tenant));
       await this.#try("removing old blocks", undefined, () => this.#removeOldBlocks(tenant));
       await this.#try("closing idle chunks", undefined, () => this.#closeIdleChunks(tenant));
       await this.#try("closing an idle tenant", undefined, () => this.#closeIfIdle(tenant));
-      this.#countActive(tenant);
+      if (this.#tenants.get(tenant.name) === tenant) this.#countActive(tenant);
     }
     await this.#try("writing a checkpoint", metrics.checkpointCreationsFailed, async () => {
-      if (this.#cutter.hasUnfinished || !(await this.#checkpoint.isDue())) return;
+      const { closed, deleted } = this.#removed;
+      const mustPurge = deleted > 0 || closed >= CLOSED_TENANTS_LOGGED_MAX;
+      if (this.#cutter.hasUnfinished || !(mustPurge || (await this.#checkpoint.isDue()))) return;
       metrics.checkpointCreations.inc();
       await this.#checkpoint.write(() => this.#pause());
+      this.#removed = { closed: 0, deleted: 0 };
     });
   }
 
@@ -171,8 +223,8 @@ export class Maintenance {
     // From here no push finds this head; one that comes now opens a new one, whose records follow this one.
     const closed = this.#wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0));
     const removed = this.#tenants.remove(tenant.name);
-    await closed;
-    await removed;
+    this.#removed.closed++;
+    await Promise.all([closed, removed]);
     this.#forgetMetrics(tenant.name);
     this.#deps.logger.info({ user: tenant.name }, "closed an idle tenant");
   }

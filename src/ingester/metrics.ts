@@ -136,6 +136,11 @@ function tsdbMetrics(registers: Registry[]) {
       help: "Cuts of old samples from a head into blocks, begun.",
       registers,
     }),
+    verificationFailures: new Counter({
+      name: "muninn_ingester_block_verification_failures_total",
+      help: "Blocks cut from a head that did not match it. The block is discarded and the head keeps the samples.",
+      registers,
+    }),
     compactionsFailed: new Counter({
       name: "cortex_ingester_tsdb_compactions_failed_total",
       help: "Cuts that failed; the samples stay in the head, and it is tried again.",

@@ -54,7 +54,7 @@ export interface IngesterInstanceLimits {
 
 export const INGESTER_INSTANCE_LIMITS_DEFAULTS: IngesterInstanceLimits = {
   maxIngestionRate: 0,
-  maxTenants: 0,
+  maxTenants: 10_000,
   maxSeries: 0,
   maxInflightPushRequests: 30_000,
   maxInflightPushRequestsBytes: 0,

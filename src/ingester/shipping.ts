@@ -7,6 +7,7 @@ import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ShippingMetrics } from "./metrics.ts";
@@ -28,6 +29,9 @@ export interface ShippingDependencies {
   readonly logger: Logger;
   readonly metrics: ShippingMetrics;
   readonly tenants: () => readonly string[];
+  /** False once the tenant is closed or deleted. */
+  readonly isLive: (tenant: string) => boolean;
+  readonly deletedTenants?: Pick<DeletedTenants, "refresh">;
 }
 
 export class Shipping {
@@ -64,6 +68,11 @@ export class Shipping {
     await this.#running;
   }
 
+  /** Resolves when the uploads under way have ended. */
+  async finished(): Promise<void> {
+    await this.#running;
+  }
+
   isShipped(tenant: string, ulid: string): boolean {
     return this.#shippers.get(tenant)?.isShipped(ulid) ?? false;
   }
@@ -81,9 +90,12 @@ export class Shipping {
   }
 
   async #shipAll(only: string | undefined): Promise<void> {
+    const { isLive, deletedTenants } = this.#deps;
+    // After an outage of the bucket, a deletion must be known before the backlog is uploaded.
+    await deletedTenants?.refresh();
     const tenants = this.#deps.tenants();
     for (const name of this.#shippers.keys()) {
-      if (!tenants.includes(name)) this.#shippers.delete(name);
+      if (!isLive(name)) this.#shippers.delete(name);
     }
     const queue = tenants.filter((name) => only === undefined || name === only);
     const failures: unknown[] = [];
@@ -91,9 +103,9 @@ export class Shipping {
     const work = async (): Promise<void> => {
       for (let name = queue.pop(); name !== undefined && !isDown; name = queue.pop()) {
         try {
-          await this.#shipperOf(name).ship(this.#stopped.signal);
+          if (isLive(name)) await this.#shipperOf(name).ship(this.#stopped.signal);
         } catch (error) {
-          failures.push(error);
+          if (isLive(name)) failures.push(error);
           isDown ||= this.#stopped.signal.aborted || isOfBucket(error);
         }
       }

@@ -1,9 +1,10 @@
 import type { Clock } from "../base/clock.ts";
-import { OpError } from "../base/errors.ts";
+import { CorruptionError, OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
 import { Head } from "../tsdb/head/head.ts";
 import { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
@@ -21,13 +22,27 @@ export interface TenantsDependencies {
   readonly chunkMetrics: HeadChunkMetrics;
   readonly instanceLimits: () => IngesterInstanceLimits;
   readonly metrics: Pick<IngesterMetrics, "instanceRejected">;
+  readonly deletedTenants?: DeletedTenants;
+  readonly wasmInstancesMax?: number;
 }
+
+/** Each head is a WebAssembly instance. The rest is left to query, flush and compaction threads, and to fragmentation. */
+const HEADS_SHARE_OF_INSTANCES = 0.75;
+const INSTANCES_RESERVED = 32;
+
+/** After a head could not be allocated, new tenants are refused this long without a try: each one blocks for seconds. */
+const ALLOCATION_RETRY_MS = 10 * 60_000;
+
+/** docs/formats/deleted-tenants.md */
+const CREATED_AT_FILE = "created-at";
 
 /** A tenant with an open head. */
 export interface Tenant {
   readonly name: string;
   readonly head: Head;
   readonly blocks: LocalBlocks;
+  /** A deletion requested at or after this time applies to this data; 0: any deletion does. */
+  createdAtMs: number;
   /** When the last push came, for closing idle tenants. */
   lastPushMs: number;
   /** Samples stored, a second. */
@@ -47,6 +62,7 @@ export class Tenants {
   readonly #opening = new Map<string, Promise<Tenant>>();
   /** Folders that are being removed: a head is not opened in one. */
   readonly #removing = new Map<string, Promise<void>>();
+  #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
   constructor(options: IngesterOptions, deps: TenantsDependencies) {
     this.#options = options;
@@ -66,6 +82,21 @@ export class Tenants {
     return this.#open.values();
   }
 
+  /** Whether the data is deleted and only waits to be removed: it must not be read, added to or uploaded. */
+  isDeleted({ name, createdAtMs }: Tenant): boolean {
+    return createdAtMs <= (this.#deps.deletedTenants?.deletedAtMs(name) ?? -1);
+  }
+
+  /** As `get`, without deleted data. */
+  getLive(name: string): Tenant | undefined {
+    const tenant = this.#open.get(name);
+    return tenant === undefined || this.isDeleted(tenant) ? undefined : tenant;
+  }
+
+  allLive(): Tenant[] {
+    return [...this.#open.values()].filter((tenant) => !this.isDeleted(tenant));
+  }
+
   /** Tenants that have a folder, open or not. */
   async onDisk(): Promise<string[]> {
     const { files } = this.#deps;
@@ -82,16 +113,43 @@ export class Tenants {
 
   /** For a push, which may bring one tenant too many. What is on disk already is opened whatever the limit. */
   async openForPush(name: string): Promise<Tenant> {
-    const { maxTenants } = this.#deps.instanceLimits();
-    const isNew = !this.#open.has(name) && !this.#opening.has(name);
-    if (isNew && maxTenants > 0 && this.#open.size + this.#opening.size >= maxTenants) {
-      this.#deps.metrics.instanceRejected.inc({ reason: "ingester_max_tenants" });
-      throw new OpError(
-        "ingester-max-tenants",
-        `the write request has been rejected because the ingester has ${maxTenants} tenants already (err-mimir-ingester-max-tenants). Raise -ingester.instance-limits.max-tenants or add ingesters`,
+    if (!this.#open.has(name) && !this.#opening.has(name)) this.#mustHaveRoom();
+    return await this.mustOpen(name);
+  }
+
+  #mustHaveRoom(): void {
+    const { instanceLimits, wasmInstancesMax = Infinity } = this.#deps;
+    const { maxTenants } = instanceLimits();
+    const count = this.#open.size + this.#opening.size;
+    const capacity = Math.floor(wasmInstancesMax * HEADS_SHARE_OF_INSTANCES) - INSTANCES_RESERVED;
+    if (count >= Math.max(1, capacity) || this.#isOutOfMemory()) throw this.#noCapacity(count);
+    if (maxTenants > 0 && count >= maxTenants) {
+      throw this.#refusal(
+        count,
+        `The limit is ${maxTenants}: raise -ingester.instance-limits.max-tenants or add ingesters`,
       );
     }
-    return await this.mustOpen(name);
+  }
+
+  #isOutOfMemory(): boolean {
+    const failure = this.#allocationFailure;
+    if (failure === undefined || this.#open.size < failure.tenants) return false;
+    return this.#deps.clock.monotonicMs() - failure.atMs < ALLOCATION_RETRY_MS;
+  }
+
+  #noCapacity(count: number): OpError {
+    return this.#refusal(
+      count,
+      "No more fit in the address space of one process, whatever -ingester.instance-limits.max-tenants allows: add ingesters and set -distributor.ingestion-tenant-shard-size",
+    );
+  }
+
+  #refusal(count: number, advice: string): OpError {
+    this.#deps.metrics.instanceRejected.inc({ reason: "ingester_max_tenants" });
+    return new OpError(
+      "ingester-max-tenants",
+      `the write request has been rejected because the ingester has ${count} tenants already (err-mimir-ingester-max-tenants). ${advice}`,
+    );
   }
 
   async mustOpen(name: string): Promise<Tenant> {
@@ -107,29 +165,78 @@ export class Tenants {
   }
 
   async #openHead(name: string): Promise<Tenant> {
+    const openedAtMs = this.#creationTimeMs(name);
     await this.#removing.get(name);
-    const { files, clock, logger, random, chunkMetrics } = this.#deps;
+    const { files, clock, logger, chunkMetrics } = this.#deps;
     const directory = `${this.#options.tsdbDirectory}/${name}`;
     await files.makeDirectory(directory);
     await files.syncDirectory(this.#options.tsdbDirectory);
+    const createdAtMs = await this.#loadCreationTime(directory, openedAtMs);
     const chunkFiles = await HeadChunkFiles.open(
       `${directory}/chunks_head`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),
       { files, clock, logger: logger.child({ user: name }), metrics: chunkMetrics },
     );
-    const head = new Head(
-      {
-        chunkRangeMs: this.#options.chunkRangeMs,
-        seed: (BigInt(random.uint32()) << 32n) | BigInt(random.uint32()),
-        memoryBytesMax: this.#options.headMemoryBytesMax,
-      },
-      chunkFiles,
-      this.#patterns,
-    );
+    const head = this.#allocateHead(chunkFiles);
+    if (head === undefined) {
+      // An empty folder would take a head at the next start.
+      await files.removeEmptyDirectory(`${directory}/chunks_head`);
+      await files.removeEmptyDirectory(directory);
+      throw this.#noCapacity(this.#open.size);
+    }
     const blocks = await LocalBlocks.open(directory, files, logger.child({ user: name }));
-    const tenant = { name, head, blocks, lastPushMs: clock.nowMs(), rate: new EwmaRate() };
+    const tenant = {
+      name,
+      head,
+      blocks,
+      createdAtMs,
+      lastPushMs: clock.nowMs(),
+      rate: new EwmaRate(),
+    };
     this.#open.set(name, tenant);
     return tenant;
+  }
+
+  #allocateHead(chunkFiles: HeadChunkFiles): Head | undefined {
+    if (this.#isOutOfMemory()) return undefined;
+    const { random, clock, logger } = this.#deps;
+    const options = {
+      chunkRangeMs: this.#options.chunkRangeMs,
+      seed: (BigInt(random.uint32()) << 32n) | BigInt(random.uint32()),
+      memoryBytesMax: this.#options.headMemoryBytesMax,
+    };
+    try {
+      return new Head(options, chunkFiles, this.#patterns);
+    } catch (err) {
+      if (!(err instanceof RangeError)) throw err;
+      this.#allocationFailure = { atMs: clock.monotonicMs(), tenants: this.#open.size };
+      logger.error({ err, tenants: this.#open.size }, "no memory for the head of another tenant");
+      return undefined;
+    }
+  }
+
+  /** 0 in the usual case, which needs no file: the tenant is known never to have been deleted. */
+  #creationTimeMs(name: string): number {
+    const { deletedTenants, clock } = this.#deps;
+    const deletedAtMs = deletedTenants?.deletedAtMs(name);
+    // Another machine's clock dated the deletion.
+    if (deletedAtMs !== undefined) return deletedAtMs + 1;
+    return deletedTenants?.isCurrent === false ? clock.nowMs() : 0;
+  }
+
+  /** Reads the time of a folder in use, and gives `ifNewMs` to an empty one. */
+  async #loadCreationTime(directory: string, ifNewMs: number): Promise<number> {
+    const { files } = this.#deps;
+    const file = `${directory}/${CREATED_AT_FILE}`;
+    const names = await files.list(directory);
+    if (names.includes(CREATED_AT_FILE)) {
+      const text = new TextDecoder().decode(await files.readFile(file));
+      if (/^\d+\n?$/.test(text)) return Number(text);
+      throw new CorruptionError("expected a Unix time in milliseconds", { file, offsetBytes: 0 });
+    }
+    if (names.length > 0 || ifNewMs === 0) return 0;
+    await files.writeFileAtomic(file, new TextEncoder().encode(`${ifNewMs}\n`));
+    return ifNewMs;
   }
 
   /** Forgets the head at once and removes its folder. */

@@ -2,6 +2,8 @@ import type { Clock } from "../base/clock.ts";
 
 /** Work in one go, after which others have the thread: pushes, health checks, other queries. */
 const TURN_MS = 10;
+/** Anybody can name a new tenant in each query. */
+const TENANTS_MAX = 10_000;
 
 /**
  * A query can have hundreds of selectors, whose series are all looked up on this thread. Each lookup takes as long as it takes; between
@@ -27,6 +29,7 @@ export class Turns {
       await this.#others();
       signal?.throwIfAborted();
     }
+    if (this.#busyMs.size >= TENANTS_MAX) this.#busyMs.clear();
     const startMs = this.#clock.monotonicMs();
     const result = work();
     this.#busyMs.set(tenant, this.#busyOf(tenant) + this.#clock.monotonicMs() - startMs);

@@ -1,6 +1,6 @@
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../src/base/random.ts";
-import { Ingester } from "../../src/ingester/ingester.ts";
+import { Ingester, type IngesterDependencies } from "../../src/ingester/ingester.ts";
 import {
   type IngesterGauges,
   ingesterMetrics,
@@ -34,6 +34,7 @@ export interface FixtureOptions {
   /** Of its random numbers. Another life on the same disk needs another one, or its blocks get the names of the first. */
   readonly seed?: number;
   readonly bucket?: Bucket;
+  readonly deps?: Pick<IngesterDependencies, "deletedTenants" | "wasmInstancesMax">;
   readonly wal?: Partial<WalOptions>;
   readonly ingester?: Partial<IngesterOptions>;
   readonly limits?: Partial<Limits>;
@@ -80,6 +81,7 @@ export class IngesterFixture {
         walMetrics: walMetrics(this.registry),
         chunkMetrics: headChunkMetrics(this.registry),
         writeCut: cutHere(this.files).writeCut,
+        ...options.deps,
         ...(options.bucket && {
           storage: {
             bucket: options.bucket,

@@ -51,8 +51,8 @@ export const ingesterOptions = {
     }),
     maxTenants: int({
       yaml: "ingester.instance_limits.max_tenants",
-      default: 0,
-      doc: "Tenants with an open head in this ingester. 0 is no limit. The runtime file can change it.",
+      default: 10_000,
+      doc: "Tenants with an open head in this ingester; pushes of further tenants are refused, and those already on disk always open. 0, or a higher value than the process has address space for, means as many as fit (about 12,000 on x86-64 Linux). The runtime file can change it.",
     }),
     maxSeries: int({
       yaml: "ingester.instance_limits.max_series",
@@ -145,6 +145,12 @@ export const tsdbOptions = {
     acceptsListOfOne: true,
     aliases: ["ingester.max_chunk_age"],
     doc: "Length of a block, aligned to the epoch. A chunk never spans two of them, so this is also the oldest that an open chunk can get.",
+  }),
+  headCompactionIntervalMs: duration({
+    yaml: "blocks_storage.tsdb.head_compaction_interval",
+    default: "1m",
+    min: 1,
+    doc: "How often the ingester checks whether a head is due for compaction, and looks at retention, checkpoints and idle tenants.",
   }),
   headChunkIdleTimeoutMs: duration({
     yaml: "blocks_storage.tsdb.head_compaction_idle_timeout",

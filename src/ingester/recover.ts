@@ -1,0 +1,46 @@
+import type { Logger } from "../base/logger.ts";
+import type { WalMetrics } from "../tsdb/wal/metrics.ts";
+import type { ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
+import { HeadReplay } from "./head-replay.ts";
+import type { Tenants } from "./tenants.ts";
+
+export interface Recovery {
+  readonly wal: Wal;
+  readonly directory: string;
+  readonly logger: Logger;
+  readonly walMetrics: WalMetrics;
+  readonly onProgress: (progress: ReplayProgress) => void;
+}
+
+/** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
+export async function recoverTenants(
+  tenants: Tenants,
+  { wal, directory, logger, walMetrics, onProgress }: Recovery,
+): Promise<void> {
+  const replay = new HeadReplay(tenants, directory);
+  let loggedPercent = 0;
+  const report = await wal.replay(replay.visit, {
+    onProgress: (progress) => {
+      onProgress(progress);
+      const percent = Math.floor((100 * progress.bytesDone) / Math.max(1, progress.bytesTotal));
+      if (percent < loggedPercent + 10) return;
+      loggedPercent = percent;
+      logger.info({ ...progress, percent }, "replaying the write-ahead log");
+    },
+  });
+  const { samples, lostSamples, blocks } = await replay.finish();
+  logger.info({ ...report, samples }, "write-ahead log replayed");
+  if (lostSamples > 0) {
+    walMetrics.corruptions.inc();
+    logger.error(
+      { samples: lostSamples },
+      "the write-ahead log holds samples of series that it does not define; a segment is missing or was set aside",
+    );
+  }
+  for (const tenant of [...tenants.all()]) {
+    await tenant.blocks.settle(blocks);
+    const isEmpty = tenant.head.seriesCount === 0 && tenant.blocks.isEmpty;
+    if (isEmpty) await tenants.remove(tenant.name);
+    else await tenant.head.finishReplay();
+  }
+}

@@ -1,0 +1,147 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
+import { SeededRandom } from "../../src/base/random.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { tenantDeletionMark } from "../../src/blocks/layout.ts";
+import { SILENT } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { FOREVER, IngesterFixture } from "./ingester-fixture.ts";
+
+const START = 1_700_000_000_000;
+const MARK = tenantDeletionMark("gone");
+let starts = 0;
+
+/** An ingester process with a clock of its own, so that one left behind does nothing more. */
+async function start(bucket: MemoryBucket, files = new MemoryFileSystem()) {
+  const clock = new TestClock(START + 1000 * ++starts);
+  const deletedTenants = new DeletedTenants({ bucket, clock, logger: SILENT });
+  await deletedTenants.start();
+  const deps = { deletedTenants };
+  const fixture = await IngesterFixture.start({ bucket, clock, files, deps, seed: starts });
+  return {
+    fixture,
+    clock,
+    files,
+    deletedTenants,
+    push: (tenant: string, name: string) =>
+      fixture.push(tenant, [{ labels: { __name__: name }, samples: [[clock.nowMs(), 1]] }]),
+    names: (tenant: string) =>
+      fixture.ingester.labelValues(tenant, "__name__", { ...FOREVER, matcherSets: [], limit: 0 }),
+  };
+}
+
+/** Two tenants, each with a block that is not uploaded and a head. */
+async function filled(bucket: MemoryBucket) {
+  const node = await start(bucket);
+  for (const tenant of ["gone", "kept"]) await node.push(tenant, `${tenant}_block`);
+  const restore = outage(bucket);
+  await assert.rejects(node.fixture.flush());
+  restore();
+  for (const tenant of ["gone", "kept"]) await node.push(tenant, `${tenant}_head`);
+  assert.deepEqual(await node.names("gone"), ["gone_block", "gone_head"]);
+  return node;
+}
+
+function outage(bucket: MemoryBucket): () => void {
+  bucket.before = () => {
+    throw new OpError("object-storage-unavailable", "no answer");
+  };
+  return () => {
+    bucket.before = () => undefined;
+  };
+}
+
+async function deleteTenant(
+  bucket: MemoryBucket,
+  asked = new DeletedTenants({ bucket, clock: new TestClock(), logger: SILENT }),
+  atMs = START,
+): Promise<void> {
+  await bucket.put(MARK, Buffer.from("{}"));
+  await asked.record("gone", atMs);
+}
+
+async function uploaded(bucket: MemoryBucket, tenant: string): Promise<number> {
+  const objects = await Array.fromAsync(bucket.list(`${tenant}/`));
+  return objects.filter(({ key }) => key.endsWith("/meta.json")).length;
+}
+
+test("a deleted tenant stops answering at once, refuses pushes, and leaves nothing on disk", async () => {
+  const bucket = new MemoryBucket();
+  const node = await filled(bucket);
+  await deleteTenant(bucket, node.deletedTenants);
+  assert.deepEqual(await node.names("gone"), []);
+  await assert.rejects(node.push("gone", "late"), { code: "tenant-deleted" });
+  await node.fixture.flush();
+  await node.fixture.maintain();
+  assert.deepEqual([await uploaded(bucket, "gone"), await uploaded(bucket, "kept")], [0, 2]);
+  assert.deepEqual(await node.files.list("/data/tsdb"), ["kept"]);
+  for (const segment of await node.files.list("/data/wal")) {
+    assert.ok(!Buffer.from(await node.files.readFile(`/data/wal/${segment}`)).includes("gone_"));
+  }
+  assert.doesNotMatch(await node.fixture.registry.metrics(), /user="gone"/);
+});
+
+test("another process follows within 5 s; the tenant can be used, and deleted, again", async () => {
+  const bucket = new MemoryBucket();
+  const node = await filled(bucket);
+  await deleteTenant(bucket);
+  await node.clock.advance(5_000);
+  assert.deepEqual(await node.names("gone"), []);
+  await bucket.delete(MARK);
+  await node.push("gone", "second_life");
+
+  const again = await start(bucket, node.files.crash(new SeededRandom(1)));
+  await again.fixture.flush();
+  assert.deepEqual(await again.names("gone"), ["second_life"]);
+  assert.equal(await uploaded(bucket, "gone"), 1);
+  await deleteTenant(bucket, again.deletedTenants, START + 60_000);
+  assert.deepEqual(await again.names("gone"), []);
+});
+
+test("a crash at any step, and a restart after the mark is gone, brings nothing back", async () => {
+  const bucket = new MemoryBucket();
+  const node = await filled(bucket);
+  const disks = [node.files.copy()];
+  node.files.pause = async () => void disks.push(node.files.crash(new SeededRandom(disks.length)));
+  await deleteTenant(bucket, node.deletedTenants);
+  await node.clock.advance(1);
+  await node.fixture.maintain();
+  await bucket.delete(MARK);
+  assert.ok(disks.length > 5);
+  for (const disk of disks) {
+    const own = bucket.copy();
+    const again = await start(own, disk);
+    assert.deepEqual(await again.names("gone"), []);
+    await again.push("gone", "second_life");
+    await again.fixture.flush();
+    assert.deepEqual(await again.names("gone"), ["second_life"]);
+    assert.deepEqual(await again.names("kept"), ["kept_block", "kept_head"]);
+    assert.equal(await uploaded(own, "gone"), 1);
+  }
+});
+
+test("an upload checks for deletions first", async () => {
+  const bucket = new MemoryBucket();
+  const node = await filled(bucket);
+  await deleteTenant(bucket);
+  await bucket.delete(MARK);
+  await node.fixture.flush();
+  assert.equal(await uploaded(bucket, "gone"), 0);
+});
+
+for (const isFinished of [true, false]) {
+  test(`samples taken while the bucket was down ${isFinished ? "survive an earlier" : "go with an ongoing"} deletion`, async () => {
+    const bucket = new MemoryBucket();
+    await deleteTenant(bucket);
+    if (isFinished) await bucket.delete(MARK);
+    const restore = outage(bucket);
+    const node = await start(bucket);
+    await node.push("gone", "newer");
+    restore();
+    await node.clock.advance(5_000);
+    assert.deepEqual(await node.names("gone"), isFinished ? ["newer"] : []);
+  });
+}
