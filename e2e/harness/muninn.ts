@@ -1,4 +1,5 @@
 /** Muninn as its users have it: bin/muninn.js with flags, spoken to over HTTP. */
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Agent, request } from "undici";
 import { freePort } from "./free-port.ts";
@@ -6,8 +7,8 @@ import { pollUntil } from "./poll.ts";
 import { type Exit, Program } from "./program.ts";
 import { encodeBody, type Series, WRITE_HEADERS } from "./remote-write.ts";
 
-const LAUNCHER = join(import.meta.dirname, "../../bin/muninn.js");
-const READY_TIMEOUT_MS = 60_000;
+const CHECKOUT = join(import.meta.dirname, "../..");
+const TIMEOUT_MS = 60_000;
 
 export interface MuninnOptions {
   readonly dataDirectory: string;
@@ -19,6 +20,12 @@ export interface MuninnOptions {
   readonly host?: string;
   /** Words before the command: `ip netns exec name`. */
   readonly within?: readonly string[];
+  /** Another built checkout to run, such as an earlier release. */
+  readonly checkout?: string;
+  /** For the start and for each request. */
+  readonly timeoutMs?: number;
+  /** Added to the wall clock of the process. Not above 0: files it has just written would look abandoned. */
+  readonly clockOffsetMs?: number;
 }
 
 export interface Answer {
@@ -38,9 +45,12 @@ export class Muninn implements AsyncDisposable {
   readonly url: string;
   readonly port: number;
   readonly program: Program;
-  readonly #agent = new Agent({ connections: 16, headersTimeout: 60_000, bodyTimeout: 60_000 });
+  readonly #agent: Agent;
+  readonly #timeoutMs: number;
 
-  private constructor(program: Program, host: string, port: number) {
+  private constructor(program: Program, host: string, port: number, timeoutMs: number) {
+    this.#agent = new Agent({ connections: 16, headersTimeout: timeoutMs, bodyTimeout: timeoutMs });
+    this.#timeoutMs = timeoutMs;
     this.program = program;
     this.port = port;
     this.url = `http://${host}:${port}`;
@@ -56,7 +66,8 @@ export class Muninn implements AsyncDisposable {
       command,
       arguments: [
         ...words,
-        LAUNCHER,
+        ...(options.clockOffsetMs ? [shiftClock(options.clockOffsetMs)] : []),
+        join(options.checkout ?? CHECKOUT, "bin/muninn.js"),
         `-data-dir=${options.dataDirectory}`,
         `-server.http-listen-address=${host}`,
         `-server.http-listen-port=${port}`,
@@ -64,7 +75,7 @@ export class Muninn implements AsyncDisposable {
       ],
       ...(options.environment !== undefined && { environment: options.environment }),
     });
-    return new Muninn(program, host, port);
+    return new Muninn(program, host, port, options.timeoutMs ?? TIMEOUT_MS);
   }
 
   /** Starts it and waits until it says that it is ready. */
@@ -75,7 +86,7 @@ export class Muninn implements AsyncDisposable {
   }
 
   async ready(): Promise<void> {
-    await pollUntil("muninn to be ready", READY_TIMEOUT_MS, async () => {
+    await pollUntil("muninn to be ready", this.#timeoutMs, async () => {
       if (this.program.exit !== undefined) return "ended";
       const answer = await this.request("/ready");
       return answer.status === 200 ? "ready" : undefined;
@@ -114,6 +125,20 @@ export class Muninn implements AsyncDisposable {
     });
   }
 
+  /** Writes every head to blocks and uploads them. */
+  async flush(): Promise<void> {
+    const { status, body } = await this.request("/ingester/flush", { method: "POST" });
+    assert.equal(status, 204, `flush answered ${status}: ${body}`);
+  }
+
+  /** One of its own metrics, summed over all labels. */
+  async metric(name: string): Promise<number> {
+    const { body } = await this.request("/metrics");
+    assert.ok(body.includes(`# TYPE ${name} `), `there is no metric ${name}`);
+    const lines = body.matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, "gm"));
+    return lines.reduce((sum, [, value]) => sum + Number(value), 0);
+  }
+
   stop(signal: NodeJS.Signals = "SIGTERM"): Promise<Exit> {
     return this.program.stop(signal);
   }
@@ -122,4 +147,9 @@ export class Muninn implements AsyncDisposable {
     if (this.program.exit === undefined) await this.stop("SIGKILL");
     await this.#agent.destroy();
   }
+}
+
+/** An option for Node, which worker threads inherit. */
+function shiftClock(offsetMs: number): string {
+  return `--import=data:text/javascript,const now = Date.now; Date.now = () => now() + ${offsetMs};`;
 }

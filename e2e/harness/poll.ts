@@ -10,6 +10,7 @@ export async function pollUntil<T>(
   what: string,
   timeoutMs: number,
   probe: () => Promise<T | undefined> | T | undefined,
+  periodMs = POLL_MS,
 ): Promise<T> {
   const deadline = performance.now() + timeoutMs;
   let last: unknown;
@@ -24,6 +25,6 @@ export async function pollUntil<T>(
     if (performance.now() > deadline) {
       throw new Error(`waited ${timeoutMs} ms in vain for ${what}`, { cause: last });
     }
-    await delay(POLL_MS);
+    await delay(periodMs);
   }
 }
