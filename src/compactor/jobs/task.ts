@@ -10,6 +10,7 @@ import { verifyWrittenBlock } from "../../tsdb/block/block-digest.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type LocalBlock, openLocalBlock } from "../../tsdb/block/local-block.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
+import { samplesWithoutNaN } from "../../tsdb/block/sample-counts.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { downsample } from "../../tsdb/downsample/downsample.ts";
 import { expectedDigests, UnsupportedChunksError } from "../merge/expected-digests.ts";
@@ -82,8 +83,10 @@ async function run(
     const metas = await mergeBlocks(files, sources, outputs, seriesEdits);
     for (const [i, digest] of digests.entries()) {
       const { directory } = outputs[i] as MergeOutput;
-      const structure = new StructureCheck(metas[i] as BlockMeta, directory);
-      await verifyWrittenBlock(files, directory, digest, structure);
+      await verifyWrittenBlock(files, directory, digest, {
+        check: new StructureCheck(metas[i] as BlockMeta, directory),
+        ...(downsampleToMs > 0 && { samplesOf: samplesWithoutNaN }),
+      });
     }
     return metas;
   } finally {

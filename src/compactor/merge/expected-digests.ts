@@ -4,13 +4,17 @@
  */
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
-import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { shardOfSeries } from "../../storage/series-shard.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { BlockDigest, seriesIdOf } from "../../tsdb/block/block-digest.ts";
-import { representedSamples, windowCounts } from "../../tsdb/block/sample-counts.ts";
+import {
+  decodeXorChunk,
+  representedSamples,
+  samplesWithoutNaN,
+  windowCounts,
+} from "../../tsdb/block/sample-counts.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { joinedRanges, remainingRanges, type TimeRange } from "../../tsdb/block/tombstones.ts";
 import { eachSeries } from "./merge-series.ts";
@@ -122,7 +126,6 @@ class StoredSeries implements SeriesSource {
 
 /** Counts the distinct samples of a series, and notes the chunks for which that is impossible. */
 class SampleCounter {
-  readonly #kernel = new ChunkKernel();
   readonly #downsamples: boolean;
   readonly #unsupported = new Set<string>();
   #firstProblem: string | undefined;
@@ -152,10 +155,10 @@ class SampleCounter {
   #countOverlapping(parts: readonly ChunkPart[]): number {
     const first = parts[0] as ChunkPart;
     const areCopies = parts.every((part) => part === first || isCopy(part, first));
-    const other = parts.find(({ set, chunk }) => set.chunkEncodings[chunk] !== CHUNK_ENCODING.xor);
-    if (areCopies && first.cutBy === undefined && (other !== undefined || !this.#downsamples)) {
-      return representedSamples(first.set, first.chunk);
+    if (areCopies && first.cutBy === undefined) {
+      return (this.#downsamples ? samplesWithoutNaN : representedSamples)(first.set, first.chunk);
     }
+    const other = parts.find(({ set, chunk }) => set.chunkEncodings[chunk] !== CHUNK_ENCODING.xor);
     if (other === undefined) return this.#countDecoded(areCopies ? [first] : parts);
     const resolutionMs = other.block.meta.thanos?.resolutionMs ?? 0;
     const hasWindows = resolutionMs > 0 && opaqueEncoding(other.set, other.chunk) === undefined;
@@ -174,7 +177,7 @@ class SampleCounter {
     let final = 0;
     let open: number[] = [];
     for (const part of parts) {
-      const { times, values } = this.#decode(part);
+      const { times, values } = decodeXorChunk(part.set, part.chunk);
       const union: number[] = [];
       let at = 0;
       while (at < open.length && (open[at] as number) < part.minTimeMs) at++;
@@ -190,19 +193,6 @@ class SampleCounter {
       open = at === open.length ? union : union.concat(open.slice(at));
     }
     return final + open.length;
-  }
-
-  #decode({ set, chunk }: ChunkPart): Columns {
-    return this.#kernel.decode([
-      {
-        encoding: CHUNK_ENCODING.xor,
-        data: set.data,
-        offset: set.chunkByteOffsets[chunk] as number,
-        length: set.chunkByteLengths[chunk] as number,
-        minTimeMs: -Infinity,
-        maxTimeMs: Infinity,
-      },
-    ]);
   }
 }
 

@@ -6,7 +6,7 @@ import type { EncodedSeriesSet, SeriesLabels } from "../../storage/encoded-serie
 import { mix32 } from "./hash.ts";
 import { openLocalBlock } from "./local-block.ts";
 import { PostingsCheck } from "./postings-check.ts";
-import { representedSamples } from "./sample-counts.ts";
+import { representedSamples, type SamplesOf } from "./sample-counts.ts";
 
 let hasher: SeriesIdHasher | undefined;
 
@@ -57,6 +57,12 @@ export function seriesIdOf(set: SeriesLabels, series: number): Uint32Array {
   return hasher.take();
 }
 
+export interface VerifyOptions {
+  readonly check?: BatchCheck;
+  /** Must count as the expected digest did. */
+  readonly samplesOf?: SamplesOf;
+}
+
 /** A further check made in the same pass. Both methods may throw a CorruptionError. */
 export interface BatchCheck {
   add(set: EncodedSeriesSet): void;
@@ -71,11 +77,11 @@ export async function verifyWrittenBlock(
   files: FileSystem,
   directory: string,
   expected: BlockDigest,
-  check?: BatchCheck,
+  options: VerifyOptions = {},
 ): Promise<void> {
   let problem: string;
   try {
-    const actual = await digestBlock(files, directory, check);
+    const actual = await digestBlock(files, directory, options);
     if (actual.equals(expected)) return;
     problem = `it has ${actual.toString()}, its source has ${expected.toString()}`;
   } catch (error) {
@@ -92,7 +98,7 @@ export async function verifyWrittenBlock(
 async function digestBlock(
   files: FileSystem,
   directory: string,
-  check: BatchCheck | undefined,
+  { check, samplesOf = representedSamples }: VerifyOptions,
 ): Promise<BlockDigest> {
   const local = await openLocalBlock(files, directory);
   try {
@@ -102,7 +108,12 @@ async function digestBlock(
       check?.add(set);
       postings.addSeries(set, entries.refs);
       for (let series = 0; series < set.seriesCount; series++) {
-        digest.addId(seriesIdOf(set, series), seriesSampleCount(set, series));
+        let count = 0;
+        const end = set.chunkOffsets[series + 1] as number;
+        for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
+          count += samplesOf(set, chunk);
+        }
+        digest.addId(seriesIdOf(set, series), count);
       }
     }
     check?.finish();
@@ -111,13 +122,4 @@ async function digestBlock(
   } finally {
     await local.close();
   }
-}
-
-function seriesSampleCount(set: EncodedSeriesSet, series: number): number {
-  let count = 0;
-  const end = set.chunkOffsets[series + 1] as number;
-  for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-    count += representedSamples(set, chunk);
-  }
-  return count;
 }

@@ -6,12 +6,29 @@ import { chunkSampleCount } from "./chunk-writer.ts";
 
 let kernel: ChunkKernel | undefined;
 
-/** How many raw samples a whole chunk counts as in a block's digest. Downsampling preserves this number, NaNs apart. */
+export type SamplesOf = (set: EncodedSeriesSet, chunk: number) => number;
+
+/** How many raw samples a whole chunk counts as in a block's digest. */
 export function representedSamples(set: EncodedSeriesSet, chunk: number): number {
   // A future encoding need not begin with its sample count, but losing the chunk must still show.
   if (opaqueEncoding(set, chunk) !== undefined) return Math.max(1, chunkSampleCount(set, chunk));
   if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.aggregates) return chunkSampleCount(set, chunk);
   return windowCounts(set, chunk).values.reduce((sum, count) => sum + count, 0);
+}
+
+/** The count that downsampling preserves: aggregates leave out NaNs and staleness markers. */
+export function samplesWithoutNaN(set: EncodedSeriesSet, chunk: number): number {
+  if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.xor) return representedSamples(set, chunk);
+  const { values } = decodeXorChunk(set, chunk);
+  let count = 0;
+  for (let i = 0; i < values.length; i++) if (!Number.isNaN(values[i])) count++;
+  return count;
+}
+
+/** All its samples, whatever time range the set gives it. Valid until the next call. */
+export function decodeXorChunk(set: EncodedSeriesSet, chunk: number): Columns {
+  kernel ??= new ChunkKernel();
+  return kernel.decodePoints(chunkBytes(set, chunk));
 }
 
 /** The `count` aggregate of a downsampled chunk. Valid until the next call. */

@@ -43,12 +43,9 @@ async function merge(
   const contents: Content[] = [];
   const symbols: string[][] = [];
   for (const [i, { directory }] of outputs.entries()) {
-    await verifyWrittenBlock(
-      disk,
-      directory,
-      digests[i]!,
-      new StructureCheck(metas[i]!, directory),
-    );
+    await verifyWrittenBlock(disk, directory, digests[i]!, {
+      check: new StructureCheck(metas[i]!, directory),
+    });
     const local = await openLocalBlock(disk, directory);
     const { block } = local;
     const content: Content = {};
