@@ -1,4 +1,5 @@
 import type { IngesterClient } from "../ingester.ts";
+import { answerJson } from "./answer-json.ts";
 import {
   decodeLabelsRequest,
   decodeLabelValuesRequest,
@@ -62,5 +63,5 @@ function json(text: string): RpcAnswer {
 }
 
 function jsonOf(value: unknown): RpcAnswer {
-  return json(JSON.stringify(value));
+  return json(answerJson(value));
 }

@@ -1,6 +1,7 @@
 /** What a call to a store-gateway has beside what one to an ingester has: the blocks that are meant, and what became of each. */
 import { z } from "zod";
 import type { BlocksAnswer, BlocksWanted } from "../store-gateway.ts";
+import { answerJson } from "./answer-json.ts";
 import { parsed } from "./messages.ts";
 
 const count = z.int().nonnegative();
@@ -32,7 +33,7 @@ export function decodeBlocksRead(preamble: Buffer): BlocksRead {
 
 export function encodeBlocksAnswer(read: BlocksRead, answer: unknown): string {
   const { blocks, failures, cost } = read;
-  return JSON.stringify({ blocks, failures, cost, answer });
+  return answerJson({ blocks, failures, cost, answer });
 }
 
 export function decodeBlocksAnswer<Answer>(
