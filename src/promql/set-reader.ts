@@ -1,6 +1,7 @@
 import type { QueryKernel, WindowView } from "../kernel/host/query-kernel.ts";
 import { compareLabels, type Label, type Labels } from "../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series.ts";
+import { refuseUnknownEncodings } from "../storage/opaque-chunks.ts";
 
 const NO_LABELS: Labels = [];
 
@@ -39,6 +40,7 @@ export class SetReader implements SeriesReader {
     labelsWanted: readonly string[] | undefined,
     times: TimeBounds,
   ) {
+    refuseUnknownEncodings(set, times);
     this.set = set;
     this.resolutionMs = coarsestOf(set, times);
     this.#symbols = Array.from<string | undefined>({ length: set.symbolOffsets.length - 1 });

@@ -52,6 +52,8 @@ export interface SourceRead {
   readonly blocks: readonly string[];
   /** Resolutions of the blocks, ascending; 0: raw samples. */
   readonly resolutionsMs: readonly number[];
+  /** For part of the time only downsampled data is left. */
+  readonly lacksRaw?: true;
   /** Requests to the bucket and bytes from it; what caches had is not counted. */
   readonly bucketRequests: number;
   readonly bucketBytes: number;
@@ -62,6 +64,11 @@ export interface SelectHints {
   readonly resolutionMaxMs: number;
   /** What of downsampled windows answers the question; others may be left out. See `docs/downsampling.md`. */
   readonly aggregates: readonly Aggregate[];
+  /**
+   * The query will check its error against the spans. Raw data may only be replaced by an up-to-date copy that has them, and
+   * `counter` may be left out of chunks that have them.
+   */
+  readonly isBounded?: true | undefined;
   /** Of each series the newest sample in the time is enough; others may be there too. */
   readonly newestOnly?: true | undefined;
 }

@@ -57,7 +57,7 @@ export function uploadsOf(index: BucketIndex): BucketIndex {
 function isSuccessor(other: IndexedBlock, block: IndexedBlock): boolean {
   const isLater =
     other.resolutionMs === block.resolutionMs
-      ? other.compactionLevel > block.compactionLevel
+      ? other.compactionLevel > block.compactionLevel || isRemade(other, block)
       : other.resolutionMs > block.resolutionMs &&
         other.compactorShardId === block.compactorShardId;
   return (
@@ -66,6 +66,16 @@ function isSuccessor(other: IndexedBlock, block: IndexedBlock): boolean {
     other.minTimeMs <= block.minTimeMs &&
     other.maxTimeMs >= block.maxTimeMs &&
     hasSameLabels(other, block)
+  );
+}
+
+/** A downsampled block that is made again keeps its level. */
+function isRemade(other: IndexedBlock, block: IndexedBlock): boolean {
+  return (
+    block.resolutionMs > 0 &&
+    other.compactionLevel === block.compactionLevel &&
+    other.compactorShardId === block.compactorShardId &&
+    other.ulid > block.ulid
   );
 }
 

@@ -39,6 +39,7 @@ const selectRequest = z.object({
     .object({
       resolutionMaxMs: z.number(),
       aggregates: z.array(z.enum(AGGREGATES)),
+      isBounded: z.literal(true).optional(),
       newestOnly: z.literal(true).optional(),
     })
     .optional(),

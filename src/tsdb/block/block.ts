@@ -105,7 +105,9 @@ export class Block implements SeriesSource {
       signal,
       onBytes: (bytes) => checkSelectLimits({ series: 0, bytes }, limits),
     });
-    return resolutionMs === 0 ? set : queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN);
+    return resolutionMs === 0
+      ? set
+      : queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN, hints?.isBounded);
   }
 
   /** As in Prometheus, times play no part in names and values of labels. */

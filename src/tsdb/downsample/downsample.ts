@@ -1,9 +1,11 @@
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { ByteWriter } from "../block/byte-writer.ts";
 import { ChunkList } from "../block/merge-chunks.ts";
 import type { SeriesSource } from "../block/series-source.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
+import { WindowSpans } from "./window-spans.ts";
 import { WindowTable } from "./window-table.ts";
 
 export interface DownsampleOptions {
@@ -19,7 +21,7 @@ const WINDOWS_PER_CHUNK = 120;
 /**
  * The same series with their samples summed up in windows of `toMs`, in chunks that Thanos reads: docs/downsampling.md. One series is
  * held at a time, and one batch. Series without samples lose all of their chunks. Batches reject with OpError "corruption" for chunks
- * that cannot be read.
+ * that are malformed. Chunks that aggregates cannot represent (NaN samples, unknown encodings) are copied.
  */
 export function downsample(
   source: SeriesSource,
@@ -38,14 +40,20 @@ export function downsample(
 class Downsampler {
   readonly #kernel = new ChunkKernel();
   readonly #fromMs: number;
+  readonly #toMs: number;
   readonly #windowsPerChunk: number;
   readonly #table: WindowTable;
   readonly #chunk = new ByteWriter();
   readonly #times: Float64Array;
   readonly #values: Float64Array;
+  #spans: WindowSpans;
+  /** The end of the last copied chunk, which the next chunk must not overlap. */
+  #copiedUntilMs = -Infinity;
 
   constructor({ fromMs, toMs }: DownsampleOptions, windowsPerChunk: number) {
     this.#fromMs = fromMs;
+    this.#toMs = toMs;
+    this.#spans = new WindowSpans(toMs);
     this.#windowsPerChunk = windowsPerChunk;
     this.#table = new WindowTable(toMs);
     // A counter has two points more than windows.
@@ -57,33 +65,59 @@ class Downsampler {
     const output = new ChunkList();
     const chunkOffsets = new Uint32Array(set.seriesCount + 1);
     for (let series = 0; series < set.seriesCount; series++) {
-      this.#table.clear();
+      this.#copiedUntilMs = -Infinity;
       const end = set.chunkOffsets[series + 1] as number;
       for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-        this.#read(set, chunk);
+        this.#read(set, chunk, output);
       }
-      for (let row = 0; row < this.#table.count; row += this.#windowsPerChunk) {
-        this.#write(output, row, Math.min(this.#table.count, row + this.#windowsPerChunk));
-      }
+      this.#flush(output);
       chunkOffsets[series + 1] = output.count;
     }
     return { ...set, chunkOffsets, ...output.columns() };
   }
 
-  #read(set: EncodedSeriesSet, chunk: number): void {
+  #flush(output: ChunkList): void {
+    for (let row = 0; row < this.#table.count; row += this.#windowsPerChunk) {
+      this.#write(output, row, Math.min(this.#table.count, row + this.#windowsPerChunk));
+    }
+    this.#table.clear();
+    this.#spans = new WindowSpans(this.#toMs);
+  }
+
+  #read(set: EncodedSeriesSet, chunk: number, output: ChunkList): void {
     const encoding = set.chunkEncodings[chunk] as number;
     const offset = set.chunkByteOffsets[chunk] as number;
     const length = set.chunkByteLengths[chunk] as number;
     const minTimeMs = set.chunkMinTimesMs[chunk] as number;
     const maxTimeMs = set.chunkMaxTimesMs[chunk] as number;
-    if (encoding === CHUNK_ENCODING.aggregates) {
-      this.#readPoints(readAggregates(set.data.subarray(offset, offset + length)), minTimeMs);
+    if (opaqueEncoding(set, chunk) !== undefined) {
+      this.#flush(output);
+      output.add(minTimeMs, maxTimeMs, encoding, chunkBytes(set, chunk));
+      this.#copiedUntilMs = maxTimeMs;
+    } else if (encoding === CHUNK_ENCODING.aggregates) {
+      const parts = readAggregates(chunkBytes(set, chunk));
+      this.#readPoints(parts, minTimeMs);
+      this.#spans.addChunk(parts);
+    } else {
+      const encoded = { encoding, data: set.data, offset, length, minTimeMs, maxTimeMs };
+      this.#readSamples(this.#kernel.decode([encoded]), output);
+    }
+  }
+
+  #readSamples(samples: Columns, output: ChunkList): void {
+    const numbers = withoutMarkers(samples);
+    if (numbers !== undefined) {
+      this.#table.addSamples(numbers);
+      this.#spans.addSamples(numbers);
       return;
     }
-    // Samples may stand between aggregates too: Thanos once copied them there.
-    const { data } = set;
-    const samples = { encoding, data, offset, length, minTimeMs, maxTimeMs };
-    this.#table.addSamples(this.#kernel.decode([samples]));
+    // Flushing overwrites the kernel's columns.
+    const copy = { times: samples.times.slice(), values: samples.values.slice() };
+    this.#flush(output);
+    for (const { minTimeMs, maxTimeMs, bytes } of this.#kernel.encodeSamples(copy)) {
+      output.add(minTimeMs, maxTimeMs, CHUNK_ENCODING.xor, bytes);
+      this.#copiedUntilMs = maxTimeMs;
+    }
   }
 
   #readPoints({ count, sum, min, max, counter }: AggregateParts, minTimeMs: number): void {
@@ -128,13 +162,14 @@ class Downsampler {
       sum: encode("sum"),
       min: encode("min"),
       max: encode("max"),
+      ...this.#spans.take(lastMs),
     };
     if (this.#setCounter(from, to, lastMs)) {
       parts.counter = this.#encode({ times, values: this.#values }, count + 2);
     }
     this.#chunk.length = 0;
     writeAggregates(this.#chunk, parts);
-    const beginMs = table.column("beginMs")[from] as number;
+    const beginMs = Math.max(table.column("beginMs")[from] as number, this.#copiedUntilMs + 1);
     output.add(beginMs, lastMs, CHUNK_ENCODING.aggregates, this.#chunk.written);
   }
 
@@ -166,6 +201,18 @@ class Downsampler {
     // The kernel's memory is written to by the next one.
     return (chunk?.bytes ?? new Uint8Array(0)).slice();
   }
+}
+
+const STALE_BITS = 0x7ff0000000000002n;
+
+/** Undefined if some sample is a NaN other than a staleness marker. */
+function withoutMarkers(samples: Columns): Columns | undefined {
+  const { times, values } = samples;
+  if (!values.includes(Number.NaN)) return samples;
+  const bits = new BigUint64Array(values.buffer, values.byteOffset, values.length);
+  const isSample = (_: number, i: number): boolean => bits[i] !== STALE_BITS;
+  const kept = { times: times.filter(isSample), values: values.filter(isSample) };
+  return kept.values.includes(Number.NaN) ? undefined : kept;
 }
 
 const NO_POINTS: Columns = { times: new Float64Array(0), values: new Float64Array(0) };

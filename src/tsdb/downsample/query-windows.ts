@@ -1,4 +1,5 @@
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Aggregate } from "../../storage/queryable.ts";
 import { ByteWriter } from "../block/byte-writer.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
@@ -11,6 +12,7 @@ export function queryWindows(
   set: EncodedSeriesSet,
   resolutionMs: number,
   aggregates: readonly Aggregate[],
+  isBounded = false,
 ): EncodedSeriesSet {
   const output = new ByteWriter();
   const chunkMinTimesMs = set.chunkMinTimesMs.slice();
@@ -25,22 +27,26 @@ export function queryWindows(
       const bytes = set.data.subarray(offset, offset + (set.chunkByteLengths[chunk] as number));
       const begin = output.length;
       chunkByteOffsets[chunk] = begin;
-      if (chunkEncodings[chunk] === CHUNK_ENCODING.aggregates) {
+      const opaque = opaqueEncoding(set, chunk);
+      if (opaque !== undefined) {
+        // A query only reports such a chunk, and needs none of its bytes.
+        chunkEncodings[chunk] = opaque;
+      } else if (chunkEncodings[chunk] === CHUNK_ENCODING.aggregates) {
         const parts = readAggregates(bytes);
-        const pointMs = firstTimeMs(parts) ?? (set.chunkMinTimesMs[chunk] as number);
+        const pointMs =
+          firstTimeMs(parts.count ?? parts.sum ?? parts.min ?? parts.max) ??
+          (set.chunkMinTimesMs[chunk] as number);
         let beginMs = set.chunkMinTimesMs[chunk] as number;
         if (beginMs >= pointMs) {
-          // As Thanos writes it. The samples began somewhere in the window, behind those of the chunk before.
-          beginMs = Math.max(Math.floor(pointMs / resolutionMs) * resolutionMs, beforeMs + 1);
+          // Thanos indexes the first point. The counter starts at the first sample; without one, only the window is known.
+          const windowMs = Math.floor(pointMs / resolutionMs) * resolutionMs;
+          beginMs = Math.max(firstTimeMs(parts.counter) ?? windowMs, beforeMs + 1);
         }
         chunkEncodings[chunk] = CHUNK_ENCODING.windows;
         chunkMinTimesMs[chunk] = beginMs;
         littleEndian32(output, resolutionMs);
         littleEndian32(output, Math.max(0, Math.min(resolutionMs, pointMs - beginMs)));
-        writeAggregates(
-          output,
-          Object.fromEntries(aggregates.map((aggregate) => [aggregate, parts[aggregate]])),
-        );
+        writeAggregates(output, wantedParts(parts, aggregates, isBounded));
       } else {
         output.append(bytes);
       }
@@ -58,9 +64,22 @@ export function queryWindows(
   };
 }
 
+function wantedParts(
+  parts: AggregateParts,
+  aggregates: readonly Aggregate[],
+  isBounded: boolean,
+): AggregateParts {
+  const names = new Set<keyof AggregateParts>(aggregates).add("timing");
+  if (names.has("counter")) {
+    // Where spans are not stored, the query estimates them from the counter and the counts.
+    names.add(parts.growth === undefined ? "count" : "growth");
+    if (isBounded && parts.growth !== undefined) names.delete("counter");
+  }
+  return Object.fromEntries([...names].map((name) => [name, parts[name]]));
+}
+
 /** The time that a chunk of samples begins with: a zigzag varint behind the count. */
-function firstTimeMs({ count, sum, min, max }: AggregateParts): number | undefined {
-  const part = count ?? sum ?? min ?? max;
+function firstTimeMs(part: Uint8Array | undefined): number | undefined {
   if (part === undefined) return undefined;
   let zigzag = 0;
   let scale = 1;

@@ -69,17 +69,13 @@ export class WindowTable {
     this.#value = -Infinity;
   }
 
-  /** Times ascend. NaN, staleness markers with them, is not counted. */
+  /** Times ascend, and no value is NaN. */
   addSamples({ times, values }: Columns): void {
     const length = times.length;
     let i = 0;
     while (i < length) {
       const timeMs = times[i] as number;
       const value = values[i] as number;
-      if (Number.isNaN(value)) {
-        i++;
-        continue;
-      }
       if (value < this.#value) this.#lift += this.#value;
       this.#value = value;
       const row = this.#rowAt(timeMs, timeMs);
@@ -95,7 +91,6 @@ export class WindowTable {
       let lift = this.#lift;
       for (; i < length && (times[i] as number) < nextMs; i++) {
         const next = values[i] as number;
-        if (Number.isNaN(next)) continue;
         if (next < last) lift += last;
         last = next;
         lastMs = times[i] as number;

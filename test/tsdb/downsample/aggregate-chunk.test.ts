@@ -1,4 +1,4 @@
-/** The bytes of downsampled chunks: docs/downsampling.md. */
+/** The bytes of downsampled chunks: docs/formats/downsampled-chunk.md. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -6,6 +6,7 @@ import { OpError } from "../../../src/base/errors.ts";
 import { QueryKernel } from "../../../src/kernel/host/query-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../src/storage/encoded-series.ts";
 import { AGGREGATES } from "../../../src/storage/queryable.ts";
+import { decodeSpans } from "../../../src/storage/span-codec.ts";
 import { readAggregates } from "../../../src/tsdb/downsample/aggregate-chunk.ts";
 import { queryWindows } from "../../../src/tsdb/downsample/query-windows.ts";
 import { downsampled, setOf } from "./fixtures.ts";
@@ -44,11 +45,18 @@ test("golden bytes", () => {
     "1001" + "0002c601401400000000000015d42680",
     // counter: at 10: 1, at 99: 3, at 120: 8 and once more 8
     "1601" + "000414" + "3ff000000000000059c25ffdbfbcd81dbfeba8",
+    // timing: 3 samples from 10 to 90, 40 apart; 1 sample 30 later
+    "0a82" + "1f0614a0015050" + "03023c",
+    // growth: from 1 to 3 with a reset at 5, deviation 2^-1, increments up to 2^2; then 5 more
+    "0e82" + "1f02040a0f20" + "190abf8901bf8901",
   ];
   assert.equal(hexOf(set), parts.join(""));
   const windows = queryWindows(set, RESOLUTION_MS, ["min"]);
-  // Of 100 ms; the samples begin 89 ms before the first point; only the third part is there.
-  assert.equal(hexOf(windows), ["64000000", "59000000", "0000", parts[2], "0000"].join(""));
+  // Of 100 ms; the samples begin 89 ms before the first point; only min and timing are there.
+  assert.equal(
+    hexOf(windows),
+    ["64000000", "59000000", "0000", parts[2], "0000", parts[5], "00"].join(""),
+  );
   for (const { chunkMinTimesMs, chunkMaxTimesMs } of [set, windows]) {
     assert.deepEqual([chunkMinTimesMs[0], chunkMaxTimesMs[0]], [10, 120]);
   }
@@ -76,8 +84,11 @@ test("damaged chunks are read or refused, by blocks and by queries", () => {
   const everything = { minTimeMs: -1e15, maxTimeMs: 1e15, keepStale: false };
   const shows = ["count", "sum", "min", "max", "counter", "mean"] as const;
   fc.assert(
-    fc.property(fc.nat(120), damage, fc.constantFrom(...shows), (length, changes, shown) => {
-      mayBeCorrupt(() => readAggregates(damaged(bytesOf(set), length, changes)));
+    fc.property(fc.nat(150), damage, fc.constantFrom(...shows), (length, changes, shown) => {
+      mayBeCorrupt(() => {
+        const { timing, growth } = readAggregates(damaged(bytesOf(set), length, changes));
+        if (timing !== undefined) decodeSpans(timing, growth);
+      });
       const data = damaged(bytesOf(all), length, changes);
       const chunk = {
         chunkMinTimesMs: Float64Array.of(10),

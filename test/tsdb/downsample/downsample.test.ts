@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
 import { downsampled, type Point, pointsOf, type Sample, setOf } from "./fixtures.ts";
 
 test("a counter with a reset between two chunks, as Thanos writes it", async () => {
@@ -61,18 +62,18 @@ test("resets within windows are levelled out, and the last sample stands behind,
   });
 });
 
-test("staleness markers and NaN are in no window, and a series of them has no chunks", async () => {
+test("staleness markers are in no window, and a series of them has no chunks", async () => {
   const set = await downsampled(
     setOf([
       [
-        [1, Number.NaN],
+        [1, "stale"],
         [2, 7],
         [3, "stale"],
         [250, "stale"],
       ],
       [
         [1, "stale"],
-        [2, Number.NaN],
+        [2, "stale"],
       ],
       [],
     ]),
@@ -83,9 +84,32 @@ test("staleness markers and NaN are in no window, and a series of them has no ch
   assert.deepEqual(pointsOf(set, 2), []);
 });
 
+test("a chunk with a NaN sample is copied between the aggregates, at every resolution", async () => {
+  const raw = setOf(
+    [
+      [
+        [1, 1],
+        [2, 2],
+        [3, Number.NaN],
+        [4, "stale"],
+        [5, 5],
+        [6, 6],
+      ],
+    ],
+    2,
+  );
+  const short = await downsampled(raw, { fromMs: 0, toMs: 100 });
+  for (const set of [short, await downsampled(short, { fromMs: 100, toMs: 400 })]) {
+    assert.deepEqual([...set.chunkEncodings], [255, 1, 255]);
+    assert.deepEqual([...set.chunkMinTimesMs], [1, 3, 5]);
+    assert.deepEqual([...set.chunkMaxTimesMs], [2, 4, 6]);
+    assert.deepEqual(chunkBytes(set, 1), chunkBytes(raw, 1));
+  }
+});
+
 const value = fc.oneof(
   fc.integer({ min: 0, max: 50 }),
-  fc.constantFrom<number | "stale">("stale", Number.NaN, 0.5, -3),
+  fc.constantFrom<number | "stale">("stale", 0.5, -3),
 );
 const samples: fc.Arbitrary<Sample[]> = fc
   .tuple(
@@ -111,7 +135,7 @@ interface Window {
 function windowsOf(raw: readonly Sample[], sizeMs: number): Map<number, Window> {
   const windows = new Map<number, Window>();
   for (const [timeMs, one] of raw) {
-    if (one === "stale" || Number.isNaN(one)) continue;
+    if (one === "stale") continue;
     const key = Math.floor(timeMs / sizeMs);
     const window = windows.get(key) ?? { count: 0, sum: 0, min: Infinity, max: -Infinity };
     windows.set(key, {
@@ -129,7 +153,7 @@ function growth(raw: readonly Sample[]): number {
   let before: number | undefined;
   let grown = 0;
   for (const [, one] of raw) {
-    if (one === "stale" || Number.isNaN(one)) continue;
+    if (one === "stale") continue;
     if (before !== undefined) grown += one >= before ? one - before : one;
     before = one;
   }
