@@ -1,10 +1,12 @@
 /** What the pages of blocks show, from the bucket and from the components that this process has. */
+
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { BucketIndex } from "../blocks/bucket-index.ts";
 import { readBucketIndex } from "../blocks/bucket-index-json.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
+import { NO_COMPACT_MARK_FILE } from "../blocks/layout.ts";
 import { whyNotToCompact } from "../blocks/marks.ts";
 import { listTenants } from "../blocks/tenants.ts";
 import type { Compactor } from "../compactor/compactor.ts";
@@ -137,14 +139,13 @@ async function tenantBlocks(
   tenant: string,
   nowMs: number,
 ): Promise<TenantBlocks> {
-  const { index, metas, notToCompact, partial, damaged } = await inventories.take(tenant, nowMs);
+  const { index, metas, listed, partial, damaged } = await inventories.take(tenant, nowMs);
   const marks = new Map(index.deletionMarks.map((mark) => [mark.ulid, mark.deletionTimeMs]));
   const blocks = await mapConcurrently(metas, REQUESTS_MAX, async (meta): Promise<BucketBlock> => {
     const { ulid } = meta;
     const markedForDeletionMs = marks.get(ulid);
-    const keptBecause = notToCompact.has(ulid)
-      ? await whyNotToCompact(bucket, { tenant, ulid })
-      : undefined;
+    const noCompact = listed.get(ulid)?.marks.get(NO_COMPACT_MARK_FILE);
+    const keptBecause = noCompact && (await whyNotToCompact(bucket, noCompact.key));
     return {
       meta,
       ...(markedForDeletionMs === undefined ? {} : { markedForDeletionMs }),

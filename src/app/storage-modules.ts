@@ -24,14 +24,25 @@ export const bucketModules: readonly Module<Parts>[] = [
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 
-  module("bucketIndexes", ["bucket"], ({ config, machine, registry }, { bucket }) => ({
-    part: new BucketIndexes(bucketIndexesOptions(config), {
-      ...machine,
-      logger: machine.logger.child({ component: "bucket-index" }),
-      registry,
-      bucket: bucket.bucketFor("querier"),
+  module(
+    "bucketIndexes",
+    ["bucket", "deletedTenants"],
+    ({ config, machine, registry }, { bucket, deletedTenants }) => ({
+      part: new BucketIndexes(
+        {
+          ...bucketIndexesOptions(config),
+          ignoreDeletionMarksDelayMs: config.storeGateway.ignoreDeletionMarksDelayMs,
+        },
+        {
+          ...machine,
+          logger: machine.logger.child({ component: "bucket-index" }),
+          registry,
+          deletedTenants,
+          bucket: bucket.bucketFor("querier"),
+        },
+      ),
     }),
-  })),
+  ),
 
   module("caches", [], (context) => {
     const part = new Caches(context);
@@ -85,8 +96,8 @@ export const blockModules: readonly Module<Parts>[] = [
 
   module(
     "compactor",
-    ["dataDir", "limits", "bucket", "http", "cluster", "rings", "compactorRing"],
-    ({ config, machine, registry }, { limits, bucket, http, cluster, rings }) => {
+    ["dataDir", "limits", "bucket", "http", "cluster", "rings", "compactorRing", "deletedTenants"],
+    ({ config, machine, registry }, { limits, bucket, http, cluster, rings, deletedTenants }) => {
       const id = instanceId("compactor", config, machine.hostName);
       const shardSizeOf = (tenant: string): number =>
         limits.forTenant(tenant).compactorTenantShardSize;
@@ -96,6 +107,7 @@ export const blockModules: readonly Module<Parts>[] = [
         logger: machine.logger.child({ component: "compactor" }),
         registry,
         limits,
+        deletedTenants,
         bucket: bucket.bucketFor("compactor"),
         ...(cluster.isAlone ? {} : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),
       });

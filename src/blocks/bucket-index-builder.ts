@@ -1,25 +1,28 @@
 /**
  * A bucket index made from what lies in the bucket: two listings, and one meta.json for each block that was not known before.
  */
+
 import { z } from "zod";
-import { CorruptionError, OpError } from "../base/errors.ts";
+import { CorruptionError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { type ListedBlock, listBlocks } from "./block-listing.ts";
 import type {
   BucketIndex,
   DamagedBlock,
   IndexedBlock,
   IndexedDeletionMark,
 } from "./bucket-index.ts";
+import { tombstonesVersion } from "./bucket-tombstones.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
   DELETION_MARK_FILE,
-  isUlid,
+  downsampledFolder,
   META_FILE,
-  markersDirectory,
 } from "./layout.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
 
@@ -32,6 +35,8 @@ const OUT_OF_ORDER_HINT = "from-out-of-order";
 
 export interface BuiltBucketIndex {
   readonly index: BucketIndex;
+  /** By ULID. */
+  readonly listed: ReadonlyMap<string, ListedBlock>;
   /** ULIDs of directories without meta.json: uploads under way or given up, deletions under way. */
   readonly partial: readonly string[];
   /** Blocks whose meta.json cannot be read: the index names them apart from the others. */
@@ -44,7 +49,7 @@ export interface BuildOptions {
 }
 
 /**
- * `previous` saves reading what is known: a block never changes under one ULID. Blocks that are marked for deletion stay in the index,
+ * `previous` saves reading what is known: a block's description never changes under one ULID. Blocks that are marked for deletion stay in the index,
  * with their marks, until they are gone. Rejects with what the bucket threw: an index never lacks a block because of a fault in between.
  */
 export async function buildBucketIndex(
@@ -53,65 +58,60 @@ export async function buildBucketIndex(
   previous: BucketIndex | undefined,
   { nowMs, signal }: BuildOptions,
 ): Promise<BuiltBucketIndex> {
-  const marks = await deletionMarks(bucket, tenant, previous, signal);
-  const marked = new Set(marks.map(({ ulid }) => ulid));
+  const listed = await listBlocks(bucket, tenant, signal);
+  const all = [...listed.values()];
+  const marks = await deletionMarks(bucket, all, previous, signal);
   const known = new Map(
     previous === undefined || previous.lacksResolutions === true
       ? []
       : previous.blocks.map((block) => [block.ulid, block]),
   );
-  const ulids = await listBlocks(bucket, tenant, signal);
-  const found = await mapConcurrently(ulids, REQUESTS_MAX, async (ulid) => {
-    const block = known.get(ulid);
-    // A marked block may lose its meta.json at any time.
-    if (block !== undefined && !marked.has(ulid)) return block;
-    return readBlock(bucket, { tenant, ulid, known: block }, signal);
+  const found = await mapConcurrently(all, REQUESTS_MAX, async (block) => {
+    if (!block.files.has(META_FILE)) return undefined;
+    const read = known.get(block.ulid) ?? (await readBlock(bucket, tenant, block, signal));
+    return read === undefined || "message" in read ? read : withTombstones(read, block);
   });
-  const present = new Set(ulids);
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
+  const blocks = found.filter(
+    (one): one is IndexedBlock => one !== undefined && !("message" in one),
+  );
+  const hasDownsampledInRoot = blocks.some(({ ulid, resolutionMs }) => {
+    const block = listed.get(ulid);
+    return resolutionMs > 0 && (block?.folder === tenant || block?.oldCopy !== undefined);
+  });
   return {
     index: {
-      blocks: found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
-      deletionMarks: marks.filter(({ ulid }) => present.has(ulid)),
+      blocks,
+      deletionMarks: marks,
       ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),
+      ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
       updatedAtMs: nowMs,
     },
-    partial: ulids.filter((_, i) => found[i] === undefined),
+    listed,
+    partial: [...listed.keys()].filter((_, i) => found[i] === undefined),
     damaged,
   };
 }
 
-/** In order of their ULIDs, so of their making. Whatever else lies there is passed over. */
-async function listBlocks(
-  bucket: Bucket,
-  tenant: string,
-  signal: AbortSignal | undefined,
-): Promise<string[]> {
-  const prefix = `${tenant}/`;
-  const ulids: string[] = [];
-  for await (const { key } of bucket.list(prefix, listOptions(signal))) {
-    const name = key.slice(prefix.length, -1);
-    if (key.endsWith("/") && isUlid(name)) ulids.push(name);
-  }
-  return ulids;
+function withTombstones(
+  { tombstones: _, ...block }: IndexedBlock,
+  { files }: ListedBlock,
+): IndexedBlock {
+  const tombstones = tombstonesVersion(files.get(TOMBSTONES_FILE));
+  return tombstones === undefined ? block : { ...block, tombstones };
 }
 
-/** From the copies in markers/, so that one listing finds them all. */
 async function deletionMarks(
   bucket: Bucket,
-  tenant: string,
+  blocks: readonly ListedBlock[],
   previous: BucketIndex | undefined,
   signal: AbortSignal | undefined,
 ): Promise<IndexedDeletionMark[]> {
   const known = new Map(previous?.deletionMarks.map((mark) => [mark.ulid, mark]));
-  const suffix = `-${DELETION_MARK_FILE}`;
-  const prefix = markersDirectory(tenant);
-  const found: { readonly key: string; readonly ulid: string; readonly modifiedMs: number }[] = [];
-  for await (const { key, attributes } of bucket.list(prefix, listOptions(signal))) {
-    const ulid = key.slice(prefix.length, -suffix.length);
-    if (!key.endsWith(suffix) || !isUlid(ulid)) continue;
-    found.push({ key, ulid, modifiedMs: attributes?.modifiedMs ?? 0 });
-  }
+  const found = blocks.flatMap(({ ulid, marks }) => {
+    const file = marks.get(DELETION_MARK_FILE);
+    return file === undefined ? [] : [{ ulid, ...file }];
+  });
   return mapConcurrently(found, REQUESTS_MAX, async ({ key, ulid, modifiedMs }) => {
     const mark = known.get(ulid);
     if (mark !== undefined) return mark;
@@ -137,29 +137,41 @@ const markSchema = z.object({ deletion_time: z.number().int() });
 /** Undefined: the block is partial. */
 async function readBlock(
   bucket: Bucket,
-  { tenant, ulid, known }: WantedBlock,
+  tenant: string,
+  block: ListedBlock,
   signal: AbortSignal | undefined,
 ): Promise<IndexedBlock | DamagedBlock | undefined> {
-  const key = blockFile(tenant, ulid, META_FILE);
-  const attributes = await bucket.attributes(key, signal);
-  if (attributes === undefined || known !== undefined) return attributes && known;
-  if (attributes.sizeBytes > META_MAX_BYTES) {
-    return { ulid, message: `${key} has ${attributes.sizeBytes} bytes, more than a meta.json has` };
+  const { ulid, files } = block;
+  const file = files.get(META_FILE);
+  if (file === undefined) return undefined;
+  if (file.sizeBytes > META_MAX_BYTES) {
+    return { ulid, message: `${file.key} has ${file.sizeBytes} bytes, more than a meta.json has` };
   }
-  const bytes = await bucket.get(key, META_MAX_BYTES, signal);
-  if (bytes === undefined) return undefined;
   try {
-    return indexedBlock(readMeta(bytes, key, ulid), attributes.modifiedMs);
+    const meta = await readListedMeta(bucket, tenant, block, signal);
+    // A migrated block keeps the time of its first upload: queries use it to tell which block replaces which.
+    const firstUploadMs = block.folder === tenant ? undefined : meta?.thanos?.uploadedAtMs;
+    return meta && indexedBlock(meta, firstUploadMs ?? file.modifiedMs);
   } catch (error) {
-    if (error instanceof OpError) return { ulid, message: error.message };
+    if (error instanceof CorruptionError) return { ulid, message: error.message };
     throw error;
   }
 }
 
-interface WantedBlock {
-  readonly tenant: string;
-  readonly ulid: string;
-  readonly known: IndexedBlock | undefined;
+/** Undefined: the block was deleted since it was listed. Throws a CorruptionError, and what the bucket throws. */
+export async function readListedMeta(
+  bucket: Bucket,
+  tenant: string,
+  { ulid, folder }: Pick<ListedBlock, "ulid" | "folder">,
+  signal?: AbortSignal,
+): Promise<BlockMeta | undefined> {
+  // It may have been migrated since.
+  for (const candidate of new Set([folder, downsampledFolder(tenant)])) {
+    const key = blockFile(candidate, ulid, META_FILE);
+    const bytes = await bucket.get(key, META_MAX_BYTES, signal);
+    if (bytes !== undefined) return readMeta(bytes, key, ulid);
+  }
+  return undefined;
 }
 
 function readMeta(bytes: Uint8Array, key: string, ulid: string): BlockMeta {
@@ -192,11 +204,4 @@ function indexedBlock(
     resolutionMs: thanos?.resolutionMs ?? 0,
     labels: withoutOwnLabels(labels),
   };
-}
-
-function listOptions(signal: AbortSignal | undefined): {
-  readonly delimiter: "/";
-  readonly signal?: AbortSignal;
-} {
-  return { delimiter: "/", ...(signal === undefined ? {} : { signal }) };
 }

@@ -1,6 +1,6 @@
 /**
  * bucket-index.json.gz as Mimir's compactor writes it (version 2; version 1 lacks shards), and with keys that Mimir does not know and
- * passes over: `resolution_ms` of a block, `written_by`, which says that resolutions are there, and `damaged_blocks`.
+ * ignores. Downsampled blocks are under such keys, because Mimir cannot read them (docs/formats/bucket-layout.md).
  * https://grafana.com/docs/mimir/latest/references/architecture/bucket-index/
  */
 import { promisify } from "node:util";
@@ -37,16 +37,21 @@ const blockSchema = z.object({
   out_of_order: z.boolean().optional(),
   labels: z.record(z.string(), z.string()).nullish(),
   resolution_ms: count.optional(),
+  tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
 });
+
+const markSchema = z.object({ block_id: ulid, deletion_time: time });
 
 // Go writes an empty list as null.
 const indexSchema = z.object({
   version: z.number().int(),
   blocks: z.array(blockSchema).nullish(),
-  block_deletion_marks: z.array(z.object({ block_id: ulid, deletion_time: time })).nullish(),
+  block_deletion_marks: z.array(markSchema).nullish(),
+  downsampled_blocks: z.array(blockSchema).optional(),
+  downsampled_deletion_marks: z.array(markSchema).optional(),
   damaged_blocks: z.array(z.object({ ulid, message: z.string() })).optional(),
   updated_at: time,
-  written_by: z.string().optional(),
+  written_by: z.string().nullish(),
 });
 
 type IndexJson = z.infer<typeof indexSchema>;
@@ -75,16 +80,22 @@ export async function writeBucketIndex(
 }
 
 export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array> {
+  const downsampled = index.blocks.filter(({ resolutionMs }) => resolutionMs > 0);
+  const ulids = new Set(downsampled.map((block) => block.ulid));
+  const marks = index.deletionMarks.map(({ ulid: block, deletionTimeMs }) => ({
+    block_id: block,
+    deletion_time: toSeconds(deletionTimeMs),
+  }));
   const json: IndexJson = {
     version: VERSION,
-    blocks: index.blocks.map(blockToJson),
-    block_deletion_marks: index.deletionMarks.map(({ ulid: block, deletionTimeMs }) => ({
-      block_id: block,
-      deletion_time: toSeconds(deletionTimeMs),
-    })),
+    blocks: index.blocks.filter(({ resolutionMs }) => resolutionMs === 0).map(blockToJson),
+    block_deletion_marks: marks.filter((mark) => !ulids.has(mark.block_id)),
+    downsampled_blocks: downsampled.map(blockToJson),
+    downsampled_deletion_marks: marks.filter((mark) => ulids.has(mark.block_id)),
     ...(index.damagedBlocks && { damaged_blocks: [...index.damagedBlocks] }),
     updated_at: toSeconds(index.updatedAtMs),
-    written_by: WRITER,
+    // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
+    written_by: index.hasDownsampledInRoot ? null : WRITER,
   };
   return promisify(gzip)(JSON.stringify(json));
 }
@@ -96,13 +107,21 @@ export async function decodeBucketIndex(
   jsonMaxBytes = JSON_MAX_BYTES,
 ): Promise<BucketIndex> {
   const json = parse(await unpacked(bytes, name, jsonMaxBytes), name);
+  const marks = [...(json.block_deletion_marks ?? []), ...(json.downsampled_deletion_marks ?? [])];
   return {
-    blocks: (json.blocks ?? []).map(blockFromJson),
-    deletionMarks: (json.block_deletion_marks ?? []).map(markFromJson),
+    blocks: [...(json.blocks ?? []), ...(json.downsampled_blocks ?? [])].map(blockFromJson),
+    deletionMarks: marks.map(markFromJson),
     ...(json.damaged_blocks && { damagedBlocks: json.damaged_blocks }),
     updatedAtMs: json.updated_at * 1000,
-    ...(json.written_by === WRITER ? {} : { lacksResolutions: true }),
+    ...writerFlags(json),
   };
+}
+
+function writerFlags(json: IndexJson): Partial<BucketIndex> {
+  if (json.downsampled_blocks === undefined) {
+    return json.written_by === WRITER ? { isOldFormat: true } : { lacksResolutions: true };
+  }
+  return json.written_by === null ? { hasDownsampledInRoot: true } : {};
 }
 
 async function unpacked(bytes: Uint8Array, name: string, maxOutputLength: number): Promise<string> {
@@ -138,7 +157,7 @@ function damaged(name: string, why: string): CorruptionError {
 }
 
 function blockToJson(block: IndexedBlock): BlockJson {
-  const { compactorShardId, labels } = block;
+  const { compactorShardId, labels, tombstones } = block;
   return {
     block_id: block.ulid,
     min_time: block.minTimeMs,
@@ -154,6 +173,9 @@ function blockToJson(block: IndexedBlock): BlockJson {
     // Mimir groups jobs by these labels and wants the shard among them.
     labels: compactorShardId === "" ? labels : { ...labels, [SHARD_LABEL]: compactorShardId },
     resolution_ms: block.resolutionMs,
+    ...(tombstones && {
+      tombstones: { size_bytes: tombstones.sizeBytes, modified_ms: tombstones.modifiedMs },
+    }),
   };
 }
 
@@ -170,6 +192,12 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     isOutOfOrder: json.out_of_order ?? false,
     resolutionMs: json.resolution_ms ?? 0,
     labels: withoutOwnLabels(json.labels ?? {}),
+    ...(json.tombstones && {
+      tombstones: {
+        sizeBytes: json.tombstones.size_bytes,
+        modifiedMs: json.tombstones.modified_ms,
+      },
+    }),
   };
 }
 

@@ -10,6 +10,12 @@ export interface BucketIndex {
   readonly updatedAtMs: number;
   /** Written by Mimir, which does not know resolutions: those of its blocks have to be read from their meta.json. */
   readonly lacksResolutions?: true;
+  /** Written by a version of Muninn that does not see `downsampled/`, tombstones or Thanos' marks. */
+  readonly isOldFormat?: true;
+  /** Some downsampled blocks are in the tenant's own folder: Thanos', or ours until they are migrated. */
+  readonly hasDownsampledInRoot?: true;
+  /** In memory only: blocks taken out of `blocks` because they were marked for deletion too long ago to be queried. */
+  readonly hiddenBlocks?: readonly IndexedBlock[];
 }
 
 export interface IndexedBlock {
@@ -29,6 +35,13 @@ export interface IndexedBlock {
   readonly resolutionMs: number;
   /** External labels (of a Prometheus pair, a Thanos sidecar), without the block's own. */
   readonly labels: Readonly<Record<string, string>>;
+  /** Absent: it has none. */
+  readonly tombstones?: TombstonesVersion;
+}
+
+export interface TombstonesVersion {
+  readonly sizeBytes: number;
+  readonly modifiedMs: number;
 }
 
 export interface IndexedDeletionMark {

@@ -8,6 +8,7 @@
  * Where the bucket has no index, or one that is damaged or that no compactor has renewed for too long, the index is made here from a
  * listing, in memory only: a bucket that was just adopted can be queried at once, and a compactor that is down stops no query.
  */
+
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
@@ -16,6 +17,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import { buildBucketIndex } from "./bucket-index-builder.ts";
 import { readBucketIndex } from "./bucket-index-json.ts";
+import type { DeletedTenants } from "./deleted-tenants.ts";
 import { type BucketIndexMetrics, newBucketIndexMetrics } from "./metrics.ts";
 
 export interface BucketIndexesOptions {
@@ -25,6 +27,8 @@ export interface BucketIndexesOptions {
   /** Unused for so long, a tenant's index leaves memory. */
   readonly idleTimeoutMs: number;
   readonly stalePeriodMaxMs: number;
+  /** A block is left out this long after it was marked for deletion. */
+  readonly ignoreDeletionMarksDelayMs: number;
 }
 
 export const BUCKET_INDEXES_DEFAULTS: BucketIndexesOptions = {
@@ -32,6 +36,7 @@ export const BUCKET_INDEXES_DEFAULTS: BucketIndexesOptions = {
   retryPeriodMs: 60_000,
   idleTimeoutMs: 60 * 60_000,
   stalePeriodMaxMs: 60 * 60_000,
+  ignoreDeletionMarksDelayMs: 60 * 60_000,
 };
 
 export interface BucketIndexesDependencies {
@@ -39,6 +44,7 @@ export interface BucketIndexesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: Registry;
+  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "isDeleting">;
 }
 
 /** Anybody can ask for a tenant that does not exist. */
@@ -47,6 +53,10 @@ const MOMENT_MS = 1_000;
 const SILENCE_MS = 10_000;
 
 interface Entry {
+  /** The tenant's latest deletion when the entry was made. */
+  readonly deletedAtMs: number | undefined;
+  /** `index` is empty because that deletion was under way. */
+  isDeleting: boolean;
   index: BucketIndex | undefined;
   /** When `index` was right, by our own clock. */
   loadedAtMs: number;
@@ -62,6 +72,7 @@ export class BucketIndexes {
   readonly #deps: BucketIndexesDependencies;
   readonly #metrics: BucketIndexMetrics;
   readonly #entries = new Map<string, Entry>();
+  readonly #views = new WeakMap<BucketIndex, { dueCount: number; view: BucketIndex }>();
   /** Until then nobody who must not depend on the bucket waits for it. */
   #silentUntilMs = 0;
 
@@ -73,13 +84,42 @@ export class BucketIndexes {
 
   /** Rejects with what the bucket threw, if nothing recent enough is known. A tenant without blocks has an empty index. */
   async get(tenant: string): Promise<BucketIndex> {
+    return this.#queryable(await this.#get(tenant));
+  }
+
+  /** What is in memory, however old, marked blocks included. Starts a refresh that is due, but never a first load. */
+  peek(tenant: string): BucketIndex | undefined {
+    const known = this.#known(tenant)?.index;
+    if (known !== undefined) this.#get(tenant).catch(() => undefined);
+    return known;
+  }
+
+  /** Decided at each call, so that all processes stop reading a block at the same moment, whenever they loaded its mark. */
+  #queryable(index: BucketIndex): BucketIndex {
+    const beforeMs = this.#deps.clock.nowMs() - this.#options.ignoreDeletionMarksDelayMs;
+    const due = index.deletionMarks.filter(({ deletionTimeMs }) => deletionTimeMs <= beforeMs);
+    if (due.length === 0) return index;
+    const last = this.#views.get(index);
+    if (last?.dueCount === due.length) return last.view;
+    const hidden = new Set(due.map(({ ulid }) => ulid));
+    const view = {
+      ...index,
+      blocks: index.blocks.filter(({ ulid }) => !hidden.has(ulid)),
+      hiddenBlocks: index.blocks.filter(({ ulid }) => hidden.has(ulid)),
+    };
+    this.#views.set(index, { dueCount: due.length, view });
+    return view;
+  }
+
+  async #get(tenant: string): Promise<BucketIndex> {
     const nowMs = this.#deps.clock.nowMs();
     const entry = this.#entryOf(tenant, nowMs);
     entry.usedAtMs = nowMs;
     const { refreshPeriodMs, retryPeriodMs, stalePeriodMaxMs } = this.#options;
     const ageMs = nowMs - entry.loadedAtMs;
     if (entry.index === undefined) return this.#load(tenant, entry);
-    const isDue = ageMs >= refreshPeriodMs && nowMs - entry.triedAtMs >= retryPeriodMs;
+    const isDue =
+      (ageMs >= refreshPeriodMs || entry.isDeleting) && nowMs - entry.triedAtMs >= retryPeriodMs;
     const loading = isDue ? this.#load(tenant, entry) : entry.loading;
     if (ageMs >= stalePeriodMaxMs) return loading ?? this.#load(tenant, entry);
     // The log has why it failed.
@@ -93,10 +133,10 @@ export class BucketIndexes {
    */
   async getSoon(tenant: string): Promise<BucketIndex | undefined> {
     const { clock } = this.#deps;
-    const known = this.#entries.get(tenant)?.index;
+    const known = this.#known(tenant)?.index;
     if (known === undefined && clock.monotonicMs() < this.#silentUntilMs) return undefined;
     const loaded = this.get(tenant).catch(() => undefined);
-    if (known !== undefined) return known;
+    if (known !== undefined) return this.#queryable(known);
     const { promise: late, resolve } = Promise.withResolvers<undefined>();
     const timer = clock.after(MOMENT_MS, () => resolve(undefined));
     const index = await Promise.race([loaded, late]);
@@ -107,14 +147,25 @@ export class BucketIndexes {
 
   /** What the bucket holds now: for whoever knows that it has changed, or misses a block. */
   async reload(tenant: string): Promise<BucketIndex> {
-    return this.#load(tenant, this.#entryOf(tenant, this.#deps.clock.nowMs()));
+    const entry = this.#entryOf(tenant, this.#deps.clock.nowMs());
+    return this.#queryable(await this.#load(tenant, entry));
+  }
+
+  /** Nothing from before a tenant's deletion is used: store-gateways could still serve those blocks from their caches. */
+  #known(tenant: string): Entry | undefined {
+    const entry = this.#entries.get(tenant);
+    return entry?.deletedAtMs === this.#deps.deletedTenants?.deletedAtMs(tenant)
+      ? entry
+      : undefined;
   }
 
   #entryOf(tenant: string, nowMs: number): Entry {
-    let entry = this.#entries.get(tenant);
+    let entry = this.#known(tenant);
     if (entry !== undefined) return entry;
     this.#dropIdle(nowMs);
     entry = {
+      deletedAtMs: this.#deps.deletedTenants?.deletedAtMs(tenant),
+      isDeleting: false,
       index: undefined,
       loadedAtMs: 0,
       triedAtMs: 0,
@@ -164,12 +215,17 @@ export class BucketIndexes {
   }
 
   async #read(tenant: string, entry: Entry, nowMs: number): Promise<BucketIndex> {
+    const { deletedTenants } = this.#deps;
+    entry.isDeleting = deletedTenants !== undefined && (await deletedTenants.isDeleting(tenant));
+    if (entry.isDeleting) return { blocks: [], deletionMarks: [], updatedAtMs: nowMs };
     const written = await this.#readWritten(tenant, entry);
-    if (written !== undefined && this.#isCurrent(tenant, entry, written, nowMs)) {
+    // Other writers do not see downsampled blocks, tombstones or Thanos' marks.
+    const isComplete = written !== undefined && !written.lacksResolutions && !written.isOldFormat;
+    if (isComplete && this.#isCurrent(tenant, entry, written, nowMs)) {
       entry.complaint = undefined;
       return written;
     }
-    const previous = later(written, entry.index);
+    const previous = written?.lacksResolutions ? entry.index : later(written, entry.index);
     const built = await buildBucketIndex(this.#deps.bucket, tenant, previous, { nowMs });
     for (const { ulid, message } of built.damaged) {
       this.#deps.logger.warn({ user: tenant, block: ulid, reason: message }, "block left out");

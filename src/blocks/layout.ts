@@ -1,12 +1,14 @@
 /**
  * Where things are in a bucket: Mimir's layout, so that a bucket of Mimir's can be read in place, and ours by Mimir.
- * `PREFIX/TENANT/…`; the prefix is not known here (objstore's `prefixed` hides it).
+ * `PREFIX/TENANT/…`; the prefix is not known here (objstore's `prefixed` hides it). See docs/formats/bucket-layout.md.
  */
 export const META_FILE = "meta.json";
 export const INDEX_FILE = "index";
 export const CHUNKS_DIRECTORY = "chunks";
 export const DELETION_MARK_FILE = "deletion-mark.json";
 export const NO_COMPACT_MARK_FILE = "no-compact-mark.json";
+export const NO_DOWNSAMPLE_MARK_FILE = "no-downsample-mark.json";
+export const MARK_FILES = [NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE, DELETION_MARK_FILE];
 const BUCKET_INDEX_FILE = "bucket-index.json.gz";
 const MARKERS_DIRECTORY = "markers";
 
@@ -20,25 +22,41 @@ export function isUlid(text: string): boolean {
   return ULID.test(text);
 }
 
-export function blockDirectory(tenant: string, block: string): string {
-  return `${tenant}/${block}`;
+/** Prometheus and Mimir cannot read downsampled chunks, and ignore a folder whose name is not a ULID. */
+export function downsampledFolder(tenant: string): string {
+  return `${tenant}/downsampled`;
 }
 
-export function blockFile(tenant: string, block: string, path: string): string {
-  return `${tenant}/${block}/${path}`;
+/** The folders that hold a tenant's blocks. Blocks only move from the first to the second, so a search in this order misses none. */
+export function blockFolders(tenant: string): readonly [string, string] {
+  return [tenant, downsampledFolder(tenant)];
+}
+
+/** Where a new block of this resolution is stored. */
+export function folderFor(tenant: string, resolutionMs: number): string {
+  return resolutionMs > 0 ? downsampledFolder(tenant) : tenant;
+}
+
+/** `folder`, here and below, is one of `blockFolders`. */
+export function blockDirectory(folder: string, block: string): string {
+  return `${folder}/${block}`;
+}
+
+export function blockFile(folder: string, block: string, path: string): string {
+  return `${folder}/${block}/${path}`;
 }
 
 export function bucketIndexFile(tenant: string): string {
   return `${tenant}/${BUCKET_INDEX_FILE}`;
 }
 
-export function markersDirectory(tenant: string): string {
-  return `${tenant}/${MARKERS_DIRECTORY}/`;
+export function markersDirectory(folder: string): string {
+  return `${folder}/${MARKERS_DIRECTORY}/`;
 }
 
 /** A second copy of each mark, so that one listing finds all marks of a tenant. */
-export function markerCopy(tenant: string, block: string, markFile: string): string {
-  return `${markersDirectory(tenant)}${block}-${markFile}`;
+export function markerCopy(folder: string, block: string, markFile: string): string {
+  return `${markersDirectory(folder)}${block}-${markFile}`;
 }
 
 export function tenantDeletionMark(tenant: string): string {

@@ -1,10 +1,19 @@
 /**
- * Marks on blocks, as Mimir and Thanos write them: JSON beside the block's meta.json, and a copy in `TENANT/markers/`, so that one
- * listing finds them all.
+ * Marks on blocks, as Mimir writes them: JSON beside the block's meta.json, and a copy in `markers/`. Thanos writes only the first;
+ * either one counts.
  */
+
 import { z } from "zod";
 import type { Bucket } from "../objstore/bucket.ts";
-import { blockFile, DELETION_MARK_FILE, markerCopy, NO_COMPACT_MARK_FILE } from "./layout.ts";
+import { foldersWithBlock } from "./block-listing.ts";
+import {
+  blockFile,
+  blockFolders,
+  DELETION_MARK_FILE,
+  markerCopy,
+  NO_COMPACT_MARK_FILE,
+  NO_DOWNSAMPLE_MARK_FILE,
+} from "./layout.ts";
 
 const MARK_VERSION = 1;
 const MARK_MAX_BYTES = 64 * 1024;
@@ -14,12 +23,13 @@ export interface MarkedBlock {
   readonly ulid: string;
 }
 
-/** Thanos' reasons, and one of Mimir's for everything that cannot be read. */
+/** Thanos' reasons, one of Mimir's for everything that cannot be read, and one of ours. */
 export type NoCompactReason =
   | "manual"
   | "index-size-exceeding"
   | "block-index-out-of-order-chunk"
-  | "critical";
+  | "critical"
+  | "unsupported-chunk-encoding";
 
 /** The block is deleted when the delay has passed. `details` is for people. */
 export async function markForDeletion(
@@ -48,22 +58,36 @@ export async function markNotToCompact(
   await writeMark(bucket, block, NO_COMPACT_MARK_FILE, json);
 }
 
+/** Compactors make no coarser copy of the block. */
+export async function markNotToDownsample(
+  bucket: Bucket,
+  block: MarkedBlock,
+  { nowMs, details }: { readonly nowMs: number; readonly details: string },
+): Promise<void> {
+  const mark = {
+    id: block.ulid,
+    version: MARK_VERSION,
+    details,
+    no_downsample_time: seconds(nowMs),
+    reason: "manual",
+  };
+  await writeMark(bucket, block, NO_DOWNSAMPLE_MARK_FILE, mark);
+}
+
 /** `markFile` is that of the layout. A missing mark is fine. */
 export async function removeMark(
   bucket: Bucket,
   { tenant, ulid }: MarkedBlock,
   markFile: string,
 ): Promise<void> {
-  await bucket.delete(blockFile(tenant, ulid, markFile));
-  await bucket.delete(markerCopy(tenant, ulid, markFile));
+  for (const folder of blockFolders(tenant)) {
+    await bucket.delete(blockFile(folder, ulid, markFile));
+    await bucket.delete(markerCopy(folder, ulid, markFile));
+  }
 }
 
-/** For people: why compactors leave the block as it is. Undefined: it has no such mark. */
-export async function whyNotToCompact(
-  bucket: Bucket,
-  { tenant, ulid }: MarkedBlock,
-): Promise<string | undefined> {
-  const key = blockFile(tenant, ulid, NO_COMPACT_MARK_FILE);
+/** "REASON: details" of the no-compact mark at `key`. Undefined: the mark is gone. */
+export async function whyNotToCompact(bucket: Bucket, key: string): Promise<string | undefined> {
   const bytes = await bucket.get(key, MARK_MAX_BYTES);
   if (bytes === undefined) return undefined;
   try {
@@ -88,8 +112,10 @@ async function writeMark(
   mark: object,
 ): Promise<void> {
   const bytes = new TextEncoder().encode(JSON.stringify(mark));
-  await bucket.put(markerCopy(tenant, ulid, file), bytes);
-  await bucket.put(blockFile(tenant, ulid, file), bytes);
+  for (const folder of await foldersWithBlock(bucket, tenant, ulid)) {
+    await bucket.put(markerCopy(folder, ulid, file), bytes);
+    await bucket.put(blockFile(folder, ulid, file), bytes);
+  }
 }
 
 function seconds(timeMs: number): number {

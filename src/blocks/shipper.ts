@@ -2,6 +2,7 @@
  * Uploads the blocks of one directory, oldest first. What is in the bucket is kept in `thanos.shipper.json` beside them, in the
  * format of Thanos, so that Prometheus (`--storage.tsdb.delay-compact-file.path`) and Thanos can read it.
  */
+import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -10,6 +11,7 @@ import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-me
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
+import { TombstoneShipper } from "./tombstone-shipper.ts";
 import { uploadBlock } from "./upload-block.ts";
 
 export const SHIPPED_FILE = "thanos.shipper.json";
@@ -45,6 +47,7 @@ export interface ShipperMetrics {
 export class Shipper {
   readonly #options: ShipperOptions;
   readonly #deps: ShipperDependencies;
+  readonly #tombstones: TombstoneShipper;
   #shipped: ReadonlySet<string> | undefined;
   /** When this process learned that a block is in the bucket, by the monotonic clock. */
   #knownSinceMs: ReadonlyMap<string, number> = new Map();
@@ -54,6 +57,7 @@ export class Shipper {
   constructor(options: ShipperOptions, deps: ShipperDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#tombstones = new TombstoneShipper(options, deps);
   }
 
   /** False also as long as nothing was shipped since the start. */
@@ -75,7 +79,7 @@ export class Shipper {
     const beforeMs = this.#deps.clock.monotonicMs() - settlingMs;
     const unsettled = [...this.#uploads.values()].filter((upload) => upload.arrivedAtMs > beforeMs);
     if (unsettled.length === 0) return undefined;
-    return Math.min(...unsettled.map(({ minTimeMs }) => minTimeMs));
+    return minOf(unsettled.map(({ minTimeMs }) => minTimeMs));
   }
 
   /**
@@ -100,6 +104,9 @@ export class Shipper {
         if (meta.stats.numSamples > 0 && !isMadeOf(meta, new Set([...known, ...kept]))) {
           await this.#upload(meta, signal);
           uploaded++;
+        } else if (meta.compaction.parents?.length === 1) {
+          // Prometheus rewrites a single block only to apply its tombstones, which may have come and gone since the last look.
+          this.#tombstones.warnNotApplied(ulid);
         }
         kept.add(ulid);
       }
@@ -110,6 +117,7 @@ export class Shipper {
       const since = (ulid: string): number => this.#knownSinceMs.get(ulid) ?? nowMs;
       this.#knownSinceMs = new Map([...kept].map((ulid) => [ulid, since(ulid)]));
     }
+    await this.#tombstones.ship(kept, signal);
     return { uploaded };
   }
 
@@ -131,7 +139,7 @@ export class Shipper {
       const thanos = await this.#thanosSection(meta);
       const metaJson = formatBlockMeta({ ...meta, thanos });
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
-      await uploadBlock(block, this.#deps, signal);
+      await uploadBlock({ ...block, resolutionMs: thanos.resolutionMs }, this.#deps, signal);
     } catch (error) {
       metrics.uploadFailures.inc();
       throw error;

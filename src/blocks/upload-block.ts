@@ -1,13 +1,23 @@
 /**
- * A block directory goes to the bucket: first its chunks, then the index, then meta.json. A block is in the bucket when its meta.json is;
+ * A block directory goes to the bucket: first its chunks, then the index and any tombstones, then meta.json. A block is in the bucket when its meta.json is;
  * what was uploaded before a failure is not sent again, since a block's files never change under one ULID.
  */
+
 import { OpError } from "../base/errors.ts";
 import { openFileSource } from "../base/file-source.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { unavailable } from "../objstore/errors.ts";
-import { blockDirectory, blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "./layout.ts";
+import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
+import { tombstonesVersion } from "./bucket-tombstones.ts";
+import {
+  blockDirectory,
+  blockFile,
+  CHUNKS_DIRECTORY,
+  folderFor,
+  INDEX_FILE,
+  META_FILE,
+} from "./layout.ts";
 
 /**
  * The bucket is looked at again before meta.json follows: a compactor that has taken a slow or resumed upload for one that was given up
@@ -18,6 +28,8 @@ const PASSES_MAX = 5;
 export interface BlockUpload {
   readonly tenant: string;
   readonly ulid: string;
+  /** Decides the folder in the bucket. Absent: raw. */
+  readonly resolutionMs?: number | undefined;
   /** Has `index` and `chunks/NNNNNN`. Its own meta.json is not read. */
   readonly directory: string;
   /** The meta.json of the bucket, which may say more than that of the directory (labels, files). */
@@ -38,22 +50,23 @@ export async function uploadBlock(
   { bucket, files }: UploadDependencies,
   signal?: AbortSignal,
 ): Promise<"uploaded" | "was-there"> {
-  const { tenant, ulid, metaJson } = upload;
-  const metaKey = blockFile(tenant, ulid, META_FILE);
+  const { tenant, ulid, metaJson, resolutionMs = 0 } = upload;
+  const folder = folderFor(tenant, resolutionMs);
+  const metaKey = blockFile(folder, ulid, META_FILE);
   for (let pass = 0; pass < PASSES_MAX; pass++) {
-    const uploaded = await uploadedSizes(bucket, `${blockDirectory(tenant, ulid)}/`, signal);
+    const uploaded = await uploadedSizes(bucket, `${blockDirectory(folder, ulid)}/`, signal);
     if (uploaded.has(metaKey)) return "was-there";
     if (await uploadMissing(upload, uploaded, { bucket, files }, signal)) continue;
     await bucket.put(metaKey, metaJson, signal);
     return "uploaded";
   }
   const cause = new Error("its files are deleted while they are uploaded");
-  throw unavailable(bucket.name, `uploading ${blockDirectory(tenant, ulid)}`, cause);
+  throw unavailable(bucket.name, `uploading ${blockDirectory(folder, ulid)}`, cause);
 }
 
 /** False: all files were there. */
 async function uploadMissing(
-  { tenant, ulid, directory }: BlockUpload,
+  { tenant, ulid, directory, resolutionMs = 0 }: BlockUpload,
   uploaded: ReadonlyMap<string, number | undefined>,
   { bucket, files }: UploadDependencies,
   signal: AbortSignal | undefined,
@@ -63,7 +76,7 @@ async function uploadMissing(
     signal?.throwIfAborted();
     const source = await openFileSource(files, `${directory}/${path}`);
     try {
-      const key = blockFile(tenant, ulid, path);
+      const key = blockFile(folderFor(tenant, resolutionMs), ulid, path);
       if (uploaded.get(key) === source.sizeBytes) continue;
       isAnyMissing = true;
       await bucket.put(key, source, signal);
@@ -88,12 +101,17 @@ async function uploadedSizes(
 
 /** In the order in which they are uploaded. */
 async function filesOf(files: FileSystem, directory: string): Promise<string[]> {
-  if (!(await files.list(directory)).includes(INDEX_FILE)) {
+  const names = await files.list(directory);
+  if (!names.includes(INDEX_FILE)) {
     throw new OpError(
       "block-incomplete",
       `${directory} has no index: it is no block, or was not written to its end`,
     );
   }
   const segments = await files.list(`${directory}/${CHUNKS_DIRECTORY}`);
-  return [...segments.map((name) => `${CHUNKS_DIRECTORY}/${name}`), INDEX_FILE];
+  const paths = [...segments.map((name) => `${CHUNKS_DIRECTORY}/${name}`), INDEX_FILE];
+  const hasTombstones =
+    names.includes(TOMBSTONES_FILE) &&
+    tombstonesVersion(await files.stat(`${directory}/${TOMBSTONES_FILE}`)) !== undefined;
+  return hasTombstones ? [...paths, TOMBSTONES_FILE] : paths;
 }

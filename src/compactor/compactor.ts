@@ -7,20 +7,23 @@
  *
  * Nothing that goes wrong with a block, a job or a tenant stops the others.
  */
+
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { readDeletions } from "../blocks/deletions/deletions-store.ts";
 import { listTenants } from "../blocks/tenants.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { Cleaner } from "./cleaner/cleaner.ts";
 import { readTenantDeletion } from "./cleaner/tenant-deletion.ts";
-import { Inventories } from "./inventory.ts";
+import { Inventories, type Inventory } from "./inventory.ts";
 import { JobDesk } from "./jobs/job-desk.ts";
 import type { JobRunner } from "./jobs/job-runner.ts";
 import type { CompactorMetrics } from "./metrics.ts";
+import { Migration, planMigration } from "./migration.ts";
 import type { CompactorOptions } from "./options.ts";
 import type { Ownership } from "./ownership.ts";
 import type { Job } from "./plan/job.ts";
@@ -30,6 +33,7 @@ import { type CompactorStatus, type RoundStatus, type TenantJobs, viewOf } from 
 
 /** Jobs of one tenant before the next one has its turn, for each that may run at the same time. */
 const JOBS_A_TURN = 4;
+const MIGRATIONS_A_TURN = 16;
 
 export interface CompactorDependencies {
   readonly bucket: Bucket;
@@ -39,6 +43,7 @@ export interface CompactorDependencies {
   readonly metrics: CompactorMetrics;
   readonly limits: { forTenant(tenant: string): Limits };
   readonly ownership: Ownership;
+  readonly deletedTenants?: Pick<DeletedTenants, "record">;
 }
 
 export class Compactor {
@@ -175,12 +180,14 @@ export class Compactor {
     const enabled = all.filter((tenant) => this.#isEnabled(tenant));
     metrics.tenantsDiscovered.set(all.length);
     metrics.tenantsSkipped.set(all.length - enabled.length);
+    // Work that is not repeated in this round, so that what fails does not hold up the rest.
+    const tried = new Set<string>();
     let tenants = enabled;
     while (tenants.length > 0) {
       const again: string[] = [];
       for (const tenant of tenants) {
         this.#stopping.signal.throwIfAborted();
-        const turn = await this.#turnOf(tenant);
+        const turn = await this.#turnOf(tenant, tried);
         if (turn.hasFailed) failed.add(tenant);
         if (turn.hasMore) again.push(tenant);
       }
@@ -191,7 +198,10 @@ export class Compactor {
     return failed.size;
   }
 
-  async #turnOf(tenant: string): Promise<{ hasFailed: boolean; hasMore: boolean }> {
+  async #turnOf(
+    tenant: string,
+    tried: Set<string>,
+  ): Promise<{ hasFailed: boolean; hasMore: boolean }> {
     const { logger } = this.#deps;
     const { signal } = this.#stopping;
     const { concurrency } = this.#options;
@@ -199,14 +209,21 @@ export class Compactor {
       if ((await readTenantDeletion(this.#deps.bucket, tenant)) !== undefined) {
         return { hasFailed: false, hasMore: false };
       }
-      const { plan, options } = await this.#planOf(tenant);
-      const jobs = plan.jobs.filter((job) => this.#isOurs(tenant, job));
-      const turn = jobs.slice(0, JOBS_A_TURN * concurrency);
-      const results = await mapConcurrently(turn, concurrency, (job) =>
-        this.#desk.run({ tenant, job, wishes: options }, signal),
+      const { plan, options, inventory } = await this.#planOf(tenant);
+      const jobs = plan.jobs.filter(
+        (job) => this.#isOurs(tenant, job) && !tried.has(`${tenant}/${job.key}`),
       );
+      const turn = jobs.slice(0, JOBS_A_TURN * concurrency);
+      const migrated = await this.#migrate(tenant, inventory, tried);
+      const done = await mapConcurrently(turn, concurrency, async (job) => {
+        const isDone = await this.#desk.run({ tenant, job, wishes: options }, signal);
+        if (!isDone) tried.add(`${tenant}/${job.key}`);
+        return isDone;
+      });
+      const results = [...migrated, ...done];
       // What was done may have made room for more.
-      return { hasFailed: results.includes(false), hasMore: results.includes(true) };
+      const hasMore = results.includes(true) || jobs.length > turn.length;
+      return { hasFailed: results.includes(false), hasMore };
     } catch (error) {
       signal.throwIfAborted();
       logger.warn(
@@ -215,6 +232,33 @@ export class Compactor {
       );
       return { hasFailed: true, hasMore: false };
     }
+  }
+
+  /** Whether each step succeeded. */
+  async #migrate(tenant: string, inventory: Inventory, tried: Set<string>): Promise<boolean[]> {
+    const { bucket, clock, logger, ownership } = this.#deps;
+    const { signal } = this.#stopping;
+    const migration = new Migration(bucket, tenant, signal);
+    const dropBeforeMs = clock.nowMs() - this.#options.deletionDelayMs;
+    const results: boolean[] = [];
+    let doneCount = 0;
+    for (const step of planMigration(tenant, inventory, dropBeforeMs)) {
+      const about = { user: tenant, block: step.block.ulid, step: step.kind };
+      const key = JSON.stringify(about);
+      if (tried.has(key) || !ownership.ownsJob(tenant, `migrate ${about.block}`)) continue;
+      tried.add(key);
+      try {
+        await migration.run(step);
+        logger.info(about, "migrating a downsampled block");
+        results.push(true);
+        if (++doneCount === MIGRATIONS_A_TURN) break;
+      } catch (error) {
+        signal.throwIfAborted();
+        logger.warn({ ...about, err: error }, "the downsampled block cannot be migrated now");
+        results.push(false);
+      }
+    }
+    return results;
   }
 
   #isOurs(tenant: string, { key }: Job): boolean {
@@ -229,14 +273,14 @@ export class Compactor {
     try {
       const deletions = await readDeletions(bucket, tenant, signal);
       const inventory = await this.#inventories.take(tenant, clock.nowMs(), signal);
-      const { metas, markedForDeletion, notToCompact } = inventory;
+      const { metas, markedForDeletion } = inventory;
       const blocks = metas.filter(({ ulid }) => !markedForDeletion.has(ulid));
       const options: PlanOptions = planOptionsOf(
         limits.forTenant(tenant),
         this.#options,
         deletions,
       );
-      const plan = planTenant({ blocks, notToCompact }, options, clock.nowMs());
+      const plan = planTenant({ ...inventory, blocks }, options, clock.nowMs());
       return { plan, inventory, options };
     } catch (error) {
       metrics.syncFailures.inc();

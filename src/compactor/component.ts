@@ -1,10 +1,12 @@
 /** The compactor with all that belongs to it: what the composition root builds, starts and stops. */
+
 import type { FastifyInstance } from "fastify";
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { Compactor } from "./compactor.ts";
@@ -27,6 +29,8 @@ export interface CompactorComponentDependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
   readonly registry: Registry;
+  /** Tells queriers and ingesters of a deletion. */
+  readonly deletedTenants?: Pick<DeletedTenants, "record">;
   /** Absent: there are no other compactors. */
   readonly ownership?: Ownership;
   /** Absent: threads on the machine's disk, which `files` must be then. */

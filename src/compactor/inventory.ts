@@ -1,29 +1,31 @@
 /** What lies in the bucket of one tenant, as a compactor has to know it. */
+
 import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { ListedBlock } from "../blocks/block-listing.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "../blocks/bucket-index.ts";
-import { buildBucketIndex } from "../blocks/bucket-index-builder.ts";
-import {
-  blockFile,
-  isUlid,
-  META_FILE,
-  markersDirectory,
-  NO_COMPACT_MARK_FILE,
-} from "../blocks/layout.ts";
+import { buildBucketIndex, readListedMeta } from "../blocks/bucket-index-builder.ts";
+import { tombstonesId } from "../blocks/bucket-tombstones.ts";
+import { NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE } from "../blocks/layout.ts";
+import { type NoCompactReason, whyNotToCompact } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { asFloatsOnly, withTombstonesHint } from "./plan/hints.ts";
 
 const REQUESTS_MAX = 32;
-const META_MAX_BYTES = 16 * 1024 * 1024;
+const UNSUPPORTED: NoCompactReason = "unsupported-chunk-encoding";
 
 export interface Inventory {
   readonly index: BucketIndex;
-  /** Of all complete blocks, those that are marked too. `thanos.uploadedAtMs` is always there. */
+  /** Of all complete blocks, those that are marked too. `thanos.uploadedAtMs` is always there, and hints tell of tombstones. */
   readonly metas: readonly BlockMeta[];
   /** ULIDs. */
   readonly markedForDeletion: ReadonlySet<string>;
   readonly notToCompact: ReadonlySet<string>;
+  /** Those of `notToCompact` that are intact and only cannot be merged. */
+  readonly rewritable: ReadonlySet<string>;
+  readonly notToDownsample: ReadonlySet<string>;
+  readonly listed: ReadonlyMap<string, ListedBlock>;
   /** Directories without meta.json. */
   readonly partial: readonly string[];
   readonly damaged: readonly DamagedBlock[];
@@ -34,6 +36,8 @@ export class Inventories {
   readonly #bucket: Bucket;
   readonly #known = new Map<string, Map<string, BlockMeta>>();
   readonly #indexes = new Map<string, BucketIndex>();
+  /** By tenant, and then by the key and time of a no-compact mark. */
+  readonly #reasons = new Map<string, Map<string, string | undefined>>();
 
   constructor(bucket: Bucket) {
     this.#bucket = bucket;
@@ -46,9 +50,14 @@ export class Inventories {
     this.#indexes.set(tenant, built.index);
     const known = this.#known.get(tenant) ?? new Map<string, BlockMeta>();
     const damaged = [...built.damaged];
+    const read = new Map<string, BlockMeta>();
     const found = await mapConcurrently(built.index.blocks, REQUESTS_MAX, async (block) => {
       try {
-        return known.get(block.ulid) ?? (await this.#readMeta(tenant, block, signal));
+        const folder = built.listed.get(block.ulid)?.folder ?? tenant;
+        const meta = known.get(block.ulid) ?? (await this.#readMeta(tenant, folder, block, signal));
+        if (meta === undefined) return undefined;
+        read.set(block.ulid, meta);
+        return withTombstonesHint(meta, tombstonesId(block.tombstones));
       } catch (error) {
         if (!(error instanceof OpError && error.code === "corruption")) throw error;
         damaged.push({ ulid: block.ulid, message: errorMessage(error) });
@@ -56,12 +65,17 @@ export class Inventories {
       }
     });
     const metas = found.filter((meta) => meta !== undefined);
-    this.#known.set(tenant, new Map(metas.map((meta) => [meta.ulid, meta])));
+    this.#known.set(tenant, read);
+    const markedWith = (file: string): ReadonlySet<string> =>
+      new Set(built.listed.values().flatMap(({ ulid, marks }) => (marks.has(file) ? [ulid] : [])));
     return {
       index: built.index,
       metas,
       markedForDeletion: new Set(built.index.deletionMarks.map(({ ulid }) => ulid)),
-      notToCompact: await this.#noCompactMarks(tenant, signal),
+      notToCompact: markedWith(NO_COMPACT_MARK_FILE),
+      notToDownsample: markedWith(NO_DOWNSAMPLE_MARK_FILE),
+      rewritable: await this.#rewritable(tenant, built.listed),
+      listed: built.listed,
       partial: built.partial,
       damaged,
     };
@@ -71,32 +85,41 @@ export class Inventories {
   forget(tenant: string): void {
     this.#known.delete(tenant);
     this.#indexes.delete(tenant);
+    this.#reasons.delete(tenant);
+  }
+
+  async #rewritable(tenant: string, listed: Inventory["listed"]): Promise<ReadonlySet<string>> {
+    const known = this.#reasons.get(tenant);
+    const reasons = new Map<string, string | undefined>();
+    const rewritable = new Set<string>();
+    await mapConcurrently([...listed.values()], REQUESTS_MAX, async ({ ulid, marks }) => {
+      const mark = marks.get(NO_COMPACT_MARK_FILE);
+      if (mark === undefined) return;
+      const id = `${mark.key} ${mark.modifiedMs}`;
+      const reason = known?.get(id) ?? (await whyNotToCompact(this.#bucket, mark.key));
+      reasons.set(id, reason);
+      if (reason?.startsWith(UNSUPPORTED)) rewritable.add(ulid);
+    });
+    this.#reasons.set(tenant, reasons);
+    return rewritable;
   }
 
   async #readMeta(
     tenant: string,
+    folder: string,
     { ulid, uploadedAtMs }: IndexedBlock,
     signal: AbortSignal | undefined,
   ): Promise<BlockMeta | undefined> {
-    const key = blockFile(tenant, ulid, META_FILE);
-    const bytes = await this.#bucket.get(key, META_MAX_BYTES, signal);
-    if (bytes === undefined) return undefined;
-    const meta = parseBlockMeta(bytes, key);
+    const meta = await readListedMeta(this.#bucket, tenant, { ulid, folder }, signal);
+    if (meta === undefined) return undefined;
     const thanos = meta.thanos ?? { labels: {}, resolutionMs: 0, source: "", files: [] };
-    return { ...meta, thanos: { ...thanos, uploadedAtMs } };
-  }
-
-  async #noCompactMarks(
-    tenant: string,
-    signal: AbortSignal | undefined,
-  ): Promise<ReadonlySet<string>> {
-    const suffix = `-${NO_COMPACT_MARK_FILE}`;
-    const prefix = markersDirectory(tenant);
-    const found = new Set<string>();
-    for await (const { key } of this.#bucket.list(prefix, signal === undefined ? {} : { signal })) {
-      const ulid = key.slice(prefix.length, -suffix.length);
-      if (key.endsWith(suffix) && isUlid(ulid)) found.add(ulid);
-    }
-    return found;
+    // Without a source, nothing made of the block would be recognised, and it would be downsampled over and over.
+    const sources = meta.compaction.sources.length > 0 ? meta.compaction.sources : [ulid];
+    const filled = {
+      ...meta,
+      compaction: { ...meta.compaction, sources },
+      thanos: { ...thanos, uploadedAtMs },
+    };
+    return thanos.resolutionMs > 0 && folder === tenant ? asFloatsOnly(filled) : filled;
   }
 }

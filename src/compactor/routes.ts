@@ -1,7 +1,9 @@
 /** What operators and their tools ask of a compactor, at Mimir's paths (docs/http-api.md). */
+
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { blocksLeft, readTenantDeletion, writeTenantDeletion } from "./cleaner/tenant-deletion.ts";
 
@@ -11,11 +13,12 @@ export interface CompactorRoutesDependencies {
   readonly bucket: Bucket;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly deletedTenants?: Pick<DeletedTenants, "record">;
 }
 
 export function registerCompactorRoutes(
   app: FastifyInstance,
-  { bucket, clock, logger }: CompactorRoutesDependencies,
+  { bucket, clock, logger, deletedTenants }: CompactorRoutesDependencies,
 ): void {
   const onRequest = app.requireTenant;
 
@@ -24,10 +27,13 @@ export function registerCompactorRoutes(
     { onRequest, bodyLimit: BODY_BYTES_MAX },
     async ({ tenant }, reply) => {
       // Asked again, it is still the first wish.
-      if ((await readTenantDeletion(bucket, tenant)) === undefined) {
-        await writeTenantDeletion(bucket, tenant, { requestedAtMs: clock.nowMs() });
+      const earlier = await readTenantDeletion(bucket, tenant);
+      const requestedAtMs = earlier?.requestedAtMs ?? clock.nowMs();
+      if (earlier === undefined) {
+        await writeTenantDeletion(bucket, tenant, { requestedAtMs });
         logger.warn({ user: tenant }, "all blocks of the tenant are deleted, as somebody asked");
       }
+      await deletedTenants?.record(tenant, requestedAtMs);
       return reply.code(200).send();
     },
   );

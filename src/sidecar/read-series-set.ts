@@ -1,3 +1,4 @@
+import { pushAll } from "../base/arrays.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { SelectLimits } from "../storage/queryable.ts";
 import { checkSelectLimits } from "../storage/select-limits.ts";
@@ -26,7 +27,7 @@ export function readSeriesSet(
     const key = numbers.join();
     // It goes on in the next frame.
     if (key !== before || labelOffsets.length === 1) {
-      labels.push(...numbers);
+      pushAll(labels, numbers);
       labelOffsets.push(labels.length / 2);
       chunkOffsets.push(chunks.length);
       before = key;

@@ -1,10 +1,20 @@
 /** The files of blocks as things to read from: ranges of objects, through caches, each request's reads counted. */
+
 import type { ByteSource } from "../base/byte-source.ts";
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { compareText } from "../base/text-order.ts";
+import { readTombstones } from "../blocks/bucket-tombstones.ts";
 import { writeIndexHeader } from "../blocks/index-header-file.ts";
-import { blockDirectory, blockFile, INDEX_FILE, META_FILE } from "../blocks/layout.ts";
+import {
+  blockDirectory,
+  blockFile,
+  blockFolders,
+  downsampledFolder,
+  INDEX_FILE,
+  META_FILE,
+} from "../blocks/layout.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { missing } from "../objstore/errors.ts";
@@ -12,6 +22,7 @@ import { objectSource } from "../objstore/object-source.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import type { IndexToc } from "../tsdb/block/index-toc.ts";
+import type { Tombstones } from "../tsdb/block/tombstones.ts";
 import type { StoreGatewayMetrics } from "./metrics.ts";
 import type { HitListener, RangeCache } from "./range-cache.ts";
 import type { DataType, ReadTally } from "./read-tally.ts";
@@ -19,6 +30,8 @@ import type { DataType, ReadTally } from "./read-tally.ts";
 export interface BlockName {
   readonly tenant: string;
   readonly ulid: string;
+  /** The block folder to try first; updated when the block is found in the other one. */
+  folder: string;
 }
 
 export interface BlockSourcesDependencies {
@@ -77,20 +90,38 @@ export class BlockSources {
   }
 
   /** Copies to `path` what has to be known of a block. Rejects with "object-missing" if the bucket has no such block. */
-  async fetchHeader({ block, path, files, tally }: HeaderRequest): Promise<void> {
-    const metaKey = blockFile(block.tenant, block.ulid, META_FILE);
+  fetchHeader(request: HeaderRequest): Promise<void> {
+    return inEitherFolder(request.block, (folder) => this.#fetchHeader(request, folder));
+  }
+
+  /** Never cached: the file can change. Undefined: nothing is deleted. */
+  async tombstones(
+    { tenant, ulid }: BlockName,
+    meta: BlockMeta,
+    tally: ReadTally,
+  ): Promise<Tombstones | undefined> {
+    for (const folder of meta.thanos?.resolutionMs ? blockFolders(tenant) : [tenant]) {
+      const found = await readTombstones(this.#deps.bucket, folder, ulid);
+      tally.request(found?.sizeBytes ?? 0);
+      if (found !== undefined) return found.tombstones;
+    }
+    return undefined;
+  }
+
+  async #fetchHeader({ block, path, files, tally }: HeaderRequest, folder: string): Promise<void> {
+    const metaKey = blockFile(folder, block.ulid, META_FILE);
     const metaJson = await this.#deps.bucket.get(metaKey, META_MAX_BYTES);
     tally.request(metaJson?.length ?? 0);
     if (metaJson === undefined) throw missing(this.#deps.bucket.name, metaKey);
     const meta = parseBlockMeta(metaJson, metaKey);
-    const sizes = sizesOf(meta) ?? (await this.#listSizes(block, tally));
+    const sizes = sizesOf(meta) ?? (await this.#listSizes(folder, block.ulid, tally));
     const indexBytes = sizes.get(INDEX_FILE);
     if (indexBytes === undefined) {
-      throw missing(this.#deps.bucket.name, blockFile(block.tenant, block.ulid, INDEX_FILE));
+      throw missing(this.#deps.bucket.name, blockFile(folder, block.ulid, INDEX_FILE));
     }
     const source = objectSource(
       this.#deps.bucket,
-      blockFile(block.tenant, block.ulid, INDEX_FILE),
+      blockFile(folder, block.ulid, INDEX_FILE),
       indexBytes,
     );
     const counted = tally.fromBucket(source, () => "series");
@@ -104,25 +135,50 @@ export class BlockSources {
   }
 
   #source(
-    { tenant, ulid }: BlockName,
+    block: BlockName,
     path: string,
     sizeBytes: number,
     { cache, reading: { tally, isRenewed }, typeAt, onPages }: CachedRead,
   ): ByteSource {
-    const key = blockFile(tenant, ulid, path);
-    const bucket = tally.fromBucket(objectSource(this.#deps.bucket, key, sizeBytes), typeAt);
+    const objectIn = (folder: string): ByteSource =>
+      objectSource(this.#deps.bucket, blockFile(folder, block.ulid, path), sizeBytes);
+    const object: ByteSource = {
+      ...objectIn(block.folder),
+      read: (offsetBytes, lengthBytes, signal) =>
+        inEitherFolder(block, (folder) => objectIn(folder).read(offsetBytes, lengthBytes, signal)),
+    };
+    // The bytes are the same in both folders, so the cache key is too.
+    const key = blockFile(block.tenant, block.ulid, path);
+    const bucket = tally.fromBucket(object, typeAt);
     const source = cache?.over(bucket, { key, isRenewed, onPages }) ?? bucket;
     return tally.inAll(source, typeAt);
   }
 
-  async #listSizes({ tenant, ulid }: BlockName, tally: ReadTally): Promise<Map<string, number>> {
-    const prefix = `${blockDirectory(tenant, ulid)}/`;
+  async #listSizes(folder: string, ulid: string, tally: ReadTally): Promise<Map<string, number>> {
+    const prefix = `${blockDirectory(folder, ulid)}/`;
     const sizes = new Map<string, number>();
     tally.request(0);
     for await (const { key, attributes } of this.#deps.bucket.list(prefix)) {
       if (attributes !== undefined) sizes.set(key.slice(prefix.length), attributes.sizeBytes);
     }
     return sizes;
+  }
+}
+
+/** Queriers name a block by its ULID alone, and it can be migrated between two reads. */
+async function inEitherFolder<Result>(
+  block: BlockName,
+  read: (folder: string) => Promise<Result>,
+): Promise<Result> {
+  const { tenant, folder } = block;
+  try {
+    return await read(folder);
+  } catch (error) {
+    if (!(error instanceof OpError && error.code === "object-missing")) throw error;
+    const other = folder === tenant ? downsampledFolder(tenant) : tenant;
+    const result = await read(other);
+    block.folder = other;
+    return result;
   }
 }
 

@@ -17,7 +17,7 @@ export interface StoreGatewayComponentOptions extends Partial<StoreGatewayOption
 
 export interface StoreGatewayComponentDependencies {
   readonly bucket: Bucket;
-  readonly indexes: Pick<BucketIndexes, "get">;
+  readonly indexes: Pick<BucketIndexes, "get" | "peek">;
   /** Absent: this gateway looks after all blocks. */
   readonly ring?: { readonly owners: BlockOwners; readonly instanceId: string };
   /** For ranges of indexes and of chunks. Absent: the bucket is as near as a cache would be. Whoever opened them closes them. */

@@ -4,6 +4,7 @@
  * Which blocks a gateway looks after is decided by the ring (block-sync.ts), and it serves any other block just as well: a block that was
  * uploaded a second ago, or whose gateways are all away, is fetched when it is asked for.
  */
+
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
@@ -11,6 +12,9 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { QueryGate } from "../base/query-gate.ts";
+import type { BucketIndex } from "../blocks/bucket-index.ts";
+import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
+import { tombstonesId } from "../blocks/bucket-tombstones.ts";
 import { isUlid } from "../blocks/layout.ts";
 import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -35,10 +39,12 @@ import { type StoreGatewayMetrics, storeGatewayMetrics } from "./metrics.ts";
 import type { StoreGatewayOptions } from "./options.ts";
 import type { RangeCache } from "./range-cache.ts";
 import { ReadTally } from "./read-tally.ts";
+import type { BlockUse } from "./stored-block.ts";
 import { StoredBlocks } from "./stored-blocks.ts";
 
 export interface StoreGatewayDependencies
-  extends Pick<BlockSyncDependencies, "indexes" | "owns" | "onOwnersChange"> {
+  extends Pick<BlockSyncDependencies, "owns" | "onOwnersChange"> {
+  readonly indexes: Pick<BucketIndexes, "get" | "peek">;
   readonly bucket: Bucket;
   readonly files: FileSystem;
   readonly clock: Clock;
@@ -59,6 +65,8 @@ type Outcome<Answer> =
   | { readonly kind: "missing" };
 
 const WAITING_MAX = 10_000;
+/** As in Prometheus, label names and values include those of deleted series until the block is rewritten. */
+const LABELS = { appliesTombstones: false };
 
 export class StoreGateway implements StoreGatewayClient {
   readonly #options: StoreGatewayOptions;
@@ -67,6 +75,7 @@ export class StoreGateway implements StoreGatewayClient {
   readonly #gate: QueryGate;
   readonly #stored: StoredBlocks;
   readonly #sync: BlockSync;
+  readonly #tombstoneIds = new WeakMap<BucketIndex, ReadonlyMap<string, string>>();
 
   constructor(options: StoreGatewayOptions, deps: StoreGatewayDependencies) {
     this.#options = options;
@@ -125,7 +134,7 @@ export class StoreGateway implements StoreGatewayClient {
     tenant: string,
     request: LabelsRequest & BlocksWanted,
   ): Promise<BlocksAnswer<string[]>> {
-    const found = await this.#read(tenant, request, (block) => block.labelNames(request));
+    const found = await this.#read(tenant, request, (block) => block.labelNames(request), LABELS);
     return this.#merged(found, (lists) => mergeTexts(lists, request));
   }
 
@@ -134,7 +143,12 @@ export class StoreGateway implements StoreGatewayClient {
     name: string,
     request: LabelsRequest & BlocksWanted,
   ): Promise<BlocksAnswer<string[]>> {
-    const found = await this.#read(tenant, request, (block) => block.labelValues(name, request));
+    const found = await this.#read(
+      tenant,
+      request,
+      (block) => block.labelValues(name, request),
+      LABELS,
+    );
     return this.#merged(found, (lists) => mergeTexts(lists, request));
   }
 
@@ -160,14 +174,17 @@ export class StoreGateway implements StoreGatewayClient {
     tenant: string,
     { blocks, signal }: BlocksWanted & { readonly signal?: AbortSignal | undefined },
     read: (block: SeriesStore) => Promise<Answer>,
+    { appliesTombstones } = { appliesTombstones: true },
   ): Promise<Found<Answer>> {
     const leave = await this.#enter(tenant, signal);
     const startMs = this.#deps.clock.monotonicMs();
     const tally = new ReadTally();
     try {
+      const ids = this.#tombstoneIdsOf(tenant);
       const outcomes = await mapConcurrently(blocks, this.#options.blocksAtOnceMax, (ulid) => {
         signal?.throwIfAborted();
-        return this.#readBlock(tenant, ulid, tally, read);
+        const use = { tally, appliesTombstones, tombstonesId: ids?.get(ulid) };
+        return this.#readBlock(tenant, ulid, use, read);
       });
       const answered = outcomes.filter((outcome) => outcome.kind === "answer");
       return {
@@ -183,17 +200,28 @@ export class StoreGateway implements StoreGatewayClient {
     }
   }
 
+  /** By ULID. */
+  #tombstoneIdsOf(tenant: string): ReadonlyMap<string, string> | undefined {
+    const index = this.#deps.indexes.peek(tenant);
+    if (index === undefined) return undefined;
+    const ids =
+      this.#tombstoneIds.get(index) ??
+      new Map(index.blocks.map((block) => [block.ulid, tombstonesId(block.tombstones)]));
+    this.#tombstoneIds.set(index, ids);
+    return ids;
+  }
+
   async #readBlock<Answer>(
     tenant: string,
     ulid: string,
-    tally: ReadTally,
+    use: BlockUse,
     read: (block: SeriesStore) => Promise<Answer>,
   ): Promise<Outcome<Answer>> {
     // It becomes a path.
     if (!isUlid(ulid)) return { kind: "missing" };
     const stored = this.#stored.get(tenant, ulid);
     try {
-      const answer = await stored.use(tally, (block) =>
+      const answer = await stored.use(use, (block) =>
         read(withExternalLabels(block, withoutOwnLabels(block.meta.thanos?.labels ?? {}))),
       );
       return { kind: "answer", answer, ulid };

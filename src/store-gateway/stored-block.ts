@@ -8,6 +8,7 @@
  * Each step is taken when somebody needs it, and once for all who ask at the same time. What is damaged on this disk is fetched again;
  * what is damaged in the bucket is remembered for a while, so that it is not fetched for each query.
  */
+
 import type { ByteSource } from "../base/byte-source.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
@@ -19,6 +20,7 @@ import { segmentFile } from "../tsdb/block/block-files.ts";
 import { BlockHeader } from "../tsdb/block/block-header.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import type { Tombstones } from "../tsdb/block/tombstones.ts";
 import type { BlockSources, Reading } from "./block-sources.ts";
 import type { StoreGatewayMetrics } from "./metrics.ts";
 import type { ReadTally } from "./read-tally.ts";
@@ -34,6 +36,22 @@ interface OpenBlock {
   readonly meta: BlockMeta;
   readonly file: IndexHeader;
   readonly header: BlockHeader;
+  tombstones?:
+    | { readonly id: string | undefined; readonly loaded: Promise<Tombstoned> }
+    | undefined;
+}
+
+/** A header caches which series are in which query shard, without the deleted ones, so it belongs to one set of tombstones. */
+interface Tombstoned {
+  readonly header: BlockHeader;
+  readonly tombstones?: Tombstones | undefined;
+}
+
+export interface BlockUse {
+  readonly tally: ReadTally;
+  readonly appliesTombstones: boolean;
+  /** According to the bucket index; the file is read again when this changes. Empty: none. Undefined: the block is not indexed yet. */
+  readonly tombstonesId: string | undefined;
 }
 
 /** Damage in the bucket is looked at again after so long: somebody may have repaired it. */
@@ -42,6 +60,7 @@ const DAMAGE_REMEMBERED_MS = 5 * 60_000;
 export class StoredBlock {
   readonly tenant: string;
   readonly ulid: string;
+  folder: string;
   readonly #path: string;
   readonly #deps: StoredBlockDependencies;
   #open: Promise<OpenBlock> | undefined;
@@ -54,6 +73,7 @@ export class StoredBlock {
   constructor(tenant: string, ulid: string, path: string, deps: StoredBlockDependencies) {
     this.tenant = tenant;
     this.ulid = ulid;
+    this.folder = tenant;
     this.#path = path;
     this.#deps = deps;
     this.#usedAtMs = deps.clock.monotonicMs();
@@ -76,16 +96,22 @@ export class StoredBlock {
    * Rejects with "corruption" if the block is damaged, "object-missing" if it is not in the bucket, "store-gateway-disk-failed" if there is
    * no room for its header, and what the bucket throws. What is read is counted in `tally`.
    */
-  async use<Result>(tally: ReadTally, run: (block: Block) => Promise<Result>): Promise<Result> {
+  async use<Result>(
+    { tally, appliesTombstones, tombstonesId }: BlockUse,
+    run: (block: Block) => Promise<Result>,
+  ): Promise<Result> {
     this.#users++;
     try {
       const open = await this.#opened(tally);
+      const view = appliesTombstones
+        ? await this.#tombstoned(open, tombstonesId, tally)
+        : { header: open.header };
       try {
-        return await run(await this.#blockFor(open, { tally, isRenewed: false }));
+        return await run(await this.#blockFor(open, view, { tally, isRenewed: false }));
       } catch (error) {
         if (!isDamage(error)) throw error;
         // It may have come about on the way, and then a cache would keep it.
-        return await run(await this.#blockFor(open, { tally, isRenewed: true }));
+        return await run(await this.#blockFor(open, view, { tally, isRenewed: true }));
       }
     } catch (error) {
       throw isOfDisk(error) ? diskFailed(this.#path, error) : error;
@@ -190,7 +216,7 @@ export class StoredBlock {
   }
 
   async #read(): Promise<OpenBlock> {
-    const key = (path: string): string => blockFile(this.tenant, this.ulid, path);
+    const key = (path: string): string => blockFile(this.folder, this.ulid, path);
     const file = await openIndexHeader(this.#deps.files, this.#path, key(INDEX_FILE));
     try {
       const meta = parseBlockMeta(file.metaJson, key("meta.json"));
@@ -211,14 +237,42 @@ export class StoredBlock {
     }
   }
 
+  #tombstoned(open: OpenBlock, id: string | undefined, tally: ReadTally): Promise<Tombstoned> {
+    const last = open.tombstones;
+    if (last !== undefined && last.id === id) return last.loaded;
+    const load = async (): Promise<Tombstoned> => {
+      const hadSome = (await last?.loaded)?.tombstones !== undefined;
+      // Tombstones that were found here outweigh an index that does not have them yet.
+      if (id === "" && !hadSome) return { header: open.header };
+      const tombstones = await this.#deps.sources.tombstones(this, open.meta, tally);
+      return {
+        tombstones,
+        header: tombstones ? await BlockHeader.open(open.file.index) : open.header,
+      };
+    };
+    const loaded = load().catch((error: unknown) => {
+      open.tombstones = undefined;
+      throw error;
+    });
+    open.tombstones = { id, loaded };
+    return loaded;
+  }
+
   /** A view of the block for one request, which counts what that reads. */
-  #blockFor({ meta, file, header }: OpenBlock, reading: Reading): Promise<Block> {
+  #blockFor(
+    { meta, file }: OpenBlock,
+    { header, tombstones }: Tombstoned,
+    reading: Reading,
+  ): Promise<Block> {
     const { sources } = this.#deps;
     const segments = file.segmentSizesBytes.map(
       (sizeBytes, i): ByteSource => sources.chunks(this, segmentFile(i + 1), sizeBytes, reading),
     );
     const index = sources.index(this, file.index.sizeBytes, header.toc, reading);
-    return Block.open({ meta, index, segments }, { header, patterns: sources.patterns });
+    return Block.open(
+      { meta, index, segments, tombstones },
+      { header, patterns: sources.patterns },
+    );
   }
 }
 

@@ -7,13 +7,16 @@
  *     uploads that were given up                     are deleted
  *     wishes to delete series that are fulfilled     are forgotten
  */
+
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import { listBlockFiles } from "../../blocks/block-listing.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import { writeBucketIndex } from "../../blocks/bucket-index-json.ts";
+import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { changeDeletions, readDeletions } from "../../blocks/deletions/deletions-store.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
-import { blockDirectory, blockFile, META_FILE } from "../../blocks/layout.ts";
+import { blockFolders, META_FILE } from "../../blocks/layout.ts";
 import { markForDeletion } from "../../blocks/marks.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
@@ -33,6 +36,7 @@ export interface CleanerDependencies {
   readonly metrics: CompactorMetrics;
   readonly limits: { forTenant(tenant: string): Limits };
   readonly inventories: Inventories;
+  readonly deletedTenants?: Pick<DeletedTenants, "record">;
 }
 
 type MarkReason = "retention" | "superseded";
@@ -51,6 +55,8 @@ export class Cleaner {
     const { bucket, clock, inventories, logger } = this.#deps;
     const deletion = await readTenantDeletion(bucket, tenant, signal);
     if (deletion !== undefined) {
+      // The mark may be Mimir's, or that of a request that failed halfway.
+      await this.#deps.deletedTenants?.record(tenant, deletion.requestedAtMs);
       const step = { nowMs: clock.nowMs(), cleanupDelayMs: this.#options.tenantCleanupDelayMs };
       const deleted = await deleteTenantBlocks(bucket, tenant, step, signal);
       inventories.forget(tenant);
@@ -80,13 +86,13 @@ export class Cleaner {
 
   #plan(
     tenant: string,
-    { metas, markedForDeletion, notToCompact }: Inventory,
+    { metas, markedForDeletion, ...marks }: Inventory,
     deletions: readonly SeriesDeletion[],
   ): TenantPlan {
     const { clock, limits } = this.#deps;
     const blocks = metas.filter(({ ulid }) => !markedForDeletion.has(ulid));
     const options = planOptionsOf(limits.forTenant(tenant), this.#options, deletions);
-    return planTenant({ blocks, notToCompact }, options, clock.nowMs());
+    return planTenant({ ...marks, blocks }, options, clock.nowMs());
   }
 
   /** ULIDs, and when they were marked. */
@@ -142,10 +148,10 @@ export class Cleaner {
     beforeMs: number,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const objects = this.#deps.bucket.list(`${blockDirectory(tenant, ulid)}/`, { signal });
-    for await (const { key, attributes } of objects) {
-      const isNew = (attributes?.modifiedMs ?? 0) > beforeMs;
-      if (isNew || key === blockFile(tenant, ulid, META_FILE)) return false;
+    for (const folder of blockFolders(tenant)) {
+      const files = await listBlockFiles(this.#deps.bucket, folder, ulid, signal);
+      const isNew = files.values().some(({ modifiedMs }) => modifiedMs > beforeMs);
+      if (isNew || files.has(META_FILE)) return false;
     }
     return true;
   }
@@ -215,7 +221,7 @@ export class Cleaner {
 
 /** Its time stays that of the look at the bucket: what has come since is not in it. */
 function indexAfter(
-  { blocks, deletionMarks, damagedBlocks, updatedAtMs }: BucketIndex,
+  { blocks, deletionMarks, damagedBlocks, ...rest }: BucketIndex,
   marked: ReadonlyMap<string, number>,
   going: ReadonlySet<string>,
 ): BucketIndex {
@@ -228,6 +234,6 @@ function indexAfter(
     blocks: blocks.filter(isLeft),
     deletionMarks: marks.filter(isLeft),
     ...(damagedBlocks && { damagedBlocks: damagedBlocks.filter(isLeft) }),
-    updatedAtMs,
+    ...rest,
   };
 }

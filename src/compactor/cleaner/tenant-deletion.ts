@@ -3,7 +3,7 @@
  * when the last block was deleted. It stays for a while, for whoever still has blocks of the tenant to upload, and to tell people.
  */
 import { z } from "zod";
-import { isUlid, markersDirectory, tenantDeletionMark } from "../../blocks/layout.ts";
+import { blockFolders, isUlid, markersDirectory, tenantDeletionMark } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { deleteBlock } from "./delete-block.ts";
 
@@ -54,13 +54,14 @@ export async function writeTenantDeletion(
 
 /** ULIDs of blocks, complete or not, that are still there. */
 export async function blocksLeft(bucket: Bucket, tenant: string): Promise<string[]> {
-  const prefix = `${tenant}/`;
-  const found: string[] = [];
-  for await (const { key } of bucket.list(prefix, { delimiter: "/" })) {
-    const name = key.slice(prefix.length, -1);
-    if (key.endsWith("/") && isUlid(name)) found.push(name);
+  const found = new Set<string>();
+  for (const folder of blockFolders(tenant)) {
+    for await (const { key } of bucket.list(`${folder}/`, { delimiter: "/" })) {
+      const name = key.slice(folder.length + 1, -1);
+      if (key.endsWith("/") && isUlid(name)) found.add(name);
+    }
   }
-  return found;
+  return [...found];
 }
 
 export interface DeletionStep {
@@ -93,8 +94,10 @@ export async function deleteTenantBlocks(
     await writeTenantDeletion(bucket, tenant, { ...deletion, finishedAtMs: nowMs });
   } else if (isOver) {
     // Nothing else: blocks that have come since are those of a new life.
-    for await (const { key } of bucket.list(markersDirectory(tenant))) {
-      if (key !== mark) await bucket.delete(key);
+    for (const folder of blockFolders(tenant)) {
+      for await (const { key } of bucket.list(markersDirectory(folder))) {
+        if (key !== mark) await bucket.delete(key);
+      }
     }
     await bucket.delete(mark);
   }

@@ -1,12 +1,22 @@
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
-import { blockDirectory, CHUNKS_DIRECTORY } from "../../blocks/layout.ts";
-import type { Bucket, ListedObject } from "../../objstore/bucket.ts";
+import { type ListedFile, type ListedFiles, listBlockFiles } from "../../blocks/block-listing.ts";
+import { tombstonesId, tombstonesVersion } from "../../blocks/bucket-tombstones.ts";
+import {
+  blockDirectory,
+  blockFolders,
+  CHUNKS_DIRECTORY,
+  folderFor,
+  META_FILE,
+} from "../../blocks/layout.ts";
+import type { Bucket } from "../../objstore/bucket.ts";
 import { missing } from "../../objstore/errors.ts";
+import { TOMBSTONES_FILE } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { resolutionOf } from "../plan/stream.ts";
 
-/** What belongs to a block; marks and foreign files are not needed. */
-const BLOCK_FILE = /^(?:meta\.json|index|tombstones|chunks\/\d{6,})$/;
+/** The files of a block that never change; marks and foreign files are not needed. */
+const BLOCK_FILE = /^(?:meta\.json|index|chunks\/\d{6,})$/;
 
 export interface BlockDownload {
   readonly tenant: string;
@@ -16,6 +26,7 @@ export interface BlockDownload {
 }
 
 /**
+ * Resolves with the id of the tombstones that it found.
  * Rejects with a CorruptionError if an object is not as long as the block says, with OpError "object-missing" if the block was deleted
  * meanwhile, and with what the bucket and the disk throw.
  */
@@ -24,20 +35,46 @@ export async function downloadBlock(
   files: FileSystem,
   { tenant, meta, directory }: BlockDownload,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<string> {
   await files.makeDirectory(`${directory}/${CHUNKS_DIRECTORY}`);
-  const prefix = `${blockDirectory(tenant, meta.ulid)}/`;
+  const objects = await filesOf(bucket, { tenant, meta }, signal);
+  const tombstones = tombstonesIn(objects);
   const sizes = new Map(meta.thanos?.files.map(({ path, sizeBytes }) => [path, sizeBytes]));
-  for await (const object of bucket.list(prefix, { signal })) {
-    const path = object.key.slice(prefix.length);
-    if (!BLOCK_FILE.test(path)) continue;
-    checkSize(object, sizes.get(path));
+  for (const [path, object] of objects) {
+    if (BLOCK_FILE.test(path)) checkSize(object, sizes.get(path));
+    else if (path !== TOMBSTONES_FILE || tombstones === "") continue;
     await downloadFile(bucket, files, { key: object.key, path: `${directory}/${path}` }, signal);
   }
+  return tombstones;
 }
 
-function checkSize({ key, attributes }: ListedObject, wantedBytes: number | undefined): void {
-  const sizeBytes = attributes?.sizeBytes ?? 0;
+/** The id of the tombstones that the block has now. Rejects as `downloadBlock` does. */
+export async function currentTombstones(
+  bucket: Bucket,
+  block: Omit<BlockDownload, "directory">,
+  signal: AbortSignal,
+): Promise<string> {
+  return tombstonesIn(await filesOf(bucket, block, signal));
+}
+
+function tombstonesIn(objects: ListedFiles): string {
+  return tombstonesId(tombstonesVersion(objects.get(TOMBSTONES_FILE)));
+}
+
+async function filesOf(
+  bucket: Bucket,
+  { tenant, meta }: Omit<BlockDownload, "directory">,
+  signal: AbortSignal,
+): Promise<ListedFiles> {
+  const usual = folderFor(tenant, resolutionOf(meta));
+  for (const folder of new Set([usual, ...blockFolders(tenant)])) {
+    const objects = await listBlockFiles(bucket, folder, meta.ulid, signal);
+    if (objects.has(META_FILE)) return objects;
+  }
+  throw missing(bucket.name, blockDirectory(usual, meta.ulid));
+}
+
+function checkSize({ key, sizeBytes }: ListedFile, wantedBytes: number | undefined): void {
   if (wantedBytes === undefined || wantedBytes === sizeBytes) return;
   const message = `the object has ${sizeBytes} bytes, and meta.json says ${wantedBytes}`;
   throw new CorruptionError(message, { file: key, offsetBytes: Math.min(sizeBytes, wantedBytes) });

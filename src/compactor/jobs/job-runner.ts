@@ -18,7 +18,7 @@ import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
 import { editsOf, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import type { Job } from "../plan/job.ts";
-import { blockSizeBytes, downloadBlock } from "./download-block.ts";
+import { blockSizeBytes, currentTombstones, downloadBlock } from "./download-block.ts";
 import { describeOutputs } from "./outputs.ts";
 import { errorCode, type Task, type TaskFailure } from "./task.ts";
 import type { Workshop } from "./workshop.ts";
@@ -79,11 +79,13 @@ export class JobRunner {
       ulid: meta.ulid,
       directory: `${directory}/in/${meta.ulid}`,
     }));
+    const tombstones = new Map<BlockMeta, string>();
     for (const [i, { directory: into }] of inputs.entries()) {
       const meta = job.blocks[i] as BlockMeta;
-      const damage = await damageOf(() =>
-        downloadBlock(bucket, files, { tenant, meta, directory: into }, signal),
-      );
+      const damage = await damageOf(async () => {
+        const download = { tenant, meta, directory: into };
+        tombstones.set(meta, await downloadBlock(bucket, files, download, signal));
+      });
       if (damage !== undefined) return { kind: "damaged", ulid: meta.ulid, message: damage };
     }
     const nowMs = clock.nowMs();
@@ -101,12 +103,26 @@ export class JobRunner {
     };
     const answer = await this.#deps.workshop.run(task, signal);
     if (!answer.ok) return outcomeOfTask(answer);
+    if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
     // Downsampled blocks stand beside their sources. Empty ones too: else the same would be done again, and again.
     const isBeside = job.kind === "downsample";
     const made = answer.blocks.filter(({ stats }) => isBeside || stats.numSeries > 0);
     for (const meta of made) await this.#upload(work, outputs, meta, signal);
     if (!isBeside) await this.#markSources(work, made);
     return { kind: "done", blocks: made };
+  }
+
+  /** Tombstones that arrived during the job would be lost with its sources. */
+  async #haveChanged(
+    tenant: string,
+    tombstones: ReadonlyMap<BlockMeta, string>,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    for (const [meta, id] of tombstones) {
+      if ((await currentTombstones(this.#deps.bucket, { tenant, meta }, signal)) !== id)
+        return true;
+    }
+    return false;
   }
 
   async #shortage(job: Job): Promise<string | undefined> {
@@ -128,6 +144,7 @@ export class JobRunner {
     const upload = {
       tenant,
       ulid: meta.ulid,
+      resolutionMs: meta.thanos?.resolutionMs,
       directory: output?.directory ?? "",
       metaJson: formatBlockMeta(meta),
     };

@@ -22,15 +22,18 @@ export function describeOutputs(
       ? [shardOf(first)]
       : Array.from({ length: shardCount }, (_, index) => ({ index, count: shardCount }));
   const hints = isCopy(job) ? (first.compaction.hints ?? []) : hintsAfter(blocks, edits.ids);
+  // Prometheus deletes the parents of every block that it loads. A downsampled block, or one shard, does not have all of their data.
+  const replacesSources = !isCopy(job) && shards.length === 1;
+  const parents = blocks.map(({ ulid, ...block }) => ({
+    ulid,
+    minTimeMs: block.minTimeMs,
+    maxTimeMs: block.maxTimeMs,
+  }));
   const compaction = {
     // A downsampled block stands beside its source; others come after it.
     level: maxOf(blocks.map((block) => block.compaction.level)) + (isCopy(job) ? 0 : 1),
     sources: [...new Set(blocks.flatMap((block) => block.compaction.sources))].sort(),
-    parents: blocks.map(({ ulid, ...block }) => ({
-      ulid,
-      minTimeMs: block.minTimeMs,
-      maxTimeMs: block.maxTimeMs,
-    })),
+    ...(replacesSources && { parents }),
     ...(hints.length === 0 ? {} : { hints }),
   };
   return shards.map((shard) => ({

@@ -9,6 +9,7 @@
  *     12 h  |───────────────|───────────────|
  *      2 h  |──|──|──|──|──|──|             ^ here more is expected: 12 h windows, or their 2 h windows
  */
+import { pushAll } from "../../base/arrays.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type Job, jobOf } from "./job.ts";
 import { groupKey, resolutionOf, shardOf } from "./stream.ts";
@@ -42,7 +43,10 @@ export function planCompactions(
   const jobs: Job[] = [];
   for (const [group, members] of Map.groupBy(toSplit, groupKey)) {
     const make = (chosen: readonly BlockMeta[]): Job[] => splitJobs(group, chosen, options);
-    jobs.push(...new WindowPlanner(options, nowMs, { make, blocksMin: 1, busy: [] }).plan(members));
+    pushAll(
+      jobs,
+      new WindowPlanner(options, nowMs, { make, blocksMin: 1, busy: [] }).plan(members),
+    );
   }
   const toMerge = ready.filter((block) => !waiting.has(block));
   for (const [group, members] of Map.groupBy(toMerge, groupKey)) {
@@ -51,7 +55,7 @@ export function planCompactions(
     ];
     // Shards wait for what is still to be split, so that they are written once.
     const busy = members.some((block) => shardOf(block) !== undefined) ? toSplit : [];
-    jobs.push(...new WindowPlanner(options, nowMs, { make, blocksMin: 2, busy }).plan(members));
+    pushAll(jobs, new WindowPlanner(options, nowMs, { make, blocksMin: 2, busy }).plan(members));
   }
   return jobs.sort(
     (left, right) => left.minTimeMs - right.minTimeMs || (left.key < right.key ? -1 : 1),

@@ -20,20 +20,20 @@ export interface DownsamplingOptions {
 export interface Untouchable {
   /** The compactions, whose blocks will be others soon. */
   readonly planned: readonly Job[];
-  /** ULIDs of blocks that cannot be read. */
-  readonly notToCompact: ReadonlySet<string>;
+  /** ULIDs of blocks with a mark that keeps them from being downsampled. */
+  readonly marked: ReadonlySet<string>;
 }
 
 export function planDownsampling(
   blocks: readonly BlockMeta[],
-  { planned, notToCompact }: Untouchable,
+  { planned, marked }: Untouchable,
   options: DownsamplingOptions,
   nowMs: number,
 ): Job[] {
   const { rangesMs, retention } = options;
   const settlingMs = rangesMs[0] ?? 0;
   const longestMs = rangesMs.at(-1) ?? 0;
-  const untouchable = new Set(notToCompact);
+  const untouchable = new Set(marked);
   for (const job of planned) for (const { ulid } of job.blocks) untouchable.add(ulid);
   const successors = new Successors(blocks);
   return blocks.flatMap((block) => {

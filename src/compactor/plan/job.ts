@@ -1,3 +1,4 @@
+import { maxOf, minOf } from "../../base/arrays.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 
 /**
@@ -26,8 +27,8 @@ export function jobOf(
   { kind, blocks, ...more }: Omit<Job, "key" | "minTimeMs" | "maxTimeMs">,
   group: string,
 ): Job {
-  const minTimeMs = Math.min(...blocks.map((block) => block.minTimeMs));
-  const maxTimeMs = Math.max(...blocks.map((block) => block.maxTimeMs));
+  const minTimeMs = minOf(blocks.map((block) => block.minTimeMs));
+  const maxTimeMs = maxOf(blocks.map((block) => block.maxTimeMs));
   const key = `${kind} ${group} ${minTimeMs}-${maxTimeMs}`;
   return { kind, key, minTimeMs, maxTimeMs, blocks, ...more };
 }

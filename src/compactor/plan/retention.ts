@@ -3,9 +3,10 @@
  *
  *   - a series is kept for the period of the first rule that selects it, else for the general period;
  *   - a block goes when all of its series have expired; before that it is rewritten without those that have;
- *   - a resolution's period takes the blocks of that resolution only, and, while the tenant is downsampled, not before
+ *   - a resolution's period takes the blocks of that resolution only, and not before
  *     the coarser resolutions that are kept for longer exist, or can be made of what stays.
  */
+import { maxOf } from "../../base/arrays.ts";
 import type { SeriesRetention } from "../../model/limits.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { resolutionOf } from "./stream.ts";
@@ -26,12 +27,14 @@ export interface ExpiredBlock {
   readonly reason: string;
 }
 
+/** `notToCompact`: ULIDs of blocks that may be damaged, and so do not count as a copy. */
 export function expiredBlocks(
   blocks: readonly BlockMeta[],
+  notToCompact: ReadonlySet<string>,
   retention: Retention,
   nowMs: number,
 ): ExpiredBlock[] {
-  const successors = new Successors(blocks);
+  const successors = new Successors(blocks.filter(({ ulid }) => !notToCompact.has(ulid)));
   return blocks.flatMap((block) => {
     const { ulid, maxTimeMs } = block;
     if (isPast(maxTimeMs, longestPeriod(retention), nowMs)) {
@@ -39,7 +42,11 @@ export function expiredBlocks(
     }
     const isOver = isResolutionOver(block, retention, nowMs);
     if (!isOver(resolutionOf(block))) return [];
-    const isFree = !retention.isDownsampled || successors.areMade(block, isOver);
+    // With downsampling off, only a period that somebody has set asks for a coarser copy.
+    const isUnwanted = (resolutionMs: number): boolean =>
+      isOver(resolutionMs) ||
+      !(retention.isDownsampled || retention.byResolution.get(resolutionMs));
+    const isFree = successors.areMade(block, isUnwanted);
     return isFree ? [{ ulid, reason: "older than the retention period of its resolution" }] : [];
   });
 }
@@ -80,7 +87,7 @@ export function seriesExpiry(
 
 function longestPeriod({ periodMs, rules }: Retention): number {
   const periods = [periodMs, ...rules.map((rule) => rule.periodMs)];
-  return periods.includes(0) ? 0 : Math.max(...periods);
+  return periods.includes(0) ? 0 : maxOf(periods);
 }
 
 function isPast(maxTimeMs: number, periodMs: number, nowMs: number): boolean {

@@ -1,4 +1,5 @@
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { Untouchable } from "./downsampling.ts";
 import { editsOf, type Wishes } from "./edits.ts";
 import { hasBeenThrough } from "./hints.ts";
 import { type Job, jobOf } from "./job.ts";
@@ -10,7 +11,7 @@ import { Successors } from "./successors.ts";
  */
 export function planRewrites(
   blocks: readonly BlockMeta[],
-  planned: readonly Job[],
+  { planned, marked }: Untouchable,
   wishes: Wishes,
   nowMs: number,
 ): Job[] {
@@ -18,7 +19,8 @@ export function planRewrites(
   if (wishes.retention.isDownsampled) {
     // Made again of what is written again: so they lack what was taken out, and nothing else.
     const successors = new Successors(blocks);
-    for (const block of blocks) for (const { ulid } of successors.madeOf(block)) busy.add(ulid);
+    const sources = blocks.filter(({ ulid }) => !marked.has(ulid));
+    for (const block of sources) for (const { ulid } of successors.madeOf(block)) busy.add(ulid);
   }
   return blocks
     .filter((block) => !busy.has(block.ulid) && isPending(block, wishes, nowMs))

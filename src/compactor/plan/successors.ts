@@ -1,6 +1,6 @@
 /** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
-import { isAsEdited } from "./hints.ts";
+import { isAsEdited, isFloatsOnly } from "./hints.ts";
 import { candidates, includesAll, indexBySource } from "./sources.ts";
 import { externalLabels, resolutionOf, shardOf } from "./stream.ts";
 
@@ -31,9 +31,13 @@ export class Successors {
    * the block, are not kept any more.
    */
   areMade(block: BlockMeta, isOver: (resolutionMs: number) => boolean): boolean {
+    // A copy that may lack series is made again before it becomes the only one.
+    const mustBeWhole = isOver(resolutionOf(block)) && !isFloatsOnly(block);
+    const counts = (other: BlockMeta): boolean =>
+      isAsEdited(other, block) && !(mustBeWhole && isFloatsOnly(other));
     let resolutionMs = nextResolutionOf(block);
     while (resolutionMs !== undefined) {
-      if (this.#of(block, resolutionMs).some((other) => isAsEdited(other, block))) return true;
+      if (this.#of(block, resolutionMs).some(counts)) return true;
       if (!isOver(resolutionMs)) return false;
       resolutionMs = NEXT_RESOLUTION_MS.get(resolutionMs);
     }

@@ -16,6 +16,9 @@ export interface TenantBlocks {
   readonly blocks: readonly BlockMeta[];
   /** ULIDs of those with a no-compact mark. */
   readonly notToCompact: ReadonlySet<string>;
+  /** Those of `notToCompact` that deletions and series retention still apply to. */
+  readonly rewritable?: ReadonlySet<string>;
+  readonly notToDownsample?: ReadonlySet<string>;
 }
 
 export interface PlanOptions extends CompactionOptions, Wishes {}
@@ -31,21 +34,23 @@ export interface TenantPlan {
 }
 
 export function planTenant(
-  { blocks, notToCompact }: TenantBlocks,
+  { blocks, notToCompact, rewritable, notToDownsample = new Set() }: TenantBlocks,
   options: PlanOptions,
   nowMs: number,
 ): TenantPlan {
   const superseded = supersededBlocks(blocks);
   const current = blocks.filter(({ ulid }) => !superseded.has(ulid));
-  const expired = expiredBlocks(current, options.retention, nowMs);
+  const expired = expiredBlocks(current, notToCompact, options.retention, nowMs);
   const gone = new Set(expired.map(({ ulid }) => ulid));
   const kept = current.filter(({ ulid }) => !gone.has(ulid));
   const usable = kept.filter(({ ulid }) => !notToCompact.has(ulid));
   const compactions = planCompactions(usable, options, nowMs);
-  const rewrites = planRewrites(usable, compactions, options, nowMs);
+  const editable = kept.filter(({ ulid }) => !notToCompact.has(ulid) || rewritable?.has(ulid));
+  const marked = new Set([...notToCompact, ...notToDownsample]);
+  const rewrites = planRewrites(editable, { planned: compactions, marked }, options, nowMs);
   const planned = [...compactions, ...rewrites];
   const downsampling = options.retention.isDownsampled
-    ? planDownsampling(kept, { planned, notToCompact }, options, nowMs)
+    ? planDownsampling(kept, { planned, marked }, options, nowMs)
     : [];
   return {
     superseded: [...superseded],

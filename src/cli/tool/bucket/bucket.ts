@@ -16,7 +16,7 @@ import { verify } from "./verify.ts";
 export const BUCKET_HELP = `Usage: muninn tool bucket ls [TENANT] [flags]
        muninn tool bucket inspect TENANT BLOCK [flags]
        muninn tool bucket verify [TENANT [BLOCK…]] [flags]
-       muninn tool bucket mark TENANT BLOCK… --as=deletion|no-compact [flags]
+       muninn tool bucket mark TENANT BLOCK… --as=deletion|no-compact|no-downsample [flags]
        muninn tool bucket lifecycle [flags]
 
   ls          the tenants in the bucket, or the blocks of one: times, resolution, size, marks
@@ -38,7 +38,8 @@ For verify:
   --deep               read every block to its last byte, and check all of it
 
 For mark:
-  --as=MARK            deletion: the compactor deletes the block after its delay; no-compact: it leaves it as it is
+  --as=MARK            deletion: the compactor deletes the block after its delay; no-compact: it leaves it as it is;
+                       no-downsample: it makes no coarser copy of it
   --details=TEXT       why; kept in the mark
   --remove             take the mark away
 

@@ -1,6 +1,6 @@
 /** `muninn tool bucket ls`: tenants, or the blocks of one. */
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
-import { NO_COMPACT_MARK_FILE } from "../../../blocks/layout.ts";
+import { NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE } from "../../../blocks/layout.ts";
 import { listTenants } from "../../../blocks/tenants.ts";
 import { formatDuration } from "../../../config/duration.ts";
 import { formatBytes } from "../../../ui/format.ts";
@@ -72,11 +72,11 @@ interface Row {
   readonly json: object;
 }
 
-function tenantRow({ tenant, index, files, partial, damaged }: TenantBlocks): Row {
+function tenantRow({ tenant, index, listed, partial, damaged }: TenantBlocks): Row {
   const { blocks, deletionMarks } = index;
   const fromMs = blocks.reduce((min, { minTimeMs }) => Math.min(min, minTimeMs), Infinity);
   const untilMs = blocks.reduce((max, { maxTimeMs }) => Math.max(max, maxTimeMs), -Infinity);
-  const sizeBytes = [...files.values()].reduce((sum, block) => sum + sizeOf(block), 0);
+  const sizeBytes = [...listed.values()].reduce((sum, block) => sum + sizeOf(block), 0);
   const counts = [deletionMarks.length, partial.length, damaged.length];
   return {
     texts: [
@@ -100,19 +100,23 @@ function tenantRow({ tenant, index, files, partial, damaged }: TenantBlocks): Ro
 }
 
 /** By time, the finer resolution first. */
-function blockRows({ index, files }: TenantBlocks, nowMs: number): Row[] {
+function blockRows({ index, listed }: TenantBlocks, nowMs: number): Row[] {
   const deletions = new Map(
     index.deletionMarks.map(({ ulid, deletionTimeMs }) => [ulid, deletionTimeMs]),
   );
   const order = (a: IndexedBlock, b: IndexedBlock) =>
     a.minTimeMs - b.minTimeMs || a.resolutionMs - b.resolutionMs;
   return index.blocks.toSorted(order).map((block) => {
-    const ofBlock = files.get(block.ulid);
+    const ofBlock = listed.get(block.ulid);
     const deletionMs = deletions.get(block.ulid);
-    const isLeftAlone = ofBlock?.has(NO_COMPACT_MARK_FILE) === true;
+    const isLeftAlone = ofBlock?.marks.has(NO_COMPACT_MARK_FILE) === true;
+    const isNotDownsampled = ofBlock?.marks.has(NO_DOWNSAMPLE_MARK_FILE) === true;
     const marks = [
       ...(deletionMs === undefined ? [] : [`deletion ${age(nowMs - deletionMs)} ago`]),
       ...(isLeftAlone ? ["no-compact"] : []),
+      ...(isNotDownsampled ? ["no-downsample"] : []),
+      ...(block.tombstones ? ["tombstones"] : []),
+      ...(ofBlock?.oldCopy ? ["migrating"] : []),
     ];
     return {
       texts: [
@@ -138,6 +142,10 @@ function blockRows({ index, files }: TenantBlocks, nowMs: number): Row[] {
         size_bytes: sizeOf(ofBlock),
         ...(deletionMs !== undefined && { marked_for_deletion: isoTime(deletionMs) }),
         no_compact: isLeftAlone,
+        ...(isNotDownsampled && { no_downsample: true }),
+        ...(block.tombstones && { tombstones: true }),
+        ...(ofBlock?.oldCopy && { migrating: true }),
+        ...(block.resolutionMs > 0 && { folder: ofBlock?.folder }),
       },
     };
   });

@@ -1,14 +1,15 @@
 /** `muninn tool bucket mark`: what the compactor is to do with a block, or not to do. */
+import { foldersWithBlock } from "../../../blocks/block-listing.ts";
 import {
-  blockFile,
   DELETION_MARK_FILE,
-  META_FILE,
   NO_COMPACT_MARK_FILE,
+  NO_DOWNSAMPLE_MARK_FILE,
 } from "../../../blocks/layout.ts";
 import {
   type MarkedBlock,
   markForDeletion,
   markNotToCompact,
+  markNotToDownsample,
   removeMark,
 } from "../../../blocks/marks.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
@@ -37,6 +38,14 @@ const KINDS: ReadonlyMap<string | undefined, MarkKind> = new Map([
         markNotToCompact(bucket, block, { nowMs, reason: "manual", details }),
     },
   ],
+  [
+    "no-downsample",
+    {
+      file: NO_DOWNSAMPLE_MARK_FILE,
+      write: (bucket, block, details, nowMs) =>
+        markNotToDownsample(bucket, block, { nowMs, details }),
+    },
+  ],
 ]);
 
 export async function mark(
@@ -46,12 +55,13 @@ export async function mark(
 ): Promise<ExitCode> {
   const kind = KINDS.get(as);
   if (tenant === undefined || blocks.length === 0 || kind === undefined) {
-    throw new CommandError("name a tenant, blocks, and --as=deletion or --as=no-compact");
+    throw new CommandError(
+      "name a tenant, blocks, and --as=deletion or --as=no-compact or --as=no-downsample",
+    );
   }
   let code: ExitCode = EXIT.ok;
   for (const ulid of blocks) {
-    const key = blockFile(tenant, ulid, META_FILE);
-    if ((await bucket.attributes(key)) === undefined) {
+    if ((await foldersWithBlock(bucket, tenant, ulid)).length === 0) {
       err(`${ulid}: ${tenant} has no such block; nothing was marked`);
       code = EXIT.refused;
     } else if (remove) {

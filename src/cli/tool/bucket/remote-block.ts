@@ -1,12 +1,12 @@
 /** A block as it lies in the bucket: what is read of it comes by ranges. */
 import { CorruptionError } from "../../../base/errors.ts";
+import { foldersWithBlock, listBlockFiles } from "../../../blocks/block-listing.ts";
 import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "../../../blocks/layout.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 import { objectSource } from "../../../objstore/object-source.ts";
 import { Block } from "../../../tsdb/block/block.ts";
 import { parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
 import { CommandError } from "../../command.ts";
-import type { BlockFiles } from "./tenant-blocks.ts";
 
 const META_MAX_BYTES = 16 << 20;
 
@@ -15,15 +15,14 @@ export async function openRemoteBlock(
   tenant: string,
   ulid: string,
 ): Promise<Block> {
-  const files = await filesOf(bucket, `${tenant}/${ulid}/`);
-  const metaKey = blockFile(tenant, ulid, META_FILE);
+  const [folder = tenant] = await foldersWithBlock(bucket, tenant, ulid);
+  const files = await listBlockFiles(bucket, folder, ulid);
+  const metaKey = blockFile(folder, ulid, META_FILE);
   const bytes = await bucket.get(metaKey, META_MAX_BYTES);
   if (bytes === undefined) throw new CommandError(`${bucket.name} has no whole block ${metaKey}`);
   const source = (path: string) => {
-    const sizeBytes = files.get(path);
-    if (sizeBytes !== undefined) {
-      return objectSource(bucket, blockFile(tenant, ulid, path), sizeBytes);
-    }
+    const file = files.get(path);
+    if (file !== undefined) return objectSource(bucket, file.key, file.sizeBytes);
     throw new CorruptionError(`the block has no ${path}`, { file: metaKey, offsetBytes: 0 });
   };
   const segments = [...files.keys()].filter((path) => path.startsWith(`${CHUNKS_DIRECTORY}/`));
@@ -32,12 +31,4 @@ export async function openRemoteBlock(
     index: source(INDEX_FILE),
     segments: segments.map(source),
   });
-}
-
-async function filesOf(bucket: Bucket, prefix: string): Promise<BlockFiles> {
-  const files = new Map<string, number>();
-  for await (const { key, attributes } of bucket.list(prefix)) {
-    files.set(key.slice(prefix.length), attributes?.sizeBytes ?? 0);
-  }
-  return files;
 }

@@ -1,17 +1,21 @@
 /** `muninn tool bucket verify`: whether every block is there as its meta.json says, and with --deep whether all of it can be read. */
+
 import { CorruptionError, errorMessage, OpError } from "../../../base/errors.ts";
 import { mapConcurrently } from "../../../base/map-concurrently.ts";
+import type { ListedBlock, ListedFiles } from "../../../blocks/block-listing.ts";
+import { readTombstones } from "../../../blocks/bucket-tombstones.ts";
 import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "../../../blocks/layout.ts";
 import { listTenants } from "../../../blocks/tenants.ts";
 import { verifyOpenBlock } from "../../../compactor/jobs/verify-block.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
+import { TOMBSTONES_FILE } from "../../../tsdb/block/block-files.ts";
 import { parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { age, harmless } from "../table.ts";
 import type { Storage } from "./bucket.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
 import { openRemoteBlock } from "./remote-block.ts";
-import { type BlockFiles, readTenantBlocks, type TenantBlocks } from "./tenant-blocks.ts";
+import { readTenantBlocks, type TenantBlocks } from "./tenant-blocks.ts";
 
 const REQUESTS_MAX = 16;
 const META_MAX_BYTES = 16 << 20;
@@ -48,7 +52,8 @@ export async function verify(
     // One after the other where all is read: what is under way is in memory.
     await mapConcurrently(wanted, deep ? 1 : REQUESTS_MAX, async ({ ulid }) => {
       if (deep) err(`reading ${name}/${ulid}`);
-      const fault = await faultOf(bucket, name, ulid, { files: all.files.get(ulid), deep });
+      const block = all.listed.get(ulid);
+      const fault = block && (await faultOf(bucket, name, block, deep));
       if (fault !== undefined) found.problems.push(fault);
     });
   }
@@ -99,13 +104,14 @@ function checkWhole(
 async function faultOf(
   bucket: Bucket,
   tenant: string,
-  ulid: string,
-  { files, deep }: { readonly files: BlockFiles | undefined; readonly deep: boolean },
+  { ulid, folder, files }: ListedBlock,
+  deep: boolean,
 ): Promise<Finding | undefined> {
-  const name = `${tenant}/${ulid}`;
+  const name = `${folder}/${ulid}`;
   try {
-    const missing = await missingFile(bucket, blockFile(tenant, ulid, META_FILE), files);
+    const missing = await missingFile(bucket, blockFile(folder, ulid, META_FILE), files);
     if (missing !== undefined) return { kind: "missing-file", text: `${name}: ${missing}` };
+    if (files.has(TOMBSTONES_FILE)) await readTombstones(bucket, folder, ulid);
     if (deep) await verifyOpenBlock(await openRemoteBlock(bucket, tenant, ulid), name);
     return undefined;
   } catch (error) {
@@ -121,16 +127,18 @@ async function faultOf(
 async function missingFile(
   bucket: Bucket,
   metaKey: string,
-  files: BlockFiles | undefined,
+  files: ListedFiles,
 ): Promise<string | undefined> {
   const bytes = await bucket.get(metaKey, META_MAX_BYTES);
   // Deleted since it was listed.
   if (bytes === undefined) return undefined;
   const { thanos, stats } = parseBlockMeta(bytes, metaKey);
-  const known = (thanos?.files ?? []).filter(({ path }) => path !== META_FILE);
+  const known = (thanos?.files ?? []).filter(
+    ({ path }) => path !== META_FILE && path !== TOMBSTONES_FILE,
+  );
   const first = stats.numChunks > 0 ? [{ path: `${CHUNKS_DIRECTORY}/000001` }] : [];
   for (const file of known.length > 0 ? known : [{ path: INDEX_FILE }, ...first]) {
-    const sizeBytes = files?.get(file.path);
+    const sizeBytes = files.get(file.path)?.sizeBytes;
     if (sizeBytes === undefined) return `${file.path} is missing`;
     const expected = "sizeBytes" in file ? file.sizeBytes : undefined;
     if (expected !== undefined && expected !== sizeBytes) {

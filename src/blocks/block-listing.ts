@@ -1,0 +1,124 @@
+/** Finds blocks, their files and their marks in both of a tenant's block folders. */
+import type { Bucket, ObjectAttributes } from "../objstore/bucket.ts";
+import {
+  blockDirectory,
+  blockFile,
+  blockFolders,
+  downsampledFolder,
+  isUlid,
+  MARK_FILES,
+  META_FILE,
+  markersDirectory,
+} from "./layout.ts";
+
+export interface ListedFile extends Omit<ObjectAttributes, "etag"> {
+  readonly key: string;
+}
+
+/** By path in the block: "chunks/000001". */
+export type ListedFiles = ReadonlyMap<string, ListedFile>;
+
+export interface ListedBlock {
+  readonly ulid: string;
+  /** The folder to read the block from, and its files there. */
+  readonly folder: string;
+  readonly files: ListedFiles;
+  /** What is left in the tenant's own folder of a block that has been copied to `downsampled/`. */
+  readonly oldCopy?: ListedFiles;
+  /** By file name, whether the mark is beside meta.json, in `markers/`, or in both. */
+  readonly marks: ListedFiles;
+}
+
+const ULID_LENGTH = 26;
+
+/**
+ * Complete and partial blocks by ULID, in ULID order. The listing is recursive because tombstones and Thanos' marks can appear beside
+ * meta.json at any time, and nothing else announces them.
+ */
+export async function listBlocks(
+  bucket: Bucket,
+  tenant: string,
+  signal?: AbortSignal,
+): Promise<ReadonlyMap<string, ListedBlock>> {
+  // Markers first: a block is marked after its replacement is uploaded, so the second listing has the replacement.
+  const markers = await listFiles(bucket, markersDirectory(tenant), signal);
+  const all = await listFiles(bucket, `${tenant}/`, signal);
+  const downsampled = downsampledFolder(tenant);
+  const inRoot = byBlock(all, tenant);
+  const inDownsampled = byBlock(all, downsampled);
+  const downsampledMarkers = markersDirectory(downsampled).slice(tenant.length + 1);
+  const blocks = new Map<string, ListedBlock>();
+  for (const ulid of [...new Set([...inRoot.keys(), ...inDownsampled.keys()])].sort()) {
+    const root = inRoot.get(ulid);
+    const moved = inDownsampled.get(ulid);
+    const marks = new Map<string, ListedFile>();
+    for (const name of MARK_FILES) {
+      const marker = `${ulid}-${name}`;
+      const mark =
+        markers.get(marker) ??
+        all.get(downsampledMarkers + marker) ??
+        root?.get(name) ??
+        moved?.get(name);
+      if (mark !== undefined) marks.set(name, mark);
+    }
+    if (root !== undefined && !moved?.has(META_FILE)) {
+      blocks.set(ulid, { ulid, marks, folder: tenant, files: root });
+    } else if (moved !== undefined) {
+      blocks.set(ulid, {
+        ulid,
+        marks,
+        folder: downsampled,
+        files: moved,
+        ...(root && { oldCopy: root }),
+      });
+    }
+  }
+  return blocks;
+}
+
+export function listBlockFiles(
+  bucket: Bucket,
+  folder: string,
+  ulid: string,
+  signal?: AbortSignal,
+): Promise<ListedFiles> {
+  return listFiles(bucket, `${blockDirectory(folder, ulid)}/`, signal);
+}
+
+/** The folders that have the complete block, the one to read from first. There are two while it is being migrated. */
+export async function foldersWithBlock(
+  bucket: Bucket,
+  tenant: string,
+  ulid: string,
+  signal?: AbortSignal,
+): Promise<string[]> {
+  const found: string[] = [];
+  for (const folder of blockFolders(tenant)) {
+    if (await bucket.attributes(blockFile(folder, ulid, META_FILE), signal)) found.unshift(folder);
+  }
+  return found;
+}
+
+async function listFiles(
+  bucket: Bucket,
+  prefix: string,
+  signal: AbortSignal | undefined,
+): Promise<ListedFiles> {
+  const files = new Map<string, ListedFile>();
+  for await (const { key, attributes } of bucket.list(prefix, signal ? { signal } : {})) {
+    if (attributes !== undefined) files.set(key.slice(prefix.length), { key, ...attributes });
+  }
+  return files;
+}
+
+function byBlock(all: ListedFiles, folder: string): ReadonlyMap<string, ListedFiles> {
+  const blocks = new Map<string, Map<string, ListedFile>>();
+  for (const file of all.values()) {
+    const ulid = file.key.slice(folder.length + 1, folder.length + 1 + ULID_LENGTH);
+    const prefix = `${blockDirectory(folder, ulid)}/`;
+    if (!isUlid(ulid) || !file.key.startsWith(prefix)) continue;
+    const files = blocks.get(ulid) ?? new Map<string, ListedFile>();
+    blocks.set(ulid, files.set(file.key.slice(prefix.length), file));
+  }
+  return blocks;
+}

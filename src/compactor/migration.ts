@@ -1,0 +1,141 @@
+/**
+ * Moves the downsampled blocks of earlier versions from `TENANT/` to `TENANT/downsampled/` (docs/formats/bucket-layout.md).
+ *
+ * A block keeps its ULID, so readers see one block whichever copies exist. Every step can be repeated, after a crash or by two
+ * compactors at once.
+ */
+import { createHash } from "node:crypto";
+import { CorruptionError } from "../base/errors.ts";
+import { type ListedBlock, type ListedFile, listBlockFiles } from "../blocks/block-listing.ts";
+import { readListedMeta } from "../blocks/bucket-index-builder.ts";
+import {
+  blockFile,
+  DELETION_MARK_FILE,
+  downsampledFolder,
+  MARK_FILES,
+  META_FILE,
+} from "../blocks/layout.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import { missing } from "../objstore/errors.ts";
+import { objectSource } from "../objstore/object-source.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
+import { deleteCopy } from "./cleaner/delete-block.ts";
+import type { Inventory } from "./inventory.ts";
+import { asFloatsOnly } from "./plan/hints.ts";
+import { resolutionOf } from "./plan/stream.ts";
+
+export interface MigrationStep {
+  /** copy: to the new folder. unlink: take `parents` out of the old copy, so that Prometheus deletes nothing. drop: the old copy. */
+  readonly kind: "copy" | "unlink" | "drop";
+  readonly block: ListedBlock;
+}
+
+/** The next step for each block. Old copies stay for processes of the earlier version, unless copied before `dropBeforeMs`. */
+export function planMigration(
+  tenant: string,
+  { metas, listed }: Inventory,
+  dropBeforeMs: number,
+): MigrationStep[] {
+  return metas.flatMap((meta): MigrationStep[] => {
+    const block = listed.get(meta.ulid);
+    if (block === undefined || resolutionOf(meta) === 0) return [];
+    if (block.folder === tenant) return isOurs(meta) ? [{ kind: "copy", block }] : [];
+    const copied = block.files.get(META_FILE);
+    if (block.oldCopy === undefined || copied === undefined) return [];
+    // The cleaner deletes both copies of a marked block.
+    const isDue = copied.modifiedMs <= dropBeforeMs && !block.marks.has(DELETION_MARK_FILE);
+    if (isDue) return [{ kind: "drop", block }];
+    const old = block.oldCopy.get(META_FILE);
+    return old === undefined || old.sizeBytes === copied.sizeBytes
+      ? []
+      : [{ kind: "unlink", block }];
+  });
+}
+
+/** Ours name their source as their only parent. Thanos' inherit the source's parents, and stay where Thanos looks for them. */
+function isOurs({ compaction: { parents = [] }, minTimeMs, maxTimeMs }: BlockMeta): boolean {
+  const [parent] = parents;
+  return parents.length === 1 && parent?.minTimeMs === minTimeMs && parent.maxTimeMs === maxTimeMs;
+}
+
+const META_MAX_BYTES = 16 * 1024 * 1024;
+
+export class Migration {
+  readonly #bucket: Bucket;
+  readonly #tenant: string;
+  readonly #target: string;
+  readonly #signal: AbortSignal;
+
+  constructor(bucket: Bucket, tenant: string, signal: AbortSignal) {
+    this.#bucket = bucket;
+    this.#tenant = tenant;
+    this.#target = downsampledFolder(tenant);
+    this.#signal = signal;
+  }
+
+  /** Rejects with what the bucket threw, or with a CorruptionError if the copies differ. The old copy then stays. */
+  async run({ kind, block }: MigrationStep): Promise<void> {
+    if (kind === "drop") return this.#drop(block);
+    if (kind === "copy") await this.#copy(block);
+    await this.#unlink(block);
+  }
+
+  async #copy({ ulid, folder, files }: ListedBlock): Promise<void> {
+    for (const [path, file] of files) {
+      // Marks follow last, so that one that an earlier version removes meanwhile is gone.
+      if (path !== META_FILE && !MARK_FILES.includes(path)) await this.#copyFile(file, ulid, path);
+    }
+    // Read last: a block that was deleted meanwhile must not come back.
+    const meta = await readListedMeta(this.#bucket, this.#tenant, { ulid, folder }, this.#signal);
+    if (meta?.thanos === undefined) return;
+    const { parents: _, ...compaction } = asFloatsOnly(meta).compaction;
+    const thanos = { uploadedAtMs: files.get(META_FILE)?.modifiedMs ?? 0, ...meta.thanos };
+    const json = formatBlockMeta({ ...meta, compaction, thanos });
+    await this.#bucket.put(blockFile(this.#target, ulid, META_FILE), json, this.#signal);
+  }
+
+  async #unlink({ ulid }: ListedBlock): Promise<void> {
+    const key = blockFile(this.#tenant, ulid, META_FILE);
+    const json = await this.#bucket.get(
+      blockFile(this.#target, ulid, META_FILE),
+      META_MAX_BYTES,
+      this.#signal,
+    );
+    const old = await this.#bucket.attributes(key, this.#signal);
+    if (json !== undefined && old !== undefined) await this.#bucket.putIf(key, json, old.etag);
+  }
+
+  async #drop({ ulid, marks }: ListedBlock): Promise<void> {
+    const old = await listBlockFiles(this.#bucket, this.#tenant, ulid, this.#signal);
+    const copied = await listBlockFiles(this.#bucket, this.#target, ulid, this.#signal);
+    if (!copied.has(META_FILE)) return;
+    for (const [path, file] of new Map([...marks, ...old])) {
+      const copy = copied.get(path);
+      if (copy === undefined) await this.#copyFile(file, ulid, path);
+      else if (path !== META_FILE && !MARK_FILES.includes(path))
+        await this.#compare(file, copy.key);
+    }
+    await deleteCopy(this.#bucket, this.#tenant, ulid);
+  }
+
+  async #copyFile(file: ListedFile, ulid: string, path: string): Promise<void> {
+    const key = blockFile(this.#target, ulid, path);
+    await this.#bucket.put(key, objectSource(this.#bucket, file.key, file.sizeBytes), this.#signal);
+    await this.#compare(file, key);
+  }
+
+  async #compare(file: ListedFile, copyKey: string): Promise<void> {
+    if ((await this.#digest(file.key)) === (await this.#digest(copyKey))) return;
+    const message = `it differs from ${file.key}; if this persists, delete the wrong one of the two`;
+    throw new CorruptionError(message, { file: copyKey, offsetBytes: 0 });
+  }
+
+  async #digest(key: string): Promise<string> {
+    const pieces = await this.#bucket.getStream(key, this.#signal);
+    if (pieces === undefined) throw missing(this.#bucket.name, key);
+    const hash = createHash("sha256");
+    for await (const piece of pieces) hash.update(piece);
+    return hash.digest("hex");
+  }
+}
