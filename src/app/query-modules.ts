@@ -120,6 +120,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "caches",
       "bucketIndexes",
       "deletions",
+      "deletedTenants",
       "ingesterReads",
       "queriers",
       "sidecar?",
@@ -216,18 +217,22 @@ function ringStatistics(
 function answerCache(
   { queryFrontend }: Config,
   registry: Registry,
-  parts: Pick<Parts, "caches" | "bucketIndexes" | "deletions" | "ingesterReads"> & Partial<Parts>,
+  parts: Pick<
+    Parts,
+    "caches" | "bucketIndexes" | "deletions" | "deletedTenants" | "limits" | "ingesterReads"
+  > &
+    Partial<Parts>,
   { clock }: Pick<Machine, "clock">,
 ): AnswerCache | undefined {
   // Nobody says when samples came late to a Prometheus beside us.
   if (!queryFrontend.cacheResults || parts.sidecar !== undefined) return undefined;
-  const { caches, bucketIndexes: indexes, deletions, ingesterReads: ingesters } = parts;
+  const { caches, bucketIndexes: indexes, ingesterReads: ingesters } = parts;
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
   return {
     results: new ResultsCache(kept),
     lists: kept,
-    histories: new StoredHistories({ ingesters, indexes, deletions, clock }),
+    histories: new StoredHistories({ ...parts, ingesters, indexes, clock }),
     metrics: answerCacheMetrics(registry),
   };
 }

@@ -24,6 +24,23 @@ export const bucketModules: readonly Module<Parts>[] = [
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 
+  module("caches", [], (context) => {
+    const part = new Caches(context);
+    return { part, stop: () => part.close() };
+  }),
+
+  module("deletions", ["limits", "bucket"], ({ machine }, { limits, bucket }) => ({
+    part: new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
+      ...machine,
+      logger: machine.logger.child({ component: "deletions" }),
+      limits,
+      bucket: bucket.bucketFor("querier"),
+    }),
+  })),
+];
+
+/** The bucket indexes, and the members of rings that serve and keep blocks. */
+export const blockModules: readonly Module<Parts>[] = [
   module(
     "bucketIndexes",
     ["bucket", "deletedTenants"],
@@ -44,23 +61,6 @@ export const bucketModules: readonly Module<Parts>[] = [
     }),
   ),
 
-  module("caches", [], (context) => {
-    const part = new Caches(context);
-    return { part, stop: () => part.close() };
-  }),
-
-  module("deletions", ["limits", "bucket"], ({ machine }, { limits, bucket }) => ({
-    part: new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
-      ...machine,
-      logger: machine.logger.child({ component: "deletions" }),
-      limits,
-      bucket: bucket.bucketFor("querier"),
-    }),
-  })),
-];
-
-/** Members of rings. */
-export const blockModules: readonly Module<Parts>[] = [
   module("storeGatewayRing", ["rings", "rpc"], (context, { rings, rpc }) =>
     membership("storeGateway", rings.sharingMember("storeGateway"), context, rpc),
   ),

@@ -17,6 +17,7 @@ import type {
   IndexedDeletionMark,
 } from "./bucket-index.ts";
 import { tombstonesVersion } from "./bucket-tombstones.ts";
+import { copyOf } from "./copy-of.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
@@ -189,6 +190,7 @@ function indexedBlock(
   uploadedAtMs: number,
 ): IndexedBlock {
   const labels = thanos?.labels ?? {};
+  const raw = copyOf({ compaction });
   const isHinted = compaction.hints?.includes(OUT_OF_ORDER_HINT) ?? false;
   const segments = thanos?.files.filter(({ path }) => path.startsWith(`${CHUNKS_DIRECTORY}/`));
   return {
@@ -203,5 +205,6 @@ function indexedBlock(
     isOutOfOrder: isHinted || labels[OUT_OF_ORDER_LABEL] === "true",
     resolutionMs: thanos?.resolutionMs ?? 0,
     labels: withoutOwnLabels(labels),
+    ...(raw && { copyOf: raw }),
   };
 }

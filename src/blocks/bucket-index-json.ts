@@ -37,6 +37,7 @@ const blockSchema = z.object({
   out_of_order: z.boolean().optional(),
   labels: z.record(z.string(), z.string()).nullish(),
   resolution_ms: count.optional(),
+  copy_of: z.string().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
 });
 
@@ -173,6 +174,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     // Mimir groups jobs by these labels and wants the shard among them.
     labels: compactorShardId === "" ? labels : { ...labels, [SHARD_LABEL]: compactorShardId },
     resolution_ms: block.resolutionMs,
+    ...(block.copyOf && { copy_of: block.copyOf }),
     ...(tombstones && {
       tombstones: { size_bytes: tombstones.sizeBytes, modified_ms: tombstones.modifiedMs },
     }),
@@ -192,6 +194,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     isOutOfOrder: json.out_of_order ?? false,
     resolutionMs: json.resolution_ms ?? 0,
     labels: withoutOwnLabels(json.labels ?? {}),
+    ...(json.copy_of && { copyOf: json.copy_of }),
     ...(json.tombstones && {
       tombstones: {
         sizeBytes: json.tombstones.size_bytes,

@@ -35,6 +35,8 @@ export interface IndexedBlock {
   readonly resolutionMs: number;
   /** External labels (of a Prometheus pair, a Thanos sidecar), without the block's own. */
   readonly labels: Readonly<Record<string, string>>;
+  /** Of a downsampled block: the ULID of the raw block it was made from, if it says so. */
+  readonly copyOf?: string;
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
 }

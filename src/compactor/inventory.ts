@@ -10,7 +10,7 @@ import { NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE } from "../blocks/layout.
 import { type NoCompactReason, whyNotToCompact } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { asFloatsOnly, withTombstonesHint } from "./plan/hints.ts";
+import { withTombstonesHint } from "./plan/hints.ts";
 
 const REQUESTS_MAX = 32;
 const UNSUPPORTED: NoCompactReason = "unsupported-chunk-encoding";
@@ -115,11 +115,10 @@ export class Inventories {
     const thanos = meta.thanos ?? { labels: {}, resolutionMs: 0, source: "", files: [] };
     // Without a source, nothing made of the block would be recognised, and it would be downsampled over and over.
     const sources = meta.compaction.sources.length > 0 ? meta.compaction.sources : [ulid];
-    const filled = {
+    return {
       ...meta,
       compaction: { ...meta.compaction, sources },
       thanos: { ...thanos, uploadedAtMs },
     };
-    return thanos.resolutionMs > 0 && folder === tenant ? asFloatsOnly(filled) : filled;
   }
 }

@@ -22,7 +22,6 @@ import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { deleteCopy } from "./cleaner/delete-block.ts";
 import type { Inventory } from "./inventory.ts";
-import { asFloatsOnly } from "./plan/hints.ts";
 import { resolutionOf } from "./plan/stream.ts";
 
 export interface MigrationStep {
@@ -89,7 +88,7 @@ export class Migration {
     // Read last: a block that was deleted meanwhile must not come back.
     const meta = await readListedMeta(this.#bucket, this.#tenant, { ulid, folder }, this.#signal);
     if (meta?.thanos === undefined) return;
-    const { parents: _, ...compaction } = asFloatsOnly(meta).compaction;
+    const { parents: _, ...compaction } = meta.compaction;
     const thanos = { uploadedAtMs: files.get(META_FILE)?.modifiedMs ?? 0, ...meta.thanos };
     const json = formatBlockMeta({ ...meta, compaction, thanos });
     await this.#bucket.put(blockFile(this.#target, ulid, META_FILE), json, this.#signal);

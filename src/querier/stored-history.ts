@@ -2,12 +2,16 @@
  * What makes answers about the past wrong that were right when they were given: samples that came late, deletions, and blocks that were uploaded,
  * downsampled, written again or deleted. Whoever keeps answers asks here before he gives one.
  */
+import { createHash } from "node:crypto";
+import { maxOf, minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { SharedRounds } from "../base/shared-rounds.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { isUpload } from "../blocks/block-source.ts";
 import type { BucketIndex, IndexedBlock } from "../blocks/bucket-index.ts";
-import type { ChosenRange } from "../blocks/choose-blocks.ts";
+import { tombstonesId } from "../blocks/bucket-tombstones.ts";
+import { type ChosenRange, chooseBlocks } from "../blocks/choose-blocks.ts";
+import type { Limits } from "../model/limits.ts";
 import { type LateSamples, mergeLateSamples } from "../storage/late-samples.ts";
 import { tenantsOf } from "./federation.ts";
 
@@ -24,6 +28,8 @@ export interface StoredHistoriesDependencies {
   readonly ingesters: { lateSamples(tenant: string, signal: AbortSignal): Promise<LateSamples> };
   readonly indexes: { getSoon(tenant: string): Promise<BucketIndex | undefined> };
   readonly deletions: { lastRequestedAtMs(tenant: string): Promise<number> };
+  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  readonly limits?: { forTenant(tenant: string): Limits };
   readonly clock: Clock;
 }
 
@@ -43,7 +49,7 @@ export class StoredHistories {
   }
 
   async #ask(name: string, signal: AbortSignal): Promise<StoredHistory | undefined> {
-    const { ingesters, indexes, deletions } = this.#deps;
+    const { ingesters, indexes, deletions, deletedTenants, limits, clock } = this.#deps;
     const tenants = tenantsOf(name);
     const [late, known, deletedAtMs] = await Promise.all([
       Promise.all(tenants.map((tenant) => ingesters.lateSamples(tenant, signal))),
@@ -52,11 +58,17 @@ export class StoredHistories {
     ]);
     const all = known.filter((index) => index !== undefined);
     if (all.length < known.length) return undefined;
+    const tenantsDeletedAtMs = tenants.map((tenant) => deletedTenants?.deletedAtMs(tenant) ?? 0);
+    const nowMs = clock.nowMs();
+    const periodsMs = tenants.flatMap((tenant) =>
+      limits ? retentionPeriodsMs(limits.forTenant(tenant)) : [],
+    );
+    const times = { nowMs, settledBeforeMs: nowMs - minOf([SETTLED_MS, ...periodsMs]) };
     return {
       late: mergeLateSamples(late),
-      deletedAtMs: Math.max(...deletedAtMs),
+      deletedAtMs: maxOf([...deletedAtMs, ...tenantsDeletedAtMs]),
       blocksMark: (range, resolutionMaxMs) =>
-        all.map((index) => blocksMark(index, range, resolutionMaxMs)).join("|"),
+        all.map((index) => blocksMark(index, range, resolutionMaxMs, times)).join("|"),
     };
   }
 }
@@ -64,25 +76,59 @@ export class StoredHistories {
 /** By then compaction is through with a block: whoever writes it again changes what is in it. */
 const SETTLED_MS = 2 * 86_400_000;
 
+/** Store-gateways learn of tombstones within this time, and an answer from before they do must not last. */
+const TOMBSTONES_SPREAD_MS = 3_600_000;
+
+function retentionPeriodsMs(limits: Limits): number[] {
+  return [
+    limits.compactorBlocksRetentionPeriodMs,
+    limits.compactorRetentionRawMs,
+    limits.compactorRetention5mMs,
+    limits.compactorRetention1hMs,
+    ...limits.compactorSeriesRetention.map(({ periodMs }) => periodMs),
+  ].filter((periodMs) => periodMs > 0);
+}
+
 /**
- * Blocks of ingesters have what was pushed, and so have those that are compacted from them: they come and go without a change. What counts are
- * the others, and where the data of each resolution begin.
+ * In a recent range, ingesters' blocks and those compacted from them come and go without changing an answer. In a range that
+ * begins before `settledBeforeMs` any block may have expired or been deleted, so all that can be read count.
  */
-export function blocksMark(
-  { blocks }: BucketIndex,
+function blocksMark(
+  { blocks, hiddenBlocks = [] }: BucketIndex,
   range: ChosenRange,
   resolutionMaxMs: number,
+  { nowMs, settledBeforeMs }: { readonly nowMs: number; readonly settledBeforeMs: number },
 ): string {
-  const ulids = blocks
-    .filter(
-      ({ minTimeMs, maxTimeMs }) => minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs,
-    )
-    .filter((block) => changesAnswers(block, resolutionMaxMs))
-    .map(({ ulid }) => ulid);
-  const beginnings = [...Map.groupBy(blocks, ({ resolutionMs }) => resolutionMs)]
-    .map(([resolutionMs, all]) => [resolutionMs, Math.min(...all.map((block) => block.minTimeMs))])
-    .filter(([, beginsAtMs]) => (beginsAtMs as number) > range.minTimeMs);
-  return [...ulids, ...beginnings.map((beginning) => beginning.join("@"))].sort().join();
+  const isInRange = ({ minTimeMs, maxTimeMs }: IndexedBlock): boolean =>
+    minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
+  const inRange = blocks.filter(isInRange);
+  const isSettled = range.minTimeMs < settledBeforeMs;
+  const parts = [`settled ${isSettled}`];
+  const read = new Set(isSettled ? chooseBlocks(inRange, range, 0).map(({ block }) => block) : []);
+  for (const block of inRange) {
+    const { ulid, tombstones } = block;
+    if (tombstones !== undefined) {
+      parts.push(
+        `${ulid} ${tombstonesId(tombstones)} ${nowMs - tombstones.modifiedMs < TOMBSTONES_SPREAD_MS}`,
+      );
+    } else if (read.has(block) || changesAnswers(block, resolutionMaxMs)) parts.push(ulid);
+  }
+  for (const block of isSettled ? [] : hiddenBlocks.filter(isInRange)) {
+    if (!inRange.some((other) => isCompactedFrom(other, block))) parts.push(`no ${block.ulid}`);
+  }
+  for (const [resolutionMs, all] of Map.groupBy(blocks, (block) => block.resolutionMs)) {
+    const beginsAtMs = minOf(all.map((block) => block.minTimeMs));
+    if (beginsAtMs > range.minTimeMs) parts.push(`${resolutionMs}@${beginsAtMs}`);
+  }
+  return createHash("sha256").update(parts.sort().join()).digest("base64url");
+}
+
+function isCompactedFrom(other: IndexedBlock, block: IndexedBlock): boolean {
+  return (
+    other.compactionLevel > block.compactionLevel &&
+    other.minTimeMs <= block.minTimeMs &&
+    other.maxTimeMs >= block.maxTimeMs
+  );
 }
 
 function changesAnswers(block: IndexedBlock, resolutionMaxMs: number): boolean {

@@ -1,10 +1,8 @@
 import { pushAll } from "../base/arrays.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series.ts";
+import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { SelectLimits } from "../storage/queryable.ts";
 import { checkSelectLimits } from "../storage/select-limits.ts";
 import type { ReadChunk, ReadSeries } from "../wire/remote-read.ts";
-
-const HISTOGRAMS_LEFT_OUT = "native histograms of Prometheus are left out: they are not supported";
 
 /** The answer of a remote read as any storage gives it. Throws the OpError of a limit that is passed. */
 export function readSeriesSet(
@@ -18,7 +16,6 @@ export function readSeriesSet(
   const chunkOffsets: number[] = [0];
   let before = "";
   let sizeBytes = 0;
-  let hasHistograms = false;
   for (const series of answer) {
     const numbers = series.labels.flatMap(({ name, value }) => [
       symbols.numberOf(name),
@@ -33,12 +30,8 @@ export function readSeriesSet(
       before = key;
     }
     for (const chunk of series.chunks) {
-      if (chunk.encoding === CHUNK_ENCODING.xor) {
-        chunks.push(chunk);
-        sizeBytes += chunk.data.length;
-      } else {
-        hasHistograms = true;
-      }
+      chunks.push(chunk);
+      sizeBytes += chunk.data.length;
     }
     chunkOffsets[chunkOffsets.length - 1] = chunks.length;
     const found = { series: labelOffsets.length - 1, chunks: chunks.length, bytes: sizeBytes };
@@ -51,7 +44,6 @@ export function readSeriesSet(
     labels: Uint32Array.from(labels),
     chunkOffsets: Uint32Array.from(chunkOffsets),
     ...chunkColumns(chunks, sizeBytes),
-    ...(hasHistograms ? { warnings: [HISTOGRAMS_LEFT_OUT] } : {}),
   };
 }
 
@@ -101,7 +93,7 @@ function chunkColumns(
   return {
     chunkMinTimesMs: Float64Array.from(chunks, ({ minTimeMs }) => minTimeMs),
     chunkMaxTimesMs: Float64Array.from(chunks, ({ maxTimeMs }) => maxTimeMs),
-    chunkEncodings: new Uint8Array(chunks.length).fill(CHUNK_ENCODING.xor),
+    chunkEncodings: Uint8Array.from(chunks, ({ encoding }) => encoding),
     chunkByteOffsets,
     chunkByteLengths: Uint32Array.from(chunks, ({ data: { length } }) => length),
     data,

@@ -105,7 +105,9 @@ for (const [what, one] of Object.entries(CASES)) {
       assert.equal(blocks.length, one.blocks, `after ${calls} calls`);
       assert.deepEqual(await visible(tenant), before);
       const kept = new Set(blocks.map(({ ulid }) => ulid));
-      const strangers = (await tenant.keys()).filter((key) => !kept.has(key.split("/")[1] ?? ""));
+      const strangers = (await tenant.keys()).filter(
+        (key) => !kept.has(key.replace("/downsampled/", "/").split("/")[1] ?? ""),
+      );
       const own = [`${TENANT}/bucket-index.json.gz`];
       if (one.isCut) own.push(`${TENANT}/series-deletions.json`);
       assert.deepEqual(strangers, own, `after ${calls} calls`);

@@ -3,7 +3,7 @@ import { Registry } from "prom-client";
 import type { FileSystem } from "../../src/base/file-system.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { newUlid } from "../../src/base/ulid.ts";
-import { isUlid } from "../../src/blocks/layout.ts";
+import { folderFor, isUlid } from "../../src/blocks/layout.ts";
 import { uploadBlock } from "../../src/blocks/upload-block.ts";
 import { Compactor } from "../../src/compactor/compactor.ts";
 import { JobRunner } from "../../src/compactor/jobs/job-runner.ts";
@@ -116,9 +116,9 @@ export class TestTenant {
     const keys = await this.keys();
     const metas: BlockMeta[] = [];
     for (const key of keys) {
-      const [, ulid = "", file] = key.split("/");
+      const [ulid = "", file] = key.split("/").slice(-2);
       if (!isUlid(ulid) || file !== "meta.json") continue;
-      if (!withMarked && keys.includes(`${TENANT}/${ulid}/deletion-mark.json`)) continue;
+      if (!withMarked && keys.includes(key.replace(file, "deletion-mark.json"))) continue;
       metas.push(parseBlockMeta((await this.bucket.get(key, 2 ** 20)) as Uint8Array, key));
     }
     return metas;
@@ -144,7 +144,7 @@ export class TestTenant {
 
   async #open(meta: BlockMeta): Promise<Block> {
     const source = async (path: string) => {
-      const name = `${TENANT}/${meta.ulid}/${path}`;
+      const name = `${folderFor(TENANT, meta.thanos?.resolutionMs ?? 0)}/${meta.ulid}/${path}`;
       const bytes = (await this.bucket.get(name, 2 ** 30)) as Uint8Array;
       const read = async (offset: number, length: number) => bytes.slice(offset, offset + length);
       return { name, sizeBytes: bytes.length, read };

@@ -89,7 +89,7 @@ test("while Prometheus is away: an error, or a warning if that is wanted", async
   assert.match(set.warnings?.[0] ?? "", /may be missing: refused/);
 });
 
-test("a series that goes on in the next frame is one; limits hold; histograms are left out and told", () => {
+test("a series that goes on in the next frame is one; limits hold; chunks keep their encoding", () => {
   const chunk = (minTimeMs: number, encoding = 1) => ({
     minTimeMs,
     maxTimeMs: minTimeMs + 1,
@@ -104,9 +104,9 @@ test("a series that goes on in the next frame is one; limits hold; histograms ar
     { labels: b, chunks: [chunk(4, 2), chunk(5)] },
   ];
   const set = readSeriesSet(answer, NO_LIMITS);
-  assert.deepEqual([set.seriesCount, [...set.chunkOffsets]], [2, [0, 3, 4]]);
-  assert.deepEqual([...set.data], [0, 1, 1, 0, 1, 2, 0, 1, 3, 0, 1, 5]);
-  assert.equal(set.warnings?.length, 1);
+  assert.deepEqual([set.seriesCount, [...set.chunkOffsets]], [2, [0, 3, 5]]);
+  assert.deepEqual([...set.data], [0, 1, 1, 0, 1, 2, 0, 1, 3, 0, 1, 4, 0, 1, 5]);
+  assert.deepEqual([...set.chunkEncodings], [1, 1, 1, 2, 1]);
   assert.throws(() => readSeriesSet(answer, { ...NO_LIMITS, seriesMax: 1 }), {
     code: "max-series-per-query",
   });

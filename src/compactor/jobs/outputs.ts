@@ -1,5 +1,6 @@
 import { maxOf } from "../../base/arrays.ts";
 import { compactedSource } from "../../blocks/block-source.ts";
+import { copyOfHint } from "../../blocks/copy-of.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -21,7 +22,7 @@ export function describeOutputs(
     shardCount === undefined
       ? [shardOf(first)]
       : Array.from({ length: shardCount }, (_, index) => ({ index, count: shardCount }));
-  const hints = isCopy(job) ? (first.compaction.hints ?? []) : hintsAfter(blocks, edits.ids);
+  const hints = isCopy(job) ? hintsOfCopy(first) : hintsAfter(blocks, edits.ids);
   // Prometheus deletes the parents of every block that it loads. A downsampled block, or one shard, does not have all of their data.
   const replacesSources = !isCopy(job) && shards.length === 1;
   const parents = blocks.map(({ ulid, ...block }) => ({
@@ -54,4 +55,9 @@ export function describeOutputs(
 
 function isCopy({ kind }: Job): boolean {
   return kind === "downsample";
+}
+
+function hintsOfCopy(source: BlockMeta): readonly string[] {
+  const hints = source.compaction.hints ?? [];
+  return resolutionOf(source) === 0 ? [...hints, copyOfHint(source.ulid)] : hints;
 }

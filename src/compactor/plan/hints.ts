@@ -2,7 +2,6 @@
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 
 const HINT = "muninn:without:";
-const FLOATS_ONLY = "muninn:floats-only";
 
 export function hasBeenThrough({ compaction }: BlockMeta, id: string): boolean {
   return compaction.hints?.includes(HINT + id) ?? false;
@@ -23,19 +22,7 @@ export function hintsAfter(blocks: readonly BlockMeta[], ids: readonly string[])
 
 /** Tombstones count as an edit, so downsampled copies made without them are made again. `id` is empty for none. */
 export function withTombstonesHint(block: BlockMeta, id: string): BlockMeta {
-  return id === "" ? block : withHint(block, HINT + id);
-}
-
-/** For a block downsampled by a program that may have skipped chunks it could not decode. Blocks made of it inherit the hint. */
-export function asFloatsOnly(block: BlockMeta): BlockMeta {
-  return withHint(block, FLOATS_ONLY);
-}
-
-export function isFloatsOnly({ compaction }: BlockMeta): boolean {
-  return compaction.hints?.includes(FLOATS_ONLY) ?? false;
-}
-
-function withHint(block: BlockMeta, hint: string): BlockMeta {
-  const hints = [...new Set(block.compaction.hints).add(hint)];
+  if (id === "") return block;
+  const hints = [...(block.compaction.hints ?? []), HINT + id];
   return { ...block, compaction: { ...block.compaction, hints } };
 }

@@ -1,6 +1,7 @@
 /** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
+import { copyOf } from "../../blocks/copy-of.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
-import { isAsEdited, isFloatsOnly } from "./hints.ts";
+import { isAsEdited } from "./hints.ts";
 import { candidates, includesAll, indexBySource } from "./sources.ts";
 import { externalLabels, resolutionOf, shardOf } from "./stream.ts";
 
@@ -31,13 +32,9 @@ export class Successors {
    * the block, are not kept any more.
    */
   areMade(block: BlockMeta, isOver: (resolutionMs: number) => boolean): boolean {
-    // A copy that may lack series is made again before it becomes the only one.
-    const mustBeWhole = isOver(resolutionOf(block)) && !isFloatsOnly(block);
-    const counts = (other: BlockMeta): boolean =>
-      isAsEdited(other, block) && !(mustBeWhole && isFloatsOnly(other));
     let resolutionMs = nextResolutionOf(block);
     while (resolutionMs !== undefined) {
-      if (this.#of(block, resolutionMs).some(counts)) return true;
+      if (this.#of(block, resolutionMs).some((other) => isUpToDate(other, block))) return true;
       if (!isOver(resolutionMs)) return false;
       resolutionMs = NEXT_RESOLUTION_MS.get(resolutionMs);
     }
@@ -56,6 +53,17 @@ export class Successors {
     if (bySource === undefined) return [];
     return candidates(block, bySource).filter((other) => includesAll(other, block));
   }
+}
+
+/**
+ * A copy that does not name its raw block may lack chunks that its writer could not decode, so it is made again, and does not let
+ * its source expire.
+ */
+function isUpToDate(copy: BlockMeta, block: BlockMeta): boolean {
+  // It has more sources, so it would supersede any new copy of this block.
+  if (!includesAll(block, copy)) return true;
+  const raw = resolutionOf(block) === 0 ? block.ulid : copyOf(block);
+  return isAsEdited(copy, block) && (raw === undefined || copyOf(copy) === raw);
 }
 
 function successorKey(block: BlockMeta, resolutionMs: number): string {

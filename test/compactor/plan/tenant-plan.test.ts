@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
+import { copyOfHint } from "../../../src/blocks/copy-of.ts";
 import { editsOf } from "../../../src/compactor/plan/edits.ts";
 import { hintsAfter } from "../../../src/compactor/plan/hints.ts";
 import { type Retention, seriesExpiry } from "../../../src/compactor/plan/retention.ts";
@@ -49,8 +50,9 @@ function plan(blocks: readonly BlockMeta[], { nowHour, notToCompact, ...given }:
 }
 
 const day = block("day 0-24", { level: 3 });
-const fiveMinutes = block("five 0-24", { sources: ["day"], resolutionMs: 300_000 });
-const hour = block("hour 0-24", { sources: ["day"], resolutionMs: 3_600_000 });
+const ofDay = { sources: ["day"], hints: [copyOfHint("day")] };
+const fiveMinutes = block("five 0-24", { ...ofDay, resolutionMs: 300_000 });
+const hour = block("hour 0-24", { ...ofDay, resolutionMs: 3_600_000 });
 
 test("a marked block is left out, and the others go on", () => {
   const blocks = [block("a 0-2"), block("bad 0-2"), block("c 0-2")];
@@ -80,7 +82,11 @@ test("late data makes the aggregates of its day anew", () => {
   assert.deepEqual(plan([late, fiveMinutes, hour], { nowHour: 50, retention }).jobs, [
     "downsample 0-24 to 5m: day2",
   ]);
-  const again = block("five2 0-24", { sources: ["day", "late"], resolutionMs: 300_000 });
+  const again = block("five2 0-24", {
+    sources: ["day", "late"],
+    hints: [copyOfHint("day2")],
+    resolutionMs: 300_000,
+  });
   const next = plan([late, fiveMinutes, again, hour], { nowHour: 50, retention });
   assert.deepEqual(next.superseded, ["five"]);
   assert.deepEqual(next.jobs, ["downsample 0-24 to 60m: five2"]);
@@ -193,12 +199,16 @@ test("what was made of a block that is written again is made again, and written 
   const deletion = { id: "d1", selectors: ["up"], minTimeMs: 0, maxTimeMs: 5, requestedAtMs: 0 };
   const options = { nowHour: 100, deletions: [deletion], retention: { isDownsampled: true } };
   const jobs = (...blocks: ReturnType<typeof block>[]) => plan(blocks, options).jobs;
-  const hour = block("hour 0-24", { sources: ["day"], level: 3, resolutionMs: 3_600_000 });
+  const hour = block("hour 0-24", { ...ofDay, level: 3, resolutionMs: 3_600_000 });
   assert.deepEqual(jobs(day, fiveMinutes, hour), ["rewrite 0-24: day"]);
   const made = { sources: ["day"], level: 4, hints: hintsAfter([day], ["d1"]) };
   const [day2, five2] = [
     block("day2 0-24", made),
-    block("e2 0-24", { ...made, resolutionMs: 300_000 }),
+    block("e2 0-24", {
+      ...made,
+      hints: [...made.hints, copyOfHint("day2")],
+      resolutionMs: 300_000,
+    }),
   ];
   assert.deepEqual(jobs(day2, fiveMinutes, hour), ["downsample 0-24 to 5m: day2"]);
   assert.deepEqual(jobs(day2, five2, hour), ["downsample 0-24 to 60m: e2"]);
@@ -222,4 +232,35 @@ test("blocks of the future are named and left alone", () => {
   const { ofTheFuture, jobs } = plan([block("a 50-52"), block("b 50-52")], { nowHour: 10 });
   assert.deepEqual(ofTheFuture, ["a", "b"]);
   assert.deepEqual(jobs, []);
+});
+
+test("raw data does not expire on the strength of a copy that may be incomplete, damaged or missing", () => {
+  const retention = { isDownsampled: true, byResolution: new Map([[0, DAY_MS]]) };
+  const options = { nowHour: 100, retention };
+  const oldFive = block("a 0-24", { sources: ["day"], resolutionMs: 300_000 });
+  const oldHour = block("b 0-24", { sources: ["day"], resolutionMs: 3_600_000 });
+  const { expired, jobs } = plan([day, oldFive, oldHour], options);
+  assert.deepEqual([expired, jobs], [[], ["downsample 0-24 to 5m: day"]]);
+  assert.deepEqual(plan([fiveMinutes, oldHour], options).jobs, ["downsample 0-24 to 60m: five"]);
+  assert.deepEqual(plan([oldFive, oldHour], options).jobs, []);
+  assert.deepEqual(plan([day, fiveMinutes], { ...options, notToCompact: ["five"] }).expired, []);
+  const off = {
+    byResolution: new Map([
+      [0, DAY_MS],
+      [3_600_000, 10 * DAY_MS],
+    ]),
+  };
+  assert.deepEqual(plan([day], { nowHour: 100, retention: off }).expired, []);
+  assert.deepEqual(plan([day], { nowHour: 11 * 24, retention: off }).expired, ["day"]);
+});
+
+test("no copy is made that an existing one would supersede at once", () => {
+  const wider = { sources: ["day", "other"] };
+  const copies = [300_000, 3_600_000].map((resolutionMs) =>
+    block(`c${resolutionMs} 0-24`, { ...wider, resolutionMs }),
+  );
+  assert.deepEqual(
+    plan([day, ...copies], { nowHour: 100, retention: { isDownsampled: true } }).jobs,
+    [],
+  );
 });
