@@ -5,6 +5,7 @@
 import { appendFileSync, renameSync } from "node:fs";
 import asc from "assemblyscript/asc";
 import { sourcesSection } from "../src/kernel/host/sources.ts";
+import { UnsignedResults } from "./unsigned-results.ts";
 
 const target = "src/kernel/kernel.wasm";
 const temporary = `src/kernel/kernel.${process.pid}.wasm`;
@@ -21,7 +22,7 @@ const { error } = await asc.main(
     // Traps carry no message; without this every `unreachable` imports an abort function.
     "--use=abort=",
   ],
-  { stderr: process.stderr },
+  { stderr: process.stderr, transforms: [UnsignedResults as never] },
 );
 if (error) process.exit(1);
 appendFileSync(temporary, sources);

@@ -38,8 +38,8 @@ export class ChunkKernel {
    */
   decode(chunks: readonly EncodedChunk[]): Columns {
     const inputBytes = chunks.reduce((sum, { length }) => sum + length, 0);
-    const inputAt = this.#exports.inputArea(inputBytes) >>> 0;
-    const tableAt = this.#exports.tableArea(chunks.length) >>> 0;
+    const inputAt = this.#exports.inputArea(inputBytes);
+    const tableAt = this.#exports.tableArea(chunks.length);
     const { buffer } = this.#exports.memory;
     const input = new Uint8Array(buffer, inputAt, inputBytes);
     // The table of chunks as src/kernel/assembly/columns.ts has it.
@@ -108,8 +108,8 @@ export class ChunkKernel {
   #columns(count: number): Columns {
     const { buffer } = this.#exports.memory;
     return {
-      times: new Float64Array(buffer, this.#exports.columnTimes() >>> 0, count),
-      values: new Float64Array(buffer, this.#exports.columnValues() >>> 0, count),
+      times: new Float64Array(buffer, this.#exports.columnTimes(), count),
+      values: new Float64Array(buffer, this.#exports.columnValues(), count),
     };
   }
 }

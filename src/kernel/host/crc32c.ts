@@ -26,7 +26,7 @@ class Crc32cKernel {
   compute(bytes: Uint8Array, seed: number): number {
     if (bytes.length <= SCRATCH_BYTES) {
       this.#scratch.set(bytes);
-      return this.#kernel.crc32c(this.#scratchAt, bytes.length, seed) >>> 0;
+      return this.#kernel.crc32c(this.#scratchAt, bytes.length, seed);
     }
     let crc = seed;
     for (let at = 0; at < bytes.length; at += SCRATCH_BYTES) {
@@ -34,7 +34,7 @@ class Crc32cKernel {
       this.#scratch.set(block);
       crc = this.#kernel.crc32c(this.#scratchAt, block.length, crc);
     }
-    return crc >>> 0;
+    return crc;
   }
 }
 

@@ -11,7 +11,7 @@ export class PointsJson {
   #headBytesMax = 0;
 
   constructor() {
-    const at = this.#kernel.powersOfTen() >>> 0;
+    const at = this.#kernel.powersOfTen();
     new BigUint64Array(this.#kernel.memory.buffer, at, powersOfTen.length).set(powersOfTen);
   }
 
@@ -24,7 +24,7 @@ export class PointsJson {
       this.#headBytesMax = Math.max(this.#headBytesMax, head.length);
     }
     const sizeBytes = offsets.at(-1) as number;
-    const at = this.#kernel.headsArea(sizeBytes) >>> 0;
+    const at = this.#kernel.headsArea(sizeBytes);
     const area = new Uint8Array(this.#kernel.memory.buffer, at, sizeBytes);
     area.set(new Uint8Array(offsets.buffer));
     Buffer.from(area.buffer, at, sizeBytes).write(heads.join(""), offsets.byteLength, "latin1");
@@ -34,11 +34,11 @@ export class PointsJson {
   *write(steps: Uint32Array, values: Float64Array): Generator<Uint8Array> {
     for (let from = 0; from < steps.length; from += POINTS_AT_ONCE) {
       const count = Math.min(POINTS_AT_ONCE, steps.length - from);
-      const at = this.#kernel.pointsArea(count, this.#headBytesMax) >>> 0;
+      const at = this.#kernel.pointsArea(count, this.#headBytesMax);
       const { buffer } = this.#kernel.memory;
       new Float64Array(buffer, at, count).set(values.subarray(from, from + count));
       new Uint32Array(buffer, at + 8 * count, count).set(steps.subarray(from, from + count));
-      const sizeBytes = this.#kernel.writePoints(count) >>> 0;
+      const sizeBytes = this.#kernel.writePoints(count);
       const isLast = from + count === steps.length;
       yield new Uint8Array(buffer, at + 12 * count, sizeBytes - (isLast ? 1 : 0));
     }

@@ -79,7 +79,7 @@ export class QueryKernel {
     if (known !== undefined) return known;
     const sizeBytes = data.length + SLACK_BYTES;
     if (this.#heldBytes + sizeBytes > HELD_BYTES_MAX) return undefined;
-    const at = this.#exports.allocArea(sizeBytes) >>> 0;
+    const at = this.#exports.allocArea(sizeBytes);
     this.#refresh();
     this.#bytes.set(data, at);
     const held = { at, sizeBytes };
@@ -90,7 +90,7 @@ export class QueryKernel {
 
   #loadHeld(source: ChunkSource, range: ChunkRange, held: HeldBytes): number {
     const { chunkByteOffsets, data } = source;
-    const tableAt = this.#exports.tableArea(range.toChunk - range.fromChunk) >>> 0;
+    const tableAt = this.#exports.tableArea(range.toChunk - range.fromChunk);
     this.#refresh();
     let chunks = 0;
     for (let chunk = range.fromChunk; chunk < range.toChunk; chunk++) {
@@ -114,8 +114,8 @@ export class QueryKernel {
       total += chunkByteLengths[chunk]!;
       chunks++;
     }
-    const inputAt = this.#exports.inputArea(total) >>> 0;
-    const tableAt = this.#exports.tableArea(chunks) >>> 0;
+    const inputAt = this.#exports.inputArea(total);
+    const tableAt = this.#exports.tableArea(chunks);
     this.#refresh();
     let copied = 0;
     let described = 0;
@@ -179,14 +179,14 @@ export class QueryKernel {
     const count = this.#exports.columnCount();
     const { buffer } = this.#exports.memory;
     return {
-      times: new Float64Array(buffer, this.#exports.columnTimes() >>> 0, count),
-      values: new Float64Array(buffer, this.#exports.columnValues() >>> 0, count),
+      times: new Float64Array(buffer, this.#exports.columnTimes(), count),
+      values: new Float64Array(buffer, this.#exports.columnValues(), count),
     };
   }
 
   /** Sets the number of steps of the runs that follow. */
   prepare(steps: number): void {
-    this.#outputAt = this.#exports.outputArea(steps) >>> 0;
+    this.#outputAt = this.#exports.outputArea(steps);
     this.#steps = steps;
     this.#refresh();
     this.#outputViews();

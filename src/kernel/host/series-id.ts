@@ -41,7 +41,7 @@ export class SeriesIdHasher {
 
   #grow(sizeBytes: number): void {
     const pending = this.#input.slice(0, this.#length);
-    const at = this.#kernel.inputArea(ID_BYTES + sizeBytes) >>> 0;
+    const at = this.#kernel.inputArea(ID_BYTES + sizeBytes);
     const { buffer } = this.#kernel.memory;
     this.#id = new Uint32Array(buffer, at, 4);
     this.#input = new Uint8Array(buffer, at + ID_BYTES, sizeBytes);

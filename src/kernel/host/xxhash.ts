@@ -10,7 +10,7 @@ interface XxhashExports {
 export class Xxhash {
   readonly #kernel = instantiateKernel<XxhashExports>();
   #capacityBytes = 4096;
-  #at = this.#kernel.allocArea(this.#capacityBytes) >>> 0;
+  #at = this.#kernel.allocArea(this.#capacityBytes);
   #input = this.#view();
   #length = 0;
 
@@ -32,14 +32,14 @@ export class Xxhash {
   takeModulo(modulus: number): number {
     const length = this.#length;
     this.#length = 0;
-    return this.#kernel.xxhash64Modulo(this.#at, length, modulus) >>> 0;
+    return this.#kernel.xxhash64Modulo(this.#at, length, modulus);
   }
 
   #grow(needed: number): void {
     const old = this.#input.slice(0, this.#length);
     this.#kernel.releaseArea(this.#at, this.#capacityBytes);
     while (this.#capacityBytes < needed) this.#capacityBytes *= 2;
-    this.#at = this.#kernel.allocArea(this.#capacityBytes) >>> 0;
+    this.#at = this.#kernel.allocArea(this.#capacityBytes);
     this.#input = this.#view();
     this.#input.set(old);
   }
