@@ -2,29 +2,37 @@
  * From a head to blocks on this machine, in an order in which a crash at any point neither loses nor doubles a sample:
  *
  *     1 the head closes and marks old chunks                    logged slice by slice
- *     2 a thread writes them as blocks                          synced, under temporary names
+ *     2 a thread writes them as blocks, and verifies these      synced, under temporary names
  *     3 the log takes the names of the blocks                   synced: from here on a replay leaves the marked chunks out
  *     4 the blocks get their names, and queries see them
  *     5 the head forgets the marked chunks
  *
  * Before 3 the rest of an attempt is removed and the head has everything; after 3 a restart does 4 itself.
  */
+
+import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { newUlid } from "../base/ulid.ts";
 import { OUT_OF_ORDER_LABEL } from "../blocks/own-labels.ts";
 import type { LimitsSource } from "../model/limits.ts";
-import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { type CutJob, type PlannedBlock, rangesOfCut } from "../tsdb/cut/write-cut.ts";
+import {
+  type CutBlockMeta,
+  type CutJob,
+  type PlannedBlock,
+  rangesOfCut,
+} from "../tsdb/cut/write-cut.ts";
 import type { HeadCut } from "../tsdb/head/head.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { IngesterMetrics } from "./metrics.ts";
+import type { IngesterOptions } from "./options.ts";
 import { RECORD } from "./record-types.ts";
 import type { Tenant } from "./tenants.ts";
 
 /** Writes the blocks of a cut, as a rule in a thread of its own (src/tsdb/cut/write-cut.ts). */
-export type WriteCut = (job: CutJob) => Promise<readonly BlockMeta[]>;
+export type WriteCut = (job: CutJob) => Promise<readonly CutBlockMeta[]>;
 
 export interface BlockCutterDependencies {
   readonly clock: Clock;
@@ -40,13 +48,19 @@ const SLICE_LOG_BYTES = 1024 * 1024;
 
 export class BlockCutter {
   readonly #chunkRangeMs: number;
+  readonly #skipsCorruptChunks: boolean;
   readonly #deps: BlockCutterDependencies;
   readonly #wal: Wal;
   /** Blocks that are in the log, or on their way there, of cuts that have not come to their end. */
   readonly #logged = new Map<Tenant, readonly string[]>();
 
-  constructor(options: { readonly chunkRangeMs: number }, deps: BlockCutterDependencies, wal: Wal) {
+  constructor(
+    options: Pick<IngesterOptions, "chunkRangeMs" | "wal">,
+    deps: BlockCutterDependencies,
+    wal: Wal,
+  ) {
     this.#chunkRangeMs = options.chunkRangeMs;
+    this.#skipsCorruptChunks = options.wal.onCorruption === "quarantine";
     this.#deps = deps;
     this.#wal = wal;
   }
@@ -62,21 +76,40 @@ export class BlockCutter {
    */
   async cut(tenant: Tenant, beforeMs: number): Promise<void> {
     await this.finish(tenant);
+    const cutUntilMs = maxOf(tenant.blocks.metas.map(({ maxTimeMs }) => maxTimeMs));
+    for (let isPartial = true; isPartial; ) {
+      const startMs = this.#deps.clock.monotonicMs();
+      const cut = await this.#cutHead(tenant, beforeMs);
+      await this.#write(tenant, cut, cutUntilMs, startMs);
+      isPartial = cut.isPartial;
+    }
+  }
+
+  async #write(tenant: Tenant, cut: HeadCut, cutUntilMs: number, startMs: number): Promise<void> {
     const { clock, metrics, logger } = this.#deps;
-    const startMs = clock.monotonicMs();
-    const cut = await this.#cutHead(tenant, beforeMs);
     // A crash in step 5 may have left series without samples.
     if (cut.series.length === 0) return await this.#trim(tenant);
     metrics.compactions.inc();
-    const blocks = this.#plan(tenant, cut);
+    const blocks = this.#plan(tenant, cut, cutUntilMs);
     try {
-      const metas = await this.#deps.writeCut({ cut, chunkRangeMs: this.#chunkRangeMs, blocks });
+      const metas = await this.#deps.writeCut({
+        cut,
+        chunkRangeMs: this.#chunkRangeMs,
+        blocks,
+        skipsCorruptChunks: this.#skipsCorruptChunks,
+      });
       await tenant.blocks.sync();
       this.#logged.set(tenant, this.#log(tenant, blocks));
       await this.finish(tenant);
       const seconds = (clock.monotonicMs() - startMs) / 1000;
       metrics.compactionSeconds.observe(seconds);
-      for (const { ulid, minTimeMs, maxTimeMs, stats } of metas) {
+      for (const { ulid, minTimeMs, maxTimeMs, stats, skippedChunks } of metas) {
+        if (skippedChunks > 0) {
+          logger.error(
+            { user: tenant.name, block: ulid, skippedChunks },
+            "corrupt head chunks were left out of a block; only other replicas have their samples",
+          );
+        }
         logger.info(
           { user: tenant.name, block: ulid, minTimeMs, maxTimeMs, ...stats, seconds },
           "cut a block from the head",
@@ -84,6 +117,8 @@ export class BlockCutter {
       }
     } catch (error) {
       metrics.compactionsFailed.inc();
+      if (error instanceof OpError && error.code === "block-verification")
+        metrics.verificationFailures.inc();
       if (!this.#logged.has(tenant)) {
         for (const { ulid } of blocks) await tenant.blocks.discard(ulid);
       }
@@ -99,11 +134,10 @@ export class BlockCutter {
     return cut;
   }
 
-  #plan({ name, head, blocks }: Tenant, cut: HeadCut): PlannedBlock[] {
+  #plan({ name, head, blocks }: Tenant, cut: HeadCut, cutUntilMs: number): PlannedBlock[] {
     const { clock, random, limits } = this.#deps;
     const { outOfOrderBlocksExternalLabelEnabled: isLabelled } = limits.forTenant(name);
     const newestMs = head.maxTimeMs ?? 0;
-    const cutUntilMs = Math.max(...blocks.metas.map(({ maxTimeMs }) => maxTimeMs));
     return rangesOfCut(cut, this.#chunkRangeMs).map((minTimeMs) => {
       const ulid = newUlid(clock.nowMs(), random);
       const maxTimeMs = Math.min(minTimeMs + this.#chunkRangeMs, newestMs + 1);

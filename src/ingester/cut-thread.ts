@@ -1,7 +1,8 @@
+import { OpError } from "../base/errors.ts";
 import { openWorkerPool } from "../sys/worker-pool.ts";
-import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { CutJob } from "../tsdb/cut/write-cut.ts";
 import type { WriteCut } from "./block-cutter.ts";
+import type { CutResult } from "./cut-worker.ts";
 
 /** Who writes the blocks of cuts (src/tsdb/cut/write-cut.ts). */
 export interface CutThread {
@@ -27,7 +28,9 @@ export function openCutThread(): CutThread {
     writeCut: async (job) => {
       // Never aborted: a shutdown waits for it.
       const { signal } = new AbortController();
-      return (await pool.run(job, buffersOf(job), signal)) as BlockMeta[];
+      const result = (await pool.run(job, buffersOf(job), signal)) as CutResult;
+      if (Array.isArray(result)) return result;
+      throw new OpError(result.code, result.message, result.data);
     },
     close: () => pool.close(),
   };

@@ -1,15 +1,24 @@
 /** What the thread that writes blocks runs. */
 
+import { OpError } from "../base/errors.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
-import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
+import { type CutBlockMeta, type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
 
 // Pushes and queries go first.
 moveThreadToBackground();
 
 const files = new NodeFileSystem();
 
-export default async function run(job: CutJob): Promise<BlockMeta[]> {
-  return await writeCut(job, files);
+/** An OpError comes back as data: thrown, it would lose its code between the threads. */
+export type CutResult = CutBlockMeta[] | Pick<OpError, "code" | "message" | "data">;
+
+export default async function run(job: CutJob): Promise<CutResult> {
+  try {
+    return await writeCut(job, files);
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    const { code, message, data } = error as OpError;
+    return { code, message, data };
+  }
 }

@@ -57,6 +57,11 @@ test("a thread writes the blocks of a cut, and ends when it is closed", async (c
     isOutOfOrder: false,
     labels: {},
   };
+  const wrong = structuredClone(cut);
+  wrong.series[0]!.ids[0]!++;
+  await assert.rejects(thread.writeCut({ cut: wrong, chunkRangeMs: RANGE, blocks: [block] }), {
+    code: "block-verification",
+  });
   const [meta] = await thread.writeCut({ cut, chunkRangeMs: RANGE, blocks: [block] });
   await thread.close();
   await chunkFiles.close();

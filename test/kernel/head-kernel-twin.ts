@@ -64,6 +64,14 @@ export class HeadTwin {
           report.unknownSeries.push(index);
           continue;
         }
+        const isTooOld = ({ time }: Sample) =>
+          [batch.inOrderFloor, batch.lateFloor].every(
+            (floor) => floor !== undefined && time < floor,
+          );
+        if (samples.every(isTooOld)) {
+          refuse(report, "sample-timestamp-too-old", index, samples[0]?.time ?? 0n, samples.length);
+          continue;
+        }
         if (options.seriesMax !== 0 && this.series.size >= options.seriesMax) {
           const first = samples[0]?.time ?? 0n;
           refuse(report, "max-series-per-user", index, first, samples.length);

@@ -31,6 +31,17 @@ function assertSame(actual: LoggedHead, expected: LoggedHead): void {
   }
 }
 
+/** The postings with each series' labels for its ref, which a replay may number differently. */
+function indexByLabels({ kernel }: LoggedHead) {
+  const range = { minTimeMs: -Infinity, maxTimeMs: Infinity, seriesMax: 0 };
+  const labels = (ref: number) => {
+    const set = kernel.reader.collectLabels(Uint32Array.of(ref), range);
+    assert.ok(typeof set === "object" && set.seriesCount === 1);
+    return Buffer.from(set.symbolBytes).toString();
+  };
+  return [...indexOf(kernel)].map(([pair, refs]) => [pair, refs.map(labels).sort()]);
+}
+
 describe("the head kernel's log", () => {
   it("makes the same head again, chunk by chunk", () => {
     fc.assert(
@@ -243,7 +254,7 @@ describe("the head kernel's exported state", () => {
           assert.equal(copy.kernel.seriesCount, head.kernel.seriesCount);
           assert.equal(copy.kernel.maxTimeMs, head.kernel.maxTimeMs);
           copy.kernel.finishTruncate(true, 1, 0);
-          assert.deepEqual(indexOf(copy.kernel), indexOf(head.kernel));
+          assert.deepEqual(indexByLabels(copy), indexByLabels(head));
         },
       ),
       { numRuns: 150 },
@@ -420,17 +431,15 @@ describe("damaged records", () => {
     ];
     const cases: Record<string, number[]> = {
       "an unknown tag": [9],
-      "a pair id of 2^27": pair([0x80, 0x80, 0x80, 0x40], "x"),
-      "a pair id over 32 bits": pair([0x80, 0x80, 0x80, 0x80, 0x80, 0x01], "x"),
+      "a pair id of 2^53": pair([...filled(7, 0x80), 0x10], "x"),
       "a varint over 10 bytes": pair(filled(11, 0x80), "x"),
-      "a ref of 2^31 - 1": series([0xff, 0xff, 0xff, 0xff, 0x07]),
-      "a removal of ref 2^32": [4, 0x80, 0x80, 0x80, 0x80, 0x10],
+      "a ref of 2^53": series([...filled(7, 0x80), 0x10]),
+      "a removal of ref 2^53": [4, ...filled(7, 0x80), 0x10],
       "a pair in the place of one that has series": [
         ...pair([0], "x"),
         ...series([0], 0),
         ...pair([1], "x"),
       ],
-      "a pair that was replaced": [...pair([0], "x"), ...pair([1], "x"), ...pair([0], "x")],
     };
     for (const [what, payload] of Object.entries(cases)) {
       const head = new LoggedHead();

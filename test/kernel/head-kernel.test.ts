@@ -311,12 +311,12 @@ describe("a head kernel's memory", () => {
       head.log.length = 0;
     };
     for (let number = 0; number < 5; number++) round(number);
-    const before = head.kernel.memoryBytes;
+    const before = head.kernel.usedBytes;
     for (let number = 5; number < 15; number++) round(number);
     assert.equal(head.kernel.seriesCount, 2000);
-    // Records of pairs (32 bytes) stay, because pair ids are not used again; everything else is.
-    const pairRecords = 10 * 2000 * 32;
-    assert.ok(head.kernel.memoryBytes - before <= pairRecords * 1.5 + 65_536);
+    // Records of pairs (40 bytes) stay until the head is rebuilt; everything else is used again.
+    const pairRecords = 10 * 2000 * 40;
+    assert.ok(head.kernel.usedBytes - before <= pairRecords * 1.2 + 65_536);
   });
 
   it("lets hundreds of tenants live in one process", () => {

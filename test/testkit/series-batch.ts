@@ -1,3 +1,4 @@
+import { SeriesIdHasher } from "../../src/kernel/host/series-id.ts";
 import type { Labels } from "../../src/model/labels.ts";
 import type { SeriesBatch } from "../../src/rpc/ingester.ts";
 
@@ -7,10 +8,7 @@ export interface BatchSeries {
   readonly samples: readonly (readonly [timestampMs: number, value: number])[];
 }
 
-/**
- * A batch as a distributor sends it. The ids are not MurmurHash3 but any 128 bits that differ with the labels:
- * an ingester takes them as they are.
- */
+/** A batch as a distributor sends it. */
 export function seriesBatch(series: readonly BatchSeries[], withLabels: boolean): SeriesBatch {
   const samples = series.flatMap((one) => one.samples);
   const ids = new Uint8Array(series.length * 16);
@@ -20,7 +18,7 @@ export function seriesBatch(series: readonly BatchSeries[], withLabels: boolean)
   for (const [index, one] of series.entries()) {
     const bytes = canonicalLabels(one.labels);
     labelBytes.push(...bytes);
-    ids.set(idOf(bytes), index * 16);
+    ids.set(idOf(one.labels), index * 16);
     sampleOffsets[index + 1] = (sampleOffsets[index] as number) + one.samples.length;
     labelOffsets[index + 1] = labelBytes.length;
   }
@@ -49,14 +47,14 @@ export function canonicalLabels(labels: Readonly<Record<string, string>>): numbe
   return bytes;
 }
 
-function idOf(bytes: readonly number[]): Uint8Array {
-  const view = new DataView(new ArrayBuffer(16));
-  for (let lane = 0; lane < 4; lane++) {
-    let hash = 0x811c9dc5 ^ (lane * 0x9e3779b1);
-    for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193);
-    view.setUint32(lane * 4, hash >>> 0, true);
+const hasher = new SeriesIdHasher();
+
+function idOf(labels: Readonly<Record<string, string>>): Uint8Array {
+  for (const { name, value } of labelsOf(labels)) {
+    for (const bytes of [Buffer.from(name), Buffer.from(value)])
+      hasher.text(bytes, 0, bytes.length);
   }
-  return new Uint8Array(view.buffer);
+  return new Uint8Array(hasher.take().slice().buffer);
 }
 
 export function labelsOf(record: Readonly<Record<string, string>>): Labels {

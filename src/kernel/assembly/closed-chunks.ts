@@ -59,12 +59,12 @@ function closedArea(count: u32): usize {
 }
 
 /** Moves the open chunk of `holder` out: a frame, and a closed record on `record` (the same but for side buffers). */
-export function closeChunk(record: usize, ref: u32, holder: usize, flags: u8): void {
+export function closeChunk(record: usize, holder: usize, flags: u8): void {
   const data = sealOpenChunk(holder);
   const length = openChunkBytes(holder);
   const minTime = load<i64>(holder, S.OPEN_MIN_TIME);
   const maxTime = load<i64>(holder, S.LAST_TIME);
-  putFrame(ref, minTime, maxTime, flags, data, length);
+  putFrame(load<u32>(record, S.WAL_ID), minTime, maxTime, flags, data, length);
   const closed = addClosed(record);
   store<i64>(closed, minTime);
   store<i64>(closed, maxTime, MAX_TIME);
@@ -171,6 +171,16 @@ export function minClosedTime(record: usize, otherwise: i64): i64 {
   const at = <usize>load<u32>(record, S.CLOSED);
   for (let i: u32 = 0; i < count; i++) {
     otherwise = min<i64>(otherwise, load<i64>(at + <usize>i * CLOSED_BYTES));
+  }
+  return otherwise;
+}
+
+/** Greatest time in the closed chunks, or `otherwise` if that is greater. */
+export function maxClosedTime(record: usize, otherwise: i64): i64 {
+  const count: u32 = load<u32>(record, S.CLOSED_COUNT);
+  const at = <usize>load<u32>(record, S.CLOSED);
+  for (let i: u32 = 0; i < count; i++) {
+    otherwise = max<i64>(otherwise, load<i64>(at + <usize>i * CLOSED_BYTES, MAX_TIME));
   }
   return otherwise;
 }

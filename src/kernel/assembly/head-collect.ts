@@ -7,7 +7,10 @@
  *     0 symbol bytes       1 symbol offsets u32     2 label offsets u32 (in pairs)   3 labels u32 (name, value symbol)
  *     4 chunk offsets u32  5 min times f64          6 max times f64                  7 encodings u8
  *     8 chunk files u32 (0 = the bytes are in the data column)                       9 chunk byte offsets u32
- *    10 chunk byte lengths u32                     11 data                          12 refs u32 of the series kept
+ *    10 chunk byte lengths u32                     11 data
+ *
+ * A large result leaves in pieces, so that a read needs little memory here: a call stops when the columns are large, the host
+ * takes them (`drainColumns`) and calls again with the remaining refs. Offsets count from the start of the whole result.
  *
  * Pairs and names carry the number of their symbol while a collect runs; `endCollect` clears them.
  */
@@ -31,6 +34,7 @@ import {
   PAIR_SYMBOL,
   PAIR_VALUE,
   PAIR_VALUE_LENGTH,
+  pairEnd,
   pairRecord,
 } from "./label-index";
 import { alloc } from "./memory";
@@ -39,7 +43,10 @@ import * as S from "./series";
 import { isOfShard } from "./series-shard";
 import { openChunkBytes, sealOpenChunk } from "./xor-append";
 
-const COLUMNS: usize = 13;
+const COLUMNS: usize = 12;
+const PIECE_BYTES: u64 = 1 << 20;
+/** Beyond this many stamped pairs, all pairs are cleared instead of keeping a longer list. */
+const STAMPED_MAX: usize = 1 << 18;
 const ENCODING_XOR: u32 = 1;
 const ENCODING_RAW: u32 = 128;
 
@@ -53,6 +60,12 @@ let stamped: usize = 0;
 let symbols: u32 = 0;
 let chunks: u32 = 0;
 let bytes: u64 = 0;
+let kept: u32 = 0;
+let labelCount: u32 = 0;
+let symbolBytes: u32 = 0;
+let dataBytes: u32 = 0;
+let drainedChunks: u32 = 0;
+let drainedBytes: u64 = 0;
 
 // @ts-ignore: decorator
 @inline
@@ -72,7 +85,7 @@ export function columnLength(index: u32): usize {
  * Collects the series `refs` (count of them) with samples in [minTime, maxTime]. `newestOnly` 1: only the newest sample of a series has to
  * be there; others may. `shardCount` above 1: only series of shard `shardIndex`. `wanted` is a byte per name id (1 = give this label), or 0 for
  * all labels. Limits of 0 are no limits.
- * Returns the number of series, or TOO_MANY_…
+ * Returns how many refs it has dealt with, or TOO_MANY_…
  */
 export function collect(
   refs: usize,
@@ -87,8 +100,6 @@ export function collect(
   chunksMax: u32,
   bytesMax: f64,
 ): i32 {
-  begin();
-  let kept: u32 = 0;
   for (let i: u32 = 0; i < count; i++) {
     const ref = load<u32>(refs + (<usize>i << 2));
     const record = S.tryRecord(ref);
@@ -102,15 +113,13 @@ export function collect(
     if (bytesMax != 0 && <f64>bytes > bytesMax) return TOO_MANY_BYTES;
     putLabels(record, wanted);
     putU32(column(4), chunks);
-    putU32(column(12), ref);
+    if (resultBytes() - drainedBytes >= PIECE_BYTES) return <i32>(i + 1);
   }
-  return <i32>kept;
+  return <i32>count;
 }
 
 /** Labels alone, of all `refs` that have samples in the range. */
 export function collectLabels(refs: usize, count: u32, minTime: i64, maxTime: i64, seriesMax: u32): i32 {
-  begin();
-  let kept: u32 = 0;
   for (let i: u32 = 0; i < count; i++) {
     const ref = load<u32>(refs + (<usize>i << 2));
     const record = S.tryRecord(ref);
@@ -118,12 +127,25 @@ export function collectLabels(refs: usize, count: u32, minTime: i64, maxTime: i6
     kept++;
     if (seriesMax != 0 && kept > seriesMax) return TOO_MANY_SERIES;
     putLabels(record, 0);
-    putU32(column(12), ref);
+    if (resultBytes() - drainedBytes >= PIECE_BYTES) return <i32>(i + 1);
   }
-  return <i32>kept;
+  return <i32>count;
 }
 
-function begin(): void {
+/** Roughly the size of all columns, drained pieces included. */
+// @ts-ignore: decorator
+@inline
+function resultBytes(): u64 {
+  return <u64>symbolBytes + dataBytes + <u64>labelCount * 8 + <u64>chunks * 32;
+}
+
+export function drainColumns(): void {
+  drainedChunks = chunks;
+  drainedBytes = resultBytes();
+  for (let i: usize = 0; i < COLUMNS; i++) resetBuffer(column(i), 1 << 16);
+}
+
+export function beginCollect(): void {
   if (columns == 0) {
     columns = alloc(COLUMNS << 2);
     for (let i: usize = 0; i < COLUMNS; i++) store<u32>(columns + (i << 2), <u32>newBuffer());
@@ -132,6 +154,12 @@ function begin(): void {
   symbols = 0;
   chunks = 0;
   bytes = 0;
+  kept = 0;
+  labelCount = 0;
+  symbolBytes = 0;
+  dataBytes = 0;
+  drainedChunks = 0;
+  drainedBytes = 0;
   putU32(column(1), 0);
   putU32(column(2), 0);
   putU32(column(4), 0);
@@ -142,10 +170,13 @@ export function endCollect(): void {
   const count = bufferLength(stamped) >> 2;
   const list = bufferAddress(stamped);
   for (let i: usize = 0; i < count; i++) store<u32>(pairRecord(load<u32>(list + (i << 2))), 0, PAIR_SYMBOL);
+  if (count == STAMPED_MAX) {
+    for (let id: u32 = 0; id < pairEnd(); id++) store<u32>(pairRecord(id), 0, PAIR_SYMBOL);
+  }
   const names = nameCount();
   for (let i: u32 = 0; i < names; i++) store<u32>(nameRecord(i), 0, NAME_SYMBOL);
   resetBuffer(stamped, 1 << 16);
-  for (let i: usize = 0; i < COLUMNS; i++) resetBuffer(column(i), 1 << 16);
+  drainColumns();
 }
 
 function overlaps(record: usize, minTime: i64, maxTime: i64): bool {
@@ -202,7 +233,7 @@ function putChunks(record: usize, minTime: i64, maxTime: i64): void {
     const end = load<i64>(samples + <usize>(late - 1) * OOO_SAMPLE);
     if (start <= maxTime && end >= minTime) putHere(start, end, ENCODING_RAW, samples, <usize>late * OOO_SAMPLE);
   }
-  if (chunks > inOrder && chunks - first > 1) sortChunks(first);
+  if (chunks > inOrder && chunks - first > 1) sortChunks(first - drainedChunks);
 }
 
 function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): void {
@@ -220,7 +251,8 @@ function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): void 
 
 function putHere(start: i64, end: i64, encoding: u32, source: usize, length: usize): void {
   const data = column(11);
-  putChunk(start, end, encoding, 0, <u32>bufferLength(data), <u32>length);
+  putChunk(start, end, encoding, 0, dataBytes, <u32>length);
+  dataBytes += <u32>length;
   putBytes(data, source, length);
 }
 
@@ -238,7 +270,7 @@ function putChunk(start: i64, end: i64, encoding: u32, file: u32, offset: u32, l
 /** Stable insertion sort of the chunks from `first` on by their min time; lists are short and nearly sorted. */
 function sortChunks(first: u32): void {
   const starts = bufferAddress(column(5));
-  for (let i = first + 1; i < chunks; i++) {
+  for (let i = first + 1; i < chunks - drainedChunks; i++) {
     for (let j = i; j > first && load<f64>(starts + (<usize>(j - 1) << 3)) > load<f64>(starts + (<usize>j << 3)); j--) {
       swapChunks(j - 1);
     }
@@ -282,8 +314,9 @@ function putLabels(record: usize, wanted: usize): void {
     if (wanted != 0 && load<u8>(wanted + nameId) == 0) continue;
     putU32(labels, nameSymbol(nameId));
     putU32(labels, valueSymbol(pairId, pair));
+    labelCount++;
   }
-  putU32(column(2), <u32>(bufferLength(labels) >> 3));
+  putU32(column(2), labelCount);
 }
 
 function nameSymbol(nameId: u32): u32 {
@@ -300,12 +333,13 @@ function valueSymbol(pairId: u32, pair: usize): u32 {
   if (known != 0) return known - 1;
   const symbol = putSymbol(load<u32>(pair, PAIR_VALUE), load<u32>(pair, PAIR_VALUE_LENGTH));
   store<u32>(pair, symbol + 1, PAIR_SYMBOL);
-  putU32(stamped, pairId);
+  if (bufferLength(stamped) < STAMPED_MAX << 2) putU32(stamped, pairId);
   return symbol;
 }
 
 function putSymbol(at: usize, length: usize): u32 {
   putBytes(column(0), at, length);
-  putU32(column(1), <u32>bufferLength(column(0)));
+  symbolBytes += <u32>length;
+  putU32(column(1), symbolBytes);
   return symbols++;
 }

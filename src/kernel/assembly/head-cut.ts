@@ -10,7 +10,7 @@
  *
  *     columns of collectCut
  *     0 pair offsets u32    1 pair ids u32 (sorted by name)    2 chunk offsets u32    3 chunk minimum times f64
- *     4 files u32           5 offsets of the data u32          6 lengths of the data u32
+ *     4 files u32           5 offsets of the data u32          6 lengths of the data u32    7 SeriesIds, 16 bytes each
  */
 import { newBuffer, putBytes, putF64, putU32, putU8, putVarint, reserve, resetBuffer, setBufferLength, bufferLength } from "./buffer";
 import {
@@ -24,38 +24,67 @@ import {
   FILE,
   markCut,
 } from "./closed-chunks";
-import { dropSeries, entriesBuffer, ENTRY_REMOVE } from "./head";
+import { entriesBuffer, ENTRY_REMOVE } from "./head";
+import { dropSeries } from "./head-series";
 import { alloc } from "./memory";
 import { closeLateBefore, lateCount } from "./out-of-order";
 import * as S from "./series";
+import { findByWalId, SERIES } from "./wal-ids";
 
 export const ENTRY_CUT: u32 = 5;
 export const ENTRY_TRIM: u32 = 6;
-const COLUMNS: usize = 7;
+const COLUMNS: usize = 8;
 
 /** Marks what is older than `before` in series [fromRef, toRef). Returns how many chunks have the mark. */
 export function cutSlice(before: i64, fromRef: u32, toRef: u32): u32 {
+  let marked: u32 = 0;
+  // One entry per run of consecutive WAL ids.
+  let from: u64 = 0;
+  let to: u64 = 0;
+  const end = min<u32>(toRef, S.seriesEnd());
+  for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
+    const walId = S.seriesWalId(ref);
+    if (walId != to) {
+      logCut(before, from, to);
+      from = walId;
+    }
+    to = walId + 1;
+    marked += closeBefore(S.recordOf(ref), before);
+  }
+  logCut(before, from, to);
+  return marked;
+}
+
+function logCut(before: i64, from: u64, to: u64): void {
+  if (from == to) return;
   const entries = entriesBuffer();
   putU8(entries, ENTRY_CUT);
   store<i64>(reserve(entries, 8), before);
   setBufferLength(entries, bufferLength(entries) + 8);
-  putVarint(entries, fromRef);
-  putVarint(entries, toRef);
-  return closeBefore(before, fromRef, toRef);
+  putVarint(entries, from);
+  putVarint(entries, to);
 }
 
-export function closeBefore(before: i64, fromRef: u32, toRef: u32): u32 {
-  let marked: u32 = 0;
-  const end = min<u32>(toRef, S.seriesEnd());
-  for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
-    const record = S.recordOf(ref);
-    if (load<u32>(record, S.OPEN_CHUNK) != 0 && load<i64>(record, S.LAST_TIME) < before) {
-      closeChunk(record, ref, record, 0);
+/** Applies a cut entry to the series with WAL ids in [from, to). */
+export function replayCut(before: i64, from: u64, to: u64): void {
+  const end = S.seriesEnd();
+  if (to - from < <u64>end) {
+    for (let walId = from; walId < to; walId++) {
+      const ref = findByWalId(SERIES, walId);
+      if (ref >= 0) closeBefore(S.recordOf(ref), before);
     }
-    closeLateBefore(record, ref, before);
-    marked += markCut(record, before);
+    return;
   }
-  return marked;
+  for (let ref = S.nextLive(0, end); ref < end; ref = S.nextLive(ref + 1, end)) {
+    const walId = S.seriesWalId(ref);
+    if (walId >= from && walId < to) closeBefore(S.recordOf(ref), before);
+  }
+}
+
+function closeBefore(record: usize, before: i64): u32 {
+  if (load<u32>(record, S.OPEN_CHUNK) != 0 && load<i64>(record, S.LAST_TIME) < before) closeChunk(record, record, 0);
+  closeLateBefore(record, before);
+  return markCut(record, before);
 }
 
 let columns: usize = 0;
@@ -87,6 +116,7 @@ export function collectCut(fromRef: u32, toRef: u32): u32 {
     putBytes(cutColumn(1), load<u32>(record, S.PAIRS), <usize>pairCount << 2);
     putU32(cutColumn(0), pairs);
     putU32(cutColumn(2), chunks);
+    putBytes(cutColumn(7), record, 16);
   }
   return series;
 }
@@ -125,7 +155,7 @@ export function trimSlice(fromRef: u32, toRef: u32): u32 {
     dropCut(record);
     if (load<u32>(record, S.OPEN_CHUNK) != 0 || load<u32>(record, S.CLOSED_COUNT) != 0 || lateCount(record) != 0) continue;
     putU8(entries, ENTRY_REMOVE);
-    putVarint(entries, ref);
+    putVarint(entries, load<u64>(record, S.WAL_ID));
     dropSeries(record, ref);
     removed++;
   }

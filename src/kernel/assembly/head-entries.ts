@@ -3,24 +3,28 @@
  * a rolling checkpoint writes the pairs and then every series once more, and what is older can be deleted.
  *
  *     1 pair     varint id, varint length, name, varint length, value                     (label-index.ts)
- *     2 series   varint ref, 16 bytes SeriesId, varint count, varint pair ids             (head.ts)
+ *     2 series   varint ref, 16 bytes SeriesId, varint count, varint pair ids             (head-series.ts)
  *     3 state    as 2, then varint closed chunks, 32 bytes each (closed-chunks.ts), u8 flags (bit 0: a sample was taken),
  *                i64 last time, u64 last value, i64 last delta, u8 samples of the open chunk, and if not 0:
  *                i64 min time, u8 leading, u8 trailing, u16 bits, the chunk's bytes; u8 late samples, 16 bytes each
  *     4 remove   varint ref
  *     5 cut      i64 time, varint first ref, varint ref after the last: what is older is going into a block  (head-cut.ts)
  *     6 trim     that block is durable, and the head forgets what went into it
+ *
+ * Refs and pair ids in entries are WAL ids (wal-ids.ts).
  */
 import { bufferLength, putBytes, putU8, putVarint, reserve, setBufferLength } from "./buffer";
-import { CLOSED_BYTES, minClosedTime, restoreClosed } from "./closed-chunks";
-import { closeBefore, ENTRY_CUT, ENTRY_TRIM, trimAll } from "./head-cut";
-import { CHUNK_SAMPLES, dropSeries, ENTRY_REMOVE, noteTimes, putSeriesHead } from "./head";
-import { addPosting, definePair, ENTRY_PAIR, ENTRY_SERIES, logPair, pairEnd, pairExists, PAIRS_MAX } from "./label-index";
+import { CLOSED_BYTES, maxClosedTime, minClosedTime, restoreClosed } from "./closed-chunks";
+import { ENTRY_CUT, ENTRY_TRIM, replayCut, trimAll } from "./head-cut";
+import { CHUNK_SAMPLES, ENTRY_REMOVE, noteTimes } from "./head";
+import { createFromPairs, dropSeries, putSeriesHead } from "./head-series";
+import { definePair, ENTRY_PAIR, ENTRY_SERIES, logPair, pairEnd, pairExists, pairWalId } from "./label-index";
 import { allocArea, releaseArea } from "./memory";
 import { lateCount, lateSamples, lateIsWhole, OOO_SAMPLE, restoreLate } from "./out-of-order";
 import * as R from "./reader";
 import { Reader } from "./reader";
 import * as S from "./series";
+import { findByWalId, PAIRS, SERIES, WAL_IDS_MAX } from "./wal-ids";
 import { openChunkBytes, openChunkIsWhole, releaseOpenChunk, sealOpenChunk } from "./xor-append";
 
 const ENTRY_STATE: u32 = 3;
@@ -47,12 +51,12 @@ export function replayEntries(at: usize, length: usize): i32 {
 }
 
 function readPair(reader: Reader): bool {
-  const pairId = R.readVarint(reader);
+  const walId = R.readVarint(reader);
   const nameLength = R.readSlice(reader);
   const name = R.sliceAddress;
   const valueLength = R.readSlice(reader);
-  if (R.failed(reader) || pairId >= PAIRS_MAX) return false;
-  return definePair(<u32>pairId, name, nameLength, R.sliceAddress, valueLength);
+  if (R.failed(reader) || walId >= WAL_IDS_MAX) return false;
+  return definePair(walId, name, nameLength, R.sliceAddress, valueLength);
 }
 
 const MALFORMED: i64 = -1;
@@ -64,38 +68,34 @@ const NOT_YET: i64 = -2;
  * state that a checkpoint writes, and behind them the state of this series; until then it is passed over.
  */
 function readSeries(reader: Reader): i64 {
-  const wideRef = R.readVarint(reader);
+  const walId = R.readVarint(reader);
   const id = R.readFixed(reader, 16);
   const pairCount = <u32>R.readVarint(reader);
-  if (R.failed(reader) || wideRef >= S.REFS_MAX || pairCount > 0xffff || <usize>pairCount > R.left(reader)) {
+  if (R.failed(reader) || walId >= WAL_IDS_MAX || pairCount > 0xffff || <usize>pairCount > R.left(reader)) {
     return MALFORMED;
   }
-  const ref = <u32>wideRef;
+  const known = walId < S.nextSeriesWalId() ? findByWalId(SERIES, walId) : -1;
   const pairs = allocArea(<usize>pairCount << 2);
   let defined = true;
   for (let i: u32 = 0; i < pairCount; i++) {
-    const pair = R.readVarint(reader);
+    const pair = findByWalId(PAIRS, R.readVarint(reader));
     store<u32>(pairs + (<usize>i << 2), <u32>pair);
-    if (pair >= PAIRS_MAX || !pairExists(<u32>pair)) defined = false;
+    if (pair < 0) defined = false;
   }
   const broken = R.failed(reader);
-  if (broken || !defined || S.tryRecord(ref) != 0) {
+  if (broken || !defined || known >= 0) {
     releaseArea(pairs, <usize>pairCount << 2);
-    return broken ? MALFORMED : defined ? ref : NOT_YET;
+    return broken ? MALFORMED : defined ? <i64>known : NOT_YET;
   }
-  const record = S.createSeriesAt(ref, load<u64>(id), load<u64>(id, 8));
-  store<u32>(record, <u32>pairs, S.PAIRS);
-  store<u16>(record, <u16>pairCount, S.PAIR_COUNT);
-  for (let i: u32 = 0; i < pairCount; i++) addPosting(load<u32>(pairs + (<usize>i << 2)), ref);
-  return ref;
+  return createFromPairs(walId, load<u64>(id), load<u64>(id, 8), pairs, pairCount);
 }
 
 /** Entry: u8 ENTRY_REMOVE, varint ref. A ref that is not there is fine: its definition was in a deleted segment. */
 function readRemoval(reader: Reader): bool {
-  const ref = R.readVarint(reader);
-  if (R.failed(reader) || ref >= S.REFS_MAX) return false;
-  const record = S.tryRecord(<u32>ref);
-  if (record != 0) dropSeries(record, <u32>ref);
+  const walId = R.readVarint(reader);
+  if (R.failed(reader) || walId >= WAL_IDS_MAX) return false;
+  const ref = findByWalId(SERIES, walId);
+  if (ref >= 0) dropSeries(S.recordOf(ref), ref);
   return true;
 }
 
@@ -103,18 +103,21 @@ function readCut(reader: Reader): bool {
   const before = R.readFixed(reader, 8);
   const from = R.readVarint(reader);
   const to = R.readVarint(reader);
-  if (R.failed(reader) || from > to || to > S.REFS_MAX) return false;
-  closeBefore(load<i64>(before), <u32>from, <u32>to);
+  if (R.failed(reader) || from > to || to > WAL_IDS_MAX) return false;
+  replayCut(load<i64>(before), from, to);
   return true;
 }
 
 // ------------------------------------------------------------------------------------------------- state
 
-/** Writes pairs from `from` on into `log` until it holds `bytesMax`; returns where to go on (pairEnd() when done). */
-export function exportPairs(log: usize, from: u32, bytesMax: usize): u32 {
+/**
+ * Writes pairs from `from` on into `log` until it holds `bytesMax`; returns where to go on (pairEnd() when done).
+ * `dense`: under their ids in memory, as `collectCut` gives them, instead of their WAL ids.
+ */
+export function exportPairs(log: usize, from: u32, bytesMax: usize, dense: bool): u32 {
   const end = pairEnd();
   while (from < end && bufferLength(log) < bytesMax) {
-    if (pairExists(from)) logPair(log, from);
+    if (pairExists(from)) logPair(log, from, dense ? <u64>from : pairWalId(from));
     from++;
   }
   return from;
@@ -125,15 +128,15 @@ export function exportSeries(log: usize, from: u32, bytesMax: usize): u32 {
   const end = S.seriesEnd();
   from = S.nextLive(from, end);
   while (from < end && bufferLength(log) < bytesMax) {
-    putState(log, S.recordOf(from), from);
+    putState(log, S.recordOf(from));
     from = S.nextLive(from + 1, end);
   }
   return from;
 }
 
-function putState(log: usize, record: usize, ref: u32): void {
+function putState(log: usize, record: usize): void {
   putU8(log, ENTRY_STATE);
-  putSeriesHead(log, record, ref);
+  putSeriesHead(log, record);
   const closed: u32 = load<u32>(record, S.CLOSED_COUNT);
   putVarint(log, closed);
   putBytes(log, load<u32>(record, S.CLOSED), <usize>closed * CLOSED_BYTES);
@@ -178,7 +181,10 @@ function readSeriesState(reader: Reader): bool {
   let first = minClosedTime(record, i64.MAX_VALUE);
   if (samples != 0) first = min<i64>(first, load<i64>(record, S.OPEN_MIN_TIME));
   if (late != 0) first = min<i64>(first, load<i64>(lateAt));
-  noteTimes(load<i64>(record, S.LAST_TIME), first);
+  // A series may have nothing but out-of-order samples.
+  let newest = maxClosedTime(record, load<i64>(record, S.LAST_TIME));
+  if (late != 0) newest = max<i64>(newest, load<i64>(lateAt + <usize>(late - 1) * OOO_SAMPLE));
+  noteTimes(newest, first);
   return true;
 }
 

@@ -11,6 +11,7 @@
  *                                16 i64 newest time accepted
  *                                24 + 16*reason: u32 samples refused, u32 first series index, i64 first time
  *                                88 i64 oldest  96 i64 newest of the accepted ones before the time of `tellBefore`
+ *                                104 u32 not 0: memory ran short and part of the batch was left out
  *
  * What becomes of a sample of a known series (as in Prometheus):
  *
@@ -21,17 +22,18 @@
  *
  * In-order floor: the newest time of the head less half the chunk range.
  */
-import { bufferAddress, bufferLength, newBuffer, putBytes, putU32, putU8, putVarint, resetBuffer } from "./buffer";
+import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./buffer";
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
-import { closeChunk, markFiles, minClosedTime, releaseClosed } from "./closed-chunks";
-import { addPosting, ENTRY_SERIES, internPair, purgePostings } from "./label-index";
-import { alloc, allocArea, releaseArea } from "./memory";
-import { CONFLICT, insertLate, lateCount, lateSamples, releaseLate, SAME } from "./out-of-order";
-import * as R from "./reader";
-import { BLOCK, blockRecord, blockRef, blockRow, initBlock, setBlockRecord, warmBlock } from "./row-block";
+import { closeChunk, markFiles, minClosedTime } from "./closed-chunks";
+import { countLabels, createFromLabels } from "./head-series";
+import { purgePostings } from "./label-index";
+import { alloc, hasRoom } from "./memory";
+import { CONFLICT, insertLate, lateCount, lateSamples, SAME } from "./out-of-order";
+import { BLOCK, blockRecord, blockRow, initBlock, setBlockRecord, warmBlock } from "./row-block";
 import * as S from "./series";
+import { findByWalId, SERIES } from "./wal-ids";
 import { beginRows, nextRow, openRows, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
-import { appendSample, findInOpenChunk, openChunk, releaseOpenChunk } from "./xor-append";
+import { appendSample, findInOpenChunk, openChunk } from "./xor-append";
 
 export const ENTRY_REMOVE: u32 = 4;
 
@@ -42,6 +44,7 @@ const REASON_SERIES_LIMIT: u32 = 3;
 const REPORT_BYTES: usize = 120;
 const OLDEST_TOLD: usize = 88;
 const NEWEST_TOLD: usize = 96;
+const FULL: usize = 104;
 
 const NO_TIME: i64 = i64.MIN_VALUE;
 export const CHUNK_SAMPLES: u32 = 120;
@@ -142,6 +145,8 @@ export function appendBatch(
   beginRows();
   let newest = headMaxTime;
   for (let first: u32 = 0; first < seriesCount; first += BLOCK) {
+    if (!hasRoom(0)) count(FULL, 1);
+    if (load<u32>(report, FULL) != 0) break;
     const end = min<u32>(first + BLOCK, seriesCount);
     for (let i = first; i < end; i++) {
       const from = load<u32>(offsets + (<usize>i << 2));
@@ -152,23 +157,21 @@ export function appendBatch(
         putU32(unknown, i);
       } else if (ref < 0) {
         const samples = load<u32>(offsets + (<usize>i << 2), 4) - from;
-        const time = samples == 0 ? 0 : load<i64>(times + (<usize>from << 3));
         const labelsAt = labels + load<u32>(labelOffsets + (<usize>i << 2));
         const labelsEnd = labels + load<u32>(labelOffsets + (<usize>i << 2), 4);
-        ref = meetSeries(i, h1, h2, labelsAt, labelsEnd, seriesMax, samples, time);
+        ref = meetSeries(i, h1, h2, labelsAt, labelsEnd, seriesMax, samples, times + (<usize>from << 3));
       }
-      setBlockRecord(i - first, ref < 0 ? 0 : S.recordOf(ref), ref);
+      setBlockRecord(i - first, ref < 0 ? 0 : S.recordOf(ref));
     }
     warmBlock(end - first);
     for (let i = first; i < end; i++) {
       const record = blockRecord(i - first);
       if (record == 0) continue;
-      const ref = blockRef(i - first);
       const to = load<u32>(offsets + (<usize>i << 2), 4);
       for (let s = load<u32>(offsets + (<usize>i << 2)); s < to; s++) {
         const time = load<i64>(times + (<usize>s << 3));
         const value = load<u64>(values + (<usize>s << 3));
-        if (!appendOne(record, ref, i, time, value)) continue;
+        if (!appendOne(record, i, time, value)) continue;
         newest = max<i64>(newest, time);
         if (time < toldBefore) tell(time);
       }
@@ -188,18 +191,33 @@ function meetSeries(
   labelsEnd: usize,
   seriesMax: u32,
   samples: u32,
-  time: i64,
+  times: usize,
 ): i32 {
   if (labels == labelsEnd) {
     putU32(unknown, index);
     return -1;
   }
-  if (seriesMax != 0 && S.seriesLive() >= seriesMax) {
-    if (samples != 0) refuse(REASON_SERIES_LIMIT, index, time, samples);
+  if (samples == 0) return -1;
+  if (!acceptsAny(times, samples)) {
+    refuse(REASON_TOO_OLD, index, load<i64>(times), samples);
     return -1;
   }
-  count(12, 1);
-  return <i32>createFromLabels(h1, h2, labels, labelsEnd);
+  if (seriesMax != 0 && S.seriesLive() >= seriesMax) {
+    refuse(REASON_SERIES_LIMIT, index, load<i64>(times), samples);
+    return -1;
+  }
+  const ref = createFromLabels(h1, h2, labels, labelsEnd, entries);
+  count(ref < 0 ? FULL : 12, 1);
+  return ref;
+}
+
+/** Whether a new series would store one of the samples. */
+function acceptsAny(times: usize, samples: u32): bool {
+  const floor = max<i64>(NO_TIME + 1, min<i64>(inOrderFloor, lateFloor));
+  for (let i: u32 = 0; i < samples; i++) {
+    if (load<i64>(times + (<usize>i << 3)) >= floor) return true;
+  }
+  return false;
 }
 
 function setFloors(): void {
@@ -223,7 +241,8 @@ function count(field: usize, by: u32): void {
 
 function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32): void {
   const at = report + 24 + (<usize>reason << 4);
-  if (load<u32>(at) == 0) {
+  // New series of a block are judged before the samples of known ones.
+  if (load<u32>(at) == 0 || seriesIndex < load<u32>(at, 4)) {
     store<u32>(at, seriesIndex, 4);
     store<i64>(at, time, 8);
   }
@@ -233,18 +252,18 @@ function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32): void {
 /** Whether the sample was stored now. */
 // @ts-ignore: decorator
 @inline
-function appendOne(record: usize, ref: u32, seriesIndex: u32, time: i64, value: u64): bool {
+function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool {
   const last = load<i64>(record, S.LAST_TIME);
   if (time > last && time >= inOrderFloor) {
-    appendInOrder(record, ref, time, value);
-    putRow(rows, ref, time, value);
+    appendInOrder(record, time, value);
+    putRow(rows, load<u64>(record, S.WAL_ID), time, value);
     count(0, 1);
     return true;
   }
-  return appendLate(record, ref, seriesIndex, time, value, last);
+  return appendLate(record, seriesIndex, time, value, last);
 }
 
-function appendLate(record: usize, ref: u32, seriesIndex: u32, time: i64, value: u64, last: i64): bool {
+function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, last: i64): bool {
   if (time == last) {
     if (load<u64>(record, S.LAST_VALUE) == value) count(4, 1);
     else refuse(REASON_DUPLICATE, seriesIndex, time, 1);
@@ -261,12 +280,12 @@ function appendLate(record: usize, ref: u32, seriesIndex: u32, time: i64, value:
     refuse(merelyLate ? REASON_OUT_OF_ORDER : REASON_TOO_OLD, seriesIndex, time, 1);
     return false;
   }
-  const outcome = insertLate(record, ref, time, value);
+  const outcome = insertLate(record, time, value);
   if (outcome == SAME) count(4, 1);
   else if (outcome == CONFLICT) refuse(REASON_DUPLICATE, seriesIndex, time, 1);
   if (outcome != 0) return false;
   headMinTime = min<i64>(headMinTime, time);
-  putRow(rows, ref, time, value);
+  putRow(rows, load<u64>(record, S.WAL_ID), time, value);
   count(0, 1);
   count(8, 1);
   return true;
@@ -274,10 +293,10 @@ function appendLate(record: usize, ref: u32, seriesIndex: u32, time: i64, value:
 
 // @ts-ignore: decorator
 @inline
-function appendInOrder(record: usize, ref: u32, time: i64, value: u64): void {
+function appendInOrder(record: usize, time: i64, value: u64): void {
   if (load<u32>(record, S.OPEN_CHUNK) != 0) {
     if (<u32>load<u8>(record, S.OPEN_SAMPLES) >= CHUNK_SAMPLES || leavesRange(record, time)) {
-      closeChunk(record, ref, record, 0);
+      closeChunk(record, record, 0);
       openChunk(record, time, value);
     } else {
       appendSample(record, time, value);
@@ -297,54 +316,6 @@ function labelsAreWhole(seriesCount: u32, labels: usize, labelOffsets: usize): b
     if (countLabels(labels + start, labels + end) < 0) return false;
   }
   return true;
-}
-
-/** Labels in canonical label bytes, or -1 if they are malformed. */
-function countLabels(at: usize, end: usize): i32 {
-  const reader = R.open(at, end);
-  let labelCount: i32 = 0;
-  while (!R.atEnd(reader)) {
-    R.readSlice(reader);
-    R.readSlice(reader);
-    labelCount++;
-  }
-  return R.failed(reader) || labelCount > 0xffff ? -1 : labelCount;
-}
-
-/** A series from canonical label bytes that were checked; its ref. */
-function createFromLabels(h1: u64, h2: u64, at: usize, end: usize): u32 {
-  const labelCount = countLabels(at, end);
-  const ref = S.createSeries(h1, h2);
-  const record = S.recordOf(ref);
-  const pairs = allocArea(<usize>labelCount << 2);
-  store<u32>(record, <u32>pairs, S.PAIRS);
-  store<u16>(record, <u16>labelCount, S.PAIR_COUNT);
-  const reader = R.open(at, end);
-  for (let i = 0; i < labelCount; i++) {
-    const nameLength = R.readSlice(reader);
-    const name = R.sliceAddress;
-    const valueLength = R.readSlice(reader);
-    const pair = internPair(name, nameLength, R.sliceAddress, valueLength, entries);
-    store<u32>(pairs + (<usize>i << 2), pair);
-    addPosting(pair, ref);
-  }
-  logSeries(record, ref);
-  return ref;
-}
-
-/** Entry: u8 ENTRY_SERIES, varint ref, 16 bytes SeriesId, varint pair count, varint pair ids. */
-function logSeries(record: usize, ref: u32): void {
-  putU8(entries, ENTRY_SERIES);
-  putSeriesHead(entries, record, ref);
-}
-
-export function putSeriesHead(log: usize, record: usize, ref: u32): void {
-  putVarint(log, ref);
-  putBytes(log, record, 16);
-  const pairCount: u32 = load<u16>(record, S.PAIR_COUNT);
-  const pairs = <usize>load<u32>(record, S.PAIRS);
-  putVarint(log, pairCount);
-  for (let i: u32 = 0; i < pairCount; i++) putVarint(log, load<u32>(pairs + (<usize>i << 2)));
 }
 
 // ------------------------------------------------------------------------------------------------- replay
@@ -371,7 +342,8 @@ export function replayRows(at: usize, length: usize): i32 {
     while (filled < BLOCK) {
       state = nextRow();
       if (state <= 0) break;
-      setBlockRecord(filled, S.tryRecord(rowRef), rowRef);
+      const ref = rowRef < S.nextSeriesWalId() ? findByWalId(SERIES, rowRef) : -1;
+      setBlockRecord(filled, ref < 0 ? 0 : S.recordOf(ref));
       store<i64>(blockRow(filled), rowTime, 8);
       store<u64>(blockRow(filled), rowValue, 16);
       filled++;
@@ -393,19 +365,19 @@ function replayBlock(rowCount: u32): void {
     const time = load<i64>(blockRow(i), 8);
     replayNewest = max<i64>(replayNewest, time);
     if (record == 0) skippedRows++;
-    else replayOne(record, blockRef(i), time, load<u64>(blockRow(i), 16));
+    else replayOne(record, time, load<u64>(blockRow(i), 16));
   }
 }
 
 // @ts-ignore: decorator
 @inline
-function replayOne(record: usize, ref: u32, time: i64, value: u64): void {
+function replayOne(record: usize, time: i64, value: u64): void {
   const last = load<i64>(record, S.LAST_TIME);
   if (time > last && time >= inOrderFloor) {
-    appendInOrder(record, ref, time, value);
+    appendInOrder(record, time, value);
   } else if (time != last) {
     if (time < last && findInOpenChunk(record, time, value) != 0) return;
-    insertLate(record, ref, time, value);
+    insertLate(record, time, value);
     if (time < headMinTime) headMinTime = time;
   }
 }
@@ -429,22 +401,13 @@ export function closeIdleSlice(before: i64, fromRef: u32, toRef: u32): u32 {
   for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
     const record = S.recordOf(ref);
     if (load<u32>(record, S.OPEN_CHUNK) == 0 || load<i64>(record, S.LAST_TIME) >= before) continue;
-    closeChunk(record, ref, record, 0);
+    closeChunk(record, record, 0);
     closed++;
   }
   return closed;
 }
 
 // --------------------------------------------------------------------------------------------- truncation
-
-/** A series and everything it holds goes; its postings stay until `finishTruncate`. */
-export function dropSeries(record: usize, ref: u32): void {
-  if (load<u32>(record, S.OPEN_CHUNK) != 0) releaseOpenChunk(record);
-  releaseClosed(record);
-  releaseLate(record);
-  releaseArea(load<u32>(record, S.PAIRS), <usize>load<u16>(record, S.PAIR_COUNT) << 2);
-  S.removeSeries(ref);
-}
 
 /** Cleans the index after removals and finds the head's new minimum. Marks the head-chunk files still in use. */
 export function finishTruncate(removed: bool, used: usize, firstFile: u32, files: u32): void {

@@ -24,6 +24,7 @@ export {
   initHead,
   maxTime,
   minTime,
+  noteTimes,
   replayRows,
   reportAddress,
   resetOutput,
@@ -35,7 +36,7 @@ export {
   unknownLength,
 } from "./head";
 export { clearHaPairs, forgetHaPairs } from "./ha-pairs";
-export { collect, collectLabels, columnAddress, columnLength, endCollect } from "./head-collect";
+export { beginCollect, collect, collectLabels, columnAddress, columnLength, drainColumns, endCollect } from "./head-collect";
 export { collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
 export { exportPairs, exportSeries, replayEntries } from "./head-entries";
 export {
@@ -51,13 +52,15 @@ export {
   nameCount,
   namePairCount,
   nameRecord,
+  nextPairWalId,
   pairEnd,
   pairLive,
   pairRecord,
   setIndexSeed,
+  skipPairWalIds,
   symbolTableBytes,
 } from "./label-index";
-export { alloc, allocArea, memoryUsed, releaseArea } from "./memory";
+export { alloc, allocArea, memoryUsed, releaseArea, setSoftLimit } from "./memory";
 export { powersOfTen } from "./number-text";
 export { headsArea, pointsArea, writePoints } from "./points-json";
 export { appendFrame, appendFrameGuardsIntact } from "./push-frame-decode";
@@ -77,7 +80,7 @@ export {
   intakeOutput,
   intakeStart,
 } from "./remote-write";
-export { countActive, countChunks, listActive, seriesEnd, seriesLive } from "./series";
+export { countActive, countChunks, listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
 export { decodeSeries } from "./series-decode";
 export { snappyDecode } from "./snappy";
 export { runWindow } from "./window";

@@ -2,7 +2,7 @@
  * Label index of one tenant's head: every (name, value) pair is stored once, a series is a list of pair ids,
  * and each pair has its postings: the refs of its series, ascending because refs only grow.
  *
- *     name record (24 bytes)                    pair record (32 bytes, in pages of 1024)
+ *     name record (24 bytes)                    pair record (40 bytes, in pages of 1024)
  *      0  u32 bytes address                      0  u32 name id
  *      4  u32 length                             4  u32 value address (0 = pair removed)
  *      8  u32 first pair + 1 (0 = none)          8  u32 value length
@@ -11,19 +11,22 @@
  *     20  u32 symbol of the current collect     20  u32 next pair of the name + 1 (0 = last)
  *                                               24  u32 hash
  *                                               28  u32 symbol of the current collect + 1
+ *                                               32  u64 WAL id (wal-ids.ts)
  *
  *     name table: u32 name id + 1 by hash        pair table: u32 hash, u32 pair id + 1 by hash
  *
  * A pair is found by the hash of its bytes, so a known pair costs no string. The hash is seeded per head:
- * who sends labels cannot choose collisions. Pair ids are not reused.
+ * who sends labels cannot choose collisions. Ids of pairs and names are not reused within a kernel instance;
+ * a rebuild of the head renumbers them.
  */
 import { alloc, allocArea, releaseArea } from "./memory";
 import { putBytes, putU8, putVarint } from "./buffer";
 import { addRef, dropRemoved } from "./postings";
 import { grownWords } from "./series";
+import { findByWalId, NO_WAL_ID, PAIRS, reindex } from "./wal-ids";
 
 const NAME_BYTES: usize = 24;
-const PAIR_BYTES: usize = 32;
+const PAIR_BYTES: usize = 40;
 const PAGE_LOG2: u32 = 10;
 const PAGE_PAIRS: u32 = 1024;
 
@@ -35,6 +38,7 @@ export const POSTINGS_COUNT: usize = 16;
 const NEXT_PAIR: usize = 20;
 const PAIR_HASH: usize = 24;
 export const PAIR_SYMBOL: usize = 28;
+const PAIR_WAL_ID: usize = 32;
 
 export const NAME_LENGTH: usize = 4;
 const FIRST_PAIR: usize = 8;
@@ -55,6 +59,7 @@ let nameTableCapacity: u32 = 0;
 let pairDirectory: usize = 0;
 let pairDirectoryCapacity: u32 = 0;
 let pairsEnd: u32 = 0;
+let nextWalId: u64 = 0;
 let pairsLive: u32 = 0;
 let pairTable: usize = 0;
 let pairTableCapacity: u32 = 0;
@@ -189,7 +194,7 @@ export function findPair(nameId: u32, at: usize, length: usize): i32 {
 }
 
 /**
- * The pair of a name and a value, made if it is new; a new one is also written to `log` (0 = no log).
+ * The pair of a name and a value, made if it is new; a new one is also written to `log`.
  * Entry: u8 ENTRY_PAIR, varint id, varint length, name, varint length, value.
  */
 export function internPair(
@@ -204,84 +209,89 @@ export function internPair(
   const nameId = nameFound >= 0 ? <u32>nameFound : addName(nameAt, nameLength, nameHash);
   const hash = pairHash(nameHash, valueAt, valueLength);
   const pairFound = findPairHashed(nameId, valueAt, valueLength, hash);
-  if (pairFound >= 0) return <u32>pairFound;
-  const pairId = pairsEnd;
-  addPair(pairId, nameId, valueAt, valueLength, hash);
-  if (log != 0) logPair(log, pairId);
+  if (pairFound >= 0) {
+    // A replay may have dropped a pair that never got a series.
+    if (load<u32>(pairRecord(pairFound), POSTINGS_COUNT) == 0) logPair(log, pairFound, pairWalId(pairFound));
+    return <u32>pairFound;
+  }
+  const walId = nextWalId;
+  const pairId = addPair(walId, nameId, valueAt, valueLength, hash);
+  logPair(log, pairId, walId);
   return pairId;
 }
 
-/** 4 GiB hold fewer. Only damaged log entries ask for more. */
-export const PAIRS_MAX: u64 = 1 << 27;
+/** At most how many bytes the tables grow by for `count` new names and pairs. */
+export function indexGrowth(count: u32): u64 {
+  const ofPairs: u64 = (pairsLive + count) * 4 > pairTableCapacity * 3 ? <u64>pairTableCapacity << 4 : 0;
+  // Per name 32 bytes of the records' area and two table slots, doubled.
+  return ofPairs + (namesCount + count > namesCapacity ? <u64>namesCapacity * 80 : 0);
+}
 
 /**
- * Replay: the pair under the id it had. Defining the same pair twice is fine. When the head cleaned its index and the
- * pair came back under another id, the new one takes the place of the old one, which has no live series any more;
- * if it has, the log is not one of ours: false.
+ * Replay: defines a pair; defining it twice is fine. A pair that the head dropped can come back under another WAL id.
+ * Returns false if it still has series then, which no valid WAL says.
  */
 export function definePair(
-  pairId: u32,
+  walId: u64,
   nameAt: usize,
   nameLength: usize,
   valueAt: usize,
   valueLength: usize,
 ): bool {
-  if (pairExists(pairId)) return true;
-  if (pairId < pairsEnd && wasReplaced(pairId)) return false;
   const nameHash = <u32>hashBytes(nameAt, nameLength, seed);
   const nameFound = findNameHashed(nameAt, nameLength, nameHash);
   const nameId = nameFound >= 0 ? <u32>nameFound : addName(nameAt, nameLength, nameHash);
   const hash = pairHash(nameHash, valueAt, valueLength);
-  const old = findPairHashed(nameId, valueAt, valueLength, hash);
-  if (old < 0) addPair(pairId, nameId, valueAt, valueLength, hash);
-  else if (!replacePair(<u32>old, pairId, nameId, valueAt, valueLength, hash)) return false;
-  return true;
-}
-
-const REPLACED: u32 = 0xffffffff;
-
-/** Still linked in its name's list, so that the record cannot be used anew. */
-function wasReplaced(pairId: u32): bool {
-  const page = load<u32>(pairDirectory + (<usize>(pairId >> PAGE_LOG2) << 2));
-  return page != 0 && load<u32>(pairRecord(pairId), PAIR_SYMBOL) == REPLACED;
-}
-
-function replacePair(
-  oldId: u32,
-  pairId: u32,
-  nameId: u32,
-  valueAt: usize,
-  valueLength: usize,
-  hash: u32,
-): bool {
-  const old = pairRecord(oldId);
-  dropRemoved(old + POSTINGS);
-  if (load<u32>(old, POSTINGS_COUNT) != 0) return false;
-  const slot = hash & (pairTableCapacity - 1);
-  let entry = pairTable + (<usize>slot << 3);
-  for (let at = slot; load<u32>(entry, 4) != oldId + 1; ) {
-    at = (at + 1) & (pairTableCapacity - 1);
-    entry = pairTable + (<usize>at << 3);
+  const known = findPairHashed(nameId, valueAt, valueLength, hash);
+  const holder = walId < nextWalId ? findByWalId(PAIRS, walId) : -1;
+  if (holder >= 0) {
+    if (holder == known || hasSeries(holder)) return true;
+    // A tenant that was empty at a restart begins its ids again in the same WAL.
+    store<u64>(pairRecord(holder), NO_WAL_ID, PAIR_WAL_ID);
   }
-  // The old one stays in its name's list, without a value, until the next purge.
-  dropPair(nameRecord(nameId), old);
-  store<u32>(old, REPLACED, PAIR_SYMBOL);
-  putPair(pairId, nameId, valueAt, valueLength, hash);
-  store<u32>(entry, pairId + 1, 4);
+  if (known < 0) {
+    addPair(walId, nameId, valueAt, valueLength, hash);
+    return true;
+  }
+  if (hasSeries(known)) return false;
+  store<u64>(pairRecord(known), walId, PAIR_WAL_ID);
+  skipPairWalIds(walId + 1);
+  reindex(PAIRS, known);
   return true;
 }
 
-export function pairExists(pairId: u32): bool {
-  if (pairId >= pairsEnd) return false;
-  const page = load<u32>(pairDirectory + (<usize>(pairId >> PAGE_LOG2) << 2));
-  return page != 0 && load<u32>(pairRecord(pairId), PAIR_VALUE) != 0;
+function hasSeries(pairId: u32): bool {
+  const pair = pairRecord(pairId);
+  dropRemoved(pair + POSTINGS);
+  return load<u32>(pair, POSTINGS_COUNT) != 0;
 }
 
-export function logPair(log: usize, pairId: u32): void {
+// @ts-ignore: decorator
+@inline
+export function pairExists(pairId: u32): bool {
+  return pairId < pairsEnd && load<u32>(pairRecord(pairId), PAIR_VALUE) != 0;
+}
+
+// @ts-ignore: decorator
+@inline
+export function pairWalId(pairId: u32): u64 {
+  return pairExists(pairId) ? load<u64>(pairRecord(pairId), PAIR_WAL_ID) : NO_WAL_ID;
+}
+
+export function nextPairWalId(): u64 {
+  return nextWalId;
+}
+
+export function skipPairWalIds(next: u64): void {
+  nextWalId = max<u64>(nextWalId, next);
+}
+
+/** Writes the entry of a pair under the id `loggedId`. */
+export function logPair(log: usize, pairId: u32, loggedId: u64): void {
   const pair = pairRecord(pairId);
   const name = nameRecord(load<u32>(pair, PAIR_NAME));
   putU8(log, ENTRY_PAIR);
-  putVarint(log, pairId);
+  putVarint(log, loggedId);
   putVarint(log, load<u32>(name, NAME_LENGTH));
   putBytes(log, load<u32>(name), load<u32>(name, NAME_LENGTH));
   putVarint(log, load<u32>(pair, PAIR_VALUE_LENGTH));
@@ -326,10 +336,14 @@ function putNameSlot(nameId: u32, hash: u32): void {
   store<u32>(nameTable + (<usize>slot << 2), nameId + 1);
 }
 
-function addPair(pairId: u32, nameId: u32, valueAt: usize, valueLength: usize, hash: u32): void {
+function addPair(walId: u64, nameId: u32, valueAt: usize, valueLength: usize, hash: u32): u32 {
+  const pairId = pairsEnd++;
   putPair(pairId, nameId, valueAt, valueLength, hash);
+  store<u64>(pairRecord(pairId), walId, PAIR_WAL_ID);
+  skipPairWalIds(walId + 1);
   if (pairsLive * 4 > pairTableCapacity * 3) growPairTable();
   else putPairSlot(pairId, hash);
+  return pairId;
 }
 
 /** The pair's record and its place in the name's list. */
@@ -343,7 +357,6 @@ function putPair(pairId: u32, nameId: u32, valueAt: usize, valueLength: usize, h
   }
   const slot = pairDirectory + (<usize>pageIndex << 2);
   if (load<u32>(slot) == 0) store<u32>(slot, <u32>alloc(<usize>PAGE_PAIRS * PAIR_BYTES));
-  if (pairId >= pairsEnd) pairsEnd = pairId + 1;
   const bytes = allocArea(valueLength + 1);
   memory.copy(bytes, valueAt, valueLength);
   symbolBytes += valueLength;
@@ -404,8 +417,7 @@ export function purgePostings(): void {
       dropRemoved(pair + POSTINGS);
       if (load<u32>(pair, POSTINGS_COUNT) == 0) {
         store<u32>(link, next);
-        if (load<u32>(pair, PAIR_VALUE) != 0) dropPair(name, pair);
-        store<u32>(pair, 0, PAIR_SYMBOL);
+        dropPair(name, pair);
         removed = true;
       } else {
         link = pair + NEXT_PAIR;
@@ -425,23 +437,14 @@ function dropPair(name: usize, pair: usize): void {
   pairsLive--;
 }
 
-/** Pairs of a name, newest first: for the host, (u32 pair id, u32 value address, u32 length, u32 postings) each. */
-export function listPairs(nameId: u32, out: usize): u32 {
-  let count: u32 = 0;
-  let idPlusOne = load<u32>(nameRecord(nameId), FIRST_PAIR);
-  while (idPlusOne != 0) {
-    const pair = pairRecord(idPlusOne - 1);
-    if (load<u32>(pair, PAIR_VALUE) != 0) {
-      store<u32>(out, idPlusOne - 1);
-      store<u32>(out, load<u32>(pair, PAIR_VALUE), 4);
-      store<u32>(out, load<u32>(pair, PAIR_VALUE_LENGTH), 8);
-      store<u32>(out, load<u32>(pair, POSTINGS_COUNT), 12);
-      out += 16;
-      count++;
-    }
-    idPlusOne = load<u32>(pair, NEXT_PAIR);
+/** Writes `count` ids (u32) of a name's pairs, newest first, that follow the pair `after` (-1: from the start). */
+export function listPairs(nameId: u32, after: i32, count: u32, out: usize): void {
+  let link = after < 0 ? nameRecord(nameId) + FIRST_PAIR : pairRecord(after) + NEXT_PAIR;
+  for (let i: u32 = 0; i < count; i++) {
+    const pairId = load<u32>(link) - 1;
+    store<u32>(out + (<usize>i << 2), pairId);
+    link = pairRecord(pairId) + NEXT_PAIR;
   }
-  return count;
 }
 
 export function namePairCount(nameId: u32): u32 {

@@ -21,16 +21,17 @@ let freeAreas: usize = 0;
 export function alloc(size: usize): usize {
   if (top == 0) top = (__heap_base + 15) & ~15;
   const at = top;
-  const end = at + ((size + 15) & ~15);
-  if (end < at) unreachable();
-  const have = <usize>memory.size() * PAGE_BYTES;
+  // In 64 bits: the size of a memory of 4 GiB is 0 in 32.
+  const end = <u64>at + ((<u64>size + 15) & ~15);
+  if (end > u32.MAX_VALUE) unreachable();
+  const have = <u64>memory.size() * PAGE_BYTES;
   if (end > have) {
     const missing = <i32>((end - have + PAGE_BYTES - 1) / PAGE_BYTES);
     // An eighth on top keeps the number of grow calls (and of view refreshes in the host) logarithmic.
     const wanted = missing + memory.size() / 8;
     if (memory.grow(wanted) < 0 && memory.grow(missing) < 0) unreachable();
   }
-  top = end;
+  top = <usize>end;
   return at;
 }
 
@@ -61,7 +62,20 @@ export function releaseArea(at: usize, size: usize): void {
   store<usize>(slot, at);
 }
 
-/** Bytes in use, for metrics. */
+let softLimit: u64 = u32.MAX_VALUE;
+
+export function setSoftLimit(bytes: u32): void {
+  softLimit = bytes;
+}
+
+/** Whether `size` more bytes stay under the soft limit. `alloc` itself ignores that limit. */
+// @ts-ignore: decorator
+@inline
+export function hasRoom(size: u64): bool {
+  return <u64>top + size <= softLimit;
+}
+
+/** Bytes handed out so far, free areas included. */
 export function memoryUsed(): usize {
   return top;
 }

@@ -35,8 +35,8 @@ export function lateSamples(record: usize): usize {
 }
 
 /** STORED, SAME (time and value are there) or CONFLICT (the time is there with another value). */
-export function insertLate(record: usize, ref: u32, time: i64, value: u64): u32 {
-  if (lateCount(record) == FULL) closeEarliest(record, ref, FULL);
+export function insertLate(record: usize, time: i64, value: u64): u32 {
+  if (lateCount(record) == FULL) closeEarliest(record, FULL);
   const buffer = roomForOne(record);
   const samples = buffer + OOO_HEADER;
   const count: u32 = load<u8>(buffer);
@@ -77,22 +77,22 @@ function roomForOne(record: usize): usize {
 }
 
 /** Encodes the samples before `before` as out-of-order chunks, one for each block range, and forgets them here. */
-export function closeLateBefore(record: usize, ref: u32, before: i64): void {
+export function closeLateBefore(record: usize, before: i64): void {
   const count = lateCount(record);
   const samples = lateSamples(record);
   let early: u32 = 0;
   while (early < count && load<i64>(samples + <usize>early * OOO_SAMPLE) < before) early++;
-  closeEarliest(record, ref, early);
+  closeEarliest(record, early);
 }
 
-function closeEarliest(record: usize, ref: u32, count: u32): void {
+function closeEarliest(record: usize, count: u32): void {
   if (count == 0) return;
   if (scratch == 0) scratch = alloc(S.RECORD_BYTES);
   const samples = lateSamples(record);
   for (let i: u32 = 0; i < count; i++) {
     const time = load<i64>(samples + <usize>i * OOO_SAMPLE);
     const value = load<u64>(samples + <usize>i * OOO_SAMPLE, 8);
-    if (i != 0 && leavesRange(scratch, time)) closeChunk(record, ref, scratch, OUT_OF_ORDER_CHUNK);
+    if (i != 0 && leavesRange(scratch, time)) closeChunk(record, scratch, OUT_OF_ORDER_CHUNK);
     if (i == 0 || load<u32>(scratch, S.OPEN_CHUNK) == 0) {
       memory.fill(scratch, 0, S.RECORD_BYTES);
       openChunk(scratch, time, value);
@@ -102,7 +102,7 @@ function closeEarliest(record: usize, ref: u32, count: u32): void {
     store<i64>(scratch, time, S.LAST_TIME);
     store<u64>(scratch, value, S.LAST_VALUE);
   }
-  closeChunk(record, ref, scratch, OUT_OF_ORDER_CHUNK);
+  closeChunk(record, scratch, OUT_OF_ORDER_CHUNK);
   dropEarliest(record, count);
 }
 

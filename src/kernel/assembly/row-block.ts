@@ -4,10 +4,10 @@
  * overlap, while between two appends the processor would wait for each (measured: a replay 1.7 times as fast).
  */
 import { alloc } from "./memory";
-import { OPEN_BITS, OPEN_CHUNK } from "./series";
+import { OPEN_BITS, OPEN_CHUNK, WAL_ID } from "./series";
 
 export const BLOCK: u32 = 64;
-/** Per row of the block: 0 u32 record, 4 u32 ref, 8 i64 time, 16 u64 value. */
+/** Per row of the block: 0 u32 record, 8 i64 time, 16 u64 value. */
 const BLOCK_ROW_BYTES: usize = 24;
 let block: usize = 0;
 /** Keeps the touching loads from being optimised away. */
@@ -25,22 +25,14 @@ export function blockRow(index: u32): usize {
 
 // @ts-ignore: decorator
 @inline
-export function setBlockRecord(index: u32, record: usize, ref: u32): void {
-  const row = blockRow(index);
-  store<u32>(row, <u32>record);
-  store<u32>(row, ref, 4);
+export function setBlockRecord(index: u32, record: usize): void {
+  store<u32>(blockRow(index), <u32>record);
 }
 
 // @ts-ignore: decorator
 @inline
 export function blockRecord(index: u32): usize {
   return <usize>load<u32>(blockRow(index));
-}
-
-// @ts-ignore: decorator
-@inline
-export function blockRef(index: u32): u32 {
-  return load<u32>(blockRow(index), 4);
 }
 
 /** Touches the ends of the open chunks. */
@@ -50,7 +42,7 @@ export function warmBlock(rowCount: u32): void {
     const record = blockRecord(i);
     if (record == 0) continue;
     const chunk = <usize>load<u32>(record, OPEN_CHUNK);
-    sum += load<u8>(chunk + (<usize>load<u16>(record, OPEN_BITS) >> 3));
+    sum += load<u8>(chunk + (<usize>load<u16>(record, OPEN_BITS) >> 3)) + load<u32>(record, WAL_ID);
   }
   touched = sum;
 }

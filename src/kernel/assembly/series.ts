@@ -1,10 +1,10 @@
 /**
  * Series of one tenant's head: records in pages, found by SeriesId through an open-addressing table.
  *
- *     ref  ──► page directory[ref >> 10] ──► page + (ref & 1023) * 80
+ *     ref  ──► page directory[ref >> 10] ──► page + (ref & 1023) * 88
  *     id   ──► table slot (u32 fingerprint = low half of h1, u32 ref + 1; 0 = empty)
  *
- *     series record (80 bytes, little-endian)
+ *     series record (88 bytes, little-endian)
  *      0  u64 SeriesId h1            40  u32 open chunk address (0 = none)
  *      8  u64 SeriesId h2            44  u16 bits written in the open chunk, beyond its 2-byte header
  *     16  i64 last in-order time     46  u8  samples in the open chunk
@@ -18,16 +18,17 @@
  *                                    66  u16 -
  *                                    68  u32 closed chunk records address
  *                                    72  u32 out-of-order buffer address (0 = none)
- *                                    76  u32 closed chunk count
+ *     80  u64 WAL id (wal-ids.ts)    76  u32 closed chunk count
  *
- * Refs are never reused in the life of a head; a page whose series are all gone is given back.
+ * Refs are not reused within a kernel instance (a rebuild of the head renumbers them); a page whose series are all gone is given back.
  */
 import { alloc, allocArea, releaseArea } from "./memory";
+import { NO_WAL_ID } from "./wal-ids";
 
-export const RECORD_BYTES: usize = 80;
+export const RECORD_BYTES: usize = 88;
 const PAGE_SERIES_LOG2: u32 = 10;
 const PAGE_SERIES: u32 = 1024;
-const PAGE_BYTES: usize = 81920;
+const PAGE_BYTES: usize = 90112;
 
 export const ID_HIGH: usize = 8;
 export const LAST_TIME: usize = 16;
@@ -47,9 +48,7 @@ export const PAIR_COUNT: usize = 64;
 export const CLOSED: usize = 68;
 export const OUT_OF_ORDER: usize = 72;
 export const CLOSED_COUNT: usize = 76;
-
-/** `findSeries` answers with an i32. Only damaged log entries ask for more. */
-export const REFS_MAX: u32 = 0x7fffffff;
+export const WAL_ID: usize = 80;
 
 export const FLAG_LIVE: u32 = 1;
 export const FLAG_HAS_SAMPLES: u32 = 2;
@@ -60,6 +59,7 @@ let directoryCapacity: u32 = 0;
 /** Per page: live series in it. */
 let pageLive: usize = 0;
 let nextRef: u32 = 0;
+let nextWalId: u64 = 0;
 let liveCount: u32 = 0;
 
 let table: usize = 0;
@@ -81,6 +81,21 @@ export function tryRecord(ref: u32): usize {
   if (page == 0) return 0;
   const record = page + <usize>(ref & (PAGE_SERIES - 1)) * RECORD_BYTES;
   return load<u8>(record, FLAGS) & FLAG_LIVE ? record : 0;
+}
+
+// @ts-ignore: decorator
+@inline
+export function seriesWalId(ref: u32): u64 {
+  const record = tryRecord(ref);
+  return record == 0 ? NO_WAL_ID : load<u64>(record, WAL_ID);
+}
+
+export function nextSeriesWalId(): u64 {
+  return nextWalId;
+}
+
+export function skipSeriesWalIds(next: u64): void {
+  nextWalId = max<u64>(nextWalId, next);
 }
 
 /** The least live ref from `ref` on, or `end`: pages that are gone cost one step each. */
@@ -144,14 +159,8 @@ function findInTable(h1: u64, h2: u64): i32 {
 }
 
 /** A new series under the next ref. The caller has checked that the id is not there. */
-export function createSeries(h1: u64, h2: u64): u32 {
+export function createSeries(walId: u64, h1: u64, h2: u64): u32 {
   const ref = nextRef;
-  createSeriesAt(ref, h1, h2);
-  return ref;
-}
-
-/** As createSeries with a given ref (replay). `ref` must not be live. */
-export function createSeriesAt(ref: u32, h1: u64, h2: u64): usize {
   const pageIndex = ref >> PAGE_SERIES_LOG2;
   if (pageIndex >= directoryCapacity) growDirectory(pageIndex + 1);
   const slot = directory + (<usize>pageIndex << 2);
@@ -168,10 +177,12 @@ export function createSeriesAt(ref: u32, h1: u64, h2: u64): usize {
   store<u64>(record, h2, ID_HIGH);
   store<i64>(record, i64.MIN_VALUE, LAST_TIME);
   store<u8>(record, <u8>FLAG_LIVE, FLAGS);
-  if (ref >= nextRef) nextRef = ref + 1;
+  store<u64>(record, walId, WAL_ID);
+  skipSeriesWalIds(walId + 1);
+  nextRef++;
   liveCount++;
   insertId(h1, ref);
-  return record;
+  return ref;
 }
 
 let freePages: usize = 0;
@@ -206,6 +217,11 @@ export function grownWords(old: usize, oldCapacity: u32, capacity: u32): usize {
     releaseArea(old, oldBytes);
   }
   return area;
+}
+
+/** Bytes by which the next series grows the id table. */
+export function tableGrowth(): u64 {
+  return (tableUsed + 1) * 4 > tableCapacity * 3 ? <u64>tableCapacity << 4 : 0;
 }
 
 function insertId(h1: u64, ref: u32): void {
@@ -289,11 +305,11 @@ export function countActive(since: i64): u32 {
   return active;
 }
 
-/** Refs of the series that `countActive` counts, ascending, u32. */
-export function listActive(since: i64, out: usize): u32 {
+/** Refs in [fromRef, toRef) of the series that `countActive` counts, ascending, u32. */
+export function listActive(since: i64, fromRef: u32, toRef: u32, out: usize): u32 {
   let active: u32 = 0;
-  const end = seriesEnd();
-  for (let ref = nextLive(0, end); ref < end; ref = nextLive(ref + 1, end)) {
+  const end = min<u32>(toRef, seriesEnd());
+  for (let ref = nextLive(fromRef, end); ref < end; ref = nextLive(ref + 1, end)) {
     if (load<i64>(recordOf(ref), LAST_TIME) < since) continue;
     store<u32>(out + (<usize>active << 2), ref);
     active++;

@@ -10,6 +10,7 @@
  *                  32 + n (1-8) the n highest bytes of the IEEE 754 bits, the rest is zero
  *                  48     Prometheus' staleness marker
  *
+ * A ref here is the WAL id of a series (wal-ids.ts).
  * Before the first row of a record, ref is -1 and time is 0. Every value survives bit for bit: an integer form is
  * used only where it gives the same bits back.
  */
@@ -22,15 +23,15 @@ const NEXT_REF: u32 = 128;
 /** Control byte, ref and time varints, eight bytes of value and the slack of an 8-byte store. */
 const ROW_BYTES_MAX: usize = 40;
 
-let previousRef: u32 = 0xffffffff;
+let previousRef: u64 = u64.MAX_VALUE;
 let previousTime: i64 = 0;
 
 export function beginRows(): void {
-  previousRef = 0xffffffff;
+  previousRef = u64.MAX_VALUE;
   previousTime = 0;
 }
 
-export function putRow(log: usize, ref: u32, time: i64, value: u64): void {
+export function putRow(log: usize, ref: u64, time: i64, value: u64): void {
   const start = reserve(log, ROW_BYTES_MAX);
   let at = start + 1;
   let control: u32 = 0;
@@ -100,14 +101,14 @@ function putInteger(at: usize, value: u64): u32 {
 let readAt: usize = 0;
 let readEnd: usize = 0;
 /** The row that `nextRow` read. */
-export let rowRef: u32 = 0;
+export let rowRef: u64 = 0;
 export let rowTime: i64 = 0;
 export let rowValue: u64 = 0;
 
 export function openRows(at: usize, length: usize): void {
   readAt = at;
   readEnd = at + length;
-  rowRef = 0xffffffff;
+  rowRef = u64.MAX_VALUE;
   rowTime = 0;
 }
 
@@ -118,7 +119,7 @@ export function nextRow(): i32 {
   if (control & NEXT_REF) {
     rowRef++;
   } else {
-    rowRef = <u32>(<i64>rowRef + 1 + readZigzag());
+    rowRef = <u64>(<i64>rowRef + 1 + readZigzag());
   }
   if ((control & SAME_TIME) == 0) rowTime += readZigzag();
   return readValue(control & 63) ? 1 : -1;

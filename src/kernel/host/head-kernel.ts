@@ -6,6 +6,7 @@ import {
   INT64_MIN,
   KEEP_BYTES,
   toInt64,
+  toUint32,
 } from "./head-memory.ts";
 import { HeadReader, type ReaderExports } from "./head-reader.ts";
 import { instantiateKernel } from "./module.ts";
@@ -55,13 +56,20 @@ interface HeadExports {
   trimSlice(fromRef: number, toRef: number): number;
   finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
   closeIdleSlice(before: bigint, fromRef: number, toRef: number): number;
-  exportPairs(log: number, from: number, bytesMax: number): number;
+  exportPairs(log: number, from: number, bytesMax: number, dense: number): number;
   exportSeries(log: number, from: number, bytesMax: number): number;
   pairEnd(): number;
   pairLive(): number;
   seriesEnd(): number;
   seriesLive(): number;
   symbolTableBytes(): number;
+  memoryUsed(): number;
+  setSoftLimit(bytes: number): void;
+  noteTimes(lastTime: bigint, firstTime: bigint): void;
+  nextSeriesWalId(): bigint;
+  nextPairWalId(): bigint;
+  skipSeriesWalIds(next: bigint): void;
+  skipPairWalIds(next: bigint): void;
 }
 
 /** The shape of rpc/ingester.ts' SeriesBatch. */
@@ -114,6 +122,8 @@ interface CutSlice {
  */
 export interface CutSeries {
   readonly seriesCount: number;
+  /** SeriesIds, four words each. */
+  readonly ids: Uint32Array;
   readonly pairOffsets: Uint32Array;
   readonly pairIds: Uint32Array;
   readonly chunkOffsets: Uint32Array;
@@ -136,6 +146,8 @@ export interface AppendReport {
   readonly duplicateSamples: number;
   readonly outOfOrderSamples: number;
   readonly createdSeries: number;
+  /** Memory ran short and part of the batch was left out: log the rest, then fail the push. */
+  readonly isFull: boolean;
   /** Of the accepted samples before `oldBeforeMs`; undefined if there were none. */
   readonly old: SampleTimes | undefined;
   readonly refused: readonly Refusal[];
@@ -166,7 +178,8 @@ export class HeadKernel {
   readonly #memory = new HeadMemory(this.#kernel);
   readonly #log: number;
 
-  constructor(options: { chunkRangeMs: number; seed: bigint }) {
+  constructor(options: { chunkRangeMs: number; seed: bigint; memoryBytesMax?: number }) {
+    this.#kernel.setSoftLimit(toUint32(options.memoryBytesMax ?? Infinity));
     this.#kernel.initHead(BigInt(options.chunkRangeMs));
     this.#kernel.setIndexSeed(options.seed);
     this.#log = this.#kernel.newBuffer();
@@ -175,6 +188,22 @@ export class HeadKernel {
 
   get memoryBytes(): number {
     return this.#kernel.memory.buffer.byteLength;
+  }
+
+  /** Allocated so far; `memoryBytes` grows ahead of it. */
+  get usedBytes(): number {
+    return this.#kernel.memoryUsed();
+  }
+
+  /** Takes over the newest time of the head that this one replaces: it decides which samples are late. */
+  inheritMaxTime(source: HeadKernel): void {
+    this.#kernel.noteTimes(source.#kernel.maxTime(), INT64_MAX);
+  }
+
+  /** Continues the WAL ids of the head that this one replaces. */
+  inheritWalIds(source: HeadKernel): void {
+    this.#kernel.skipSeriesWalIds(source.#kernel.nextSeriesWalId());
+    this.#kernel.skipPairWalIds(source.#kernel.nextPairWalId());
   }
 
   /** False after a write outside of a buffer: a bug. For the fuzzer. */
@@ -188,7 +217,12 @@ export class HeadKernel {
 
   /** One more than the greatest ref there ever was. */
   get refEnd(): number {
-    return this.#kernel.seriesEnd() >>> 0;
+    return this.#kernel.seriesEnd();
+  }
+
+  /** As `refEnd`, for pair ids. */
+  get pairEnd(): number {
+    return this.#kernel.pairEnd();
   }
 
   get labelPairCount(): number {
@@ -196,7 +230,7 @@ export class HeadKernel {
   }
 
   get symbolTableBytes(): number {
-    return this.#kernel.symbolTableBytes() >>> 0;
+    return this.#kernel.symbolTableBytes();
   }
 
   /** Newest sample time, undefined while nothing was stored. */
@@ -246,7 +280,7 @@ export class HeadKernel {
       valuesAt,
       labels ? labelsAt : 0,
       labels ? labelOffsetsAt : 0,
-      options.seriesMax,
+      toUint32(options.seriesMax),
       BigInt(options.outOfOrderWindowMs),
     );
     return result < 0 ? undefined : this.#report();
@@ -261,7 +295,7 @@ export class HeadKernel {
     this.#beginAppend(options);
     const { seriesMax, outOfOrderWindowMs } = options;
     const lateWindowMs = BigInt(outOfOrderWindowMs);
-    const result = this.#kernel.appendFrame(at, frame.length, seriesMax, lateWindowMs);
+    const result = this.#kernel.appendFrame(at, frame.length, toUint32(seriesMax), lateWindowMs);
     return result < 0 ? undefined : this.#report();
   }
 
@@ -286,6 +320,7 @@ export class HeadKernel {
       duplicateSamples: view.getUint32(at + 4, true),
       outOfOrderSamples: view.getUint32(at + 8, true),
       createdSeries: view.getUint32(at + 12, true),
+      isFull: view.getUint32(at + 104, true) !== 0,
       old: oldTimes(view, at + 88),
       refused: this.#refusals(view, at + 24),
       unknownSeries:
@@ -333,7 +368,7 @@ export class HeadKernel {
 
   /** Rows that replay could not place because no entry had named their series yet, since the last call. */
   takeSkippedRows(): number {
-    return this.#kernel.takeSkippedRows() >>> 0;
+    return this.#kernel.takeSkippedRows();
   }
 
   // ------------------------------------------------------------------------------------------- cut
@@ -346,13 +381,13 @@ export class HeadKernel {
     this.#kernel.resetOutput();
     this.#beginFrames(place);
     const { fromRef, toRef } = slice;
-    const chunkCount = this.#kernel.cutSlice(toInt64(beforeMs), fromRef, toRef) >>> 0;
+    const chunkCount = this.#kernel.cutSlice(toInt64(beforeMs), fromRef, toRef);
     return { chunkCount, entries: this.#entries(), frames: this.frames };
   }
 
   /** The series of [fromRef, toRef) that have marked chunks, and where these lie. */
   collectCut({ fromRef, toRef }: RefSlice): CutSeries {
-    const seriesCount = this.#kernel.collectCut(fromRef, toRef) >>> 0;
+    const seriesCount = this.#kernel.collectCut(fromRef, toRef);
     const column = (index: number): ArrayBuffer => {
       const buffer = this.#kernel.cutColumn(index);
       return this.#memory.copy(
@@ -362,6 +397,7 @@ export class HeadKernel {
     };
     const series = {
       seriesCount,
+      ids: new Uint32Array(column(7)),
       pairOffsets: new Uint32Array(column(0)),
       pairIds: new Uint32Array(column(1)),
       chunkOffsets: new Uint32Array(column(2)),
@@ -397,13 +433,20 @@ export class HeadKernel {
   closeIdleSlice(beforeMs: number, slice: RefSlice, place: FramePlace): number {
     this.#beginFrames(place);
     const before = BigInt(Math.trunc(beforeMs));
-    return this.#kernel.closeIdleSlice(before, slice.fromRef, slice.toRef) >>> 0;
+    return this.#kernel.closeIdleSlice(before, slice.fromRef, slice.toRef);
   }
 
-  /** State entries of label pairs from `from` on, about `bytesMax` of them; `next` is undefined at the end. */
-  exportPairs(from: number, bytesMax: number): { entries: Uint8Array; next: number | undefined } {
+  /**
+   * State entries of label pairs from `from` on, about `bytesMax` of them; `next` is undefined at the end. "dense" ids are those
+   * of `collectCut`.
+   */
+  exportPairs(
+    from: number,
+    bytesMax: number,
+    ids: "wal" | "dense" = "wal",
+  ): { entries: Uint8Array; next: number | undefined } {
     this.#kernel.resetBuffer(this.#log, KEEP_BYTES);
-    const next = this.#kernel.exportPairs(this.#log, from, bytesMax);
+    const next = this.#kernel.exportPairs(this.#log, from, bytesMax, ids === "dense" ? 1 : 0);
     return this.#exported(next >= this.#kernel.pairEnd() ? undefined : next);
   }
 

@@ -28,7 +28,7 @@ export class HeadMemory {
     if (needed > this.#inputBytes || tooLarge) {
       if (this.#inputBytes > 0) this.#kernel.releaseArea(this.#inputAt, this.#inputBytes);
       this.#inputBytes = Math.max(4096, 2 ** Math.ceil(Math.log2(needed)));
-      this.#inputAt = this.#kernel.allocArea(this.#inputBytes) >>> 0;
+      this.#inputAt = this.#kernel.allocArea(this.#inputBytes);
     }
     return this.#inputAt;
   }
@@ -56,19 +56,19 @@ export class HeadMemory {
   }
 
   words(at: number, count: number): Uint32Array {
-    return new Uint32Array(this.#kernel.memory.buffer, at >>> 0, count);
+    return new Uint32Array(this.#kernel.memory.buffer, at, count);
   }
 
   copy(at: number, length: number): ArrayBuffer {
-    return this.#kernel.memory.buffer.slice(at >>> 0, (at >>> 0) + length) as ArrayBuffer;
+    return this.#kernel.memory.buffer.slice(at, at + length) as ArrayBuffer;
   }
 
   slice(at: number, length: number): Uint8Array {
-    return new Uint8Array(this.#kernel.memory.buffer, at >>> 0, length);
+    return new Uint8Array(this.#kernel.memory.buffer, at, length);
   }
 
   text(at: number, length: number): string {
-    return Buffer.from(this.#kernel.memory.buffer, at >>> 0, length).toString("utf8");
+    return Buffer.from(this.#kernel.memory.buffer, at, length).toString("utf8");
   }
 }
 
@@ -83,4 +83,9 @@ export function toInt64(timeMs: number): bigint {
   if (timeMs >= Number.MAX_SAFE_INTEGER) return INT64_MAX;
   if (timeMs <= Number.MIN_SAFE_INTEGER) return INT64_MIN;
   return BigInt(Math.trunc(timeMs));
+}
+
+/** A limit as the kernel takes it: a larger number would wrap around to a small one. */
+export function toUint32(limit: number): number {
+  return Math.min(limit, 0xffff_ffff);
 }

@@ -1,5 +1,6 @@
-import { assert } from "../../base/assert.ts";
-import { asBytes, type HeadMemory, toInt64 } from "./head-memory.ts";
+import { concatBytes } from "../../base/concat-bytes.ts";
+import { OpError } from "../../base/errors.ts";
+import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
 
 /** Columns of storage/encoded-series.ts, but for closed chunks, whose bytes lie in file `chunkFiles[c]` (0 = in data). */
 export interface CollectedSeries {
@@ -41,18 +42,24 @@ const FAILURES: readonly CollectFailure[] = [
 
 const PAIR_VALUE_AT = 4;
 const POSTINGS_AT = 12;
+const COLUMNS = 12;
+/** Ids cross into and out of the kernel this many at a time, so that reads work in a full head. */
+const SLICE_IDS = 32_768;
+/** Offsets in a result are 32 bits wide. */
+const RESULT_BYTES_MAX = 2 ** 31;
 
 export interface ReaderExports {
   countActive(since: bigint): number;
-  listActive(since: bigint, out: number): number;
+  listActive(since: bigint, fromRef: number, toRef: number, out: number): number;
   countChunks(): number;
   seriesLive(): number;
+  seriesEnd(): number;
   nameCount(): number;
   nameRecord(nameId: number): number;
   findName(at: number, length: number): number;
   findPair(nameId: number, at: number, length: number): number;
   pairRecord(pairId: number): number;
-  listPairs(nameId: number, out: number): number;
+  listPairs(nameId: number, after: number, count: number, out: number): void;
   namePairCount(nameId: number): number;
   collect(
     refs: number,
@@ -76,6 +83,8 @@ export interface ReaderExports {
   ): number;
   columnAddress(index: number): number;
   columnLength(index: number): number;
+  beginCollect(): void;
+  drainColumns(): void;
   endCollect(): void;
 }
 
@@ -96,9 +105,15 @@ export class HeadReader {
 
   /** Refs of the series that `countActive` counts, ascending. */
   activeRefs(sinceMs: number): Uint32Array {
-    const at = this.#memory.input(this.#kernel.seriesLive() * 4);
-    const count = this.#kernel.listActive(BigInt(Math.trunc(sinceMs)), at);
-    return this.#memory.words(at, count).slice();
+    const refs = new Uint32Array(this.#kernel.seriesLive());
+    const at = this.#memory.input(Math.min(refs.length, SLICE_IDS) * 4);
+    let length = 0;
+    for (let from = 0; from < this.#kernel.seriesEnd(); from += SLICE_IDS) {
+      const count = this.#kernel.listActive(toInt64(sinceMs), from, from + SLICE_IDS, at);
+      refs.set(this.#memory.words(at, count), length);
+      length += count;
+    }
+    return refs.subarray(0, length);
   }
 
   /** Goes through all series. */
@@ -136,28 +151,29 @@ export class HeadReader {
 
   /** Pairs of a name: ids, values and how many series each has. */
   pairsOf(nameId: number): { ids: Uint32Array; postingsCounts: Uint32Array; values: string[] } {
-    const count = this.#kernel.namePairCount(nameId);
-    const at = this.#memory.input(count * 16);
-    const listed = this.#kernel.listPairs(nameId, at);
-    assert(listed === count, "a name's pair count differs from its list");
-    const quads = this.#memory.words(at, count * 4);
-    const ids = new Uint32Array(count);
-    const postingsCounts = new Uint32Array(count);
-    const values: string[] = new Array(count);
-    for (let i = 0; i < count; i++) {
-      ids[i] = quads[i * 4] as number;
-      values[i] = this.#memory.text(quads[i * 4 + 1] as number, quads[i * 4 + 2] as number);
-      postingsCounts[i] = quads[i * 4 + 3] as number;
+    const ids = this.pairIds(nameId);
+    const postingsCounts = new Uint32Array(ids.length);
+    const values: string[] = new Array(ids.length);
+    const view = this.#memory.view;
+    for (let i = 0; i < ids.length; i++) {
+      const record = this.#kernel.pairRecord(ids[i] as number);
+      const at = view.getUint32(record + PAIR_VALUE_AT, true);
+      values[i] = this.#memory.text(at, view.getUint32(record + PAIR_VALUE_AT + 4, true));
+      postingsCounts[i] = view.getUint32(record + POSTINGS_AT + 4, true);
     }
     return { ids, postingsCounts, values };
   }
 
   /** The same without texts, for those who take their time: an id stays good when its pair is removed. */
   pairIds(nameId: number): Uint32Array {
-    const at = this.#memory.input(this.#kernel.namePairCount(nameId) * 16);
-    const count = this.#kernel.listPairs(nameId, at);
-    const quads = this.#memory.words(at, count * 4);
-    return Uint32Array.from({ length: count }, (_, i) => quads[i * 4] as number);
+    const ids = new Uint32Array(this.#kernel.namePairCount(nameId));
+    const at = this.#memory.input(Math.min(ids.length, SLICE_IDS) * 4);
+    for (let from = 0; from < ids.length; from += SLICE_IDS) {
+      const count = Math.min(ids.length - from, SLICE_IDS);
+      this.#kernel.listPairs(nameId, ids[from - 1] ?? -1, count, at);
+      ids.set(this.#memory.words(at, count), from);
+    }
+    return ids;
   }
 
   /** undefined: removed. */
@@ -178,85 +194,117 @@ export class HeadReader {
     const view = this.#memory.view;
     const count = view.getUint32(record + POSTINGS_AT + 4, true);
     if (count === 0) return new Uint32Array(0);
-    const at = view.getUint32(record + POSTINGS_AT, true);
+    // A single ref is stored in place of the address.
+    const at = count === 1 ? record + POSTINGS_AT : view.getUint32(record + POSTINGS_AT, true);
     return this.#memory.words(at, count);
   }
 
   /** What a select needs of `refs`, copied out of the kernel. */
   collect(refs: Uint32Array, request: CollectRequest): CollectedSeries | CollectFailure {
-    const wantedBytes = request.labelsWanted ? this.#kernel.nameCount() : 0;
-    const wantedIds = (request.labelsWanted ?? []).map((name) => this.tryNameId(name));
-    const at = this.#memory.input(refs.length * 4 + wantedBytes);
-    const wantedAt = at + refs.length * 4;
-    const memory = this.#memory.bytes;
-    memory.set(asBytes(refs, refs.length * 4), at);
-    memory.fill(0, wantedAt, wantedAt + wantedBytes);
-    for (const id of wantedIds) if (id !== undefined) memory[wantedAt + id] = 1;
-    try {
-      const series = this.#kernel.collect(
+    const { labelsWanted } = request;
+    const wanted = new Uint8Array(labelsWanted ? this.#kernel.nameCount() : 0);
+    for (const name of labelsWanted ?? []) {
+      const id = this.tryNameId(name);
+      if (id !== undefined) wanted[id] = 1;
+    }
+    const refsBytes = Math.min(refs.length, SLICE_IDS) * 4;
+    const at = this.#memory.input(refsBytes + wanted.length);
+    this.#memory.bytes.set(wanted, at + refsBytes);
+    return this.#collectPieces(refs, at, (count) =>
+      this.#kernel.collect(
         at,
-        refs.length,
+        count,
         toInt64(request.minTimeMs),
         toInt64(request.maxTimeMs),
         request.newestOnly === true ? 1 : 0,
         request.shard?.index ?? 0,
         request.shard?.count ?? 1,
         // A request for no label at all still needs a map to say so.
-        request.labelsWanted ? wantedAt : 0,
-        request.seriesMax,
-        request.chunksMax,
+        labelsWanted ? at + refsBytes : 0,
+        toUint32(request.seriesMax),
+        toUint32(request.chunksMax),
         request.chunkBytesMax,
-      );
-      if (series < 0) return FAILURES[-series - 1] as CollectFailure;
-      return this.#columns(series);
-    } finally {
-      this.#kernel.endCollect();
-    }
+      ),
+    );
   }
 
-  /** Labels of those `refs` that have samples in the range, and which refs those are. */
+  /** Labels of those `refs` that have samples in the range. */
   collectLabels(
     refs: Uint32Array,
     range: { minTimeMs: number; maxTimeMs: number; seriesMax: number },
   ): CollectedSeries | CollectFailure {
-    const at = this.#memory.put(asBytes(refs, refs.length * 4));
+    const at = this.#memory.input(Math.min(refs.length, SLICE_IDS) * 4);
+    const [minTime, maxTime] = [toInt64(range.minTimeMs), toInt64(range.maxTimeMs)];
+    return this.#collectPieces(refs, at, (count) =>
+      this.#kernel.collectLabels(at, count, minTime, maxTime, toUint32(range.seriesMax)),
+    );
+  }
+
+  /** `collect` is given `count` refs at `at` and returns how many it has dealt with, or a failure. */
+  #collectPieces(
+    refs: Uint32Array,
+    at: number,
+    collect: (count: number) => number,
+  ): CollectedSeries | CollectFailure {
+    const columns = Array.from({ length: COLUMNS }, (): Uint8Array[] => []);
+    let [from, sizeBytes] = [0, 0];
+    this.#kernel.beginCollect();
     try {
-      const series = this.#kernel.collectLabels(
-        at,
-        refs.length,
-        toInt64(range.minTimeMs),
-        toInt64(range.maxTimeMs),
-        range.seriesMax,
-      );
-      if (series < 0) return FAILURES[-series - 1] as CollectFailure;
-      return this.#columns(series);
+      do {
+        const slice = refs.subarray(from, from + SLICE_IDS);
+        this.#memory.bytes.set(asBytes(slice, slice.length * 4), at);
+        const done = collect(slice.length);
+        if (done < 0) return FAILURES[-done - 1] as CollectFailure;
+        from += done;
+        sizeBytes += this.#drainInto(columns);
+        if (sizeBytes > RESULT_BYTES_MAX) throw resultTooLarge();
+      } while (from < refs.length);
     } finally {
       this.#kernel.endCollect();
     }
+    return joinPieces(columns);
   }
 
-  #columns(seriesCount: number): CollectedSeries {
-    const u32 = (index: number): Uint32Array => new Uint32Array(this.#column(index));
-    const f64 = (index: number): Float64Array => new Float64Array(this.#column(index));
-    const u8 = (index: number): Uint8Array => new Uint8Array(this.#column(index));
-    return {
-      seriesCount,
-      symbolBytes: u8(0),
-      symbolOffsets: u32(1),
-      labelOffsets: u32(2),
-      labels: u32(3),
-      chunkOffsets: u32(4),
-      chunkMinTimesMs: f64(5),
-      chunkMaxTimesMs: f64(6),
-      chunkEncodings: u8(7),
-      chunkFiles: u32(8),
-      chunkByteOffsets: u32(9),
-      chunkByteLengths: u32(10),
-      data: u8(11),
-    };
+  #drainInto(columns: readonly Uint8Array[][]): number {
+    let sizeBytes = 0;
+    for (const [index, pieces] of columns.entries()) {
+      const length = this.#kernel.columnLength(index);
+      pieces.push(new Uint8Array(this.#memory.copy(this.#kernel.columnAddress(index), length)));
+      sizeBytes += length;
+    }
+    this.#kernel.drainColumns();
+    return sizeBytes;
   }
+}
 
-  #column(index: number): ArrayBuffer {
-    return this.#memory.copy(this.#kernel.columnAddress(index), this.#kernel.columnLength(index));
-  }
+function joinPieces(columns: readonly Uint8Array[][]): CollectedSeries {
+  const u8 = (index: number): Uint8Array => {
+    const pieces = columns[index] as Uint8Array[];
+    return pieces.length === 1 ? (pieces[0] as Uint8Array) : concatBytes(...pieces);
+  };
+  const u32 = (index: number): Uint32Array => new Uint32Array(u8(index).buffer);
+  const f64 = (index: number): Float64Array => new Float64Array(u8(index).buffer);
+  const labelOffsets = u32(2);
+  return {
+    seriesCount: labelOffsets.length - 1,
+    symbolBytes: u8(0),
+    symbolOffsets: u32(1),
+    labelOffsets,
+    labels: u32(3),
+    chunkOffsets: u32(4),
+    chunkMinTimesMs: f64(5),
+    chunkMaxTimesMs: f64(6),
+    chunkEncodings: u8(7),
+    chunkFiles: u32(8),
+    chunkByteOffsets: u32(9),
+    chunkByteLengths: u32(10),
+    data: u8(11),
+  };
+}
+
+function resultTooLarge(): OpError {
+  return new OpError(
+    "execution",
+    "a selector matches more than 2 GiB of labels and chunks in one ingester's head, which is the most that one read can return. Narrow the selector or the time range",
+  );
 }

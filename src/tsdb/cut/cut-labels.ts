@@ -1,5 +1,5 @@
-import { Buffer } from "node:buffer";
 import { assert, must } from "../../base/assert.ts";
+import { countsToStarts, type SortedTexts, sortTexts, type Texts } from "./sort-texts.ts";
 
 /** Kind 1 of docs/formats/wal-records.md. */
 const ENTRY_PAIR = 1;
@@ -18,79 +18,114 @@ export interface CutLabels {
   readonly values: Uint32Array;
 }
 
-interface Pairs {
-  readonly ids: number[];
-  readonly names: string[];
-  readonly values: string[];
+/** Text 2i is the name of the pair ids[i], text 2i + 1 its value. */
+interface Pairs extends Texts {
+  readonly ids: Uint32Array;
 }
 
 /** From the entries that a head exports (`HeadCut.pairs`). */
 export function sortCutLabels(entries: readonly Uint8Array[]): CutLabels {
   const pairs = readPairs(entries);
-  // Bytes as Latin-1 characters: strings then compare as their bytes do.
-  const texts = new Map<string, number>();
-  for (const name of pairs.names) texts.set(name, 0);
-  for (const value of pairs.values) texts.set(value, 0);
-  const sorted = [...texts.keys()].sort();
-  const symbolOffsets = new Uint32Array(sorted.length + 1);
-  for (const [symbol, text] of sorted.entries()) {
-    texts.set(text, symbol);
-    symbolOffsets[symbol + 1] = (symbolOffsets[symbol] as number) + text.length;
+  const sorted = sortTexts(pairs);
+  const { symbolOf, ...symbols } = makeSymbols(pairs, sorted);
+  const { ids } = pairs;
+  // A counting sort by name, fed in the order of the values.
+  const nextPlace = new Uint32Array(symbols.symbolOffsets.length);
+  for (let text = 0; text < symbolOf.length; text += 2) {
+    const name = symbolOf[text] as number;
+    nextPlace[name] = (nextPlace[name] as number) + 1;
   }
-  const bytes = Buffer.allocUnsafeSlow(symbolOffsets.at(-1) as number);
-  for (const [symbol, text] of sorted.entries()) {
-    bytes.write(text, symbolOffsets[symbol] as number, "latin1");
-  }
-  const symbolBytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
-  return { symbolBytes, symbolOffsets, ...sortPairs(pairs, texts) };
-}
-
-function sortPairs(
-  { ids, names, values }: Pairs,
-  symbols: ReadonlyMap<string, number>,
-): Pick<CutLabels, "placeOfPair" | "names" | "values"> {
-  const keys = new Float64Array(ids.length);
-  const keyOf = (i: number): number =>
-    (symbols.get(names[i] as string) as number) * 2 ** 32 +
-    (symbols.get(values[i] as string) as number);
-  for (let i = 0; i < ids.length; i++) keys[i] = keyOf(i);
-  const sorted = keys.slice().sort();
-  const places = new Map<number, number>();
-  const sortedNames = new Uint32Array(ids.length);
-  const sortedValues = new Uint32Array(ids.length);
-  for (const [place, key] of sorted.entries()) {
-    places.set(key, place);
-    sortedNames[place] = Math.floor(key / 2 ** 32);
-    sortedValues[place] = key % 2 ** 32;
-  }
+  countsToStarts(nextPlace, 0);
+  const names = new Uint32Array(ids.length);
+  const values = new Uint32Array(ids.length);
   const placeOfPair = new Uint32Array(ids.reduce((most, id) => Math.max(most, id + 1), 0));
-  for (let i = 0; i < ids.length; i++) {
-    placeOfPair[ids[i] as number] = must(places.get(keys[i] as number), "each pair has a place");
+  for (const text of sorted.order) {
+    if (text % 2 === 0) continue;
+    const name = symbolOf[text - 1] as number;
+    const place = nextPlace[name] as number;
+    nextPlace[name] = place + 1;
+    names[place] = name;
+    values[place] = symbolOf[text] as number;
+    placeOfPair[ids[text >>> 1] as number] = place;
   }
-  return { placeOfPair, names: sortedNames, values: sortedValues };
+  return { ...symbols, placeOfPair, names, values };
 }
 
-function readPairs(slices: readonly Uint8Array[]): Pairs {
-  const pairs: Pairs = { ids: [], names: [], values: [] };
-  for (const slice of slices) {
-    const reader = new EntryReader(slice);
+function makeSymbols(
+  { buffers, bufferOf, starts, lengths }: Texts,
+  { order, isRepeat }: SortedTexts,
+): Pick<CutLabels, "symbolBytes" | "symbolOffsets"> & { readonly symbolOf: Uint32Array } {
+  let [count, sizeBytes] = [0, 0];
+  for (let i = 0; i < order.length; i++) {
+    if (isRepeat[i] === 1) continue;
+    count++;
+    sizeBytes += lengths[order[i] as number] as number;
+  }
+  // Each text is in the head's memory, so together they have less than 4 GiB.
+  const symbolBytes = new Uint8Array(sizeBytes);
+  const symbolOffsets = new Uint32Array(count + 1);
+  const symbolOf = new Uint32Array(order.length);
+  let symbol = -1;
+  for (let i = 0; i < order.length; i++) {
+    const text = order[i] as number;
+    if (isRepeat[i] === 0) {
+      const at = symbolOffsets[++symbol] as number;
+      const start = starts[text] as number;
+      const length = lengths[text] as number;
+      const buffer = buffers[bufferOf[text] as number] as Uint8Array;
+      symbolBytes.set(buffer.subarray(start, start + length), at);
+      symbolOffsets[symbol + 1] = at + length;
+    }
+    symbolOf[text] = symbol;
+  }
+  return { symbolBytes, symbolOffsets, symbolOf };
+}
+
+function readPairs(buffers: readonly Uint8Array[]): Pairs {
+  let count = 0;
+  visitTexts(buffers, () => count++);
+  const pairs = {
+    buffers,
+    ids: new Uint32Array(count / 2),
+    bufferOf: new Uint32Array(count),
+    starts: new Uint32Array(count),
+    lengths: new Uint32Array(count),
+  };
+  let text = 0;
+  visitTexts(buffers, (id, buffer, start, length) => {
+    pairs.ids[text >>> 1] = id;
+    pairs.bufferOf[text] = buffer;
+    pairs.starts[text] = start;
+    pairs.lengths[text++] = length;
+  });
+  return pairs;
+}
+
+/** Visits the name and then the value of each pair. */
+function visitTexts(
+  buffers: readonly Uint8Array[],
+  visit: (id: number, buffer: number, start: number, length: number) => void,
+): void {
+  for (const [buffer, bytes] of buffers.entries()) {
+    const reader = new EntryReader(bytes);
     while (!reader.atEnd) {
       assert(reader.byte() === ENTRY_PAIR, "the entries of a cut define label pairs");
-      pairs.ids.push(reader.varint());
-      pairs.names.push(reader.text());
-      pairs.values.push(reader.text());
+      const id = reader.varint();
+      for (let text = 0; text < 2; text++) {
+        const length = reader.varint();
+        visit(id, buffer, reader.skip(length), length);
+      }
     }
   }
-  return pairs;
 }
 
 /** Of bytes that the kernel of this process has made. */
 class EntryReader {
-  readonly #bytes: Buffer;
+  readonly #bytes: Uint8Array;
   #at = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.#bytes = bytes;
   }
 
   get atEnd(): boolean {
@@ -110,10 +145,9 @@ class EntryReader {
     }
   }
 
-  text(): string {
-    const length = this.varint();
-    const begin = this.#at;
+  /** Returns where the skipped bytes begin. */
+  skip(length: number): number {
     this.#at += length;
-    return this.#bytes.toString("latin1", begin, this.#at);
+    return this.#at - length;
   }
 }

@@ -4,6 +4,8 @@ import type { CutLabels } from "./cut-labels.ts";
 /** The series of a cut in one table; labels as places in the order of `CutLabels`. */
 export interface CutTable {
   readonly seriesCount: number;
+  /** SeriesIds, four words each. */
+  readonly ids: Uint32Array;
   readonly labelOffsets: Uint32Array;
   readonly labels: Uint32Array;
   readonly chunkOffsets: Uint32Array;
@@ -19,6 +21,7 @@ export function joinSlices(slices: CutSeries[], { placeOfPair }: CutLabels): Cut
   for (let i = 0; i < labels.length; i++) labels[i] = placeOfPair[labels[i] as number] as number;
   const table = {
     seriesCount: slices.reduce((sum, slice) => sum + slice.seriesCount, 0),
+    ids: join(slices, "ids", Uint32Array),
     labelOffsets: joinOffsets(slices, "pairOffsets"),
     labels,
     chunkOffsets: joinOffsets(slices, "chunkOffsets"),

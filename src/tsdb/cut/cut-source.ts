@@ -1,11 +1,15 @@
 import { must } from "../../base/assert.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
+import { crc32c } from "../../kernel/host/crc32c.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { BlockDigest } from "../block/block-digest.ts";
 import { ChunkMerger } from "../block/merge-chunks.ts";
 import type { SeriesSource } from "../block/series-source.ts";
-import { FRAME_HEADER_BYTES, readFrameHeader } from "../head-chunks/format.ts";
+import { FRAME_HEADER_BYTES, FRAME_TRAILER_BYTES, readFrameHeader } from "../head-chunks/format.ts";
 import { type RangeSource, readRanges } from "../head-chunks/range-reader.ts";
+import { countSamples } from "./count-samples.ts";
 import type { CutLabels } from "./cut-labels.ts";
 import type { CutTable } from "./cut-series.ts";
 
@@ -13,6 +17,8 @@ import type { CutTable } from "./cut-series.ts";
 const BATCH_BYTES = 64 * 1024 * 1024;
 const BATCH_SERIES = 65_536;
 const SYMBOLS_AT_ONCE = 4096;
+
+let kernel: ChunkKernel | undefined;
 
 type LabelColumns = "seriesCount" | "symbolBytes" | "symbolOffsets" | "labelOffsets" | "labels";
 
@@ -26,13 +32,24 @@ export interface CutPart {
 
 /** What a head has cut, read from its chunk files. Samples that came late are in chunks of their own there, and are merged in. */
 export class CutSource implements SeriesSource {
+  /** What the block must hold, once all batches are read. Series count by the ids they were pushed with, not by `CutLabels`. */
+  readonly digest = new BlockDigest();
   readonly #labels: CutLabels;
   readonly #table: CutTable;
   readonly #part: CutPart;
   readonly #files: CutFiles;
   readonly #merger = new ChunkMerger();
+  readonly #onCorruptChunk: (error: CorruptionError) => void;
 
-  constructor(labels: CutLabels, table: CutTable, part: CutPart, files: CutFiles) {
+  /** A corrupt chunk is left out unless `onCorruptChunk` throws. */
+  constructor(
+    labels: CutLabels,
+    table: CutTable,
+    part: CutPart,
+    files: CutFiles,
+    onCorruptChunk: (error: CorruptionError) => void,
+  ) {
+    this.#onCorruptChunk = onCorruptChunk;
     this.#labels = labels;
     this.#table = table;
     this.#part = part;
@@ -83,8 +100,25 @@ export class CutSource implements SeriesSource {
         to++;
       }
       const set = { ...this.#labelsOf(from, to), ...(await this.#chunksOf(from, to)) };
+      this.#addToDigest(set, from);
       yield this.#merger.merge(set);
       from = to;
+    }
+  }
+
+  #addToDigest(set: EncodedSeriesSet, from: number): void {
+    const { ids } = this.#table;
+    kernel ??= new ChunkKernel();
+    for (let i = 0; i < set.seriesCount; i++) {
+      const at = 4 * (this.#part.series[from + i] as number);
+      const count = countSamples(set, i, kernel);
+      this.digest.add(
+        ids[at] as number,
+        ids[at + 1] as number,
+        ids[at + 2] as number,
+        ids[at + 3] as number,
+        count,
+      );
     }
   }
 
@@ -123,34 +157,60 @@ export class CutSource implements SeriesSource {
       offsets: pick(this.#table.chunkByteOffsets, numbers),
       lengths: chunkByteLengths,
     });
-    const count = numbers.length;
-    const set = {
-      chunkOffsets: chunkOffsets.slice(from, to + 1).map((offset) => offset - first),
-      chunkMinTimesMs: new Float64Array(count),
-      chunkMaxTimesMs: new Float64Array(count),
-      chunkEncodings: new Uint8Array(count),
-      chunkByteOffsets: starts,
-      chunkByteLengths,
+    const view = new DataView(data.buffer, data.byteOffset, data.length);
+    const intact = new Uint32Array(numbers.length);
+    const offsets = new Uint32Array(to - from + 1);
+    let count = 0;
+    for (let i = from, chunk = 0; i < to; i++) {
+      for (; chunk < (chunkOffsets[i + 1] as number) - first; chunk++) {
+        const start = starts[chunk] as number;
+        const end = start + FRAME_HEADER_BYTES + (chunkByteLengths[chunk] as number);
+        // The block gets new checksums, which would hide the damage for good.
+        if (crc32c(data.subarray(start, end)) === view.getUint32(end, true))
+          intact[count++] = chunk;
+        else this.#reportCorrupt(numbers[chunk] as number);
+      }
+      offsets[i - from + 1] = count;
+    }
+    return {
+      chunkOffsets: offsets,
+      ...readHeaders(view, pick(starts, intact.subarray(0, count))),
       data,
     };
-    const view = new DataView(data.buffer, data.byteOffset, data.length);
-    for (let chunk = 0; chunk < count; chunk++) {
-      const start = starts[chunk] as number;
-      const header = readFrameHeader(view, start);
-      if (header.dataBytes !== chunkByteLengths[chunk]) {
-        const number = numbers[chunk] as number;
-        throw new CorruptionError("here is another chunk than the one that the head wrote", {
-          file: this.#files.path(this.#table.chunkFiles[number] as number),
-          offsetBytes: this.#table.chunkByteOffsets[number] as number,
-        });
-      }
-      set.chunkMinTimesMs[chunk] = header.minTimeMs;
-      set.chunkMaxTimesMs[chunk] = header.maxTimeMs;
-      set.chunkEncodings[chunk] = header.encoding;
-      starts[chunk] = start + FRAME_HEADER_BYTES;
-    }
-    return set;
   }
+
+  #reportCorrupt(chunk: number): void {
+    this.#onCorruptChunk(
+      new CorruptionError(
+        "the checksum of a head chunk does not match. With -ingester.wal.on-corruption=quarantine the block is written without such chunks",
+        {
+          file: this.#files.path(this.#table.chunkFiles[chunk] as number),
+          offsetBytes: this.#table.chunkByteOffsets[chunk] as number,
+        },
+      ),
+    );
+  }
+}
+
+function readHeaders(
+  view: DataView,
+  starts: Uint32Array,
+): Omit<EncodedSeriesSet, LabelColumns | "chunkOffsets" | "data"> {
+  const columns = {
+    chunkMinTimesMs: new Float64Array(starts.length),
+    chunkMaxTimesMs: new Float64Array(starts.length),
+    chunkEncodings: new Uint8Array(starts.length),
+    chunkByteOffsets: starts.map((start) => start + FRAME_HEADER_BYTES),
+    chunkByteLengths: new Uint32Array(starts.length),
+  };
+  for (let chunk = 0; chunk < starts.length; chunk++) {
+    const header = readFrameHeader(view, starts[chunk] as number);
+    columns.chunkMinTimesMs[chunk] = header.minTimeMs;
+    columns.chunkMaxTimesMs[chunk] = header.maxTimeMs;
+    columns.chunkEncodings[chunk] = header.encoding;
+    columns.chunkByteLengths[chunk] = header.dataBytes;
+  }
+  return columns;
 }
 
 /** The head-chunk files of a cut. They are written and do not change; the head keeps them until the block is durable. */
@@ -186,7 +246,7 @@ export class CutFiles {
     return this.#source.path(file);
   }
 
-  /** Headers and data of chunks whose data begin at `offsets`; `starts` are those of the headers. */
+  /** Whole frames of chunks whose data begin at `offsets`; `starts` are those of the headers. */
   async readFrames(data: {
     readonly files: Uint32Array;
     readonly offsets: Uint32Array;
@@ -195,7 +255,7 @@ export class CutFiles {
     const ranges = {
       files: data.files,
       offsets: data.offsets.map((offset) => offset - FRAME_HEADER_BYTES),
-      lengths: data.lengths.map((length) => length + FRAME_HEADER_BYTES),
+      lengths: data.lengths.map((length) => FRAME_HEADER_BYTES + length + FRAME_TRAILER_BYTES),
     };
     return await readRanges(ranges, this.#source, 0, () => undefined);
   }

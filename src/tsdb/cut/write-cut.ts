@@ -2,7 +2,9 @@
  * The blocks of a cut: one for each block range that it has samples of. This is the work of a thread of its own
  * (`cut-worker.ts`); it needs nothing but the disk, and the head goes on meanwhile.
  */
+import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { verifyWrittenBlock } from "../block/block-digest.ts";
 import type { BlockMeta } from "../block/block-meta.ts";
 import { writeBlock } from "../block/block-writer.ts";
 import type { HeadCut } from "../head/head.ts";
@@ -15,6 +17,12 @@ export interface CutJob {
   readonly chunkRangeMs: number;
   /** One for each block, in the order of time (`rangesOfCut`). */
   readonly blocks: readonly PlannedBlock[];
+  /** Leave out head chunks whose checksum is wrong, instead of failing. */
+  readonly skipsCorruptChunks?: boolean;
+}
+
+export interface CutBlockMeta extends BlockMeta {
+  readonly skippedChunks: number;
 }
 
 export interface PlannedBlock {
@@ -42,17 +50,31 @@ export function rangesOfCut(cut: HeadCut, chunkRangeMs: number): number[] {
   return [...starts].sort((a, b) => a - b);
 }
 
-/** All blocks are complete and on disk when it resolves. If it fails, whoever asked removes what is there of them. */
-export async function writeCut(job: CutJob, files: FileSystem): Promise<BlockMeta[]> {
+/** All blocks are on disk and verified when it resolves. If it fails, whoever asked removes what is there of them. */
+export async function writeCut(job: CutJob, files: FileSystem): Promise<CutBlockMeta[]> {
   const { cut, chunkRangeMs, blocks } = job;
   const labels = sortCutLabels(cut.pairs);
   const table = joinSlices([...cut.series], labels);
   const chunkFiles = await CutFiles.open(files, cut.chunkFiles);
-  const metas: BlockMeta[] = [];
+  const metas: CutBlockMeta[] = [];
+  let chunksLeft = table.chunkFiles.length;
   for (const block of blocks) {
     const part = partOf(table, block.minTimeMs, chunkRangeMs);
-    const source = new CutSource(labels, table, part, chunkFiles);
-    metas.push(await writeBlock(files, block.directory, source, describe(block)));
+    chunksLeft -= part.chunks.length;
+    let skippedChunks = 0;
+    const source = new CutSource(labels, table, part, chunkFiles, (error) => {
+      if (job.skipsCorruptChunks !== true) throw error;
+      skippedChunks++;
+    });
+    const meta = await writeBlock(files, block.directory, source, describe(block));
+    await verifyWrittenBlock(files, block.directory, source.digest);
+    metas.push({ ...meta, skippedChunks });
+  }
+  if (chunksLeft !== 0) {
+    throw new OpError(
+      "block-verification",
+      `the new blocks lack ${chunksLeft} chunks of the head, so the head is kept`,
+    );
   }
   return metas;
 }

@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
 import {
   type AppendOptions,
@@ -7,14 +8,13 @@ import {
   type HeadBatch,
   HeadKernel,
 } from "../../kernel/host/head-kernel.ts";
-import type { CollectedSeries, CollectFailure } from "../../kernel/host/head-reader.ts";
 import {
   type CompiledMatcher,
   compileMatcher,
   type PatternCache,
 } from "../../model/compiled-matcher.ts";
 import type { Matcher } from "../../model/matchers.ts";
-import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { LabelStatistics, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
 import type {
   LabelsRequest,
@@ -23,9 +23,10 @@ import type {
   SeriesRequest,
 } from "../../storage/queryable.ts";
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
+import { HeadRebuild, isSparse } from "./head-rebuild.ts";
 import { labelNames, labelValues, seriesLabels } from "./label-queries.ts";
 import { labelStatistics } from "./label-statistics.ts";
-import { selectRefs } from "./select-refs.ts";
+import { selectChunks } from "./select-chunks.ts";
 
 export interface HeadOptions {
   readonly chunkRangeMs: number;
@@ -41,10 +42,21 @@ export interface HeadCut {
   /** WAL entries of kind 1 (docs/formats/wal-records.md): what the pair ids of the series stand for, and others. */
   readonly pairs: readonly Uint8Array[];
   readonly chunkFiles: readonly { readonly file: number; readonly path: string }[];
+  /** Memory ran short before the last series: cut again after the trim. */
+  readonly isPartial: boolean;
 }
 
 /** The WAL entry behind which the head is without what the last cut took. */
 export const TRIM_ENTRY = Uint8Array.of(6);
+
+/** A WAL record that says: label pairs without series were dropped here. It is a cut of no series, so any reader accepts it. */
+const PURGE_RECORD = Uint8Array.of(5, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0);
+
+/** How far over `memoryBytesMax` the buffers of a push, or a cut, may go. What is left of 4 GiB is for reads and for replay. */
+const OVERSHOOT = 1 / 28;
+
+/** Input, WAL rows and frames of a push, each in a buffer that doubles, per byte of the push. */
+const PUSH_MEMORY_FACTOR = 8;
 
 export type AppendLimits = Pick<AppendOptions, "seriesMax" | "outOfOrderWindowMs" | "oldBeforeMs">;
 
@@ -67,6 +79,9 @@ export class Head {
   #kernel: HeadKernel;
   readonly #files: HeadChunkFiles;
   readonly #patterns: PatternCache;
+  #rebuild: HeadRebuild | undefined;
+  /** A push ran out of memory; all are refused until the head is rebuilt. */
+  #isFull = false;
 
   constructor(options: HeadOptions, files: HeadChunkFiles, patterns: PatternCache) {
     this.#options = options;
@@ -105,31 +120,52 @@ export class Head {
 
   /** The report's byte arrays are views, good until the next call of any method. */
   append(batch: HeadBatch, limits: AppendLimits): AppendReport {
-    const report = this.#append(limits, (options) => this.#kernel.append(batch, options));
+    const samples = batch.sampleOffsets[batch.seriesCount] ?? 0;
+    const sizeBytes = 24 * batch.seriesCount + 16 * samples + (batch.labels?.bytes.length ?? 0);
+    const report = this.#append(limits, sizeBytes, (options) =>
+      this.#kernel.append(batch, options),
+    );
     if (report) return report;
     throw new OpError("malformed-batch", "a pushed batch has offsets or label bytes out of range");
   }
 
   /** As `append`, from a push frame; undefined: it is malformed and nothing was appended. */
   appendFrame(frame: Uint8Array, limits: AppendLimits): AppendReport | undefined {
-    return this.#append(limits, (options) => this.#kernel.appendFrame(frame, options));
+    return this.#append(limits, 2 * frame.length, (options) =>
+      this.#kernel.appendFrame(frame, options),
+    );
   }
 
   #append(
     limits: AppendLimits,
+    sizeBytes: number,
     append: (options: AppendOptions) => AppendReport | undefined,
   ): AppendReport | undefined {
-    if (this.#kernel.memoryBytes > this.#options.memoryBytesMax) {
-      throw new OpError(
-        "head-full",
-        `the tenant's head takes ${this.#kernel.memoryBytes} bytes, over the ${this.#options.memoryBytesMax} that one ingester can hold; add ingesters or lower -ingester.max-global-series-per-user`,
-      );
-    }
+    const neededBytes = Math.min(PUSH_MEMORY_FACTOR * sizeBytes, this.#options.memoryBytesMax / 2);
+    if (this.#isFull || !this.#hasRoom(neededBytes)) throw this.fullError();
     const refusal = this.#files.admit(0);
     if (refusal) throw refusal;
     const report = append({ ...limits, ...this.#place() });
-    if (report) this.#files.append(report.frames);
+    if (report === undefined) return undefined;
+    this.#files.append(report.frames);
+    if (this.#rebuild) this.#files.append(this.#rebuild.mirror(report.rows, this.#place()));
+    this.#isFull = report.isFull;
     return report;
+  }
+
+  #hasRoom(sizeBytes: number): boolean {
+    return this.#kernel.usedBytes + sizeBytes <= this.#options.memoryBytesMax * (1 + OVERSHOOT);
+  }
+
+  fullError(): OpError {
+    return new OpError(
+      "head-full",
+      `the tenant's head takes ${this.#kernel.usedBytes} bytes and this push would exceed the ${this.#options.memoryBytesMax} that one ingester can hold. Pushes resume after a head compaction (POST /ingester/flush); add ingesters or lower -ingester.max-global-series-per-user`,
+    );
+  }
+
+  get #isNearlyFull(): boolean {
+    return this.#isFull || this.#kernel.usedBytes > 0.75 * this.#options.memoryBytesMax;
   }
 
   /** Rows of a WAL record; undefined if they are malformed. */
@@ -142,6 +178,12 @@ export class Head {
   replayEntries(payload: Uint8Array): number | undefined {
     const entries = this.#kernel.replayEntries(payload, this.#place());
     this.#files.append(this.#kernel.frames);
+    const is = (record: Uint8Array): boolean => Buffer.compare(payload, record) === 0;
+    // A WAL of an older release has no purge records, but by its next trim the last purge has happened.
+    if (is(PURGE_RECORD) || (is(TRIM_ENTRY) && this.#isNearlyFull)) {
+      this.#kernel.finishTruncate(true, 0, 0);
+      this.#rebuildAtOnce();
+    }
     return entries;
   }
 
@@ -185,19 +227,26 @@ export class Head {
   ): Promise<HeadCut> {
     const series: CutSeries[] = [];
     const end = this.#kernel.refEnd;
+    let isPartial = false;
     for (let fromRef = 0; fromRef < end; fromRef += CLOSE_SLICE_SERIES) {
       if (this.#files.admit(0) !== undefined) await this.#files.flush();
       const slice = { fromRef, toRef: Math.min(end, fromRef + CLOSE_SLICE_SERIES) };
-      const { chunkCount, entries, frames } = this.#kernel.cutSlice(beforeMs, slice, this.#place());
-      log(entries);
-      this.#files.append(frames);
-      if (chunkCount > 0) series.push(this.#kernel.collectCut(slice));
+      // Closing chunks takes memory.
+      isPartial ||= series.length > 0 && !this.#hasRoom(0);
+      if (!isPartial) {
+        const { entries, frames } = this.#kernel.cutSlice(beforeMs, slice, this.#place());
+        if (entries.length > 0) log(entries);
+        this.#files.append(frames);
+      }
+      // Even in a partial cut: the trim also drops what an earlier attempt marked.
+      const marked = this.#kernel.collectCut(slice);
+      if (marked.seriesCount > 0) series.push(marked);
       await pause();
     }
     const pairs: Uint8Array[] = [];
     if (series.length > 0) {
       for (let from: number | undefined = 0; from !== undefined; ) {
-        const slice = this.#kernel.exportPairs(from, PAIRS_SLICE_BYTES);
+        const slice = this.#kernel.exportPairs(from, PAIRS_SLICE_BYTES, "dense");
         from = slice.next;
         pairs.push(slice.entries.slice());
         await pause();
@@ -207,11 +256,12 @@ export class Head {
     const chunkFiles = this.#files
       .files()
       .map(({ file }) => ({ file, path: this.#files.path(file) }));
-    return { series, pairs, chunkFiles };
+    return { series, pairs, chunkFiles, isPartial };
   }
 
   /**
    * Forgets what the last cut took, and the series that have nothing left. The log must say so before (`TRIM_ENTRY`).
+   * Not during `exportState`: it may renumber the head.
    */
   async trim(
     log: (entries: Uint8Array) => void,
@@ -219,15 +269,55 @@ export class Head {
   ): Promise<{ removedSeries: number }> {
     let removedSeries = 0;
     const end = this.#kernel.refEnd;
-    for (let fromRef = 0; fromRef < end; fromRef += TRIM_SLICE_SERIES) {
-      const slice = this.#kernel.trimSlice({ fromRef, toRef: fromRef + TRIM_SLICE_SERIES });
-      removedSeries += slice.removedSeries;
-      if (slice.entries.length > 0) log(slice.entries);
-      // Postings may name series that are gone until `finishTruncate`; collecting passes over those.
-      await pause();
+    try {
+      for (let fromRef = 0; fromRef < end; fromRef += TRIM_SLICE_SERIES) {
+        const slice = this.#kernel.trimSlice({ fromRef, toRef: fromRef + TRIM_SLICE_SERIES });
+        removedSeries += slice.removedSeries;
+        if (slice.entries.length > 0) log(slice.entries);
+        // Postings may name series that are gone until `finishTruncate`; collecting passes over those.
+        await pause();
+      }
+    } finally {
+      if (removedSeries > 0) log(PURGE_RECORD);
+      await this.#cleanUp(removedSeries > 0);
     }
-    await this.#cleanUp(removedSeries > 0);
+    await this.#rebuildInSlices(pause);
     return { removedSeries };
+  }
+
+  async #rebuildInSlices(pause: () => Promise<void>): Promise<void> {
+    this.#rebuild = this.#beginRebuild();
+    try {
+      while (this.#rebuild?.step() === false) await pause();
+      if (this.#rebuild) this.#replaceKernel(this.#rebuild.target);
+    } finally {
+      this.#rebuild = undefined;
+    }
+  }
+
+  #rebuildAtOnce(): void {
+    const rebuild = this.#beginRebuild();
+    if (rebuild === undefined) return;
+    while (!rebuild.step());
+    this.#replaceKernel(rebuild.target);
+  }
+
+  #beginRebuild(): HeadRebuild | undefined {
+    if (!isSparse(this.#kernel) && !this.#isNearlyFull) return undefined;
+    let target: HeadKernel;
+    try {
+      target = new HeadKernel(this.#options);
+    } catch {
+      // The process is out of WebAssembly instances. The head works as it is, and the next trim tries again.
+      return undefined;
+    }
+    return new HeadRebuild(this.#kernel, target);
+  }
+
+  #replaceKernel(kernel: HeadKernel): void {
+    this.#kernel = kernel;
+    this.#rebuild = undefined;
+    this.#isFull = false;
   }
 
   /**
@@ -238,7 +328,7 @@ export class Head {
     let closed = 0;
     const end = this.#kernel.refEnd;
     for (let fromRef = 0; fromRef < end; fromRef += CLOSE_SLICE_SERIES) {
-      if (this.#files.admit(0) !== undefined) break;
+      if (this.#files.admit(0) !== undefined || this.#isNearlyFull) break;
       closed += this.#kernel.closeIdleSlice(
         beforeMs,
         { fromRef, toRef: fromRef + CLOSE_SLICE_SERIES },
@@ -251,8 +341,9 @@ export class Head {
   }
 
   /** After a replay: cleans the index of what it removed, and deletes the files that no series refers to. */
-  finishReplay(): Promise<void> {
-    return this.#cleanUp(true);
+  async finishReplay(): Promise<void> {
+    await this.#cleanUp(true);
+    if (isSparse(this.#kernel)) this.#rebuildAtOnce();
   }
 
   async #cleanUp(seriesWereRemoved: boolean): Promise<void> {
@@ -268,44 +359,13 @@ export class Head {
 
   /** Back to an empty head. */
   clear(): void {
-    this.#kernel = new HeadKernel(this.#options);
+    this.#replaceKernel(new HeadKernel(this.#options));
   }
 
   /** Files are opened before the first await, so a truncation that deletes one meanwhile does no harm. */
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
-    const refs = selectRefs(this.#kernel.reader, this.#compile(request.matchers));
-    if (refs.length === 0) return emptySeriesSet();
-    const collected = this.#kernel.reader.collect(refs, {
-      minTimeMs: request.minTimeMs,
-      maxTimeMs: request.maxTimeMs,
-      newestOnly: request.hints?.newestOnly === true,
-      shard: request.shard,
-      ...(request.labelsWanted ? { labelsWanted: request.labelsWanted } : {}),
-      ...request.limits,
-    });
-    if (typeof collected === "string") throw limitError(collected, request.limits);
-    return this.#withClosedChunks(collected);
-  }
-
-  /** Reads the closed chunks from their files, in front of the bytes that the kernel gave. */
-  async #withClosedChunks(collected: CollectedSeries): Promise<EncodedSeriesSet> {
-    const { chunkFiles, data: openData, ...set } = collected;
-    const closed = indicesOfClosed(chunkFiles);
-    if (closed.length === 0) return { ...set, data: openData };
-    const ranges = {
-      files: pick(chunkFiles, closed),
-      offsets: pick(set.chunkByteOffsets, closed),
-      lengths: pick(set.chunkByteLengths, closed),
-    };
-    const { data, starts } = await this.#files.readRanges(ranges, openData.length);
-    const openAt = data.length - openData.length;
-    data.set(openData, openAt);
-    const offsets = set.chunkByteOffsets;
-    for (let chunk = 0; chunk < chunkFiles.length; chunk++) {
-      if (chunkFiles[chunk] === 0) offsets[chunk] = (offsets[chunk] as number) + openAt;
-    }
-    for (let i = 0; i < closed.length; i++) offsets[closed[i] as number] = starts[i] as number;
-    return { ...set, data };
+    const matchers = this.#compile(request.matchers);
+    return selectChunks(this.#kernel.reader, this.#files, matchers, request);
   }
 
   labelNames(request: LabelsRequest): string[] {
@@ -354,41 +414,4 @@ export interface HeadStats {
   readonly memoryBytes: number;
   readonly minTimeMs: number | undefined;
   readonly maxTimeMs: number | undefined;
-}
-
-function indicesOfClosed(chunkFiles: Uint32Array): Uint32Array {
-  let count = 0;
-  for (const file of chunkFiles) if (file !== 0) count++;
-  const indices = new Uint32Array(count);
-  let at = 0;
-  for (let chunk = 0; chunk < chunkFiles.length; chunk++) {
-    if (chunkFiles[chunk] !== 0) indices[at++] = chunk;
-  }
-  return indices;
-}
-
-function pick(column: Uint32Array, indices: Uint32Array): Uint32Array {
-  const picked = new Uint32Array(indices.length);
-  for (let i = 0; i < indices.length; i++) picked[i] = column[indices[i] as number] as number;
-  return picked;
-}
-
-function limitError(failure: CollectFailure, limits: SelectRequest["limits"]): OpError {
-  switch (failure) {
-    case "too-many-series":
-      return new OpError(
-        "max-series-per-query",
-        `the query exceeded the maximum number of series (limit: ${limits.seriesMax} series) (err-mimir-max-series-per-query). Narrow the selectors or the time range, or raise the per-tenant limit with -querier.max-fetched-series-per-query`,
-      );
-    case "too-many-chunks":
-      return new OpError(
-        "max-chunks-per-query",
-        `the query exceeded the maximum number of chunks (limit: ${limits.chunksMax} chunks) (err-mimir-max-chunks-per-query). Narrow the selectors or the time range, or raise the per-tenant limit with -querier.max-fetched-chunks-per-query`,
-      );
-    case "too-many-bytes":
-      return new OpError(
-        "max-chunks-bytes-per-query",
-        `the query exceeded the aggregated chunks size limit (limit: ${limits.chunkBytesMax} bytes) (err-mimir-max-chunks-bytes-per-query). Narrow the selectors or the time range, or raise the per-tenant limit with -querier.max-fetched-chunk-bytes-per-query`,
-      );
-  }
 }

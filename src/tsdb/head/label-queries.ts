@@ -24,7 +24,7 @@ export function labelNames(
   const refs = selectedRefs(reader, sets);
   const names: string[] = [];
   for (const { id, name } of reader.labelNames()) {
-    const { ids } = reader.pairsOf(id);
+    const ids = reader.pairIds(id);
     if (ids.some((pairId) => isUsed(reader.postings(pairId), refs))) names.push(name);
   }
   return sortedAndCut(names, limit);

@@ -114,7 +114,7 @@ function conditionOf(reader: HeadReader, pairIds: readonly number[]): Condition 
 function allPairs(reader: HeadReader): number[] {
   const pairIds: number[] = [];
   for (const { id } of reader.labelNames()) {
-    for (const pairId of reader.pairsOf(id).ids) pairIds.push(pairId);
+    for (const pairId of reader.pairIds(id)) pairIds.push(pairId);
   }
   return pairIds;
 }

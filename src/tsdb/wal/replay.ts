@@ -1,3 +1,4 @@
+import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
@@ -194,8 +195,8 @@ export class Replay {
   async #checkNumbers(): Promise<void> {
     const numbers = new Set(this.#segments.map((segment) => segment.number));
     const known = [...numbers, ...this.#setAside];
-    const first = this.#from.segment > 0 ? this.#from.segment : Math.min(...known);
-    const last = Math.max(...known, this.#from.segment);
+    const first = this.#from.segment > 0 ? this.#from.segment : minOf(known);
+    const last = Math.max(maxOf(known), this.#from.segment);
     for (let number = first; number <= last; number++) {
       if (numbers.has(number)) continue;
       if (this.#setAside.has(number)) this.#logKnown(number);
@@ -206,7 +207,7 @@ export class Replay {
 
   async #readSegments(): Promise<LogEnd> {
     const bytesTotal = this.#segments.reduce((sum, segment) => sum + segment.sizeBytes, 0);
-    let end: LogEnd = { segment: Math.max(0, ...this.#setAside), endBytes: 0 };
+    let end: LogEnd = { segment: Math.max(0, maxOf(this.#setAside)), endBytes: 0 };
     for (const [index, segment] of this.#segments.entries()) {
       const progress = { segment: index + 1, segments: this.#segments.length, bytesTotal };
       const isLast = index === this.#segments.length - 1;

@@ -1,0 +1,73 @@
+/**
+ * A kernel's memory never shrinks and its ids are never reused, so under label churn a head is copied into a new kernel
+ * (docs/decisions/0019-head-rebuild.md). The copy is a checkpoint and a replay in memory; the WAL does not notice it.
+ */
+import { assert } from "../../base/assert.ts";
+import type { FramePlace, HeadKernel } from "../../kernel/host/head-kernel.ts";
+
+const SLICE_BYTES = 256 * 1024;
+/** Up to this many dead ids are not worth a copy. */
+const DEAD_IDS_MIN = 256;
+/** State entries close no chunks. */
+const NO_PLACE: FramePlace = { frameFile: 0, frameOffsetBytes: 0 };
+
+/** Whether dead series or label pairs number more than an eighth of the live ones. */
+export function isSparse(kernel: HeadKernel): boolean {
+  const exceeds = (end: number, live: number): boolean =>
+    end - live > Math.max(DEAD_IDS_MIN, live / 8);
+  return (
+    exceeds(kernel.refEnd, kernel.seriesCount) || exceeds(kernel.pairEnd, kernel.labelPairCount)
+  );
+}
+
+/** Between steps the source may take pushes, each followed by `mirror`, but must not be cut or trimmed. */
+export class HeadRebuild {
+  readonly target: HeadKernel;
+  readonly #source: HeadKernel;
+  #nextPair = 0;
+  #nextRef = 0;
+  #remaining: number;
+
+  constructor(source: HeadKernel, target: HeadKernel) {
+    this.#source = source;
+    this.target = target;
+    this.#remaining = this.#countRemaining();
+    target.inheritMaxTime(source);
+  }
+
+  /** Copies a slice. True when the target is complete: it must replace the source in the same tick. */
+  step(): boolean {
+    // Copying more than was created since the last step makes sure that it ends.
+    do this.#copySlice();
+    while (this.#countRemaining() >= Math.max(1, this.#remaining));
+    this.#remaining = this.#countRemaining();
+    if (this.#remaining > 0) return false;
+    assert(this.target.seriesCount === this.#source.seriesCount, "a rebuilt head has all series");
+    this.target.inheritWalIds(this.#source);
+    return true;
+  }
+
+  /** Applies the WAL rows of a push to the series copied so far. Returns frames for the head-chunk file. */
+  mirror(rows: Uint8Array, place: FramePlace): Uint8Array {
+    assert(this.target.replayRows(rows, place) !== undefined, "a head reads its own rows");
+    return this.target.frames;
+  }
+
+  #countRemaining(): number {
+    return this.#source.pairEnd - this.#nextPair + this.#source.refEnd - this.#nextRef;
+  }
+
+  #copySlice(): void {
+    const source = this.#source;
+    const hasPairs = this.#nextPair < source.pairEnd;
+    const { entries, next } = hasPairs
+      ? source.exportPairs(this.#nextPair, SLICE_BYTES)
+      : source.exportSeries(this.#nextRef, SLICE_BYTES);
+    if (hasPairs) this.#nextPair = next ?? source.pairEnd;
+    else this.#nextRef = next ?? source.refEnd;
+    assert(
+      this.target.replayEntries(entries, NO_PLACE) !== undefined,
+      "a head reads its own state",
+    );
+  }
+}
