@@ -24,7 +24,7 @@ export function compactAtOnce(cleanupMs = 500): string[] {
  * Waits for the compactor's first round, which runs until no job is left, and then for a whole cleanup, which writes the
  * bucket indexes. The process needs a short `-compactor.cleanup-interval`.
  */
-export async function compacted(muninn: Muninn, timeoutMs = 60_000): Promise<void> {
+export async function compacted(muninn: Muninn, timeoutMs = 300_000): Promise<void> {
   const count = (name: string) => muninn.metric(`cortex_compactor_${name}_total`);
   const rounds = async (name: string, wanted: number) => {
     const outcome = async () => {

@@ -1,0 +1,66 @@
+/** A data directory and bucket that release 06bb0de left at a kill -9 (upgrade/write-fixture.ts) open whole, and stay whole. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { Muninn } from "./harness/muninn.ts";
+import { check } from "./upgrade/check.ts";
+import { AFTER_UPGRADE, at, commonFlags, KILLED_AT_MS, push } from "./upgrade/model.ts";
+
+const ARCHIVE = join(import.meta.dirname, "upgrade/06bb0de.tar.gz");
+/** Without the results cache, so that every check reads the data. */
+const FLAGS = ["-query-frontend.cache-results=false", "-compactor.cleanup-interval=500ms"];
+
+for (const when of ["a minute later", "years later"]) {
+  test(`data of 06bb0de, opened ${when}`, async () => {
+    await using folder = await temporaryFolder("upgrade");
+    execFileSync("tar", ["-xzf", ARCHIVE, "-C", folder.path]);
+    const readTokens = async () => JSON.parse(await readFile(join(folder.path, "tokens"), "utf8"));
+    const tokens = await readTokens();
+    const inPlace = {
+      dataDirectory: folder.path,
+      flags: [...(await commonFlags()), ...FLAGS],
+      clockOffsetMs: when === "years later" ? 0 : KILLED_AT_MS + 60_000 - Date.now(),
+    };
+    {
+      // No jobs yet, so that the release's own blocks are read.
+      const flags = [...inPlace.flags, "-compactor.disabled-tenants=team-a,team-b"];
+      await using muninn = await Muninn.start({ ...inPlace, flags });
+      await check(muninn, "opened");
+      await push(muninn, ...AFTER_UPGRADE);
+      await check(muninn, "pushed", AFTER_UPGRADE);
+      assert.doesNotMatch(muninn.program.output, /level=error|cannot be read|damaged/);
+      await muninn.stop("SIGKILL");
+    }
+    {
+      await using muninn = await Muninn.start(inPlace);
+      await compacted(muninn);
+      await check(muninn, "replayed a WAL of both versions, migrated the bucket", AFTER_UPGRADE);
+      await muninn.flush();
+      await check(muninn, "flushed", AFTER_UPGRADE);
+      assert.equal((await muninn.stop()).code, 0);
+    }
+    assert.deepEqual(await readTokens(), tokens);
+
+    await using empty = await temporaryFolder("upgrade-empty");
+    const fromBucket = {
+      dataDirectory: empty.path,
+      flags: [`-blocks-storage.filesystem.dir=${join(folder.path, "blocks")}`, ...compactAtOnce()],
+    };
+    {
+      await using muninn = await Muninn.start(fromBucket);
+      await compacted(muninn);
+      assert.equal((await muninn.stop()).code, 0);
+    }
+    await using muninn = await Muninn.start(fromBucket);
+    await check(muninn, "compacted, read from the bucket alone", AFTER_UPGRADE);
+    const starts = async (tenant: string) =>
+      (await listBlocks(muninn, tenant)).map(({ minTime }) => minTime);
+    assert.deepEqual(await starts("team-a"), [at(20), at(22), at(23)]);
+    // The last one has a no-compact mark.
+    assert.deepEqual(await starts("team-b"), [at(20), at(22), at(23), at(23, 2)]);
+  });
+}

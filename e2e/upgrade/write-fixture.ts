@@ -1,0 +1,140 @@
+/** `node e2e/upgrade/write-fixture.ts CHECKOUT ARCHIVE`: has a built checkout of a release write the data of model.ts. Needs GNU tar. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { globSync } from "node:fs";
+import { readdir, rm, stat, utimes } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { compacted, listBlocks } from "../harness/compaction.ts";
+import { temporaryFolder } from "../harness/folder.ts";
+import { Muninn } from "../harness/muninn.ts";
+import { pollUntil } from "../harness/poll.ts";
+import { seconds } from "../harness/query.ts";
+import { check } from "./check.ts";
+import {
+  at,
+  BATCHES,
+  commonFlags,
+  DELETIONS,
+  DOWNSAMPLED_ONLY,
+  KILLED_AT_MS,
+  push,
+  TENANTS,
+} from "./model.ts";
+
+const [checkout = "", archive] = process.argv.slice(2).map((path) => resolve(path));
+if (archive === undefined) {
+  console.error("usage: node e2e/upgrade/write-fixture.ts CHECKOUT ARCHIVE.tar.gz");
+  process.exit(2);
+}
+await using folder = await temporaryFolder("fixture");
+
+/** One life of the process, on a clock that starts at `nowMs`. */
+async function runAt(
+  nowMs: number,
+  { flags = [] as string[], ingester = {}, signal = "SIGTERM" as NodeJS.Signals },
+  work: (muninn: Muninn) => Promise<void>,
+): Promise<void> {
+  // The release has no flags for these, and by default checkpoints only after 128 MiB of WAL.
+  const module = pathToFileURL(join(checkout, "src/ingester/options.ts")).href;
+  const preload = `import { DEFAULT_INGESTER_OPTIONS as options } from "${module}";
+    Object.assign(options, ${JSON.stringify({ maintenancePeriodMs: 200, ...ingester })});`;
+  const clockOffsetMs = nowMs - Date.now();
+  await using muninn = await Muninn.start({
+    checkout,
+    clockOffsetMs,
+    dataDirectory: folder.path,
+    environment: { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preload)}` },
+    flags: [
+      ...(await commonFlags()),
+      "-compactor.cleanup-interval=500ms",
+      "-compactor.retention-raw=10d",
+      ...flags,
+    ],
+  });
+  await compacted(muninn);
+  await work(muninn);
+  await muninn.stop(signal);
+  // The compactor takes a file's modification time for the time of its upload.
+  for (const name of await readdir(folder.path, { recursive: true })) {
+    const path = join(folder.path, name);
+    const { mtimeMs } = await stat(path);
+    const shifted = new Date(mtimeMs + clockOffsetMs);
+    if (mtimeMs > at(31)) await utimes(path, shifted, shifted);
+  }
+}
+
+async function deleteSeries(muninn: Muninn, { instance, fromMs, toMs }: typeof DELETIONS.done) {
+  const query = new URLSearchParams({
+    "match[]": `load{instance="${instance}"}`,
+    start: seconds(fromMs),
+    end: seconds(toMs),
+  });
+  const path = `/prometheus/api/v1/admin/tsdb/delete_series?${query.toString()}`;
+  const { status, body } = await muninn.request(path, { method: "POST", tenant: TENANTS[0] });
+  assert.equal(status, 204, body);
+}
+
+async function reached(muninn: Muninn, metric: string, value: number): Promise<void> {
+  await pollUntil(metric, 60_000, async () => (await muninn.metric(metric)) >= value || undefined);
+}
+
+/** Until the three series of one batch have left each head. */
+function collected(muninn: Muninn): Promise<void> {
+  return reached(muninn, "cortex_ingester_memory_series_removed_total", 3 * TENANTS.length);
+}
+
+for (const batch of [DOWNSAMPLED_ONLY, BATCHES.rewritten, BATCHES.compacted, BATCHES.uploaded]) {
+  // Each start compacts and downsamples the day of the batch before.
+  await runAt(batch.toMs + 1_800_000, {}, async (muninn) => {
+    await push(muninn, batch);
+    await muninn.flush();
+    if (batch === BATCHES.rewritten) await deleteSeries(muninn, DELETIONS.done);
+    if (batch !== BATCHES.uploaded) return;
+    const { ulid } = (await listBlocks(muninn, "team-b")).at(-1) ?? assert.fail("no block");
+    const mark = [
+      "tool",
+      "bucket",
+      "mark",
+      "team-b",
+      ulid,
+      "--as=no-compact",
+      `-data-dir=${folder.path}`,
+    ];
+    execFileSync(process.execPath, [join(checkout, "bin/muninn.js"), ...mark]);
+  });
+  // Local retention would remove these, but only in a process that has run for two hours.
+  if (batch === BATCHES.uploaded) continue;
+  for (const block of globSync(join(folder.path, "tsdb/*/01*")))
+    await rm(block, { recursive: true });
+}
+
+const flags = ["-blocks-storage.tsdb.ship-interval=0"];
+await runAt(at(23, 9), { flags }, async (muninn) => {
+  await push(muninn, BATCHES.cutBeforeCheckpoint, BATCHES.cutAfterCheckpoint);
+  await collected(muninn);
+  await push(muninn, BATCHES.checkpoint, BATCHES.dense);
+  await push(muninn, BATCHES.lateInCheckpoint);
+});
+await runAt(at(23, 10), { flags, ingester: { checkpointBytes: 1 } }, (muninn) =>
+  reached(muninn, "cortex_ingester_tsdb_wal_truncations_total", 1),
+);
+await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn) => {
+  await push(muninn, BATCHES.wal);
+  await collected(muninn);
+  await push(muninn, BATCHES.afterCollection, BATCHES.lateInWal);
+  await deleteSeries(muninn, DELETIONS.pending);
+  // Also makes the store-gateway write its index headers.
+  await check(muninn, "the release's own answers");
+});
+execFileSync("tar", [
+  "--sort=name",
+  "--owner=0",
+  "--group=0",
+  "--numeric-owner",
+  "-czf",
+  archive,
+  "-C",
+  folder.path,
+  ".",
+]);
