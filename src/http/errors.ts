@@ -48,7 +48,11 @@ export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "not_found",
     "No such query is under way here: it is over, or another process has it.",
   ),
-  "bad-request": rule(400, "bad_data", "A parameter of a status page is none that it knows."),
+  "bad-request": rule(
+    400,
+    "bad_data",
+    "A parameter of a status page is none that it knows, or selectors are too long for a sidecar's Prometheus.",
+  ),
   "cross-site-request": rule(
     403,
     "bad_data",
@@ -163,6 +167,11 @@ export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "unavailable",
     "The ingester has as many tenants as `-ingester.instance-limits.max-tenants` allows, or as fit in its process.",
     "debug",
+  ),
+  "push-too-large": rule(
+    413,
+    "too_large_entry",
+    "The labels of one series exceed the buffer of the write-ahead log. The other series of the push are stored.",
   ),
   "tenant-deleted": rule(
     409,

@@ -25,6 +25,9 @@ export interface HttpOptions {
   readonly bodySizeMaxBytes: number;
 }
 
+/** Request line and headers together: Go's 1 MiB and its 4 KiB of slack. Grafana puts all values of a variable in the URL. */
+export const HEADER_BYTES_MAX = 2 ** 20 + 4096;
+
 export const HTTP_DEFAULTS: HttpOptions = {
   listenAddress: "",
   listenPort: 8080,

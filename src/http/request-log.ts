@@ -9,6 +9,9 @@ import type { Logger } from "../base/logger.ts";
 import type { ErrorRule } from "./error-rule.ts";
 import { pathOf } from "./parameters.ts";
 
+/** A path, or a message that quotes the request, can be a megabyte long. */
+const TEXT_LENGTH_MAX = 16 * 1024;
+
 export interface RequestOutcome {
   readonly status: number;
   readonly durationMs: number;
@@ -33,7 +36,7 @@ export class RequestLog {
     const failure = request.failure;
     const fields = {
       method: request.method,
-      path: pathOf(request.url),
+      path: pathOf(request.url).slice(0, TEXT_LENGTH_MAX),
       status: outcome.status,
       durationMs: Math.round(outcome.durationMs * 1000) / 1000,
       ...(request.tenant === "" ? {} : { tenant: request.tenant }),
@@ -53,7 +56,11 @@ function failureFields(failure: RequestFailure | undefined): Record<string, unkn
   if (error instanceof OpError) {
     const { cause } = error;
     const isExplained = cause === undefined || cause instanceof OpError;
-    return { code: error.code, reason: error.message, ...(isExplained ? {} : { err: cause }) };
+    return {
+      code: error.code,
+      reason: error.message.slice(0, TEXT_LENGTH_MAX),
+      ...(isExplained ? {} : { err: cause }),
+    };
   }
   if (error instanceof BugError) return { bug: true, err: error };
   return { err: error };

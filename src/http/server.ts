@@ -24,7 +24,7 @@ import { answerFor, type ErrorAnswer } from "./errors.ts";
 import { listenError } from "./listen-error.ts";
 import { HttpMetrics, type RouteMetrics } from "./metrics.ts";
 import { KnownPaths } from "./not-found.ts";
-import type { HttpOptions } from "./options.ts";
+import { HEADER_BYTES_MAX, type HttpOptions } from "./options.ts";
 import { pathOf } from "./parameters.ts";
 import { type RequestFailure, RequestLog } from "./request-log.ts";
 import { routeName, UNMATCHED_ROUTE } from "./route-names.ts";
@@ -99,13 +99,14 @@ export class HttpServer {
     });
     this.#requestLog = new RequestLog(logger);
     this.#app = fastify({
+      http: { maxHeaderSize: HEADER_BYTES_MAX },
       bodyLimit: options.bodySizeMaxBytes,
       requestTimeout: options.readTimeoutMs,
       connectionTimeout:
         options.writeTimeoutMs === 0 ? 0 : options.writeTimeoutMs + ANSWER_GRACE_MS,
       keepAliveTimeout: options.idleTimeoutMs,
       forceCloseConnections: "idle",
-      routerOptions: { maxParamLength: 4096 },
+      routerOptions: { maxParamLength: HEADER_BYTES_MAX },
       schemaController: { compilersFactory: NO_SCHEMAS },
       frameworkErrors: (error, request, reply) => this.#answerError(error, request, reply),
     });

@@ -13,6 +13,9 @@ const NOT_ALLOWED = /[^A-Za-z0-9!\-_.*'()]/u;
 /** Mimir keeps cluster-wide objects under this name in the bucket, beside the tenants. */
 const RESERVED = "__mimir_cluster";
 
+/** A query frontend sends the joined names to its querier with a 16-bit length. */
+const TENANTS_SIZE_MAX_BYTES = 0xffff;
+
 export type ParsedTenant =
   | { readonly kind: "tenant"; readonly tenant: string }
   | { readonly kind: "missing" }
@@ -41,7 +44,10 @@ export function parseTenants(value: string | undefined, tenantsMax: number): Par
     const message = `too many tenants, max: ${tenantsMax}, actual: ${names.length}; the limit is set by -tenant-federation.max-tenants`;
     return { kind: "invalid", message };
   }
-  return { kind: "tenant", tenant: names.join("|") };
+  const tenant = names.join("|");
+  if (tenant.length <= TENANTS_SIZE_MAX_BYTES) return { kind: "tenant", tenant };
+  const message = `the tenant IDs are too long together: max ${TENANTS_SIZE_MAX_BYTES} characters, got ${tenant.length}`;
+  return { kind: "invalid", message };
 }
 
 function whyInvalid(value: string): string | undefined {

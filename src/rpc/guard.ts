@@ -234,4 +234,7 @@ const IGNORED: ReadonlySet<string> = new Set([
   "canceled",
   "ingester-unreachable",
   "rpc-other-life",
+  // These concern one tenant, whose retries must not cut the others off.
+  "ingester-max-tenants",
+  "head-full",
 ]);

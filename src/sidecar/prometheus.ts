@@ -16,7 +16,7 @@ import type {
   SeriesRequest,
 } from "../storage/queryable.ts";
 import { onlyShard } from "../storage/series-shard.ts";
-import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
+import type { HttpByteClient, HttpClient, HttpRequest } from "../sys/http-client.ts";
 import {
   decodeReadAnswer,
   encodeReadRequest,
@@ -41,6 +41,9 @@ const configuration = z.object({
     .nullish()
     .transform((global) => global?.external_labels ?? {}),
 });
+
+/** What proxies commonly allow for a request line. */
+const GET_LENGTH_MAX = 8000;
 
 /** Prometheus wants a matcher that does not match everything. */
 const EVERY_SERIES: Matcher = { type: "=~", name: "__name__", value: ".+" };
@@ -110,11 +113,17 @@ export class Prometheus implements SeriesStore {
 
   async #get<Answer>(path: string, read: (data: unknown) => Answer): Promise<Answer> {
     return await this.#answered(path, async (url) => {
-      const request = { method: "GET", url, accept: "application/json" } as const;
       const { status, body } = await this.#client.request({
-        ...request,
+        ...requestFor(url),
+        accept: "application/json",
         timeoutMs: this.#timeoutMs,
       });
+      if (status === 414 || status === 431) {
+        throw new OpError(
+          "bad-request",
+          `Prometheus refuses a URL of ${url.length} bytes; send shorter selectors`,
+        );
+      }
       if (status !== 200) throw refused(status, body);
       return read((JSON.parse(body) as { data?: unknown }).data);
     });
@@ -124,6 +133,7 @@ export class Prometheus implements SeriesStore {
     try {
       return await ask(`${this.#url}/${path}`);
     } catch (cause) {
+      if (cause instanceof OpError && cause.code === "bad-request") throw cause;
       const [endpoint] = path.split("?");
       throw new OpError(
         "prometheus-unavailable",
@@ -133,6 +143,13 @@ export class Prometheus implements SeriesStore {
       );
     }
   }
+}
+
+/** Long selectors go in a form, where Prometheus takes one: label values are GET only. */
+function requestFor(url: string): Pick<HttpRequest, "method" | "url" | "form"> {
+  const [base = url, query] = url.split("?");
+  if (url.length <= GET_LENGTH_MAX || base.endsWith("/values")) return { method: "GET", url };
+  return { method: "POST", url: base, form: new URLSearchParams(query) };
 }
 
 function refused(status: number, body: string): Error {

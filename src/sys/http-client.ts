@@ -17,7 +17,7 @@ export interface HttpRequest {
   /** The Accept header. */
   readonly accept: string;
   /** Sent as a form. */
-  readonly form?: Readonly<Record<string, string>>;
+  readonly form?: Readonly<Record<string, string>> | URLSearchParams;
   readonly timeoutMs: number;
 }
 

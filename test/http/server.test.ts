@@ -244,3 +244,18 @@ test("requests are counted by Mimir's route names", async () => {
     assert.ok(text.includes(`${line}\n`), `${line}\n${text}`);
   }
 });
+
+test("the request line and headers may take 1 MiB", async (t) => {
+  const { server } = fixtureWithRoutes();
+  const { port } = await server.listen();
+  t.after(() => server.shutdown());
+  const statusOf = async (urlBytes: number, headerBytes: number): Promise<number> => {
+    const url = `http://127.0.0.1:${port}/hello?${"a".repeat(urlBytes)}`;
+    const answer = await fetch(url, { headers: { cookie: "c".repeat(headerBytes) } });
+    await answer.text();
+    return answer.status;
+  };
+  assert.equal(await statusOf(2 ** 20, 1), 200);
+  assert.equal(await statusOf(1, 2 ** 20), 200);
+  assert.equal(await statusOf(2 ** 19, 2 ** 19 + 4096), 431);
+});

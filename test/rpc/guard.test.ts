@@ -179,3 +179,12 @@ test("a breaker that is switched off lets everything through", async () => {
   assert.equal(fixture.ingester.pushes.length, 300);
   assert.equal(fixture.guarded.pushGuard.breakerState, undefined);
 });
+
+test("refusals that concern one tenant leave the breaker closed for the others", async () => {
+  const { pushGuard } = new GuardFixture().guarded;
+  for (const code of ["ingester-max-tenants", "head-full", "tenant-deleted"]) {
+    const refuse = () => Promise.reject(new OpError(code, "refused"));
+    for (let i = 0; i < 200; i++) await assert.rejects(pushGuard.run(1, refuse), { code });
+  }
+  assert.equal(pushGuard.breakerState, "closed");
+});

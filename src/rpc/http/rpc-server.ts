@@ -17,6 +17,7 @@ import type { Logger } from "../../base/logger.ts";
 import { lingerAfter } from "../../http/body.ts";
 import { listenError } from "../../http/listen-error.ts";
 import type { HttpMetrics, RouteMetrics } from "../../http/metrics.ts";
+import { HEADER_BYTES_MAX } from "../../http/options.ts";
 import type { ListenAddress } from "../../http/server.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { newRpcServerMetrics, type RpcServerMetrics } from "../metrics.ts";
@@ -387,6 +388,7 @@ export class RpcServer {
 
 function newServer({ tls, readTimeoutMs, idleTimeoutMs }: RpcServerOptions): AnyServer {
   const options = {
+    maxHeaderSize: HEADER_BYTES_MAX,
     requestTimeout: readTimeoutMs,
     headersTimeout: readTimeoutMs,
     connectionsCheckingInterval: Math.max(1, Math.min(readTimeoutMs, 30_000)),
