@@ -29,13 +29,16 @@ export function httpOptions({ server, auth }: Config): HttpOptions {
 }
 
 export function distributorOptions(
-  { distributor }: Config,
+  { distributor, server, tsdb }: Config,
   replicationFactor: number,
 ): DistributorOptions {
   return {
     ...DISTRIBUTOR_DEFAULTS,
     replicationFactor,
-    maxRecvMsgSizeBytes: distributor.maxRecvMsgSizeBytes,
+    frameBytesMax: server.rpcMaxRecvMsgSizeBytes,
+    blockRangeMs: tsdb.blockRangeMs,
+    // The intake kernel has 32-bit addresses and holds a body several times over.
+    maxRecvMsgSizeBytes: Math.min(distributor.maxRecvMsgSizeBytes, 2 ** 30),
     remoteTimeoutMs: distributor.remoteTimeoutMs,
   };
 }

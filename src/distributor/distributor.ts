@@ -32,6 +32,7 @@ import { type Admission, Inflight } from "./admission.ts";
 import { HaDedup, type KeptRows } from "./ha-dedup.ts";
 import { clustersMax, type HaTracker } from "./ha-tracker/ha-tracker.ts";
 import { intakeLimits } from "./intake-limits.ts";
+import { isLarge, storeInPieces } from "./large-push.ts";
 import {
   haClustersText,
   ingestionRateText,
@@ -57,8 +58,9 @@ import {
   type PushOutcomeKind,
   STORED,
 } from "./push-outcome.ts";
+import { requestBurst } from "./rate-limiter.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
-import type { DecodedPush, RowStore } from "./row-store.ts";
+import { type DecodedPush, FINAL_REFUSALS, type RowStore } from "./row-store.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
 
 export interface DistributorDependencies {
@@ -209,15 +211,20 @@ export class Distributor {
       decodedBytesMax: this.#options.maxRecvMsgSizeBytes,
       hasHaTracker: this.#dependencies.haTracker !== undefined,
     });
-    const rows = this.#kernel.decode(tenant, body, forKernel);
-    if (rows.kind !== "rows") return this.#unreadable(rows, retryAttempt);
+    let rows = this.#kernel.decode(tenant, body, forKernel);
+    // The kernel has restarted with an empty memory: what does not fit now never will.
+    if (rows.kind === "out-of-memory") rows = this.#kernel.decode(tenant, body, forKernel);
+    if (rows.kind !== "rows") return this.#unreadable(rows);
     this.#largestRequestBytes = Math.max(this.#largestRequestBytes, rows.counts.decodedBytes);
     this.#account(tenant, state, rows);
     const kept = this.#haDedup.elect(tenant, state, limits, rows);
     const { samples } = kept;
     if (!this.#takeSamples(state, limits, samples)) {
       addTo(state.counts.discardedSamples, "rate_limited", samples);
-      const text = ingestionRateText(limits, this.#ingestionBurst(limits));
+      const burst = this.#ingestionBurst(limits);
+      const text = ingestionRateText(limits, burst, samples);
+      // No wait makes this push fit. It gets 429 as in Mimir, and a sender that retries it is stopped.
+      if (burst > 0 && samples > burst && Number(retryAttempt) > 0) return invalid(text, 413);
       return this.#rateLimited(limits, text, retryAttempt);
     }
     this.#accept(state, samples);
@@ -235,7 +242,10 @@ export class Distributor {
     const keptCount = kept.kept?.length ?? rows.seriesCount;
     if (keptCount === 0) return this.#outcome(intake, state, [], retryAttempt);
     try {
-      const rejected = await this.#store.store(this.#decodedPush(intake, rows));
+      const push = this.#decodedPush(intake, rows);
+      const rejected = isLarge(rows, this.#options)
+        ? await storeInPieces(push, this.#options, this.#dependencies)
+        : await this.#store.store(push);
       return this.#outcome(intake, state, rejected, retryAttempt);
     } catch (error) {
       return this.#failed(error, retryAttempt);
@@ -285,7 +295,7 @@ export class Distributor {
     const state = this.#tenants.touch(tenant, nowMs);
     const rate = {
       ratePerSecond: limits.requestRate / this.#distributors(),
-      burst: limits.requestBurstSize,
+      burst: requestBurst(limits),
     };
     if (state.requestLimiter.tryTake(1, rate, nowMs)) return true;
     addTo(state.counts.discardedRequests, "rate_limited", 1);
@@ -373,7 +383,7 @@ export class Distributor {
         : problem !== undefined
           ? problemText(problem, intake.limits)
           : haClustersText(clustersMax(intake.limits));
-    const message = `${text}. ${summaryText(summary, stored)}`.replace("..", ".");
+    const message = `${text.replace(/\.$/, "")}. ${summaryText(summary, stored)}`;
     return full === undefined
       ? invalid(message)
       : this.#refuse("failed", 500, message, retryAttempt);
@@ -385,7 +395,7 @@ export class Distributor {
     return labels === undefined ? "" : seriesText(decodeCanonicalLabels(labels.bytes));
   }
 
-  #unreadable(failure: IntakeFailure, retryAttempt: string | undefined): PushOutcome {
+  #unreadable(failure: IntakeFailure): PushOutcome {
     switch (failure.kind) {
       case "bad-snappy":
         return invalid("the body is not a snappy block, or it is cut off");
@@ -404,7 +414,7 @@ export class Distributor {
           {},
           "the kernel of the distributor ran out of memory and was restarted",
         );
-        return this.#refuse("failed", 500, "no memory left to decode the request", retryAttempt);
+        return invalid("the request is too large to decode; send smaller batches", 413);
     }
   }
 
@@ -413,11 +423,13 @@ export class Distributor {
     return this.#refuse("rate-limited", status, message, retryAttempt);
   }
 
-  /** Nothing of the batch counts as stored: always a 5xx, so that the sender repeats it. */
+  /** Nothing of the batch counts as stored: a 5xx, so that the sender repeats it, unless that cannot help. */
   #failed(error: unknown, retryAttempt: string | undefined): PushOutcome {
     const answer = answerFor(error);
     const status = answer.status >= 500 ? answer.status : 500;
     const message = `send data to ingesters: ${answer.message}`;
+    if (error instanceof OpError && FINAL_REFUSALS.has(error.code))
+      return invalid(message, answer.status);
     // An ingester that protects itself is no failure to log push by push.
     const isLimit = error instanceof OpError && error.code.startsWith("ingester-max-");
     const kind = isLimit ? "instance-limit" : "failed";

@@ -3,6 +3,7 @@ import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
 import type { Limits } from "../model/limits.ts";
 import { electedRows } from "./ha-tracker/elected-rows.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
+import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
 import type { TenantState, Tenants } from "./tenants.ts";
 
@@ -39,6 +40,8 @@ export class HaDedup {
     const { counts } = state;
     counts.nonHaSamples += nonHaSamples;
     for (const [cluster, samples] of deduped) addTo(counts.dedupedSamples, cluster, samples);
+    // Replica names change with each rollout: old ones must go before a new one is refused.
+    if (2 * rows.ha.pairs.length > haPairsMax(limits)) state.hasTooManyPairs = true;
     if (refusedSamples > 0) {
       state.hasTooManyPairs = true;
       addTo(counts.discardedSamples, "too_many_ha_clusters", refusedSamples);

@@ -26,10 +26,10 @@ export function intakeLimits(
   return {
     decodedBytesMax,
     utf8Names: limits.nameValidationScheme === "utf8",
-    labelsMax: limits.maxLabelNamesPerSeries || UNLIMITED,
-    infoLabelsMax: limits.maxLabelNamesPerInfoSeries || UNLIMITED,
-    nameBytesMax: limits.maxLabelNameLength || UNLIMITED,
-    valueBytesMax: limits.maxLabelValueLength || UNLIMITED,
+    labelsMax: asUint32(limits.maxLabelNamesPerSeries),
+    infoLabelsMax: asUint32(limits.maxLabelNamesPerInfoSeries),
+    nameBytesMax: asUint32(limits.maxLabelNameLength),
+    valueBytesMax: asUint32(limits.maxLabelValueLength),
     maxTimeMs: Math.min(TIME_MS_MAX, nowMs + creationGracePeriodMs),
     minTimeMs:
       pastGracePeriodMs > 0
@@ -43,6 +43,15 @@ function haLabels(limits: Limits): HaLabels {
   return {
     clusterLabel: limits.haClusterLabel,
     replicaLabel: limits.haReplicaLabel,
-    pairsMax: Math.min(HA_PAIRS_MAX, REPLICAS_MAX * clustersMax(limits)),
+    pairsMax: haPairsMax(limits),
   };
+}
+
+export function haPairsMax(limits: Limits): number {
+  return Math.min(HA_PAIRS_MAX, REPLICAS_MAX * clustersMax(limits));
+}
+
+/** 0 is no limit, and 2^32 must not wrap around to a small one. */
+function asUint32(limit: number): number {
+  return Math.min(limit || UNLIMITED, UNLIMITED);
 }

@@ -9,6 +9,7 @@ import { formatLabels, type Label, METRIC_NAME } from "../model/labels.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeSeriesLabels } from "../wire/remote-write.ts";
+import { requestBurst } from "./rate-limiter.ts";
 
 /** Series in a text are cut here: a series may be megabytes. */
 const SERIES_TEXT_LENGTH_MAX = 200;
@@ -180,19 +181,25 @@ function windowText(windowMs: number | undefined): string {
 
 export function requestRateText(limits: Limits): string {
   return withLimit(
-    `the request was refused because the tenant sends more than ${limits.requestRate} requests a second (burst ${limits.requestBurstSize})`,
+    `the request was refused because the tenant sends more than ${limits.requestRate} requests a second (burst ${requestBurst(limits)})`,
     "tenant-max-request-rate",
     "distributor.request-rate-limit",
     "distributor.request-burst-size",
   );
 }
 
-export function ingestionRateText(limits: Limits, burst: number): string {
-  return withLimit(
-    `the request was refused because the tenant sends more than ${limits.ingestionRate} samples a second over all distributors (burst ${burst})`,
-    "tenant-max-ingestion-rate",
-    "distributor.ingestion-rate-limit",
-    "distributor.ingestion-burst-size",
+export function ingestionRateText(limits: Limits, burst: number, samples: number): string {
+  const advice =
+    samples > burst
+      ? ` This request has ${samples} samples and can never fit the burst: send smaller batches.`
+      : "";
+  return (
+    withLimit(
+      `the request was refused because the tenant sends more than ${limits.ingestionRate} samples a second over all distributors (burst ${burst})`,
+      "tenant-max-ingestion-rate",
+      "distributor.ingestion-rate-limit",
+      "distributor.ingestion-burst-size",
+    ) + advice
   );
 }
 

@@ -16,6 +16,9 @@ export interface DistributorOptions {
   /** Kernel buffers that one large request has grown beyond this are given back. */
   readonly retainedBufferBytesMax: number;
   readonly replicationFactor: number;
+  /** The ingesters' RPC size limit and block range, by which a large push is split. */
+  readonly frameBytesMax: number;
+  readonly blockRangeMs: number;
 }
 
 /** Protection of the process; 0 is no limit. Read on every push: the runtime file may change it. */
@@ -36,6 +39,8 @@ export const DISTRIBUTOR_DEFAULTS: DistributorOptions = {
   tenantIdleMs: 15 * 60_000,
   retainedBufferBytesMax: 32 * MEBIBYTE,
   replicationFactor: 1,
+  frameBytesMax: 100 * MEBIBYTE,
+  blockRangeMs: 2 * 3600_000,
 };
 
 export const INSTANCE_LIMITS_DEFAULTS: InstanceLimits = {

@@ -38,6 +38,6 @@ export const DEDUPLICATED: PushOutcome = {
   retryAfterSeconds: undefined,
 };
 
-export function invalid(message: string): PushOutcome {
-  return { kind: "invalid", status: 400, message, retryAfterSeconds: undefined };
+export function invalid(message: string, status = 400): PushOutcome {
+  return { kind: "invalid", status, message, retryAfterSeconds: undefined };
 }

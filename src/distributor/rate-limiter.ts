@@ -1,3 +1,10 @@
+import type { Limits } from "../model/limits.ts";
+
+/** Without a burst no request would ever pass, so the default is one second's worth. */
+export function requestBurst({ requestBurstSize, requestRate }: Limits): number {
+  return requestBurstSize || Math.ceil(requestRate);
+}
+
 /**
  * Token bucket: `ratePerSecond` tokens flow in, at most `burst` are held. It is full at the start. Rate and burst
  * come with every call, because limits change while the process runs; a lower burst takes effect at once.

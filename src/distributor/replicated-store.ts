@@ -9,7 +9,6 @@
  */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import type { IntakeRows } from "../kernel/host/intake.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import { type Member, type RingView, shownState } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
@@ -17,7 +16,7 @@ import type { IngesterClient, RejectedSamples } from "../rpc/ingester.ts";
 import { mustKnow, renumbered } from "./direct-store.ts";
 import type { ReplicationMetrics } from "./metrics.ts";
 import { planReplicas, type Target } from "./replica-plan.ts";
-import type { DecodedPush, RowStore } from "./row-store.ts";
+import { type DecodedPush, FINAL_REFUSALS, type PlacedRows, type RowStore } from "./row-store.ts";
 
 export interface ReplicatedStoreDependencies {
   readonly ring: {
@@ -66,7 +65,7 @@ export class ReplicatedStore implements RowStore {
   /** `rows` are fresh: everything that reads them is done before the first await. */
   #attempt(
     push: DecodedPush,
-    rows: IntakeRows,
+    rows: PlacedRows,
     { timeoutMs, isRetry }: { readonly timeoutMs: number; readonly isRetry: boolean },
   ): Promise<Attempt> {
     const { tenant, limits } = push;
@@ -162,7 +161,8 @@ function attemptOf({ rejected, error, mayRetry }: Failure): Attempt {
 /** Whatever one replica did wrong: named, and with the code of what it said. */
 function failureOf(target: Target, cause: unknown): Failure {
   const code = cause instanceof OpError ? cause.code : "unavailable";
-  return { error: named(target, code, cause), mayRetry: !code.startsWith("ingester-max-") };
+  const mayRetry = !code.startsWith("ingester-max-") && !FINAL_REFUSALS.has(code);
+  return { error: named(target, code, cause), mayRetry };
 }
 
 function timeoutOf(target: Target, cause: OpError): Failure {

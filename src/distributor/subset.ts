@@ -5,10 +5,9 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
   const samples = spansOf(batch.sampleOffsets, rows);
   const timestampsMs = new BigInt64Array(samples.total);
   const values = new Float64Array(samples.total);
-  const ids = new Uint8Array(16 * rows.length);
+  const ids = idsOf(batch.ids, rows);
   rows.forEach((row, index) => {
     const [from, to] = [batch.sampleOffsets[row] ?? 0, batch.sampleOffsets[row + 1] ?? 0];
-    ids.set(batch.ids.subarray(16 * row, 16 * row + 16), 16 * index);
     timestampsMs.set(batch.timestampsMs.subarray(from, to), samples.offsets[index]);
     values.set(batch.values.subarray(from, to), samples.offsets[index]);
   });
@@ -17,7 +16,15 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
   return { ...kept, timestampsMs, values, ...labels };
 }
 
-function labelsOf(
+export function idsOf(ids: Uint8Array, rows: Uint32Array): Uint8Array {
+  const kept = new Uint8Array(16 * rows.length);
+  rows.forEach((row, index) => {
+    kept.set(ids.subarray(16 * row, 16 * row + 16), 16 * index);
+  });
+  return kept;
+}
+
+export function labelsOf(
   { bytes, offsets }: NonNullable<SeriesBatch["labels"]>,
   rows: Uint32Array,
 ): NonNullable<SeriesBatch["labels"]> {

@@ -6,7 +6,7 @@ export interface TenantState {
   readonly requestLimiter: RateLimiter;
   readonly ingestionLimiter: RateLimiter;
   readonly counts: TenantCounts;
-  /** Pairs were refused that the kernel had no room for: it should begin anew with those of today. */
+  /** The kernel is running out of room for HA pairs: it should begin anew with those of today. */
   hasTooManyPairs: boolean;
   lastSeenMs: number;
 }

@@ -37,7 +37,7 @@ import { LateLog, oldBeforeMs } from "./late-log.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
-import { PushAdmission } from "./push-admission.ts";
+import { logBytes, PushAdmission } from "./push-admission.ts";
 import { batchRows, frameRows, type PushRows } from "./push-rows.ts";
 import { RECORD } from "./record-types.ts";
 import { recoverTenants } from "./recover.ts";
@@ -87,10 +87,6 @@ export interface TenantStatus {
   readonly minTimeMs: number | undefined;
   readonly maxTimeMs: number | undefined;
 }
-
-/** Log bytes that a push may need beyond its samples: asked of the log before the head is touched. */
-const ADMIT_OVERHEAD_BYTES = 64 * 1024;
-const ADMIT_SAMPLE_BYTES = 40;
 
 const RATE_TICK_MS = 1000;
 
@@ -345,10 +341,8 @@ export class Ingester implements LocalIngester {
     throw new OpError("starting", `the ingester is starting (${this.#state}); retry in a moment`);
   }
 
-  #askLog({ sampleCount, labelBytes }: PushFrameHeader): void {
-    const refused = this.#wal?.admit(
-      ADMIT_OVERHEAD_BYTES + sampleCount * ADMIT_SAMPLE_BYTES + 2 * labelBytes,
-    );
+  #askLog(size: PushFrameHeader): void {
+    const refused = this.#wal?.admit(logBytes(size, this.#options.wal.pendingBytesMax));
     if (refused) throw refused;
   }
 

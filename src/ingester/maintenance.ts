@@ -1,3 +1,4 @@
+import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
@@ -177,7 +178,7 @@ export class Maintenance {
   }
 
   #lastCutMs(tenant: Tenant): number {
-    const ofBlocks = Math.max(...tenant.blocks.metas.map(({ maxTimeMs }) => maxTimeMs));
+    const ofBlocks = maxOf(tenant.blocks.metas.map(({ maxTimeMs }) => maxTimeMs));
     return this.#cutUntilMs.get(tenant) ?? ofBlocks;
   }
 
@@ -190,7 +191,7 @@ export class Maintenance {
     const isIdle = nowMs - tenant.lastPushMs >= retentionPeriodMs;
     const newestMs = Math.max(
       tenant.head.maxTimeMs ?? Number.NEGATIVE_INFINITY,
-      ...metas.map(({ maxTimeMs }) => maxTimeMs),
+      maxOf(metas.map(({ maxTimeMs }) => maxTimeMs)),
     );
     const beforeMs = (isIdle ? nowMs : Math.min(nowMs, newestMs)) - retentionPeriodMs;
     for (const { ulid, maxTimeMs } of metas) {

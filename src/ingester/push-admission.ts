@@ -87,3 +87,26 @@ export class PushAdmission {
 function memoryBytes({ seriesCount, sampleCount, labelBytes }: PushFrameHeader): number {
   return 20 * seriesCount + 16 * sampleCount + labelBytes;
 }
+
+const LOG_OVERHEAD_BYTES = 64 * 1024;
+const LOG_SAMPLE_BYTES = 40;
+const LOG_SERIES_BYTES = 32;
+/** Ids of the most labels that a series can have. */
+const LOG_LABEL_IDS_BYTES_MAX = 2 ** 20;
+
+/** The most that a push can add to the log, which is asked before the head is touched. Throws if it can never fit. */
+export function logBytes(
+  { seriesCount, sampleCount, labelBytes }: PushFrameHeader,
+  pendingBytesMax: number,
+): number {
+  // A short new label takes more for its ids than for its text.
+  const idBytes = Math.min(3 * labelBytes, seriesCount * LOG_LABEL_IDS_BYTES_MAX);
+  const entryBytes = labelBytes === 0 ? 0 : labelBytes + idBytes + seriesCount * LOG_SERIES_BYTES;
+  const bytes = LOG_OVERHEAD_BYTES + sampleCount * LOG_SAMPLE_BYTES + entryBytes;
+  // The log adds a frame header and the tenant's name.
+  if (bytes + 1024 <= pendingBytesMax) return bytes;
+  throw new OpError(
+    "push-too-large",
+    `${seriesCount} series with ${labelBytes} bytes of labels and ${sampleCount} samples do not fit the ${pendingBytesMax} bytes that the write-ahead log takes at once; send shorter labels (see -validation.max-length-label-value)`,
+  );
+}

@@ -2,7 +2,7 @@ import { crc32c } from "../kernel/host/crc32c.ts";
 
 /**
  * Push frames (docs/formats/push-frame.md), which carry samples from distributors to ingesters, in plain TypeScript: for
- * admission, error messages and tests. On the hot path the kernel writes and reads them
+ * admission, error messages, pieces of large pushes and tests. On the hot path the kernel writes and reads them
  * (kernel/assembly/push-frame*.ts), with the same bytes and the same rules.
  */
 
@@ -63,10 +63,7 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
       putVarint(varints, BigInt(length));
     }
   }
-  const values = Buffer.alloc(8 * sampleCount);
-  const bits = bitsOf(batch.values);
-  for (let i = 0; i < sampleCount; i++)
-    values.writeBigUInt64LE(bits.getBigUint64(8 * i, true), 8 * i);
+  const values = new Uint8Array(batch.values.buffer, batch.values.byteOffset, 8 * sampleCount);
 
   const parts = [
     header,

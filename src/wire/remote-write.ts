@@ -36,13 +36,14 @@ const root = protobuf.Root.fromJSON({
         histograms: { rule: "repeated", type: "bytes", id: 4 },
       },
     },
+    SeriesLabels: { fields: { labels: { rule: "repeated", type: "Label", id: 1 } } },
     Label: { fields: { name: { type: "bytes", id: 1 }, value: { type: "bytes", id: 2 } } },
     Sample: { fields: { value: { type: "double", id: 1 }, timestamp: { type: "int64", id: 2 } } },
   },
 });
 
 const writeRequestType = root.lookupType("WriteRequest");
-const timeSeriesType = root.lookupType("TimeSeries");
+const seriesLabelsType = root.lookupType("SeriesLabels");
 /** A byte order mark is part of a value as anything else is. */
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
@@ -76,11 +77,10 @@ export function decodeWriteRequest(bytes: Uint8Array): WriteRequest {
 
 /** Labels of an encoded TimeSeries as they came: any order, duplicates, empty values, U+FFFD for bad UTF-8. */
 export function decodeSeriesLabels(bytes: Uint8Array): Label[] {
-  const message = timeSeriesType.decode(bytes) as unknown as Pick<TimeSeries, "labels">;
-  return message.labels.map(({ name, value }) => ({
-    name: utf8.decode(name),
-    value: utf8.decode(value),
-  }));
+  const message = seriesLabelsType.decode(bytes) as unknown as Pick<TimeSeries, "labels">;
+  // An empty or absent field decodes to a plain array, which TextDecoder refuses.
+  const text = (field: Uint8Array): string => (field.length === 0 ? "" : utf8.decode(field));
+  return message.labels.map(({ name, value }) => ({ name: text(name), value: text(value) }));
 }
 
 /** Canonical label bytes (rpc/ingester.ts) as labels. The bytes are our own kernel's: they are well-formed. */

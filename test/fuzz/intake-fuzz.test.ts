@@ -7,6 +7,7 @@ test("a short run of the fuzzer from a fixed seed", () => {
   const verdicts = Array.from({ length: 1_500 }, (_, index) => target.run(index));
   assert.ok(verdicts.filter((verdict) => verdict === "accepted").length > 300);
   assert.ok(verdicts.filter((verdict) => verdict === "refused").length > 300);
+  assert.ok(target.messageIds.size >= 11, [...target.messageIds].join());
 });
 
 test("a finding: a tag that is padded to six bytes is refused", () => {

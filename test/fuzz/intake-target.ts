@@ -5,15 +5,19 @@
  *     what is accepted says the same as the libraries do (twin.ts); what is well-formed is accepted
  *     no cut of an accepted body is accepted
  *     a second decoding, with all series known, and one with labels, give the same
+ *     every refused series has an error message of bounded length, under tight limits too
  */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../src/base/random.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { problemText, seriesText } from "../../src/distributor/messages.ts";
 import {
   type IntakeAnswer,
   IntakeKernel,
   type IntakeLimits,
   type IntakeRows,
 } from "../../src/kernel/host/intake.ts";
+import { decodeCanonicalLabels } from "../../src/wire/remote-write.ts";
 import { BodyGenerator, type FuzzBody } from "./generate.ts";
 import { type FuzzTarget, type FuzzVerdict, RUNS_PER_BATCH } from "./target.ts";
 import { type TwinRow, twinDecode } from "./twin.ts";
@@ -30,11 +34,23 @@ const LIMITS: IntakeLimits = {
   minTimeMs: -(2 ** 53),
   maxTimeMs: MAX_TIME_MS,
 };
+const TIGHT_LIMITS: IntakeLimits = {
+  ...LIMITS,
+  utf8Names: false,
+  labelsMax: 4,
+  nameBytesMax: 8,
+  valueBytesMax: 8,
+  minTimeMs: 0,
+};
+const TENANT_LIMITS = defaultConfig().limits;
+const MESSAGE_LENGTH_MAX = 1024;
 /** Labels that the generator uses often. */
 const HA = { clusterLabel: "job", replicaLabel: "a", pairsMax: 65_535 };
 const MEMORY_BYTES_MAX = 64 << 20;
 
 export class IntakeTarget implements FuzzTarget {
+  /** Ids of the error messages that were built. */
+  readonly messageIds = new Set<string>();
   #kernel = newKernel();
   /** Every other batch has HA on. */
   #limits: IntakeLimits = LIMITS;
@@ -76,9 +92,24 @@ export class IntakeTarget implements FuzzTarget {
     const { unknownToTable: _, ...counts } = answer.counts;
     const { rows: __, ...twinCounts } = twin;
     assert.deepEqual(counts, twinCounts);
+    this.#checkMessages(answer);
+    this.#checkMessages(this.#kernel.decode("strict", body.bytes, TIGHT_LIMITS));
     this.#checkCuts(body.bytes, generator);
     this.#checkAgain(body.bytes, rows, generator);
     return "accepted";
+  }
+
+  #checkMessages(answer: IntakeAnswer): void {
+    assert.ok(answer.kind === "rows", answer.kind);
+    for (const problem of answer.problems) {
+      const text = problemText(problem, TENANT_LIMITS);
+      assert.ok(text.includes(`(err-mimir-${problem.code})`), text);
+      assert.ok(text.length < MESSAGE_LENGTH_MAX, text);
+      this.messageIds.add(problem.code);
+    }
+    // What the message shows when an ingester rejects a row.
+    const labels = decodeCanonicalLabels(answer.labels?.bytes ?? new Uint8Array(0));
+    assert.ok(seriesText(labels).length < MESSAGE_LENGTH_MAX);
   }
 
   #checkCuts(body: Uint8Array, generator: BodyGenerator): void {

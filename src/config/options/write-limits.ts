@@ -45,7 +45,7 @@ export const writeLimits = {
     yaml: "limits.request_burst_size",
     flag: "distributor.request-burst-size",
     default: 0,
-    doc: "Push requests that may come at once, each distributor.",
+    doc: "Push requests that may come at once, each distributor. 0 is one second of the request rate.",
   }),
   ingestionRate: float({
     yaml: "limits.ingestion_rate",

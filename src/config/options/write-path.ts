@@ -6,7 +6,7 @@ export const distributorOptions = {
     yaml: "distributor.max_recv_msg_size",
     default: "100MiB",
     min: 1,
-    doc: "Largest body of a push, as sent and also after decompression.",
+    doc: "Largest body of a push, as sent and also after decompression. A value above 1GiB counts as 1GiB.",
   }),
   remoteTimeoutMs: duration({
     yaml: "distributor.remote_timeout",

@@ -1,3 +1,4 @@
+import { maxOf } from "../../base/arrays.ts";
 import { assert, must } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
@@ -90,7 +91,7 @@ export class HeadChunkFiles {
     this.#options = options;
     this.#deps = deps;
     this.#known = known;
-    this.#file = Math.max(0, ...known.keys()) + 1;
+    this.#file = Math.max(0, maxOf(known.keys())) + 1;
     this.#current = this.#newFile();
     this.#source = {
       writtenBytes: (file) => this.#mustKnow(file).writtenBytes,
