@@ -3,7 +3,6 @@ import { every } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
-import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Random } from "../base/random.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
@@ -90,9 +89,6 @@ export interface TenantStatus {
 
 const RATE_TICK_MS = 1000;
 
-/** A start waits for the disk more than for the processor: each tenant has some blocks. */
-const TENANTS_OPENED_AT_ONCE = 16;
-
 /**
  * Holds the recent samples of its tenants: a head each, one write-ahead log for all.
  *
@@ -145,14 +141,14 @@ export class Ingester implements LocalIngester {
     const startMs = clock.monotonicMs();
     this.#state = "replaying";
     try {
-      const names = await this.#tenants.onDisk();
-      await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, (name) => this.#tenants.mustOpen(name));
+      const bare = await this.#tenants.openAll();
       this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
       const { directory } = this.#options.wal;
       const onProgress = (progress: ReplayProgress): void => {
         this.#replay = progress;
       };
       await recoverTenants(this.#tenants, { ...this.#deps, wal: this.#wal, directory, onProgress });
+      for (const name of bare) if (!this.#tenants.get(name)) await this.#tenants.remove(name);
       this.#replay = undefined;
       this.#startMaintenance(this.#wal);
     } catch (error) {
@@ -363,6 +359,7 @@ export class Ingester implements LocalIngester {
       rejected: report.refused.map((refusal) => this.#rejected(refusal, limits)),
     };
     await logged;
+    if (report.isFull) throw tenant.head.fullError();
     return answer;
   }
 

@@ -3,6 +3,7 @@ import { CorruptionError, OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
@@ -32,6 +33,9 @@ const INSTANCES_RESERVED = 32;
 
 /** After a head could not be allocated, new tenants are refused this long without a try: each one blocks for seconds. */
 const ALLOCATION_RETRY_MS = 10 * 60_000;
+
+/** A start waits for the disk more than for the processor: each tenant has some blocks. */
+const TENANTS_OPENED_AT_ONCE = 16;
 
 /** docs/formats/deleted-tenants.md */
 const CREATED_AT_FILE = "created-at";
@@ -97,8 +101,37 @@ export class Tenants {
     return [...this.#open.values()].filter((tenant) => !this.isDeleted(tenant));
   }
 
+  /**
+   * Opens what is on disk, whatever the limit. Failed pushes may have left more folders than heads fit: then those without files
+   * are left to the replay, which opens the ones that have samples. Returns their names.
+   */
+  async openAll(): Promise<string[]> {
+    const names = await this.#onDisk();
+    const bare: string[] = [];
+    await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name) => {
+      if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
+      else await this.mustOpen(name);
+    });
+    return bare;
+  }
+
+  async #isBare(name: string): Promise<boolean> {
+    const { files } = this.#deps;
+    const directory = `${this.#options.tsdbDirectory}/${name}`;
+    if ((await files.list(directory)).join() !== "chunks_head") return false;
+    return (await files.list(`${directory}/chunks_head`)).length === 0;
+  }
+
+  get #capacity(): number {
+    const { wasmInstancesMax = Infinity } = this.#deps;
+    return Math.max(
+      1,
+      Math.floor(wasmInstancesMax * HEADS_SHARE_OF_INSTANCES) - INSTANCES_RESERVED,
+    );
+  }
+
   /** Tenants that have a folder, open or not. */
-  async onDisk(): Promise<string[]> {
+  async #onDisk(): Promise<string[]> {
     const { files } = this.#deps;
     await files.makeDirectory(this.#options.tsdbDirectory);
     const names: string[] = [];
@@ -111,18 +144,16 @@ export class Tenants {
     return names;
   }
 
-  /** For a push, which may bring one tenant too many. What is on disk already is opened whatever the limit. */
+  /** For a push, which may bring one tenant too many. */
   async openForPush(name: string): Promise<Tenant> {
     if (!this.#open.has(name) && !this.#opening.has(name)) this.#mustHaveRoom();
     return await this.mustOpen(name);
   }
 
   #mustHaveRoom(): void {
-    const { instanceLimits, wasmInstancesMax = Infinity } = this.#deps;
-    const { maxTenants } = instanceLimits();
+    const { maxTenants } = this.#deps.instanceLimits();
     const count = this.#open.size + this.#opening.size;
-    const capacity = Math.floor(wasmInstancesMax * HEADS_SHARE_OF_INSTANCES) - INSTANCES_RESERVED;
-    if (count >= Math.max(1, capacity) || this.#isOutOfMemory()) throw this.#noCapacity(count);
+    if (count >= this.#capacity || this.#isOutOfMemory()) throw this.#noCapacity(count);
     if (maxTenants > 0 && count >= maxTenants) {
       throw this.#refusal(
         count,

@@ -65,3 +65,18 @@ test("reads, and pushes that store nothing, take no tenant slot", async () => {
   assert.deepEqual(await fixture.files.list("/data/tsdb"), ["a"]);
   await fixture.ingester.stop();
 });
+
+test("empty folders that failed pushes left behind take no head at the next start", async (t) => {
+  const fixture = await IngesterFixture.start();
+  await fixture.push("a", UP);
+  const before = await fixture.read("a");
+  await fixture.ingester.stop();
+  const { files } = fixture;
+  for (let i = 0; i < 20; i++) await files.makeDirectory(`/data/tsdb/failed${i}/chunks_head`);
+  const { mock } = t.mock.method(WebAssembly, "Instance");
+  const again = await IngesterFixture.start({ files, deps: { wasmInstancesMax: 48 } });
+  assert.equal(mock.callCount(), 1);
+  assert.deepEqual(await again.read("a"), before);
+  assert.deepEqual(await files.list("/data/tsdb"), ["a"]);
+  await again.ingester.stop();
+});

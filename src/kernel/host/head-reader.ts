@@ -1,4 +1,4 @@
-import { concatBytes } from "../../base/concat-bytes.ts";
+import { joinBytes } from "../../base/concat-bytes.ts";
 import { OpError } from "../../base/errors.ts";
 import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
 
@@ -280,7 +280,7 @@ export class HeadReader {
 function joinPieces(columns: readonly Uint8Array[][]): CollectedSeries {
   const u8 = (index: number): Uint8Array => {
     const pieces = columns[index] as Uint8Array[];
-    return pieces.length === 1 ? (pieces[0] as Uint8Array) : concatBytes(...pieces);
+    return pieces.length === 1 ? (pieces[0] as Uint8Array) : joinBytes(pieces);
   };
   const u32 = (index: number): Uint32Array => new Uint32Array(u8(index).buffer);
   const f64 = (index: number): Float64Array => new Float64Array(u8(index).buffer);

@@ -197,11 +197,11 @@ export class IntakeKernel {
 
   #encodeFrame(rows: Uint32Array | undefined): Uint8Array {
     const kernel = this.#kernel;
-    const rowsAt = kernel.frameRowsInput(rows?.length ?? 0) >>> 0;
+    const rowsAt = kernel.frameRowsInput(rows?.length ?? 0);
     if (rows) new Uint32Array(kernel.memory.buffer, rowsAt, rows.length).set(rows);
     const lengthBytes = rows ? kernel.encodeChosenRows(rows.length) : kernel.encodeAllRows();
     assert(lengthBytes > 0, "a row to encode is none of the last answer");
-    return new Uint8Array(kernel.memory.buffer, kernel.frameAddress() >>> 0, lengthBytes);
+    return new Uint8Array(kernel.memory.buffer, kernel.frameAddress(), lengthBytes);
   }
 
   /** Rules of validation changed: every series must be looked at again. */
@@ -232,10 +232,7 @@ export class IntakeKernel {
    * are then checked once more as they come. Returns whether it did.
    */
   trim(bufferBytesMax: number): boolean {
-    const largest = Math.max(
-      this.#kernel.intakeLargestBuffer() >>> 0,
-      this.#kernel.frameCapacity() >>> 0,
-    );
+    const largest = Math.max(this.#kernel.intakeLargestBuffer(), this.#kernel.frameCapacity());
     if (largest <= bufferBytesMax) return false;
     this.#start();
     return true;
@@ -246,7 +243,7 @@ export class IntakeKernel {
   }
 
   get memoryBytes(): number {
-    return this.#kernel.memoryUsed() >>> 0;
+    return this.#kernel.memoryUsed();
   }
 
   /** False after a write outside of a buffer: a bug. For the fuzzer. */
@@ -296,10 +293,10 @@ export class IntakeKernel {
     this.#hasRows = false;
     const known = this.#tenant(tenant);
     // All room first: each may grow the memory, which detaches views.
-    const bodyAt = this.#kernel.intakeInput(INPUT.body, body.length) >>> 0;
-    const tenantAt = this.#kernel.intakeInput(INPUT.tenant, known.name.length) >>> 0;
+    const bodyAt = this.#kernel.intakeInput(INPUT.body, body.length);
+    const tenantAt = this.#kernel.intakeInput(INPUT.tenant, known.name.length);
     const wantedAt =
-      wanted === undefined ? 0 : this.#kernel.intakeInput(INPUT.wanted, 4 * wanted.length) >>> 0;
+      wanted === undefined ? 0 : this.#kernel.intakeInput(INPUT.wanted, 4 * wanted.length);
     const ha = limits.ha === undefined ? undefined : this.#writeHaLabels(limits.ha);
     const memory = this.#kernel.memory.buffer;
     new Uint8Array(memory, bodyAt, body.length).set(body);
@@ -351,7 +348,7 @@ export class IntakeKernel {
   #writeHaLabels({ clusterLabel, replicaLabel, pairsMax }: HaLabels): HaControl {
     const names = Buffer.from(clusterLabel + replicaLabel);
     const clusterBytes = Buffer.byteLength(clusterLabel);
-    const at = this.#kernel.intakeInput(INPUT.haLabels, names.length) >>> 0;
+    const at = this.#kernel.intakeInput(INPUT.haLabels, names.length);
     new Uint8Array(this.#kernel.memory.buffer, at, names.length).set(names);
     return { clusterBytes, replicaBytes: names.length - clusterBytes, pairsMax };
   }
@@ -428,7 +425,7 @@ export class IntakeKernel {
   }
 
   #output(which: number): number {
-    return this.#kernel.intakeOutput(which) >>> 0;
+    return this.#kernel.intakeOutput(which);
   }
 
   #rejections(): Rejection[] {
