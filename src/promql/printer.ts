@@ -65,7 +65,7 @@ class Printer {
       case "number":
         return numberText(expr);
       case "string":
-        return quoteGo(expr.value);
+        return quoted(expr.value);
       case "vector-selector":
         return selectorText(expr) + timeText(expr);
       case "matrix-selector":
@@ -179,7 +179,7 @@ function namesText(names: readonly string[]): string {
 }
 
 function nameText(name: string): string {
-  return /^[a-zA-Z_][a-zA-Z0-9_]*$/.test(name) ? name : quoteGo(name);
+  return /^[a-zA-Z_][a-zA-Z0-9_]*$/.test(name) ? name : quoted(name);
 }
 
 /** Without its offset. */
@@ -192,7 +192,7 @@ export function selectorText({
 }
 
 function matcherText({ name, type, value }: SelectorMatcher): string {
-  return nameText(name) + type + quoteGo(value);
+  return nameText(name) + type + quoted(value);
 }
 
 export function subqueryText(subquery: Subquery): string {
@@ -255,4 +255,9 @@ export function durationText(durationMs: number): string {
     leftMs %= unitMs;
   }
   return text;
+}
+
+/** The lexer takes a literal U+FFFD for invalid UTF-8. */
+function quoted(text: string): string {
+  return quoteGo(text).replaceAll("\ufffd", "\\ufffd");
 }

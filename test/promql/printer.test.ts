@@ -10,6 +10,7 @@ const ALL: ParseOptions = { experimentalFunctions: ["all"], durationExpressions:
 
 test("one line", () => {
   for (const [query, wanted = query] of [
+    ['"\\ufffd"'],
     ["sum by() (up)", "sum(up)"],
     ["sum(up) by (job,  a)", "sum by (job, a) (up)"],
     ["sum without() (up)", "sum without () (up)"],
@@ -133,9 +134,11 @@ const offset = fc.oneof(
   duration.map((text) => ` offset -${text}`),
 );
 const at = fc.constantFrom("", "", " @ 12.345", " @ start()", " @ end()", " @ -1");
-const text = fc
-  .string({ unit: "binary", maxLength: 6 })
-  .map((value) => JSON.stringify(value).replaceAll(/\\u(d[89a-f]..)/g, "x"));
+const text = fc.string({ unit: "binary", maxLength: 6 }).map((value) =>
+  JSON.stringify(value)
+    .replaceAll(/\\u(d[89a-f]..)/g, "x")
+    .replaceAll("\ufffd", "\\ufffd"),
+);
 const matcher = fc
   .tuple(labelName, fc.constantFrom("=", "!="), text)
   .map((parts) => parts.join(""));
