@@ -33,12 +33,13 @@ export interface ChosenBlock<Block extends ChoosableBlock> extends ChosenRange {
 
 /**
  * Ordered by group, then by resolution as it was preferred, then as `blocks`. A block is there more than once if it is needed on both
- * sides of something better.
+ * sides of something better. With `prefersRaw`, downsampled blocks only fill the times that have no raw data.
  */
 export function chooseBlocks<Block extends ChoosableBlock>(
   blocks: readonly Block[],
   range: ChosenRange,
   resolutionMaxMs: number,
+  prefersRaw = false,
 ): ChosenBlock<Block>[] {
   const inRange = blocks.filter(
     (block) =>
@@ -47,7 +48,7 @@ export function chooseBlocks<Block extends ChoosableBlock>(
       block.maxTimeMs > range.minTimeMs,
   );
   return [...Map.groupBy(inRange, groupOf).values()].flatMap((group) =>
-    chooseOfGroup(group, range, resolutionMaxMs),
+    chooseOfGroup(group, range, resolutionMaxMs, prefersRaw),
   );
 }
 
@@ -60,12 +61,14 @@ function chooseOfGroup<Block extends ChoosableBlock>(
   group: readonly Block[],
   range: ChosenRange,
   resolutionMaxMs: number,
+  prefersRaw: boolean,
 ): ChosenBlock<Block>[] {
   const byResolution = Map.groupBy(group, ({ resolutionMs }) => resolutionMs);
   const chosen: ChosenBlock<Block>[] = [];
   let open: readonly ChosenRange[] = [range];
-  for (const resolutionMs of byPreference([...byResolution.keys()], resolutionMaxMs)) {
-    const peers = byResolution.get(resolutionMs) as Block[];
+  const preferred = byPreference([...byResolution.keys()], resolutionMaxMs);
+  for (const resolutionMs of new Set(prefersRaw ? [0, ...preferred] : preferred)) {
+    const peers = byResolution.get(resolutionMs) ?? [];
     for (const block of peers) chosen.push(...partsOf(block, range, open));
     for (const block of peers) open = open.flatMap((gap) => without(gap, block));
     if (open.length === 0) break;

@@ -2,7 +2,7 @@
  * How functions read downsampled data, and how coarse it may be. docs/downsampling.md has the table for people.
  *
  * The kernel shows windows as samples (src/kernel/assembly/aggregates.ts), so a function needs no second form. It needs the right aggregate;
- * two functions are calculated from others.
+ * two functions are calculated from others. `rate` and `increase` are calculated from spans (spans/span-rate.ts).
  */
 import type {
   ShownAggregate,
@@ -20,23 +20,27 @@ export interface WindowUse {
   readonly run?: WindowFunction;
   /** Calculated from raw samples, as long as there are any. */
   readonly needsRaw?: boolean;
+  /** How its accuracy is checked. Absent: it cannot be, and `auto` reads raw data. */
+  readonly check?: "whole-windows" | "rate";
 }
 
 const MEAN: WindowUse = { aggregates: ["count", "sum"], shown: "mean" };
 const COUNTER: WindowUse = { aggregates: ["counter"], shown: "counter" };
-const PRESENCE: WindowUse = { aggregates: ["count"], shown: "count" };
+const RATE: WindowUse = { ...COUNTER, check: "rate" };
+const WHOLE = { check: "whole-windows" } as const;
+const PRESENCE: WindowUse = { ...WHOLE, aggregates: ["count"], shown: "count" };
 
 const WINDOW_USES: ReadonlyMap<string, WindowUse> = new Map([
-  ["count_over_time", { aggregates: ["count"], shown: "count", run: "sum_over_time" }],
-  ["sum_over_time", { aggregates: ["sum"], shown: "sum" }],
+  ["count_over_time", { ...WHOLE, aggregates: ["count"], shown: "count", run: "sum_over_time" }],
+  ["sum_over_time", { ...WHOLE, aggregates: ["sum"], shown: "sum" }],
   // Divided by the same of the counts.
-  ["avg_over_time", { aggregates: ["count", "sum"], shown: "sum", run: "sum_over_time" }],
-  ["min_over_time", { aggregates: ["min"], shown: "min" }],
-  ["max_over_time", { aggregates: ["max"], shown: "max" }],
+  ["avg_over_time", { ...WHOLE, aggregates: ["count", "sum"], shown: "sum", run: "sum_over_time" }],
+  ["min_over_time", { ...WHOLE, aggregates: ["min"], shown: "min" }],
+  ["max_over_time", { ...WHOLE, aggregates: ["max"], shown: "max" }],
   ["present_over_time", PRESENCE],
   ["absent_over_time", PRESENCE],
-  ["rate", COUNTER],
-  ["increase", COUNTER],
+  ["rate", RATE],
+  ["increase", RATE],
   ["irate", COUNTER],
   ["first_over_time", MEAN],
   ["last_over_time", MEAN],
@@ -61,7 +65,7 @@ export function selectorUse(needsRaw: boolean): WindowUse {
 const RESOLUTIONS_MS = [3_600_000, 300_000];
 /** Chosen without being asked, a resolution has at least so many windows in each step and each range. */
 const WINDOWS_MIN = 5;
-/** From so many windows in a range on, steps may be shorter: what the borders of the range are off by is one in a hundred. */
+/** From so many windows in a range on, steps may be shorter. */
 const WINDOWS_PLENTY = 100;
 /** Asked for a resolution, a range still has so many. */
 const WINDOWS_MIN_ASKED = 2;
@@ -72,24 +76,30 @@ export interface Reading {
   readonly rangeMs: number;
   /** Between windows of the selector; 0: there is one window. */
   readonly stepMs: number;
+  readonly firstEndMs: number;
 }
 
-/** `askedMs`: the coarsest resolution that the request allows; undefined: it does not say. */
-export function selectHints(
-  { use, rangeMs, stepMs }: Reading,
-  askedMs: number | undefined,
+/** For a request that names the coarsest resolution it accepts. */
+export function askedHints({ use, rangeMs }: Reading, askedMs: number): SelectHints {
+  const limitMs = rangeMs === 0 ? askedMs : Math.min(askedMs, rangeMs / WINDOWS_MIN_ASKED);
+  const found = RESOLUTIONS_MS.find((resolutionMs) => !use.needsRaw && resolutionMs <= limitMs);
+  return { resolutionMaxMs: found ?? 0, aggregates: use.aggregates };
+}
+
+/** The coarsest resolution, up to `maxMs`, that has a chance to pass the function's check. */
+export function autoHints(
+  { use, rangeMs, stepMs, firstEndMs }: Reading,
+  maxMs: number,
 ): SelectHints {
-  const limitMs = use.needsRaw ? 0 : coarsestMs(rangeMs, stepMs, askedMs);
-  const resolutionMaxMs = RESOLUTIONS_MS.find((resolutionMs) => resolutionMs <= limitMs) ?? 0;
-  return { resolutionMaxMs, aggregates: use.aggregates };
-}
-
-function coarsestMs(rangeMs: number, stepMs: number, askedMs: number | undefined): number {
-  if (askedMs !== undefined) {
-    return rangeMs === 0 ? askedMs : Math.min(askedMs, rangeMs / WINDOWS_MIN_ASKED);
-  }
-  if (rangeMs === 0) return stepMs / WINDOWS_MIN;
-  return Math.max(Math.min(stepMs, rangeMs) / WINDOWS_MIN, rangeMs / WINDOWS_PLENTY);
+  const { aggregates, check } = use;
+  const limitMs = Math.max(Math.min(stepMs, rangeMs) / WINDOWS_MIN, rangeMs / WINDOWS_PLENTY);
+  const resolutionMaxMs = RESOLUTIONS_MS.find(
+    (resolutionMs) =>
+      resolutionMs <= Math.min(limitMs, maxMs) &&
+      (check === "rate" || [rangeMs, stepMs, firstEndMs].every((ms) => ms % resolutionMs === 0)),
+  );
+  if (resolutionMaxMs === undefined) return { resolutionMaxMs: 0, aggregates };
+  return { resolutionMaxMs, aggregates, isBounded: true };
 }
 
 /** In a range, the part of a window that lies outside is known to so much of the range. */

@@ -62,12 +62,14 @@ export interface RestResult extends Outcome {
 
 export interface PartResult extends Outcome {
   readonly groups: readonly (readonly Group[])[];
+  /** Its negative values could cancel the approximate rates of another shard: the query has to be evaluated whole. */
+  readonly needsWhole: boolean;
 }
 
 /**
  * Evaluates a planned query over the sets that its selectors asked for (one set per entry of `plan.selectors`, in
  * their order). Pure computation: no clock, no IO. Throws OpError "execution" (the query cannot be answered),
- * "not-implemented", or "corruption" (malformed chunks).
+ * "not-implemented", or "corruption" (malformed chunks), and NeedsFinerData.
  */
 export function evaluate(
   query: string,
@@ -93,7 +95,14 @@ export function evaluatePart(
   evaluator.groups = kept;
   const parts = queryParts(plan);
   for (const { expr, grid } of parts) evaluator.vector(expr, grid, () => {});
-  return { groups: parts.map(({ expr }) => kept.keptOf(expr)), ...outcomeOf(evaluator) };
+  const needsWhole =
+    evaluator.hasNegative &&
+    plan.selectors.some(({ hints }) => hints.aggregates.includes("counter"));
+  return {
+    groups: parts.map(({ expr }) => kept.keptOf(expr)),
+    needsWhole,
+    ...outcomeOf(evaluator),
+  };
 }
 
 /** The rest of a query whose parts were evaluated before; `answers` has one for each shard or slice. */

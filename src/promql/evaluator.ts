@@ -1,6 +1,7 @@
 import { must } from "../base/assert.ts";
 import type { QueryKernel, Windows } from "../kernel/host/query-kernel.ts";
-import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series.ts";
+import type { SelectHints } from "../storage/queryable.ts";
 import { evaluateAggregate } from "./aggregate.ts";
 import { Annotations } from "./annotations.ts";
 import type { Aggregate, Call, Expr, VectorSelector } from "./ast.ts";
@@ -22,6 +23,7 @@ import type { QueryPlan } from "./plan.ts";
 import { averageGroups, evaluateRangeFunction } from "./range-functions.ts";
 import type { Emit, Series } from "./series.ts";
 import { type SeriesReader, SetReader } from "./set-reader.ts";
+import { NeedsFinerData } from "./spans/accuracy.ts";
 import { evaluateVectorFunction } from "./vector-functions.ts";
 
 const COARSER =
@@ -39,6 +41,8 @@ export class Evaluator implements EvalContext {
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
   groups: GroupSource = GATHERED_HERE;
+  /** A range function gave a negative value, for which the plan's tolerance does not hold. */
+  hasNegative = false;
   readonly #sets: readonly EncodedSeriesSet[];
   readonly #readers = new Map<string, SeriesReader>();
   readonly #kept: KeptResults;
@@ -63,11 +67,30 @@ export class Evaluator implements EvalContext {
 
   readerOf(selector: VectorSelector): SeriesReader {
     const part = must(this.plan.parts.get(selector), "the selector was planned");
-    const { hints } = must(this.plan.selectors[part.index], "the read was planned");
     const reader = this.#readerOf(part);
-    if (reader.resolutionMs > hints.resolutionMaxMs) this.annotations.inform(COARSER, selector);
+    const wantedMs =
+      this.plan.options.lacksRaw === true ? 0 : this.hintsOf(selector).resolutionMaxMs;
+    if (reader.resolutionMs > wantedMs) this.annotations.inform(COARSER, selector);
     if (reader.hasHistograms) this.annotations.warn(HISTOGRAMS, selector);
     return reader;
+  }
+
+  hintsOf(selector: VectorSelector): SelectHints {
+    const { index } = must(this.plan.parts.get(selector), "the selector was planned");
+    return must(this.plan.selectors[index], "the read was planned").hints;
+  }
+
+  /** Call with each result of a range function: negative values could cancel in a sum, and so magnify the error of the others. */
+  checkSigns({ values, presence }: QueryKernel): void {
+    if (this.plan.tolerance === undefined || this.hasNegative) return;
+    for (let s = 0; s < values.length; s++)
+      this.hasNegative ||= values[s]! < 0 && presence[s] === 1;
+    if (!this.hasNegative) return;
+    const isDownsampled = this.plan.selectors.some(
+      ({ hints }, i) =>
+        hints.isBounded === true && this.#sets[i]?.chunkEncodings.includes(CHUNK_ENCODING.windows),
+    );
+    if (isDownsampled) throw new NeedsFinerData("a value is negative");
   }
 
   /** Selectors that look at the same samples have one together, which knows the labels already. */
@@ -82,7 +105,11 @@ export class Evaluator implements EvalContext {
       const nearMs = nearbyMs(hints);
       const times = hasReplicas ? withSurroundings(part, nearMs) : part;
       const plain = new SetReader(set, labelsWanted, times);
-      reader = hasReplicas ? new ReplicaReader(plain, replicaLabels, nearMs) : plain;
+      // Where finer data has expired, windows are longer than the plan asked for.
+      const foundNearMs = nearbyMs({ ...hints, resolutionMaxMs: plain.resolutionMs });
+      reader = hasReplicas
+        ? new ReplicaReader(plain, replicaLabels, Math.max(nearMs, foundNearMs))
+        : plain;
       this.#readers.set(key, reader);
     }
     return reader;
@@ -193,7 +220,13 @@ export class Evaluator implements EvalContext {
     };
     const minTimeMs = ends.firstEndMs - rangeMs + 1;
     const view = selectorView(selectorUse(false), rangeMs);
-    const range = { minTimeMs, maxTimeMs: ends.lastEndMs, keepStale: true, ...view };
+    const range = {
+      minTimeMs,
+      maxTimeMs: ends.lastEndMs,
+      keepStale: true,
+      lookbackMs: rangeMs,
+      ...view,
+    };
     kernel.prepare(grid.count);
     for (let i = 0; i < reader.seriesCount; i++) {
       this.budget.checkStop();

@@ -17,6 +17,7 @@ import { selectorUses } from "./plan/selector-uses.ts";
 import { type QueryPart, shardableParts } from "./plan/shardable.ts";
 import { type SharedExpr, sharedExprs } from "./plan/shared.ts";
 import { sliceableParts, sliced, type TimeSlice } from "./plan/sliceable.ts";
+import { type Tolerance, toleranceOf } from "./plan/tolerance.ts";
 
 export interface QueryOptions {
   readonly startMs: number;
@@ -34,8 +35,12 @@ export interface QueryOptions {
    * selects leaves out no labels then, and has the samples around them too (`withSurroundings`).
    */
   readonly replicaLabels?: readonly string[];
-  /** The coarsest downsampled data that may be read, as the request wants it. Absent: chosen by steps and ranges. */
+  /** The coarsest downsampled data that may be read, as the request wants it. Absent: `auto`. */
   readonly resolutionMaxMs?: number | undefined;
+  /** Limits `auto` after coarser data has turned out not to be accurate enough. */
+  readonly autoResolutionMaxMs?: number | undefined;
+  /** The storage had only downsampled data for part of the time. */
+  readonly lacksRaw?: boolean | undefined;
   /** Absent: this is no piece of another query. */
   readonly whole?: WholeRange | undefined;
   /** Of an instant query: its sliceable parts are about this slice of their ranges. */
@@ -61,6 +66,8 @@ export interface QueryPlan {
   readonly parts: ReadonlyMap<VectorSelector, ReadPart>;
   /** Expressions that stand in the query more than once. */
   readonly shared: ReadonlyMap<Expr, SharedExpr>;
+  /** Present if `auto` tries downsampled data for this query. */
+  readonly tolerance: Tolerance | undefined;
 }
 
 /** What can be left out without changing any answer; tests do. */
@@ -82,11 +89,32 @@ export function planQuery(query: Expr, options: QueryOptions, passes = ALL_PASSE
   const whole = passes.foldsConstants ? folded(complete) : complete;
   const { slice } = options;
   const expr = slice === undefined ? whole : sliced(whole, slice);
-  const ownUses = usesOf(expr, whole, grid, options);
+  const allowed = options.resolutionMaxMs === undefined ? toleranceOf(expr) : undefined;
+  const isTried =
+    allowed !== undefined &&
+    usesOf(expr, whole, grid, { ...options, autoResolutionMaxMs: undefined }).some(
+      ({ hints }) => hints.isBounded,
+    );
+  const tolerance = isTried ? allowed : undefined;
+  const ownUses = usesOf(
+    expr,
+    whole,
+    grid,
+    isTried ? options : { ...options, autoResolutionMaxMs: 0 },
+  );
   const uses = slice === undefined ? ownUses : ownUses.map(withEveryLabel);
   const reads = passes.joinsReads ? joinedReads(uses) : separateReads(uses);
   const shared = passes.sharesResults ? sharedExprs(expr, grid, reads.parts) : new Map();
-  return { expr, options, isInstant, usesBounds: usesBounds(query), grid, ...reads, shared };
+  return {
+    expr,
+    options,
+    isInstant,
+    usesBounds: usesBounds(query),
+    grid,
+    ...reads,
+    shared,
+    tolerance,
+  };
 }
 
 /** What can be evaluated elsewhere, for shards of the series or for slices of the time. */

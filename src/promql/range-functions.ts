@@ -23,6 +23,9 @@ import { type Group, newGroup } from "./group.ts";
 import { dropMetadata } from "./label-ops.ts";
 import { type Grid, subqueryGrid, type WindowEnds, windowEnds } from "./plan/grid.ts";
 import { copySeries, countPresent, DuplicateGuard, type Emit, type Series } from "./series.ts";
+import type { LoadRange } from "./set-reader.ts";
+import { checkWholeWindows, ErrorBudget } from "./spans/accuracy.ts";
+import { SpanRate } from "./spans/span-rate.ts";
 import { absentLabels } from "./vector-functions.ts";
 
 /** They look at growth and resets, not at values. */
@@ -57,9 +60,8 @@ export function evaluateRangeFunction(
   const isCounterFunction = call.name === "rate" || call.name === "increase";
   const informOfGauge = isCounterFunction ? gaugeNotice(evaluator, input) : undefined;
   const isWeighted = isDownsampled && call.name === "avg_over_time";
-  const each: UseColumns = (full, _dropName, reload) => {
-    if (run() === 0) return;
-    if (isWeighted) divideByCounts(evaluator, run, reload);
+  const emitResult = (full: Labels): void => {
+    evaluator.checkSigns(evaluator.kernel);
     const labels = keepsName || delayed ? full : dropMetadata(full);
     guard?.check(labels);
     informOfGauge?.(full);
@@ -71,8 +73,53 @@ export function evaluateRangeFunction(
       present: evaluator.kernel.presence,
     });
   };
+  if (isDownsampled && use.check === "rate") {
+    overSpans(evaluator, { call, input, grid }, run, emitResult);
+    return;
+  }
+  const each: UseColumns = (full, _dropName, reload) => {
+    if (run() === 0) return;
+    if (isWeighted) divideByCounts(evaluator, run, reload);
+    emitResult(full);
+  };
   const isCounter = COUNTER_FUNCTIONS.has(call.name);
   overColumns(evaluator, input, grid, each, { isCounter, windowUse: use });
+}
+
+/** `rate` or `increase` where some data is downsampled. Calls `use` with each series' result in the kernel. */
+function overSpans(
+  evaluator: Evaluator,
+  { call, input, grid }: { call: Call; input: MatrixSelector; grid: Grid },
+  run: () => number,
+  use: (labels: Labels) => void,
+): void {
+  const { kernel, plan } = evaluator;
+  const reader = evaluator.readerOf(input.selector);
+  const tolerance = evaluator.hintsOf(input.selector).isBounded && plan.tolerance;
+  // A shared result is also used outside of this sum.
+  const allowed =
+    tolerance &&
+    new ErrorBudget(tolerance.share, plan.shared.has(call) ? undefined : tolerance.sums.get(call));
+  const rate = new SpanRate(kernel, reader, {
+    windows: windowsOf(input, grid),
+    steps: grid.count,
+    isPerSecond: call.name === "rate",
+    isBounded: tolerance !== undefined,
+    lacksRaw: plan.options.lacksRaw === true,
+  });
+  const range = loadRange(input, grid, { isCounter: true, windowUse: windowUse(call.name) });
+  kernel.prepare(grid.count);
+  for (let i = 0; i < reader.seriesCount; i++) {
+    evaluator.budget.checkStop();
+    rate.run(i, () => {
+      if (reader.load(kernel, i, range) === 0 || run() === 0) kernel.presence.fill(0);
+    });
+    if (!kernel.presence.includes(1)) continue;
+    const labels = reader.labels(i);
+    allowed?.add(labels, kernel, rate.errors);
+    use(labels);
+  }
+  allowed?.check();
 }
 
 /** The mean of windows with more and fewer samples: sums by counts. */
@@ -173,13 +220,29 @@ type UseColumns = (
   reload: (shown: ShownAggregate) => void,
 ) => void;
 
+interface LoadOptions {
+  readonly isCounter?: boolean;
+  readonly windowUse?: WindowUse;
+}
+
+function loadRange(input: MatrixSelector, grid: Grid, options: LoadOptions): LoadRange {
+  const ends = windowEnds(input.selector, grid);
+  return {
+    minTimeMs: ends.firstEndMs - input.rangeMs + 1,
+    maxTimeMs: ends.lastEndMs,
+    keepStale: false,
+    isCounter: options.isCounter === true,
+    ...rangeView(options.windowUse ?? selectorUse(true), windowsOf(input, grid)),
+  };
+}
+
 /** Loads the samples of one series after the other into the columns and calls `use` for each. */
 export function overColumns(
   evaluator: Evaluator,
   input: MatrixSelector | Subquery,
   grid: Grid,
   use: UseColumns,
-  options: { readonly isCounter?: boolean; readonly windowUse?: WindowUse } = {},
+  options: LoadOptions = {},
 ): void {
   if (input.kind === "subquery") {
     overSubquery(evaluator, input, grid, use);
@@ -187,17 +250,12 @@ export function overColumns(
   }
   const { kernel } = evaluator;
   const reader = evaluator.readerOf(input.selector);
-  const { ends, rangeMs } = endsOf(input, grid);
-  const range = {
-    minTimeMs: ends.firstEndMs - rangeMs + 1,
-    maxTimeMs: ends.lastEndMs,
-    keepStale: false,
-    isCounter: options.isCounter === true,
-    ...rangeView(options.windowUse ?? selectorUse(true), windowsOf(input, grid)),
-  };
+  const range = loadRange(input, grid, options);
+  const isChecked = reader.resolutionMs > 0 && evaluator.hintsOf(input.selector).isBounded === true;
   kernel.prepare(grid.count);
   for (let i = 0; i < reader.seriesCount; i++) {
     evaluator.budget.checkStop();
+    if (isChecked) checkWholeWindows(kernel, reader, i, windowsOf(input, grid), grid.count);
     if (reader.load(kernel, i, range) === 0) continue;
     use(reader.labels(i), false, (shown) => reader.load(kernel, i, { ...range, shown }));
   }

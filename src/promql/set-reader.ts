@@ -2,6 +2,8 @@ import type { QueryKernel, WindowView } from "../kernel/host/query-kernel.ts";
 import { compareLabels, type Label, type Labels } from "../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series.ts";
 import { refuseUnknownEncodings } from "../storage/opaque-chunks.ts";
+import { trimToLifetimes } from "./spans/lifetimes.ts";
+import { hasWindows, readSpans } from "./spans/read-spans.ts";
 
 const NO_LABELS: Labels = [];
 
@@ -12,16 +14,21 @@ export interface LoadRange extends WindowView {
   readonly keepStale: boolean;
   /** For functions of counters: only growth and resets matter, not the values themselves. */
   readonly isCounter?: boolean;
+  /** Of an instant selector. */
+  readonly lookbackMs?: number;
 }
 
 /** The series that a selector has found. */
 export interface SeriesReader {
+  readonly set: EncodedSeriesSet;
   readonly seriesCount: number;
   /** Of the coarsest downsampled data; 0: there are raw samples only. */
   readonly resolutionMs: number;
   /** Some samples are native histograms, which are not loaded. */
   readonly hasHistograms: boolean;
   labels(series: number): Labels;
+  /** The series of the set that make up this one: its replicas, in order of preference. */
+  members(series: number): readonly number[];
   /** Gives the number of samples. Some may lie outside of the range. */
   load(kernel: QueryKernel, series: number, range: LoadRange): number;
 }
@@ -60,6 +67,27 @@ export class SetReader implements SeriesReader {
   }
 
   load(kernel: QueryKernel, series: number, range: LoadRange): number {
+    const { lookbackMs } = range;
+    if (lookbackMs === undefined || this.resolutionMs === 0 || !hasWindows(this.set, series)) {
+      return this.#load(kernel, series, range);
+    }
+    const spans = readSpans(kernel, this.set, series, {
+      ...range,
+      needsGrowth: false,
+      endOf: () => Infinity,
+    });
+    const count = this.#load(kernel, series, range);
+    if (spans === undefined) return count;
+    const { times, values } = trimToLifetimes(kernel.columns(), spans, lookbackMs);
+    kernel.loadColumns(times, values, times.length);
+    return times.length;
+  }
+
+  members(series: number): readonly number[] {
+    return [series];
+  }
+
+  #load(kernel: QueryKernel, series: number, range: LoadRange): number {
     const { chunkOffsets } = this.set;
     const fromChunk = chunkOffsets[series]!;
     return kernel.load(this.set, { ...range, fromChunk, toChunk: chunkOffsets[series + 1]! });

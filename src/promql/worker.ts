@@ -7,6 +7,7 @@ import { type ParseOptions, parseExpr } from "./parser.ts";
 import { encodePartAnswer } from "./part-answer.ts";
 import { planQuery, type QueryOptions, type QueryPlan } from "./plan.ts";
 import { resultJson } from "./result-json.ts";
+import { NeedsFinerData } from "./spans/accuracy.ts";
 
 /**
  * The entry of query worker threads (piscina). A job carries the text of the query, which was parsed and planned by the
@@ -47,8 +48,8 @@ export interface QueryFailure {
   readonly message: string;
 }
 
-/** Codes of an OpError, but for "internal". */
-type FailureKind = (typeof TOLD_KINDS)[number] | "internal";
+/** Codes of an OpError, except the last two. */
+type FailureKind = (typeof TOLD_KINDS)[number] | "internal" | "needs-finer-data";
 
 const TOLD_KINDS = [
   "bad-data",
@@ -91,8 +92,8 @@ function answered(
   queryKernel: QueryKernel,
 ): Pick<QueryResult, "warnings" | "infos" | "budget"> & { readonly json: Uint8Array } {
   if (isPart === true) {
-    const { groups, ...outcome } = evaluatePart(query, plan, sets, queryKernel, limits);
-    return { json: encodePartAnswer(groups), ...outcome };
+    const { groups, needsWhole, ...outcome } = evaluatePart(query, plan, sets, queryKernel, limits);
+    return { json: needsWhole ? new Uint8Array(0) : encodePartAnswer(groups), ...outcome };
   }
   const { data, ...outcome } =
     given === undefined
@@ -103,6 +104,7 @@ function answered(
 }
 
 function classify(error: unknown): { kind: FailureKind; message: string } {
+  if (error instanceof NeedsFinerData) return { kind: "needs-finer-data", message: error.message };
   const code = error instanceof OpError ? error.code : undefined;
   const kind = TOLD_KINDS.find((told) => told === code) ?? "internal";
   return { kind, message: errorMessage(error) };

@@ -23,14 +23,14 @@ import { invalidParameter } from "./parameters.ts";
 import type { QueryRequest } from "./query-service.ts";
 import type { QueryWindow } from "./query-window.ts";
 
-export interface EvaluationOptions {
+export interface EvaluationOptions extends Pick<QueryOptions, "autoResolutionMaxMs" | "lacksRaw"> {
   readonly lookbackMs: number;
   readonly samplesMax: number;
   readonly defaultSubqueryStepMs: number;
   readonly delayedNameRemoval: boolean;
   /** Series that differ in these alone are one. */
   readonly replicaLabels: readonly string[];
-  /** Of downsampled data; undefined: by steps and ranges. */
+  /** Of downsampled data; undefined: `auto`. */
   readonly resolutionMaxMs: number | undefined;
   /** Of a piece of a query. */
   readonly whole?: WholeRange | undefined;
@@ -142,9 +142,10 @@ export function jobFor(
   };
 }
 
-/** Takes the answer of src/promql/worker.ts apart: a failure there is a value. */
-export function readAnswer(answer: QueryAnswer): QuerySuccess {
+/** Takes the answer of src/promql/worker.ts apart: a failure there is a value. Undefined: the query needs finer data. */
+export function readAnswer(answer: QueryAnswer): QuerySuccess | undefined {
   if (answer.ok) return answer;
+  if (answer.kind === "needs-finer-data") return undefined;
   // A bug or corrupt data: not for the eyes of the client, and logged as an error where it is answered.
   if (answer.kind === "internal") throw new Error(answer.message);
   throw new OpError(answer.kind, answer.message);
@@ -173,6 +174,8 @@ function engineOptions(
     delayedNameRemoval: options.delayedNameRemoval,
     replicaLabels: options.replicaLabels,
     resolutionMaxMs: options.resolutionMaxMs,
+    autoResolutionMaxMs: options.autoResolutionMaxMs,
+    lacksRaw: options.lacksRaw,
     whole: options.whole,
     slice: options.slice,
   };

@@ -7,6 +7,8 @@
  *                       429      422 (limits)             422        (timeout 503, gone 499 at any point)
  */
 import { Buffer } from "node:buffer";
+import { maxOf } from "../base/arrays.ts";
+import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/annotations.ts";
@@ -37,7 +39,7 @@ import type {
 import { addSourceRead, newQueryStats, type QueryStats } from "./query-stats.ts";
 import type { QueryThreads } from "./query-threads.ts";
 import { checkPieceLength, labelsWindow } from "./query-window.ts";
-import { nothingInReach, type QueryWork, queriedMs, queryWork } from "./query-work.ts";
+import { finerWork, nothingInReach, type QueryWork, queriedMs, queryWork } from "./query-work.ts";
 import type { SeriesJob } from "./series-job.ts";
 
 export interface QuerierDependencies {
@@ -73,14 +75,39 @@ export class Querier implements QueryService {
     const isAdmitted = request.whole !== undefined;
     const turn = { tenant, client, timeoutMs: request.timeoutMs, stats, isAdmitted };
     try {
-      return await this.#deps.queue.run(turn, async (deadline) => {
-        const sets = await this.#fetch(tenant, work, deadline, stats);
-        deadline.stage = stats.stage = "expression evaluation";
-        return await this.#evaluate(tenant, work, sets, deadline, stats);
-      });
+      return await this.#deps.queue.run(turn, (deadline) =>
+        this.#answer(tenant, work, deadline, stats),
+      );
     } finally {
       this.#count(tenant, stats, (request.shard ?? request.given) !== undefined);
     }
+  }
+
+  /** With `auto`, tries the planned resolution and then finer ones, until the result is known to be accurate. */
+  async #answer(
+    tenant: string,
+    work: QueryWork,
+    deadline: QueryDeadline,
+    stats: QueryStats,
+  ): Promise<QueryAnswer> {
+    const bounded = work.plan.selectors.filter(({ hints }) => hints.isBounded);
+    // max_query_lookback cuts reads at chunk boundaries, which differ between resolutions.
+    if (bounded.some(({ minTimeMs }) => minTimeMs < work.earliestMs)) {
+      return await this.#answer(tenant, finerWork(work, 1), deadline, stats);
+    }
+    const { stage } = deadline;
+    const { sets, lacksRaw } = await this.#fetch(tenant, work, deadline, stats);
+    deadline.stage = stats.stage = "expression evaluation";
+    const options = { ...work.options, lacksRaw };
+    const answer = await this.#evaluate(tenant, { ...work, options }, sets, deadline, stats);
+    if (answer !== undefined) return answer;
+    assert(bounded.length > 0, "only checked reads ask for finer data");
+    deadline.stage = stats.stage = stage;
+    // Limits apply to the data that answers the query: a discarded attempt must not make it fail.
+    stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
+    stats.resolutionsMs.clear();
+    const triedMs = maxOf(bounded.map(({ hints }) => hints.resolutionMaxMs));
+    return await this.#answer(tenant, finerWork(work, triedMs), deadline, stats);
   }
 
   explain(tenant: string, asked: QueryRequest): Explanation {
@@ -127,11 +154,15 @@ export class Querier implements QueryService {
     { request, plan, limits, earliestMs, options }: QueryWork,
     deadline: QueryDeadline,
     stats: QueryStats,
-  ): Promise<EncodedSeriesSet[]> {
+  ): Promise<{ sets: EncodedSeriesSet[]; lacksRaw: boolean }> {
     const { clock, queryable } = this.#deps;
     const startMs = clock.monotonicMs();
     const partial = partialAnswers(request.partialResponse, limits);
-    const observe = (read: SourceRead): void => addSourceRead(stats, read);
+    let lacksRaw = false;
+    const observe = (read: SourceRead): void => {
+      lacksRaw ||= read.lacksRaw === true;
+      addSourceRead(stats, read);
+    };
     const enough = new AbortController();
     const signal = AbortSignal.any([deadline.signal, enough.signal]);
     const selectors = request.given === undefined ? plan.selectors : [];
@@ -147,13 +178,14 @@ export class Querier implements QueryService {
       return set;
     });
     try {
-      return await deadline.race(Promise.all(answers));
+      const sets = await deadline.race(Promise.all(answers));
+      return { sets, lacksRaw };
     } catch (error) {
       // The others are not needed.
       enough.abort(error);
       throw error;
     } finally {
-      stats.fetchMs = clock.monotonicMs() - startMs;
+      stats.fetchMs += clock.monotonicMs() - startMs;
     }
   }
 
@@ -163,7 +195,7 @@ export class Querier implements QueryService {
     sets: readonly EncodedSeriesSet[],
     deadline: QueryDeadline,
     stats: QueryStats,
-  ): Promise<QueryAnswer> {
+  ): Promise<QueryAnswer | undefined> {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = jobFor(request, window, sets, limits, options);
@@ -172,6 +204,7 @@ export class Querier implements QueryService {
     try {
       const work = threads.run(tenant, job, transfer, deadline.signal, stop);
       const answer = readAnswer((await work) as WorkerAnswer);
+      if (answer === undefined) return undefined;
       stats.peakSamples = answer.stats.peakSamples;
       stats.decodedSamples = answer.stats.decodedSamples;
       stats.cpuMs = answer.stats.cpuMs ?? 0;
@@ -181,7 +214,7 @@ export class Querier implements QueryService {
       if (request.whole !== undefined) return { ...answer, warnings };
       return { ...answer, warnings: toldNotes(warnings), infos: toldNotes(answer.infos) };
     } finally {
-      stats.evaluationMs = clock.monotonicMs() - startMs;
+      stats.evaluationMs += clock.monotonicMs() - startMs;
     }
   }
 

@@ -54,6 +54,12 @@ export function queryWork(
   return { request, window, isInReach, plan, limits, earliestMs: earliest, options };
 }
 
+/** The same query with `auto` limited to resolutions below this one. */
+export function finerWork(work: QueryWork, resolutionMs: number): QueryWork {
+  const options = { ...work.options, autoResolutionMaxMs: resolutionMs - 1 };
+  return { ...work, options, plan: planned(work.request.query, work.window, work.limits, options) };
+}
+
 export function nothingInReach({ request }: QueryWork): QueryAnswer {
   const resultType = request.stepMs === 0 ? "vector" : "matrix";
   const json = Buffer.from(`{"resultType":"${resultType}","result":[]}`);

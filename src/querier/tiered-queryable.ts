@@ -8,8 +8,9 @@
  *                   └ ingesters, for what they could not upload yet
  *
  * Raw samples that both have count once (merge.ts). Downsampled ones cannot be told from the samples that they are made of, so where they are
- * read ingesters are not asked.
+ * read ingesters are not asked. With `auto` it is the other way round: where ingesters have samples, raw blocks are read.
  */
+import { minOf } from "../base/arrays.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { ChosenRange } from "../blocks/choose-blocks.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
@@ -29,7 +30,7 @@ import type {
 import type { BlocksReader, BlocksScope } from "./blocks/blocks-reader.ts";
 import { clipSeriesSet } from "./blocks/clip.ts";
 import { describeTimes } from "./blocks/missing-blocks.ts";
-import { aggregatesUntilMs } from "./blocks/plan-blocks.ts";
+import { aggregatesUntilMs, RAW, type ResolutionChoice } from "./blocks/plan-blocks.ts";
 import { isAboutRequest, isGivenUp } from "./request-faults.ts";
 import { sourceRead } from "./source-read.ts";
 
@@ -66,7 +67,10 @@ export class TieredQueryable implements Queryable {
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const resolutionMaxMs = request.hints?.resolutionMaxMs ?? 0;
-    const split = await this.#split(tenant, request, resolutionMaxMs);
+    const choice = request.hints?.isBounded
+      ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs() }
+      : { resolutionMaxMs };
+    const split = await this.#split(tenant, request, choice);
     const { scope, recent } = split;
     if (scope === undefined && split.warnings.length === 0) {
       // Nobody else is asked, so labels may be left out.
@@ -76,19 +80,42 @@ export class TieredQueryable implements Queryable {
     }
     const warnings = [...split.warnings];
     const warn = (text: string): void => void warnings.push(text);
+    const ingested = this.#recent(split, emptySeriesSet, warn, async () => {
+      const wanted = { ...withEveryLabel(request), ...recent };
+      const set = await this.#deps.ingesters.select(tenant, wanted);
+      request.observe?.(sourceRead("ingesters", set));
+      const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
+      return isCut ? clipSeriesSet(set, recent) : set;
+    });
     const [fromBlocks, fromIngesters] = await Promise.all([
-      scope === undefined ? emptySeriesSet() : this.#old(scope, request),
-      this.#recent(split, emptySeriesSet, warn, async () => {
-        const wanted = { ...withEveryLabel(request), ...recent };
-        const set = await this.#deps.ingesters.select(tenant, wanted);
-        request.observe?.(sourceRead("ingesters", set));
-        const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
-        return isCut ? clipSeriesSet(set, recent) : set;
-      }),
+      scope === undefined ? emptySeriesSet() : this.#stored(scope, request, ingested),
+      ingested,
     ]);
     const merged = mergeSelected([fromBlocks, fromIngesters], request.limits);
     if (warnings.length === 0) return merged;
     return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+  }
+
+  async #stored(
+    scope: BlocksScope,
+    request: SelectRequest,
+    ingested: Promise<EncodedSeriesSet>,
+  ): Promise<EncodedSeriesSet> {
+    const { tenant, range, choice, shard, plan } = scope;
+    if (choice.copiesUntilMs === undefined || aggregatesUntilMs(plan) === undefined) {
+      return await this.#old(scope, request);
+    }
+    const replan = (copiesUntilMs: number): Promise<BlocksScope> =>
+      this.#deps.blocks.plan(tenant, range, { ...choice, copiesUntilMs }, shard);
+    const ingestedFromMs = minOf((await ingested).chunkMinTimesMs);
+    const withCopies = ingestedFromMs < choice.copiesUntilMs ? await replan(ingestedFromMs) : scope;
+    try {
+      return await this.#old(withCopies, { ...request, partial: "refused" });
+    } catch (error) {
+      if (!(error instanceof OpError) || isGivenUp(error)) throw error;
+      // A copy that cannot be read must not fail a query that the raw blocks can answer.
+      return await this.#old(await replan(-Infinity), request);
+    }
   }
 
   async #old(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {
@@ -134,7 +161,7 @@ export class TieredQueryable implements Queryable {
       readonly old: (scope: BlocksScope) => Promise<Answer>;
     },
   ): Promise<Answer[]> {
-    const split = await this.#split(tenant, request, 0);
+    const split = await this.#split(tenant, request, RAW);
     const warn = (text: string): void => request.warn?.(text);
     for (const warning of split.warnings) warn(warning);
     return Promise.all([
@@ -147,7 +174,7 @@ export class TieredQueryable implements Queryable {
   async #split(
     tenant: string,
     request: ChosenRange & Pick<SelectRequest, "partial" | "shard">,
-    resolutionMaxMs: number,
+    choice: ResolutionChoice,
   ): Promise<Split> {
     const { minTimeMs, maxTimeMs } = request;
     const whole = { minTimeMs, maxTimeMs };
@@ -159,7 +186,7 @@ export class TieredQueryable implements Queryable {
     const range = { minTimeMs, maxTimeMs: Math.min(maxTimeMs, completeSinceMs - 1) };
     let scope: BlocksScope;
     try {
-      scope = await this.#deps.blocks.plan(tenant, range, resolutionMaxMs, request.shard);
+      scope = await this.#deps.blocks.plan(tenant, range, choice, request.shard);
     } catch (error) {
       // Whoever asks for the last hours must not depend on a bucket that may have nothing of them: a doubt, and no failure.
       const isKept = minTimeMs >= this.#deps.keptSinceMs();
@@ -175,7 +202,11 @@ export class TieredQueryable implements Queryable {
     if (scope.plan.blocks.length === 0) {
       return { scope: undefined, recent: whole, isOld, warnings };
     }
-    const fromMs = (aggregatesUntilMs(scope.plan) ?? minTimeMs - 1) + 1;
+    const untilMs =
+      choice.copiesUntilMs === undefined
+        ? aggregatesUntilMs(scope.plan)
+        : scope.plan.lacksRawUntilMs;
+    const fromMs = (untilMs ?? minTimeMs - 1) + 1;
     const recent = fromMs > maxTimeMs ? undefined : { minTimeMs: fromMs, maxTimeMs };
     return { scope, recent, isOld, warnings };
   }

@@ -4,7 +4,7 @@ import test from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { SeededRandom } from "../../src/base/random.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
-import { planBlocks } from "../../src/querier/blocks/plan-blocks.ts";
+import { planBlocks, RAW } from "../../src/querier/blocks/plan-blocks.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
@@ -16,7 +16,7 @@ const EVER = { minTimeMs: 0, maxTimeMs: Number.MAX_SAFE_INTEGER };
 async function found(tenant: TestTenant): Promise<Map<string, number>> {
   const nowMs = tenant.clock.nowMs();
   const { index } = await buildBucketIndex(tenant.bucket, TENANT, undefined, { nowMs });
-  const chosen = new Set(planBlocks(index, EVER, 0).blocks.map(({ block }) => block.ulid));
+  const chosen = new Set(planBlocks(index, EVER, RAW).blocks.map(({ block }) => block.ulid));
   const metas = (await tenant.blocks({ withMarked: true })).filter(({ ulid }) => chosen.has(ulid));
   const samples = Object.entries(await tenant.samples(metas));
   return new Map(samples.map(([labels, times]) => [labels, times.size]));

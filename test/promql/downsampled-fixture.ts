@@ -12,18 +12,43 @@ import { parseExpr } from "../../src/promql/parser.ts";
 import { encodePartAnswer } from "../../src/promql/part-answer.ts";
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
 import { planQuery, type QueryOptions, type QueryPlan } from "../../src/promql/plan.ts";
+import { NeedsFinerData } from "../../src/promql/spans/accuracy.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { queryWindows } from "../../src/tsdb/downsample/query-windows.ts";
 import { encodedSeries } from "../testkit/encoded-series.ts";
 import { seriesSet } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
-import { downsampled, type Sample } from "../tsdb/downsample/fixtures.ts";
+import {
+  asWrittenBy,
+  downsampled,
+  type OtherWriter,
+  type Sample,
+} from "../tsdb/downsample/fixtures.ts";
 
 export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 
 const NO_LIMITS = { samplesMax: 0 };
+
+const kernel = new QueryKernel();
+
+/** Like the querier, tries finer resolutions until one is accurate enough. */
+async function refined(
+  options: QueryOptions,
+  ask: (attempt: QueryOptions) => Promise<QueryResult>,
+): Promise<QueryResult> {
+  for (const autoResolutionMaxMs of [HOUR, 5 * MINUTE, 0]) {
+    try {
+      return await ask({ ...options, autoResolutionMaxMs });
+    } catch (error) {
+      if (!(error instanceof NeedsFinerData)) throw error;
+    } finally {
+      kernel.release();
+    }
+  }
+  throw new Error("raw data needs no finer data");
+}
 
 function planOf(query: string, options: QueryOptions): QueryPlan {
   const parsing = { experimentalFunctions: ["all"], durationExpressions: false };
@@ -35,11 +60,12 @@ export interface StoreOptions {
   readonly rawFromMs?: number | undefined;
   /** The finest resolution that there is before it. */
   readonly finestMs?: number;
+  readonly writer?: OtherWriter | undefined;
 }
 
 type LabelsOf = (series: number) => Readonly<Record<string, string>>;
 
-function setOfAll(all: readonly (readonly Sample[])[], labels: LabelsOf): EncodedSeriesSet {
+export function setOfAll(all: readonly (readonly Sample[])[], labels: LabelsOf): EncodedSeriesSet {
   const series = all.map((samples, i) => {
     const { timestampsMs, values } = columnsOf(samples);
     return encodedSeries(labels(i), { times: Float64Array.from(timestampsMs, Number), values });
@@ -56,6 +82,8 @@ export class DownsampledStore {
   readonly #parts = new Map<number, DownsampledStore>();
   /** Of the chunks that queries were given. */
   chunkBytes = 0;
+  /** The resolution that the last query settled on. */
+  resolutionMs = 0;
 
   private constructor(
     raw: readonly (readonly Sample[])[],
@@ -84,8 +112,11 @@ export class DownsampledStore {
 
   /** `rawFromMs` and `finestMs` stand for what has expired. */
   async ask(query: string, options: QueryOptions, store: StoreOptions = {}): Promise<QueryResult> {
-    const plan = planOf(query, options);
-    return evaluate(query, plan, await this.#setsFor(plan, store), new QueryKernel(), NO_LIMITS);
+    return await refined(options, async (attempt) => {
+      const plan = planOf(query, attempt);
+      this.resolutionMs = Math.max(0, ...plan.selectors.map(({ hints }) => hints.resolutionMaxMs));
+      return evaluate(query, plan, await this.#setsFor(plan, store), kernel, NO_LIMITS);
+    });
   }
 
   /** An instant query, of which so many slices of the time are evaluated one by one. */
@@ -93,7 +124,6 @@ export class DownsampledStore {
     const slices = Array.from({ length: count }, (_, index) =>
       planOf(query, { ...options, whole: options, slice: { index, count } }),
     );
-    const kernel = new QueryKernel();
     const answers: Uint8Array[] = [];
     for (const plan of slices) {
       const sets = await this.#setsFor(plan);
@@ -109,8 +139,8 @@ export class DownsampledStore {
   }
 
   async #select(
-    { hints }: SelectorPlan,
-    { rawFromMs, finestMs = 0 }: StoreOptions,
+    { hints, matchers }: SelectorPlan,
+    { rawFromMs, finestMs = 0, writer }: StoreOptions,
   ): Promise<EncodedSeriesSet> {
     const resolutionMs = Math.max(hints.resolutionMaxMs, finestMs);
     let set = this.#sets.get(resolutionMs) as EncodedSeriesSet;
@@ -118,13 +148,21 @@ export class DownsampledStore {
       const old = await this.#before(rawFromMs);
       set = old.#sets.get(resolutionMs) as EncodedSeriesSet;
     }
-    if (resolutionMs > 0) set = queryWindows(set, resolutionMs, hints.aggregates);
+    if (writer !== undefined) set = asWrittenBy(writer, set);
+    if (resolutionMs > 0) set = queryWindows(set, resolutionMs, hints.aggregates, hints.isBounded);
     if (rawFromMs !== undefined && resolutionMs > 0) {
       const recent = this.#raw.map((samples) => samples.filter(([timeMs]) => timeMs >= rawFromMs));
       set = followedBy(set, setOfAll(recent, this.#labels));
     }
     this.chunkBytes += set.data.length;
-    return set;
+    // Series of other metrics keep their chunks, at a time that no query reaches.
+    const name = matchers.find((matcher) => matcher.name === "__name__")?.value;
+    const chunkMinTimesMs = set.chunkMinTimesMs.slice();
+    for (let i = 0; i < set.seriesCount; i++) {
+      if (this.#labels(i)["__name__"] !== name)
+        chunkMinTimesMs.fill(Infinity, set.chunkOffsets[i], set.chunkOffsets[i + 1]);
+    }
+    return { ...set, chunkMinTimesMs };
   }
 
   async #before(timeMs: number): Promise<DownsampledStore> {

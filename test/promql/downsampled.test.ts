@@ -100,7 +100,7 @@ test("a graph of a gauge has no holes and is near the samples, whatever the step
   for (const stepMs of [6 * HOUR, 5 * HOUR + 7 * MINUTE, 25 * MINUTE]) {
     const options = graph(10, stepMs);
     const raw = await store.ask("m", { ...options, resolutionMaxMs: 0 });
-    const coarse = await store.ask("m", options);
+    const coarse = await store.ask("m", { ...options, resolutionMaxMs: stepMs / 5 });
     const worst = worstDifference(raw, coarse, GAUGE);
     assert.ok(worst < 0.1, `${stepMs}: ${worst}`);
   }

@@ -137,7 +137,7 @@ export const PLAN_SECTIONS: readonly PlanSection[] = [
   },
   {
     title: "Long ranges read downsampled data",
-    text: "As coarse as steps and ranges allow ([downsampling.md](downsampling.md)).",
+    text: "The plan shows the resolution that is tried first; finer data is read if it is not accurate enough ([downsampling.md](downsampling.md)).",
     cases: [
       { shows: "A month in steps of 6 hours.", query: "sum by (job) (rate(m[6h]))", over: "month" },
       {

@@ -126,6 +126,7 @@ const GAUGE_TOLERANCE = 0.1;
 
 for (const [query, tolerance] of [
   ["rate(counter[12h])", 0.005],
+  ["sum by (job) (rate(counter[12h15s]))", 0.005],
   ["increase(counter[12h])", 0.005],
   ["count_over_time(gauge[12h])", 0],
   ["sum_over_time(gauge[12h])", 1e-9],
@@ -136,7 +137,7 @@ for (const [query, tolerance] of [
 ] as const) {
   test(`a graph of a year from windows of an hour: ${query}`, async () => {
     const raw = await ask(query, 12 * HOUR_MS, "0s");
-    const coarse = await ask(query, 12 * HOUR_MS, "auto");
+    const coarse = await ask(query, 12 * HOUR_MS, query === "gauge" ? "1h" : "auto");
     assert.deepEqual([raw.resolutions, coarse.resolutions], [["raw"], ["1h"]]);
     assert.equal(coarse.points.length, 2 * (DAYS - 1) + 1);
     const worst = worstOf(coarse, raw);

@@ -86,12 +86,13 @@ test("max_source_resolution is the request's or the tenant's, and the statistics
   const dayMs = 86_400_000;
   const toMs = Math.floor((NOW_S * 1000) / dayMs) * dayMs;
   for (const resolutionMs of [0, 300_000, 3_600_000]) {
-    store.add(indexed(`r${resolutionMs}`, toMs - 10 * dayMs, toMs, { resolutionMs }), []);
+    const copy = resolutionMs === 0 ? {} : { resolutionMs, copyOf: "r0" };
+    store.add(indexed(`r${resolutionMs}`, toMs - 10 * dayMs, toMs, copy), []);
   }
   await using api = queryFixture([store.queryable]);
   const range = `start=${toMs / 1000 - 9 * 86_400}&end=${toMs / 1000 - 1}`;
   const check = async (step: string, parameter: string, want: string): Promise<void> => {
-    const path = `query_range?query=hits&${range}&step=${step}&stats=all${parameter}`;
+    const path = `query_range?query=rate(hits[6h])&${range}&step=${step}&stats=all${parameter}`;
     const { data } = (await api.get(path)).body;
     assert.deepEqual(data.stats.storage.blocks.resolutions, [want], path);
   };

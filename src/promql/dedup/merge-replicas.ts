@@ -20,7 +20,7 @@ export interface ReplicaSamples {
 }
 
 /** Without a sample for so many intervals a replica has a hole. */
-const HOLE_INTERVALS = 1.5;
+export const HOLE_INTERVALS = 1.5;
 
 export interface MergeOptions {
   /**

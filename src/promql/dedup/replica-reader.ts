@@ -2,6 +2,7 @@
 import { compareText } from "../../base/text-order.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import type { Labels } from "../../model/labels.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { dropLabels } from "../label-ops.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../set-reader.ts";
 import { type CountedSamples, takeFullerWindows } from "./fuller-windows.ts";
@@ -25,6 +26,14 @@ export class ReplicaReader implements SeriesReader {
 
   get seriesCount(): number {
     return this.#groups.length;
+  }
+
+  get set(): EncodedSeriesSet {
+    return this.#reader.set;
+  }
+
+  members(series: number): readonly number[] {
+    return this.#groups[series]!;
   }
 
   get hasHistograms(): boolean {

@@ -11,7 +11,12 @@ const NEARBY_MIN_MS = 5 * 60_000;
 const NEARBY_WINDOWS = 3;
 
 /** How far away a sample may be that has a say. */
-export function nearbyMs({ resolutionMaxMs }: Pick<SelectHints, "resolutionMaxMs">): number {
+export function nearbyMs({
+  resolutionMaxMs,
+  isBounded,
+}: Pick<SelectHints, "resolutionMaxMs" | "isBounded">): number {
+  // Such a query merges raw samples only.
+  if (isBounded === true) return NEARBY_MIN_MS;
   return Math.max(NEARBY_MIN_MS, NEARBY_WINDOWS * resolutionMaxMs);
 }
 

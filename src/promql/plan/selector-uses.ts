@@ -13,7 +13,7 @@ import {
   unwrapParens,
   type VectorSelector,
 } from "../ast.ts";
-import { selectHints, selectorUse, type WindowUse, windowUse } from "../downsampled.ts";
+import { askedHints, autoHints, selectorUse, type WindowUse, windowUse } from "../downsampled.ts";
 import { valueType } from "../functions.ts";
 import { type Grid, subqueryGrid, windowEnds } from "./grid.ts";
 import type { SelectorUse } from "./reads.ts";
@@ -22,6 +22,7 @@ export interface SelectOptions {
   readonly lookbackMs: number;
   readonly replicaLabels?: readonly string[];
   readonly resolutionMaxMs?: number | undefined;
+  readonly autoResolutionMaxMs?: number | undefined;
 }
 
 /** Aggregations that only look at grouping labels and values. */
@@ -153,7 +154,12 @@ class UsePlanner {
 
   /** `rangeMs` 0: an instant vector selector. */
   #select(selector: VectorSelector, grid: Grid, rangeMs: number, needs: Needs): void {
-    const { lookbackMs, resolutionMaxMs, replicaLabels = [] } = this.#options;
+    const {
+      lookbackMs,
+      resolutionMaxMs,
+      autoResolutionMaxMs = Infinity,
+      replicaLabels = [],
+    } = this.#options;
     const ends = windowEnds(selector, grid);
     // Without a fixed metric name, dropping the name may make two series equal, which is an error that must be seen.
     const canDrop = needs.labels !== undefined && (!needs.namesDropped || hasFixedName(selector));
@@ -161,10 +167,18 @@ class UsePlanner {
     const stepMs = grid.count > 1 ? ends.endStepMs : 0;
     // A range vector that nothing reads is shown as it is stored.
     const use = rangeMs === 0 ? selectorUse(needs.rawValues) : (needs.range ?? selectorUse(true));
-    const hints = selectHints(
-      { use: withCounts(use, replicaLabels), rangeMs, stepMs },
-      resolutionMaxMs,
-    );
+    const reading = {
+      use: withCounts(use, replicaLabels),
+      rangeMs,
+      stepMs,
+      firstEndMs: ends.firstEndMs,
+    };
+    // Only rates are checked against the deduplicated raw samples.
+    const isAuto =
+      resolutionMaxMs === undefined && (replicaLabels.length === 0 || use.check === "rate");
+    const hints = isAuto
+      ? autoHints(reading, autoResolutionMaxMs)
+      : askedHints(reading, resolutionMaxMs ?? 0);
     const isInstant = rangeMs === 0 && ends.firstEndMs === ends.lastEndMs;
     this.uses.push({
       selector,

@@ -33,7 +33,15 @@ import {
 import { clipSeriesSet } from "./clip.ts";
 import type { BlocksReadMetrics } from "./metrics.ts";
 import { missingBlocksError, missingBlocksWarning } from "./missing-blocks.ts";
-import { areAtOdds, type BlocksPlan, onlyBlocksOf, planBlocks, uploadsOf } from "./plan-blocks.ts";
+import {
+  areAtOdds,
+  type BlocksPlan,
+  onlyBlocksOf,
+  planBlocks,
+  RAW,
+  type ResolutionChoice,
+  uploadsOf,
+} from "./plan-blocks.ts";
 
 export interface BlocksReaderDependencies {
   readonly indexes: {
@@ -52,7 +60,7 @@ export interface BlocksReaderDependencies {
 export interface BlocksScope {
   readonly tenant: string;
   readonly range: ChosenRange;
-  readonly resolutionMaxMs: number;
+  readonly choice: ResolutionChoice;
   /** Blocks of which ingesters have had the samples are left out. */
   readonly isUploads: boolean;
   /** As in a SelectRequest. */
@@ -81,20 +89,20 @@ export class BlocksReader {
   async plan(
     tenant: string,
     range: ChosenRange,
-    resolutionMaxMs: number,
+    choice: ResolutionChoice,
     shard?: SeriesShard,
   ): Promise<BlocksScope> {
-    const plan = planBlocks(await this.#deps.indexes.get(tenant), range, resolutionMaxMs);
+    const plan = planBlocks(await this.#deps.indexes.get(tenant), range, choice);
     const ofShard = onlyBlocksOf(plan, shard);
-    return { tenant, range, resolutionMaxMs, isUploads: false, shard, plan: ofShard };
+    return { tenant, range, choice, isUploads: false, shard, plan: ofShard };
   }
 
   /** What others than ingesters have uploaded. Does not wait for long; undefined: that is not known. */
   async planUploads(tenant: string, range: ChosenRange): Promise<BlocksScope | undefined> {
     const index = await this.#deps.indexes.getSoon(tenant);
     if (index === undefined) return undefined;
-    const plan = planBlocks(uploadsOf(index), range, 0);
-    return { tenant, range, resolutionMaxMs: 0, isUploads: true, plan };
+    const plan = planBlocks(uploadsOf(index), range, RAW);
+    return { tenant, range, choice: RAW, isUploads: true, plan };
   }
 
   /** With all labels, whatever the request says. */
@@ -114,6 +122,7 @@ export class BlocksReader {
       ...sourceRead("blocks", merged),
       blocks: [...done.blocks.keys()],
       resolutionsMs: [...new Set(resolutionsMs)].sort((left, right) => left - right),
+      ...(scope.plan.lacksRawUntilMs !== undefined && { lacksRaw: true }),
       bucketRequests: done.bucketRequests,
       bucketBytes: done.bucketBytes,
     });
@@ -185,9 +194,9 @@ export class BlocksReader {
   }
 
   async #renewedPlan(scope: BlocksScope): Promise<BlocksPlan> {
-    const { tenant, range, resolutionMaxMs, isUploads, shard } = scope;
+    const { tenant, range, choice, isUploads, shard } = scope;
     const index = await this.#deps.indexes.reload(tenant);
-    const plan = planBlocks(isUploads ? uploadsOf(index) : index, range, resolutionMaxMs);
+    const plan = planBlocks(isUploads ? uploadsOf(index) : index, range, choice);
     return onlyBlocksOf(plan, shard);
   }
 }

@@ -12,7 +12,17 @@ export interface BlocksPlan {
   readonly leaving: ReadonlySet<string>;
   /** May have samples of the range; nobody can tell. */
   readonly damaged: readonly DamagedBlock[];
+  /** The last time for which only downsampled blocks are left; undefined if there is none. */
+  readonly lacksRawUntilMs: number | undefined;
 }
+
+export interface ResolutionChoice {
+  readonly resolutionMaxMs: number;
+  /** If present, a raw block gives way only to a copy made from it, and only if it ends by this time. */
+  readonly copiesUntilMs?: number;
+}
+
+export const RAW: ResolutionChoice = { resolutionMaxMs: 0 };
 
 /**
  * A compacted block stays beside the one that has replaced it, marked for deletion, until nobody reads it any more. It is left out as
@@ -22,21 +32,50 @@ export interface BlocksPlan {
 export function planBlocks(
   { blocks, deletionMarks, damagedBlocks = [] }: BucketIndex,
   range: ChosenRange,
-  resolutionMaxMs: number,
+  choice: ResolutionChoice,
 ): BlocksPlan {
   const leaving = new Set(deletionMarks.map(({ ulid }) => ulid));
   const staying = blocks.filter(({ ulid }) => !leaving.has(ulid));
   const current = blocks.filter(
     (block) => !leaving.has(block.ulid) || !staying.some((other) => isSuccessor(other, block)),
   );
+  const { resolutionMaxMs, copiesUntilMs } = choice;
+  const rawFirst = chooseBlocks(current, range, resolutionMaxMs, true);
   return {
-    blocks: chooseBlocks(current, range, resolutionMaxMs),
+    blocks:
+      copiesUntilMs === undefined && resolutionMaxMs > 0
+        ? chooseBlocks(current, range, resolutionMaxMs)
+        : withCopies(rawFirst, staying, choice),
+    lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
     leaving,
     // Its name says when it was made, and its samples are older.
     damaged: damagedBlocks.filter(
       ({ ulid }) => !leaving.has(ulid) && ulidTimeMs(ulid) >= range.minTimeMs,
     ),
   };
+}
+
+/** Any other downsampled block of the same time may lack late samples, or still have deleted ones. */
+function withCopies(
+  chosen: BlocksPlan["blocks"],
+  blocks: readonly IndexedBlock[],
+  { resolutionMaxMs, copiesUntilMs = -Infinity }: ResolutionChoice,
+): BlocksPlan["blocks"] {
+  const coarsest = new Map(
+    blocks
+      .filter(
+        ({ copyOf, resolutionMs, tombstones }) =>
+          copyOf !== undefined && resolutionMs <= resolutionMaxMs && tombstones === undefined,
+      )
+      .sort((left, right) => left.resolutionMs - right.resolutionMs)
+      .map((block) => [block.copyOf, block]),
+  );
+  return chosen.map((one) => {
+    const { ulid, maxTimeMs, tombstones } = one.block;
+    const copy =
+      maxTimeMs <= copiesUntilMs && tombstones === undefined ? coarsest.get(ulid) : undefined;
+    return copy === undefined ? one : { ...one, block: copy };
+  });
 }
 
 /** Without blocks that have no series of the shard. External labels count for a series, but not for how its block was split. */
@@ -101,7 +140,7 @@ function textOf({ blocks }: BlocksPlan): string {
 }
 
 /** Until when downsampled data is read; undefined: raw samples only. */
-export function aggregatesUntilMs({ blocks }: BlocksPlan): number | undefined {
+export function aggregatesUntilMs({ blocks }: Pick<BlocksPlan, "blocks">): number | undefined {
   const ends = blocks
     .filter(({ block }) => block.resolutionMs > 0)
     .map(({ maxTimeMs }) => maxTimeMs);

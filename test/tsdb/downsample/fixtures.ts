@@ -1,4 +1,5 @@
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../src/storage/encoded-series.ts";
+import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
 import { AGGREGATES, type Aggregate } from "../../../src/storage/queryable.ts";
 import { readAggregates } from "../../../src/tsdb/downsample/aggregate-chunk.ts";
 import { type DownsampleOptions, downsample } from "../../../src/tsdb/downsample/downsample.ts";
@@ -33,6 +34,22 @@ export async function downsampled(
   };
   for await (const batch of downsample(source, options, windowsPerChunk).batches()) return batch;
   throw new Error("one batch gives one batch");
+}
+
+export type OtherWriter = "earlier version" | "Thanos";
+
+/** Neither stores spans, and Thanos indexes a chunk by its first point. */
+export function asWrittenBy(writer: OtherWriter, set: EncodedSeriesSet): EncodedSeriesSet {
+  const chunkByteLengths = set.chunkByteLengths.slice();
+  const chunkMinTimesMs = set.chunkMinTimesMs.slice();
+  for (const [chunk, encoding] of set.chunkEncodings.entries()) {
+    if (encoding !== CHUNK_ENCODING.aggregates) continue;
+    const bytes = chunkBytes(set, chunk);
+    const { count, counter } = readAggregates(bytes);
+    chunkByteLengths[chunk] = counter!.byteOffset + counter!.length - bytes.byteOffset;
+    if (writer === "Thanos") chunkMinTimesMs[chunk] = Number(decodeXor(count!).timestampsMs[0]);
+  }
+  return { ...set, chunkByteLengths, chunkMinTimesMs };
 }
 
 /** What the chunks of a series say, aggregate by aggregate, as they are encoded. */

@@ -1,0 +1,163 @@
+/** `auto` through the compactor, store-gateway, ingesters, querier and frontend. */
+import assert from "node:assert/strict";
+import { after, beforeEach, test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
+import { allSamples, onlyGateway } from "../../src/querier/all-samples.ts";
+import type { QueryRequest } from "../../src/querier/query-service.ts";
+import { newQueryStats, resolutionTexts } from "../../src/querier/query-stats.ts";
+import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
+import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
+import { assertWithinOnePercent } from "../promql/spans/same-result.ts";
+import { ask, frontendFixture } from "../query-frontend/frontend-fixture.ts";
+import { newGateway } from "../store-gateway/gateway-fixture.ts";
+import { encodedSeries } from "../testkit/encoded-series.ts";
+import { MemoryIngester } from "../testkit/memory-ingester.ts";
+import { MemoryQueryable } from "../testkit/memory-queryable.ts";
+import { seriesSet } from "../testkit/series-set.ts";
+
+const DAYS = 4;
+const SCRAPE_MS = 30_000;
+const PER_DAY = DAY_MS / SCRAPE_MS;
+
+const random = new SeededRandom(3);
+
+function counter(increment: (scrape: number) => number): (scrape: number) => number {
+  let total = 0;
+  return (scrape) => (total = random.float() < 0.0003 ? 0 : total + increment(scrape));
+}
+
+const noisy = (): number => 5 + (random.uint32() % 11);
+const SERIES = [
+  [{ __name__: "requests_total", pod: "a" }, counter(noisy)],
+  [{ __name__: "requests_total", pod: "b" }, counter(noisy)],
+  [{ __name__: "requests_total", pod: "rare" }, counter(() => Number(random.float() < 0.02))],
+  [{ __name__: "bursts_total" }, counter((scrape) => (scrape % 120 === 34 ? 1000 : 0))],
+  [{ __name__: "idle_total" }, () => Number.NaN],
+  [{ __name__: "signed_total", pod: "up" }, counter(noisy)],
+  [{ __name__: "signed_total", pod: "down" }, (scrape: number) => -19 - (scrape % 2)],
+] as const;
+
+const tenant = new TestTenant();
+tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+for (let day = 0; day < DAYS; day++) {
+  const scrapes = Float64Array.from({ length: PER_DAY }, (_, i) => day * PER_DAY + i);
+  const times = scrapes.map((scrape) => START_MS + scrape * SCRAPE_MS);
+  const series = SERIES.map(([labels, value]) =>
+    encodedSeries(labels, { times, values: scrapes.map(value) }),
+  );
+  await tenant.upload(series, { fromMs: day * DAY_MS, toMs: (day + 1) * DAY_MS });
+}
+await tenant.compactUntil(DAYS);
+
+const { bucket, clock } = tenant;
+const store = newGateway({ bucket, clock });
+let edit = (block: IndexedBlock): IndexedBlock[] => [block];
+let ingested = emptySeriesSet;
+const index = async (): Promise<BucketIndex> => {
+  const whole = await store.indexes.get(TENANT);
+  return { ...whole, blocks: whole.blocks.flatMap((block) => edit(block)) };
+};
+const samples = allSamples(
+  { ingesterRetentionMs: HOUR_MS },
+  {
+    ...store,
+    ingesters: Object.assign(new MemoryQueryable({}), { select: async () => ingested() }),
+    ingesterRing: { view: { members: [], losses: [] } },
+    indexes: { get: index, getSoon: index, reload: index },
+    gatewaysFor: onlyGateway(store.gateway),
+  },
+);
+const fixture = frontendFixture(
+  Object.assign(new MemoryIngester(), { select: samples.select.bind(samples) }),
+  { clock, splitIntervalMs: DAY_MS },
+);
+after(() => fixture[Symbol.asyncDispose]());
+beforeEach(() => {
+  edit = (block) => [block];
+  ingested = emptySeriesSet;
+  fixture.setLimits({ maxFetchedSeriesPerQuery: 0 });
+});
+
+const GRAPH = { startMs: START_MS + DAY_MS, endMs: START_MS + 3.5 * DAY_MS, stepMs: 12 * HOUR_MS };
+const STEADY = 'rate(requests_total{pod!="rare"}[12h1m])';
+const BURSTY = "rate(bursts_total[12h43m])";
+
+/** Compares `auto` with raw data, and gives the resolutions that answered. */
+async function resolutionsOf(
+  query: string,
+  request: Partial<QueryRequest> = {},
+  service = fixture.querier,
+): Promise<string> {
+  const question = { query, ...GRAPH, ...request };
+  const stats = newQueryStats();
+  const { answer: auto, failure } = await ask(service, question, stats);
+  const { answer: raw } = await ask(fixture.querier, { ...question, resolutionMaxMs: 0 });
+  assert.ok(auto !== undefined && raw !== undefined && raw.json.includes("metric"), failure);
+  assert.deepEqual([auto.warnings, auto.infos], [raw.warnings, raw.infos]);
+  assertWithinOnePercent(auto.json, raw.json, query);
+  return resolutionTexts(stats).join();
+}
+
+test("rates come from 1 h data where that is accurate, and from finer data where not", async () => {
+  for (const [query, resolution] of [
+    [STEADY, "1h"],
+    ["rate(bursts_total[12h])", "1h"],
+    ["rate(requests_total[12h15s])", "1h"],
+    ["sum(rate(requests_total[1d] offset 17m))", "1h"],
+    ["rate(idle_total[12h])", "1h"],
+    ["rate(bursts_total[12h30m])", "5m"],
+    ["rate(requests_total[1d] offset 17m)", "raw"],
+    [BURSTY, "raw"],
+    [`topk(1, ${STEADY})`, "raw"],
+  ] as const) {
+    assert.equal(await resolutionsOf(query), resolution, query);
+  }
+  assert.equal(await resolutionsOf(STEADY, { replicaLabels: ["pod"] }), "1h");
+});
+
+test("split, sharded and cached queries are as accurate, also after an explicit resolution was cached", async () => {
+  const frontend = fixture.frontendWith({ splitIntervalMs: DAY_MS, seriesPerShard: 0 });
+  for (const [query, resolution] of [
+    [`sum(${STEADY})`, /^1h$/],
+    [`sum(${BURSTY})`, /raw/],
+    ["sum(rate(signed_total[12h17m]))", /raw/],
+  ] as const) {
+    await ask(frontend, { query, ...GRAPH, resolutionMaxMs: HOUR_MS });
+    assert.match(await resolutionsOf(query, {}, frontend), resolution);
+    assert.equal(await resolutionsOf(query, {}, frontend), "", "from the cache");
+  }
+});
+
+test("a discarded attempt does not count towards the limits", async () => {
+  fixture.setLimits({ maxFetchedSeriesPerQuery: 1 });
+  assert.equal(await resolutionsOf(BURSTY), "raw");
+});
+
+test("late samples that only an ingester has are counted", async () => {
+  const late = { times: Float64Array.of(START_MS + 2.2 * DAY_MS + 1), values: Float64Array.of(0) };
+  ingested = () => seriesSet([encodedSeries(SERIES[0][0], late)]);
+  assert.equal(await resolutionsOf(STEADY), "raw,1h");
+});
+
+test("raw blocks answer where the downsampled ones are foreign, outdated or unreadable", async () => {
+  const other = (ulid = ""): string => `${ulid.slice(0, -4)}ZZZZ`;
+  for (const change of [
+    ({ copyOf: _, ...block }: IndexedBlock) => block,
+    (block: IndexedBlock) => ({ ...block, copyOf: other(block.copyOf) }),
+    (block: IndexedBlock) => ({ ...block, ulid: other(block.ulid) }),
+  ]) {
+    edit = (block) => [block.resolutionMs === 0 ? block : change(block)];
+    assert.equal(await resolutionsOf(STEADY), "raw");
+  }
+});
+
+test("results are annotated where raw data has expired, and only there", async () => {
+  edit = (block) => (block.resolutionMs === 0 && block.minTimeMs === START_MS ? [] : [block]);
+  for (const query of [STEADY, BURSTY, "requests_total"]) {
+    const { answer } = await ask(fixture.querier, { query, ...GRAPH });
+    assert.match(answer?.infos.join() ?? "", /approximate/, query);
+    const later = await ask(fixture.querier, { query, ...GRAPH, startMs: START_MS + 2 * DAY_MS });
+    assert.deepEqual(later.answer?.infos, []);
+  }
+});
