@@ -1,7 +1,11 @@
 import type { CompactorComponentOptions } from "../compactor/component.ts";
+import { COMPACTOR_DEFAULTS } from "../compactor/options.ts";
 import type { Config } from "../config/config.ts";
 
-export function compactorOptions({ compactor }: Config): CompactorComponentOptions {
+/** An ingester may keep a sample this much longer than its retention period, or after its start: until the block is cut, uploaded and known to queriers. */
+const LOCAL_BLOCK_GRACE_MS = 6 * 3_600_000;
+
+export function compactorOptions({ compactor, tsdb }: Config): CompactorComponentOptions {
   return {
     directory: compactor.dataDir,
     blockRangesMs: compactor.blockRangesMs,
@@ -13,5 +17,11 @@ export function compactorOptions({ compactor }: Config): CompactorComponentOptio
     tenantCleanupDelayMs: compactor.tenantCleanupDelayMs,
     enabledTenants: compactor.enabledTenants,
     disabledTenants: compactor.disabledTenants,
+    // Local blocks are never rewritten, so a series deletion has to outlive them.
+    deletionSettlingMs: Math.max(
+      COMPACTOR_DEFAULTS.deletionSettlingMs,
+      tsdb.retentionPeriodMs + LOCAL_BLOCK_GRACE_MS,
+    ),
+    deletionUptimeMinMs: LOCAL_BLOCK_GRACE_MS,
   };
 }

@@ -22,6 +22,8 @@ export interface CompactorOptions {
   readonly disabledTenants: readonly string[];
   /** So long after a wish to delete series, samples from before it may still come to the bucket. */
   readonly deletionSettlingMs: number;
+  /** No series deletion is finished this soon after a start: ingesters that were down too still answer from old local blocks. */
+  readonly deletionUptimeMinMs: number;
 }
 
 /** As the keys under `compactor` of docs/configuration.md, except for the directory. */
@@ -37,4 +39,5 @@ export const COMPACTOR_DEFAULTS: Omit<CompactorOptions, "directory"> = {
   enabledTenants: [],
   disabledTenants: [],
   deletionSettlingMs: 24 * HOUR_MS,
+  deletionUptimeMinMs: 0,
 };

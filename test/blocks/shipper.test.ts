@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -169,4 +171,30 @@ test("it tells since when readers of the bucket may lack samples: of blocks that
   assert.equal(shipper.unsettledSinceMs(1000), -1, "the second one begins earlier");
   await port.clock.advance(1);
   assert.equal(shipper.unsettledSinceMs(1000), undefined);
+});
+
+test("tombstones go up before meta.json and whenever they change; where they cannot, the log says so", async () => {
+  const port = new Port();
+  const shipper = port.shipper();
+  const shipWith = async (refs: readonly number[]): Promise<number[]> => {
+    const tombstones = new Map(refs.map((ref) => [ref, [{ minTimeMs: 1, maxTimeMs: 1 }]]));
+    await port.files.writeFileAtomic(
+      `${DIRECTORY}/${ulid(1)}/tombstones`,
+      formatTombstones(tombstones),
+    );
+    await shipper.ship();
+    return [...((await readTombstones(port.bucket, "t", ulid(1)))?.tombstones.keys() ?? [])];
+  };
+  const written: string[] = [];
+  port.bucket.before = ({ operation, key }) => {
+    if (operation === "put") written.push(key.slice(key.lastIndexOf("/") + 1));
+  };
+  await port.write(1);
+  assert.deepEqual(await shipWith([1]), [1]);
+  assert.deepEqual(written, ["000001", "index", "tombstones", "meta.json"]);
+  assert.deepEqual(await shipWith([2, 3]), [1, 2, 3]);
+  await port.bucket.delete(`t/${ulid(1)}/meta.json`);
+  assert.deepEqual(await shipWith([2, 3, 4]), [1, 2, 3]);
+  await shipper.ship();
+  assert.equal(JSON.stringify(port.logger.lines).match(/may remain in the bucket/g)?.length, 1);
 });

@@ -49,8 +49,9 @@ export function workshopOn(files: FileSystem): Workshop {
 
 export class TestTenant {
   readonly clock: TestClock;
-  readonly bucket: MemoryBucket;
+  bucket: MemoryBucket;
   readonly #random = new SeededRandom(7);
+  options = OPTIONS;
   limits: Limits = { ...defaultConfig().limits, compactorDownsamplingEnabled: false };
 
   constructor() {
@@ -87,7 +88,7 @@ export class TestTenant {
       random: this.#random,
       workshop: workshopOn(files),
     });
-    return new Compactor(OPTIONS, {
+    return new Compactor(this.options, {
       ...deps,
       runner,
       metrics: compactorMetrics(new Registry()),

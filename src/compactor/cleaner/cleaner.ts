@@ -44,10 +44,12 @@ type MarkReason = "retention" | "superseded";
 export class Cleaner {
   readonly #options: CompactorOptions;
   readonly #deps: CleanerDependencies;
+  readonly #startedAtMs: number;
 
   constructor(options: CompactorOptions, deps: CleanerDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#startedAtMs = deps.clock.monotonicMs();
   }
 
   /** Rejects with what the bucket threw, or the signal's reason; what was done until then stays done. */
@@ -177,6 +179,7 @@ export class Cleaner {
     deletions: readonly SeriesDeletion[],
   ): Promise<void> {
     const { bucket, clock, logger } = this.#deps;
+    if (clock.monotonicMs() - this.#startedAtMs < this.#options.deletionUptimeMinMs) return;
     const settlingMs = this.#options.deletionSettlingMs;
     const finished = finishedDeletions(deletions, metas, { nowMs: clock.nowMs(), settlingMs });
     if (finished.length === 0) return;

@@ -1,4 +1,5 @@
 /** All that is known of one block. */
+import { copyOf } from "../../blocks/copy-of.ts";
 import { formatBytes, formatCount, formatDuration, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { rangeText, resolutionText } from "./block-texts.ts";
@@ -25,12 +26,13 @@ export function blockPanel(
   }
   const present = new Set(blocks.map(({ meta }) => meta.ulid));
   const { sources, parents = [] } = block.meta.compaction;
+  const raw = copyOf(block.meta);
   return html`<section id="block" data-key="block">${close}<h2 class="ulid">${ulid}</h2>
 <div class="two"><div>${facts(block, nowMs)}</div>
 <div>${files(block)}
 ${ulids(
   "Compacted from",
-  parents.map((parent) => parent.ulid),
+  parents.length === 0 && raw !== undefined ? [raw] : parents.map((parent) => parent.ulid),
   { present, hrefOf },
 )}
 ${ulids(

@@ -136,3 +136,15 @@ test("lifecycle rules that archive or delete by age are told, and ours is enough
   assert.deepEqual(kinds({ Status: "Disabled", ...deletion }), []);
   assert.equal(lifecycleFindings([], "").length, 3);
 });
+
+test("every verb finds a block in downsampled/, and verify checks tombstones", async () => {
+  const { bucket, run } = await fixture();
+  const series = [{ labels: { __name__: "m" }, chunks: cutChunks(columnsOf([[1, 1]])) }];
+  await putBlock(bucket, { tenant: "team/downsampled", ulid: NONE }, series);
+  assert.equal((await run("mark", "team", NONE, "--as=no-downsample")).code, 0);
+  assert.match((await run("ls", "team")).out, new RegExp(`^${NONE} .* no-downsample$`, "m"));
+  assert.match((await run("inspect", "team", NONE)).out, /^samples +1$/m);
+  assert.match((await run("verify", "team", "--deep")).out, /^ok: 3 blocks/m);
+  await bucket.put(`team/downsampled/${NONE}/tombstones`, new Uint8Array(20));
+  assert.match((await run("verify", "team")).out, /^problem \(damaged\).*tombstones/m);
+});
