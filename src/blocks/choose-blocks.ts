@@ -9,6 +9,7 @@
  * A group is what is downsampled together: blocks with the same external labels and the same shard of a split compaction. Groups hold
  * different series, so one of them may have 5 m data where another still has raw data only.
  */
+import { pushAll } from "../base/arrays.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
 
 export type ChoosableBlock = Pick<
@@ -69,7 +70,7 @@ function chooseOfGroup<Block extends ChoosableBlock>(
   const preferred = byPreference([...byResolution.keys()], resolutionMaxMs);
   for (const resolutionMs of new Set(prefersRaw ? [0, ...preferred] : preferred)) {
     const peers = byResolution.get(resolutionMs) ?? [];
-    for (const block of peers) chosen.push(...partsOf(block, range, open));
+    for (const block of peers) pushAll(chosen, partsOf(block, range, open));
     for (const block of peers) open = open.flatMap((gap) => without(gap, block));
     if (open.length === 0) break;
   }

@@ -1,4 +1,5 @@
 /** A plan as lines: the operators as a tree, then what is read. */
+import { maxOf } from "../base/arrays.ts";
 import type { ExplainedNode, ExplainedPlan, ExplainedRead } from "./explain.ts";
 
 interface Line {
@@ -14,7 +15,7 @@ export function explainText({ tree, reads, start, end, step, steps }: ExplainedP
     step === undefined ? `at ${start}` : `${steps} steps from ${start} to ${end}, every ${step}`;
   const lines: Line[] = [];
   addNode(lines, tree, steps, "", "");
-  const longest = Math.max(...lines.map(({ text }) => text.length));
+  const longest = maxOf(lines.map(({ text }) => text.length));
   const column = Math.min(longest, NOTES_COLUMN_MAX);
   const body = lines.map(({ text, notes }) =>
     notes.length === 0 ? text : `${text.padEnd(column)}  ${notes.join(", ")}`,

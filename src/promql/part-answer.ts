@@ -8,7 +8,7 @@
  *           rows of each group, as Group has them: values, second, counts (f64), present, incremental (u8)
  */
 import { Buffer } from "node:buffer";
-import { concatBytes } from "../base/concat-bytes.ts";
+import { joinBytes } from "../base/concat-bytes.ts";
 import { OpError } from "../base/errors.ts";
 import type { Label } from "../model/labels.ts";
 import { type Group, newGroup } from "./group.ts";
@@ -18,6 +18,7 @@ type Named = Pick<Group, "labels" | "dropName">;
 
 const MAGIC = Buffer.from("MGR1");
 const HEADER_BYTES = 8;
+const LABEL_JSON_BYTES = '{"name":"","value":""}'.length;
 
 /** With more, the groups of all parts are too many to be put together in one place. */
 export const PART_ANSWERS_MAX_BYTES = 64 * 2 ** 20;
@@ -25,7 +26,12 @@ export const PART_ANSWERS_MAX_BYTES = 64 * 2 ** 20;
 /** Empty if that is too much already. */
 export function encodePartAnswer(aggregations: readonly (readonly Group[])[]): Uint8Array {
   const rows = aggregations.flat().flatMap(rowBytesOf);
-  if (sizeOf(rows) > PART_ANSWERS_MAX_BYTES) return new Uint8Array(0);
+  let sizeBytes = sizeOf(rows);
+  for (const { labels } of aggregations.flat()) {
+    for (const { name, value } of labels)
+      sizeBytes += name.length + value.length + LABEL_JSON_BYTES;
+  }
+  if (sizeBytes > PART_ANSWERS_MAX_BYTES) return new Uint8Array(0);
   const named = aggregations.map((groups) =>
     groups.map(({ labels, dropName }): Named => ({ labels, dropName })),
   );
@@ -33,7 +39,7 @@ export function encodePartAnswer(aggregations: readonly (readonly Group[])[]): U
   const header = Buffer.alloc(HEADER_BYTES);
   header.set(MAGIC);
   header.writeUInt32LE(list.length, MAGIC.length);
-  return concatBytes(header, list, ...rows);
+  return joinBytes([header, list, ...rows]);
 }
 
 /** The groups of each of `parts`. Throws OpError "corruption" if the answer is not one for these. */

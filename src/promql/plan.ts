@@ -1,3 +1,4 @@
+import { maxOf } from "../base/arrays.ts";
 import { must } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
 import type { Expr, VectorSelector } from "./ast.ts";
@@ -129,7 +130,7 @@ export function readTimes(
 ): readonly Pick<SelectorPlan, "minTimeMs" | "maxTimeMs">[] {
   const uses = selectorUses(expr, queryGrid(startMs, endMs, options.stepMs), options);
   if ((options.replicaLabels ?? []).length === 0) return uses;
-  const nearMs = Math.max(...selectors.map(({ hints }) => nearbyMs(hints)));
+  const nearMs = maxOf(selectors.map(({ hints }) => nearbyMs(hints)));
   return uses.map((use) => withSurroundings(use, nearMs));
 }
 

@@ -103,8 +103,27 @@ function answered(
   return { json: resultJson(data, (bytes) => outcome.budget.checkAnswer(bytes)), ...outcome };
 }
 
+/** Names the limit of V8 or WebAssembly behind an error. A query can reach one once the tenant's limits are raised. */
+function runtimeLimit(error: unknown): string | undefined {
+  if (!(error instanceof Error)) return undefined;
+  // The kernel traps when its memory cannot double again.
+  if (error.name === "RuntimeError" && (kernel?.memoryBytes ?? 0) > 2 ** 30)
+    return "one series needs more than 4 GiB";
+  const isSize = /maximum size exceeded|Invalid string length|allocation failed/.test(
+    error.message,
+  );
+  return error instanceof RangeError && isSize ? error.message : undefined;
+}
+
 function classify(error: unknown): { kind: FailureKind; message: string } {
   if (error instanceof NeedsFinerData) return { kind: "needs-finer-data", message: error.message };
+  const limit = runtimeLimit(error);
+  if (limit !== undefined) {
+    return {
+      kind: "execution",
+      message: `the query is too large (${limit}): select fewer series or a shorter time range`,
+    };
+  }
   const code = error instanceof OpError ? error.code : undefined;
   const kind = TOLD_KINDS.find((told) => told === code) ?? "internal";
   return { kind, message: errorMessage(error) };

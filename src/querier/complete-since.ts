@@ -1,4 +1,5 @@
 /** From when on the ingesters of a ring have every sample that was acknowledged. Older ones may be in the bucket only. */
+import { maxOf, minOf } from "../base/arrays.ts";
 import type { RingView } from "../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../tsdb/block/block-meta.ts";
 
@@ -21,8 +22,8 @@ export function completeSinceMs(
   nowMs: number,
 ): number {
   const holders = members.filter(({ instance }) => instance.hasData);
-  const firstLifeMs = Math.min(...holders.map(({ instance }) => instance.registeredAtMs));
-  const lastLossMs = Math.max(0, ...losses.map(({ lostDataAtMs }) => lostDataAtMs));
+  const firstLifeMs = minOf(holders.map(({ instance }) => instance.registeredAtMs));
+  const lastLossMs = Math.max(0, maxOf(losses.map(({ lostDataAtMs }) => lostDataAtMs)));
   const sinceMs =
     Math.max(nowMs - keptMs(members, retentionMs), firstLifeMs, lastLossMs) + MARGIN_MS;
   return Math.ceil(sinceMs / RESOLUTIONS_MS.hour) * RESOLUTIONS_MS.hour;
@@ -35,5 +36,5 @@ export function keptMs(members: RingView["members"], retentionMs: number): numbe
     const seconds = Number(versions[RETENTION_FACT] ?? Number.NaN);
     return (Number.isFinite(seconds) ? seconds * 1000 : retentionMs) || Number.POSITIVE_INFINITY;
   });
-  return Math.min(...each);
+  return minOf(each);
 }

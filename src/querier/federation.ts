@@ -2,6 +2,7 @@
  * `X-Scope-OrgID: a|b`: reads over several tenants at once. Their series come together with the label `__tenant_id__`, by which a query can
  * choose and group. Storage never hears of such a name: each tenant is asked by itself, within its own limits of time.
  */
+import { maxOf, minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Limits, LimitsSource, QueryLimits } from "../model/limits.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
@@ -139,21 +140,21 @@ function combined(all: readonly Limits[]): Limits {
   const [first] = all as [Limits, ...Limits[]];
   const smallest = (values: readonly number[]): number => {
     const limited = values.filter((value) => value > 0);
-    return limited.length === 0 ? 0 : Math.min(...limited);
+    return limited.length === 0 ? 0 : minOf(limited);
   };
   const lookbacks = all.map((limits) => limits.maxQueryLookbackMs);
   // As time passes, samples of one tenant after the other go out of reach.
   const isSteady = new Set(lookbacks).size === 1;
   const keptMs = (ttlOf: (limits: Limits) => number): number =>
-    isSteady ? Math.min(...all.map(ttlOf)) : 0;
+    isSteady ? minOf(all.map(ttlOf)) : 0;
   const resolutions = new Set(all.map((limits) => limits.queryMaxSourceResolution));
   return {
     ...first,
     ...Object.fromEntries(SMALLEST.map((key) => [key, smallest(all.map((one) => one[key]))])),
     // FederatedQueryable keeps to that of each tenant.
-    maxQueryLookbackMs: lookbacks.includes(0) ? 0 : Math.max(...lookbacks),
-    maxCacheFreshnessMs: Math.max(...all.map((limits) => limits.maxCacheFreshnessMs)),
-    outOfOrderTimeWindowMs: Math.max(...all.map((limits) => limits.outOfOrderTimeWindowMs)),
+    maxQueryLookbackMs: lookbacks.includes(0) ? 0 : maxOf(lookbacks),
+    maxCacheFreshnessMs: maxOf(all.map((limits) => limits.maxCacheFreshnessMs)),
+    outOfOrderTimeWindowMs: maxOf(all.map((limits) => limits.outOfOrderTimeWindowMs)),
     resultsCacheTtlMs: keptMs((limits) => limits.resultsCacheTtlMs),
     resultsCacheTtlForLabelsQueryMs: keptMs((limits) => limits.resultsCacheTtlForLabelsQueryMs),
     blockedQueries: all.flatMap((limits) => limits.blockedQueries),

@@ -1,5 +1,6 @@
 /** The envelope of the Prometheus API around data that is JSON already: it is never parsed again. */
 import { Buffer } from "node:buffer";
+import { OpError } from "../base/errors.ts";
 
 const HEAD = Buffer.from('{"status":"success","data":');
 const TAIL = Buffer.from("}");
@@ -21,6 +22,18 @@ export function success(data: JsonParts | string, { warnings, infos }: Notes): J
   if (infos.length > 0) parts.push(Buffer.from(`,"infos":${JSON.stringify(infos)}`));
   parts.push(TAIL);
   return parts;
+}
+
+/** JSON of a value that holds label names or values. Throws OpError "execution" if it is longer than a string can be. */
+export function listJson(value: object): string {
+  try {
+    return JSON.stringify(value);
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    const message =
+      "the list is larger than 512 MiB: narrow match[] or the time range, or set limit";
+    throw new OpError("execution", message, {}, { cause });
+  }
 }
 
 /** Another member at the end of an object. */

@@ -2,6 +2,7 @@
  * What a query would read, by the index alone: the series that ingesters have now, and as many chunks as series have in such a time. No
  * sample is looked at. Series that have gone since are not counted.
  */
+import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { BucketIndex } from "../blocks/bucket-index.ts";
@@ -77,7 +78,7 @@ export class QueryEstimates {
 }
 
 function beginningOf(index: BucketIndex | undefined): number {
-  return Math.min(...(index?.blocks ?? []).map(({ minTimeMs }) => minTimeMs));
+  return minOf((index?.blocks ?? []).map(({ minTimeMs }) => minTimeMs));
 }
 
 export function estimateOf(

@@ -1,5 +1,6 @@
 /** What a request comes to under the limits of its tenant: the part of it that may be asked, and how. Nothing is read. */
 import { Buffer } from "node:buffer";
+import { maxOf } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
 import type { QueryPlan } from "../promql/plan.ts";
 import { type EvaluationOptions, planned, resolutionMaxMs } from "./evaluation.ts";
@@ -71,6 +72,6 @@ export function queriedMs({ window, plan }: Pick<QueryWork, "window" | "plan">):
   if (window.stepMs > 0) return window.endMs - window.startMs;
   return Math.max(
     0,
-    ...[...plan.parts.values()].map(({ minTimeMs, maxTimeMs }) => maxTimeMs - minTimeMs),
+    maxOf([...plan.parts.values()].map(({ minTimeMs, maxTimeMs }) => maxTimeMs - minTimeMs)),
   );
 }

@@ -2,6 +2,7 @@
  * What a read asks as a whole: a zone where replicas span zones, else an instance. Units of which a part is missing from the
  * start are left out: they cannot answer for their rows.
  */
+import { maxOf } from "../base/arrays.ts";
 import type { ReadPlan } from "../ring/reads.ts";
 import type { Member } from "../ring/ring-view.ts";
 
@@ -27,7 +28,7 @@ export function readUnits(
   const complete = plan.ask.filter((member) => !incomplete.has(nameOf(member)));
   return [...Map.groupBy(complete, nameOf).values()]
     .map((members) => {
-      const slowestMs = Math.max(...members.map(({ instance }) => expectedMs(instance.id)));
+      const slowestMs = maxOf(members.map(({ instance }) => expectedMs(instance.id)));
       return { members, slowestMs, isFirst: slowestMs < slowMs && members.some(isLocal) };
     })
     .sort(

@@ -1,5 +1,5 @@
 /** What a thread of the querier's pool does for `series`: label sets as they were found become the JSON of the answer, in order. */
-import { concatBytes } from "../base/concat-bytes.ts";
+import { joinBytes } from "../base/concat-bytes.ts";
 import { compareText } from "../base/text-order.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 
@@ -11,7 +11,7 @@ export interface SeriesJob {
 }
 
 /** A string of Node holds no more than half a gigabyte: longer answers are put together as bytes. */
-const SERIES_PER_TEXT = 10_000;
+const SERIES_PER_TEXT = 500;
 
 /** A list of objects, UTF-8. */
 export function runSeriesJob({ set, limit }: SeriesJob): Uint8Array<ArrayBuffer> {
@@ -25,7 +25,7 @@ export function runSeriesJob({ set, limit }: SeriesJob): Uint8Array<ArrayBuffer>
     const objects = slice.map((series) => labelsObject(set, series, quoted));
     parts.push(Buffer.from(`${from === 0 ? "" : ","}${objects.join(",")}`));
   }
-  return concatBytes(Buffer.from("["), ...parts, Buffer.from("]"));
+  return joinBytes([Buffer.from("["), ...parts, Buffer.from("]")]);
 }
 
 function symbolTexts({ symbolBytes, symbolOffsets }: EncodedSeriesSet): string[] {

@@ -1,4 +1,5 @@
 /** Which steps of a query may be kept: those that look at nothing that may still change by itself. Pure functions. */
+import { maxOf, minOf } from "../base/arrays.ts";
 import { type QueryPlan, readTimes } from "../promql/plan.ts";
 import type { QueryWindow } from "../querier/query-window.ts";
 
@@ -13,8 +14,8 @@ export function readRange(plan: QueryPlan, window: QueryWindow): TimeRange | und
   const reads = readTimes(plan, window);
   if (reads.length === 0) return undefined;
   return {
-    minTimeMs: Math.min(...reads.map(({ minTimeMs }) => minTimeMs)),
-    maxTimeMs: Math.max(...reads.map(({ maxTimeMs }) => maxTimeMs)),
+    minTimeMs: minOf(reads.map(({ minTimeMs }) => minTimeMs)),
+    maxTimeMs: maxOf(reads.map(({ maxTimeMs }) => maxTimeMs)),
   };
 }
 

@@ -2,6 +2,7 @@
  * Pieces of a day let many threads work on one query, and cost something each: it is parsed again, and blocks are looked up again. Where a day
  * has little to read, neighbours are asked for as one. Pure functions.
  */
+import { maxOf } from "../base/arrays.ts";
 import type { QueryWindow } from "../querier/query-window.ts";
 
 /** Takes some 20 ms: a piece of its own costs one or two more. */
@@ -11,7 +12,7 @@ const JOINED_MAX = 8;
 
 /** The longest one, of these the newest: what it reads tells what others will. */
 export function typicalWindow(windows: readonly QueryWindow[]): QueryWindow | undefined {
-  const longestMs = Math.max(...windows.map(lengthMs));
+  const longestMs = maxOf(windows.map(lengthMs));
   return windows.findLast((window) => lengthMs(window) === longestMs);
 }
 

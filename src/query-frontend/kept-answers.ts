@@ -1,4 +1,5 @@
 /** What the results cache has of a query, and what is put there after it. */
+import { maxOf } from "../base/arrays.ts";
 import { must } from "../base/assert.ts";
 import type { QueryWindow } from "../querier/query-window.ts";
 import type { QueryWork } from "../querier/query-work.ts";
@@ -173,7 +174,7 @@ export class KeptAnswers {
 
   get #resolutionMaxMs(): number {
     const { selectors } = this.#question.work.plan;
-    return Math.max(0, ...selectors.map(({ hints }) => hints.resolutionMaxMs));
+    return Math.max(0, maxOf(selectors.map(({ hints }) => hints.resolutionMaxMs)));
   }
 
   /** It is old enough by now that nothing more can come, which the entry does not say yet. */

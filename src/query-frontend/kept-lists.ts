@@ -4,11 +4,13 @@
  *
  *     start ── asked ──┬── kept: whole days ──┬── asked ── end
  */
+
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { SharedWork } from "../base/shared-work.ts";
 import { TIME_MIN_MS } from "../http/time-parameter.ts";
 import type { Limits } from "../model/limits.ts";
+import { listJson } from "../querier/json.ts";
 import type { LabelsQuery, Listed } from "../querier/query-service.ts";
 import { labelsWindow } from "../querier/query-window.ts";
 import type { StoredHistory } from "../querier/stored-history.ts";
@@ -111,7 +113,7 @@ export class KeptLists {
     if (list.warnings.length === 0) {
       const blocks = history.blocksMark(days, 0);
       const kept: StoredList = { checkedAtMs: nowMs, blocks, list };
-      lists.set(key, Buffer.from(JSON.stringify(kept)), limits.resultsCacheTtlForLabelsQueryMs);
+      lists.set(key, Buffer.from(listJson(kept)), limits.resultsCacheTtlForLabelsQueryMs);
     }
     return list;
   }

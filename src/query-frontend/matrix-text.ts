@@ -7,6 +7,7 @@
  *                                              metric                points
  */
 import { Buffer } from "node:buffer";
+import { pushAll } from "../base/arrays.ts";
 import { assert } from "../base/assert.ts";
 import { sortedByLabels } from "./labels-text.ts";
 
@@ -32,16 +33,16 @@ export function readMatrix(json: Uint8Array): MatrixText {
   const text = Buffer.from(json.buffer, json.byteOffset, json.byteLength);
   assert(text.subarray(0, HEAD.length).equals(HEAD), "the answer of a range query is a matrix");
   const matrix: SeriesText[] = [];
-  let at = HEAD.length;
-  while (text.indexOf(SERIES_HEAD, at) === at) {
-    const metricStart = at + SERIES_HEAD.length;
-    const metricEnd = text.indexOf(METRIC_END, metricStart) + 1;
+  // Searching the rest keeps offsets small: Buffer's indexOf wraps around at 2 GiB.
+  let rest = text.subarray(HEAD.length);
+  while (rest.indexOf(SERIES_HEAD) === 0) {
+    const metricEnd = rest.indexOf(METRIC_END, SERIES_HEAD.length) + 1;
     const pointsStart = metricEnd + SERIES_MIDDLE.length;
-    const pointsEnd = text.indexOf(SERIES_END, pointsStart);
+    const pointsEnd = rest.indexOf(SERIES_END, pointsStart);
     assert(metricEnd > 0 && pointsEnd > 0, "a series has labels and points");
-    const metric = text.toString("latin1", metricStart, metricEnd);
-    matrix.push({ metric, points: [json.subarray(pointsStart, pointsEnd)] });
-    at = pointsEnd + SERIES_END.length + COMMA.length;
+    const metric = rest.toString("latin1", SERIES_HEAD.length, metricEnd);
+    matrix.push({ metric, points: [rest.subarray(pointsStart, pointsEnd)] });
+    rest = rest.subarray(pointsEnd + SERIES_END.length + COMMA.length);
   }
   return matrix;
 }
@@ -69,7 +70,7 @@ export function joinMatrices(matrices: readonly MatrixText[]): MatrixText {
   for (const { metric, points } of others.flat()) {
     const before = pointsOf.get(metric);
     if (before === undefined) pointsOf.set(metric, [...points]);
-    else before.push(...points);
+    else pushAll(before, points);
   }
   const joined = [...pointsOf].map(([metric, points]) => ({ metric, points }));
   // Series that were there from the beginning are in order.

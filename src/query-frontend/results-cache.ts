@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import { maxOf, minOf } from "../base/arrays.ts";
 import { must } from "../base/assert.ts";
 import type { Cache } from "../cache/cache.ts";
 import { printLine } from "../promql/printer.ts";
@@ -237,11 +238,11 @@ async function storedExtent(
   const times = { startMs: first.startMs, endMs: (group.at(-1) ?? first).endMs };
   const infos = [...new Set(group.flatMap((extent) => extent.infos))];
   const infosOf = {
-    startMs: Math.min(...group.map((extent) => extent.infosOf.startMs)),
-    endMs: Math.max(...group.map((extent) => extent.infosOf.endMs)),
+    startMs: minOf(group.map((extent) => extent.infosOf.startMs)),
+    endMs: maxOf(group.map((extent) => extent.infosOf.endMs)),
   };
   const sincesMs = group.flatMap((extent) => extent.provisionalSinceMs ?? []);
-  const provisionalSinceMs = sincesMs.length === 0 ? undefined : Math.min(...sincesMs);
+  const provisionalSinceMs = sincesMs.length === 0 ? undefined : minOf(sincesMs);
   const extent = { ...times, infos, infosOf, provisionalSinceMs, ...check(times) };
   if (group.length === 1 && first.stored !== undefined) {
     return { ...extent, body: first.stored.body };

@@ -110,3 +110,15 @@ test("failures are values", () => {
     message: "malformed chunk: its encoding is not supported",
   });
 });
+
+test("reaching a size limit of the runtime is the query's error, not an internal one", () => {
+  const checkHeap = (): void => void "a".repeat(2 ** 30);
+  const series = Array.from({ length: 300 }, (_, i) => ({ labels: { i: `${i}` }, chunks: [] }));
+  const answer = runQuery({
+    ...job("m"),
+    sets: [seriesSet(series)],
+    limits: { samplesMax: 0, checkHeap },
+  });
+  assert.ok(!answer.ok && answer.kind === "execution");
+  assert.match(answer.message, /too large .* select fewer series/);
+});

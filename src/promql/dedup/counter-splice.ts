@@ -1,3 +1,4 @@
+import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Picks } from "./merge-replicas.ts";
 import { countBefore, type Track } from "./track.ts";
 
@@ -96,7 +97,7 @@ export class CounterSplice {
     const around = values.subarray(Math.max(0, before - 1), after + 2);
     return {
       value: first + (second - first) * share,
-      isSame: value >= Math.min(...around) && value <= Math.max(...around),
+      isSame: value >= minOf(around) && value <= maxOf(around),
     };
   }
 }

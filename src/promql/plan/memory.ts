@@ -1,3 +1,4 @@
+import { maxOf } from "../../base/arrays.ts";
 import { type Expr, inputsOf } from "../ast.ts";
 import type { EvaluateLimits } from "../budget.ts";
 import { tooManySamples, tooMuchMemory } from "../budget.ts";
@@ -29,5 +30,5 @@ function subquerySteps(expr: Expr, outer: Grid): number {
   const grid = gridOf(expr, outer);
   const inner = expr.kind === "subquery" ? subqueryGrid(expr, grid) : grid;
   const own = expr.kind === "subquery" ? inner.count : 0;
-  return own + Math.max(0, ...inputsOf(expr).map((input) => subquerySteps(input, inner)));
+  return own + Math.max(0, maxOf(inputsOf(expr).map((input) => subquerySteps(input, inner))));
 }

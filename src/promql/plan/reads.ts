@@ -2,6 +2,7 @@
  * Reads of the storage: selectors of the same series are read in one go where their times meet. `rate(m[5m]) / rate(m[1h])` and
  * `m - m offset 5m` are one read each.
  */
+import { maxOf, minOf } from "../../base/arrays.ts";
 import { assert, must } from "../../base/assert.ts";
 import { compareText } from "../../base/text-order.ts";
 import type { Matcher } from "../../model/matchers.ts";
@@ -96,8 +97,8 @@ function readFor(uses: readonly SelectorUse[]): SelectorPlan {
   );
   return {
     matchers: first.matchers,
-    minTimeMs: Math.min(...uses.map(({ minTimeMs }) => minTimeMs)),
-    maxTimeMs: Math.max(...uses.map(({ maxTimeMs }) => maxTimeMs)),
+    minTimeMs: minOf(uses.map(({ minTimeMs }) => minTimeMs)),
+    maxTimeMs: maxOf(uses.map(({ maxTimeMs }) => maxTimeMs)),
     ...(needsAll ? {} : { labelsWanted: [...new Set(labels)].sort(compareText) }),
     hints: {
       ...first.hints,

@@ -5,6 +5,7 @@
  *     histogram_quantile(0.9, sum by (le) (rate(latency_bucket[5m])))
  *                             ╰─ gathered for each shard ─────────╯
  */
+import { pushAll } from "../../base/arrays.ts";
 import { type Aggregate, type AggregateOp, type Call, type Expr, inputsOf } from "../ast.ts";
 import { candidateCount } from "../candidates.ts";
 import { isDistinctWithoutNames } from "../eval-context.ts";
@@ -58,7 +59,7 @@ function partsOf(expr: Expr, outer: Grid): QueryPart[] | undefined {
   for (const input of inputsOf(expr)) {
     const found = partsOf(input, inner);
     if (found === undefined) return undefined;
-    parts.push(...found);
+    pushAll(parts, found);
   }
   return parts;
 }

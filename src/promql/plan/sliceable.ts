@@ -3,6 +3,7 @@
  *
  *     sum_over_time(m[30d])  ──►  sum_over_time(m[1d] offset 29d) … sum_over_time(m[1d])
  */
+import { maxOf } from "../../base/arrays.ts";
 import {
   type Call,
   type Expr,
@@ -67,7 +68,7 @@ function sliceableCall(expr: Expr): SliceableCall | undefined {
 /** The longest range that is cut. */
 export function sliceableRangeMs(expr: Expr): number {
   const range = sliceableCall(expr)?.range.rangeMs ?? 0;
-  return Math.max(range, ...inputsOf(expr).map(sliceableRangeMs));
+  return Math.max(range, maxOf(inputsOf(expr).map(sliceableRangeMs)));
 }
 
 /** The same expression about one slice of each range. Slices share no sample: windows are open on the left. */

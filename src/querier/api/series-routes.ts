@@ -3,7 +3,7 @@ import type { OpError } from "../../base/errors.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../../http/time-parameter.ts";
 import { quoteGo } from "../../promql/go-text.ts";
 import { parseMatcherSets } from "../evaluation.ts";
-import { type JsonParts, type Notes, success, TRUNCATED } from "../json.ts";
+import { type JsonParts, listJson, type Notes, success, TRUNCATED } from "../json.ts";
 import { labelNameOfPath } from "../label-name.ts";
 import {
   badData,
@@ -69,7 +69,7 @@ function labelsQuery(
 }
 
 function listed(found: Listed<string>): JsonParts {
-  return success(JSON.stringify(found.items), notesOf(found));
+  return success(listJson(found.items), notesOf(found));
 }
 
 function notesOf({ truncated, warnings }: ListNotes): Notes {

@@ -1,4 +1,5 @@
 /** From what a tenant has in the bucket to what a query reads there. Pure. */
+import { maxOf } from "../../base/arrays.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import { isUpload } from "../../blocks/block-source.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "../../blocks/bucket-index.ts";
@@ -144,5 +145,5 @@ export function aggregatesUntilMs({ blocks }: Pick<BlocksPlan, "blocks">): numbe
   const ends = blocks
     .filter(({ block }) => block.resolutionMs > 0)
     .map(({ maxTimeMs }) => maxTimeMs);
-  return ends.length === 0 ? undefined : Math.max(...ends);
+  return ends.length === 0 ? undefined : maxOf(ends);
 }

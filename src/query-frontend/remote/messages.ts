@@ -2,8 +2,10 @@
  * What frontends ask queriers of other processes, and what comes back (docs/rpc.md). A new field of a request or of its statistics
  * does not compile until it has a check here.
  */
+
 import { z } from "zod";
 import { OpError } from "../../base/errors.ts";
+import { listJson } from "../../querier/json.ts";
 import type {
   LabelsQuery,
   Listed,
@@ -219,7 +221,7 @@ export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadAnswer,
 export type WithStats<Answer> = Answer & { readonly stats: PieceCost };
 
 export function encodeListed(answer: Listed<string>): string {
-  return JSON.stringify(answer);
+  return listJson(answer);
 }
 
 export function decodeListed(body: Buffer): Listed<string> {
