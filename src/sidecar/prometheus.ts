@@ -146,10 +146,10 @@ export class Prometheus implements SeriesStore {
 }
 
 /** Long selectors go in a form, where Prometheus takes one: label values are GET only. */
-function requestFor(url: string): Pick<HttpRequest, "method" | "url" | "form"> {
-  const [base = url, query] = url.split("?");
+function requestFor(url: string): Pick<HttpRequest, "method" | "url" | "encodedForm"> {
+  const [base = url, query = ""] = url.split("?");
   if (url.length <= GET_LENGTH_MAX || base.endsWith("/values")) return { method: "GET", url };
-  return { method: "POST", url: base, form: new URLSearchParams(query) };
+  return { method: "POST", url: base, encodedForm: query };
 }
 
 function refused(status: number, body: string): Error {

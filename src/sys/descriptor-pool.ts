@@ -113,7 +113,7 @@ class PooledFile implements Descriptor {
   #evicting: Promise<void> | undefined;
   #statsAtEviction: BigIntStats | undefined;
   /** Closing can report a failed write (NFS); the next call gets it. */
-  #evictionFailure: unknown;
+  #evictionFailure: Error | undefined;
   #users = 0;
   #isPinned = false;
   #isClosed = false;
@@ -169,7 +169,7 @@ class PooledFile implements Descriptor {
       this.#statsAtEviction = await handle?.stat({ bigint: true });
     };
     this.#evicting = close().catch((error: unknown) => {
-      this.#evictionFailure = error;
+      this.#evictionFailure = error as Error;
     });
     return this.#evicting;
   }

@@ -17,7 +17,9 @@ export interface HttpRequest {
   /** The Accept header. */
   readonly accept: string;
   /** Sent as a form. */
-  readonly form?: Readonly<Record<string, string>> | URLSearchParams;
+  readonly form?: Readonly<Record<string, string>>;
+  /** In place of `form`: one that is encoded already, and may repeat a name. */
+  readonly encodedForm?: string;
   readonly timeoutMs: number;
 }
 
@@ -45,14 +47,22 @@ const BODY_BYTES_MAX = 64 << 20;
 const FORM_TYPE = "application/x-www-form-urlencoded";
 
 export class UndiciClient implements HttpClient, HttpByteClient {
-  async request({ method, url, accept, form, timeoutMs }: HttpRequest): Promise<HttpAnswer> {
+  async request({
+    method,
+    url,
+    accept,
+    form,
+    encodedForm,
+    timeoutMs,
+  }: HttpRequest): Promise<HttpAnswer> {
+    const sent = form === undefined ? encodedForm : new URLSearchParams(form).toString();
     try {
       // Loaded when it is needed: the server starts without it.
       const { request } = await import("undici");
       const { statusCode, body } = await request(url, {
         method,
-        headers: form === undefined ? { accept } : { accept, "content-type": FORM_TYPE },
-        body: form === undefined ? null : new URLSearchParams(form).toString(),
+        headers: sent === undefined ? { accept } : { accept, "content-type": FORM_TYPE },
+        body: sent ?? null,
         signal: AbortSignal.timeout(timeoutMs),
       });
       return { status: statusCode, body: (await readBytes(body)).toString("utf8") };

@@ -5,9 +5,9 @@ import type { HttpRequest } from "../../src/sys/http-client.ts";
 
 test("long selectors go to Prometheus in a form; where it takes none, too long is not retryable", async () => {
   const forms: (string | null)[] = [];
-  const request = async ({ url, form }: HttpRequest) => {
+  const request = async ({ url, encodedForm }: HttpRequest) => {
     if (url.length > 2 ** 20) return { status: 431, body: "" };
-    forms.push(new URLSearchParams(form).get("match[]"));
+    forms.push(new URLSearchParams(encodedForm).get("match[]"));
     return { status: 200, body: '{"data":[]}' };
   };
   const client = { request, exchange: () => assert.fail("no remote read") };
