@@ -103,9 +103,9 @@ function mergeSource(block: Block): SeriesSource {
     symbols: () => block.symbols(),
     async *batches() {
       let merger: ChunkMerger | undefined;
-      for await (const { set, entries } of block.scan()) {
-        const clipped = entries.clipped.map((isCut, chunk) =>
-          Number(isCut === 1 && opaqueEncoding(set, chunk) === undefined),
+      for await (const { set, clipped: tombstoned } of block.scan()) {
+        const clipped = tombstoned.map((flags, chunk) =>
+          Number(flags !== 0 && opaqueEncoding(set, chunk) === undefined),
         );
         if (clipped.includes(1)) merger ??= new ChunkMerger();
         yield merger?.merge(set, { clipped }) ?? set;

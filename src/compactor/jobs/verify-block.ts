@@ -10,9 +10,9 @@ import { compareSeries, type SeriesPlace } from "../merge/series-cursor.ts";
 export async function verifyOpenBlock(block: Block, name: string): Promise<void> {
   const structure = new StructureCheck(block.meta, name);
   const postings = new PostingsCheck(block);
-  for await (const { set, entries } of block.withoutTombstones().scan()) {
+  for await (const { set, refs } of block.withoutTombstones().scan()) {
     structure.add(set);
-    postings.addSeries(set, entries.refs);
+    postings.addSeries(set, refs);
   }
   structure.finish();
   await postings.finish();

@@ -97,8 +97,8 @@ class StoredSeries implements SeriesSource {
   }
 
   async *batches(): AsyncGenerator<EncodedSeriesSet> {
-    for await (const { set, entries } of this.#block.scan()) {
-      this.#tombstoned = entries.clipped;
+    for await (const { set, clipped } of this.#block.scan()) {
+      this.#tombstoned = clipped;
       this.#untaken += set.seriesCount;
       yield set;
     }
@@ -117,7 +117,7 @@ class StoredSeries implements SeriesSource {
       for (const { minTimeMs, maxTimeMs } of remainingRanges(whole, cuts)) {
         let cutBy: ChunkPart["cutBy"];
         if (minTimeMs > whole.minTimeMs || maxTimeMs < whole.maxTimeMs) cutBy = "deletion request";
-        if (this.#tombstoned[chunk] === 1) cutBy = "tombstone";
+        if (this.#tombstoned[chunk] !== 0) cutBy = "tombstone";
         parts.push({ minTimeMs, maxTimeMs, block: this.#block, set, chunk, cutBy });
       }
     }

@@ -104,9 +104,9 @@ async function digestBlock(
   try {
     const digest = new BlockDigest();
     const postings = new PostingsCheck(local.block);
-    for await (const { set, entries } of local.block.scan()) {
+    for await (const { set, refs } of local.block.scan()) {
       check?.add(set);
-      postings.addSeries(set, entries.refs);
+      postings.addSeries(set, refs);
       for (let series = 0; series < set.seriesCount; series++) {
         let count = 0;
         const end = set.chunkOffsets[series + 1] as number;

@@ -22,6 +22,7 @@ import { readPostings, selectSeries } from "./select-series.ts";
 import { type EntryFilter, readSeriesEntries, type SeriesEntries } from "./series-entries.ts";
 import type { SeriesSource } from "./series-source.ts";
 import { nameSymbols, readLabelTexts } from "./series-texts.ts";
+import { type ClippedSet, withoutTombstonedWindows } from "./tombstoned-windows.ts";
 import type { Tombstones } from "./tombstones.ts";
 
 export interface BlockFiles {
@@ -101,7 +102,7 @@ export class Block implements SeriesSource {
       return true;
     });
     const labels = await readLabelTexts(this.header, entries, request.labelsWanted, signal);
-    const set = await this.#withChunks(entries, labels, {
+    const { set } = await this.#withChunks(entries, labels, {
       signal,
       onBytes: (bytes) => checkSelectLimits({ series: 0, bytes }, limits),
     });
@@ -169,13 +170,13 @@ export class Block implements SeriesSource {
   /** All batches share one symbol table, that of the block. Deleted samples are not in them. */
   async *batches(): AsyncGenerator<EncodedSeriesSet> {
     const merger = this.#tombstones && new ChunkMerger();
-    for await (const { set, entries } of this.scan()) {
-      yield merger?.merge(set, { clipped: entries.clipped }) ?? set;
+    for await (const { set, clipped } of this.scan()) {
+      yield merger?.merge(set, { clipped }) ?? set;
     }
   }
 
-  /** As `batches`, with chunks as stored: a tombstone only narrows a chunk's time range (`entries.clipped`). */
-  async *scan(): AsyncGenerator<{ set: EncodedSeriesSet; entries: SeriesEntries }> {
+  /** As `batches`, with chunks of samples as stored: a tombstone only narrows their time range. */
+  async *scan(): AsyncGenerator<ClippedSet & { readonly refs: Uint32Array }> {
     const texts: Texts = await this.header.allTexts();
     const refs = await selectSeries(this, []);
     const { numChunks, numSeries } = this.meta.stats;
@@ -184,13 +185,13 @@ export class Block implements SeriesSource {
     const batchSize = Math.min(SERIES_PER_BATCH, Math.ceil(CHUNKS_PER_BATCH / chunksPerSeries));
     for (let from = 0; from < refs.length; from += batchSize) {
       const entries = await this.#entries(refs.subarray(from, from + batchSize), ALL_TIME);
-      const set = await this.#withChunks(entries, {
+      const batch = await this.#withChunks(entries, {
         symbolBytes: texts.bytes,
         symbolOffsets: texts.offsets,
         labels: entries.labels,
         labelOffsets: entries.labelOffsets,
       });
-      yield { set, entries };
+      yield { ...batch, refs: entries.refs };
     }
   }
 
@@ -198,14 +199,14 @@ export class Block implements SeriesSource {
     entries: SeriesEntries,
     labels: Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets" | "labels" | "labelOffsets">,
     options: { signal?: AbortSignal | undefined; onBytes?: (bytes: number) => void } = {},
-  ): Promise<EncodedSeriesSet> {
+  ): Promise<ClippedSet> {
     const chunkBytesMax = this.meta.thanos?.indexStats?.chunkMaxBytes;
     const chunks = await readChunks(this.segments, entries.chunkRefs, {
       ...options,
       ...(chunkBytesMax && { chunkBytesMax }),
     });
     const { chunkOffsets, chunkMinTimesMs, chunkMaxTimesMs } = entries;
-    return {
+    const set = {
       seriesCount: entries.refs.length,
       ...labels,
       chunkOffsets,
@@ -213,6 +214,8 @@ export class Block implements SeriesSource {
       chunkMaxTimesMs,
       ...chunks,
     };
+    const resolutionMs = this.meta.thanos?.resolutionMs ?? 0;
+    return withoutTombstonedWindows({ set, clipped: entries.clipped }, resolutionMs);
   }
 
   async #entries(

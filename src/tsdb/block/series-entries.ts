@@ -12,6 +12,9 @@ const CHECKSUM_BYTES = 4;
 const FRAME_SIZES = { guessBytes: 512, limitBytes: 16 * 1024 * 1024 };
 const SERIES_AT_ONCE = 8192;
 
+export const CLIPPED_START = 1;
+const CLIPPED_END = 2;
+
 /**
  * Entries of the series section, in columns. Series i has the (name, value) symbols labels[2 * labelOffsets[i]] .. and the chunks
  * chunkOffsets[i] .. chunkOffsets[i + 1].
@@ -25,7 +28,7 @@ export interface SeriesEntries {
   readonly chunkMaxTimesMs: Float64Array;
   /** Segment less one, times 2^32, plus the place in it. */
   readonly chunkRefs: Float64Array;
-  /** 1: samples of the chunk outside of these times were deleted. */
+  /** Flags: samples of the chunk before (CLIPPED_START) or after (CLIPPED_END) these times were deleted. */
   readonly clipped: Uint8Array;
 }
 
@@ -172,8 +175,9 @@ class EntryDecoder {
     for (const range of remainingRanges({ minTimeMs, maxTimeMs }, deleted)) {
       if (range.minTimeMs > this.#filter.maxTimeMs) break;
       if (range.maxTimeMs < this.#filter.minTimeMs) continue;
-      const isWhole = range.minTimeMs === minTimeMs && range.maxTimeMs === maxTimeMs;
-      this.#addChunk(range.minTimeMs, range.maxTimeMs, chunkRef, isWhole ? 0 : 1);
+      const start = range.minTimeMs > minTimeMs ? CLIPPED_START : 0;
+      const end = range.maxTimeMs < maxTimeMs ? CLIPPED_END : 0;
+      this.#addChunk(range.minTimeMs, range.maxTimeMs, chunkRef, start | end);
     }
   }
 
