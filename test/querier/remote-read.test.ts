@@ -5,6 +5,7 @@ import fc from "fast-check";
 import protobuf from "protobufjs";
 import snappy from "snappyjs";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
+import { runReadJob } from "../../src/querier/remote-read/read-job.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import {
   decodeReadAnswer,
@@ -17,7 +18,7 @@ import {
   type TestSeries,
   testSeries,
 } from "../testkit/memory-queryable.ts";
-import { seriesSet } from "../testkit/series-set.ts";
+import { cutChunks, seriesSet } from "../testkit/series-set.ts";
 import { bitsOf, columnsOf, decodeXor, STALE_NAN_BITS } from "../testkit/xor.ts";
 import { type QueryFixture, queryFixture } from "./query-fixture.ts";
 
@@ -243,3 +244,34 @@ const stored: fc.Arbitrary<TestSeries> = fc
       .map((times) => times.sort((a, b) => a - b).map((time) => [time * 1000, time * 500] as const))
       .sort((a, b) => (a[0]?.[0] ?? 0) - (b[0]?.[0] ?? 0)),
   }));
+
+test("a chunk that cannot be decoded fails the read by name, unless it is outside the range", () => {
+  for (const format of ["samples", "chunks"] as const) {
+    for (const encoding of [2, 3, 4, 77]) {
+      const chunks = [
+        { columns: columnsOf([[10, 1]]) },
+        { columns: columnsOf([[20, 1]]), encoding },
+      ];
+      const set = seriesSet([{ labels: { job: "a" }, chunks }]);
+      const until = (maxTimeMs: number) =>
+        runReadJob({
+          kind: "remote-read",
+          format,
+          parts: [{ set, minTimeMs: 0, maxTimeMs }],
+          samplesMax: 9,
+        });
+      assert.partialDeepStrictEqual(until(19), { ok: true, samples: 1 });
+      const refused = until(20);
+      assert.ok(!refused.ok && refused.code === "execution");
+      assert.match(refused.message, new RegExp(`job="a".* unsupported encoding ${encoding} `));
+    }
+  }
+});
+
+test("an answer may have more frames than a call may have arguments", () => {
+  const chunks = cutChunks(columnsOf([[1, 1]]));
+  const set = seriesSet(Array.from({ length: 130 }, (_, i) => ({ labels: { i: `${i}` }, chunks })));
+  const parts = Array.from({ length: 1000 }, () => ({ set, minTimeMs: 0, maxTimeMs: 1 }));
+  const answer = runReadJob({ kind: "remote-read", format: "chunks", parts, samplesMax: 0 });
+  assert.equal(answer.ok ? answer.samples : answer.message, 130_000);
+});

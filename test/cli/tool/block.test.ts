@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CommandError } from "../../../src/cli/command.ts";
 import { tool } from "../../../src/cli/tool/tool.ts";
+import { ChunkWriter } from "../../../src/tsdb/block/chunk-writer.ts";
+import { formatTombstones } from "../../../src/tsdb/block/tombstones.ts";
+import { injectFault } from "../../testkit/inject-fault.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 import { cutChunks } from "../../testkit/series-set.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
@@ -88,3 +91,51 @@ test("a damaged block, no block, wrong words", async () => {
   await assert.rejects(run(disk, "look", "block"), /unknown verb "look"/);
   await assert.rejects(run(disk, "inspect"), /name the directory/);
 });
+
+test("rewrite removes a copy that does not match its source", async (t) => {
+  const disk = await diskWithBlock();
+  injectFault(t, ChunkWriter.prototype, "add", (real, set) => real(set).fill(8));
+  const { code, err } = await run(disk, "rewrite", "block", "new");
+  assert.equal(code, 1);
+  assert.match(err, /^block-verification: .* 12 samples .* its source has 3 series and 9 samples/);
+  assert.deepEqual(await disk.list("new"), []);
+});
+
+for (const encoding of [2, 4]) {
+  test(`chunks of encoding ${encoding} are copied intact or named, never skipped silently`, async () => {
+    const disk = new MemoryFileSystem();
+    const columns = columnsOf([
+      [1000, 1],
+      [2000, 2],
+    ]);
+    const block = await blockOf(
+      [
+        { labels: { __name__: "a" }, chunks: [{ columns, encoding }] },
+        { labels: { __name__: "b" }, chunks: [{ columns }] },
+      ],
+      { disk },
+    );
+    const named = new RegExp(`series a has .* unsupported encoding ${encoding}`);
+    const dumped = await run(disk, "dump", "block");
+    assert.deepEqual(
+      [dumped.code, dumped.out],
+      [1, '{__name__="b"} 1 1000\n{__name__="b"} 2 2000'],
+    );
+    assert.match(dumped.err, named);
+    assert.equal((await run(disk, "dump", "block", "--match=b")).code, 0);
+
+    assert.equal((await run(disk, "rewrite", "block", "copy")).code, 0);
+    assert.deepEqual(
+      await disk.readFile(`copy/${ULID}/chunks/000001`),
+      await disk.readFile("block/chunks/000001"),
+    );
+
+    const [ref = 0] = await block.refs([]);
+    const tombstones = new Map([[ref, [{ minTimeMs: 0, maxTimeMs: 1000 }]]]);
+    await disk.writeFileAtomic("block/tombstones", formatTombstones(tombstones));
+    const cut = await run(disk, "rewrite", "block", "cut");
+    assert.equal(cut.code, 1);
+    assert.match(cut.err, named);
+    await assert.rejects(disk.stat(`cut/${ULID}`), { code: "ENOENT" });
+  });
+}

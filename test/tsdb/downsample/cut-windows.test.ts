@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import { ByteWriter } from "../../../src/tsdb/block/byte-writer.ts";
+import { writeAggregates } from "../../../src/tsdb/downsample/aggregate-chunk.ts";
 import { WindowCutter } from "../../../src/tsdb/downsample/cut-windows.ts";
+import { seriesSet } from "../../testkit/series-set.ts";
+import { columnsOf, encodeXor } from "../../testkit/xor.ts";
 import { downsampled, pointsOf, type Sample, setOf } from "./fixtures.ts";
 
 const WINDOW_MS = 100;
@@ -41,5 +45,21 @@ test("what is left are the windows that lie in the time as a whole, as if there 
         assert.ok(found!.maxTimeMs <= span.maxTimeMs);
       },
     ),
+  );
+});
+
+test("a chunk with more than 255 windows keeps all that are not cut", () => {
+  const points = Array.from({ length: 700 }, (_, i): Sample => [(i + 1) * WINDOW_MS - 1, i]);
+  const columns = columnsOf(points);
+  const writer = new ByteWriter();
+  writeAggregates(writer, { count: encodeXor(columns), sum: encodeXor(columns) });
+  const set = seriesSet([
+    { labels: {}, chunks: [{ columns, encoding: 255, bytes: writer.written }] },
+  ]);
+  const span = { minTimeMs: 10 * WINDOW_MS, maxTimeMs: 690 * WINDOW_MS };
+  const pieces = [...new WindowCutter(WINDOW_MS).cutAll(set, 0, span)];
+  assert.deepEqual(
+    pieces.flatMap((piece) => pointsOf(piece)[0]?.parts.sum),
+    points.slice(10, 690),
   );
 });
