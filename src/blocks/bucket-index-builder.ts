@@ -94,10 +94,8 @@ export async function buildBucketIndex(
   };
 }
 
-function withTombstones(
-  { tombstones: _, ...block }: IndexedBlock,
-  { files }: ListedBlock,
-): IndexedBlock {
+function withTombstones(known: IndexedBlock, { files }: ListedBlock): IndexedBlock {
+  const { tombstones: _, ...block } = known;
   const tombstones = tombstonesVersion(files.get(TOMBSTONES_FILE));
   return tombstones === undefined ? block : { ...block, tombstones };
 }
