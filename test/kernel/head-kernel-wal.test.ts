@@ -80,6 +80,22 @@ describe("the head kernel's log", () => {
     assert.equal(copy.kernel.seriesCount, 0);
   });
 
+  it("reads a first row whose ref is counted from 2^32 - 1, as older releases write it", () => {
+    const head = new LoggedHead();
+    const samples = [{ time: 1n, bits: 0n }];
+    head.append(
+      batchOf(
+        [0, 1].map((series) => ({ series, samples })),
+        true,
+      ),
+    );
+    head.mustReplay([{ type: "rows", payload: Buffer.from(hexOf("00 fdffffff1f 04"), "hex") }]);
+    assert.deepEqual(
+      [...head.readAll().values()].map(([chunk]) => chunk!.maxTime),
+      [1, 2],
+    );
+  });
+
   it("has the bytes that docs/formats/wal-records.md shows", () => {
     const head = new LoggedHead();
     const samples = [

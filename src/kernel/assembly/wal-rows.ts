@@ -120,6 +120,8 @@ export function nextRow(): i32 {
     rowRef++;
   } else {
     rowRef = <u64>(<i64>rowRef + 1 + readZigzag());
+    // Older releases count the first row of a record from 2^32 - 1 instead of -1.
+    if (<i64>rowRef < 0) rowRef += 0x100000000;
   }
   if ((control & SAME_TIME) == 0) rowTime += readZigzag();
   return readValue(control & 63) ? 1 : -1;
