@@ -185,7 +185,7 @@ export const queryLimits = {
     yaml: "limits.query_max_source_resolution",
     flag: "querier.max-source-resolution",
     default: "auto",
-    doc: "The coarsest downsampled data that may answer a query. `auto`: as coarse as its steps and ranges allow; `0s`: samples as they were written, as long as there are any. A request's `max_source_resolution` goes before it.",
+    doc: "The coarsest downsampled data that may answer a query. `auto`: only where the result is within 1 % of the raw one; `0s`: samples as they were written, as long as there are any. A request's `max_source_resolution` goes before it.",
   }),
   cardinalityAnalysisEnabled: bool({
     yaml: "limits.cardinality_analysis_enabled",
