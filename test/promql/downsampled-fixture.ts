@@ -1,4 +1,7 @@
 import { must } from "../../src/base/assert.ts";
+import { withoutCuts } from "../../src/blocks/deletions/cut-series.ts";
+import type { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
+import type { TimeSpan } from "../../src/blocks/deletions/time-spans.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import {
   evaluate,
@@ -60,6 +63,8 @@ export interface StoreOptions {
   readonly rawFromMs?: number | undefined;
   /** The finest resolution that there is before it. */
   readonly finestMs?: number;
+  /** Requested, but still in the blocks. */
+  readonly deleted?: TimeSpan | undefined;
   readonly writer?: OtherWriter | undefined;
 }
 
@@ -140,7 +145,7 @@ export class DownsampledStore {
 
   async #select(
     { hints, matchers }: SelectorPlan,
-    { rawFromMs, finestMs = 0, writer }: StoreOptions,
+    { rawFromMs, finestMs = 0, writer, deleted }: StoreOptions,
   ): Promise<EncodedSeriesSet> {
     const resolutionMs = Math.max(hints.resolutionMaxMs, finestMs);
     let set = this.#sets.get(resolutionMs) as EncodedSeriesSet;
@@ -162,7 +167,8 @@ export class DownsampledStore {
       if (this.#labels(i)["__name__"] !== name)
         chunkMinTimesMs.fill(Infinity, set.chunkOffsets[i], set.chunkOffsets[i + 1]);
     }
-    return { ...set, chunkMinTimesMs };
+    const cuts = { of: () => (deleted === undefined ? [] : [deleted]) };
+    return withoutCuts({ ...set, chunkMinTimesMs }, cuts as unknown as SeriesCuts);
   }
 
   async #before(timeMs: number): Promise<DownsampledStore> {

@@ -103,11 +103,14 @@ test("failures are values", () => {
   const broken = job("m_total");
   const [set] = broken.sets;
   assert.ok(set !== undefined);
-  const answer = runQuery({ ...broken, sets: [{ ...set, chunkEncodings: Uint8Array.of(77) }] });
+  const unknown = runQuery({ ...broken, sets: [{ ...set, chunkEncodings: Uint8Array.of(77) }] });
+  assert.ok(!unknown.ok && unknown.kind === "execution");
+  assert.match(unknown.message, /unsupported encoding 77/);
+  const answer = runQuery({ ...broken, sets: [{ ...set, chunkByteLengths: Uint32Array.of(5) }] });
   assert.deepEqual(answer, {
     ok: false,
     kind: "internal",
-    message: "malformed chunk: its encoding is not supported",
+    message: "malformed chunk: it ends early",
   });
 });
 

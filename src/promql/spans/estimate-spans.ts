@@ -69,10 +69,13 @@ function estimateValues(
   resolutionMs: number,
 ): void {
   let point = 0;
+  let top = values[0]!;
   for (const span of spans) {
     const nextWindowMs = (Math.floor(span.lastMs / resolutionMs) + 1) * resolutionMs;
     while (point < times.length - 2 && times[point + 1]! < nextWindowMs) point++;
-    span.last = values[point]!;
+    // Rounding can make a stored counter drop.
+    top = Math.max(top, values[point]!);
+    span.last = top;
   }
   for (const [i, span] of spans.entries()) {
     const [before, after] = [spans[i - 1], spans[i + 1]];

@@ -91,7 +91,7 @@ export class SpanIncrease {
       return growth[side] + (slope > 0 && value >= 0 ? Math.min(before, value) : before) + after;
     };
     const noise = ROUNDING * (Math.abs(resets) + Math.abs(tail.resets) + first.growth.high);
-    const isSure = sampledMs.low > 0 && count.low >= 2;
+    const isSure = sampledMs.low > 0 && count.low >= 2 && growth.low >= 0;
     return {
       low: isSure ? at("low") - noise : -Infinity,
       best: at("best"),

@@ -186,7 +186,9 @@ class Downsampler {
       if (Number.isNaN(firstMs[row])) return false;
       const at = row - from + 1;
       this.#times[at] = table.column("endMs")[row] as number;
-      this.#values[at] = (topValue[row] as number) + ((topLift[row] as number) - lift);
+      const value = (topValue[row] as number) + ((topLift[row] as number) - lift);
+      // Readers would take a drop by rounding for a reset.
+      this.#values[at] = Math.max(value, this.#values[at - 1] as number);
     }
     const last = to - from;
     this.#times[last] = lastMs;

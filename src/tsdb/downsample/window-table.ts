@@ -126,7 +126,8 @@ export class WindowTable {
       );
       for (; line.at < line.count && (line.times[line.at] as number) <= timeMs; line.at++) {
         const value = line.values[line.at] as number;
-        if (value < this.#value) this.#lift += this.#value;
+        // Within a chunk resets are already accounted for: a drop there is a rounding error.
+        if (line.at === 0 && value < this.#value) this.#lift += this.#value;
         this.#value = value;
         this.#beginCounter(row, line.times[line.at] as number);
         this.#endCounter(row);

@@ -16,6 +16,7 @@ import {
   DownsampledStore,
   HOUR,
   MINUTE,
+  rowsOf,
   type StoreOptions,
   setOfAll,
 } from "../downsampled-fixture.ts";
@@ -133,11 +134,22 @@ test("auto has the series, points and errors of raw data, and values within 1 %"
         {},
         {},
         { rawFromMs: START + DAY },
+        {
+          deleted: {
+            minTimeMs: START + pick(random, [0, 11 * HOUR]),
+            maxTimeMs: START + 11.3 * HOUR,
+          },
+        },
         { writer: pick(random, ["Thanos", "earlier version"] as const) },
       ]);
       const auto = await outcome(store, query, options, stored);
       used.push(store.resolutionMs);
-      const raw = await outcome(store, query, { ...options, resolutionMaxMs: 0 });
+      const raw = await outcome(
+        store,
+        query,
+        { ...options, resolutionMaxMs: 0 },
+        { deleted: stored.deleted },
+      );
       const message = `seed ${SEED}, round ${round}: ${query} ${JSON.stringify([options, stored])}`;
       assert.deepEqual(auto.notes, raw.notes, message);
       assertWithinOnePercent(auto.json, raw.json, message);
@@ -187,5 +199,37 @@ test("the raw increase lies within the bounds that spans give, for any range", a
       );
     }
     kernel.release();
+  }
+});
+
+test("without raw data or spans, rates are finite and a series' total increase is near the raw one", async () => {
+  const random = new SeededRandom(SEED);
+  for (let round = 0; round < 2 * ROUNDS; round++) {
+    const samples = generatedSeries(random, START, END, 0.4).filter(
+      ([, value]) => value === "stale" || (value >= 0 && value < 1e18),
+    );
+    const store = await DownsampledStore.of([samples]);
+    const writer = pick(random, ["Thanos", "earlier version"] as const);
+    const stored = { finestMs: pick(random, [5 * MINUTE, HOUR]), writer };
+    const options = {
+      ...generatedOptions(random, true),
+      startMs: START,
+      endMs: END,
+      stepMs: 7 * MINUTE,
+      lacksRaw: true,
+    };
+    const message = `seed ${SEED}, round ${round}`;
+    for (const query of ["m", "rate(m[10m])", "rate(m[2h])"]) {
+      const values = rowsOf(await store.ask(query, options, stored)).flat();
+      assert.deepEqual(
+        values.filter((value = 0) => !(value >= 0 && value < Infinity)),
+        [],
+        message,
+      );
+    }
+    const atEnd = { ...options, startMs: END };
+    const found = await outcome(store, "increase(m[7d])", atEnd, stored);
+    const raw = await outcome(store, "increase(m[7d])", { ...atEnd, resolutionMaxMs: 0 });
+    assertWithinOnePercent(found.json, raw.json, message);
   }
 });
