@@ -31,7 +31,7 @@ export async function compacted(muninn: Muninn, timeoutMs = 300_000): Promise<vo
       if (muninn.program.exit !== undefined || (await count(`${name}_failed`)) > 0) return "failed";
       return (await count(`${name}_completed`)) >= wanted ? "completed" : undefined;
     };
-    const result = await pollUntil(`the compactor's ${name}`, timeoutMs, outcome, 250);
+    const result = await pollUntil(`the compactor's ${name}`, timeoutMs, outcome, 500);
     assert.equal(result, "completed", muninn.program.output.slice(-4000));
   };
   await rounds("runs", 1);

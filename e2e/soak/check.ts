@@ -1,7 +1,7 @@
 /** Queries a running process and compares its answers with the model. */
 import assert from "node:assert/strict";
 import type { Muninn } from "../harness/muninn.ts";
-import { type MatrixResult, seconds } from "../harness/query.ts";
+import { type MatrixResult, seconds, type VectorResult } from "../harness/query.ts";
 import { compare, type Family, labelsOf, membersOf } from "./model.ts";
 
 /** A `shard` label, where a family has one, is the series' number modulo this. */
@@ -10,8 +10,10 @@ export const SHARDS = 100;
 export interface CheckOptions {
   readonly startMs: number;
   readonly endMs: number;
-  /** Families that are read in full. Of the others, one shard is read. */
-  readonly whole: ReadonlySet<Family>;
+  /** Whether every series is read, or one shard of them. */
+  readonly isFull: boolean;
+  /** Families that are also counted, and whose first and last series are looked up by `id`. */
+  readonly counted: readonly Family[];
 }
 
 /** Returns the number of series compared. */
@@ -19,7 +21,7 @@ export async function checkTenant(
   muninn: Muninn,
   tenant: string,
   families: readonly Family[],
-  { startMs, endMs, whole }: CheckOptions,
+  { startMs, endMs, isFull, counted }: CheckOptions,
 ): Promise<number> {
   let compared = 0;
   const get = async (path: string, parameters: Record<string, string>): Promise<unknown> => {
@@ -51,10 +53,17 @@ export async function checkTenant(
     '{shard="0"}',
     sharded.flatMap((family) => [...membersOf(family, SHARDS)]),
   );
-  for (const family of families.filter((one) => whole.has(one))) {
-    await select(family.name, membersOf(family));
-    const last = family.first + family.count - 1;
-    await select(`{id="${last}"}`, [[last, family]]);
+  if (isFull) for (const family of families) await select(family.name, membersOf(family));
+  for (const family of families.filter((one) => counted.includes(one))) {
+    const time = seconds(family.timesMs[0] ?? endMs);
+    const { result } = (await get("query", {
+      query: `count(${family.name})`,
+      time,
+    })) as VectorResult;
+    assert.deepEqual([family.name, result[0]?.value[1]], [family.name, `${family.count}`]);
+    for (const id of new Set([family.first, family.first + family.count - 1])) {
+      await select(`{id="${id}"}`, [[id, family]]);
+    }
   }
   return compared;
 }

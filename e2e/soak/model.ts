@@ -48,11 +48,16 @@ export function compare(
     if (family === undefined)
       assert.fail(`unexpected or repeated series ${JSON.stringify(metric)}`);
     missing.delete(id);
-    assert.deepEqual(metric, labelsOf(family, id));
-    assert.deepEqual(
-      values,
-      family.timesMs.map((timeMs) => [timeMs / 1000, `${valueAt(id, timeMs)}`]),
-    );
+    const labels = labelsOf(family, id);
+    const points = family.timesMs.map((timeMs) => [timeMs / 1000, `${valueAt(id, timeMs)}`]);
+    // deepEqual is too slow for millions of series; it only describes a difference.
+    const names = Object.keys(labels);
+    const isSame =
+      names.length === Object.keys(metric).length &&
+      names.every((name) => metric[name] === labels[name]) &&
+      points.length === values.length &&
+      values.every(([time, value], at) => time === points[at]?.[0] && value === points[at][1]);
+    if (!isSame) assert.deepEqual({ metric, values }, { metric: labels, values: points });
   }
   assert.equal(
     missing.size,

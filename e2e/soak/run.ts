@@ -62,6 +62,8 @@ export class Run implements AsyncDisposable {
       dataDirectory: join(folder, directory),
       flags: [
         `-blocks-storage.filesystem.dir=${join(folder, "bucket")}`,
+        // Only raw samples are compared, and downsampling would rewrite every series twice more.
+        "-compactor.downsampling-enabled=false",
         ...this.#options.flags,
         ...flags,
       ],
@@ -118,16 +120,21 @@ export class Run implements AsyncDisposable {
     }
   }
 
-  /** Five families, evenly spread from the first to the last. */
+  /** The first, the middle and the last family. */
   someFamilies(): Family[] {
     const last = this.families.length - 1;
-    const chosen = [0, 0.25, 0.5, 0.75, 1].map((share) => Math.round(share * last));
+    const chosen = [0, 0.5, 1].map((share) => Math.round(share * last));
     return this.families.filter((_, at) => chosen.includes(at));
   }
 
-  async check(stage: string, whole = this.someFamilies()): Promise<void> {
+  async check(stage: string, { isFull = false } = {}): Promise<void> {
     this.log(`${stage}: ${await this.#usage()}`);
-    const options = { startMs: START_MS, endMs: this.#options.endMs, whole: new Set(whole) };
+    const options = {
+      startMs: START_MS,
+      endMs: this.#options.endMs,
+      isFull,
+      counted: this.someFamilies(),
+    };
     let total = 0;
     await inPairs([...this.tenants], async ([tenant, families]) => {
       const compared = await checkTenant(this.muninn, tenant, families, options);

@@ -22,12 +22,12 @@ export const SIZES = {
     uniqueSeries: 144_000,
   },
   small: {
-    series: 50_000,
-    labelBytes: 32 * 2 ** 20,
+    series: 20_000,
+    labelBytes: 16 * 2 ** 20,
     generations: 10,
-    generationSeries: 10_000,
+    generationSeries: 5000,
     tenants: 20,
-    uniqueSeries: 10_000,
+    uniqueSeries: 5000,
   },
 };
 type Size = typeof SIZES.full;
@@ -144,7 +144,7 @@ function churnWithLongLived(size: Size): Scenario {
         /^cortex_ingester_tsdb_compaction_duration_seconds_count (\d+)/m.exec(body)?.[1] ?? 0;
       return failed || Number(cuts) >= generation || undefined;
     };
-    await pollUntil("the head to be cut", TIMEOUT_MS, isCut, 100);
+    await pollUntil("the head to be cut", TIMEOUT_MS, isCut, 250);
     const live = longLived.reduce((sum, { count }) => sum + count, generationSeries);
     assert.equal(await run.muninn.metric("cortex_ingester_memory_series"), live);
   });

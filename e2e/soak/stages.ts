@@ -27,12 +27,12 @@ export async function soak(scenario: Scenario, folder: string): Promise<void> {
     await run.muninn.flush();
     await run.stop("SIGKILL");
 
-    await run.startFromBucket(compactAtOnce(Math.max(500, 15 * run.tenants.size)));
+    await run.startFromBucket(compactAtOnce(Math.max(1000, 30 * run.tenants.size)));
     await compacted(run.muninn, TIMEOUT_MS);
     await run.stop("SIGTERM");
 
     await run.startFromBucket();
-    await run.check("compacted, read from the bucket alone", run.families);
+    await run.check("compacted, read from the bucket alone", { isFull: true });
     await checkBlocks(run, Math.ceil(scenario.hours / 24));
     await run.stop("SIGTERM");
   } catch (error) {
