@@ -124,7 +124,9 @@ test("split, sharded and cached queries are as accurate, also after an explicit 
     ["sum(rate(signed_total[12h17m]))", /raw/],
   ] as const) {
     await ask(frontend, { query, ...GRAPH, resolutionMaxMs: HOUR_MS });
+    await fixture.results.written();
     assert.match(await resolutionsOf(query, {}, frontend), resolution);
+    await fixture.results.written();
     assert.equal(await resolutionsOf(query, {}, frontend), "", "from the cache");
   }
 });
@@ -143,7 +145,10 @@ test("late samples that only an ingester has are counted", async () => {
 test("raw blocks answer where the downsampled ones are foreign, outdated or unreadable", async () => {
   const other = (ulid = ""): string => `${ulid.slice(0, -4)}ZZZZ`;
   for (const change of [
-    ({ copyOf: _, ...block }: IndexedBlock) => block,
+    (block: IndexedBlock) => {
+      const { copyOf: _, ...foreign } = block;
+      return foreign;
+    },
     (block: IndexedBlock) => ({ ...block, copyOf: other(block.copyOf) }),
     (block: IndexedBlock) => ({ ...block, ulid: other(block.ulid) }),
   ]) {
