@@ -1,4 +1,5 @@
 /** The modules that answer queries: what is read, who evaluates it, what stands before that, and the API. */
+
 import type { Registry } from "prom-client";
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { registerDeletionRoutes } from "../blocks/deletions/routes.ts";
@@ -16,6 +17,7 @@ import { QueryEstimates } from "../querier/query-estimates.ts";
 import { RingStatistics } from "../querier/ring-statistics.ts";
 import { registerQueryRoutes } from "../querier/routes.ts";
 import { StoredHistories } from "../querier/stored-history.ts";
+import { withoutDeletedTenants } from "../querier/without-deleted-tenants.ts";
 import type { AnswerCache } from "../query-frontend/answer-cache.ts";
 import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { answerCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
@@ -33,8 +35,8 @@ const module = moduleOf<Parts>();
 export const queryModules: readonly Module<Parts>[] = [
   module(
     "ingesterReads",
-    ["limits", "cluster", "rings", "rpc", "ingesterRing?", "ingester?"],
-    ({ config, machine, registry }, { limits, cluster, rings, rpc, ingester }) => {
+    ["limits", "cluster", "rings", "rpc", "deletedTenants", "ingesterRing?", "ingester?"],
+    ({ config, machine, registry }, { limits, cluster, rings, rpc, deletedTenants, ingester }) => {
       const own = ingester === undefined ? "" : instanceId("ingester", config, machine.hostName);
       const ring = new IngesterQueryable(ingesterReadOptions(config, own), {
         ring: rings.ingester,
@@ -44,7 +46,7 @@ export const queryModules: readonly Module<Parts>[] = [
         metrics: ingesterReadMetrics(registry),
       });
       const isOnly = cluster.isAlone && ingester !== undefined;
-      return { part: isOnly ? ingester.ingester : ring };
+      return { part: isOnly ? ingester.ingester : withoutDeletedTenants(ring, deletedTenants) };
     },
   ),
 

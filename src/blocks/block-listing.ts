@@ -7,6 +7,7 @@ import {
   downsampledFolder,
   isUlid,
   MARK_FILES,
+  MARKERS_DIRECTORY,
   META_FILE,
   markersDirectory,
 } from "./layout.ts";
@@ -29,8 +30,6 @@ export interface ListedBlock {
   readonly marks: ListedFiles;
 }
 
-const ULID_LENGTH = 26;
-
 /**
  * Complete and partial blocks by ULID, in ULID order. The listing is recursive because tombstones and Thanos' marks can appear beside
  * meta.json at any time, and nothing else announces them.
@@ -42,13 +41,12 @@ export async function listBlocks(
 ): Promise<ReadonlyMap<string, ListedBlock>> {
   // Markers first: a block is marked after its replacement is uploaded, so the second listing has the replacement.
   const markers = await listFiles(bucket, markersDirectory(tenant), signal);
-  const all = await listFiles(bucket, `${tenant}/`, signal);
   const downsampled = downsampledFolder(tenant);
-  const inRoot = byBlock(all, tenant);
-  const inDownsampled = byBlock(all, downsampled);
-  const downsampledMarkers = markersDirectory(downsampled).slice(tenant.length + 1);
+  const { inRoot, inDownsampled } = await listDirectories(bucket, tenant, signal);
+  const downsampledMarkers = inDownsampled.get(MARKERS_DIRECTORY);
   const blocks = new Map<string, ListedBlock>();
   for (const ulid of [...new Set([...inRoot.keys(), ...inDownsampled.keys()])].sort()) {
+    if (!isUlid(ulid)) continue;
     const root = inRoot.get(ulid);
     const moved = inDownsampled.get(ulid);
     const marks = new Map<string, ListedFile>();
@@ -56,7 +54,7 @@ export async function listBlocks(
       const marker = `${ulid}-${name}`;
       const mark =
         markers.get(marker) ??
-        all.get(downsampledMarkers + marker) ??
+        downsampledMarkers?.get(marker) ??
         root?.get(name) ??
         moved?.get(name);
       if (mark !== undefined) marks.set(name, mark);
@@ -111,14 +109,21 @@ async function listFiles(
   return files;
 }
 
-function byBlock(all: ListedFiles, folder: string): ReadonlyMap<string, ListedFiles> {
-  const blocks = new Map<string, Map<string, ListedFile>>();
-  for (const file of all.values()) {
-    const ulid = file.key.slice(folder.length + 1, folder.length + 1 + ULID_LENGTH);
-    const prefix = `${blockDirectory(folder, ulid)}/`;
-    if (!isUlid(ulid) || !file.key.startsWith(prefix)) continue;
-    const files = blocks.get(ulid) ?? new Map<string, ListedFile>();
-    blocks.set(ulid, files.set(file.key.slice(prefix.length), file));
+/** The files of each directory in the two block folders. */
+async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSignal | undefined) {
+  const inRoot = new Map<string, Map<string, ListedFile>>();
+  const inDownsampled = new Map<string, Map<string, ListedFile>>();
+  const downsampled = `${downsampledFolder(tenant)}/`;
+  for await (const { key, attributes } of bucket.list(`${tenant}/`, signal ? { signal } : {})) {
+    const isDownsampled = key.startsWith(downsampled);
+    const begin = isDownsampled ? downsampled.length : tenant.length + 1;
+    const end = key.indexOf("/", begin);
+    if (attributes === undefined || end === -1) continue;
+    const directories = isDownsampled ? inDownsampled : inRoot;
+    const name = key.slice(begin, end);
+    const files = directories.get(name) ?? new Map<string, ListedFile>();
+    const { sizeBytes, modifiedMs } = attributes;
+    directories.set(name, files.set(key.slice(end + 1), { key, sizeBytes, modifiedMs }));
   }
-  return blocks;
+  return { inRoot, inDownsampled };
 }

@@ -62,14 +62,17 @@ export async function buildBucketIndex(
   const listed = await listBlocks(bucket, tenant, signal);
   const all = [...listed.values()];
   const marks = await deletionMarks(bucket, all, previous, signal);
-  const known = new Map(
+  const known = new Map<string, IndexedBlock | DamagedBlock | undefined>(
     previous === undefined || previous.lacksResolutions === true
       ? []
       : previous.blocks.map((block) => [block.ulid, block]),
   );
-  const found = await mapConcurrently(all, REQUESTS_MAX, async (block) => {
-    if (!block.files.has(META_FILE)) return undefined;
-    const read = known.get(block.ulid) ?? (await readBlock(bucket, tenant, block, signal));
+  const unknown = all.filter(({ ulid }) => !known.has(ulid));
+  await mapConcurrently(unknown, REQUESTS_MAX, async (block) => {
+    known.set(block.ulid, await readBlock(bucket, tenant, block, signal));
+  });
+  const found = all.map((block) => {
+    const read = block.files.has(META_FILE) ? known.get(block.ulid) : undefined;
     return read === undefined || "message" in read ? read : withTombstones(read, block);
   });
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
@@ -95,6 +98,7 @@ export async function buildBucketIndex(
 }
 
 function withTombstones(known: IndexedBlock, { files }: ListedBlock): IndexedBlock {
+  if (known.tombstones === undefined && !files.has(TOMBSTONES_FILE)) return known;
   const { tombstones: _, ...block } = known;
   const tombstones = tombstonesVersion(files.get(TOMBSTONES_FILE));
   return tombstones === undefined ? block : { ...block, tombstones };

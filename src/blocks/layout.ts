@@ -10,7 +10,7 @@ export const NO_COMPACT_MARK_FILE = "no-compact-mark.json";
 export const NO_DOWNSAMPLE_MARK_FILE = "no-downsample-mark.json";
 export const MARK_FILES = [NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE, DELETION_MARK_FILE];
 const BUCKET_INDEX_FILE = "bucket-index.json.gz";
-const MARKERS_DIRECTORY = "markers";
+export const MARKERS_DIRECTORY = "markers";
 
 /** What lies beside the tenants in a bucket and is none. */
 export const RESERVED_DIRECTORIES: ReadonlySet<string> = new Set(["__mimir_cluster"]);

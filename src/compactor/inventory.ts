@@ -50,22 +50,22 @@ export class Inventories {
     this.#indexes.set(tenant, built.index);
     const known = this.#known.get(tenant) ?? new Map<string, BlockMeta>();
     const damaged = [...built.damaged];
-    const read = new Map<string, BlockMeta>();
-    const found = await mapConcurrently(built.index.blocks, REQUESTS_MAX, async (block) => {
+    const unknown = built.index.blocks.filter(({ ulid }) => !known.has(ulid));
+    await mapConcurrently(unknown, REQUESTS_MAX, async (block) => {
       try {
         const folder = built.listed.get(block.ulid)?.folder ?? tenant;
-        const meta = known.get(block.ulid) ?? (await this.#readMeta(tenant, folder, block, signal));
-        if (meta === undefined) return undefined;
-        read.set(block.ulid, meta);
-        return withTombstonesHint(meta, tombstonesId(block.tombstones));
+        const meta = await this.#readMeta(tenant, folder, block, signal);
+        if (meta !== undefined) known.set(block.ulid, meta);
       } catch (error) {
         if (!(error instanceof OpError && error.code === "corruption")) throw error;
         damaged.push({ ulid: block.ulid, message: errorMessage(error) });
-        return undefined;
       }
     });
-    const metas = found.filter((meta) => meta !== undefined);
-    this.#known.set(tenant, read);
+    const metas = built.index.blocks.flatMap(({ ulid, tombstones }) => {
+      const meta = known.get(ulid);
+      return meta === undefined ? [] : [withTombstonesHint(meta, tombstonesId(tombstones))];
+    });
+    this.#known.set(tenant, new Map(known.entries().filter(([ulid]) => built.listed.has(ulid))));
     const markedWith = (file: string): ReadonlySet<string> =>
       new Set(built.listed.values().flatMap(({ ulid, marks }) => (marks.has(file) ? [ulid] : [])));
     return {
@@ -92,7 +92,8 @@ export class Inventories {
     const known = this.#reasons.get(tenant);
     const reasons = new Map<string, string | undefined>();
     const rewritable = new Set<string>();
-    await mapConcurrently([...listed.values()], REQUESTS_MAX, async ({ ulid, marks }) => {
+    const marked = [...listed.values()].filter(({ marks }) => marks.size > 0);
+    await mapConcurrently(marked, REQUESTS_MAX, async ({ ulid, marks }) => {
       const mark = marks.get(NO_COMPACT_MARK_FILE);
       if (mark === undefined) return;
       const id = `${mark.key} ${mark.modifiedMs}`;

@@ -9,6 +9,7 @@ import type { Wishes } from "./edits.ts";
 import type { Job } from "./job.ts";
 import { type ExpiredBlock, expiredBlocks } from "./retention.ts";
 import { planRewrites } from "./rewrites.ts";
+import { streamKey } from "./stream.ts";
 import { supersededBlocks } from "./superseded.ts";
 
 export interface TenantBlocks {
@@ -46,7 +47,8 @@ export function planTenant(
   const usable = kept.filter(({ ulid }) => !notToCompact.has(ulid));
   const compactions = planCompactions(usable, options, nowMs);
   const editable = kept.filter(({ ulid }) => !notToCompact.has(ulid) || rewritable?.has(ulid));
-  const marked = new Set([...notToCompact, ...notToDownsample]);
+  const leftAlone = new Set([...notToCompact, ...notToDownsample]);
+  const marked = new Set([...leftAlone, ...overlapping(kept, leftAlone)]);
   const rewrites = planRewrites(editable, { planned: compactions, marked }, options, nowMs);
   const planned = [...compactions, ...rewrites];
   const downsampling = options.retention.isDownsampled
@@ -60,4 +62,14 @@ export function planTenant(
       .filter((block) => isOfTheFuture(block, options, nowMs))
       .map(({ ulid }) => ulid),
   };
+}
+
+/** A query reads one resolution per moment, so downsampling these blocks would hide the marked ones that they overlap. */
+function overlapping(blocks: readonly BlockMeta[], marked: ReadonlySet<string>): string[] {
+  const others = blocks.filter(({ ulid }) => marked.has(ulid));
+  const overlaps = (a: BlockMeta, b: BlockMeta): boolean =>
+    a.minTimeMs < b.maxTimeMs && b.minTimeMs < a.maxTimeMs && streamKey(a) === streamKey(b);
+  return blocks
+    .filter((block) => others.some((other) => overlaps(block, other)))
+    .map(({ ulid }) => ulid);
 }

@@ -264,3 +264,9 @@ test("no copy is made that an existing one would supersede at once", () => {
     [],
   );
 });
+
+test("a day is not downsampled while its copy would hide a marked block", () => {
+  const blocks = [day, block("marked 2-4"), block("next 24-48")];
+  const options = { nowHour: 100, retention: { isDownsampled: true }, notToCompact: ["marked"] };
+  assert.deepEqual(plan(blocks, options).jobs, ["downsample 24-48 to 5m: next"]);
+});
