@@ -9,7 +9,8 @@ import { Block } from "../../src/tsdb/block/block.ts";
 import { parseBlockMeta } from "../../src/tsdb/block/block-meta-json.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { columnsOf } from "../testkit/xor.ts";
-import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { NO_LIMITS } from "../tsdb/block/fixtures.ts";
+import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries, observedRound } from "./observed-round.ts";
 
 const TESTDATA = join(import.meta.dirname, "testdata/histograms");
@@ -206,4 +207,46 @@ test("failing jobs do not starve later ones", async () => {
   }
   assert.equal((await observedRound(tenant)).unsupported, 9);
   assert.deepEqual(await sampleCounts(tenant), [1, 2, 2, 2, 2, 2, 2, 2, 2, 2]);
+});
+
+test("queries read blocks that were left out of their day's merged block, at any resolution", async () => {
+  const tenant = new TestTenant();
+  tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  for (const [i, [hour, encoding]] of (
+    [
+      [0, 1],
+      [2, 2],
+      [2, 2],
+      [4, 1],
+    ] as const
+  ).entries()) {
+    const fromMs = hour * HOUR_MS;
+    const chunks = [{ columns: columnsOf([[START_MS + fromMs, i]]), encoding }];
+    await tenant.upload([{ labels: { job: "a" }, chunks }], { fromMs, toMs: fromMs + 2 * HOUR_MS });
+  }
+  for (const retention of [{}, HOURLY_ONLY]) {
+    tenant.limits = { ...tenant.limits, ...retention };
+    await tenant.compactUntil(1);
+    await tenant.compactUntil(1);
+    for (const resolutionMaxMs of [0, HOUR_MS]) {
+      const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = await blocksQueryable(
+        tenant,
+      ).select(TENANT, {
+        matchers: [{ type: "=", name: "job", value: "a" }],
+        minTimeMs: START_MS,
+        maxTimeMs: START_MS + DAY_MS,
+        limits: NO_LIMITS,
+        hints: { resolutionMaxMs, aggregates: ["count"] },
+      });
+      assert.equal(
+        chunkEncodings.filter((encoding) => encoding === 2).length,
+        2,
+        `at ${resolutionMaxMs}`,
+      );
+      assert.deepEqual(
+        [chunkMinTimesMs[0], Math.max(...chunkMaxTimesMs)],
+        [START_MS, START_MS + 4 * HOUR_MS],
+      );
+    }
+  }
 });
