@@ -18,6 +18,7 @@ import { lengthFaults, linkFaults, noteFaults } from "./structure/housekeeping.t
 import { layerFaults } from "./structure/layers.ts";
 import { machinePathFaults } from "./structure/machine-paths.ts";
 import type { SourceFile } from "./structure/source-text.ts";
+import { spreadFaults } from "./structure/spreads.ts";
 
 const root = join(import.meta.dirname, "..");
 const folders = ["src", "test", "bench", "e2e", "tools", "bin"];
@@ -45,6 +46,8 @@ test("clock, chance, disk and sockets are used in src/sys only", () => {
 });
 
 test("files are short, or say why not", () => none(lengthFaults(files)));
+
+test("no call in src/ has a spread argument", () => none(spreadFaults(files)));
 
 test("notes to self have an issue", () => none(noteFaults(files)));
 

@@ -7,6 +7,7 @@ import { FILE_LINES_MAX, lengthFaults, linkFaults, noteFaults } from "./housekee
 import { layerFaults } from "./layers.ts";
 import { machinePathFaults } from "./machine-paths.ts";
 import { codeOnly, importsOf, withoutComments } from "./source-text.ts";
+import { spreadFaults } from "./spreads.ts";
 
 function check(faults: readonly string[], want: RegExp | "none"): void {
   if (want === "none") assert.deepEqual(faults, []);
@@ -165,4 +166,14 @@ test("machine paths: absolute ones are found, relative and standard ones are not
     check(of(`../${top}/corpus https://example.com/${top}/page`), "none");
   }
   check(of("-data-dir=/var/lib/muninn"), "none");
+});
+
+test("spreads: arguments are found, literals and rest parameters are not", () => {
+  const of = (text: string, path = "src/base/x.ts") => spreadFaults([{ path, text }]);
+  check(of("all.push(...more);"), /x\.ts:1: spread argument/);
+  check(of("Math.max(\n  f([0]),\n  ...[...set],\n);"), /x\.ts:3:/);
+  check(of("function f(...parts: Part[]) { g(...parts.flat()); }"), /spread argument/);
+  check(of("function f(...parts: Part[]) { g(...parts); }"), "none");
+  check(of('f([a, ...b], { c, ...d }, "g(...e)"); // h(...i)'), "none");
+  check(of("all.push(...more);", "test/x.test.ts"), "none");
 });
