@@ -53,7 +53,7 @@ export function chooseBlocks<Block extends ChoosableBlock>(
   );
 }
 
-function groupOf({ compactorShardId, labels }: ChoosableBlock): string {
+export function groupOf({ compactorShardId, labels }: ChoosableBlock): string {
   const sorted = Object.entries(labels).sort(([left], [right]) => (left < right ? -1 : 1));
   return JSON.stringify([compactorShardId, sorted]);
 }

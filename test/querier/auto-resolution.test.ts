@@ -166,3 +166,26 @@ test("results are annotated where raw data has expired, and only there", async (
     assert.deepEqual(later.answer?.infos, []);
   }
 });
+
+test("a backfill into a day whose raw data has expired neither hides that day nor is hidden", async () => {
+  const times = Float64Array.from({ length: PER_DAY }, (_, i) => START_MS + i * SCRAPE_MS);
+  const series = [{ __name__: "backfilled_total" }, SERIES[6][0]].map((labels) =>
+    encodedSeries(labels, { times, values: times.map(() => -19) }),
+  );
+  const expired = new Set((await index()).blocks.map(({ ulid }) => ulid));
+  await clock.advance(HOUR_MS);
+  await tenant.upload(series, { fromMs: 0, toMs: DAY_MS });
+  await bucket.delete(`${TENANT}/bucket-index.json.gz`);
+  await store.indexes.reload(TENANT);
+  edit = (block) => (block.resolutionMs === 0 && expired.has(block.ulid) ? [] : [block]);
+  const noon = { ...GRAPH, startMs: START_MS + 12 * HOUR_MS, endMs: START_MS + 12 * HOUR_MS };
+  for (const request of [{}, { resolutionMaxMs: 0 }, { resolutionMaxMs: HOUR_MS }]) {
+    for (const selector of ["backfilled_total", "bursts_total", 'signed_total{pod="down"}']) {
+      const query = `count_over_time(${selector}[6h])`;
+      const { answer } = await ask(fixture.querier, { query, ...noon, ...request });
+      // A sample on the edge of a window may count for either side.
+      assert.match(answer?.json ?? "", /"(719|720|721)"/, query);
+      assert.equal(/approximate/.test(answer?.infos.join() ?? ""), selector !== "backfilled_total");
+    }
+  }
+});

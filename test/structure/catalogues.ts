@@ -10,6 +10,7 @@ export function listedNames(page: string): string[] {
 export const PASSED_ON_CODES: Readonly<Record<string, string>> = {
   "src/querier/evaluation.ts":
     "translates the error types of the engine, which are fixed by the API",
+  "src/ingester/cut-thread.ts": "gives an error of its thread the code that it has there",
   "src/rpc/http/peer-error.ts": "gives an error of another member the code that it has there",
   "src/query-frontend/remote/served-queries.ts": "adds what the query cost to its error",
   "src/distributor/replicated-store.ts":

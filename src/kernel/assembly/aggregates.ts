@@ -28,6 +28,7 @@ import {
   isStale,
   reserveColumns,
   scratchArea,
+  setColumnCount,
 } from "./columns";
 import { timeAt } from "./window-state";
 import { allowRepeatedTimes, decodeXor } from "./xor-decode";
@@ -88,6 +89,28 @@ export function countRawSamples(from: u32): void {
     const at = values + (<usize>i << 3);
     if (!isStale(load<u64>(at))) store<f64>(at, 1);
   }
+}
+
+/**
+ * Drops the samples from `before` on that lie in a window of which the columns already have one. Downsampled data cannot be
+ * deduplicated by timestamp, so a backfill of the same samples would count twice.
+ */
+export function dropCoveredWindows(before: u32, resolution: f64): void {
+  const times = columnTimes();
+  const values = columnValues();
+  const count = columnCount();
+  let known: u32 = 0;
+  let kept = before;
+  for (let i = before; i < count; i++) {
+    const time = timeAt(times, i);
+    const start = floor(time / resolution) * resolution;
+    while (known < before && timeAt(times, known) < start) known++;
+    if (known < before && timeAt(times, known) < start + resolution) continue;
+    store<f64>(times + (<usize>kept << 3), time);
+    store<u64>(values + (<usize>kept << 3), load<u64>(values + (<usize>i << 3)));
+    kept++;
+  }
+  setColumnCount(kept);
 }
 
 /** As decodeXor. */

@@ -1,5 +1,5 @@
 /** All chunks of one series into the columns (columns.ts), whatever their encodings. */
-import { countRawSamples, decodeAggregates, levelCounters, resetAggregates } from "./aggregates";
+import { countRawSamples, decodeAggregates, dropCoveredWindows, levelCounters, resetAggregates } from "./aggregates";
 import {
   clipTail,
   columnCount,
@@ -36,6 +36,8 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
   emptyColumns();
   resetAggregates();
   touchChunks(input, inputLength, chunkCount);
+  let windowsEnd: f64 = -Infinity;
+  let resolution: f64 = 0;
   let entry = tableBase();
   for (let i: u32 = 0; i < chunkCount; i++) {
     const offset = load<u32>(entry);
@@ -57,14 +59,23 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
     setColumnCount(before + <u32>result);
     if (encoding != ENCODING_WINDOWS) countRawSamples(before);
     clipTail(before, minTime, maxTime);
-    if (before != 0 && columnCount() > before) {
-      const times = columnTimes() + (<usize>before << 3);
-      if (load<f64>(times) <= load<f64>(times - 8)) mergeTail(before);
+    if (encoding == ENCODING_WINDOWS) {
+      resolution = max<f64>(minTime <= windowsEnd ? resolution : 0, <f64>load<u32>(input + offset));
+      windowsEnd = max<f64>(windowsEnd, maxTime);
     }
+    if (minTime <= windowsEnd && tailOverlaps(before)) dropCoveredWindows(before, resolution);
+    if (tailOverlaps(before)) mergeTail(before);
   }
   if (keepStale == 0) dropStaleMarkers();
   levelCounters();
   return <i32>columnCount();
+}
+
+// @ts-ignore: decorator
+@inline
+function tailOverlaps(before: u32): bool {
+  const times = columnTimes() + (<usize>before << 3);
+  return before != 0 && columnCount() > before && load<f64>(times) <= load<f64>(times - 8);
 }
 
 /** Keeps the touching loads from being optimised away. */

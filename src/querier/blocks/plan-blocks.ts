@@ -6,6 +6,7 @@ import type { BucketIndex, DamagedBlock, IndexedBlock } from "../../blocks/bucke
 import { type ChosenBlock, type ChosenRange, chooseBlocks } from "../../blocks/choose-blocks.ts";
 import { shardNamed } from "../../blocks/own-labels.ts";
 import { haveCommonSeries, type SeriesShard } from "../../storage/series-shard.ts";
+import { separateBackfills } from "./backfills.ts";
 
 export interface BlocksPlan {
   readonly blocks: readonly ChosenBlock<IndexedBlock>[];
@@ -41,11 +42,12 @@ export function planBlocks(
     (block) => !leaving.has(block.ulid) || !staying.some((other) => isSuccessor(other, block)),
   );
   const { resolutionMaxMs, copiesUntilMs } = choice;
-  const rawFirst = chooseBlocks(current, range, resolutionMaxMs, true);
+  const sets = separateBackfills(current, range);
+  const rawFirst = sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs, true));
   return {
     blocks:
       copiesUntilMs === undefined && resolutionMaxMs > 0
-        ? chooseBlocks(current, range, resolutionMaxMs)
+        ? sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs))
         : withCopies(rawFirst, staying, choice),
     lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
     leaving,
