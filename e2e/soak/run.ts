@@ -64,6 +64,8 @@ export class Run implements AsyncDisposable {
         `-blocks-storage.filesystem.dir=${join(folder, "bucket")}`,
         // Only raw samples are compared, and downsampling would rewrite every series twice more.
         "-compactor.downsampling-enabled=false",
+        // A flush of this size can take longer than the default of two minutes.
+        "-server.http-write-timeout=0s",
         ...this.#options.flags,
         ...flags,
       ],
