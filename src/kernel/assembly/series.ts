@@ -188,13 +188,10 @@ export function createSeries(walId: u64, h1: u64, h2: u64): u32 {
 let freePages: usize = 0;
 
 function newPage(): usize {
-  let page: usize;
-  if (freePages != 0) {
-    page = freePages;
-    freePages = load<u32>(page);
-  } else {
-    page = alloc(PAGE_BYTES);
-  }
+  // New memory is zero already; left untouched, it costs a small tenant nothing.
+  if (freePages == 0) return alloc(PAGE_BYTES);
+  const page = freePages;
+  freePages = load<u32>(page);
   memory.fill(page, 0, PAGE_BYTES);
   return page;
 }
