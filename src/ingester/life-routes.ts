@@ -1,5 +1,5 @@
 /** What operators and their tools ask of one ingester, at Mimir's paths (docs/http-api.md). */
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
 import type { IngesterLife } from "./ingester-life.ts";
 
@@ -14,12 +14,14 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
     bodyLimit,
     handler: async (request, reply) => {
       const { tenant } = request.query as { tenant?: string | string[] };
+      liftWriteTimeout(request);
       await life.flush([tenant ?? []].flat());
       return reply.code(204).send();
     },
   });
 
-  app.post("/ingester/shutdown", { bodyLimit }, async (_request, reply) => {
+  app.post("/ingester/shutdown", { bodyLimit }, async (request, reply) => {
+    liftWriteTimeout(request);
     await life.shutdown();
     return reply.code(204).send();
   });
@@ -74,6 +76,11 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
       return { unregister: life.unregisterOnShutdown };
     },
   });
+}
+
+/** Flushing a large head takes minutes, and the caller needs to know how it ended. */
+function liftWriteTimeout({ socket }: FastifyRequest): void {
+  if (socket.timeout) socket.setTimeout(0);
 }
 
 function isReadOnlyMode(mode: unknown): boolean {
