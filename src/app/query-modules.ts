@@ -71,7 +71,7 @@ export const queryModules: readonly Module<Parts>[] = [
       const { limits, cluster, rings, rpc, bucketIndexes, deletions, ingesterReads } = parts;
       const { storeGateway, sidecar } = parts;
       const source = allSamples(
-        { ingesterRetentionMs: config.tsdb.retentionPeriodMs },
+        { ingesterRetentionMs: config.tsdb.retentionPeriodMs, isAlone: cluster.isAlone },
         {
           ingesters: ingesterReads,
           ingesterRing: rings.ingester,

@@ -427,7 +427,7 @@ export class Ingester implements LocalIngester {
       tenant,
       async () => {
         const open = this.#tenantToRead(tenant);
-        return open ? await selectFrom(open, request) : emptySeriesSet();
+        return open ? await selectFrom(open, request, this.#shipping) : emptySeriesSet();
       },
       request.signal,
     );

@@ -77,6 +77,11 @@ export class Shipping {
     return this.#shippers.get(tenant)?.isShipped(ulid) ?? false;
   }
 
+  wasShippedBefore(tenant: string, ulid: string, timeMs: number): boolean {
+    const forMs = this.#shippers.get(tenant)?.shippedForMs(ulid) ?? 0;
+    return forMs > 0 && this.#deps.clock.nowMs() - forMs < timeMs;
+  }
+
   /** Whether queriers find the block in the bucket. They learn of a new one from an index that may be an hour old. */
   isFound(tenant: string, ulid: string): boolean {
     return (this.#shippers.get(tenant)?.shippedForMs(ulid) ?? 0) >= FOUND_AFTER_MS;

@@ -2,7 +2,8 @@
  * Answers out of a tenant's head and its blocks on this machine. A sample is in one of them at every moment, for a short time in
  * both: which blocks are asked is settled in the same tick in which the head is read.
  */
-import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+
+import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import {
   mergeSelected,
   mergeSeries,
@@ -10,17 +11,27 @@ import {
   withEveryLabel,
 } from "../storage/merge-answers.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
+import type { Block } from "../tsdb/block/block.ts";
+import type { Shipping } from "./shipping.ts";
 import type { Tenant } from "./tenants.ts";
 
 export async function selectFrom(
-  { head, blocks }: Tenant,
+  { name, head, blocks }: Tenant,
   request: SelectRequest,
+  shipping: Shipping | undefined,
 ): Promise<EncodedSeriesSet> {
   if (!blocks.overlaps(request)) return await head.select(request);
   const wide = withEveryLabel(request);
+  const inBucket = request.hints?.inBucket;
+  const isInBucket = ({ meta }: Block): boolean =>
+    inBucket !== undefined &&
+    Math.min(meta.maxTimeMs - 1, request.maxTimeMs) <= inBucket.maxTimeMs &&
+    shipping?.wasShippedBefore(name, meta.ulid, inBucket.shippedBeforeMs) === true;
   // Blocks first: where a late sample contradicts one that came in time, the latter counts, as it did in the head.
   const [ofBlocks, ofHead] = await Promise.all([
-    blocks.read(request, (block) => block.select(wide)),
+    blocks.read(request, async (block) =>
+      isInBucket(block) ? emptySeriesSet() : await block.select(wide),
+    ),
     head.select(wide),
   ]);
   return mergeSelected([...ofBlocks, ofHead], request.limits);

@@ -22,7 +22,10 @@ export interface AllSamplesDependencies
 
 /** `ingesterRetentionMs`: how long ingesters keep samples, where they do not say so themselves. 0: for ever. */
 export function allSamples(
-  { ingesterRetentionMs }: { readonly ingesterRetentionMs: number },
+  {
+    ingesterRetentionMs,
+    isAlone = false,
+  }: { readonly ingesterRetentionMs: number; readonly isAlone?: boolean },
   deps: AllSamplesDependencies,
 ): Queryable {
   const { ingesters, ingesterRing, clock, registry } = deps;
@@ -31,7 +34,13 @@ export function allSamples(
   const keptSinceMs = (): number =>
     clock.nowMs() - keptMs(ingesterRing.view.members, ingesterRetentionMs);
   const blocks = new BlocksReader({ ...deps, metrics: blocksReadMetrics(registry) });
-  const others = new TieredQueryable({ ingesters, completeSinceMs: sinceMs, keptSinceMs, blocks });
+  const others = new TieredQueryable({
+    ingesters,
+    completeSinceMs: sinceMs,
+    keptSinceMs,
+    isAlone,
+    blocks,
+  });
   return new RecentUploads({ others, completeSinceMs: sinceMs, blocks });
 }
 

@@ -8,7 +8,7 @@
  *                   └ ingesters, for what they could not upload yet
  *
  * Raw samples that both have count once (merge.ts). Downsampled ones cannot be told from the samples that they are made of, so where they are
- * read ingesters are not asked. With `auto` it is the other way round: where ingesters have samples, raw blocks are read.
+ * read ingesters are not asked. With `auto` it is the other way round: where ingesters have samples that the bucket may lack, raw blocks are read.
  */
 import { minOf } from "../base/arrays.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
@@ -43,8 +43,13 @@ export interface TieredDependencies {
   readonly completeSinceMs: () => number;
   /** Ingesters keep samples that are not older than this, if they were there to take them. */
   readonly keptSinceMs: () => number;
+  /** Ingester and compactor run in this process, so their clocks agree. */
+  readonly isAlone?: boolean;
   readonly blocks: Pick<BlocksReader, "plan" | "select" | "labelNames" | "labelValues" | "series">;
 }
+
+/** Clocks of members may differ by this. */
+const CLOCK_MARGIN_MS = 60_000;
 
 const noTexts = (): string[] => [];
 
@@ -81,7 +86,7 @@ export class TieredQueryable implements Queryable {
     const warnings = [...split.warnings];
     const warn = (text: string): void => void warnings.push(text);
     const ingested = this.#recent(split, emptySeriesSet, warn, async () => {
-      const wanted = { ...withEveryLabel(request), ...recent };
+      const wanted = { ...withEveryLabel(this.#withoutShipped(request, scope)), ...recent };
       const set = await this.#deps.ingesters.select(tenant, wanted);
       request.observe?.(sourceRead("ingesters", set));
       const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
@@ -94,6 +99,16 @@ export class TieredQueryable implements Queryable {
     const merged = mergeSelected([fromBlocks, fromIngesters], request.limits);
     if (warnings.length === 0) return merged;
     return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+  }
+
+  /** After an import, ingesters keep blocks for hours that are downsampled already. Their samples would force a raw read. */
+  #withoutShipped(request: SelectRequest, scope: BlocksScope | undefined): SelectRequest {
+    const { hints } = request;
+    if (scope === undefined || hints?.isBounded !== true) return request;
+    const untilMs = aggregatesUntilMs(scope.plan);
+    if (untilMs === undefined) return request;
+    const shippedBeforeMs = scope.plan.listedAtMs - (this.#deps.isAlone ? 0 : CLOCK_MARGIN_MS);
+    return { ...request, hints: { ...hints, inBucket: { shippedBeforeMs, maxTimeMs: untilMs } } };
   }
 
   async #stored(

@@ -69,6 +69,8 @@ export interface SelectHints {
    * `counter` may be left out of chunks that have them.
    */
   readonly isBounded?: true | undefined;
+  /** The query reads these blocks from the bucket, so an ingester may leave out its local copies. */
+  readonly inBucket?: { readonly shippedBeforeMs: number; readonly maxTimeMs: number } | undefined;
   /** Of each series the newest sample in the time is enough; others may be there too. */
   readonly newestOnly?: true | undefined;
 }

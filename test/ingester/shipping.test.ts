@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { TestClock } from "../testkit/test-clock.ts";
-import { IngesterFixture } from "./ingester-fixture.ts";
+import { FOREVER, IngesterFixture } from "./ingester-fixture.ts";
 
 const HOUR = 3600_000;
 const START = Math.ceil(1_700_000_000_000 / (2 * HOUR)) * 2 * HOUR;
@@ -67,5 +68,30 @@ test("what the bucket refuses one tenant, as a key of its own that is wrong, sto
   const uploaded = new Set<string>();
   for await (const { key } of bucket.list("")) uploaded.add(key.split("/")[0] ?? "");
   assert.deepEqual([...uploaded], tenants.slice(1, -1));
+  await fixture.ingester.stop();
+});
+
+test("a select leaves out only the local blocks that the query reads from the bucket", async () => {
+  const clock = new TestClock(START);
+  const fixture = await IngesterFixture.start({
+    clock,
+    bucket: new MemoryBucket(),
+    limits: { outOfOrderTimeWindowMs: 9 * HOUR },
+  });
+  for (const name of ["listed", "newer"]) {
+    await fixture.push("a", hours(name));
+    await fixture.flush();
+    await clock.advance(2000);
+  }
+  await fixture.push("a", hours("head"));
+  const inBucket = { shippedBeforeMs: START + 1000, maxTimeMs: START + 2 * HOUR - 1 };
+  const set = await fixture.ingester.select("a", {
+    ...FOREVER,
+    matchers: [],
+    limits: { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 },
+    hints: { resolutionMaxMs: HOUR, aggregates: [], inBucket },
+  });
+  const counts = Object.entries(readSeriesSet(set)).map(([key, { length }]) => `${key} ${length}`);
+  assert.deepEqual(counts.sort(), ["__name__=head 16", "__name__=listed 8", "__name__=newer 16"]);
   await fixture.ingester.stop();
 });

@@ -221,5 +221,9 @@ function describeProblem({ block, set, chunk, cutBy }: ChunkPart): string {
     cutBy === undefined
       ? "it overlaps a different chunk of the series"
       : `a ${cutBy} covers only part of it`;
-  return `block ${block.meta.ulid}: ${describeOpaqueChunk(set, chunk)}, and ${why}. Such a chunk can only be copied or deleted whole, so the block is kept unchanged`;
+  const remedy =
+    cutBy === undefined
+      ? ""
+      : ". To finish, delete the series over the whole time range of the chunk";
+  return `block ${block.meta.ulid}: ${describeOpaqueChunk(set, chunk)}, and ${why}. Such a chunk can only be copied or deleted whole, so the block is kept unchanged${remedy}`;
 }

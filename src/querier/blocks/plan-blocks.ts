@@ -16,6 +16,8 @@ export interface BlocksPlan {
   readonly damaged: readonly DamagedBlock[];
   /** The last time for which only downsampled blocks are left; undefined if there is none. */
   readonly lacksRawUntilMs: number | undefined;
+  /** The plan covers every block uploaded before this time. */
+  readonly listedAtMs: number;
 }
 
 export interface ResolutionChoice {
@@ -32,7 +34,7 @@ export const RAW: ResolutionChoice = { resolutionMaxMs: 0 };
  * read for as long as it is there.
  */
 export function planBlocks(
-  { blocks, deletionMarks, damagedBlocks = [] }: BucketIndex,
+  { blocks, deletionMarks, damagedBlocks = [], updatedAtMs }: BucketIndex,
   range: ChosenRange,
   choice: ResolutionChoice,
 ): BlocksPlan {
@@ -50,6 +52,7 @@ export function planBlocks(
         ? sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs))
         : withCopies(rawFirst, staying, choice),
     lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
+    listedAtMs: updatedAtMs,
     leaving,
     // Its name says when it was made, and its samples are older.
     damaged: damagedBlocks.filter(

@@ -54,6 +54,8 @@ export function rangesOfCut(cut: HeadCut, chunkRangeMs: number): number[] {
 export async function writeCut(job: CutJob, files: FileSystem): Promise<CutBlockMeta[]> {
   const { cut, chunkRangeMs, blocks } = job;
   const labels = sortCutLabels(cut.pairs);
+  // They can be gigabytes, and the job would keep them alive to the end.
+  for (const { buffer } of cut.pairs) (buffer as ArrayBuffer).transfer(0);
   const table = joinSlices([...cut.series], labels);
   const chunkFiles = await CutFiles.open(files, cut.chunkFiles);
   const metas: CutBlockMeta[] = [];
