@@ -119,7 +119,8 @@ export class BucketIndexes {
     const ageMs = nowMs - entry.loadedAtMs;
     if (entry.index === undefined) return this.#load(tenant, entry);
     const isDue =
-      (ageMs >= refreshPeriodMs || entry.isDeleting) && nowMs - entry.triedAtMs >= retryPeriodMs;
+      (ageMs >= refreshPeriodMs || entry.isDeleting) &&
+      nowMs - entry.triedAtMs >= Math.min(retryPeriodMs, refreshPeriodMs);
     const loading = isDue ? this.#load(tenant, entry) : entry.loading;
     if (ageMs >= stalePeriodMaxMs) return loading ?? this.#load(tenant, entry);
     // The log has why it failed.
