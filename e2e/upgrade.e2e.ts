@@ -1,4 +1,4 @@
-/** A data directory and bucket that release 06bb0de left at a kill -9 (upgrade/write-fixture.ts) open whole, and stay whole. */
+/** A data directory and bucket that a release left at a kill -9 (upgrade/write-fixture.ts) open whole, and stay whole. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFile } from "node:fs/promises";
@@ -8,16 +8,24 @@ import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { check } from "./upgrade/check.ts";
-import { AFTER_UPGRADE, at, commonFlags, KILLED_AT_MS, push } from "./upgrade/model.ts";
+import { AFTER_UPGRADE, at, commonFlags, KILLED_AT_MS, push, REUSED } from "./upgrade/model.ts";
 
-const ARCHIVE = join(import.meta.dirname, "upgrade/06bb0de.tar.gz");
 /** Without the results cache, so that every check reads the data. */
 const FLAGS = ["-query-frontend.cache-results=false", "-compactor.cleanup-interval=500ms"];
 
-for (const when of ["a minute later", "years later"]) {
-  test(`data of 06bb0de, opened ${when}`, async () => {
+for (const [fixture, when] of [
+  ["06bb0de", "a minute later"],
+  ["06bb0de", "years later"],
+  ["downsampled-folder", "years later"],
+]) {
+  test(`data of ${fixture}, opened ${when}`, async () => {
     await using folder = await temporaryFolder("upgrade");
-    execFileSync("tar", ["-xzf", ARCHIVE, "-C", folder.path]);
+    execFileSync("tar", [
+      "-xzf",
+      join(import.meta.dirname, `upgrade/${fixture}.tar.gz`),
+      "-C",
+      folder.path,
+    ]);
     const readTokens = async () => JSON.parse(await readFile(join(folder.path, "tokens"), "utf8"));
     const tokens = await readTokens();
     const inPlace = {
@@ -30,6 +38,13 @@ for (const when of ["a minute later", "years later"]) {
       const flags = [...inPlace.flags, "-compactor.disabled-tenants=team-a,team-b"];
       await using muninn = await Muninn.start({ ...inPlace, flags });
       await check(muninn, "opened");
+      if (fixture !== "06bb0de") {
+        const path = `/prometheus/api/v1/query?query={__name__!=""}[30d]&time=${KILLED_AT_MS / 1000}`;
+        const { body } = await muninn.request(path, { tenant: REUSED.tenant });
+        assert.deepEqual(JSON.parse(body).data.result, [
+          { metric: REUSED.kept.labels, values: [[KILLED_AT_MS / 1000, "2"]] },
+        ]);
+      }
       await push(muninn, ...AFTER_UPGRADE);
       await check(muninn, "pushed", AFTER_UPGRADE);
       assert.doesNotMatch(muninn.program.output, /level=error|cannot be read|damaged/);

@@ -137,3 +137,13 @@ export function expectedSeries(tenant: string, batches: readonly Batch[]): Model
   }
   return [...all.values()];
 }
+
+/** A tenant that was deleted and then used again. Not in the fixture of 06bb0de. */
+export const REUSED = {
+  tenant: "reused",
+  deleted: {
+    labels: { __name__: "deleted" },
+    samples: [{ timestampMs: DOWNSAMPLED_ONLY.toMs, value: 1 }],
+  },
+  kept: { labels: { __name__: "kept" }, samples: [{ timestampMs: KILLED_AT_MS, value: 2 }] },
+};

@@ -1,7 +1,7 @@
 /** `node e2e/upgrade/write-fixture.ts CHECKOUT ARCHIVE`: has a built checkout of a release write the data of model.ts. Needs GNU tar. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { globSync } from "node:fs";
+import { existsSync, globSync } from "node:fs";
 import { readdir, rm, stat, utimes } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -19,6 +19,7 @@ import {
   DOWNSAMPLED_ONLY,
   KILLED_AT_MS,
   push,
+  REUSED,
   TENANTS,
 } from "./model.ts";
 
@@ -28,6 +29,7 @@ if (archive === undefined) {
   process.exit(2);
 }
 await using folder = await temporaryFolder("fixture");
+const isAfter06bb0de = existsSync(join(checkout, "docs/formats/deleted-tenants.md"));
 
 /** One life of the process, on a clock that starts at `nowMs`. */
 async function runAt(
@@ -49,6 +51,7 @@ async function runAt(
       ...(await commonFlags()),
       "-compactor.cleanup-interval=500ms",
       "-compactor.retention-raw=10d",
+      ...(isAfter06bb0de ? ["-blocks-storage.tsdb.head-compaction-interval=200ms"] : []),
       ...flags,
     ],
   });
@@ -89,6 +92,10 @@ for (const batch of [DOWNSAMPLED_ONLY, BATCHES.rewritten, BATCHES.compacted, BAT
   await runAt(batch.toMs + 1_800_000, {}, async (muninn) => {
     await push(muninn, batch);
     await muninn.flush();
+    if (batch === DOWNSAMPLED_ONLY && isAfter06bb0de) {
+      assert.equal((await muninn.push(REUSED.tenant, [REUSED.deleted])).status, 200);
+      await muninn.request("/compactor/delete_tenant", { method: "POST", tenant: REUSED.tenant });
+    }
     if (batch === BATCHES.rewritten) await deleteSeries(muninn, DELETIONS.done);
     if (batch !== BATCHES.uploaded) return;
     const { ulid } = (await listBlocks(muninn, "team-b")).at(-1) ?? assert.fail("no block");
@@ -124,6 +131,7 @@ await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn) => {
   await collected(muninn);
   await push(muninn, BATCHES.afterCollection, BATCHES.lateInWal);
   await deleteSeries(muninn, DELETIONS.pending);
+  if (isAfter06bb0de) assert.equal((await muninn.push(REUSED.tenant, [REUSED.kept])).status, 200);
   // Also makes the store-gateway write its index headers.
   await check(muninn, "the release's own answers");
 });
