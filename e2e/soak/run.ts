@@ -66,6 +66,8 @@ export class Run implements AsyncDisposable {
         "-compactor.downsampling-enabled=false",
         // A flush of this size can take longer than the default of two minutes.
         "-server.http-write-timeout=0s",
+        // So can the first query of a block, which builds its index header.
+        "-querier.timeout=30m",
         ...this.#options.flags,
         ...flags,
       ],
