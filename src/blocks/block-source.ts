@@ -12,7 +12,3 @@ export function isUpload(source: string): boolean {
 export function compactedSource(sources: readonly string[]): string {
   return sources.some(isUpload) ? COMPACTOR_OF_UPLOADS : COMPACTOR;
 }
-
-export function isCompacted(source: string): boolean {
-  return source === COMPACTOR || source === COMPACTOR_OF_UPLOADS;
-}

@@ -25,6 +25,7 @@ import {
   downsampledFolder,
   META_FILE,
 } from "./layout.ts";
+import { withLineage } from "./lineage.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
 
 /** Requests at the same time. */
@@ -76,8 +77,10 @@ export async function buildBucketIndex(
     return read === undefined || "message" in read ? read : withTombstones(read, block);
   });
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
-  const blocks = found.filter(
-    (one): one is IndexedBlock => one !== undefined && !("message" in one),
+  const blocks = await withLineage(
+    found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
+    new Set(unknown.map(({ ulid }) => ulid)),
+    (ulid) => readSources(bucket, tenant, listed.get(ulid) as ListedBlock, signal),
   );
   const hasDownsampledInRoot = blocks.some(({ ulid, resolutionMs }) => {
     const block = listed.get(ulid);
@@ -95,6 +98,21 @@ export async function buildBucketIndex(
     partial: [...listed.keys()].filter((_, i) => found[i] === undefined),
     damaged,
   };
+}
+
+/** None if the block is gone or its meta.json is corrupt. */
+async function readSources(
+  bucket: Bucket,
+  tenant: string,
+  block: ListedBlock,
+  signal: AbortSignal | undefined,
+): Promise<readonly string[]> {
+  try {
+    return (await readListedMeta(bucket, tenant, block, signal))?.compaction.sources ?? [];
+  } catch (error) {
+    if (error instanceof CorruptionError) return [];
+    throw error;
+  }
 }
 
 function withTombstones(known: IndexedBlock, { files }: ListedBlock): IndexedBlock {

@@ -38,6 +38,7 @@ const blockSchema = z.object({
   labels: z.record(z.string(), z.string()).nullish(),
   resolution_ms: count.optional(),
   copy_of: z.string().optional(),
+  unrelated: z.array(z.string()).optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
 });
 
@@ -175,6 +176,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     labels: compactorShardId === "" ? labels : { ...labels, [SHARD_LABEL]: compactorShardId },
     resolution_ms: block.resolutionMs,
     ...(block.copyOf && { copy_of: block.copyOf }),
+    ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(tombstones && {
       tombstones: { size_bytes: tombstones.sizeBytes, modified_ms: tombstones.modifiedMs },
     }),
@@ -195,6 +197,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     resolutionMs: json.resolution_ms ?? 0,
     labels: withoutOwnLabels(json.labels ?? {}),
     ...(json.copy_of && { copyOf: json.copy_of }),
+    ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.tombstones && {
       tombstones: {
         sizeBytes: json.tombstones.size_bytes,

@@ -37,6 +37,8 @@ export interface IndexedBlock {
   readonly labels: Readonly<Record<string, string>>;
   /** Of a downsampled block: the ULID of the raw block it was made from, if it says so. */
   readonly copyOf?: string;
+  /** Of a downsampled block: finer blocks of its time that share no source with it. Absent: none was compared. */
+  readonly unrelated?: readonly string[];
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
 }

@@ -177,7 +177,12 @@ test("a backfill into a day whose raw data has expired neither hides that day no
   await tenant.upload(series, { fromMs: 0, toMs: DAY_MS });
   await bucket.delete(`${TENANT}/bucket-index.json.gz`);
   await store.indexes.reload(TENANT);
-  edit = (block) => (block.resolutionMs === 0 && expired.has(block.ulid) ? [] : [block]);
+  // As the compactor leaves it: nothing but its sources tells it from the day's own raw block.
+  const merged = { source: "compactor-uploads", compactionLevel: 9 };
+  edit = (block) => {
+    if (block.resolutionMs > 0) return [block];
+    return expired.has(block.ulid) ? [] : [{ ...block, ...merged }];
+  };
   const noon = { ...GRAPH, startMs: START_MS + 12 * HOUR_MS, endMs: START_MS + 12 * HOUR_MS };
   for (const request of [{}, { resolutionMaxMs: 0 }, { resolutionMaxMs: HOUR_MS }]) {
     for (const selector of ["backfilled_total", "bursts_total", 'signed_total{pod="down"}']) {

@@ -4,9 +4,9 @@ import { ulidTimeMs } from "../../base/ulid.ts";
 import { isUpload } from "../../blocks/block-source.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "../../blocks/bucket-index.ts";
 import { type ChosenBlock, type ChosenRange, chooseBlocks } from "../../blocks/choose-blocks.ts";
+import { byLineage } from "../../blocks/lineage.ts";
 import { shardNamed } from "../../blocks/own-labels.ts";
 import { haveCommonSeries, type SeriesShard } from "../../storage/series-shard.ts";
-import { separateBackfills } from "./backfills.ts";
 
 export interface BlocksPlan {
   readonly blocks: readonly ChosenBlock<IndexedBlock>[];
@@ -44,7 +44,11 @@ export function planBlocks(
     (block) => !leaving.has(block.ulid) || !staying.some((other) => isSuccessor(other, block)),
   );
   const { resolutionMaxMs, copiesUntilMs } = choice;
-  const sets = separateBackfills(current, range);
+  const sets = byLineage(
+    current.filter(
+      (block) => block.minTimeMs <= range.maxTimeMs && block.maxTimeMs > range.minTimeMs,
+    ),
+  );
   const rawFirst = sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs, true));
   return {
     blocks:
@@ -104,7 +108,8 @@ function isSuccessor(other: IndexedBlock, block: IndexedBlock): boolean {
     other.resolutionMs === block.resolutionMs
       ? other.compactionLevel > block.compactionLevel || isRemade(other, block)
       : other.resolutionMs > block.resolutionMs &&
-        other.compactorShardId === block.compactorShardId;
+        other.compactorShardId === block.compactorShardId &&
+        !other.unrelated?.includes(block.ulid);
   return (
     isLater &&
     other.uploadedAtMs >= block.uploadedAtMs &&

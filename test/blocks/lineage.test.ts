@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import { withLineage } from "../../src/blocks/lineage.ts";
+import { planBlocks } from "../../src/querier/blocks/plan-blocks.ts";
+
+const DAY = { minTimeMs: 0, maxTimeMs: 86_400_000 };
+const RESOLUTIONS: Record<string, number> = { R: 0, M: 300_000, H: 3_600_000 };
+
+/** A name is the resolution (raw, minutes, hour) followed by a digit for each source. */
+function block(name: string) {
+  return {
+    ...DAY,
+    ulid: name.padStart(26, "0"),
+    resolutionMs: RESOLUTIONS[name.charAt(0)] ?? 0,
+    segmentCount: 1,
+    uploadedAtMs: 0,
+    compactionLevel: 3,
+    compactorShardId: "",
+    source: "compactor",
+    isOutOfOrder: false,
+    labels: {},
+  };
+}
+const nameOf = (ulid: string) => ulid.replace(/^0+/, "");
+const sourcesOf = async (ulid: string) => nameOf(ulid).slice(1).split("");
+
+test("a query reads one resolution of each set of sources", async () => {
+  for (const [stored, resolutionMaxMs, read] of [
+    ["R1 M1 H1", 0, "R1"],
+    ["R12 M1 H1", 0, "R12"],
+    ["R1 R2 M1 H1", 0, "R1 R2"],
+    ["R1 R2 M1 H1", 3_600_000, "H1 R2"],
+    ["M1 H1 R2 M2", 0, "M1 R2"],
+    ["H1 M2 H2", 0, "H1 M2"],
+    ["H1 M2 R3", 0, "H1 M2 R3"],
+    ["H1 M2 R3", 3_600_000, "H1 M2 R3"],
+  ] as const) {
+    const blocks = await withLineage(stored.split(" ").map(block), new Set(), sourcesOf);
+    const bytes = await encodeBucketIndex({ blocks, deletionMarks: [], updatedAtMs: 0 });
+    const plan = planBlocks(await decodeBucketIndex(bytes, "index"), DAY, { resolutionMaxMs });
+    assert.equal(
+      plan.blocks
+        .map((one) => nameOf(one.block.ulid))
+        .sort()
+        .join(" "),
+      read,
+      stored,
+    );
+  }
+});
+
+test("sources are read again only to compare a new block", async () => {
+  const first = await withLineage(["H1", "R2"].map(block), new Set(), sourcesOf);
+  assert.deepEqual(await withLineage(first, new Set(), () => assert.fail("read again")), first);
+  const added = block("R3");
+  const [coarse] = await withLineage([...first, added], new Set([added.ulid]), sourcesOf);
+  assert.deepEqual(coarse?.unrelated?.map(nameOf), ["R2", "R3"]);
+});
