@@ -27,6 +27,8 @@ export interface ShipperOptions {
   readonly source: string;
   /** Blocks that were compacted more often are not uploaded. */
   readonly levelMax: number;
+  /** Tombstones added after the upload repeat deletions that the bucket already has. */
+  readonly keepsTombstonesLocal?: boolean;
 }
 
 export interface ShipperDependencies {
@@ -35,6 +37,7 @@ export interface ShipperDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: ShipperMetrics;
+  readonly beforeUpload?: (tenant: string, ulid: string) => Promise<void>;
 }
 
 /** What is counted under names of the component that ships. */
@@ -117,7 +120,7 @@ export class Shipper {
       const since = (ulid: string): number => this.#knownSinceMs.get(ulid) ?? nowMs;
       this.#knownSinceMs = new Map([...kept].map((ulid) => [ulid, since(ulid)]));
     }
-    await this.#tombstones.ship(kept, signal);
+    if (!this.#options.keepsTombstonesLocal) await this.#tombstones.ship(kept, signal);
     return { uploaded };
   }
 
@@ -136,6 +139,7 @@ export class Shipper {
     const state = { minTimeMs: meta.minTimeMs, arrivedAtMs: Number.POSITIVE_INFINITY };
     this.#uploads.set(ulid, state);
     try {
+      await this.#deps.beforeUpload?.(tenant, ulid);
       const thanos = await this.#thanosSection(meta);
       const metaJson = formatBlockMeta({ ...meta, thanos });
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };

@@ -119,9 +119,7 @@ export class Ingester implements LocalIngester {
     this.#turns = new Turns(deps.clock);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
-      const tenants = (): string[] => Array.from(this.#tenants.all(), ({ name }) => name);
-      const isLive = (name: string): boolean => this.#tenants.getLive(name) !== undefined;
-      this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants, isLive });
+      this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants: this.#tenants });
     }
     const { deletedTenants } = deps;
     deletedTenants?.onRefresh(async () => {
@@ -141,6 +139,7 @@ export class Ingester implements LocalIngester {
     const startMs = clock.monotonicMs();
     this.#state = "replaying";
     try {
+      await this.#shipping?.missedDeletions.noteDowntime();
       const bare = await this.#tenants.openAll();
       this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
       const { directory } = this.#options.wal;
@@ -150,7 +149,7 @@ export class Ingester implements LocalIngester {
       await recoverTenants(this.#tenants, { ...this.#deps, wal: this.#wal, directory, onProgress });
       for (const name of bare) if (!this.#tenants.get(name)) await this.#tenants.remove(name);
       this.#replay = undefined;
-      this.#startMaintenance(this.#wal);
+      await this.#startMaintenance(this.#wal);
     } catch (error) {
       this.#state = "failed";
       throw error;
@@ -168,7 +167,7 @@ export class Ingester implements LocalIngester {
     );
   }
 
-  #startMaintenance(wal: Wal): void {
+  async #startMaintenance(wal: Wal): Promise<void> {
     const checkpoint = new Checkpoint(
       { growthBytes: this.#options.checkpointBytes },
       wal,
@@ -185,6 +184,9 @@ export class Ingester implements LocalIngester {
       { cutter, checkpoint },
     );
     this.#maintenance = maintenance;
+    await this.#shipping?.missedDeletions.applyAfterDowntime(this.#tenants.allLive(), (name) =>
+      maintenance.flush(name),
+    );
     this.#shipping?.start();
     const { clock } = this.#deps;
     this.#timers = [

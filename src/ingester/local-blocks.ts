@@ -11,10 +11,12 @@ import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { isUlid } from "../blocks/layout.ts";
+import type { Matcher } from "../model/matchers.ts";
 import type { Block } from "../tsdb/block/block.ts";
-import { META_FILE } from "../tsdb/block/block-files.ts";
+import { META_FILE, TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { openLocalBlock } from "../tsdb/block/local-block.ts";
+import { openLocalBlock, readTombstones } from "../tsdb/block/local-block.ts";
+import { formatTombstones, joinedRanges } from "../tsdb/block/tombstones.ts";
 
 const UNFINISHED = ".tmp-for-creation";
 const DAMAGED = ".damaged";
@@ -119,7 +121,8 @@ export class LocalBlocks {
 
   async #open(ulid: string): Promise<void> {
     const opened = await openLocalBlock(this.#files, this.directory(ulid));
-    this.#held = [...this.#held, { ulid, ...opened, readers: 0, isRemoved: false }].sort(
+    const others = this.#held.filter((held) => held.ulid !== ulid);
+    this.#held = [...others, { ulid, ...opened, readers: 0, isRemoved: false }].sort(
       // One cut may write several blocks in the same millisecond, so names alone do not tell.
       (a, b) => a.block.meta.minTimeMs - b.block.meta.minTimeMs || (a.ulid < b.ulid ? -1 : 1),
     );
@@ -169,6 +172,30 @@ export class LocalBlocks {
     });
   }
 
+  /** Durable, and applied to queries, when it resolves. */
+  async addTombstones(
+    ulid: string,
+    deleted: readonly (TimeRange & { readonly matchers: readonly Matcher[] })[],
+  ): Promise<void> {
+    const held = this.#held.find((other) => other.ulid === ulid);
+    if (held === undefined) return;
+    const path = `${this.directory(ulid)}/${TOMBSTONES_FILE}`;
+    const tombstones = new Map(await readTombstones(this.#files, path));
+    for (const range of deleted.filter((one) => overlap(held.block.meta, one))) {
+      for (const ref of await held.block.refs(range.matchers)) {
+        tombstones.set(
+          ref,
+          joinedRanges([...(tombstones.get(ref) ?? []), within(held.block.meta, range)]),
+        );
+      }
+    }
+    if (tombstones.size === 0) return;
+    await this.#files.writeFileAtomic(path, formatTombstones(tombstones));
+    await this.#open(ulid);
+    held.isRemoved = true;
+    if (held.readers === 0) await held.close();
+  }
+
   async remove(ulid: string): Promise<void> {
     const held = this.#held.find((other) => other.ulid === ulid);
     if (held === undefined) return;
@@ -192,4 +219,11 @@ export class LocalBlocks {
 
 function overlap(block: BlockMeta, { minTimeMs, maxTimeMs }: TimeRange): boolean {
   return block.minTimeMs <= maxTimeMs && block.maxTimeMs > minTimeMs;
+}
+
+function within(block: BlockMeta, { minTimeMs, maxTimeMs }: TimeRange): TimeRange {
+  return {
+    minTimeMs: Math.max(minTimeMs, block.minTimeMs),
+    maxTimeMs: Math.min(maxTimeMs, block.maxTimeMs),
+  };
 }

@@ -11,14 +11,16 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ShippingMetrics } from "./metrics.ts";
+import { MissedDeletions } from "./missed-deletions.ts";
 import type { IngesterOptions } from "./options.ts";
+import type { Tenants } from "./tenants.ts";
 
 const BACK_OFF_MAX_MS = 10 * 60_000;
 /** More than `bucket_index.max_stale_period` and `sync_interval` together. */
 const FOUND_AFTER_MS = 2 * 3_600_000;
 type ShippingOptions = Pick<
   IngesterOptions,
-  "tsdbDirectory" | "shipIntervalMs" | "shipConcurrency"
+  "wal" | "tsdbDirectory" | "shipIntervalMs" | "shipConcurrency"
 >;
 
 export interface ShippingDependencies {
@@ -28,13 +30,12 @@ export interface ShippingDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: ShippingMetrics;
-  readonly tenants: () => readonly string[];
-  /** False once the tenant is closed or deleted. */
-  readonly isLive: (tenant: string) => boolean;
+  readonly tenants: Pick<Tenants, "all" | "getLive">;
   readonly deletedTenants?: Pick<DeletedTenants, "refresh">;
 }
 
 export class Shipping {
+  readonly missedDeletions: MissedDeletions;
   readonly #options: ShippingOptions;
   readonly #deps: ShippingDependencies;
   readonly #shippers = new Map<string, Shipper>();
@@ -47,6 +48,7 @@ export class Shipping {
   constructor(options: ShippingOptions, deps: ShippingDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.missedDeletions = new MissedDeletions(options, deps);
   }
 
   start(): void {
@@ -95,10 +97,11 @@ export class Shipping {
   }
 
   async #shipAll(only: string | undefined): Promise<void> {
-    const { isLive, deletedTenants } = this.#deps;
+    const { deletedTenants } = this.#deps;
+    const isLive = (name: string): boolean => this.#deps.tenants.getLive(name) !== undefined;
     // After an outage of the bucket, a deletion must be known before the backlog is uploaded.
     await deletedTenants?.refresh();
-    const tenants = this.#deps.tenants();
+    const tenants = Array.from(this.#deps.tenants.all(), ({ name }) => name);
     for (const name of this.#shippers.keys()) {
       if (!isLive(name)) this.#shippers.delete(name);
     }
@@ -132,8 +135,18 @@ export class Shipping {
     const known = this.#shippers.get(tenant);
     if (known !== undefined) return known;
     const directory = `${this.#options.tsdbDirectory}/${tenant}`;
-    const options = { tenant, directory, source: "receive", levelMax: 1 };
-    const shipper = new Shipper(options, this.#deps);
+    const options = {
+      tenant,
+      directory,
+      source: "receive",
+      levelMax: 1,
+      keepsTombstonesLocal: true,
+    };
+    const shipper = new Shipper(options, {
+      ...this.#deps,
+      beforeUpload: (name, ulid) =>
+        this.missedDeletions.applyBeforeUpload(this.#deps.tenants.getLive(name), ulid),
+    });
     this.#shippers.set(tenant, shipper);
     return shipper;
   }

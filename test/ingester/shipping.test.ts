@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
+import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -93,5 +94,78 @@ test("a select leaves out only the local blocks that the query reads from the bu
   });
   const counts = Object.entries(readSeriesSet(set)).map(([key, { length }]) => `${key} ${length}`);
   assert.deepEqual(counts.sort(), ["__name__=head 16", "__name__=listed 8", "__name__=newer 16"]);
+  await fixture.ingester.stop();
+});
+
+async function deleteAndFinish(bucket: MemoryBucket, nowMs: number) {
+  const deletion = {
+    id: "01ARZ3NDEKTSV4RRFFQ69G5FAV",
+    selectors: ['{__name__=~"gone.*"}'],
+    minTimeMs: Number.MIN_SAFE_INTEGER,
+    maxTimeMs: START + 3 * HOUR - 1,
+    requestedAtMs: nowMs - HOUR,
+  };
+  await changeDeletions(bucket, "a", () => [deletion]);
+  await finishDeletions(bucket, "a", [deletion], nowMs);
+}
+
+async function sampleCounts(fixture: IngesterFixture) {
+  const series = Object.entries(await fixture.read("a"));
+  return Object.fromEntries(series.map(([key, { length }]) => [key.split("=")[1], length]));
+}
+
+async function uploadedTombstones(bucket: MemoryBucket) {
+  return (await Array.fromAsync(bucket.list("a/"))).filter(({ key }) => key.endsWith("/tombstones"))
+    .length;
+}
+
+test("an ingester that was down throughout a deletion applies it, but not to later samples", async () => {
+  const bucket = new MemoryBucket();
+  const clock = new TestClock(START + 4 * HOUR);
+  const options = { clock, bucket, limits: { outOfOrderTimeWindowMs: 999 * HOUR } };
+  let fixture = await IngesterFixture.start(options);
+  const { files } = fixture;
+  const stat = files.stat.bind(files);
+  const restartAfterDays = async (seed: number, meanwhile = async () => {}) => {
+    await fixture.ingester.stop();
+    const modifiedMs = clock.nowMs();
+    files.stat = async (path) => ({ ...(await stat(path)), modifiedMs });
+    await clock.advance(72 * HOUR);
+    await meanwhile();
+    await clock.advance(HOUR);
+    fixture = new IngesterFixture({ ...options, files, seed });
+    await fixture.during(fixture.ingester.start());
+  };
+  await fixture.push("a", [...hours("gone_in_block"), ...hours("kept")]);
+  await fixture.flush();
+  await fixture.push("a", hours("gone_in_head"));
+
+  await restartAfterDays(2, () => deleteAndFinish(bucket, clock.nowMs()));
+  const left = { gone_in_block: 4, gone_in_head: 4, kept: 16 };
+  assert.deepEqual(await sampleCounts(fixture), left);
+  await fixture.flush();
+  assert.equal(await uploadedTombstones(bucket), 2);
+
+  await fixture.push("a", hours("gone_and_replaced"));
+  await restartAfterDays(3);
+  assert.deepEqual(await sampleCounts(fixture), { ...left, gone_and_replaced: 16 });
+  await fixture.ingester.stop();
+});
+
+test("blocks that could not be uploaded until a deletion had finished get tombstones", async () => {
+  const bucket = new MemoryBucket();
+  bucket.before = ({ key }) => {
+    if (key.includes("/chunks/")) throw new OpError("object-storage-refused", "access denied");
+  };
+  const clock = new TestClock(START + 4 * HOUR);
+  const fixture = await IngesterFixture.start({ clock, bucket });
+  await fixture.push("a", [...hours("gone"), ...hours("kept")]);
+  await assert.rejects(fixture.flush(), /access denied/);
+  await clock.advance(2 * HOUR);
+  await deleteAndFinish(bucket, clock.nowMs());
+  bucket.before = () => undefined;
+  await fixture.flush();
+  assert.equal(await uploadedTombstones(bucket), 2);
+  assert.deepEqual(await sampleCounts(fixture), { gone: 4, kept: 16 });
   await fixture.ingester.stop();
 });

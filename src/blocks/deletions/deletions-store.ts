@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import {
@@ -10,6 +11,7 @@ import {
 } from "./series-deletions.ts";
 
 const FILE_MAX_BYTES = 16 * 1024 * 1024;
+const FINISHED_MAX_BYTES = 4 * 1024 * 1024;
 const ATTEMPTS_MAX = 20;
 
 /** None if the tenant has no such object. Throws a CorruptionError if it is damaged, and what the bucket throws. */
@@ -18,7 +20,10 @@ export async function readDeletionList(
   tenant: string,
   signal?: AbortSignal,
 ): Promise<DeletionList> {
-  const key = seriesDeletionsFile(tenant);
+  return await readList(bucket, seriesDeletionsFile(tenant), signal);
+}
+
+async function readList(bucket: Bucket, key: string, signal?: AbortSignal): Promise<DeletionList> {
   const bytes = await bucket.get(key, FILE_MAX_BYTES, signal);
   return bytes === undefined
     ? { deletions: [], lastRequestedAtMs: 0 }
@@ -40,11 +45,61 @@ export async function changeDeletions(
   tenant: string,
   change: (deletions: readonly SeriesDeletion[]) => readonly SeriesDeletion[],
 ): Promise<readonly SeriesDeletion[]> {
-  const key = seriesDeletionsFile(tenant);
+  return await changeList(bucket, seriesDeletionsFile(tenant), change);
+}
+
+export interface PastDeletion extends SeriesDeletion {
+  /** Applies to samples written before this time. Infinity while it is pending. */
+  readonly inForceUntilMs: number;
+}
+
+/** Pending and finished deletions. */
+export async function readDeletionHistory(bucket: Bucket, tenant: string): Promise<PastDeletion[]> {
+  // In this order, so that one that finishes in between is seen.
+  const pending = await readList(bucket, seriesDeletionsFile(tenant));
+  if (pending.lastRequestedAtMs === 0) return [];
+  const finished = await readList(bucket, finishedFile(tenant));
+  return [
+    ...pending.deletions.map((one) => ({ ...one, inForceUntilMs: Infinity })),
+    ...finished.deletions.map((one) => ({ ...one, inForceUntilMs: one.requestedAtMs })),
+  ];
+}
+
+/** Moves deletions to the finished list, in which the time of the request is replaced by `nowMs`. */
+export async function finishDeletions(
+  bucket: Bucket,
+  tenant: string,
+  finished: readonly SeriesDeletion[],
+  nowMs: number,
+): Promise<void> {
+  const ids = new Set(finished.map(({ id }) => id));
+  const others = (all: readonly SeriesDeletion[]): SeriesDeletion[] =>
+    all.filter(({ id }) => !ids.has(id));
+  await changeList(bucket, finishedFile(tenant), (all) => {
+    let bytes = 0;
+    return [...finished.map((one) => ({ ...one, requestedAtMs: nowMs })), ...others(all)].filter(
+      (one) => {
+        bytes += Buffer.byteLength(JSON.stringify(one));
+        return bytes <= FINISHED_MAX_BYTES;
+      },
+    );
+  });
+  await changeDeletions(bucket, tenant, others);
+}
+
+function finishedFile(tenant: string): string {
+  return `${tenant}/series-deletions-finished.json`;
+}
+
+async function changeList(
+  bucket: Bucket,
+  key: string,
+  change: (deletions: readonly SeriesDeletion[]) => readonly SeriesDeletion[],
+): Promise<readonly SeriesDeletion[]> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     // Asked before the content: if that is newer, the write is refused and all is read again.
     const etag = (await bucket.attributes(key))?.etag;
-    const { deletions: before, lastRequestedAtMs } = await readDeletionList(bucket, tenant);
+    const { deletions: before, lastRequestedAtMs } = await readList(bucket, key);
     const after = change(before);
     if (after === before) return before;
     const bytes = encodeDeletions({

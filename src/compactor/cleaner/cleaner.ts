@@ -14,7 +14,7 @@ import { listBlockFiles } from "../../blocks/block-listing.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import { writeBucketIndex } from "../../blocks/bucket-index-json.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
-import { changeDeletions, readDeletions } from "../../blocks/deletions/deletions-store.ts";
+import { finishDeletions, readDeletions } from "../../blocks/deletions/deletions-store.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import { blockFolders, META_FILE } from "../../blocks/layout.ts";
 import { markForDeletion } from "../../blocks/marks.ts";
@@ -183,8 +183,7 @@ export class Cleaner {
     const settlingMs = this.#options.deletionSettlingMs;
     const finished = finishedDeletions(deletions, metas, { nowMs: clock.nowMs(), settlingMs });
     if (finished.length === 0) return;
-    const ids = new Set(finished.map(({ id }) => id));
-    await changeDeletions(bucket, tenant, (all) => all.filter(({ id }) => !ids.has(id)));
+    await finishDeletions(bucket, tenant, finished, clock.nowMs());
     for (const { id, selectors } of finished) {
       logger.info({ user: tenant, deletion: id, selectors }, "series are deleted for good");
     }

@@ -43,7 +43,7 @@ export async function openLocalBlock(
   }
 }
 
-async function readTombstones(
+export async function readTombstones(
   fileSystem: FileSystem,
   path: string,
 ): Promise<Tombstones | undefined> {
