@@ -1,0 +1,35 @@
+/**
+ * `npm test` runs the test files in a few groups, one process each: a process per file spends much of its time loading and
+ * compiling the program. Each file becomes a parent test, which scopes its hooks.
+ */
+import { globSync } from "node:fs";
+import { join, sep } from "node:path";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+
+const ROOT = join(import.meta.dirname, "..");
+
+/** Folders of `test/`. All others are in "rest". */
+const GROUPS = {
+  blocks: ["blocks", "compactor", "objstore", "store-gateway"],
+  // Needs Chromium, so `npm run test:e2e` runs these files.
+  browser: ["ui-browser"],
+  frontend: ["query-frontend", "cache"],
+  ingest: ["distributor", "ingester", "kernel", "tsdb", "wire"],
+  query: ["promql", "querier", "storage"],
+  ring: ["gossip", "ring", "rpc", "sim"],
+};
+
+export function runGroup(group: keyof typeof GROUPS | "rest"): void {
+  for (const file of globSync("**/*.test.ts", { cwd: ROOT }).sort()) {
+    const [folder = ""] = file.split(sep);
+    const owner = Object.entries(GROUPS).find(([, folders]) => folders.includes(folder));
+    if ((owner?.[0] ?? "rest") !== group) continue;
+    test(file, async (t) => {
+      // Otherwise the first test starts before the rest of its file is evaluated.
+      t.beforeEach(() => setImmediate());
+      await import(pathToFileURL(join(ROOT, file)).href);
+    });
+  }
+}
