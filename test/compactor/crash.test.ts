@@ -109,6 +109,7 @@ for (const [what, one] of Object.entries(CASES)) {
         (key) => !kept.has(key.replace("/downsampled/", "/").split("/")[1] ?? ""),
       );
       const own = [`${TENANT}/bucket-index.json.gz`];
+      if (one.isCut) own.push(`${TENANT}/series-deletions-finished.json`);
       if (one.isCut) own.push(`${TENANT}/series-deletions.json`);
       assert.deepEqual(strangers, own, `after ${calls} calls`);
     }
