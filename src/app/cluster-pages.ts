@@ -3,6 +3,9 @@ import { createHmac } from "node:crypto";
 import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { addressText } from "../base/network.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { metaTexts } from "../cluster/members.ts";
+import type { Rings } from "../cluster/rings.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
 import type { Gossip } from "../gossip/gossip.ts";
@@ -13,10 +16,7 @@ import type { ClusterSources } from "../ui/cluster/cluster-pages.ts";
 import type { HaTrackerPageSource } from "../ui/cluster/ha-tracker-page.ts";
 import type { MemberlistPageSource, MemberView } from "../ui/cluster/memberlist-source.ts";
 import type { UserStatsPageSource } from "../ui/cluster/user-stats-page.ts";
-import type { Cluster } from "./cluster.ts";
-import { metaTexts } from "./members.ts";
 import type { Context } from "./module.ts";
-import type { Rings } from "./rings.ts";
 import type { Rpc } from "./rpc.ts";
 
 export interface ClusterParts {

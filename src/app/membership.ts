@@ -1,6 +1,6 @@
+import { instanceAddress, type RingName } from "../cluster/rings.ts";
 import type { RingMember } from "../ring/ring-member.ts";
 import type { Context } from "./module.ts";
-import { instanceAddress, type RingName } from "./rings.ts";
 import type { Rpc } from "./rpc.ts";
 
 /** As a module: in the ring from its start to its stop, and forgotten there afterwards. */

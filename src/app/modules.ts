@@ -5,6 +5,8 @@
  * on the way out it is first: no new work, then the work under way, then the parts below.
  */
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { instanceAddress, Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
 import { flagTexts, limitsTree, printConfig } from "../config/print.ts";
@@ -29,7 +31,6 @@ import { walMetrics } from "../tsdb/wal/metrics.ts";
 import { registerPages } from "../ui/pages.ts";
 import { blocksSources } from "./blocks-pages.ts";
 import { BUILD } from "./build.ts";
-import { Cluster } from "./cluster.ts";
 import { clusterSources, formKey } from "./cluster-pages.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -43,7 +44,6 @@ import type { Parts } from "./parts.ts";
 import { queryModules } from "./query-modules.ts";
 import { replayText } from "./replay-text.ts";
 import { healthyMembers, localSeriesMax } from "./ring-shares.ts";
-import { instanceAddress, Rings } from "./rings.ts";
 import { Rpc } from "./rpc.ts";
 import { sidecarModule } from "./sidecar-module.ts";
 import { blockModules, bucketModules } from "./storage-modules.ts";

@@ -2,6 +2,8 @@
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../blocks/deletions/known-deletions.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { Rings } from "../cluster/rings.ts";
 import type { CompactorComponent } from "../compactor/component.ts";
 import type { Overrides } from "../config/overrides.ts";
 import type { Distributor } from "../distributor/distributor.ts";
@@ -18,9 +20,7 @@ import type { IngesterReads } from "../rpc/ingester.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
 import type { Caches } from "./caches.ts";
-import type { Cluster } from "./cluster.ts";
 import type { ObjectStorage } from "./object-storage.ts";
-import type { Rings } from "./rings.ts";
 import type { Rpc } from "./rpc.ts";
 import type { TrafficGate } from "./traffic-gate.ts";
 

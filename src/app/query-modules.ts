@@ -4,6 +4,7 @@ import type { Registry } from "prom-client";
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { registerDeletionRoutes } from "../blocks/deletions/routes.ts";
 import { WithoutDeleted } from "../blocks/deletions/without-deleted.ts";
+import { instanceId } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { tenantsHook } from "../http/tenancy.ts";
 import { allSamples, gatewaysOfRing, onlyGateway } from "../querier/all-samples.ts";
@@ -28,7 +29,6 @@ import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
-import { instanceId } from "./rings.ts";
 
 const module = moduleOf<Parts>();
 

@@ -6,6 +6,8 @@
 import { pushAll } from "../base/arrays.ts";
 import { must } from "../base/assert.ts";
 import type { NetworkAddress } from "../base/network.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { instanceId, type Rings } from "../cluster/rings.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
 import type { GatewayClients } from "../querier/all-samples.ts";
 import type { ServedQueries } from "../query-frontend/remote/served-queries.ts";
@@ -26,9 +28,7 @@ import { StoreGatewayPool } from "../rpc/http/store-gateway-pool.ts";
 import { storeGatewayRoutes } from "../rpc/http/store-gateway-routes.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";
 import type { StoreGatewayClient } from "../rpc/store-gateway.ts";
-import type { Cluster } from "./cluster.ts";
 import type { Context } from "./module.ts";
-import { instanceId, type Rings } from "./rings.ts";
 
 export interface RpcDependencies {
   readonly cluster: Cluster;

@@ -2,6 +2,7 @@
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
+import { instanceId } from "../cluster/rings.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
@@ -13,7 +14,6 @@ import { type Module, moduleOf } from "./module.ts";
 import { ObjectStorage } from "./object-storage.ts";
 import { bucketIndexesOptions, storeGatewayOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
-import { instanceId } from "./rings.ts";
 
 const module = moduleOf<Parts>();
 

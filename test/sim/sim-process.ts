@@ -1,14 +1,14 @@
 /**
- * One process of the simulated cluster, made of the parts that the program is made of (src/app/cluster.ts, rings.ts): only
+ * One process of the simulated cluster, made of the parts that the program is made of (src/cluster/cluster.ts, rings.ts): only
  * the HTTP servers are missing, and RPC is a call over the simulated network.
  */
 import { Registry } from "prom-client";
-import { Cluster } from "../../src/app/cluster.ts";
 import type { Context, Overview } from "../../src/app/module.ts";
 import { ingesterLifeOptions, ingesterOptions } from "../../src/app/options.ts";
-import { instanceId, Rings } from "../../src/app/rings.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
+import { Cluster } from "../../src/cluster/cluster.ts";
+import { instanceId, Rings } from "../../src/cluster/rings.ts";
 import type { Config } from "../../src/config/config.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { REPLICA_VALUE } from "../../src/distributor/ha-tracker/replica-value.ts";

@@ -30,6 +30,7 @@ export const LAYERS: Readonly<Record<string, number>> = {
   "query-frontend": 5.5,
   ui: 6,
   config: 6,
+  cluster: 6.5,
   app: 7,
   cli: 8,
 };

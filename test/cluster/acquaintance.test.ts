@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { judge, type Round, type Verdict } from "../../src/app/acquaintance.ts";
+import { judge, type Round, type Verdict } from "../../src/cluster/acquaintance.ts";
 
 const ROUND: Round = {
   passedMs: 0,

@@ -1,4 +1,5 @@
 /** The rings that a process follows, and those of which it is a member. */
+import manifest from "../../package.json" with { type: "json" };
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
@@ -7,9 +8,8 @@ import { PLACES_FACT } from "../query-frontend/remote/querier-pool.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
 import { RingMember, type RingMemberOptions } from "../ring/ring-member.ts";
 import { RingWatch } from "../ring/ring-watch.ts";
-import { BUILD } from "./build.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Context } from "./module.ts";
+import type { Context } from "./context.ts";
 
 /** Mimir's keys in the key-value store. */
 export const RING_KEYS = {
@@ -174,7 +174,7 @@ export class Rings {
         zone: zoneOf(name, config),
         versions: {
           ...(name === "querier" ? { [PLACES_FACT]: String(config.querier.maxConcurrent) } : {}),
-          muninn: BUILD.version,
+          muninn: manifest.version,
           replication_factor: String(this[name].view.options.replicationFactor),
           // Queriers plan by it.
           [RETENTION_FACT]: String(Math.floor(config.tsdb.retentionPeriodMs / 1000)),

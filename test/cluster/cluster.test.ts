@@ -1,16 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
-import { Cluster, clusterLabel } from "../../src/app/cluster.ts";
 import type { Context } from "../../src/app/module.ts";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/random.ts";
+import { Cluster, clusterLabel } from "../../src/cluster/cluster.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { UndiciClient } from "../../src/sys/http-client.ts";
+import { during, until } from "../app/app-fixture.ts";
 import { workshopOn } from "../compactor/fixture.ts";
 import { grow } from "../ring/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
@@ -19,7 +20,6 @@ import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
 import { TestClock } from "../testkit/test-clock.ts";
-import { during, until } from "./app-fixture.ts";
 
 const KEY = "collectors/ring";
 const ONE = must(grow({ count: 1 })[0], "one was asked for");

@@ -23,8 +23,8 @@ import { type Instance, isMember } from "../ring/instance.ts";
 import { RingMemory } from "../ring/ring-memory.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Acquaintance, type Acquainted } from "./acquaintance.ts";
+import type { Context } from "./context.ts";
 import { addressesOf, others } from "./members.ts";
-import type { Context } from "./module.ts";
 import { instanceId, RING_KEYS, tokensFile } from "./rings.ts";
 
 /** How long a change that others must know of is given to reach them. */
