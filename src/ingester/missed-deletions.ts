@@ -30,12 +30,16 @@ export class MissedDeletions {
   readonly #walDirectory: string;
   /** Exists from `noteDowntime` to the end of `applyAfterDowntime`, in case of a crash between them. */
   readonly #marker: string;
+  /** Blocks that are still to be checked, with the time their samples were written by. Kept in `#pendingFile`. */
+  readonly #pending = new Map<string, number>();
+  readonly #pendingFile: string;
   readonly #deps: Dependencies;
   #lastWriteMs: number | undefined;
 
   constructor({ wal }: Pick<IngesterOptions, "wal">, deps: Dependencies) {
     this.#walDirectory = wal.directory;
     this.#marker = `${wal.directory}.last-write`;
+    this.#pendingFile = `${wal.directory}.unchecked-blocks`;
     this.#deps = deps;
   }
 
@@ -68,43 +72,93 @@ export class MissedDeletions {
     tenants: readonly Tenant[],
     cutHead: (tenant: string) => Promise<void>,
   ): Promise<void> {
+    await this.#loadPending(tenants);
     const lastWriteMs = this.#lastWriteMs;
     if (lastWriteMs === undefined) return;
     const { bucket, files, logger } = this.#deps;
-    let outage: Error | undefined;
+    const report = (err: unknown, user?: string): void =>
+      logger.error(
+        { err, user, since: new Date(lastWriteMs).toISOString() },
+        "cannot apply the series deletions that ended while this ingester was down: repeat any such delete_series request",
+      );
+    let isBucketDown = false;
+    const readHistory = async (user: string): Promise<readonly PastDeletion[] | undefined> => {
+      try {
+        return isBucketDown ? undefined : await readDeletionHistory(bucket, user);
+      } catch (err) {
+        isBucketDown ||= err instanceof OpError && err.code === "object-storage-unavailable";
+        logger.warn({ err, user }, "cannot read the series deletions, retrying before each upload");
+        return undefined;
+      }
+    };
     await mapConcurrently(tenants, REQUESTS_MAX, async (tenant) => {
       try {
-        if (outage !== undefined) throw outage;
-        const history = await readDeletionHistory(bucket, tenant.name);
-        if (!history.some(({ inForceUntilMs }) => inForceUntilMs > lastWriteMs)) return;
+        const history = await readHistory(tenant.name);
+        if (history?.every(({ inForceUntilMs }) => inForceUntilMs <= lastWriteMs)) return;
         await cutHead(tenant.name);
-        for (const { ulid } of tenant.blocks.metas) await apply(tenant, ulid, history, lastWriteMs);
+        for (const { ulid } of tenant.blocks.metas) {
+          if (history !== undefined) await apply(tenant, ulid, history, lastWriteMs);
+          else if (!this.#pending.has(ulid)) this.#pending.set(ulid, lastWriteMs);
+        }
       } catch (err) {
-        if (err instanceof OpError && err.code === "object-storage-unavailable") outage = err;
-        logger.error(
-          { err, user: tenant.name, since: new Date(lastWriteMs).toISOString() },
-          "cannot apply the series deletions that ended while this ingester was down: repeat any such delete_series request",
-        );
+        report(err, tenant.name);
       }
     });
+    if (this.#pending.size > 0) await this.#savePending().catch(report);
     if (!(await files.stat(this.#marker).catch(() => false))) return;
     await files.remove(this.#marker);
     await files.syncDirectory(dirname(this.#marker));
   }
 
+  /** Checks the blocks that `applyAfterDowntime` could not, because the bucket was unreachable. */
+  async applyPending(tenant: Tenant | undefined): Promise<void> {
+    if (tenant === undefined || this.#pending.size === 0) return;
+    const ulids = tenant.blocks.metas.map(({ ulid }) => ulid).filter((id) => this.#pending.has(id));
+    if (ulids.length === 0 || !(await this.#applyTo(tenant, ulids))) return;
+    for (const ulid of ulids) this.#pending.delete(ulid);
+    // A stale entry is harmless: applying a deletion twice changes nothing.
+    if (this.#pending.size === 0) await this.#deps.files.remove(this.#pendingFile);
+  }
+
   async applyBeforeUpload(tenant: Tenant | undefined, ulid: string): Promise<void> {
-    const { bucket, clock, logger } = this.#deps;
-    if (tenant === undefined || clock.nowMs() - ulidTimeMs(ulid) < DELAY_MIN_MS) return;
+    if (tenant === undefined || this.#deps.clock.nowMs() - ulidTimeMs(ulid) < DELAY_MIN_MS) return;
+    await this.#applyTo(tenant, [ulid]);
+  }
+
+  async #applyTo(tenant: Tenant, ulids: readonly string[]): Promise<boolean> {
+    const { bucket, logger } = this.#deps;
     try {
-      await apply(tenant, ulid, await readDeletionHistory(bucket, tenant.name), Infinity);
+      const history = await readDeletionHistory(bucket, tenant.name);
+      for (const ulid of ulids) {
+        await apply(tenant, ulid, history, this.#pending.get(ulid) ?? Infinity);
+      }
+      return true;
     } catch (err) {
       // A corrupt list must not keep all other samples out of the bucket.
       if (!(err instanceof CorruptionError)) throw err;
       logger.error(
-        { err, user: tenant.name, block: ulid },
+        { err, user: tenant.name, block: ulids.join() },
         "cannot apply series deletions to a block",
       );
+      return false;
     }
+  }
+
+  async #loadPending(tenants: readonly Tenant[]): Promise<void> {
+    const { files } = this.#deps;
+    const bytes = await files.readFile(this.#pendingFile).catch(() => undefined);
+    if (bytes === undefined) return;
+    const local = new Set(tenants.flatMap(({ blocks }) => blocks.metas.map(({ ulid }) => ulid)));
+    for (const line of new TextDecoder().decode(bytes).split("\n")) {
+      const [ulid = "", timeMs] = line.split(" ");
+      if (local.has(ulid) && Number(timeMs) > 0) this.#pending.set(ulid, Number(timeMs));
+    }
+    if (this.#pending.size === 0) await files.remove(this.#pendingFile);
+  }
+
+  async #savePending(): Promise<void> {
+    const text = Array.from(this.#pending, ([ulid, timeMs]) => `${ulid} ${timeMs}\n`).join("");
+    await this.#deps.files.writeFileAtomic(this.#pendingFile, new TextEncoder().encode(text));
   }
 }
 

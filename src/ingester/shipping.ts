@@ -111,6 +111,7 @@ export class Shipping {
     const work = async (): Promise<void> => {
       for (let name = queue.pop(); name !== undefined && !isDown; name = queue.pop()) {
         try {
+          await this.missedDeletions.applyPending(this.#deps.tenants.getLive(name));
           if (isLive(name)) await this.#shipperOf(name).ship(this.#stopped.signal);
         } catch (error) {
           if (isLive(name)) failures.push(error);

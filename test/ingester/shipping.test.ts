@@ -152,6 +152,46 @@ test("an ingester that was down throughout a deletion applies it, but not to lat
   await fixture.ingester.stop();
 });
 
+test("a missed deletion is applied when the bucket is back, even after another restart", async () => {
+  const bucket = new MemoryBucket();
+  const clock = new TestClock(START + 4 * HOUR);
+  const options = { clock, bucket, limits: { outOfOrderTimeWindowMs: 999 * HOUR } };
+  let fixture = await IngesterFixture.start(options);
+  const { files } = fixture;
+  const stat = files.stat.bind(files);
+  await fixture.push("a", [...hours("gone_in_block"), ...hours("kept")]);
+  await fixture.flush();
+  await fixture.push("a", hours("gone_in_head"));
+  await fixture.ingester.stop();
+  let modifiedMs = clock.nowMs();
+  files.stat = async (path) => ({ ...(await stat(path)), modifiedMs });
+  await clock.advance(72 * HOUR);
+  await deleteAndFinish(bucket, clock.nowMs());
+  await clock.advance(HOUR);
+
+  bucket.before = () => {
+    throw new OpError("object-storage-unavailable", "no connection");
+  };
+  fixture = new IngesterFixture({ ...options, files, seed: 2 });
+  await fixture.during(fixture.ingester.start());
+  await fixture.push("a", hours("gone_and_replaced"));
+  await fixture.ingester.stop();
+  modifiedMs = clock.nowMs();
+  fixture = new IngesterFixture({ ...options, files, seed: 3 });
+  await fixture.during(fixture.ingester.start());
+
+  bucket.before = () => undefined;
+  await fixture.flush();
+  assert.deepEqual(await sampleCounts(fixture), {
+    gone_in_block: 4,
+    gone_in_head: 4,
+    gone_and_replaced: 16,
+    kept: 16,
+  });
+  assert.equal(await uploadedTombstones(bucket), 2);
+  await fixture.ingester.stop();
+});
+
 test("blocks that could not be uploaded until a deletion had finished get tombstones", async () => {
   const bucket = new MemoryBucket();
   bucket.before = ({ key }) => {
