@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { runTask, type Task } from "../../src/compactor/jobs/task.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
+import { peakResidentBytes } from "../process-usage.ts";
 
 export interface MergeUsage {
   readonly seconds: number;
@@ -22,6 +23,7 @@ const usage: MergeUsage = {
   seconds: (performance.now() - beganMs) / 1000,
   cpuSeconds: (user + system) / 1e6,
   idleBytes,
-  peakBytes: process.resourceUsage().maxRSS * 1024,
+  // Not `maxRSS`, which starts at the size of the parent process.
+  peakBytes: peakResidentBytes(process.pid),
 };
 console.log(JSON.stringify(usage));
