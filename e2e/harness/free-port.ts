@@ -7,19 +7,33 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 
 const FIRST = 12_000;
-const COUNT = 20_000;
+const BLOCK_COUNT = 200;
+const BLOCK_SIZE = 100;
+/** The S3 server also takes the two ports after its own. */
+const STRIDE = 3;
 const HOST = "127.0.0.1";
-const taken = new Set<number>();
+const unused: number[] = [];
 
-/** A port that nothing uses now for TCP or UDP, and that was not given out before by this process. */
+/** A port that nothing uses now for TCP or UDP, and that no running test process was given before. */
 export async function freePort(): Promise<number> {
-  for (let attempt = 0; attempt < 100; attempt++) {
-    const port = FIRST + Math.floor(Math.random() * COUNT);
-    if (taken.has(port)) continue;
-    taken.add(port);
-    if ((await isFreeTcp(port)) && (await isFreeUdp(port))) return port;
+  for (let attempt = 0; attempt < 1000; attempt++) {
+    const port = unused.shift();
+    if (port === undefined) await claimBlock();
+    else if ((await isFreeTcp(port)) && (await isFreeUdp(port))) return port;
   }
   throw new Error("no free port");
+}
+
+/** Test files run in parallel. Listening on the first port of a block reserves the block until this process ends. */
+async function claimBlock(): Promise<void> {
+  const first = FIRST + Math.floor(Math.random() * BLOCK_COUNT) * BLOCK_SIZE;
+  const claim = createServer((socket) => socket.destroy()).unref();
+  try {
+    await once(claim.listen(first, HOST), "listening");
+  } catch {
+    return;
+  }
+  for (let port = first + 1; port + STRIDE <= first + BLOCK_SIZE; port += STRIDE) unused.push(port);
 }
 
 async function isFreeTcp(port: number): Promise<boolean> {
