@@ -5,6 +5,7 @@ import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
 import { RETENTION_FACT } from "../querier/complete-since.ts";
 import { PLACES_FACT } from "../query-frontend/remote/querier-pool.ts";
+import { OWN_CAPABILITIES } from "../ring/capabilities.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
 import { RingMember, type RingMemberOptions } from "../ring/ring-member.ts";
 import { RingWatch } from "../ring/ring-watch.ts";
@@ -175,6 +176,7 @@ export class Rings {
         versions: {
           ...(name === "querier" ? { [PLACES_FACT]: String(config.querier.maxConcurrent) } : {}),
           muninn: manifest.version,
+          ...OWN_CAPABILITIES,
           replication_factor: String(this[name].view.options.replicationFactor),
           // Queriers plan by it.
           [RETENTION_FACT]: String(Math.floor(config.tsdb.retentionPeriodMs / 1000)),

@@ -124,7 +124,7 @@ function isSameHead(left: Instance, right: Instance): boolean {
   );
 }
 
-function isSameVersions(left: Instance["versions"], right: Instance["versions"]): boolean {
+export function isSameVersions(left: Instance["versions"], right: Instance["versions"]): boolean {
   if (left === right) return true;
   const names = Object.keys(left);
   return (

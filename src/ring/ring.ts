@@ -4,7 +4,7 @@
  * found in it. When only states or health changed, the sorted tokens are kept.
  */
 import { LRUCache } from "lru-cache";
-import { EMPTY_RING, type RingDescriptor } from "./descriptor.ts";
+import { EMPTY_RING, isSameVersions, type RingDescriptor } from "./descriptor.ts";
 import { HeartbeatWatch } from "./heartbeat-watch.ts";
 import { compareText, type Instance, isMember, lossAtMs } from "./instance.ts";
 import { type Loss, type Member, RingView, type RingViewOptions } from "./ring-view.ts";
@@ -132,6 +132,7 @@ export function isSameButHeartbeat(left: Instance, right: Instance): boolean {
       left.tokens === right.tokens &&
       left.zone === right.zone &&
       left.address === right.address &&
+      isSameVersions(left.versions, right.versions) &&
       left.serving === right.serving &&
       left.hasData === right.hasData &&
       left.lostDataAtMs === right.lostDataAtMs &&

@@ -1,0 +1,47 @@
+/**
+ * What a member can do that release 06bb0de could not. Each member lists its capabilities in its ring entry, so that a new
+ * route, frame or stored format is used only with members that understand it (docs/upgrading.md).
+ */
+import type { Instance } from "./instance.ts";
+import type { RingView } from "./ring-view.ts";
+
+/**
+ * Those of this build. Add a name with the change that needs it, and never reuse one. Every heartbeat carries the list, so keep
+ * names short.
+ */
+export const CAPABILITIES = [
+  // Reads and maintains downsampled blocks in `downsampled/`, with spans, and checks the error of `auto` resolution.
+  "downsampled-v2",
+] as const;
+
+export type Capability = (typeof CAPABILITIES)[number];
+
+/** Key in `Instance.versions`. Ring pages, those of 06bb0de too, hide keys that have an underscore. */
+export const CAPABILITIES_FACT = "capability_list";
+
+/** The entry that this build adds to `Instance.versions`. */
+export const OWN_CAPABILITIES: Readonly<Record<string, string>> = {
+  [CAPABILITIES_FACT]: CAPABILITIES.join(","),
+};
+
+export function hasCapability(peer: Pick<Instance, "versions">, capability: Capability): boolean {
+  return peer.versions[CAPABILITIES_FACT]?.split(",").includes(capability) ?? false;
+}
+
+/** A RingWatch. */
+export interface NamedRing {
+  readonly name: string;
+  readonly view: Pick<RingView, "members">;
+}
+
+/**
+ * Members of these rings that lack the capability, as "querier q-1"; empty if all have it. Stopped and unhealthy members count
+ * until they are forgotten, because they may come back unchanged.
+ */
+export function membersLacking(rings: readonly NamedRing[], capability: Capability): string[] {
+  return rings.flatMap(({ name, view }) =>
+    view.members
+      .filter(({ instance }) => !hasCapability(instance, capability))
+      .map(({ instance }) => `${name} ${instance.id}`),
+  );
+}
