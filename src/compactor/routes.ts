@@ -20,11 +20,11 @@ export function registerCompactorRoutes(
   app: FastifyInstance,
   { bucket, clock, logger, deletedTenants }: CompactorRoutesDependencies,
 ): void {
-  const onRequest = app.requireTenant;
+  const options = { config: { access: "admin" }, onRequest: app.requireTenant } as const;
 
   app.post(
     "/compactor/delete_tenant",
-    { onRequest, bodyLimit: BODY_BYTES_MAX },
+    { ...options, bodyLimit: BODY_BYTES_MAX },
     async ({ tenant }, reply) => {
       // Asked again, it is still the first wish.
       const earlier = await readTenantDeletion(bucket, tenant);
@@ -38,7 +38,7 @@ export function registerCompactorRoutes(
     },
   );
 
-  app.get("/compactor/delete_tenant_status", { onRequest }, async ({ tenant }) => ({
+  app.get("/compactor/delete_tenant_status", options, async ({ tenant }) => ({
     tenant_id: tenant,
     blocks_deleted: (await blocksLeft(bucket, tenant)).length === 0,
   }));

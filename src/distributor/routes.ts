@@ -47,7 +47,7 @@ export function registerDistributorRoutes(
       method: "POST",
       url,
       bodyLimit: maxRecvMsgSizeBytes,
-      config: { bodyLimitFlag: "-distributor.max-recv-msg-size" },
+      config: { access: "write", bodyLimitFlag: "-distributor.max-recv-msg-size" },
       onRequest: [app.requireTenant, admit],
       handler: async (request, reply) => {
         const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);

@@ -58,7 +58,7 @@ export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "cross-site-request": rule(
     403,
     "bad_data",
-    "A browser sent a form of a status page from another site, or one that is out of date. Use the page of this server; a proxy in between must pass the Host header on.",
+    "A browser sent a state-changing request from another site, or a form that is out of date. Use the page of this server or a program such as curl. A proxy in between must pass the Host header on, or set X-Forwarded-Host.",
   ),
   "ring-instance-unknown": rule(
     404,

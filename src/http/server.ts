@@ -19,7 +19,10 @@ import fastify, {
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import { wantsJson } from "./accept.ts";
+import { changesState } from "./access.ts";
 import { BODY_WANTED, lingerAfter, readBody } from "./body.ts";
+import { crossSiteRefusal } from "./cross-site.ts";
 import { answerFor, type ErrorAnswer } from "./errors.ts";
 import { listenError } from "./listen-error.ts";
 import { HttpMetrics, type RouteMetrics } from "./metrics.ts";
@@ -181,7 +184,7 @@ export class HttpServer {
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
       this.#onRequest(request, reply);
-      done();
+      done(changesState(request) ? crossSiteRefusal(request.headers) : undefined);
     });
     app.setErrorHandler((error, request, reply) => this.#answerError(error, request, reply));
     app.setNotFoundHandler((request, reply) => this.#knownPaths.refuse(request, reply));
@@ -273,6 +276,10 @@ export class HttpServer {
       void reply.type("application/json; charset=utf-8");
       const { errorType, message } = answer;
       return JSON.stringify({ status: "error", errorType, error: message });
+    }
+    if (answer.status === 403 && wantsJson(request)) {
+      void reply.type("application/json; charset=utf-8");
+      return JSON.stringify({ error: answer.message });
     }
     void reply.type("text/plain; charset=utf-8");
     return `${answer.message}\n`;

@@ -1,17 +1,20 @@
 /** What operators and their tools ask of one ingester, at Mimir's paths (docs/http-api.md). */
+
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
+import { OPERATOR } from "../http/access.ts";
 import type { IngesterLife } from "./ingester-life.ts";
 
 const BODY_BYTES_MAX = 4096;
 
 export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterLife): void {
-  const bodyLimit = BODY_BYTES_MAX;
+  const options = { ...OPERATOR, bodyLimit: BODY_BYTES_MAX };
 
   app.route({
     method: ["GET", "POST"],
     url: "/ingester/flush",
-    bodyLimit,
+    ...options,
+    config: { access: "operator", changesStateOnGet: () => true },
     handler: async (request, reply) => {
       const { tenant } = request.query as { tenant?: string | string[] };
       liftWriteTimeout(request);
@@ -20,20 +23,20 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
     },
   });
 
-  app.post("/ingester/shutdown", { bodyLimit }, async (request, reply) => {
+  app.post("/ingester/shutdown", options, async (request, reply) => {
     liftWriteTimeout(request);
     await life.shutdown();
     return reply.code(204).send();
   });
 
-  app.get("/ingester/prepare-shutdown", async (_request, reply) =>
+  app.get("/ingester/prepare-shutdown", options, async (_request, reply) =>
     reply.type("text/plain; charset=utf-8").send(life.isPrepared ? "set\n" : "unset\n"),
   );
-  app.post("/ingester/prepare-shutdown", { bodyLimit }, async (_request, reply) => {
+  app.post("/ingester/prepare-shutdown", options, async (_request, reply) => {
     await life.prepareShutdown();
     return reply.code(204).send();
   });
-  app.delete("/ingester/prepare-shutdown", { bodyLimit }, async (_request, reply) => {
+  app.delete("/ingester/prepare-shutdown", options, async (_request, reply) => {
     await life.undoPrepareShutdown();
     return reply.code(204).send();
   });
@@ -46,7 +49,7 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
     app.route({
       method,
       url: "/ingester/prepare-instance-ring-downscale",
-      bodyLimit,
+      ...options,
       handler: async () => {
         if (readOnly !== undefined) life.setReadOnly(readOnly);
         return { timestamp: life.readOnlySinceSeconds };
@@ -57,7 +60,8 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
   app.route({
     method: ["GET", "POST"],
     url: "/ingester/mode",
-    bodyLimit,
+    ...options,
+    config: { access: "operator", changesStateOnGet: ({ query }) => "mode" in (query as object) },
     handler: async (request) => {
       const { mode } = request.query as { mode?: unknown };
       const wanted = request.method === "POST" ? (mode ?? formField(request.body, "mode")) : mode;
@@ -69,7 +73,7 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
   app.route({
     method: ["GET", "PUT", "DELETE"],
     url: "/ingester/unregister-on-shutdown",
-    bodyLimit,
+    ...options,
     handler: async (request) => {
       if (request.method === "PUT") life.unregisterOnShutdown = unregisterOf(request.body);
       if (request.method === "DELETE") life.unregisterOnShutdown = undefined;

@@ -56,6 +56,7 @@ export function registerQueryRoutes(
       app.route({
         method: [...route.methods],
         url,
+        config: { access: "read" },
         onRequest: [...dependencies.onRequest],
         handler: (request, reply) => server.serve(request, reply, route, url),
       });

@@ -1,9 +1,11 @@
 /** All status pages and the APIs beside them. None needs a tenant but `user_limits`. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { Registry } from "prom-client";
 import { must } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
 import { wantsJson } from "../http/accept.ts";
+import { OPERATOR, PUBLIC } from "../http/access.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
 import { type BlocksPagesSources, blocksLinks, registerBlocksPages } from "./blocks-pages.ts";
@@ -103,12 +105,12 @@ export function registerPages(
         hasIngester: isAlso("ingester"),
       }),
     });
-  app.get("/status", status);
+  app.get("/status", OPERATOR, status);
   if (sources.queries !== undefined) {
     const data = { ...connection, tenantPaths: tenantPaths(options, sources) };
     registerExplore(app, frame, data, exploreBundle());
   } else {
-    app.get("/", status);
+    app.get("/", OPERATOR, status);
   }
   registerPrometheusStatus(app, options, sources);
 }
@@ -131,17 +133,21 @@ function registerPrometheusStatus(
   const built = buildInfo(build, isSharding);
   const success = (data: unknown): object => ({ status: "success", data });
   for (const prefix of new Set(["", prometheusPrefix])) {
-    app.get(`${prefix}/api/v1/status/buildinfo`, () => built);
-    app.get(`${prefix}/api/v1/status/config`, () => success({ yaml: sources.configText("full") }));
-    app.get(`${prefix}/api/v1/status/flags`, () => success(sources.flags()));
-    app.get(`${prefix}/api/v1/user_limits`, { onRequest: app.requireTenant }, (request) =>
-      sources.userLimits(request.tenant),
+    app.get(`${prefix}/api/v1/status/buildinfo`, PUBLIC, () => built);
+    app.get(`${prefix}/api/v1/status/config`, OPERATOR, () =>
+      success({ yaml: sources.configText("full") }),
+    );
+    app.get(`${prefix}/api/v1/status/flags`, OPERATOR, () => success(sources.flags()));
+    app.get(
+      `${prefix}/api/v1/user_limits`,
+      { config: { access: "read" }, onRequest: app.requireTenant },
+      (request) => sources.userLimits(request.tenant),
     );
   }
 }
 
 function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSources): void {
-  app.get("/ready", (_request, reply) => {
+  app.get("/ready", PUBLIC, (_request, reply) => {
     const { isReady, reasons } = sources.readiness();
     void reply.type("text/plain; charset=utf-8").code(isReady ? 200 : 503);
     const lines = [
@@ -151,11 +157,11 @@ function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSo
     ];
     return `${lines.join("\n")}\n`;
   });
-  app.get("/metrics", async (_request, reply) => {
+  app.get("/metrics", { config: { access: "monitor" } }, async (_request, reply) => {
     void reply.type(sources.registry.contentType);
     return sources.registry.metrics();
   });
-  app.get("/services", (request, reply) => {
+  app.get("/services", OPERATOR, (request, reply) => {
     const services = sources.services();
     const notices = sources.notices();
     if (wantsJson(request)) return reply.send({ services, notices });
@@ -165,7 +171,7 @@ function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSo
       body: servicesPage(services, notices),
     });
   });
-  app.get("/ingester/tenants", (request, reply) => {
+  app.get("/ingester/tenants", OPERATOR, (request, reply) => {
     const tenants = sources.tenants();
     if (wantsJson(request)) return reply.send({ tenants });
     return sendPage(reply, frame, {
@@ -181,11 +187,11 @@ function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSo
 }
 
 function registerConfiguration(app: FastifyInstance, sources: PagesSources): void {
-  app.get("/config", (request, reply) => {
+  app.get("/config", OPERATOR, (request, reply) => {
     const mode = modeOf(request, ["full", "diff", "defaults"]);
     return reply.type("text/plain; charset=utf-8").send(sources.configText(mode));
   });
-  app.get("/runtime_config", (request, reply) => {
+  app.get("/runtime_config", OPERATOR, (request, reply) => {
     const mode = modeOf(request, ["full", "diff"]);
     return reply.type("text/plain; charset=utf-8").send(sources.runtimeConfigText(mode));
   });

@@ -193,7 +193,7 @@ describe("pages in Chromium", { skip: unlessBrowser }, () => {
     const { page } = await newPage();
     await page.goto(evil.url);
     await page.getByRole("button").click();
-    await page.getByText(/refused: the form was sent from another site/).waitFor();
+    await page.getByText(/refused: the request was sent from another site/).waitFor();
     assert.equal(ring.ids.length, 3);
   });
 

@@ -44,6 +44,7 @@ export function registerDeletionRoutes(
     app.route({
       method: ["POST", "PUT"],
       url: `${prometheusPrefix}/api/v1/admin/tsdb/${path}`,
+      config: { access: "admin" },
       onRequest: [...onRequest],
       handler: async (request, reply) => {
         if (!deps.limits.forTenant(request.tenant).adminApiEnabled) {

@@ -1,5 +1,7 @@
 /** Style and scripts. No page loads anything from elsewhere; addresses carry the version, so an update is seen at once. */
+
 import type { FastifyInstance } from "fastify";
+import { PUBLIC } from "../../http/access.ts";
 import { BLOCKS_SCRIPT } from "./blocks-script.ts";
 import { BLOCKS_STYLE } from "./blocks-style.ts";
 import { CLUSTER_STYLE } from "./cluster-style.ts";
@@ -23,7 +25,7 @@ const ASSETS: readonly { readonly name: string; readonly type: string; readonly 
 
 export function registerAssets(app: FastifyInstance): void {
   for (const { name, type, text } of ASSETS) {
-    app.get(`/ui/${name}`, (_request, reply) =>
+    app.get(`/ui/${name}`, PUBLIC, (_request, reply) =>
       reply
         .type(`${type}; charset=utf-8`)
         .header("cache-control", "max-age=3600")

@@ -1,7 +1,9 @@
 /** What all pages of blocks have in common: whose they are, and what is shown when the bucket does not answer. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { parseTenant } from "../../http/tenancy.ts";
@@ -22,7 +24,7 @@ export interface BlocksRoute {
 }
 
 export function blocksRoute(app: FastifyInstance, frame: PageFrame, route: BlocksRoute): void {
-  app.get(route.path, async (request, reply) => {
+  app.get(route.path, OPERATOR, async (request, reply) => {
     try {
       return send(request, reply, frame, await route.load(tenantOf(request)));
     } catch (error) {

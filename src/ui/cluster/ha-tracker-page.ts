@@ -1,7 +1,9 @@
 /** Which replica of each Prometheus pair is listened to, and when another one would take over. */
+
 import type { FastifyInstance } from "fastify";
 import type { HaClusterStatus } from "../../distributor/ha-tracker/ha-tracker.ts";
 import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { formatCount, formatDuration, formatTime, rfc3339 } from "../format.ts";
 import { type Html, html } from "../html.ts";
@@ -25,7 +27,7 @@ export function registerHaTrackerPage(
   frame: PageFrame,
   source: HaTrackerPageSource,
 ): void {
-  app.get("/distributor/ha_tracker", (request, reply) => {
+  app.get("/distributor/ha_tracker", OPERATOR, (request, reply) => {
     const rows = [...source.rows()].sort(byTenantAndCluster);
     const nowMs = source.nowMs();
     if (wantsJson(request)) {

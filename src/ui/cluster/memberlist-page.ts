@@ -1,9 +1,11 @@
 /** The gossip cluster as this process sees it: members, what they hold together, and what was said of late. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import type { HistoryEntry } from "../../gossip/kv/history.ts";
 import type { KeyStatus } from "../../gossip/kv/kv-store.ts";
 import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { FormGuard, TOKEN_FIELD } from "../form-guard.ts";
 import {
@@ -32,7 +34,7 @@ export function registerMemberlistPage(
   source: MemberlistPageSource,
 ): void {
   const guard = new FormGuard(formKey);
-  app.get(PATH, (request, reply) => {
+  app.get(PATH, OPERATOR, (request, reply) => {
     const key = requestParameters(request).get("viewKey");
     if (wantsJson(request)) return sendJson(source, reply, key);
     return sendPage(reply, frame, {
@@ -45,7 +47,7 @@ export function registerMemberlistPage(
       isWide: true,
     });
   });
-  app.post(PATH, { bodyLimit: FORM_BYTES_MAX }, (request, reply) => {
+  app.post(PATH, { ...OPERATOR, bodyLimit: FORM_BYTES_MAX }, (request, reply) => {
     clearHistory(source, guard, request);
     if (wantsJson(request)) return reply.send({ cleared: "history" });
     return reply.redirect(`${frame.pathPrefix}${PATH}`, 302);
@@ -58,7 +60,6 @@ function clearHistory(
   guard: FormGuard,
   request: FastifyRequest,
 ): void {
-  guard.refuseCrossSite(request);
   const parameters = requestParameters(request);
   if (parameters.get("clear") !== "history") {
     throw new OpError("bad-request", "the form must say clear=history");

@@ -1,7 +1,9 @@
 /** Tenants of the whole cluster, as the ingesters report them together. */
+
 import type { FastifyInstance } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { formatCount, rfc3339 } from "../format.ts";
@@ -38,7 +40,7 @@ export function registerUserStatsPage(
   frame: PageFrame,
   source: UserStatsPageSource,
 ): void {
-  app.get("/distributor/all_user_stats", async (request, reply) => {
+  app.get("/distributor/all_user_stats", OPERATOR, async (request, reply) => {
     const outcome = await source.stats().catch((error: unknown) => {
       if (error instanceof OpError) return error;
       throw error;

@@ -1,8 +1,12 @@
 /** The first page of a process that answers queries, and what browsers need for it. */
+
 import type { FastifyInstance, FastifyReply } from "fastify";
+import { PUBLIC } from "../../http/access.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { Bundle } from "./bundle.ts";
 import { type ExplorePageData, explorePage } from "./explore-page.ts";
+
+const PAGE = { config: { access: "page" } } as const;
 
 /** `bundle`: undefined if it was not built, which the page then says. */
 export function registerExplore(
@@ -12,12 +16,12 @@ export function registerExplore(
   bundle: Bundle | undefined,
 ): void {
   if (bundle === undefined) {
-    app.get("/", (_request, reply) => notBuilt(reply));
+    app.get("/", PAGE, (_request, reply) => notBuilt(reply));
     return;
   }
   registerBundle(app, bundle);
   const { script, style } = bundle;
-  app.get("/", (request, reply) =>
+  app.get("/", PAGE, (request, reply) =>
     sendPage(reply, frame, {
       title: "Explore",
       isWide: true,
@@ -30,7 +34,7 @@ export function registerExplore(
 
 function registerBundle(app: FastifyInstance, { script, style }: Bundle): void {
   for (const { name, type, content } of [script, style]) {
-    app.get(`/ui/${name}`, (_request, reply) =>
+    app.get(`/ui/${name}`, PUBLIC, (_request, reply) =>
       reply
         .type(`${type}; charset=utf-8`)
         .header("cache-control", "public, max-age=31536000, immutable")

@@ -1,7 +1,9 @@
 /** The queries that this process has under way, each with a button that ends it. */
+
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import type { ActiveQuery } from "../../querier/api/active-queries.ts";
 import type { QueryStats } from "../../querier/query-stats.ts";
@@ -28,7 +30,7 @@ export function registerActivePage(
   source: QueriesPagesSource,
 ): void {
   const guard = new FormGuard(formKey);
-  app.get(ACTIVE_PATH, (request, reply) => {
+  app.get(ACTIVE_PATH, OPERATOR, (request, reply) => {
     const queries = visibleQueries(source, request);
     const nowMs = source.nowMs();
     if (wantsJson(request)) {
@@ -42,7 +44,7 @@ export function registerActivePage(
       isWide: true,
     });
   });
-  app.post(ACTIVE_PATH, { bodyLimit: FORM_BYTES_MAX }, (request, reply) =>
+  app.post(ACTIVE_PATH, { ...OPERATOR, bodyLimit: FORM_BYTES_MAX }, (request, reply) =>
     inItsForm(request, reply, () => {
       const id = kill(source, guard, request);
       if (wantsJson(request)) return reply.send({ killed: id });
@@ -58,7 +60,6 @@ function visibleQueries(source: QueriesPagesSource, request: FastifyRequest): Ac
 
 /** `POST kill=ID` */
 function kill(source: QueriesPagesSource, guard: FormGuard, request: FastifyRequest): string {
-  guard.refuseCrossSite(request);
   const parameters = requestParameters(request);
   const id = parameters.get("kill") ?? "";
   if (id === "") throw new OpError("bad-request", "kill=<id of a query> is missing in the form");

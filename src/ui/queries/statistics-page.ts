@@ -1,6 +1,8 @@
 /** What queries have cost, as far back as this process remembers: by text, by tenant, and one by one. */
+
 import type { FastifyInstance } from "fastify";
 import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import type { KnownQuery, QueryCost, QueryShape } from "../../querier/api/query-history.ts";
 import {
@@ -29,7 +31,7 @@ export function registerStatisticsPage(
   frame: PageFrame,
   source: QueriesPagesSource,
 ): void {
-  app.get(STATISTICS_PATH, (request, reply) => {
+  app.get(STATISTICS_PATH, OPERATOR, (request, reply) => {
     const parameters = requestParameters(request);
     const tenant = parameters.get("tenant");
     const isVisible = visibleTenants(request, source);

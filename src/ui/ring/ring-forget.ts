@@ -40,7 +40,6 @@ export function answerForget(
   reply: FastifyReply,
 ): FastifyReply {
   const { guard, source } = context;
-  guard.refuseCrossSite(request);
   const parameters = requestParameters(request);
   const id = parameters.get("forget") ?? "";
   if (id === "") throw new OpError("bad-request", "forget=<instance id> is missing in the form");

@@ -1,6 +1,8 @@
 /** A ring as a page, as JSON, and the form that forgets an instance. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import type { RingStatus } from "../../ring/status.ts";
 import { FormGuard } from "../form-guard.ts";
@@ -34,10 +36,10 @@ export function registerRingPage(
   const guard = new FormGuard(formKey);
   for (const path of ringPaths(source.name)) {
     const context: ForgetContext = { frame, guard, path, source };
-    app.get(path, (request, reply) =>
+    app.get(path, OPERATOR, (request, reply) =>
       inItsForm(request, reply, () => show(context, request, reply)),
     );
-    app.post(path, { bodyLimit: FORM_BYTES_MAX }, (request, reply) =>
+    app.post(path, { ...OPERATOR, bodyLimit: FORM_BYTES_MAX }, (request, reply) =>
       inItsForm(request, reply, () => answerForget(context, request, reply)),
     );
   }

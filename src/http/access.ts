@@ -1,0 +1,53 @@
+/**
+ * Who may use a route. Every route declares one kind of access, as in `config: { access: "read" }`.
+ * With credentials configured, a route that declares none is denied to everybody.
+ */
+import type { FastifyRequest } from "fastify";
+
+export const SCOPES = ["write", "read", "admin"] as const;
+export type Scope = (typeof SCOPES)[number];
+
+export interface AccessRule {
+  /** The credential needs one of these. */
+  readonly scopes: readonly Scope[];
+  /** "header": each tenant in `X-Scope-OrgID`. "all": the credential must be for `*`. */
+  readonly tenants: "header" | "all" | "none";
+}
+
+export const ACCESS_RULES = {
+  /** Adds data to a tenant. */
+  write: { scopes: ["write"], tenants: "header" },
+  /** Reads a tenant's data. Must change nothing: other sites may send these requests. */
+  read: { scopes: ["read"], tenants: "header" },
+  /** Manages or deletes a tenant's data. */
+  admin: { scopes: ["admin"], tenants: "header" },
+  /** A page that shows no tenant's data by itself. */
+  page: { scopes: ["read", "admin"], tenants: "none" },
+  /** Metrics of the process, which name every tenant. */
+  monitor: { scopes: ["read", "admin"], tenants: "all" },
+  /** Shows or changes the process or the cluster. */
+  operator: { scopes: ["admin"], tenants: "all" },
+} as const satisfies Record<string, AccessRule>;
+
+/** "public" needs no credential: probes, styles and scripts. */
+export type Access = keyof typeof ACCESS_RULES | "public";
+
+declare module "fastify" {
+  interface FastifyContextConfig {
+    access?: Access;
+    /** For routes on which GET and HEAD can change something, as some of Mimir's do. */
+    changesStateOnGet?: (request: FastifyRequest) => boolean;
+  }
+}
+
+/** Route options for the two common cases: `app.get(path, OPERATOR, handler)`. */
+export const OPERATOR = { config: { access: "operator" } } as const;
+export const PUBLIC = { config: { access: "public" } } as const;
+
+export function changesState(request: FastifyRequest): boolean {
+  const { access, changesStateOnGet } = request.routeOptions.config;
+  if (request.method === "GET" || request.method === "HEAD") {
+    return changesStateOnGet?.(request) === true;
+  }
+  return access !== "read" && !request.is404;
+}
