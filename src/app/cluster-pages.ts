@@ -10,6 +10,7 @@ import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { Member as GossipMember } from "../gossip/membership/member.ts";
+import type { LimitsSource } from "../model/limits.ts";
 import { allUserStats } from "../querier/user-stats.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import type { ClusterSources } from "../ui/cluster/cluster-pages.ts";
@@ -17,18 +18,20 @@ import type { HaTrackerPageSource } from "../ui/cluster/ha-tracker-page.ts";
 import type { MemberlistPageSource, MemberView } from "../ui/cluster/memberlist-source.ts";
 import type { UserStatsPageSource } from "../ui/cluster/user-stats-page.ts";
 import type { Context } from "./module.ts";
+import { tenantViews } from "./ring-shares.ts";
 import type { Rpc } from "./rpc.ts";
 
 export interface ClusterParts {
   readonly cluster: Cluster;
   readonly rings: Rings;
   readonly rpc: Rpc;
+  readonly limits: LimitsSource;
   /** undefined: pairs are not followed; absent: this process is no distributor. */
   readonly haTracker?: HaTracker | undefined;
 }
 
 export function clusterSources({ machine }: Context, parts: ClusterParts): ClusterSources {
-  const { cluster, rings, rpc } = parts;
+  const { cluster, rings } = parts;
   const { clock } = machine;
   return {
     rings: rings.all,
@@ -36,7 +39,7 @@ export function clusterSources({ machine }: Context, parts: ClusterParts): Clust
       ? {}
       : { memberlist: memberlistSource(cluster, cluster.gossip, rings, clock) }),
     ...("haTracker" in parts ? { haTracker: haTrackerSource(parts.haTracker, clock) } : {}),
-    userStats: userStatsSource(rings, rpc, clock),
+    userStats: userStatsSource(parts, clock),
   };
 }
 
@@ -120,13 +123,15 @@ function haTrackerSource(tracker: HaTracker | undefined, clock: Clock): HaTracke
   };
 }
 
-function userStatsSource(rings: Rings, rpc: Rpc, clock: Clock): UserStatsPageSource {
+function userStatsSource({ rings, rpc, limits }: ClusterParts, clock: Clock): UserStatsPageSource {
+  const ring = { view: tenantViews(rings.ingester, limits), clock };
   return {
     nowMs: () => clock.nowMs(),
     stats: async () => {
-      const { stats, copies } = await allUserStats(rings.ingester.view, rpc.ingesterFor);
+      const { stats, copies, warnings } = await allUserStats(ring, rpc.ingesterFor);
       return {
         replicationFactor: copies,
+        warnings,
         tenants: stats.map(({ tenant, seriesCount, samplesPerSecond }) => ({
           tenant,
           seriesCount,

@@ -29,6 +29,7 @@ import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
+import { tenantViews } from "./ring-shares.ts";
 
 const module = moduleOf<Parts>();
 
@@ -209,10 +210,10 @@ export const queryModules: readonly Module<Parts>[] = [
 ];
 
 function ringStatistics(
-  { rings, rpc }: Pick<Parts, "rings" | "rpc">,
+  { rings, rpc, limits }: Pick<Parts, "rings" | "rpc" | "limits">,
   { clock }: Pick<Machine, "clock">,
 ): RingStatistics {
-  return new RingStatistics(() => rings.ingester.view, rpc.ingesterFor, clock);
+  return new RingStatistics(tenantViews(rings.ingester, limits), rpc.ingesterFor, clock);
 }
 
 /** undefined: nothing is kept. */

@@ -1,6 +1,6 @@
 /** What a member's part of the whole is: limits that hold for a cluster are shared out by the ring. */
-import type { Limits } from "../model/limits.ts";
-import { takesWrites } from "../ring/ring-view.ts";
+import type { Limits, LimitsSource } from "../model/limits.ts";
+import { type RingView, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 
 /**
@@ -13,6 +13,14 @@ export function localSeriesMax(limits: Limits, ring: RingWatch, tenant: string):
   const writers = ring.shard({ tenant, size }).members.filter(takesWrites).length;
   if (globalMax === 0 || writers <= replicationFactor) return globalMax;
   return Math.ceil((globalMax * replicationFactor) / writers);
+}
+
+/** The shard that a tenant is written to; without a tenant, the whole ring. */
+export function tenantViews(ring: RingWatch, limits: LimitsSource): (tenant?: string) => RingView {
+  return (tenant) =>
+    tenant === undefined
+      ? ring.view
+      : ring.shard({ tenant, size: limits.forTenant(tenant).ingestionTenantShardSize });
 }
 
 /** Members that share a limit, this process included. */

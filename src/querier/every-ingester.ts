@@ -1,49 +1,104 @@
 /** Questions to all ingesters of a ring. People ask them, so they are not hedged and not cached. */
+import type { Clock, Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { planReads } from "../ring/reads.ts";
-import { describeMembers, type Member, type RingView } from "../ring/ring-view.ts";
+import { answersReads, describeMembers, type Member, type RingView } from "../ring/ring-view.ts";
 import { isAboutRequest } from "./request-faults.ts";
+
+/** Once enough have answered, the rest get this long, or as long again as those took. A dead host never refuses. */
+const STRAGGLER_WAIT_MS = 3000;
+
+export interface IngesterRing {
+  /** The whole ring, or the shard that a tenant is written to. */
+  readonly view: (tenant?: string) => RingView;
+  readonly clock: Clock;
+}
 
 export interface EveryAnswer<Answer> {
   readonly answers: readonly Answer[];
-  /** How many of them each series is in: the replication factor, or the ingesters if there are fewer. */
-  readonly copies: number;
+  /** In how many of the answers a series is, on average. Without a tenant, one that is spread over the whole ring. */
+  readonly copies: (tenant?: string) => number;
+  /** Names the ingesters that did not answer, which makes sums estimates. Empty if all did. */
+  readonly warnings: readonly string[];
 }
 
 /**
- * All members must answer: what one of them alone does not tell would silently be missing. Else it is an OpError
- * "too-many-unhealthy-instances" that names those that did not.
+ * As many ingesters may be missing as in a query. With more, some series would be in no answer: that is an OpError
+ * "too-many-unhealthy-instances" that names them.
  */
 export async function askEveryIngester<Answer>(
-  view: RingView,
-  question: (member: Member) => Promise<Answer>,
+  ring: IngesterRing,
+  question: (member: Member, signal: AbortSignal) => Promise<Answer>,
   signal?: AbortSignal,
 ): Promise<EveryAnswer<Answer>> {
   signal?.throwIfAborted();
-  const { ask, missing } = planReads(view);
-  if (missing.length > 0) throw incomplete([`${describeMembers(missing)}: not asked`]);
-  const answers = await Promise.allSettled(ask.map(async (member) => await question(member)));
+  const view = ring.view();
+  const { ask, missing, tolerated } = planReads(view);
+  const faults = new Map(missing.map((member) => [member, "not asked"]));
+  const answers = new Map<Member, Answer>();
+  const isEnough = (absent: readonly Member[]): boolean =>
+    view.countUnits(absent) <= tolerated && absent.length < ask.length + missing.length;
+  if (missing.length > 0 && !isEnough(missing)) throw incomplete(faults);
+
+  const stragglers = new AbortController();
+  const either = signal ? AbortSignal.any([signal, stragglers.signal]) : stragglers.signal;
+  const startMs = ring.clock.monotonicMs();
+  let timer: Timer | undefined;
+  let refusal: unknown;
+  const askOne = async (member: Member): Promise<void> => {
+    try {
+      answers.set(member, await question(member, either));
+    } catch (error) {
+      // What is wrong with the question, each of them would say.
+      if (isAboutRequest(error)) refusal ??= error;
+      faults.set(member, error instanceof OpError ? errorMessage(error) : "internal error");
+    }
+    if (timer !== undefined || !isEnough([...missing, ...ask.filter((one) => !answers.has(one))]))
+      return;
+    const waitMs = Math.max(STRAGGLER_WAIT_MS, ring.clock.monotonicMs() - startMs);
+    timer = ring.clock.after(waitMs, () =>
+      stragglers.abort(new OpError("ingester-timeout", "no answer in time")),
+    );
+  };
+  await Promise.all(ask.map(askOne));
+  timer?.cancel();
   signal?.throwIfAborted();
-  // What is wrong with the question, each of them would say.
-  const refusal = answers.find((one) => one.status === "rejected" && isAboutRequest(one.reason));
-  if (refusal?.status === "rejected") throw refusal.reason;
-  const faults = answers.flatMap((answer, i) =>
-    answer.status === "rejected" ? [faultOf(ask[i] as Member, answer.reason)] : [],
-  );
-  if (faults.length > 0) throw incomplete(faults);
-  const copies = Math.max(1, Math.min(view.options.replicationFactor, ask.length));
-  const all = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
-  return { answers: all, copies };
+  if (refusal !== undefined) throw refusal;
+
+  const inOrder = ask.flatMap((member) => (answers.has(member) ? [answers.get(member)!] : []));
+  if (faults.size === 0) {
+    const copies = Math.max(1, Math.min(view.options.replicationFactor, ask.length));
+    return { answers: inOrder, copies: () => copies, warnings: [] };
+  }
+  if (!isEnough([...faults.keys()])) throw incomplete(faults);
+  const answered = new Set(answers.keys().map(({ instance }) => instance.id));
+  return {
+    answers: inOrder,
+    copies: (tenant) => copiesAmong(ring.view(tenant), answered),
+    warnings: [`these figures are estimates, not every ingester answered - ${faultsText(faults)}`],
+  };
 }
 
-function faultOf(member: Member, error: unknown): string {
-  const text = error instanceof OpError ? errorMessage(error) : "internal error";
-  return `${describeMembers([member])}: ${text}`;
+/** Series of a member that the ring knows to be away have spilled over to the others. Those of one that only failed have not. */
+function copiesAmong(shard: RingView, answered: ReadonlySet<string>): number {
+  const live = shard.members.filter(answersReads);
+  const heard = live.filter(({ instance }) => answered.has(instance.id));
+  const copies = Math.min(shard.options.replicationFactor, shard.countUnits(live));
+  return Math.max(1, (copies * heard.length) / Math.max(1, live.length));
 }
 
-function incomplete(faults: readonly string[]): OpError {
+function faultsText(faults: ReadonlyMap<Member, string>): string {
+  return Array.from(faults, ([member, text]) => `${describeMembers([member])}: ${text}`).join("; ");
+}
+
+function incomplete(faults: ReadonlyMap<Member, string>): OpError {
   return new OpError(
     "too-many-unhealthy-instances",
-    `too many unhealthy instances in the ring: statistics need an answer from every ingester - ${faults.join("; ")}`,
+    `too many unhealthy instances in the ring: statistics need an answer from a replica of every series - ${faultsText(faults)}`,
   );
+}
+
+/** Extra fields of a JSON answer that has no envelope for warnings. */
+export function estimateMark(warnings: readonly string[]): object {
+  return warnings.length === 0 ? {} : { estimated: true, warnings };
 }

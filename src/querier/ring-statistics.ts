@@ -1,48 +1,59 @@
 import type { Clock } from "../base/clock.ts";
-import type { Member, RingView } from "../ring/ring-view.ts";
+import type { Member } from "../ring/ring-view.ts";
 import type { IngesterClient, UserStats } from "../rpc/ingester.ts";
 import {
   type LabelStatistics,
   type LabelStatisticsRequest,
   mergeLabelStatistics,
 } from "../storage/label-statistics.ts";
-import { askEveryIngester } from "./every-ingester.ts";
+import { askEveryIngester, type IngesterRing } from "./every-ingester.ts";
 import { allUserStats } from "./user-stats.ts";
+
+/** With warnings, the figures are estimates: an ingester did not answer. */
+export type Counted<Figures> = Figures & { readonly warnings: readonly string[] };
 
 /** What ingesters know of a tenant, each series counted once. */
 export interface TenantStatistics {
-  userStats(tenant: string, signal: AbortSignal): Promise<UserStats>;
-  labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics>;
+  userStats(tenant: string, signal: AbortSignal): Promise<Counted<UserStats>>;
+  labelStatistics(
+    tenant: string,
+    request: LabelStatisticsRequest,
+  ): Promise<Counted<LabelStatistics>>;
 }
 
 /** Of all ingesters of a ring; rejects as askEveryIngester does. */
 export class RingStatistics implements TenantStatistics {
-  readonly #view: () => RingView;
+  readonly #ring: IngesterRing;
   readonly #clientFor: (member: Member) => IngesterClient;
-  readonly #clock: Clock;
 
-  constructor(view: () => RingView, clientFor: (member: Member) => IngesterClient, clock: Clock) {
-    this.#view = view;
+  constructor(
+    view: IngesterRing["view"],
+    clientFor: (member: Member) => IngesterClient,
+    clock: Clock,
+  ) {
+    this.#ring = { view, clock };
     this.#clientFor = clientFor;
-    this.#clock = clock;
   }
 
-  async userStats(tenant: string, signal: AbortSignal): Promise<UserStats> {
-    const { stats } = await allUserStats(this.#view(), this.#clientFor, signal);
+  async userStats(tenant: string, signal: AbortSignal): Promise<Counted<UserStats>> {
+    const { stats, warnings } = await allUserStats(this.#ring, this.#clientFor, signal);
     const own = stats.find((one) => one.tenant === tenant);
-    return own ?? { tenant, seriesCount: 0, samplesPerSecond: 0 };
+    return { tenant, seriesCount: 0, samplesPerSecond: 0, ...own, warnings };
   }
 
-  async labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
-    const { answers, copies } = await askEveryIngester(
-      this.#view(),
-      (member) => this.#clientFor(member).labelStatistics(tenant, request),
+  async labelStatistics(
+    tenant: string,
+    request: LabelStatisticsRequest,
+  ): Promise<Counted<LabelStatistics>> {
+    const { answers, copies, warnings } = await askEveryIngester(
+      this.#ring,
+      (member, signal) => this.#clientFor(member).labelStatistics(tenant, { ...request, signal }),
       request.signal,
     );
     const pause = (): Promise<void> => {
       request.signal?.throwIfAborted();
-      return new Promise((resolve) => void this.#clock.after(0, resolve));
+      return new Promise((resolve) => void this.#ring.clock.after(0, resolve));
     };
-    return await mergeLabelStatistics(answers, copies, pause);
+    return { ...(await mergeLabelStatistics(answers, copies(tenant), pause)), warnings };
   }
 }

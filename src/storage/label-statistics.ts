@@ -114,15 +114,23 @@ async function mergeLabel(
     valueCount: isWhole ? counts.size : Math.max(counts.size, atMost),
     valueBytes: shared(parts, copies, ({ valueBytes }) => valueBytes),
     values: [...counts.keys()],
-    valueSeriesCounts: Array.from(counts.values(), (count) => Math.ceil(count / copies)),
+    valueSeriesCounts: Array.from(counts.values(), (count) => once(count, copies)),
   };
 }
 
-/** Rounded up: what is on fewer ingesters than it should be is there all the same. */
 function shared<Part>(
   parts: readonly Part[],
   copies: number,
   countOf: (part: Part) => number,
 ): number {
-  return Math.ceil(parts.reduce((sum, part) => sum + countOf(part), 0) / copies);
+  const total = parts.reduce((sum, part) => sum + countOf(part), 0);
+  return once(total, copies);
+}
+
+/**
+ * Rounded up: what is on fewer ingesters than it should be is there all the same. A fractional `copies` is an average, which
+ * a single series may exceed.
+ */
+function once(total: number, copies: number): number {
+  return Math.max(Math.ceil(total / Math.ceil(copies)), Math.round(total / copies));
 }

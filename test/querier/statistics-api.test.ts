@@ -290,7 +290,7 @@ test("answers of a moment ago, where the tenant allows for it", async () => {
   for (const path of [names, values, active]) assert.equal(await asked(path), 1, path);
 });
 
-test("an ingester that does not answer is named, and nothing is guessed", async () => {
+test("an ingester that does not answer is named in a warning, and the figures are marked", async () => {
   const view = viewOf(alive(instance("i-0"), instance("i-1")));
   const ingester = (ingesters.get("i-0") as IngesterFixture).ingester;
   const statistics = new RingStatistics(
@@ -302,9 +302,17 @@ test("an ingester that does not answer is named, and nothing is guessed", async 
     new TestClock(),
   );
   await using broken = queryFixture([ingester], {}, statistics);
-  const { status, body } = await broken.get("cardinality/label_names");
-  assert.equal(status, 500);
-  assert.match(body.error ?? "", /every ingester - i-1 .*: connection refused/);
+  const marked = [
+    "cardinality/label_names",
+    "cardinality/label_values?label_names[]=job",
+    "user_stats",
+  ];
+  for (const path of [...marked, "status/tsdb"]) {
+    const { status, body } = await broken.get(path);
+    assert.equal(status, 200, path);
+    assert.match(String(body.warnings), /estimates.* i-1 .*: connection refused/, path);
+    assert.equal("estimated" in body, marked.includes(path), path);
+  }
 });
 
 test("a client that goes away ends the counting, and is no error of ours", async () => {

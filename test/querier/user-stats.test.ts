@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { OpError } from "../../src/base/errors.ts";
-import { allUserStats } from "../../src/querier/user-stats.ts";
+import { allUserStats, type RingUserStats } from "../../src/querier/user-stats.ts";
+import type { RingView } from "../../src/ring/ring-view.ts";
 import type { UserStats } from "../../src/rpc/ingester.ts";
 import { type RingFixture, ringFixture, type TestMember } from "./ring-fixture.ts";
 
@@ -13,49 +15,98 @@ function ringOf(...members: readonly Partial<TestMember>[]): RingFixture {
   return ringFixture(members.map((member, i) => ({ id: `i-${i}`, ...member })));
 }
 
+function statsOf(ring: RingFixture, signal?: AbortSignal): Promise<RingUserStats> {
+  return allUserStats({ view: () => ring.view, clock: ring.clock }, ring.clientFor, signal);
+}
+
+const FAILS = { behaviour: { kind: "fails", afterMs: 0 } } as const;
+
+/** Each member reports this many series of tenant "a". */
+function holding(seriesCount: number, ...members: readonly Partial<TestMember>[]): RingFixture {
+  const ring = ringOf(...members);
+  for (const i of members.keys()) ring.ingester(`i-${i}`).userStats = [stats("a", seriesCount, 0)];
+  return ring;
+}
+
 test("sums over all ingesters, each series and sample once", async () => {
   const ring = ringOf({}, {}, {}, {});
   ring.ingester("i-0").userStats = [stats("b", 10, 5), stats("a", 1, 1)];
   ring.ingester("i-1").userStats = [stats("b", 9, 4)];
   ring.ingester("i-3").userStats = [stats("a", 1, 1), stats("b", 11, 6)];
-  assert.deepEqual(await allUserStats(ring.view, ring.clientFor), {
+  assert.deepEqual(await statsOf(ring), {
     stats: [stats("a", 1, 2 / 3), stats("b", 10, 5)],
     copies: 3,
+    warnings: [],
   });
 });
 
 test("fewer ingesters than replicas hold fewer copies", async () => {
   const ring = ringOf({}, {});
   for (const id of ["i-0", "i-1"]) ring.ingester(id).userStats = [stats("a", 7, 1)];
-  assert.deepEqual(await allUserStats(ring.view, ring.clientFor), {
+  assert.deepEqual(await statsOf(ring), {
     stats: [stats("a", 7, 1)],
     copies: 2,
+    warnings: [],
   });
 });
 
 test("an empty ring has no tenants", async () => {
   const ring = ringOf();
-  assert.deepEqual((await allUserStats(ring.view, ring.clientFor)).stats, []);
+  assert.deepEqual((await statsOf(ring)).stats, []);
 });
 
-test("one that does not answer fails it, by name", async () => {
-  const failing = ringOf({}, { behaviour: { kind: "fails", afterMs: 0 } }, {});
-  await assert.rejects(allUserStats(failing.view, failing.clientFor), {
+test("with one ingester missing the figures are estimates that name it", async () => {
+  for (const [ring, fault] of [
+    [holding(100, {}, FAILS, {}), "ACTIVE): connection refused"],
+    [holding(100, {}, { isAlive: false }, {}), "UNHEALTHY): not asked"],
+    // Of four, each holds three quarters until the ring knows, and then all.
+    [holding(75, {}, FAILS, {}, {}), "ACTIVE): connection refused"],
+    [holding(100, {}, { isAlive: false }, {}, {}), "UNHEALTHY): not asked"],
+  ] as const) {
+    const found = await statsOf(ring);
+    assert.deepEqual(found.stats, [stats("a", 100, 0)]);
+    assert.deepEqual(found.warnings, [
+      `these figures are estimates, not every ingester answered - i-1 (i-1.example:9095, ${fault}`,
+    ]);
+  }
+});
+
+test("an estimate counts the copies in the tenant's own shard", async () => {
+  const ring = ringOf({}, {}, { isAlive: false }, {}, {}, {});
+  for (const id of ["i-0", "i-1"]) ring.ingester(id).userStats = [stats("a", 100, 0)];
+  for (const id of ["i-3", "i-4", "i-5"]) ring.ingester(id).userStats = [stats("b", 100, 0)];
+  const { members } = ring.view;
+  const shards = new Map([
+    ["a", ring.view.subset(members.slice(0, 3))],
+    ["b", ring.view.subset(members.slice(3))],
+  ]);
+  const view = (tenant = ""): RingView => shards.get(tenant) ?? ring.view;
+  const found = await allUserStats({ view, clock: ring.clock }, ring.clientFor);
+  assert.deepEqual(found.stats, [stats("a", 100, 0), stats("b", 100, 0)]);
+});
+
+test("an ingester that hangs is given up a few seconds after the others answered", async () => {
+  const ring = holding(100, {}, { behaviour: { kind: "hangs" } }, {});
+  const asked = statsOf(ring);
+  await setImmediate();
+  await ring.clock.advance(3000);
+  assert.match((await asked).warnings.join(), /i-1 .*no answer in time/);
+  assert.equal(ring.runningCount(), 0);
+});
+
+test("two missing ingesters fail it, by name", async () => {
+  await assert.rejects(statsOf(ringOf({}, FAILS, { isAlive: false })), {
     code: "too-many-unhealthy-instances",
-    message:
-      "too many unhealthy instances in the ring: statistics need an answer from every ingester - i-1 (i-1.example:9095, ACTIVE): connection refused",
+    message: /i-2 \(.*UNHEALTHY\): not asked; i-1 \(.*ACTIVE\): connection refused$/,
   });
-  const dead = ringOf({}, {}, { isAlive: false });
-  await assert.rejects(allUserStats(dead.view, dead.clientFor), {
-    message: /i-2 \(i-2\.example:9095, UNHEALTHY\): not asked$/,
-  });
+  await assert.rejects(statsOf(ringOf(FAILS)), { code: "too-many-unhealthy-instances" });
 });
 
 test("whoever goes away is not waited for", async () => {
   const ring = ringOf({ behaviour: { kind: "hangs" } }, {});
   const client = new AbortController();
   const gone = new OpError("canceled", "gone");
-  const asked = allUserStats(ring.view, ring.clientFor, client.signal);
+  const asked = statsOf(ring, client.signal);
   client.abort(gone);
   await assert.rejects(asked, (error) => error === gone);
   assert.equal(ring.runningCount(), 0);

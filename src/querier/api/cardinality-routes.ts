@@ -14,7 +14,9 @@ import {
   valueCounts,
 } from "../../storage/label-statistics.ts";
 import { parseMatcherSets } from "../evaluation.ts";
+import { estimateMark } from "../every-ingester.ts";
 import { badData } from "../parameters.ts";
+import type { Counted } from "../ring-statistics.ts";
 import type { ApiDependencies, ApiRoute, Call } from "./api-route.ts";
 import { type RecentAnswer, RecentAnswers } from "./recent-answers.ts";
 
@@ -65,7 +67,7 @@ async function statisticsOf(
   { statistics, clock }: ApiDependencies,
   limits: Limits,
   names: readonly string[],
-): Promise<LabelStatistics> {
+): Promise<Counted<LabelStatistics>> {
   const activeSinceMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
   return await statistics.labelStatistics(tenant, {
     matchers: selectorOf(parameters) ?? [],
@@ -134,13 +136,16 @@ function labelNamesOf(parameters: URLSearchParams, limits: Limits): readonly str
   return names;
 }
 
-function labelNamesJson({ labels }: LabelStatistics, limit: number): RecentAnswer {
+function labelNamesJson(
+  { labels, warnings }: Counted<LabelStatistics>,
+  limit: number,
+): RecentAnswer {
   const cardinality = firstOf(
     labels,
     limit,
     (left, right) => right.valueCount - left.valueCount || compareText(left.name, right.name),
   );
-  return counted({
+  return counted(warnings, {
     label_values_count_total: labels.reduce((sum, { valueCount }) => sum + valueCount, 0),
     label_names_count: labels.length,
     cardinality: cardinality.map(({ name, valueCount }) => ({
@@ -150,11 +155,14 @@ function labelNamesJson({ labels }: LabelStatistics, limit: number): RecentAnswe
   });
 }
 
-function labelValuesJson({ seriesCount, labels }: LabelStatistics, limit: number): RecentAnswer {
+function labelValuesJson(
+  { seriesCount, labels, warnings }: Counted<LabelStatistics>,
+  limit: number,
+): RecentAnswer {
   const bySeries = labels.toSorted(
     (left, right) => right.seriesCount - left.seriesCount || compareText(left.name, right.name),
   );
-  return counted({
+  return counted(warnings, {
     series_count_total: seriesCount,
     labels: bySeries.map((label) => ({
       label_name: label.name,
@@ -172,7 +180,6 @@ function bySeriesCount(left: ValueCount, right: ValueCount): number {
   return right.seriesCount - left.seriesCount || compareText(left.value, right.value);
 }
 
-/** All ingesters have answered. */
-function counted(value: object): RecentAnswer {
-  return { json: [Buffer.from(JSON.stringify(value))], warnings: [] };
+function counted(warnings: readonly string[], value: object): RecentAnswer {
+  return { json: [Buffer.from(JSON.stringify({ ...value, ...estimateMark(warnings) }))], warnings };
 }

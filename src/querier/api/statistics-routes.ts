@@ -7,7 +7,8 @@ import {
   type LabelStatistics,
   valueCounts,
 } from "../../storage/label-statistics.ts";
-import { NO_NOTES, success } from "../json.ts";
+import { estimateMark } from "../every-ingester.ts";
+import { success } from "../json.ts";
 import { badData, optionalInteger } from "../parameters.ts";
 import type { ApiDependencies, ApiRoute } from "./api-route.ts";
 
@@ -40,7 +41,10 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
           sizeMaxBytes: limits.forTenant(tenant).labelNamesAndValuesResultsMaxSizeBytes,
           signal: client,
         });
-        return success(JSON.stringify(tsdbStatus(found, limit)), NO_NOTES);
+        return success(JSON.stringify(tsdbStatus(found, limit)), {
+          warnings: found.warnings,
+          infos: [],
+        });
       },
     },
     {
@@ -50,13 +54,17 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
       isForOneTenant: true,
       isAlsoAtRoot: true,
       handle: async ({ tenant, client }) => {
-        const { seriesCount, samplesPerSecond } = await statistics.userStats(tenant, client);
+        const { seriesCount, samplesPerSecond, warnings } = await statistics.userStats(
+          tenant,
+          client,
+        );
         const answer = {
           ingestionRate: samplesPerSecond,
           numSeries: seriesCount,
           APIIngestionRate: samplesPerSecond,
           // There is no ruler.
           RuleIngestionRate: 0,
+          ...estimateMark(warnings),
         };
         return Buffer.from(JSON.stringify(answer));
       },

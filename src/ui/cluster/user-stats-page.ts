@@ -20,6 +20,8 @@ export interface UserStatsPageSource {
 export interface ClusterUserStats {
   readonly replicationFactor: number;
   readonly tenants: readonly TenantRates[];
+  /** Why the figures are estimates. */
+  readonly warnings?: readonly string[];
 }
 
 /** Of one tenant, replicas counted once. */
@@ -63,7 +65,10 @@ export function registerUserStatsPage(
 }
 
 /** Mimir's shape. */
-function statsJson({ tenants, replicationFactor }: ClusterUserStats, nowMs: number): object {
+function statsJson(
+  { tenants, replicationFactor, warnings = [] }: ClusterUserStats,
+  nowMs: number,
+): object {
   return {
     now: rfc3339(nowMs),
     stats: tenants.map((tenant) => ({
@@ -74,6 +79,7 @@ function statsJson({ tenants, replicationFactor }: ClusterUserStats, nowMs: numb
       RuleIngestionRate: tenant.ruleIngestionRate,
     })),
     replicationFactor,
+    ...(warnings.length === 0 ? {} : { estimated: true, warnings }),
   };
 }
 
@@ -81,15 +87,16 @@ const TITLE = html`<h1>Tenants of the cluster</h1>`;
 
 function failurePage(error: OpError): Html {
   return html`${TITLE}<section class="notice bad" role="alert">${error.message}</section>
-<section>The figures are the sum over all ingesters, so all must answer. <a href="../ingester/ring">The ring</a> tells who does not.</section>`;
+<section>The figures need an answer from at least one replica of every series. <a href="../ingester/ring">The ring</a> tells who is missing.</section>`;
 }
 
 function statsPage(
-  { tenants, replicationFactor }: ClusterUserStats,
+  { tenants, replicationFactor, warnings = [] }: ClusterUserStats,
   parameters: URLSearchParams,
 ): Html {
+  const title = html`${TITLE}${warnings.map((text) => html`<section class="notice" role="status">${text}</section>`)}`;
   if (tenants.length === 0) {
-    return html`${TITLE}<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> says how.</p></section>`;
+    return html`${title}<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> says how.</p></section>`;
   }
   const sorted = [...tenants].sort((left, right) => right.seriesCount - left.seriesCount);
   const total = (of: (tenant: TenantRates) => number): number =>
@@ -98,7 +105,7 @@ function statsPage(
     sorted.length > ROWS_MAX
       ? html`<p class="soft">The ${ROWS_MAX} largest; ask with <code>Accept: application/json</code> for all.</p>`
       : undefined;
-  return html`${TITLE}
+  return html`${title}
 <div class="grid">
 <section><div class="soft">Tenants</div><div class="figure">${formatCount(tenants.length)}</div></section>
 <section><div class="soft">Series in memory</div><div class="figure">${formatCount(total(({ seriesCount }) => seriesCount))}</div></section>
