@@ -2,6 +2,7 @@
  * Combinations that cannot work, though each value alone is fine. Every check says which key to change and what the other one
  * is; all of them run, so that an operator sees all at once.
  */
+import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
 import type { Limits } from "../model/limits.ts";
 import { clusterFaults } from "./cluster-checks.ts";
@@ -27,7 +28,7 @@ export function configFaults(config: Config, isSet: (yaml: string) => boolean): 
     ...cacheFaults("blocks_storage.bucket_store.index_cache", config.storeGateway.indexCache),
     ...cacheFaults("blocks_storage.bucket_store.chunks_cache", config.storeGateway.chunksCache),
     ...cacheFaults("frontend.results_cache", config.queryFrontend.resultsCache),
-    ...limitFaults(config.limits, config).map((fault) => ({
+    ...limitFaults(config.limits).map((fault) => ({
       ...fault,
       key: `limits.${fault.key}`,
     })),
@@ -136,6 +137,11 @@ function contextFaults(key: string, context: string): Fault[] {
 }
 
 function cacheFaults(yaml: string, cache: Config["storeGateway"]["indexCache"]): Fault[] {
+  if (cache.backend === "memcached") {
+    const message = addressesProblem(cache.memcached.addresses);
+    const key = `${yaml}.memcached.addresses`;
+    return message === undefined ? [] : [{ key, other: `${yaml}.backend`, message }];
+  }
   const { endpoint } = cache.redis;
   if (cache.backend !== "redis" || parseEndpoints(endpoint) !== undefined) return [];
   return [
@@ -148,19 +154,12 @@ function cacheFaults(yaml: string, cache: Config["storeGateway"]["indexCache"]):
 }
 
 /** Also for one tenant's limits; keys are without "limits.". */
-export function limitFaults(limits: Limits, { tsdb }: Pick<Config, "tsdb">): Fault[] {
+export function limitFaults(limits: Limits): Fault[] {
   const faults = contextFaults("s3_sse_kms_encryption_context", limits.s3SseKmsEncryptionContext);
   if (limits.ingestionBurstFactor !== 0 && limits.ingestionBurstFactor < 1) {
     faults.push({
       key: "ingestion_burst_factor",
       message: `${limits.ingestionBurstFactor} must be 0 (off) or at least 1`,
-    });
-  }
-  if (limits.outOfOrderTimeWindowMs > tsdb.retentionPeriodMs) {
-    faults.push({
-      key: "out_of_order_time_window",
-      other: "blocks_storage.tsdb.retention_period",
-      message: `${formatDuration(limits.outOfOrderTimeWindowMs)} is more than blocks_storage.tsdb.retention_period (${formatDuration(tsdb.retentionPeriodMs)}): older samples would be taken and dropped at once`,
     });
   }
   const failoverMinMs =

@@ -32,14 +32,12 @@ export type Scope = "process" | "cluster" | "limit";
 export type Feature =
   | "object storage"
   | "query frontend"
-  | "relabelling"
   | "metadata and exemplars"
   | "native histograms"
   | "OTLP"
   | "counts by label"
   | "ruler"
   | "compactor"
-  | "per-metric limit"
   | "active series limit"
   | "ingestion delay";
 

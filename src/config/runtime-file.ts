@@ -116,7 +116,7 @@ class RuntimeReader {
     for (const [tenant, { values, where }] of this.#tenants) {
       const limits = limitsWith(values, defaults.limits);
       tenants.set(tenant, limits);
-      for (const { key, message } of limitFaults(limits, defaults)) {
+      for (const { key, message } of limitFaults(limits)) {
         errors.push(`${where}: overrides.${tenant}.${key}: ${message}`);
       }
     }

@@ -29,6 +29,7 @@ export interface WriteLimits {
   readonly haTrackerFailoverTimeoutMs: number;
   readonly dropLabels: readonly string[];
   readonly metricRelabelConfigs: readonly MetricRelabelConfig[];
+  readonly metricRelabelingEnabled: boolean;
   readonly maxLabelNameLength: number;
   readonly maxLabelValueLength: number;
   readonly maxLabelNamesPerSeries: number;

@@ -154,11 +154,11 @@ test("of several files the later wins key by key, and any mistake in one leaves 
 
 test("impossible limits of one tenant are refused like a typing mistake", async () => {
   const { overrides } = await setUp({
-    "r.yaml": "overrides:\n  a: {}\n  b:\n    out_of_order_time_window: 20h\n",
+    "r.yaml": "overrides:\n  a: {}\n  b:\n    ingestion_burst_factor: 0.5\n",
   });
   await assert.rejects(
     overrides.start(),
-    /r\.yaml:3:3: overrides\.b\.out_of_order_time_window: 20h is more/,
+    /r\.yaml:3:3: overrides\.b\.ingestion_burst_factor: 0\.5 must be 0/,
   );
 });
 

@@ -45,6 +45,11 @@ export const compactorOptions = {
     default: "6h",
     doc: "How long the mark of a deleted tenant stays after its last block was deleted.",
   }),
+  maxBlockUploadValidationConcurrency: int({
+    yaml: "compactor.max_block_upload_validation_concurrency",
+    default: 1,
+    doc: "Uploaded blocks that are verified at the same time; more get 429. 0 is no limit.",
+  }),
   enabledTenants: list({
     yaml: "compactor.enabled_tenants",
     default: [],

@@ -14,8 +14,7 @@ export const seriesLimits = {
     yaml: "limits.max_global_series_per_metric",
     flag: "ingester.max-global-series-per-metric",
     default: 0,
-    waitsFor: "per-metric limit",
-    doc: "Series in memory of one metric name. 0 is no limit.",
+    doc: "Series in memory of one metric name, over all ingesters and before replication. 0 is no limit.",
   }),
   maxActiveSeriesPerUser: int({
     yaml: "limits.max_active_series_per_user",

@@ -27,7 +27,7 @@ export const storageOptions = {
     region: text({
       ...common("s3.region"),
       default: "",
-      doc: "Region. Empty: the one that the endpoint names.",
+      doc: "Region. Empty: the one that the endpoint or `AWS_REGION` names, until the server names another.",
     }),
     bucketName: text({ ...common("s3.bucket_name"), default: "", doc: "Name of the bucket." }),
     bucketLookupType: choice(["auto", "path", "virtual-hosted"], {
@@ -63,7 +63,7 @@ export const storageOptions = {
     sendContentMd5: bool({
       ...common("s3.send_content_md5"),
       default: false,
-      doc: "Send an MD5 of each body, which some servers want (buckets with object lock), in place of a CRC32.",
+      doc: "Always send an MD5 of each body, and no CRC32; see [object-storage.md](object-storage.md#checksums).",
     }),
     sse: {
       type: choice(["", "SSE-KMS", "SSE-S3"], {

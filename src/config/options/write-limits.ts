@@ -1,38 +1,11 @@
 /** What one tenant may send: rates and validation, checked by the distributor before anything is stored. */
-import { z } from "zod";
-import type { MetricRelabelConfig } from "../../model/limits.ts";
 import { bool, choice, duration, float, int, list, structure, text } from "../option.ts";
+import { relabelConfigs } from "./relabel-configs.ts";
 
 const labelName = {
   matches: /^[a-zA-Z_][a-zA-Z0-9_]{0,1023}$/,
   say: "is not a label name of at most 1024 bytes",
 };
-
-const relabelConfigs: z.ZodType<readonly MetricRelabelConfig[]> = z.array(
-  z.strictObject({
-    source_labels: z.array(z.string()).exactOptional(),
-    separator: z.string().exactOptional(),
-    regex: z.string().exactOptional(),
-    modulus: z.int().positive().exactOptional(),
-    target_label: z.string().exactOptional(),
-    replacement: z.string().exactOptional(),
-    action: z
-      .enum([
-        "replace",
-        "keep",
-        "drop",
-        "keepequal",
-        "dropequal",
-        "hashmod",
-        "labelmap",
-        "labeldrop",
-        "labelkeep",
-        "lowercase",
-        "uppercase",
-      ])
-      .exactOptional(),
-  }),
-);
 
 export const writeLimits = {
   requestRate: float({
@@ -130,14 +103,18 @@ export const writeLimits = {
     yaml: "limits.drop_labels",
     flag: "distributor.drop-label",
     default: [],
-    waitsFor: "relabelling",
-    doc: "Labels removed from every series.",
+    doc: "Labels removed from every pushed series, after `metric_relabel_configs`.",
   }),
   metricRelabelConfigs: structure("list of relabel rules", relabelConfigs, {
     yaml: "limits.metric_relabel_configs",
     default: [],
-    waitsFor: "relabelling",
-    doc: "Prometheus relabel rules for every series.",
+    doc: "Prometheus relabel rules for every pushed series; see [write-limits.md](write-limits.md).",
+  }),
+  metricRelabelingEnabled: bool({
+    yaml: "limits.metric_relabeling_enabled",
+    flag: "distributor.metric-relabeling-enabled",
+    default: true,
+    doc: "False turns off `metric_relabel_configs` and `drop_labels`.",
   }),
   maxLabelNameLength: int({
     yaml: "limits.max_label_name_length",

@@ -1,5 +1,5 @@
 /** Distributor, ingester and head: how samples come in and where they stay. */
-import { bool, choice, duration, float, int, path, size } from "../option.ts";
+import { bool, choice, duration, float, int, list, path, size } from "../option.ts";
 
 export const distributorOptions = {
   maxRecvMsgSizeBytes: size({
@@ -43,6 +43,11 @@ export const distributorOptions = {
 };
 
 export const ingesterOptions = {
+  ignoreSeriesLimitForMetricNames: list({
+    yaml: "ingester.ignore_series_limit_for_metric_names",
+    default: [],
+    doc: "Metric names to which `max_global_series_per_metric` does not apply.",
+  }),
   instanceLimits: {
     maxIngestionRate: float({
       yaml: "ingester.instance_limits.max_ingestion_rate",

@@ -31,6 +31,5 @@ limits:
 # error: 8:14: blocks_storage.s3.endpoint: must be set when the storage backend is s3 (common.storage.s3 serves too)
 # error: 24:34: limits.s3_sse_kms_encryption_context: '["team-a"]' must be a JSON object of texts: {"team":"a"}
 # error: 21:27: limits.ingestion_burst_factor: 0.5 must be 0 (off) or at least 1
-# error: 20:29: limits.out_of_order_time_window: 1h30m is more than blocks_storage.tsdb.retention_period (1h): older samples would be taken and dropped at once
 # error: 22:32: limits.ha_tracker_failover_timeout: 20s must be at least ha_tracker_update_timeout + ha_tracker_update_timeout_jitter_max + 1s (21s)
 # error: 23:43: limits.compactor_partial_block_deletion_delay: 1h must be 0 (never) or at least 4h: a slow upload looks incomplete too

@@ -1,0 +1,38 @@
+/** The shape of `metric_relabel_configs`. Whether a rule can run is checked in model/relabel.ts. */
+import { z } from "zod";
+import type { MetricRelabelConfig } from "../../model/limits.ts";
+
+/** Prometheus reads `regex: 404` and `replacement: true` as text, and an empty value as "". */
+const text = z.preprocess(
+  (value) => (typeof value === "number" || typeof value === "boolean" ? `${value}` : (value ?? "")),
+  z.string(),
+);
+
+const action = z.preprocess(
+  (value) => (typeof value === "string" ? value.toLowerCase() : value),
+  z.enum([
+    "replace",
+    "keep",
+    "drop",
+    "keepequal",
+    "dropequal",
+    "hashmod",
+    "labelmap",
+    "labeldrop",
+    "labelkeep",
+    "lowercase",
+    "uppercase",
+  ]),
+);
+
+export const relabelConfigs: z.ZodType<readonly MetricRelabelConfig[]> = z.array(
+  z.strictObject({
+    source_labels: z.array(z.string()).exactOptional(),
+    separator: text.exactOptional(),
+    regex: text.exactOptional(),
+    modulus: z.int().nonnegative().exactOptional(),
+    target_label: z.string().exactOptional(),
+    replacement: text.exactOptional(),
+    action: action.exactOptional(),
+  }),
+);
