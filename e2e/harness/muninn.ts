@@ -53,7 +53,7 @@ export class Muninn implements AsyncDisposable {
     this.#timeoutMs = timeoutMs;
     this.program = program;
     this.port = port;
-    this.url = `http://${host}:${port}`;
+    this.url = `http://${host.includes(":") ? `[${host}]` : host}:${port}`;
   }
 
   /** Starts it and returns at once. */

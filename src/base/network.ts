@@ -13,10 +13,16 @@ export interface Network {
   dial(to: NetworkAddress, timeoutMs: number): Promise<Stream>;
   /** IP literals of a name; an IP literal gives itself. Rejects if there are none. */
   lookup(name: string): Promise<string[]>;
-  /** SRV records. Rejects if there are none. */
+  /** SRV records, with the search domains of the machine. Rejects if there are none. */
   lookupService(name: string): Promise<NetworkAddress[]>;
-  /** An address of this machine that others can reach: the first one that is neither loopback nor link-local. */
-  reachableHost(): string | undefined;
+  /** The address of this machine at which others are most likely to reach it. */
+  reachableHost(choice: InterfaceChoice): string | undefined;
+}
+
+export interface InterfaceChoice {
+  /** In order of preference; empty: all interfaces. */
+  readonly names: readonly string[];
+  readonly prefersIpv6: boolean;
 }
 
 export interface NetworkAddress {

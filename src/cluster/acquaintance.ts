@@ -10,11 +10,15 @@
  *
  * Members say in their gossip metadata that they are settled: all but those that still ask. What others say about a member may be older
  * than its last restart, so only what it says of itself counts.
+ *
+ * All are asked at the same time, and a question may outlast its round. So a silent seed holds up a start for one round if another
+ * one knows the cluster. If none does, the process waits for each answer or timeout at least once: the silent one may only be slow.
  */
 import type { Clock } from "../base/clock.ts";
 import { addressText } from "../base/network.ts";
-import type { Gossip, JoinOutcome } from "../gossip/gossip.ts";
-import { addressesOf, metaTexts, others } from "./members.ts";
+import type { Gossip } from "../gossip/gossip.ts";
+import type { JoinOutcome } from "../gossip/join.ts";
+import { addressesOf, isLiveAt, metaTexts, others } from "./members.ts";
 
 /** If all that it was told of answer and none of them knows more, it waits so long for others to make themselves heard. */
 const NEW_CLUSTER_AFTER_MS = 2_000;
@@ -22,6 +26,8 @@ const FIRST_MEMBER_AFTER_MS = 10_000;
 const WITHOUT_MISSING_AFTER_MS = 30_000;
 /** Of those that are not in the list, in one round. */
 const OTHERS_ASKED_MAX = 10;
+/** A round waits so long for its answers. */
+const ROUND_MS = 1_000;
 
 export interface Round {
   readonly passedMs: number;
@@ -70,8 +76,14 @@ export class Acquaintance {
   readonly #options: AcquaintanceOptions;
   readonly #deps: AcquaintanceDependencies;
   readonly #senders = new Set<string>();
-  /** How many others answered for each target. Who has told all that he knows is asked again only when he knows the cluster. */
-  readonly #answered = new Map<string, number>();
+  /** Addresses and targets. Who has told all that he knows is asked again only when he knows the cluster. */
+  readonly #answered = new Set<string>();
+  /** What each address that answered says of itself. */
+  readonly #metas = new Map<string, Uint8Array>();
+  /** By target, of its last question. */
+  readonly #failures = new Map<string, JoinOutcome["failures"]>();
+  /** By target. */
+  readonly #underWay = new Map<string, Promise<void>>();
   #isCancelled = false;
   #endPause = (): void => {};
   #progress: string | undefined;
@@ -92,14 +104,13 @@ export class Acquaintance {
     this.#endPause();
   }
 
-  #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#deps.clock.after(this.#options.retryMs, resolve);
-      this.#endPause = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+  /** Until the time is over, `work` is done, or this is cancelled. */
+  async #pause(delayMs: number, work?: Promise<unknown>): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(delayMs, resolve);
+    this.#endPause = resolve;
+    await Promise.race([promise, work ?? promise]);
+    timer.cancel();
   }
 
   async make(): Promise<Acquainted> {
@@ -120,10 +131,11 @@ export class Acquaintance {
           missing: missing.length,
           isIngester: this.#options.isIngester,
         });
-        if (verdict !== "asks-again") return { verdict, outcome };
+        const isFinal = verdict === "known" || (verdict !== "asks-again" && !this.#awaitsAnswer);
+        if (isFinal) return { verdict, outcome };
         if (this.#isCancelled) return { verdict: "gives-up", outcome };
         this.#tell(outcome, missing);
-        await this.#pause();
+        await this.#pause(this.#options.retryMs);
       }
     } finally {
       listening.cancel();
@@ -131,30 +143,54 @@ export class Acquaintance {
     }
   }
 
-  /** `joined` counts those of earlier rounds too. */
+  /** Of all rounds so far. Who has yet to answer counts as a failure. */
   async #ask(): Promise<JoinOutcome> {
-    const outcomes: JoinOutcome[] = [];
-    for (const target of this.#targets()) {
-      const outcome = await this.#deps.gossip.join([target]);
-      if (outcome.failures.length === 0) this.#answered.set(target, outcome.joined);
-      outcomes.push(outcome);
-    }
-    return {
-      joined: this.#answered.values().reduce((sum, joined) => sum + joined, 0),
-      failures: outcomes.flatMap(({ failures }) => failures),
-      metas: outcomes.flatMap(({ metas }) => metas),
-    };
-  }
-
-  #targets(): Set<string> {
-    const known = others(this.#deps.gossip);
+    const { gossip } = this.#deps;
+    const known = others(gossip);
     const settled = addressesOf(known.filter(({ meta }) => isSettled(meta)));
     const all = [...this.#options.joinMembers, ...addressesOf(known), ...this.#senders];
     this.#senders.clear();
     const unasked = all.filter((target) => !this.#answered.has(target));
-    return new Set(
-      [...settled, ...unasked].slice(0, this.#options.joinMembers.length + OTHERS_ASKED_MAX),
+    const targets = [...new Set([...settled, ...unasked])].slice(
+      0,
+      this.#options.joinMembers.length + OTHERS_ASKED_MAX,
     );
+    for (const target of targets) {
+      if (!this.#underWay.has(target)) this.#underWay.set(target, this.#askOne(target, settled));
+    }
+    await this.#pause(ROUND_MS, Promise.all(this.#underWay.values()));
+    const failures = [...new Set([...targets, ...this.#underWay.keys()])].flatMap(
+      (target) =>
+        this.#failures.get(target) ??
+        (this.#underWay.has(target) ? [{ target, reason: "no answer yet" }] : []),
+    );
+    return { joined: this.#metas.size, failures, metas: [...this.#metas.values()] };
+  }
+
+  async #askOne(target: string, settled: readonly string[]): Promise<void> {
+    const { gossip } = this.#deps;
+    const { failures } = await gossip.join([target], {
+      // Seeds outside the cluster that we were told of are still asked: they may be its other half.
+      skips: (address) =>
+        this.#metas.values().some(isSettled)
+          ? isLiveAt(gossip, address)
+          : this.#answered.has(address) && !settled.includes(address),
+      onJoined: (address, meta) => {
+        this.#answered.add(address);
+        this.#metas.set(address, meta ?? new Uint8Array());
+      },
+    });
+    this.#underWay.delete(target);
+    if (failures.length > 0) this.#failures.set(target, failures);
+    else {
+      this.#failures.delete(target);
+      this.#answered.add(target);
+    }
+  }
+
+  /** From somebody who has not failed to give one. */
+  get #awaitsAnswer(): boolean {
+    return this.#underWay.keys().some((target) => !this.#failures.has(target));
   }
 
   #missing(): readonly string[] {

@@ -10,7 +10,8 @@ import { addressText } from "../base/network.ts";
 import { isClusterMember } from "../config/cluster-checks.ts";
 import type { Config } from "../config/config.ts";
 import { Keyring } from "../gossip/codec/keyring.ts";
-import { Gossip, type JoinOutcome } from "../gossip/gossip.ts";
+import { Gossip } from "../gossip/gossip.ts";
+import type { JoinOutcome } from "../gossip/join.ts";
 import { KvStore } from "../gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../gossip/kv/options.ts";
@@ -24,7 +25,8 @@ import { RingMemory } from "../ring/ring-memory.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Acquaintance, type Acquainted } from "./acquaintance.ts";
 import type { Context } from "./context.ts";
-import { addressesOf, others } from "./members.ts";
+import { interfaceChoice } from "./interfaces.ts";
+import { isLiveAt, others } from "./members.ts";
 import { instanceId, RING_KEYS, tokensFile } from "./rings.ts";
 
 /** How long a change that others must know of is given to reach them. */
@@ -221,19 +223,10 @@ export class Cluster {
   }
 
   async #joinAgain(): Promise<void> {
-    if (this.#isStopped || this.gossip === undefined) return;
-    const missing = this.#missingMembers(this.gossip);
-    if (missing.length > 0) await this.gossip.join(missing);
-    this.#rejoinLater(this.gossip.liveCount < 2);
-  }
-
-  /** Targets at addresses where no live member is known. */
-  #missingMembers(gossip: Gossip): string[] {
-    const live = new Set(addressesOf(others(gossip)));
-    return this.#config.joinMembers.filter((target) => {
-      const address = target.includes(":") ? target : `${target}:${this.#config.bindPort}`;
-      return gossip.liveCount < 2 || !live.has(address);
-    });
+    const { gossip } = this;
+    if (this.#isStopped || gossip === undefined) return;
+    await gossip.join(this.#config.joinMembers, { skips: (address) => isLiveAt(gossip, address) });
+    this.#rejoinLater(gossip.liveCount < 2);
   }
 }
 
@@ -268,13 +261,19 @@ function gossipOptions(context: Context, label: string): GossipOptions {
   const isRandom = memberlist.nodeName === "" && memberlist.randomizeNodeName;
   const suffix = isRandom ? `-${machine.random.uint32().toString(16).padStart(8, "0")}` : "";
   const [primary, ...others] = memberlist.encryptionKeys.map((key) => Buffer.from(key, "base64"));
+  const interfaces = interfaceChoice(config, config.ring);
+  // 0.0.0.0 stands for all addresses, but its socket has only those of IPv4.
+  const needsIpv6 =
+    memberlist.bindAddr === "0.0.0.0" &&
+    (interfaces.prefersIpv6 || memberlist.advertiseAddr.includes(":"));
   return {
     ...GOSSIP_DEFAULTS,
     nodeName: name + suffix,
     meta: metaOf(context, false),
     clusterLabel: label,
     acceptUnlabelled: memberlist.clusterLabelVerificationDisabled,
-    bind: { host: memberlist.bindAddr, port: memberlist.bindPort },
+    bind: { host: needsIpv6 ? "::" : memberlist.bindAddr, port: memberlist.bindPort },
+    interfaces,
     advertise: { host: memberlist.advertiseAddr, port: memberlist.advertisePort },
     keyring: primary === undefined ? undefined : new Keyring(primary, others),
     compress: memberlist.compressionEnabled,

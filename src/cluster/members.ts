@@ -13,6 +13,11 @@ export function addressesOf(members: readonly Member[]): string[] {
   return members.map((member) => addressText(member));
 }
 
+/** `address`: "host:port". */
+export function isLiveAt(gossip: Gossip, address: string): boolean {
+  return addressesOf(others(gossip)).includes(address);
+}
+
 /** Of any member: what is not of this kind, as that of other programs, gives nothing. */
 export function metaTexts(meta: Uint8Array): Readonly<Record<string, string>> {
   try {

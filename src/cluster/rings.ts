@@ -11,6 +11,7 @@ import { RingMember, type RingMemberOptions } from "../ring/ring-member.ts";
 import { RingWatch } from "../ring/ring-watch.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
+import { interfaceChoice, interfaceHost } from "./interfaces.ts";
 
 /** Mimir's keys in the key-value store. */
 export const RING_KEYS = {
@@ -232,10 +233,13 @@ export function instanceAddress(
   name: RingName,
   bound: NetworkAddress | undefined,
 ): string {
-  const own = name === "ingester" ? "" : config[`${name}Ring`].instanceAddr;
+  const own = name === "ingester" ? config.ring : config[`${name}Ring`];
   const boundHost = bound === undefined || isAnyHost(bound.host) ? "" : bound.host;
   const host =
-    own || config.ring.instanceAddr || boundHost || machine.network.reachableHost() || "127.0.0.1";
+    own.instanceAddr ||
+    config.ring.instanceAddr ||
+    boundHost ||
+    interfaceHost(machine.network, interfaceChoice(config, own), bound !== undefined);
   const port = config.ring.instancePort || bound?.port || config.server.rpcListenPort;
   return addressText({ host, port });
 }

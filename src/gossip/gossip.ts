@@ -4,7 +4,7 @@
  */
 import { assert, must } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
-import { errorMessage } from "../base/errors.ts";
+import { errorMessage, OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import {
   addressText,
@@ -15,14 +15,14 @@ import {
   type StreamListener,
 } from "../base/network.ts";
 import type { Random } from "../base/random.ts";
-import { tryHostToBytes } from "./codec/ip-address.ts";
 import type { Message } from "./codec/messages.ts";
 import type { NodeState } from "./codec/node-state.ts";
 import { decodePacket, encodePacket } from "./codec/packet.ts";
 import { ProtocolError } from "./codec/protocol-error.ts";
 import { Security } from "./codec/security.ts";
 import type { PushPull, StreamMessage } from "./codec/stream.ts";
-import { resolveJoinAddress } from "./join-address.ts";
+import { type JoinOutcome, type JoinSteps, joinAll } from "./join.ts";
+import { canonicalHost } from "./join-address.ts";
 import type { Application } from "./membership/core.ts";
 import type { Effect, MembershipEvent } from "./membership/events.ts";
 import { addressOf, isGone, type Member } from "./membership/member.ts";
@@ -42,14 +42,6 @@ export interface GossipUser extends Application {
 export interface MemberChange {
   readonly type: "member-joined" | "member-updated" | "member-gone";
   readonly member: Member;
-}
-
-export interface JoinOutcome {
-  /** How many members were reached. */
-  readonly joined: number;
-  readonly failures: readonly { readonly target: string; readonly reason: string }[];
-  /** Metadata of those who were reached, as they say it of themselves: what others say of them may be old. */
-  readonly metas: readonly Uint8Array[];
 }
 
 export interface GossipCollaborators {
@@ -151,13 +143,16 @@ export class Gossip {
   }
 
   #advertised(bound: NetworkAddress): NetworkAddress {
-    const { advertise } = this.#options;
+    const { advertise, interfaces } = this.#options;
     const isAnyHost = bound.host === "0.0.0.0" || bound.host === "::";
-    const own = isAnyHost ? this.#network.reachableHost() : bound.host;
-    const host = advertise.host === "" ? own : advertise.host;
-    if (host === undefined || tryHostToBytes(host) === undefined) {
-      throw new Error(
-        `gossip: no address to give to others (${host ?? "none found"}): set the address to advertise, an IP address`,
+    const given =
+      advertise.host || (isAnyHost ? this.#network.reachableHost(interfaces) : bound.host);
+    const host = canonicalHost(given ?? "");
+    if (host === undefined) {
+      const found = given ?? `none found on ${interfaces.names.join(", ") || "any interface"}`;
+      throw new OpError(
+        "listen-failed",
+        `gossip: no address to give to others (${found}): set -memberlist.advertise-addr to an IP address, or see -ingester.ring.instance-interface-names`,
       );
     }
     return { host, port: advertise.port === 0 ? bound.port : advertise.port };
@@ -168,29 +163,12 @@ export class Gossip {
    * enough to belong to it, the others make it certain that the cluster is one. Our own address, which every member's list may
    * hold, is passed over.
    */
-  async join(targets: readonly string[]): Promise<JoinOutcome> {
-    let joined = 0;
-    const failures: { target: string; reason: string }[] = [];
-    const metas: Uint8Array[] = [];
-    for (const target of targets) {
-      try {
-        const own = this.address;
-        for (const to of await resolveJoinAddress(target, own.port, this.#network)) {
-          if (addressText(to) === addressText(own)) continue;
-          await this.#pushPull(to, true).then(
-            (peer) => {
-              joined++;
-              if (peer !== undefined) metas.push(peer.meta);
-            },
-            (error: unknown) =>
-              failures.push({ target: addressText(to), reason: errorMessage(error) }),
-          );
-        }
-      } catch (error) {
-        failures.push({ target, reason: errorMessage(error) });
-      }
-    }
-    return { joined, failures, metas };
+  join(targets: readonly string[], steps: JoinSteps = {}): Promise<JoinOutcome> {
+    return joinAll(targets, steps, {
+      own: this.address,
+      network: this.#network,
+      pushPull: (to) => this.#pushPull(to, true),
+    });
   }
 
   /** Tells the others that we go, and waits until that is told or `timeoutMs` are over. `stop` comes after it. */
@@ -402,6 +380,7 @@ export class Gossip {
 
   /** Gives what the other one says of itself; undefined if it is known under another address. */
   async #pushPull(to: NetworkAddress, join: boolean): Promise<NodeState | undefined> {
+    if (this.#stopped) throw new Error("gossip has stopped");
     const answer = await this.#streams.ask(to, this.#localState(join));
     if (answer.type !== "push-pull")
       throw new Error(`answered by a message of type ${answer.type}`);

@@ -4,37 +4,50 @@
  *   10.0.0.1, 10.0.0.1:7946, [fd00::1]:7946, host, host:7946   one address, or all addresses of a name
  *   name/host:7946                                             the same, with the node's name before it
  *   dns+host:7946                                              all addresses of a name
- *   dnssrv+service, dnssrvnoa+service                          all members of a DNS service
+ *   dnssrv+service[:port], dnssrvnoa+service[:port]            all targets of SRV records; a port replaces theirs
+ *
+ * The two SRV forms are the same here: dskit leaves the targets of the second for memberlist to resolve.
  */
 import type { Network, NetworkAddress } from "../base/network.ts";
-import { tryHostToBytes } from "./codec/ip-address.ts";
+import { hostFromBytes, tryHostToBytes } from "./codec/ip-address.ts";
 
-/** All addresses that it stands for. Rejects if the name does not resolve or makes no sense. */
-export async function resolveJoinAddress(
+/** The hosts that it stands for, as names or addresses. Rejects if it makes no sense or has no SRV records. */
+export async function hostsOf(
   text: string,
   defaultPort: number,
-  network: Network,
+  network: Pick<Network, "lookupService">,
 ): Promise<NetworkAddress[]> {
-  const [, scheme, rest = ""] = /^(?:(dns|dnssrv|dnssrvnoa)\+)?(.*)$/.exec(text) ?? [];
-  if (scheme === "dnssrv" || scheme === "dnssrvnoa") {
-    const members = await network.lookupService(rest);
-    return (await Promise.all(members.map((member) => resolveHost(member, network)))).flat();
+  const [, scheme = "dns", rest = ""] = /^(?:([^+/]*)\+)?(.*)$/s.exec(text) ?? [];
+  if (scheme === "dns") return [splitHostPort(rest.slice(rest.indexOf("/") + 1), defaultPort)];
+  if (scheme !== "dnssrv" && scheme !== "dnssrvnoa") {
+    throw new Error(`"${scheme}+" is no kind of lookup: write dns+, dnssrv+ or dnssrvnoa+`);
   }
-  const withoutName = rest.slice(rest.indexOf("/") + 1);
-  return await resolveHost(splitHostPort(withoutName, defaultPort), network);
+  const { host: service, port } = splitHostPort(rest, 0);
+  const records = await network.lookupService(service);
+  return records.map((record) => ({ host: record.host, port: port || record.port }));
 }
 
-async function resolveHost({ host, port }: NetworkAddress, network: Network) {
-  if (tryHostToBytes(host) !== undefined) return [{ host, port }];
-  return (await network.lookup(host)).map((found) => ({ host: found, port }));
+/** Rejects if a name does not resolve. */
+export async function addressesOfHost(
+  { host, port }: NetworkAddress,
+  network: Pick<Network, "lookup">,
+): Promise<NetworkAddress[]> {
+  const hosts = canonicalHost(host) === undefined ? await network.lookup(host) : [host];
+  return hosts.map((found) => ({ host: canonicalHost(found) ?? found, port }));
 }
 
-export function splitHostPort(text: string, defaultPort: number): NetworkAddress {
+/** The spelling that members are known by; undefined for what is no IP address. */
+export function canonicalHost(host: string): string | undefined {
+  const bytes = tryHostToBytes(host);
+  return bytes === undefined ? undefined : hostFromBytes(bytes);
+}
+
+function splitHostPort(text: string, defaultPort: number): NetworkAddress {
   if (tryHostToBytes(text) !== undefined) return { host: text, port: defaultPort };
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/.exec(text);
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? defaultPort : Number(match[3]);
-  if (host === undefined || port < 1 || port > 65_535) {
+  if (host === undefined || (port < 1 && match?.[3] !== undefined) || port > 65_535) {
     throw new Error(`${JSON.stringify(text)} is no address: write host, host:port or [IPv6]:port`);
   }
   return { host, port };

@@ -1,4 +1,4 @@
-import type { NetworkAddress } from "../base/network.ts";
+import type { InterfaceChoice, NetworkAddress } from "../base/network.ts";
 import type { Keyring } from "./codec/keyring.ts";
 import { LAN_MEMBERSHIP, type MembershipOptions } from "./membership/options.ts";
 
@@ -19,6 +19,8 @@ export interface GossipOptions {
    * bound one.
    */
   readonly advertise: NetworkAddress;
+  /** Where the host to advertise is taken from, if neither `advertise` nor `bind` names one. */
+  readonly interfaces: InterfaceChoice;
   /** Told to everybody; at most 512 bytes. */
   readonly meta: Uint8Array;
   /** None: nothing is encrypted. */
@@ -41,6 +43,7 @@ export const GOSSIP_DEFAULTS = {
   acceptUnlabelled: false,
   bind: { host: "0.0.0.0", port: 7946 },
   advertise: { host: "", port: 0 },
+  interfaces: { names: [], prefersIpv6: false },
   meta: new Uint8Array(),
   keyring: undefined,
   verifyIncoming: true,

@@ -1,16 +1,19 @@
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
-import { lookup, resolveSrv } from "node:dns/promises";
+import { lookup } from "node:dns/promises";
 import { once } from "node:events";
-import { connect, createServer, isIPv6, type Server, type Socket } from "node:net";
+import { connect, createServer, isIPv4, isIPv6, type Server, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import type {
   DatagramHandler,
   DatagramSocket,
+  InterfaceChoice,
   Network,
   NetworkAddress,
   Stream,
   StreamListener,
 } from "../base/network.ts";
+import { chooseHost } from "./choose-host.ts";
+import { lookupSrv } from "./srv-lookup.ts";
 
 /** A burst of packets waits in the operating system while we do something else. */
 const RECEIVE_BUFFER_BYTES = 2 << 20;
@@ -19,7 +22,9 @@ const RECEIVE_BUFFER_BYTES = 2 << 20;
 export class NodeNetwork implements Network {
   async bindDatagrams(at: NetworkAddress, onDatagram: DatagramHandler): Promise<DatagramSocket> {
     const socket = createSocket({ type: isIPv6(at.host) ? "udp6" : "udp4" });
-    socket.on("message", (bytes, { address, port }) => onDatagram(bytes, { host: address, port }));
+    socket.on("message", (bytes, { address, port }) =>
+      onDatagram(bytes, { host: unmapped(address), port }),
+    );
     socket.bind({ address: at.host, port: at.port, exclusive: true });
     await once(socket, "listening");
     // Errors of single packets (an unreachable port told by ICMP) are as good as a loss.
@@ -61,19 +66,21 @@ export class NodeNetwork implements Network {
     return (await lookup(name, { all: true })).map(({ address }) => address);
   }
 
-  async lookupService(name: string): Promise<NetworkAddress[]> {
-    return (await resolveSrv(name)).map((found) => ({ host: found.name, port: found.port }));
+  lookupService(name: string): Promise<NetworkAddress[]> {
+    return lookupSrv(name);
   }
 
-  reachableHost(): string | undefined {
-    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-    const outward = all.filter(({ internal, address }) => !internal && !isLinkLocal(address));
-    return (outward.find(({ family }) => family === "IPv4") ?? outward[0])?.address;
+  reachableHost(choice: InterfaceChoice): string | undefined {
+    return chooseHost(networkInterfaces(), choice);
   }
 }
 
-function isLinkLocal(address: string): boolean {
-  return address.startsWith("169.254.") || /^fe[89ab]/i.test(address);
+/** A socket on `::` also speaks IPv4, but only with addresses in this form. */
+const IPV4_MAPPED = "::ffff:";
+
+function unmapped(host: string): string {
+  const rest = host.slice(IPV4_MAPPED.length);
+  return host.startsWith(IPV4_MAPPED) && isIPv4(rest) ? rest : host;
 }
 
 class NodeDatagrams implements DatagramSocket {
@@ -89,9 +96,10 @@ class NodeDatagrams implements DatagramSocket {
 
   send(bytes: Uint8Array, to: NetworkAddress): Promise<boolean> {
     if (this.#closed) return Promise.resolve(false);
+    const host = isIPv6(this.address.host) && isIPv4(to.host) ? IPV4_MAPPED + to.host : to.host;
     return new Promise((resolve) => {
       try {
-        this.#socket.send(bytes, to.port, to.host, (error) => resolve(error === null));
+        this.#socket.send(bytes, to.port, host, (error) => resolve(error === null));
       } catch {
         // A port or host that cannot be: nobody is there to get it.
         resolve(false);

@@ -1,25 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Registry } from "prom-client";
-import type { Context } from "../../src/app/module.ts";
 import { must } from "../../src/base/assert.ts";
-import { SeededRandom } from "../../src/base/random.ts";
 import { Cluster, clusterLabel } from "../../src/cluster/cluster.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
-import { UndiciClient } from "../../src/sys/http-client.ts";
 import { during, until } from "../app/app-fixture.ts";
-import { workshopOn } from "../compactor/fixture.ts";
 import { grow } from "../ring/fixture.ts";
-import { cutHere } from "../testkit/cut-here.ts";
-import { MemoryLogger } from "../testkit/loggers.ts";
-import { MemoryBucket } from "../testkit/memory-bucket.ts";
-import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
-import { SimNetwork } from "../testkit/sim-network.ts";
-import { TestClock } from "../testkit/test-clock.ts";
+import { Processes } from "./processes.ts";
 
 const KEY = "collectors/ring";
 const ONE = must(grow({ count: 1 })[0], "one was asked for");
@@ -27,52 +17,6 @@ const ONE = must(grow({ count: 1 })[0], "one was asked for");
 function announce(cluster: Cluster, instance: Instance): Promise<void> {
   cluster.store.update(KEY, RING_VALUE, () => ringOf([instance]));
   return cluster.announce(KEY, instance);
-}
-
-/** Clusters on one network: `at(3)` is the process on 10.0.0.3. */
-class Processes {
-  readonly clock = new TestClock();
-  readonly network = new SimNetwork({}, { clock: this.clock, random: new SeededRandom(1) });
-  readonly logger = new MemoryLogger();
-  /** By the number of the host. */
-  readonly disks = new Map<number, MemoryFileSystem>();
-
-  at(host: number, memberlist: Partial<Config["memberlist"]> = {}, explicit?: string[]): Cluster {
-    const config = defaultConfig();
-    const disk = this.disks.get(host) ?? new MemoryFileSystem();
-    this.disks.set(host, disk);
-    const context: Context = {
-      config: {
-        ...config,
-        ring: { ...config.ring, tokensFilePath: "/tokens" },
-        memberlist: { ...config.memberlist, ...memberlist },
-      },
-      explicit: new Set(explicit ?? ["memberlist.bind_addr"]),
-      machine: {
-        clock: this.clock,
-        logger: this.logger,
-        random: new SeededRandom(host),
-        fileSystem: disk,
-        network: this.network.host(`10.0.0.${host}`),
-        hostName: `host-${host}`,
-        httpClient: new UndiciClient(),
-        lockDirectory: async () => ({ release: async () => undefined }),
-        openCutThread: () => cutHere(disk),
-        workshop: workshopOn(disk),
-        openS3: () => new MemoryBucket(),
-      },
-      registry: new Registry(),
-      overview: undefined as unknown as Context["overview"],
-    };
-    return new Cluster(context, [RING_VALUE]);
-  }
-
-  /** How much time it took. */
-  async start(cluster: Cluster): Promise<number> {
-    const startMs = this.clock.monotonicMs();
-    await during(this.clock, cluster.start());
-    return this.clock.monotonicMs() - startMs;
-  }
 }
 
 test("the label is what members that share a bucket share, and no one else", () => {

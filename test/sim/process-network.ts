@@ -2,6 +2,7 @@
 import type {
   DatagramHandler,
   DatagramSocket,
+  InterfaceChoice,
   Network,
   NetworkAddress,
   Stream,
@@ -40,7 +41,7 @@ export class ProcessNetwork implements Network {
     return this.#host.lookupService(name);
   }
 
-  reachableHost(): string | undefined {
-    return this.#host.reachableHost();
+  reachableHost(choice: InterfaceChoice): string | undefined {
+    return this.#host.reachableHost(choice);
   }
 }

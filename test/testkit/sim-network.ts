@@ -36,6 +36,8 @@ export class SimNetwork {
   options: SimNetworkOptions;
   /** What was handed to the network, whether it arrived or not. */
   readonly sent = { datagrams: 0, datagramBytes: 0, streams: 0, streamBytes: 0 };
+  /** Addresses by name; any other name is its own address. */
+  readonly names = new Map<string, string[]>();
   readonly clock: Clock;
   readonly random: Random;
   readonly #datagrams = new Map<string, DatagramHandler>();
@@ -198,7 +200,7 @@ class SimHost implements Network {
   }
 
   lookup(name: string): Promise<string[]> {
-    return Promise.resolve([name]);
+    return Promise.resolve(this.#network.names.get(name) ?? [name]);
   }
 
   lookupService(name: string): Promise<NetworkAddress[]> {

@@ -38,7 +38,7 @@ export const memberlistOptions = {
     yaml: "memberlist.advertise_addr",
     default: "",
     ...address,
-    doc: "Address at which the others reach this node. Empty: the bound one, or the first of this machine that others can reach.",
+    doc: "Address at which the others reach this node. Empty: the bound one, or an address of `ingester.ring.instance_interface_names`.",
   }),
   advertisePort: int({
     yaml: "memberlist.advertise_port",
@@ -51,7 +51,7 @@ export const memberlistOptions = {
     flag: "memberlist.join",
     default: [],
     basic: true,
-    doc: "Members to ask for the others: host, host:port, `dns+host:port` (all addresses of the name), `dnssrv+service` or `dnssrvnoa+service`. Some of them are enough. The flag may stand several times.",
+    doc: "Members to ask for the others: host, host:port, `dns+host:port` (all addresses of the name), `dnssrv+service[:port]` or `dnssrvnoa+service[:port]` (all targets of its SRV records). Some of them are enough. The flag may stand several times.",
   }),
   clusterLabel: text({
     yaml: "memberlist.cluster_label",

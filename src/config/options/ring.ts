@@ -47,8 +47,9 @@ export const ringOptions = {
     yaml: "ingester.ring.instance_addr",
     default: "",
     ...address,
-    doc: "Host at which the others reach this instance. Empty: the first address of this machine that others can reach.",
+    doc: "Host at which the others reach this instance. Empty: the one it listens on, or an address of `instance_interface_names`.",
   }),
+  ...interfaceOptions("ingester.ring", "ingester.ring"),
   instancePort: int({
     yaml: "ingester.ring.instance_port",
     default: 0,
@@ -124,6 +125,7 @@ export const ringOptions = {
 export const distributorRingOptions = {
   instanceId: instanceId("distributor.ring", "distributor.ring"),
   instanceAddr: instanceAddr("distributor.ring", "distributor.ring"),
+  ...interfaceOptions("distributor.ring", "distributor.ring"),
   ...heartbeatOptions("distributor.ring", "distributor.ring"),
 };
 
@@ -142,6 +144,7 @@ export const storeGatewayRingOptions = {
   }),
   instanceId: instanceId(storeGateway, storeGatewayFlag),
   instanceAddr: instanceAddr(storeGateway, storeGatewayFlag),
+  ...interfaceOptions(storeGateway, storeGatewayFlag),
   instanceAvailabilityZone: text({
     yaml: `${storeGateway}.instance_availability_zone`,
     flag: `${storeGatewayFlag}.instance-availability-zone`,
@@ -170,6 +173,7 @@ export const storeGatewayRingOptions = {
 export const compactorRingOptions = {
   instanceId: instanceId("compactor.sharding_ring", "compactor.ring"),
   instanceAddr: instanceAddr("compactor.sharding_ring", "compactor.ring"),
+  ...interfaceOptions("compactor.sharding_ring", "compactor.ring"),
   ...heartbeatOptions("compactor.sharding_ring", "compactor.ring"),
   ...stabilityOptions("compactor.sharding_ring", "compactor.ring"),
 };
@@ -177,6 +181,7 @@ export const compactorRingOptions = {
 export const querierRingOptions = {
   instanceId: instanceId("querier.ring", "querier.ring"),
   instanceAddr: instanceAddr("querier.ring", "querier.ring"),
+  ...interfaceOptions("querier.ring", "querier.ring"),
   ...heartbeatOptions("querier.ring", "querier.ring"),
 };
 
@@ -196,8 +201,25 @@ function instanceAddr(yaml: string, flag: string): Option<string> {
     flag: `${flag}.instance-addr`,
     default: "",
     ...address,
-    doc: "Host at which the others reach this instance. Empty: the first address of this machine that others can reach.",
+    doc: "Host at which the others reach this instance. Empty: the one it listens on, or an address of `instance_interface_names`.",
   });
+}
+
+function interfaceOptions(yaml: string, flag: string) {
+  return {
+    instanceInterfaceNames: list({
+      yaml: `${yaml}.instance_interface_names`,
+      flag: `${flag}.instance-interface-names`,
+      default: [],
+      doc: "Network interfaces whose address is advertised, in order of preference. Empty: those named for another ring, or else all, private addresses first.",
+    }),
+    instanceEnableIpv6: bool({
+      yaml: `${yaml}.instance_enable_ipv6`,
+      flag: `${flag}.instance-enable-ipv6`,
+      default: false,
+      doc: "Prefer an IPv6 address of the interfaces to an IPv4 one. Set for one ring, it holds for all rings and for gossip.",
+    }),
+  };
 }
 
 function heartbeatOptions(yaml: string, flag: string) {
