@@ -43,7 +43,7 @@ import {
 import type { Parts } from "./parts.ts";
 import { queryModules } from "./query-modules.ts";
 import { replayText } from "./replay-text.ts";
-import { healthyMembers, localSeriesMax } from "./ring-shares.ts";
+import { healthyMembers, localMetricLimit, localSeriesMax } from "./ring-shares.ts";
 import { Rpc } from "./rpc.ts";
 import { sidecarModule } from "./sidecar-module.ts";
 import { blockModules, bucketModules } from "./storage-modules.ts";
@@ -133,6 +133,8 @@ export const modules: readonly Module<Parts>[] = [
         logger: machine.logger.child({ component: "ingester" }),
         limits,
         seriesMax: (tenant) => localSeriesMax(limits.forTenant(tenant), rings.ingester, tenant),
+        perMetric: (tenant) =>
+          localMetricLimit(limits.forTenant(tenant), rings.ingester, tenant, config.ingester),
         instanceLimits: () => limits.instanceLimits.ingester,
         metrics: ingesterMetrics(registry, () => part.gauges),
         walMetrics: walMetrics(registry),

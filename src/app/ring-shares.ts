@@ -1,7 +1,9 @@
 /** What a member's part of the whole is: limits that hold for a cluster are shared out by the ring. */
+import type { Config } from "../config/config.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { type RingView, takesWrites } from "../ring/ring-view.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
+import type { AppendLimits } from "../tsdb/head/head.ts";
 
 /**
  * Series that one ingester may hold of a tenant, so that all of them together hold the tenant's limit, each series as often
@@ -21,6 +23,19 @@ export function tenantViews(ring: RingWatch, limits: LimitsSource): (tenant?: st
     tenant === undefined
       ? ring.view
       : ring.shard({ tenant, size: limits.forTenant(tenant).ingestionTenantShardSize });
+}
+
+/** The same share of `max_global_series_per_metric`. */
+export function localMetricLimit(
+  limits: Limits,
+  ring: RingWatch,
+  tenant: string,
+  { ignoreSeriesLimitForMetricNames: exempt }: Config["ingester"],
+): AppendLimits["perMetric"] {
+  const { maxGlobalSeriesPerMetric: globalMax } = limits;
+  if (globalMax === 0) return undefined;
+  const seriesMax = localSeriesMax({ ...limits, maxGlobalSeriesPerUser: globalMax }, ring, tenant);
+  return { seriesMax, exempt };
 }
 
 /** Members that share a limit, this process included. */

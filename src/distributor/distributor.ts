@@ -2,7 +2,7 @@
  * The way in: bodies of remote write become rows by SeriesId and go to the ingester.
  *
  *   admit      instance limits and request rate, before the body is read
- *   decode     snappy, protobuf, validation, all in the kernel (kernel/host/intake.ts); bad series fall out here
+ *   decode     snappy, protobuf, relabelling, validation, all in the kernel (kernel/host/intake.ts); bad series fall out here
  *   elect      rows of HA pairs whose other replica is elected are left out (ha-tracker/)
  *   rate       ingestion rate over the samples that are left: all or nothing
  *   store      rows without labels, to the ingester of this process or to replicas (row-store.ts)
@@ -59,6 +59,7 @@ import {
   STORED,
 } from "./push-outcome.ts";
 import { requestBurst } from "./rate-limiter.ts";
+import { Relabelling } from "./relabelling.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
 import { type DecodedPush, FINAL_REFUSALS, type RowStore } from "./row-store.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
@@ -95,6 +96,7 @@ const DISCARD_REASONS: Readonly<Record<RejectReason, string>> = {
   "sample-timestamp-too-old": "sample-timestamp-too-old",
   "sample-duplicate-timestamp": "new-value-for-timestamp",
   "max-series-per-user": "per_user_series_limit",
+  "max-series-per-metric": "per_metric_series_limit",
   "ingester-max-series": "ingester_max_series",
 };
 
@@ -119,6 +121,7 @@ export class Distributor {
   readonly #tenants = new Tenants();
   readonly #inflight = new Inflight();
   readonly #haDedup: HaDedup;
+  readonly #relabelling: Relabelling;
   readonly #ingestionRate = new EwmaRate();
   #limitsVersion: number;
   #ticker: Timer | undefined;
@@ -137,6 +140,7 @@ export class Distributor {
       hashSeedHigh: dependencies.random.uint32(),
     });
     this.#haDedup = new HaDedup(dependencies.haTracker, this.#kernel);
+    this.#relabelling = new Relabelling(dependencies.logger);
     this.#metrics = newDistributorMetrics(dependencies.registry, () => this.status());
     this.#store = dependencies.store;
   }
@@ -210,6 +214,7 @@ export class Distributor {
       nowMs: this.#clock.nowMs(),
       decodedBytesMax: this.#options.maxRecvMsgSizeBytes,
       hasHaTracker: this.#dependencies.haTracker !== undefined,
+      relabel: this.#relabelling.of(tenant, limits),
     });
     let rows = this.#kernel.decode(tenant, body, forKernel);
     // The kernel has restarted with an empty memory: what does not fit now never will.
@@ -266,6 +271,7 @@ export class Distributor {
     counts.samplesIn += samples + histograms;
     counts.exemplarsIn += exemplars;
     counts.metadataIn += metadata;
+    counts.relabelDroppedSamples += rows.counts.droppedSamples;
     // Passed over by the kernel until their features come; counted, so that nobody misses them silently.
     if (histograms > 0)
       addTo(counts.discardedSamples, "native_histograms_not_supported", histograms);

@@ -1,6 +1,7 @@
 import type { HaLabels } from "../kernel/host/ha-pairs.ts";
 import type { IntakeLimits } from "../kernel/host/intake.ts";
 import type { Limits } from "../model/limits.ts";
+import type { Relabel } from "../model/relabel.ts";
 import { clustersMax } from "./ha-tracker/ha-tracker.ts";
 
 const UNLIMITED = 0xffff_ffff;
@@ -19,9 +20,10 @@ export function intakeLimits(
     readonly decodedBytesMax: number;
     /** The process follows pairs at all. */
     readonly hasHaTracker: boolean;
+    readonly relabel: Relabel | undefined;
   },
 ): IntakeLimits {
-  const { nowMs, decodedBytesMax, hasHaTracker } = request;
+  const { nowMs, decodedBytesMax, hasHaTracker, relabel } = request;
   const { pastGracePeriodMs, outOfOrderTimeWindowMs, creationGracePeriodMs } = limits;
   return {
     decodedBytesMax,
@@ -36,6 +38,7 @@ export function intakeLimits(
         ? Math.max(-TIME_MS_MAX, nowMs - pastGracePeriodMs - outOfOrderTimeWindowMs)
         : -TIME_MS_MAX,
     ...(hasHaTracker && limits.acceptHaSamples ? { ha: haLabels(limits) } : {}),
+    ...(relabel === undefined ? {} : { relabel }),
   };
 }
 

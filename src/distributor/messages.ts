@@ -164,6 +164,12 @@ export function rejectedText(rejected: RejectedSamples, tenant: string, series: 
         rejected.reason,
         "ingester.max-global-series-per-user",
       );
+    case "max-series-per-metric":
+      return withLimit(
+        `${prefix}the metric has reached the per-metric series limit of ${rejected.limit ?? 0}${affected}`,
+        rejected.reason,
+        "ingester.max-global-series-per-metric",
+      );
     case "ingester-max-series":
       return withInstanceLimit(
         `${prefix}the ingester has reached its limit of ${rejected.limit ?? 0} series in memory${affected}`,

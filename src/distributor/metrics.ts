@@ -13,6 +13,7 @@ export interface TenantCounts {
   metadataIn: number;
   requestsReceived: number;
   samplesReceived: number;
+  relabelDroppedSamples: number;
   latestSampleSeconds: number;
   /** From tenants with HA: samples of no pair, and by cluster those of replicas that are not elected. */
   nonHaSamples: number;
@@ -32,6 +33,7 @@ export function newTenantCounts(): TenantCounts {
     metadataIn: 0,
     requestsReceived: 0,
     samplesReceived: 0,
+    relabelDroppedSamples: 0,
     latestSampleSeconds: 0,
     nonHaSamples: 0,
     dedupedSamples: new Map(),
@@ -89,6 +91,11 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
     "cortex_distributor_metadata_in_total",
     "metadataIn",
     "Metadata items that came in, stored or not.",
+  ],
+  [
+    "muninn_distributor_relabel_dropped_samples_total",
+    "relabelDroppedSamples",
+    "Samples of series that the tenant's relabel rules drop.",
   ],
   [
     "cortex_distributor_received_requests_total",

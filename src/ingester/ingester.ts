@@ -25,6 +25,7 @@ import {
 } from "../storage/label-statistics.ts";
 import type { LateSamples } from "../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
+import type { AppendLimits } from "../tsdb/head/head.ts";
 import type { HeadChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import { type ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
@@ -54,6 +55,8 @@ export interface IngesterDependencies {
   readonly limits: LimitsSource;
   /** The part of a tenant's series limit that is this ingester's; absent: all of it. 0 is no limit. */
   readonly seriesMax?: (tenant: string) => number;
+  /** Its part of the per-metric limit, with the exempt names; absent or undefined: no limit. */
+  readonly perMetric?: (tenant: string) => AppendLimits["perMetric"];
   /** Read at every push. */
   readonly instanceLimits: () => IngesterInstanceLimits;
   readonly metrics: IngesterMetrics;
@@ -348,6 +351,7 @@ export class Ingester implements LocalIngester {
     const limits = this.#deps.limits.forTenant(tenant.name);
     const report = rows.append(tenant.head, {
       seriesMax: this.#seriesMax(tenant, limits),
+      perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
       oldBeforeMs: oldBeforeMs(limits, this.#deps.clock.nowMs()),
     });
@@ -391,6 +395,9 @@ export class Ingester implements LocalIngester {
     const common = { count, seriesIndex, timestampMs };
     if (reason === "sample-timestamp-too-old") {
       return { reason, ...common, limit: limits.outOfOrderTimeWindowMs };
+    }
+    if (reason === "max-series-per-metric") {
+      return { reason, ...common, limit: limits.maxGlobalSeriesPerMetric };
     }
     if (reason !== "max-series-per-user") return { reason, ...common };
     const { maxSeries } = this.#deps.instanceLimits();

@@ -1,6 +1,7 @@
 import { must } from "../base/assert.ts";
 import type { OpError } from "../base/errors.ts";
 import { compareLabels, type Labels, labelValue } from "../model/labels.ts";
+import { expandTemplate } from "../model/regex-template.ts";
 import type { Call, Expr } from "./ast.ts";
 import { rangeSelector, stringValue, unwrapParens } from "./ast.ts";
 import { DATE_FUNCTIONS } from "./dates.ts";
@@ -261,34 +262,8 @@ function labelReplace(context: EvalContext, call: Call, grid: Grid, emit: Emit):
   }
   relabel(context, must(input, "label_replace has a vector"), grid, emit, target, (labels) => {
     const matcher = regex.matcher(labelValue(labels, source));
-    if (!matcher.find()) return undefined;
-    return expandTemplate(replacement, (group) => {
-      const index = /^\d+$/.test(group) ? Number(group) : undefined;
-      if (index !== undefined)
-        return index <= matcher.groupCount() ? (matcher.group(index) ?? "") : "";
-      try {
-        return matcher.group(group) ?? "";
-      } catch {
-        // A name that the pattern does not have.
-        return "";
-      }
-    });
+    return matcher.find() ? expandTemplate(replacement, matcher, checkValueLength) : undefined;
   });
-}
-
-/** Go's regexp.Expand: $name, $1, ${name}, and $$ for a dollar sign. Names are as long as possible. */
-function expandTemplate(template: string, group: (name: string) => string): string {
-  let length = template.length;
-  return template.replaceAll(
-    /\$(?:\$|\{(\w+)\}|(\w+))/g,
-    (whole, braced?: string, plain?: string) => {
-      if (whole === "$$") return "$";
-      const text = group(braced ?? plain ?? "");
-      length += text.length;
-      checkValueLength(length);
-      return text;
-    },
-  );
 }
 
 /** Of a label value that a query makes. Calls within each other can double it each time. */

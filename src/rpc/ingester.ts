@@ -87,4 +87,5 @@ export type RejectReason =
   | "sample-timestamp-too-old"
   | "sample-duplicate-timestamp"
   | "max-series-per-user"
+  | "max-series-per-metric"
   | "ingester-max-series";

@@ -14,6 +14,7 @@
  * No memory is taken per series once the buffers have grown, and nothing becomes a string.
  */
 import { addressOf, capacityOf, newBuffer, reserve, SLACK_BYTES } from "./guarded-buffer";
+import { RELABEL_DROPPED, RELABEL_UNCHANGED, relabelled, relabels, relabelSeries } from "./relabel";
 
 /** Codes of a series that breaks a rule, in the order in which the rules are checked. */
 export const SERIES_VALID: i32 = 0;
@@ -28,6 +29,8 @@ export const LABEL_VALUE_TOO_LONG: i32 = 8;
 export const LABEL_DUPLICATE: i32 = 9;
 /** 10 to 12 concern samples: remote-write.ts. */
 export const HA_VALUE_TOO_LONG: i32 = 13;
+/** No error: the tenant's relabel rules drop it. */
+export const SERIES_DROPPED: i32 = 14;
 
 /** The bytes are not protobuf: the whole request is refused. Shared with remote-write.ts. */
 export const MALFORMED: i32 = -3;
@@ -454,9 +457,17 @@ export function canonicalise(
   blamedSlot = 0;
   let code = decodeLabels(at, at + length);
   if (code < 0) return code;
-  const slots = addressOf(labelSlots);
-  code = takeHaLabels(slots);
+  code = takeHaLabels(addressOf(labelSlots));
   if (code != SERIES_VALID) return code;
+  if (relabels && labelCount != 0 && labelCount <= LABELS_HARD_MAX) {
+    const answer = relabelSeries(addressOf(labelSlots), labelCount);
+    if (answer == RELABEL_DROPPED) return SERIES_DROPPED;
+    if (answer != RELABEL_UNCHANGED) {
+      length = answer;
+      decodeLabels(addressOf(relabelled), addressOf(relabelled) + length);
+    }
+  }
+  const slots = addressOf(labelSlots);
   code = checkSeries(slots, utf8Names, labelsMax, infoLabelsMax);
   if (code != SERIES_VALID) return code;
   if (!isSorted(slots, labelCount)) sortSlots(slots, labelCount);

@@ -7,11 +7,11 @@
  *     entries buffer             WAL entries: new pairs, new series, removals (label-index.ts, entries below)
  *     frames buffer              closed chunks for the head-chunk file (closed-chunks.ts)
  *     unknown buffer             u32 indices of series whose id is not known
- *     report (120 bytes)         0 u32 accepted  4 u32 duplicates  8 u32 out-of-order stored  12 u32 series created
+ *     report (128 bytes)         0 u32 accepted  4 u32 duplicates  8 u32 out-of-order stored  12 u32 series created
  *                                16 i64 newest time accepted
  *                                24 + 16*reason: u32 samples refused, u32 first series index, i64 first time
- *                                88 i64 oldest  96 i64 newest of the accepted ones before the time of `tellBefore`
- *                                104 u32 not 0: memory ran short and part of the batch was left out
+ *                                104 i64 oldest  112 i64 newest of the accepted ones before the time of `tellBefore`
+ *                                120 u32 not 0: memory ran short and part of the batch was left out
  *
  * What becomes of a sample of a known series (as in Prometheus):
  *
@@ -28,6 +28,7 @@ import { closeChunk, markFiles, minClosedTime } from "./closed-chunks";
 import { countLabels, createFromLabels } from "./head-series";
 import { purgePostings } from "./label-index";
 import { alloc, hasRoom } from "./memory";
+import { isMetricFull } from "./metric-limit";
 import { CONFLICT, insertLate, lateCount, lateSamples, SAME } from "./out-of-order";
 import { BLOCK, blockRecord, blockRow, initBlock, setBlockRecord, warmBlock } from "./row-block";
 import * as S from "./series";
@@ -41,10 +42,11 @@ const REASON_OUT_OF_ORDER: u32 = 0;
 const REASON_TOO_OLD: u32 = 1;
 const REASON_DUPLICATE: u32 = 2;
 const REASON_SERIES_LIMIT: u32 = 3;
-const REPORT_BYTES: usize = 120;
-const OLDEST_TOLD: usize = 88;
-const NEWEST_TOLD: usize = 96;
-const FULL: usize = 104;
+const REASON_METRIC_LIMIT: u32 = 4;
+const REPORT_BYTES: usize = 128;
+const OLDEST_TOLD: usize = 104;
+const NEWEST_TOLD: usize = 112;
+const FULL: usize = 120;
 
 const NO_TIME: i64 = i64.MIN_VALUE;
 export const CHUNK_SAMPLES: u32 = 120;
@@ -204,6 +206,10 @@ function meetSeries(
   }
   if (seriesMax != 0 && S.seriesLive() >= seriesMax) {
     refuse(REASON_SERIES_LIMIT, index, load<i64>(times), samples);
+    return -1;
+  }
+  if (isMetricFull(labels, labelsEnd)) {
+    refuse(REASON_METRIC_LIMIT, index, load<i64>(times), samples);
     return -1;
   }
   const ref = createFromLabels(h1, h2, labels, labelsEnd, entries);

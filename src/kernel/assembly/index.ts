@@ -61,6 +61,7 @@ export {
   symbolTableBytes,
 } from "./label-index";
 export { alloc, allocArea, memoryUsed, releaseArea, setSoftLimit } from "./memory";
+export { limitSeriesPerMetric } from "./metric-limit";
 export { powersOfTen } from "./number-text";
 export { headsArea, pointsArea, writePoints } from "./points-json";
 export { appendFrame, appendFrameGuardsIntact } from "./push-frame-decode";
@@ -72,6 +73,7 @@ export {
   frameGuardsIntact,
   frameRowsInput,
 } from "./push-frame-encode";
+export { relabelOutput, setRelabels } from "./relabel";
 export {
   intake,
   intakeGuardsIntact,

@@ -13,7 +13,7 @@
  *     80 exemplars u32              84 histograms u32           88 metadata u32           92 series with duplicates u32
  *     96 series not in table u32   100 decoded bytes u32       104 error records u32      108 new HA pairs u32
  *    112 latest accepted timestamp i64 (i64.MIN without samples)
- *    120 malformed at u32 (offset in decoded)
+ *    120 malformed at u32 (offset in decoded)                   124 samples dropped by relabelling u32
  *    128 by code 0..15: series u32, samples u32
  *    256 error records, 8 at most, the first ones: 512 bytes
  *          0 code u32 · 4 number of the series u32 · 8, 12 series offset, length in decoded · 16 label count u32
@@ -44,6 +44,12 @@ export function clearReport(): void {
 @inline
 export function bump(offset: usize): void {
   store<u32>(control + offset, load<u32>(control + offset) + 1);
+}
+
+/** Returns 0: the request goes on. */
+export function countDropped(samples: u32): i32 {
+  store<u32>(control, load<u32>(control, 124) + samples, 124);
+  return 0;
 }
 
 /** Counts the series under its code and, if it is one of the first, records it for the message. */

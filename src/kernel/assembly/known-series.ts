@@ -6,7 +6,7 @@
  *                the home of a slot is mark & mask, so growing and deleting never look at entries
  *     entries    in segments of 16,384 × 48 bytes, addressed through a directory (they never move):
  *                0 raw h1 u64 · 8 raw h2 u64 · 16 id h1 u64 · 24 id h2 u64 · 32 ring token u32
- *                36 tenant u32 (0 = free) · 40 touched u32 · 44 HA pair u32 (ha-pairs.ts; 0 = none)
+ *                36 tenant u32 (0 = free) · 40 touched u32 · 44 HA pair u32 (ha-pairs.ts; 0 = none), or DROPPED
  *                in a free entry: 16 next free entry + 1 u32
  *
  * Entries lie in order of insertion, and senders repeat their series in the same order, so the entry after the
@@ -15,6 +15,9 @@
  * The raw hash is seeded with the tenant, so tenants share nothing; the tenant number is compared as well.
  */
 import { alloc, allocArea, releaseArea } from "./memory";
+
+/** In place of an HA pair: relabelling drops the series. */
+export const DROPPED: u32 = 0xfffffffe;
 
 const ENTRY_BYTES: usize = 48;
 const SEGMENT_SHIFT: u32 = 14;

@@ -32,6 +32,7 @@ import {
   METRIC_NAME_MISSING,
   prepareCanonical,
   readVarint32,
+  SERIES_DROPPED,
   setHaLabels,
   skipField,
   varint,
@@ -46,7 +47,7 @@ import {
   prepareHaPairs,
 } from "./ha-pairs";
 import { hashHigh, hashLow, murmur3 } from "./hash";
-import { blame, bump, clearReport, control, newControl } from "./intake-report";
+import { blame, bump, clearReport, control, countDropped, newControl } from "./intake-report";
 import {
   appendHaPair,
   appendLabels,
@@ -70,7 +71,8 @@ import {
   tokens,
   values,
 } from "./intake-rows";
-import { findSeries, insertSeries } from "./known-series";
+import { DROPPED, findSeries, insertSeries } from "./known-series";
+import { relabelledIntact } from "./relabel";
 import { readSample, sampleTime, sampleValue } from "./sample";
 import { snappyDeclaredLength, snappyDecode } from "./snappy";
 
@@ -160,6 +162,7 @@ export function intakeGuardsIntact(): u32 {
     guardIntact(wanted) &&
     guardIntact(haLabels) &&
     newHaPairsIntact() &&
+    relabelledIntact() &&
     rowGuardsIntact() &&
     guardIntact(canonical) &&
     guardIntact(labelSlots);
@@ -409,12 +412,17 @@ function finishSeries(
     idHigh = load<u64>(entry, 24);
     token = load<u32>(entry, 32);
     haPair = load<u32>(entry, 44);
+    if (haPair == DROPPED) return countDropped(samples);
   } else {
     bump(96);
     const rawLow = hashLow;
     const rawHigh = hashHigh;
     const code = validate(labelsAt, labelsLength);
     if (code < 0) return malformed(start);
+    if (code == SERIES_DROPPED) {
+      if (!resend) insertSeries(rawLow, rawHigh, tenant, 0, 0, 0, DROPPED);
+      return countDropped(samples);
+    }
     if (code > 0) {
       blame(code, offset, length, samples, 0, code == METRIC_NAME_MISSING ? 0 : blamedSlot);
       return 0;

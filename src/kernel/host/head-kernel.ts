@@ -32,6 +32,7 @@ interface HeadExports {
   appendFrame(at: number, length: number, seriesMax: number, lateWindowMs: bigint): number;
   appendFrameGuardsIntact(): number;
   tellBefore(time: bigint): void;
+  limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
   resetOutput(): void;
   rowsAddress(): number;
   rowsLength(): number;
@@ -91,6 +92,10 @@ export interface FramePlace {
 export interface AppendOptions extends FramePlace {
   /** 0 = unlimited. */
   readonly seriesMax: number;
+  /** Series of one metric name, and the names that this does not apply to. Absent: unlimited. */
+  readonly perMetric?:
+    | { readonly seriesMax: number; readonly exempt: readonly string[] }
+    | undefined;
   /** 0 = late samples are refused. */
   readonly outOfOrderWindowMs: number;
   /** Accepted samples before this are told apart as `old`. Absent: none are. */
@@ -139,6 +144,7 @@ export const REFUSALS = [
   "sample-timestamp-too-old",
   "sample-duplicate-timestamp",
   "max-series-per-user",
+  "max-series-per-metric",
 ] as const;
 
 export interface AppendReport {
@@ -299,7 +305,13 @@ export class HeadKernel {
     return result < 0 ? undefined : this.#report();
   }
 
-  #beginAppend({ oldBeforeMs, ...place }: AppendOptions): void {
+  #beginAppend({ oldBeforeMs, perMetric, ...place }: AppendOptions): void {
+    const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
+    const at = this.#kernel.limitSeriesPerMetric(
+      toUint32(perMetric?.seriesMax ?? 0),
+      exempt.length,
+    );
+    if (exempt.length > 0) this.#memory.bytes.set(exempt, at);
     this.#kernel.resetOutput();
     this.#kernel.tellBefore(oldBeforeMs === undefined ? INT64_MIN : BigInt(oldBeforeMs));
     this.#beginFrames(place);
@@ -320,8 +332,8 @@ export class HeadKernel {
       duplicateSamples: view.getUint32(at + 4, true),
       outOfOrderSamples: view.getUint32(at + 8, true),
       createdSeries: view.getUint32(at + 12, true),
-      isFull: view.getUint32(at + 104, true) !== 0,
-      old: oldTimes(view, at + 88),
+      isFull: view.getUint32(at + 120, true) !== 0,
+      old: oldTimes(view, at + 104),
       refused: this.#refusals(view, at + 24),
       unknownSeries:
         unknown === 0 ? EMPTY : this.#memory.words(kernel.unknownAddress(), unknown / 4).slice(),

@@ -7,6 +7,8 @@ export interface IntakeExports {
   intakeOutput(which: number): number;
   intake(bodyBytes: number): number;
   intakeGuardsIntact(): number;
+  setRelabels(on: boolean): void;
+  relabelOutput(lengthBytes: number): number;
   frameRowsInput(count: number): number;
   encodeAllRows(): number;
   encodeChosenRows(count: number): number;

@@ -14,6 +14,7 @@ import {
   RECORDS_AT,
 } from "./intake-layout.ts";
 import { instantiateKernel } from "./module.ts";
+import { type RelabelSeries, relabelSlots } from "./relabel.ts";
 
 /**
  * Remote write bodies into rows by SeriesId: the host side of kernel/assembly/remote-write.ts, which has the
@@ -44,6 +45,8 @@ export interface IntakeLimits {
   readonly maxTimeMs: number;
   /** Absent: HA is off for the tenant. */
   readonly ha?: HaLabels;
+  /** Runs between HA and validation. Outcomes are remembered until `forgetSeries`. */
+  readonly relabel?: RelabelSeries;
 }
 
 export type IntakeAnswer = IntakeRows | IntakeFailure;
@@ -92,6 +95,8 @@ export interface IntakeCounts {
   readonly metadata: number;
   /** Series that the table did not know. */
   readonly unknownToTable: number;
+  /** Of series that `relabel` drops. */
+  readonly droppedSamples: number;
   readonly decodedBytes: number;
 }
 
@@ -155,6 +160,7 @@ export class IntakeKernel {
   /** Numbers are never reused, so an entry of a tenant that was forgotten can match nobody else. */
   readonly #tenants = new Map<string, KnownTenant>();
   #lastTenantNumber = 0;
+  #relabel: RelabelSeries = () => true;
 
   constructor(options: IntakeOptions) {
     this.#options = options;
@@ -253,7 +259,9 @@ export class IntakeKernel {
 
   #start(): void {
     this.#hasRows = false;
-    this.#kernel = instantiateKernel<IntakeExports>();
+    this.#kernel = instantiateKernel<IntakeExports>({
+      relabelSeries: (at, count) => relabelSlots(this.#kernel, at, count, this.#relabel),
+    });
     this.#controlAt = this.#kernel.intakeStart(
       this.#options.hashSeedLow,
       this.#options.hashSeedHigh,
@@ -278,7 +286,8 @@ export class IntakeKernel {
     try {
       return run();
     } catch (error) {
-      if (!(error instanceof WebAssembly.RuntimeError)) throw error;
+      // A RangeError: relabelling made a string longer than there can be.
+      if (!(error instanceof WebAssembly.RuntimeError || error instanceof RangeError)) throw error;
       this.#start();
       return { kind: "out-of-memory", declaredBytes: 0, offsetBytes: 0 };
     }
@@ -305,6 +314,8 @@ export class IntakeKernel {
     this.#refresh();
     this.#writeControl(known, limits, wanted);
     this.#writeHaControl(known.pairs.length, ha);
+    this.#relabel = limits.relabel ?? this.#relabel;
+    this.#kernel.setRelabels(limits.relabel !== undefined);
     const code = this.#kernel.intake(body.length);
     this.#refresh();
     for (const pair of this.#newPairs()) known.pairs.push(pair);
@@ -402,6 +413,7 @@ export class IntakeKernel {
         histograms: control.getUint32(84, true),
         metadata: control.getUint32(88, true),
         unknownToTable: control.getUint32(96, true),
+        droppedSamples: control.getUint32(124, true),
         decodedBytes: control.getUint32(100, true),
       },
       latestTimeMs: latest === NO_TIME ? undefined : Number(latest),

@@ -19,8 +19,15 @@ export function kernelModule(): WebAssembly.Module {
   return kernel;
 }
 
+/** What the kernel calls; only the intake does (assembly/relabel.ts). */
+interface KernelImports {
+  readonly relabelSeries: (slotsAt: number, count: number) => number;
+}
+
 /** A new instance with an empty memory. `Exports` is the slice of exports that the wrapper uses. */
-export function instantiateKernel<Exports>(): Exports & { readonly memory: WebAssembly.Memory } {
-  const instance = new WebAssembly.Instance(kernelModule(), {});
+export function instantiateKernel<Exports>(
+  host: KernelImports = { relabelSeries: () => -1 },
+): Exports & { readonly memory: WebAssembly.Memory } {
+  const instance = new WebAssembly.Instance(kernelModule(), { host });
   return instance.exports as unknown as Exports & { readonly memory: WebAssembly.Memory };
 }

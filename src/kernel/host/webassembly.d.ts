@@ -5,7 +5,7 @@ declare namespace WebAssembly {
     static customSections(module: Module, name: string): ArrayBuffer[];
   }
   class Instance {
-    constructor(module: Module, imports: Record<string, never>);
+    constructor(module: Module, imports: object);
     readonly exports: Record<string, unknown>;
   }
   class RuntimeError extends Error {}

@@ -97,6 +97,7 @@ const pushAnswer = z.object({
       seriesIndex: count,
       timestampMs: z.number(),
       limit: z.number().optional(),
+      perMetric: z.boolean().optional(),
     }),
   ),
 });
@@ -204,16 +205,26 @@ export function decodeStatistics(body: Buffer): LabelStatistics {
 }
 
 export function encodePushAnswer({ unknownSeries, rejected }: PushAnswer): string {
-  return JSON.stringify({ unknownSeries: [...unknownSeries], rejected });
+  return JSON.stringify({
+    unknownSeries: [...unknownSeries],
+    // Older distributors refuse an answer with an unknown reason, and ignore an unknown field.
+    rejected: rejected.map((one) =>
+      one.reason === "max-series-per-metric"
+        ? { ...one, reason: "max-series-per-user", perMetric: true }
+        : one,
+    ),
+  });
 }
 
 export function decodePushAnswer(body: Buffer): PushAnswer {
   const { unknownSeries, rejected } = parsed("answer", pushAnswer, body);
   return {
     unknownSeries: Uint32Array.from(unknownSeries),
-    rejected: rejected.map(({ limit, ...rest }) =>
-      limit === undefined ? rest : { ...rest, limit },
-    ),
+    rejected: rejected.map(({ limit, perMetric, ...rest }) => ({
+      ...rest,
+      ...(perMetric === true ? { reason: "max-series-per-metric" as const } : {}),
+      ...(limit === undefined ? {} : { limit }),
+    })),
   };
 }
 

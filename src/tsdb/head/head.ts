@@ -58,7 +58,10 @@ const OVERSHOOT = 1 / 28;
 /** Input, WAL rows and frames of a push, each in a buffer that doubles, per byte of the push. */
 const PUSH_MEMORY_FACTOR = 8;
 
-export type AppendLimits = Pick<AppendOptions, "seriesMax" | "outOfOrderWindowMs" | "oldBeforeMs">;
+export type AppendLimits = Pick<
+  AppendOptions,
+  "seriesMax" | "perMetric" | "outOfOrderWindowMs" | "oldBeforeMs"
+>;
 
 /** Trimming works through this many series at a time, so that pushes wait milliseconds at most. */
 const TRIM_SLICE_SERIES = 8192;
