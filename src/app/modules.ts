@@ -6,7 +6,7 @@
  */
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { instanceAddress, Rings } from "../cluster/rings.ts";
+import { instanceAddress, instanceId, Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
 import { flagTexts, limitsTree, printConfig } from "../config/print.ts";
@@ -43,7 +43,7 @@ import {
 import type { Parts } from "./parts.ts";
 import { queryModules } from "./query-modules.ts";
 import { replayText } from "./replay-text.ts";
-import { healthyMembers, localMetricLimit, localSeriesMax } from "./ring-shares.ts";
+import { healthyMembers, localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
 import { Rpc } from "./rpc.ts";
 import { sidecarModule } from "./sidecar-module.ts";
 import { blockModules, bucketModules } from "./storage-modules.ts";
@@ -135,6 +135,10 @@ export const modules: readonly Module<Parts>[] = [
         seriesMax: (tenant) => localSeriesMax(limits.forTenant(tenant), rings.ingester, tenant),
         perMetric: (tenant) =>
           localMetricLimit(limits.forTenant(tenant), rings.ingester, tenant, config.ingester),
+        ring: {
+          instanceId: instanceId("ingester", config, machine.hostName),
+          shard: tenantViews(rings.ingester, limits),
+        },
         instanceLimits: () => limits.instanceLimits.ingester,
         metrics: ingesterMetrics(registry, () => part.gauges),
         walMetrics: walMetrics(registry),

@@ -25,19 +25,19 @@ export class DirectStore implements RowStore {
 
   async store(push: DecodedPush): Promise<readonly RejectedSamples[]> {
     const { kept, rows } = push;
-    const first = await this.#send(push.tenant, kept === undefined ? rows : subset(rows, kept));
+    const first = await this.#send(push, kept === undefined ? rows : subset(rows, kept));
     const rowOf = (index: number): number => kept?.[index] ?? index;
     const rejected = renumbered(first.rejected, rowOf);
     if (first.unknownSeries.length === 0) return rejected;
     const wanted = Uint32Array.from(first.unknownSeries, rowOf).sort();
     this.#deps.metrics.seriesResent.inc(wanted.length);
-    const second = await this.#send(push.tenant, push.withLabels(wanted));
+    const second = await this.#send(push, push.withLabels(wanted));
     mustKnow(second, "the ingester");
     return [...rejected, ...renumbered(second.rejected, (index) => wanted[index] ?? 0)];
   }
 
   /** Gives up waiting after the remote timeout; whatever comes later is ignored. */
-  #send(tenant: string, batch: SeriesBatch): Promise<PushAnswer> {
+  #send({ tenant, isFailover }: DecodedPush, batch: SeriesBatch): Promise<PushAnswer> {
     const { clock, remoteTimeoutMs, ingester } = this.#deps;
     return new Promise((resolve, reject) => {
       const timer = clock.after(remoteTimeoutMs, () => {
@@ -45,7 +45,7 @@ export class DirectStore implements RowStore {
         reject(new OpError("ingester-timeout", text));
       });
       ingester
-        .push(tenant, batch)
+        .push(tenant, isFailover ? { ...batch, isFailover } : batch)
         .then(resolve, reject)
         .finally(() => timer.cancel());
     });

@@ -247,10 +247,16 @@ export class Distributor {
     const keptCount = kept.kept?.length ?? rows.seriesCount;
     if (keptCount === 0) return this.#outcome(intake, state, [], retryAttempt);
     try {
-      const push = this.#decodedPush(intake, rows);
-      const rejected = isLarge(rows, this.#options)
-        ? await storeInPieces(push, this.#options, this.#dependencies)
-        : await this.#store.store(push);
+      const whole = this.#decodedPush(intake, rows);
+      const isInPieces = isLarge(rows, this.#options);
+      const rejected: RejectedSamples[] = [];
+      for (const [at, group] of kept.groups.entries()) {
+        const push = { ...whole, ...group, rows: at === 0 ? rows : whole.again() };
+        const storing = isInPieces
+          ? storeInPieces(push, this.#options, this.#dependencies)
+          : this.#store.store(push);
+        for (const one of await storing) rejected.push(one);
+      }
       return this.#outcome(intake, state, rejected, retryAttempt);
     } catch (error) {
       return this.#failed(error, retryAttempt);

@@ -1,7 +1,9 @@
 /** The step of a push that leaves out what replicas send that are not elected, with its counts and its housekeeping. */
+import type { HaPair } from "../kernel/host/ha-pairs.ts";
 import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
 import type { Limits } from "../model/limits.ts";
 import { electedRows } from "./ha-tracker/elected-rows.ts";
+import { type RowGroup, rowGroups } from "./ha-tracker/failover-rows.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
 import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
@@ -10,6 +12,8 @@ import type { TenantState, Tenants } from "./tenants.ts";
 export interface KeptRows {
   /** Rising row numbers, no view of kernel memory; undefined: all rows. */
   readonly kept: Uint32Array | undefined;
+  /** The same rows, in groups that are stored one after the other. */
+  readonly groups: readonly RowGroup[];
   /** Samples in them. */
   readonly samples: number;
   /** Samples of HA clusters that are too many. */
@@ -18,6 +22,8 @@ export interface KeptRows {
 
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
 const CLEANUPS_PER_NEW_PAIRS = 30;
+
+const ALL_ROWS: readonly RowGroup[] = [{ kept: undefined, isFailover: false }];
 
 export class HaDedup {
   readonly #tracker: HaTracker | undefined;
@@ -33,9 +39,21 @@ export class HaDedup {
   elect(tenant: string, state: TenantState, limits: Limits, rows: IntakeRows): KeptRows {
     const tracker = this.#tracker;
     if (rows.ha === undefined || tracker === undefined) {
-      return { kept: undefined, samples: rows.timestampsMs.length, refusedSamples: 0 };
+      return {
+        kept: undefined,
+        groups: ALL_ROWS,
+        samples: rows.timestampsMs.length,
+        refusedSamples: 0,
+      };
     }
-    const elected = electedRows(rows, rows.ha, (pair) => tracker.decide(tenant, pair, limits));
+    const overlapEndsMs = new Map<HaPair, number>();
+    const elected = electedRows(rows, rows.ha, (pair) => {
+      const verdict = tracker.decide(tenant, pair, limits);
+      if (verdict !== "accept") return verdict;
+      const endMs = tracker.accepted(tenant, pair.cluster, rows.latestTimeMs ?? 0);
+      if (endMs !== undefined) overlapEndsMs.set(pair, endMs);
+      return verdict;
+    });
     const { kept, keptSamples, deduped, refusedSamples, nonHaSamples } = elected;
     const { counts } = state;
     counts.nonHaSamples += nonHaSamples;
@@ -46,7 +64,8 @@ export class HaDedup {
       state.hasTooManyPairs = true;
       addTo(counts.discardedSamples, "too_many_ha_clusters", refusedSamples);
     }
-    return { kept, samples: keptSamples, refusedSamples };
+    const groups = rowGroups(rows, rows.ha, kept, overlapEndsMs);
+    return { kept, groups, samples: keptSamples, refusedSamples };
   }
 
   /** Once a minute: counts of clusters that are followed no more go, and pairs, where they have become too many over time. */

@@ -89,13 +89,17 @@ async function storePatiently(
   }
 }
 
-function piecePush({ tenant, limits }: DecodedPush, { rows, labelled }: Piece): DecodedPush {
+function piecePush(
+  { tenant, limits, isFailover }: DecodedPush,
+  { rows, labelled }: Piece,
+): DecodedPush {
   let last = rows;
   return {
     tenant,
     limits,
     rows,
     kept: undefined,
+    isFailover,
     frame: (numbers) => encodePushFrame(numbers === undefined ? last : subset(last, numbers)),
     again() {
       last = rows;

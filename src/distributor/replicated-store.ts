@@ -9,10 +9,12 @@
  */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import { hasCapability } from "../ring/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import { type Member, type RingView, shownState } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
-import type { IngesterClient, RejectedSamples } from "../rpc/ingester.ts";
+import type { IngesterClient, PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
+import { asFailoverFrame } from "../wire/push-frame.ts";
 import { mustKnow, renumbered } from "./direct-store.ts";
 import type { ReplicationMetrics } from "./metrics.ts";
 import { planReplicas, type Target } from "./replica-plan.ts";
@@ -124,7 +126,15 @@ export class ReplicatedStore implements RowStore {
     metrics.sentBytes.inc(frame.length);
     try {
       const client = clientFor(member);
-      const first = await client.pushFrame(push.tenant, frame, undefined, isRetry);
+      const isFlagged = push.isFailover === true && hasCapability(member.instance, "ha-failover");
+      const send = (bytes: Uint8Array): Promise<PushAnswer> =>
+        client.pushFrame(
+          push.tenant,
+          isFlagged ? asFailoverFrame(bytes) : bytes,
+          undefined,
+          isRetry,
+        );
+      const first = await send(frame);
       const rowOf = (index: number): number => (rows === undefined ? index : (rows[index] ?? 0));
       const rejected = renumbered(first.rejected, rowOf);
       if (first.unknownSeries.length === 0 || !isAwaited()) return rejected;
@@ -133,7 +143,7 @@ export class ReplicatedStore implements RowStore {
       push.withLabels(wanted);
       const labelled = push.frame(undefined);
       metrics.sentBytes.inc(labelled.length);
-      const second = await client.pushFrame(push.tenant, labelled, undefined, isRetry);
+      const second = await send(labelled);
       mustKnow(second, id);
       return [...rejected, ...renumbered(second.rejected, (index) => wanted[index] ?? 0)];
     } catch (error) {

@@ -28,6 +28,8 @@ export interface DecodedPush {
   readonly rows: PlacedRows;
   /** The row numbers to store, ascending; undefined: all. */
   readonly kept: Uint32Array | undefined;
+  /** See SeriesBatch. */
+  readonly isFailover?: boolean | undefined;
   /** A push frame of these rows (undefined: all) of those decoded last: a copy. */
   frame(rows: Uint32Array | undefined): Uint8Array;
   /** The same rows once more. */

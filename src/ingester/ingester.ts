@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Timer } from "../base/clock.ts";
 import { every } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
@@ -8,7 +8,7 @@ import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
-import type { Limits, LimitsSource } from "../model/limits.ts";
+import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type {
   LocalIngester,
@@ -36,29 +36,24 @@ import { headGauges } from "./head-gauges.ts";
 import { LateLog, oldBeforeMs } from "./late-log.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
-import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
+import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
 import { batchRows, frameRows, type PushRows } from "./push-rows.ts";
 import { RECORD } from "./record-types.ts";
 import { recoverTenants } from "./recover.ts";
+import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping } from "./shipping.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
 import { type Tenant, Tenants } from "./tenants.ts";
 import { Turns } from "./turns.ts";
 
-export interface IngesterDependencies {
+export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly files: FileSystem;
-  readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly limits: LimitsSource;
-  /** The part of a tenant's series limit that is this ingester's; absent: all of it. 0 is no limit. */
-  readonly seriesMax?: (tenant: string) => number;
   /** Its part of the per-metric limit, with the exempt names; absent or undefined: no limit. */
   readonly perMetric?: (tenant: string) => AppendLimits["perMetric"];
-  /** Read at every push. */
-  readonly instanceLimits: () => IngesterInstanceLimits;
   readonly metrics: IngesterMetrics;
   readonly walMetrics: WalMetrics;
   readonly chunkMetrics: HeadChunkMetrics;
@@ -114,12 +109,14 @@ export class Ingester implements LocalIngester {
   readonly #lateLog: LateLog;
   #series = 0;
   readonly #turns: Turns;
+  readonly #seriesLimit: SeriesLimit;
 
   constructor(options: IngesterOptions, deps: IngesterDependencies) {
     this.#options = options;
     this.#deps = deps;
     this.#tenants = new Tenants(options, deps);
     this.#turns = new Turns(deps.clock);
+    this.#seriesLimit = new SeriesLimit(deps);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
       this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants: this.#tenants });
@@ -295,7 +292,14 @@ export class Ingester implements LocalIngester {
     this.#askLog(rows.size);
     const sizeBytes = this.#admission.enter(rows.size);
     try {
-      const open = this.#tenants.getLive(tenant);
+      let open = this.#tenants.getLive(tenant);
+      const counting = open && this.#seriesLimit.countFor(open, rows.size);
+      if (counting) {
+        rows = rows.kept();
+        await counting;
+        this.#askLog(rows.size);
+        open = this.#tenants.getLive(tenant);
+      }
       return await (open ? this.#pushOpen(open, rows) : this.#pushNew(tenant, rows.kept()));
     } finally {
       this.#admission.leave(sizeBytes);
@@ -350,7 +354,7 @@ export class Ingester implements LocalIngester {
   async #pushOpen(tenant: Tenant, rows: PushRows): Promise<PushAnswer> {
     const limits = this.#deps.limits.forTenant(tenant.name);
     const report = rows.append(tenant.head, {
-      seriesMax: this.#seriesMax(tenant, limits),
+      seriesMax: this.#seriesLimit.headMax(tenant, this.#series),
       perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
       oldBeforeMs: oldBeforeMs(limits, this.#deps.clock.nowMs()),
@@ -360,6 +364,7 @@ export class Ingester implements LocalIngester {
     // Views end with the next call of the head: the log copies before `append` returns.
     const logged = this.#log(tenant.name, report);
     this.#count(tenant, report);
+    this.#seriesLimit.noteCreated(tenant, report.createdSeries);
     const answer: PushAnswer = {
       unknownSeries: report.unknownSeries,
       rejected: report.refused.map((refusal) => this.#rejected(refusal, limits)),
@@ -378,16 +383,6 @@ export class Ingester implements LocalIngester {
       writes.push(wal.append(tenant, RECORD.rows, report.rows));
     }
     return writes.length === 1 ? (writes[0] as Promise<void>) : Promise.all(writes);
-  }
-
-  /** The tenant's limit, or what the instance has left if that is less. */
-  #seriesMax(tenant: Tenant, limits: Limits): number {
-    const { maxSeries } = this.#deps.instanceLimits();
-    const own = this.#deps.seriesMax?.(tenant.name) ?? limits.maxGlobalSeriesPerUser;
-    if (maxSeries === 0) return own;
-    const left = Math.max(0, maxSeries - this.#series) + tenant.head.seriesCount;
-    // 0 would mean no limit; one series more than none does no harm.
-    return Math.max(1, own === 0 ? left : Math.min(own, left));
   }
 
   #rejected(refusal: Refusal, limits: Limits): RejectedSamples {

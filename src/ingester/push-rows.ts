@@ -5,6 +5,7 @@ import type { SeriesBatch } from "../rpc/ingester.ts";
 import type { AppendLimits, Head } from "../tsdb/head/head.ts";
 import {
   decodePushFrame,
+  isFailoverFrame,
   type PushFrameHeader,
   type PushFrameMalformed,
   readPushFrameHeader,
@@ -27,7 +28,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
       sampleCount: batch.sampleOffsets[batch.seriesCount] ?? 0,
       labelBytes: batch.labels?.bytes.length ?? 0,
     },
-    append: (head, limits) => head.append(batch, limits),
+    append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
     kept: () => batchRows(copyBatch(batch)),
   };
 }
@@ -39,7 +40,7 @@ export function frameRows(frame: Uint8Array): PushRows {
   const rows: PushRows = {
     size,
     append(head, limits) {
-      const report = head.appendFrame(frame, limits);
+      const report = head.appendFrame(frame, { ...limits, isFailover: isFailoverFrame(frame) });
       if (report) return report;
       // The kernel says no more than that; its twin says why.
       const decoded = decodePushFrame(frame);
@@ -60,9 +61,10 @@ function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError
 }
 
 function copyBatch(batch: SeriesBatch): SeriesBatch {
-  const { seriesCount, labels } = batch;
+  const { seriesCount, labels, isFailover } = batch;
   return {
     seriesCount,
+    isFailover,
     ids: batch.ids.slice(),
     sampleOffsets: batch.sampleOffsets.slice(),
     timestampsMs: batch.timestampsMs.slice(),

@@ -12,6 +12,8 @@ import type { RingView } from "./ring-view.ts";
 export const CAPABILITIES = [
   // Reads and maintains downsampled blocks in `downsampled/`, with spans, and checks the error of `auto` resolution.
   "downsampled-v2",
+  // Accepts push frames with the failover flag.
+  "ha-failover",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

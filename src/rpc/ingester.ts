@@ -59,6 +59,8 @@ export interface SeriesBatch {
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
+  /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates. */
+  readonly isFailover?: boolean | undefined;
 }
 
 /**

@@ -34,6 +34,7 @@ export interface PushFrameMalformed {
 const MAGIC = 0x46504e4d;
 const VERSION = 1;
 const FLAG_ONE_SAMPLE = 1;
+const FLAG_FAILOVER = 2;
 const HEADER_BYTES = 20;
 const CRC_BYTES = 4;
 const LABELS_MAX = 65_535;
@@ -77,6 +78,21 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
   return new Uint8Array(Buffer.concat([...parts, crc]));
 }
 
+/** A copy with the failover flag, which only ingesters with the capability "ha-failover" accept. */
+export function asFailoverFrame(frame: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(frame);
+  const view = viewOf(copy);
+  const end = copy.length - CRC_BYTES;
+  view.setUint16(6, view.getUint16(6, true) | FLAG_FAILOVER, true);
+  view.setUint32(end, crc32c(copy.subarray(0, end)), true);
+  return copy;
+}
+
+/** Of a frame whose header was read. */
+export function isFailoverFrame(frame: Uint8Array): boolean {
+  return ((frame[6] ?? 0) & FLAG_FAILOVER) !== 0;
+}
+
 function differences(offsets: Uint32Array, count: number): number[] {
   return Array.from({ length: count }, (_, i) => (offsets[i + 1] ?? 0) - (offsets[i] ?? 0));
 }
@@ -114,11 +130,11 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
   const version = view.getUint16(4, true);
   if (version !== VERSION) return fault(`version ${version} is unknown, only ${VERSION} is`, 4);
   const flags = view.getUint16(6, true);
-  if ((flags & ~FLAG_ONE_SAMPLE) !== 0) return fault(`unknown flags ${flags}`, 6);
+  if ((flags & ~(FLAG_ONE_SAMPLE | FLAG_FAILOVER)) !== 0) return fault(`unknown flags ${flags}`, 6);
   const seriesCount = view.getUint32(8, true);
   const sampleCount = view.getUint32(12, true);
   const labelBytes = view.getUint32(16, true);
-  const oneSampleEach = flags === FLAG_ONE_SAMPLE;
+  const oneSampleEach = (flags & FLAG_ONE_SAMPLE) !== 0;
   if (oneSampleEach && sampleCount !== seriesCount) {
     return fault(`one sample each, but ${seriesCount} series and ${sampleCount} samples`, 8);
   }

@@ -34,7 +34,10 @@ export interface FixtureOptions {
   /** Of its random numbers. Another life on the same disk needs another one, or its blocks get the names of the first. */
   readonly seed?: number;
   readonly bucket?: Bucket;
-  readonly deps?: Pick<IngesterDependencies, "deletedTenants" | "perMetric" | "wasmInstancesMax">;
+  readonly deps?: Pick<
+    IngesterDependencies,
+    "deletedTenants" | "perMetric" | "wasmInstancesMax" | "seriesMax" | "ring"
+  >;
   readonly wal?: Partial<WalOptions>;
   readonly ingester?: Partial<IngesterOptions>;
   readonly limits?: Partial<Limits>;

@@ -82,7 +82,7 @@ test("what is wrong with a frame is said, with its place", () => {
     [good.subarray(0, 23), /^23 bytes are too few/, 0],
     [changed(0, 0), /does not begin with "MNPF"/, 0],
     [changed(4, 2), /^version 2 is unknown, only 1 is/, 4],
-    [changed(6, 2), /^unknown flags 2/, 6],
+    [changed(6, 4), /^unknown flags 4/, 6],
     [changed(6, 1), /^one sample each, but 2 series and 3 samples/, 8],
     [changed(8, 0xff, 0xff, 0xff, 0xff), /^4294967295 series, 3 samples .* do not fit into 92 /, 8],
     [changed(12, 0xff, 0xff, 0xff, 0xff), /4294967295 samples .* do not fit/, 8],

@@ -8,7 +8,7 @@ export const seriesLimits = {
     flag: "ingester.max-global-series-per-user",
     default: 150_000,
     basic: true,
-    doc: "Series in memory, over all ingesters and before replication. 0 is no limit.",
+    doc: "Series in memory, over all ingesters and before replication. Series that a ring or shard change moved to other ingesters count only there. 0 is no limit.",
   }),
   maxGlobalSeriesPerMetric: int({
     yaml: "limits.max_global_series_per_metric",

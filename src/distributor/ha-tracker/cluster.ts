@@ -19,6 +19,9 @@ export type Judgement = "accept" | "refresh" | "drop" | "fail-over";
 /** Replicas that are not elected; of more the one that is silent for the longest time is forgotten. */
 const OTHERS_MAX = 16;
 
+/** Other distributors may have accepted slightly newer samples, and the new replica scrapes at other moments. */
+const OVERLAP_MARGIN_MS = 10_000;
+
 export class Cluster {
   #elected: ElectedReplica;
   /** When the elected replica was last written down, by whomever. */
@@ -27,12 +30,25 @@ export class Cluster {
   /** When each of the others last sent here; the one that was noted last is last. */
   readonly #others = new Map<string, number>();
   #changes = 1;
+  /** Newest sample time that was accepted here, from any replica. */
+  #latestSampleMs = Number.NEGATIVE_INFINITY;
+  #overlapEndMs: number | undefined;
 
   /** All times of a cluster but those of `elected` are monotonic. */
   constructor(elected: ElectedReplica, nowMs: number) {
     this.#elected = elected;
     this.#writtenMs = nowMs;
     this.#aliveMs = nowMs;
+    if (elected.electedChanges > 0) this.#overlapEndMs = elected.electedAtMs + OVERLAP_MARGIN_MS;
+  }
+
+  /** Earlier replicas may have sent samples up to this time. Undefined: there was no failover. */
+  get overlapEndMs(): number | undefined {
+    return this.#overlapEndMs;
+  }
+
+  noteAccepted(latestSampleMs: number): void {
+    this.#latestSampleMs = Math.max(this.#latestSampleMs, latestSampleMs);
   }
 
   get elected(): ElectedReplica {
@@ -60,6 +76,8 @@ export class Cluster {
     this.#elected = elected;
     if (elected.replica !== before.replica) {
       this.#changes++;
+      // The clock of the old replica may have been ahead of ours.
+      this.#overlapEndMs = Math.max(elected.electedAtMs, this.#latestSampleMs) + OVERLAP_MARGIN_MS;
       this.#others.delete(elected.replica);
       this.#note(before.replica, this.#aliveMs);
     }

@@ -127,6 +127,13 @@ export class HaTracker {
     return this.#isElected(tenant, cluster, replica) ? "accept" : "drop";
   }
 
+  /** Notes samples of the elected replica. Returns the time up to which they may overlap those of an earlier one, if there was one. */
+  accepted(tenant: string, cluster: string, latestSampleMs: number): number | undefined {
+    const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
+    known?.noteAccepted(latestSampleMs);
+    return known?.overlapEndMs;
+  }
+
   /** Whether the cluster is followed: what is kept about others can go. */
   follows(tenant: string, cluster: string): boolean {
     return this.#tenants.get(tenant)?.has(cluster) ?? false;

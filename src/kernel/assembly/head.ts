@@ -25,6 +25,7 @@
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./buffer";
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, markFiles, minClosedTime } from "./closed-chunks";
+import { isCovered } from "./failover";
 import { countLabels, createFromLabels } from "./head-series";
 import { purgePostings } from "./label-index";
 import { alloc, hasRoom } from "./memory";
@@ -63,6 +64,7 @@ let lateFloor: i64 = NO_TIME;
 let lateWindow: i64 = 0;
 /** Accepted samples before this are told in the report. */
 let toldBefore: i64 = NO_TIME;
+let isFailover = false;
 
 export function initHead(rangeMs: i64): void {
   rows = newBuffer();
@@ -104,6 +106,11 @@ export function maxTime(): i64 {
 /** Lower bound of what is stored; i64.MAX while the head is empty. */
 export function minTime(): i64 {
   return headMinTime;
+}
+
+/** The next batch comes from an HA replica that has just taken over: samples that are covered count as duplicates. */
+export function setFailover(on: bool): void {
+  isFailover = on;
 }
 
 export function tellBefore(time: i64): void {
@@ -259,6 +266,10 @@ function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32): void {
 // @ts-ignore: decorator
 @inline
 function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool {
+  if (isFailover && isCovered(record, time, value)) {
+    count(4, 1);
+    return false;
+  }
   const last = load<i64>(record, S.LAST_TIME);
   if (time > last && time >= inOrderFloor) {
     appendInOrder(record, time, value);

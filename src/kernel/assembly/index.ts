@@ -30,6 +30,7 @@ export {
   resetOutput,
   rowsAddress,
   rowsLength,
+  setFailover,
   takeSkippedRows,
   tellBefore,
   unknownAddress,
@@ -82,6 +83,7 @@ export {
   intakeOutput,
   intakeStart,
 } from "./remote-write";
+export { listTokens } from "./ring-token";
 export { countActive, countChunks, listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
 export { decodeSeries } from "./series-decode";
 export { snappyDecode } from "./snappy";

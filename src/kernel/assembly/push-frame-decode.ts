@@ -9,7 +9,7 @@
 import { crc32c } from "./crc32c";
 import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "./guarded-buffer";
 import { appendBatch } from "./head";
-import { CRC_BYTES, FLAG_ONE_SAMPLE, HEADER_BYTES, MAGIC, VERSION } from "./push-frame";
+import { CRC_BYTES, FLAG_ONE_SAMPLE, FLAGS_KNOWN, HEADER_BYTES, MAGIC, VERSION } from "./push-frame";
 
 const KEEP_BYTES: u32 = 1 << 18;
 
@@ -62,7 +62,7 @@ export function appendFrameGuardsIntact(): u32 {
 function decode(at: usize, length: u32): bool {
   if (length < HEADER_BYTES + CRC_BYTES) return false;
   const flags: u32 = load<u16>(at, 6);
-  if (load<u32>(at) != MAGIC || <u32>load<u16>(at, 4) != VERSION || (flags & ~FLAG_ONE_SAMPLE) != 0) return false;
+  if (load<u32>(at) != MAGIC || <u32>load<u16>(at, 4) != VERSION || (flags & ~FLAGS_KNOWN) != 0) return false;
   series = load<u32>(at, 8);
   samples = load<u32>(at, 12);
   labelBytes = load<u32>(at, 16);

@@ -11,6 +11,9 @@
 export const MAGIC: u32 = 0x46504e4d;
 export const VERSION: u32 = 1;
 export const FLAG_ONE_SAMPLE: u32 = 1;
+/** The host reads this one, and calls `setFailover`. */
+const FLAG_FAILOVER: u32 = 2;
+export const FLAGS_KNOWN: u32 = FLAG_ONE_SAMPLE | FLAG_FAILOVER;
 
 export const HEADER_BYTES: u32 = 20;
 export const CRC_BYTES: u32 = 4;

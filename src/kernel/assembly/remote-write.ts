@@ -48,6 +48,7 @@ import {
 } from "./ha-pairs";
 import { hashHigh, hashLow, murmur3 } from "./hash";
 import { blame, bump, clearReport, control, countDropped, newControl } from "./intake-report";
+import { tokenOf } from "./ring-token";
 import {
   appendHaPair,
   appendLabels,
@@ -484,12 +485,6 @@ function validate(labelsAt: usize, labelsLength: u32): i32 {
   );
 }
 
-/** 32 bits of the hash of the tenant's name and the id. */
 function ringToken(idLow: u64, idHigh: u64): u32 {
-  const at = addressOf(tenantName);
-  const length = load<u32>(control, 8);
-  store<u64>(at + length, idLow);
-  store<u64>(at + length, idHigh, 8);
-  murmur3(at, length + 16, 0);
-  return <u32>hashLow;
+  return tokenOf(addressOf(tenantName), load<u32>(control, 8), idLow, idHigh);
 }

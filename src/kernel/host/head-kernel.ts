@@ -1,3 +1,4 @@
+import type { HeadExports } from "./head-exports.ts";
 import {
   type AreaExports,
   asBytes,
@@ -10,68 +11,6 @@ import {
 } from "./head-memory.ts";
 import { HeadReader, type ReaderExports } from "./head-reader.ts";
 import { instantiateKernel } from "./module.ts";
-
-interface HeadExports {
-  newBuffer(): number;
-  resetBuffer(buffer: number, keepBytes: number): void;
-  bufferAddress(buffer: number): number;
-  bufferLength(buffer: number): number;
-  initHead(chunkRangeMs: bigint): void;
-  setIndexSeed(seed: bigint): void;
-  appendBatch(
-    seriesCount: number,
-    ids: number,
-    offsets: number,
-    times: number,
-    values: number,
-    labels: number,
-    labelOffsets: number,
-    seriesMax: number,
-    lateWindowMs: bigint,
-  ): number;
-  appendFrame(at: number, length: number, seriesMax: number, lateWindowMs: bigint): number;
-  appendFrameGuardsIntact(): number;
-  tellBefore(time: bigint): void;
-  limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
-  resetOutput(): void;
-  rowsAddress(): number;
-  rowsLength(): number;
-  entriesAddress(): number;
-  entriesLength(): number;
-  unknownAddress(): number;
-  unknownLength(): number;
-  framesAddress(): number;
-  framesLength(): number;
-  resetFrames(): void;
-  setFramePosition(file: number, offsetBytes: number): void;
-  reportAddress(): number;
-  maxTime(): bigint;
-  minTime(): bigint;
-  replayRows(at: number, length: number): number;
-  replayEntries(at: number, length: number): number;
-  takeSkippedRows(): number;
-  cutSlice(before: bigint, fromRef: number, toRef: number): number;
-  collectCut(fromRef: number, toRef: number): number;
-  cutColumn(index: number): number;
-  endCut(): void;
-  trimSlice(fromRef: number, toRef: number): number;
-  finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
-  closeIdleSlice(before: bigint, fromRef: number, toRef: number): number;
-  exportPairs(log: number, from: number, bytesMax: number, dense: number): number;
-  exportSeries(log: number, from: number, bytesMax: number): number;
-  pairEnd(): number;
-  pairLive(): number;
-  seriesEnd(): number;
-  seriesLive(): number;
-  symbolTableBytes(): number;
-  memoryUsed(): number;
-  setSoftLimit(bytes: number): void;
-  noteTimes(lastTime: bigint, firstTime: bigint): void;
-  nextSeriesWalId(): bigint;
-  nextPairWalId(): bigint;
-  skipSeriesWalIds(next: bigint): void;
-  skipPairWalIds(next: bigint): void;
-}
 
 /** The shape of rpc/ingester.ts' SeriesBatch. */
 export interface HeadBatch {
@@ -100,6 +39,8 @@ export interface AppendOptions extends FramePlace {
   readonly outOfOrderWindowMs: number;
   /** Accepted samples before this are told apart as `old`. Absent: none are. */
   readonly oldBeforeMs?: number;
+  /** See SeriesBatch. */
+  readonly isFailover?: boolean | undefined;
 }
 
 /** Both ends are times of samples. */
@@ -305,7 +246,8 @@ export class HeadKernel {
     return result < 0 ? undefined : this.#report();
   }
 
-  #beginAppend({ oldBeforeMs, perMetric, ...place }: AppendOptions): void {
+  #beginAppend({ oldBeforeMs, perMetric, isFailover, ...place }: AppendOptions): void {
+    this.#kernel.setFailover(isFailover ? 1 : 0);
     const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
     const at = this.#kernel.limitSeriesPerMetric(
       toUint32(perMetric?.seriesMax ?? 0),

@@ -51,6 +51,7 @@ const RESULT_BYTES_MAX = 2 ** 31;
 export interface ReaderExports {
   countActive(since: bigint): number;
   listActive(since: bigint, fromRef: number, toRef: number, out: number): number;
+  listTokens(name: number, nameLength: number, fromRef: number, toRef: number, out: number): number;
   countChunks(): number;
   seriesLive(): number;
   seriesEnd(): number;
@@ -114,6 +115,17 @@ export class HeadReader {
       length += count;
     }
     return refs.subarray(0, length);
+  }
+
+  /** Ring tokens of the series with refs [fromRef, toRef), copied; undefined past the last ref. */
+  ringTokens(tenant: string, fromRef: number, toRef: number): Uint32Array | undefined {
+    if (fromRef >= this.#kernel.seriesEnd()) return undefined;
+    const name = Buffer.from(tenant);
+    const outBytes = 4 * (toRef - fromRef);
+    const out = this.#memory.input(outBytes + name.length + 16);
+    this.#memory.bytes.set(name, out + outBytes);
+    const count = this.#kernel.listTokens(out + outBytes, name.length, fromRef, toRef, out);
+    return this.#memory.words(out, count).slice();
   }
 
   /** Goes through all series. */

@@ -58,10 +58,7 @@ const OVERSHOOT = 1 / 28;
 /** Input, WAL rows and frames of a push, each in a buffer that doubles, per byte of the push. */
 const PUSH_MEMORY_FACTOR = 8;
 
-export type AppendLimits = Pick<
-  AppendOptions,
-  "seriesMax" | "perMetric" | "outOfOrderWindowMs" | "oldBeforeMs"
->;
+export type AppendLimits = Omit<AppendOptions, keyof FramePlace>;
 
 /** Trimming works through this many series at a time, so that pushes wait milliseconds at most. */
 const TRIM_SLICE_SERIES = 8192;
@@ -119,6 +116,15 @@ export class Head {
 
   countActive(sinceMs: number): number {
     return this.#kernel.reader.countActive(sinceMs);
+  }
+
+  /** Ring tokens of all series, in slices between which the caller may pause. */
+  *ringTokens(tenant: string): Generator<Uint32Array> {
+    for (let from = 0; ; from += TRIM_SLICE_SERIES) {
+      const tokens = this.#kernel.reader.ringTokens(tenant, from, from + TRIM_SLICE_SERIES);
+      if (tokens === undefined) return;
+      yield tokens;
+    }
   }
 
   /** The report's byte arrays are views, good until the next call of any method. */

@@ -1,0 +1,39 @@
+/** Which rows of a request may overlap what another replica of their HA pair sent before a failover. */
+import type { HaPair } from "../../kernel/host/ha-pairs.ts";
+import type { IntakeRows } from "../../kernel/host/intake.ts";
+
+export interface RowGroup {
+  /** Ascending; undefined: all rows. */
+  readonly kept: Uint32Array | undefined;
+  readonly isFailover: boolean;
+}
+
+/** Splits `kept` in two if need be. Rows that overlap come first, because a series' later samples may be in another row. */
+export function rowGroups(
+  { seriesCount, sampleOffsets, timestampsMs }: IntakeRows,
+  { numbers, pairs }: NonNullable<IntakeRows["ha"]>,
+  kept: Uint32Array | undefined,
+  overlapEndsMs: ReadonlyMap<HaPair, number>,
+): RowGroup[] {
+  if (overlapEndsMs.size === 0) return [{ kept, isFailover: false }];
+  let [lastNumber, endMs]: [number, bigint | undefined] = [0, undefined];
+  const overlaps = (row: number): boolean => {
+    if (numbers[row] !== lastNumber) {
+      lastNumber = numbers[row] ?? 0;
+      const pair = pairs[lastNumber - 1];
+      const found = pair && overlapEndsMs.get(pair);
+      endMs = found === undefined ? undefined : BigInt(Math.ceil(found));
+    }
+    // Replicas send each series in order, so its first sample decides.
+    return endMs !== undefined && (timestampsMs[sampleOffsets[row] ?? 0] ?? 0n) <= endMs;
+  };
+  const keptCount = kept?.length ?? seriesCount;
+  let count = 0;
+  for (let at = 0; at < keptCount; at++) if (overlaps(kept?.[at] ?? at)) count++;
+  if (count === 0 || count === keptCount) return [{ kept, isFailover: count > 0 }];
+  const rows = kept ?? new Uint32Array(seriesCount).map((_, row) => row);
+  return [
+    { kept: rows.filter(overlaps), isFailover: true },
+    { kept: rows.filter((row) => !overlaps(row)), isFailover: false },
+  ];
+}

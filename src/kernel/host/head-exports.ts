@@ -1,0 +1,63 @@
+/** The functions of the kernel that change a head; head-reader.ts has those that read one. */
+export interface HeadExports {
+  newBuffer(): number;
+  resetBuffer(buffer: number, keepBytes: number): void;
+  bufferAddress(buffer: number): number;
+  bufferLength(buffer: number): number;
+  initHead(chunkRangeMs: bigint): void;
+  setIndexSeed(seed: bigint): void;
+  appendBatch(
+    seriesCount: number,
+    ids: number,
+    offsets: number,
+    times: number,
+    values: number,
+    labels: number,
+    labelOffsets: number,
+    seriesMax: number,
+    lateWindowMs: bigint,
+  ): number;
+  appendFrame(at: number, length: number, seriesMax: number, lateWindowMs: bigint): number;
+  appendFrameGuardsIntact(): number;
+  tellBefore(time: bigint): void;
+  limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
+  setFailover(on: number): void;
+  resetOutput(): void;
+  rowsAddress(): number;
+  rowsLength(): number;
+  entriesAddress(): number;
+  entriesLength(): number;
+  unknownAddress(): number;
+  unknownLength(): number;
+  framesAddress(): number;
+  framesLength(): number;
+  resetFrames(): void;
+  setFramePosition(file: number, offsetBytes: number): void;
+  reportAddress(): number;
+  maxTime(): bigint;
+  minTime(): bigint;
+  replayRows(at: number, length: number): number;
+  replayEntries(at: number, length: number): number;
+  takeSkippedRows(): number;
+  cutSlice(before: bigint, fromRef: number, toRef: number): number;
+  collectCut(fromRef: number, toRef: number): number;
+  cutColumn(index: number): number;
+  endCut(): void;
+  trimSlice(fromRef: number, toRef: number): number;
+  finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
+  closeIdleSlice(before: bigint, fromRef: number, toRef: number): number;
+  exportPairs(log: number, from: number, bytesMax: number, dense: number): number;
+  exportSeries(log: number, from: number, bytesMax: number): number;
+  pairEnd(): number;
+  pairLive(): number;
+  seriesEnd(): number;
+  seriesLive(): number;
+  symbolTableBytes(): number;
+  memoryUsed(): number;
+  setSoftLimit(bytes: number): void;
+  noteTimes(lastTime: bigint, firstTime: bigint): void;
+  nextSeriesWalId(): bigint;
+  nextPairWalId(): bigint;
+  skipSeriesWalIds(next: bigint): void;
+  skipPairWalIds(next: bigint): void;
+}

@@ -1,0 +1,73 @@
+/** A distributor before a ring of real ingesters, on virtual time. */
+import { Registry } from "prom-client";
+import { localSeriesMax } from "../../src/app/ring-shares.ts";
+import { must } from "../../src/base/assert.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { Distributor } from "../../src/distributor/distributor.ts";
+import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
+import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
+import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
+import { ReplicatedStore } from "../../src/distributor/replicated-store.ts";
+import type { Limits } from "../../src/model/limits.ts";
+import type { RingView } from "../../src/ring/ring-view.ts";
+import type { RingWatch } from "../../src/ring/ring-watch.ts";
+import type { TimeSeries } from "../../src/wire/remote-write.ts";
+import { IngesterFixture } from "../ingester/ingester-fixture.ts";
+import { writeBody } from "../testkit/remote-write.ts";
+import { newFixture } from "./fixture.ts";
+
+export class RealReplicas implements AsyncDisposable {
+  readonly #base = newFixture({}, { ha: true });
+  readonly clock = this.#base.clock;
+  readonly ingesters = new Map<string, IngesterFixture>();
+  readonly #limits: Limits;
+  readonly #distributor: Distributor;
+  #view: RingView | undefined;
+  readonly #ring = { shard: () => must(this.#view, "a ring was set"), changed: async () => false };
+
+  constructor(limits: Partial<Limits> = {}) {
+    this.#limits = { ...defaultConfig().limits, outOfOrderTimeWindowMs: 1_800_000, ...limits };
+    const registry = new Registry();
+    const store = new ReplicatedStore({
+      ring: this.#ring,
+      clientFor: ({ instance }) => this.ingester(instance.id).ingester,
+      clock: this.clock,
+      metrics: newReplicationMetrics(registry),
+      remoteTimeoutMs: 2000,
+    });
+    const deps = { ...this.#base.dependencies, registry, store };
+    this.#distributor = new Distributor(DISTRIBUTOR_DEFAULTS, deps);
+  }
+
+  ingester(id: string): IngesterFixture {
+    return must(this.ingesters.get(id), "the ingester is in the ring");
+  }
+
+  /** Starts the ingesters that are new. */
+  async setRing(view: RingView): Promise<void> {
+    this.#view = view;
+    const { shard } = this.#ring;
+    const watch = { view, shard } as unknown as RingWatch;
+    for (const { instance } of view.members) {
+      if (this.ingesters.has(instance.id)) continue;
+      const deps = {
+        ring: { instanceId: instance.id, shard },
+        seriesMax: (tenant: string) => localSeriesMax(this.#limits, watch, tenant),
+      };
+      const options = { clock: this.clock, limits: this.#limits, deps };
+      this.ingesters.set(instance.id, await IngesterFixture.start(options));
+    }
+  }
+
+  /** Also waits for the replica that the quorum does not need. */
+  async push(series: readonly TimeSeries[]): Promise<PushOutcome> {
+    const pushed = this.#distributor.push("t", writeBody(...series));
+    await this.clock.advance(20);
+    return await pushed;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const one of this.ingesters.values())
+      await one.during(one.ingester.stop({ flush: false }));
+  }
+}
