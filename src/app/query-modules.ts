@@ -24,7 +24,6 @@ import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { answerCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { RemoteQuerierComponent } from "../query-frontend/remote/component.ts";
 import { ResultsCache } from "../query-frontend/results-cache.ts";
-import { ShardedQueries } from "../query-frontend/sharded-queries.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
@@ -135,26 +134,24 @@ export const queryModules: readonly Module<Parts>[] = [
         splitQueriesByIntervalMs: splitIntervalMs,
         parallelizeShardableQueries: isSharding,
         queryShardingTargetSeriesPerShard: seriesPerShard,
-        smallQuerySamples,
       } = config.queryFrontend;
-      const common = {
-        queue: queriers.newQueue(),
-        limits: federatedLimits(limits),
-        clock: machine.clock,
-      };
       const estimates = new QueryEstimates({
         statistics: ringStatistics(parts, machine),
         indexes,
         clock: machine.clock,
       });
-      const queries = new ShardedQueries(
-        { ...querierOptions(config), isSharding, seriesPerShard },
-        { ...common, querier, estimates, metrics: shardingMetrics(registry) },
-      );
       const cache = answerCache(config, registry, parts, machine);
       const part = new QueryFrontend(
-        { ...querierOptions(config), splitIntervalMs, smallQuerySamples },
-        { ...common, querier, queries, cache },
+        { ...querierOptions(config), splitIntervalMs, isSharding, seriesPerShard },
+        {
+          querier,
+          queue: queriers.newQueue(),
+          limits: federatedLimits(limits),
+          clock: machine.clock,
+          cache,
+          estimates,
+          shardingMetrics: shardingMetrics(registry),
+        },
       );
       return { part, stop: async () => cache?.results.written() };
     },

@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import type {
   Aggregate,
   AggregateOp,
@@ -33,11 +34,32 @@ export const DEFAULT_PARSE_OPTIONS: ParseOptions = {
   durationExpressions: false,
 };
 
+const CACHED_CHARACTERS_MAX = 2 ** 17;
+
+/** Per thread. Admission, the frontend and every split and shard of a query share one tree, which is never modified. */
+const trees = new LRUCache<string, Expr>({
+  maxSize: CACHED_CHARACTERS_MAX,
+  // A longer query takes the whole cache, but is parsed only once too.
+  sizeCalculation: (_, key) => Math.min(key.length, CACHED_CHARACTERS_MAX),
+});
+
 /**
  * PromQL text to a checked tree. Throws OpError "bad-data" with the message and the position that Prometheus 3.5 gives for the same text
  * (test/promql/syntax-errors.test.ts).
  */
 export function parseExpr(input: string, options: ParseOptions = DEFAULT_PARSE_OPTIONS): Expr {
+  const { experimentalFunctions, durationExpressions } = options;
+  // Joining copies the text: a slice of a request would keep the whole request in memory.
+  const key = [JSON.stringify(experimentalFunctions), durationExpressions, input].join("\n");
+  let tree = trees.get(key);
+  if (tree === undefined) {
+    tree = parse(key.slice(key.length - input.length), options);
+    trees.set(key, tree);
+  }
+  return tree;
+}
+
+function parse(input: string, options: ParseOptions): Expr {
   const parser = new Parser(input, options);
   const expr = parser.query();
   refuseDeepTree(expr, input);

@@ -158,7 +158,9 @@ function evaluateLimits(limits: Limits, { samplesMax }: EvaluationOptions): Eval
 /** Prometheus' name for arithmetic in durations, which stands in the same list as experimental functions. */
 const DURATION_EXPRESSIONS = "promql-duration-expr";
 
-function parseOptions({ enabledPromqlExperimentalFunctions: enabled }: Limits): ParseOptions {
+export function parseOptions({
+  enabledPromqlExperimentalFunctions: enabled,
+}: Limits): ParseOptions {
   return {
     experimentalFunctions: enabled,
     durationExpressions: enabled.includes("all") || enabled.includes(DURATION_EXPRESSIONS),

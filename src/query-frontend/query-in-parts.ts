@@ -3,14 +3,13 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { toldNotes } from "../promql/annotations.ts";
 import { PART_ANSWERS_MAX_BYTES } from "../promql/part-answer.ts";
 import { checkFetched } from "../querier/fetched.ts";
-import type { QueryAnswer, QueryRequest, QueryService } from "../querier/query-service.ts";
-import { addPiece, newQueryStats, type QueryStats } from "../querier/query-stats.ts";
+import type { QueryAnswer, QueryRequest } from "../querier/query-service.ts";
+import { addPiece, newQueryStats } from "../querier/query-stats.ts";
 import type { QueryWork } from "../querier/query-work.ts";
+import type { FrontendQuery, Handler } from "./stage.ts";
 
 export interface QuestionInParts {
-  readonly tenant: string;
   readonly work: QueryWork;
-  readonly nowMs: number;
   /** All shards, or all slices. */
   readonly parts: readonly QueryPart[];
 }
@@ -36,18 +35,22 @@ export interface AnswerOfParts {
 
 /** `stats`: new ones. What is still under way in the end is not needed any more. */
 export async function askInParts(
-  { tenant, work, nowMs, parts }: QuestionInParts,
-  querier: Pick<QueryService, "query">,
-  signal: AbortSignal,
-  stats: QueryStats,
+  query: FrontendQuery,
+  { work, parts }: QuestionInParts,
+  next: Handler,
 ): Promise<AnswerOfParts> {
+  const { nowMs, stats } = query;
   const { request, window, limits } = work;
   const { startMs, endMs } = window;
   const whole = request.whole ?? { startMs, endMs, nowMs };
   const ask = async (part: QueryPart & Pick<QueryRequest, "given">): Promise<QueryAnswer> => {
     const own = newQueryStats();
     try {
-      return await querier.query(tenant, { ...request, ...window, whole, ...part }, signal, own);
+      return await next({
+        ...query,
+        request: { ...request, ...window, whole, ...part },
+        stats: own,
+      });
     } finally {
       addPiece(stats, own);
     }

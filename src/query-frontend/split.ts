@@ -7,7 +7,7 @@ import type { QueryRequest } from "../querier/query-service.ts";
 import type { QueryWindow } from "../querier/query-window.ts";
 import type { QueryWork } from "../querier/query-work.ts";
 
-/** Each piece parses the query again. */
+/** Each split is planned again. */
 const QUERY_MAX_LENGTH = 16_384;
 
 /**
@@ -25,21 +25,17 @@ function callsInfo(expr: Expr): boolean {
   return (expr.kind === "call" && expr.name === "info") || inputsOf(expr).some(callsInfo);
 }
 
-/** Whether the query is shorter than a piece, and its last steps are later than `steadyMs`. */
-export function isRecent(
-  { startMs, endMs }: QueryWindow,
-  steadyMs: number,
+/**
+ * A query bypasses the results cache if it is shorter than a split and less than half of it is older than `cacheableMs`: validating the
+ * cached part would take as long as evaluating it. With an offset or `@` a step may read any time, so those never bypass it.
+ */
+export function bypassesCache(
+  { query, startMs, endMs }: QueryRequest,
+  cacheableMs: number,
   intervalMs: number,
 ): boolean {
-  return endMs - startMs < intervalMs && endMs > steadyMs;
-}
-
-/**
- * Whether less than half of a recent query could be kept. To find out whether that is still right would take as long as the query. With an
- * offset or `@` a step may look at anything.
- */
-export function isMostlyNew({ query, startMs, endMs }: QueryRequest, steadyMs: number): boolean {
-  return steadyMs - startMs < endMs - steadyMs && !/offset|@/i.test(query);
+  const isMostlyNew = cacheableMs - startMs < endMs - cacheableMs;
+  return endMs - startMs < intervalMs && isMostlyNew && !/offset|@/i.test(query);
 }
 
 /** A longer query has longer pieces, so that no setting makes a thousand of them. */

@@ -16,7 +16,6 @@ import { StoredHistories } from "../../src/querier/stored-history.ts";
 import { QueryFrontend } from "../../src/query-frontend/frontend.ts";
 import { answerCacheMetrics, shardingMetrics } from "../../src/query-frontend/metrics.ts";
 import { ResultsCache } from "../../src/query-frontend/results-cache.ts";
-import { ShardedQueries } from "../../src/query-frontend/sharded-queries.ts";
 import type { IngesterClient, IngesterReads } from "../../src/rpc/ingester.ts";
 import { alive, instance, viewOf } from "../ring/fixture.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
@@ -31,14 +30,10 @@ export interface FrontendFixture extends AsyncDisposable {
   readonly registry: Registry;
   readonly results: ResultsCache;
   readonly frontend: QueryFrontend;
-  /** Another one with the same cache. `seriesPerShard`: its queries are sharded, too. Without `smallQuerySamples` no query is too small for the cache. */
-  frontendWith(options: {
-    splitIntervalMs: number;
-    seriesPerShard?: number;
-    smallQuerySamples?: number;
-  }): QueryFrontend;
+  /** Another one with the same cache. `seriesPerShard`: its queries are sharded, too. */
+  frontendWith(options: { splitIntervalMs: number; seriesPerShard?: number }): QueryFrontend;
   /** Before the querier: a query has a shard for so many series that it reads. */
-  inShardsOf(seriesPerShard: number): ShardedQueries;
+  inShardsOf(seriesPerShard: number): QueryFrontend;
   /** What the bucket has, and when somebody deleted series there. */
   readonly bucket: { index: BucketIndex | undefined; deletedAtMs: number };
   setLimits(limits: Partial<Limits>): void;
@@ -73,7 +68,6 @@ export function frontendFixture(
   const { querier, reader } = component;
   const results = new ResultsCache(cache);
   const registry = new Registry();
-  const options = { ...QUERIER_DEFAULTS, splitIntervalMs, smallQuerySamples: 0 };
   const bucket: FrontendFixture["bucket"] = {
     index: { blocks: [], deletionMarks: [], updatedAtMs: 0 },
     deletedAtMs: 0,
@@ -93,17 +87,22 @@ export function frontendFixture(
   );
   const parts = {
     querier,
-    queries: querier,
+    shardingMetrics: shardingMetrics(new Registry()),
     queue: component.newQueue(),
     estimates: new QueryEstimates({ statistics, indexes, clock }),
     limits,
     clock,
     cache: { results, lists: cache, histories, metrics: answerCacheMetrics(registry) },
   };
-  const inShardsOf = (seriesPerShard: number): ShardedQueries =>
-    new ShardedQueries(
-      { ...options, isSharding: true, seriesPerShard },
-      { ...parts, metrics: shardingMetrics(new Registry()) },
+  const frontendWith: FrontendFixture["frontendWith"] = ({ splitIntervalMs, seriesPerShard }) =>
+    new QueryFrontend(
+      {
+        ...QUERIER_DEFAULTS,
+        splitIntervalMs,
+        isSharding: seriesPerShard !== undefined,
+        seriesPerShard: seriesPerShard ?? 0,
+      },
+      parts,
     );
   return {
     clock,
@@ -112,12 +111,9 @@ export function frontendFixture(
     cache,
     results,
     registry,
-    frontend: new QueryFrontend(options, parts),
-    frontendWith: ({ seriesPerShard, ...own }) => {
-      const queries = seriesPerShard === undefined ? querier : inShardsOf(seriesPerShard);
-      return new QueryFrontend({ ...options, ...own }, { ...parts, queries });
-    },
-    inShardsOf,
+    frontend: frontendWith({ splitIntervalMs }),
+    frontendWith,
+    inShardsOf: (seriesPerShard) => frontendWith({ splitIntervalMs: 0, seriesPerShard }),
     bucket,
     setLimits: (change) => {
       own = { ...own, ...change };

@@ -35,10 +35,7 @@ after(async () => {
 });
 
 const INTERVALS_MS = [10 * MINUTE_MS, 60 * MINUTE_MS, 1440 * MINUTE_MS, 0];
-const SETTINGS = [
-  ...INTERVALS_MS.map((splitIntervalMs) => ({ splitIntervalMs })),
-  { splitIntervalMs: 1440 * MINUTE_MS, smallQuerySamples: 75_000 },
-];
+const SETTINGS = INTERVALS_MS.map((splitIntervalMs) => ({ splitIntervalMs }));
 const whole = SETTINGS.map((settings) => fixture.frontendWith(settings));
 const sharded = SETTINGS.map((settings) =>
   fixture.frontendWith({ ...settings, seriesPerShard: 0 }),

@@ -62,8 +62,10 @@ function inParts(
       const work = queryWork(request, own, QUERIER_DEFAULTS, DATA_END_MS);
       const parts = partsOf(work);
       if (parts.length > 0) {
-        const question = { tenant, work, nowMs: DATA_END_MS, parts };
-        const { answer } = await askInParts(question, fixture.querier, signal, stats);
+        const query = { tenant, request, limits: own, nowMs: DATA_END_MS, signal, stats };
+        const { answer } = await askInParts(query, { work, parts }, (part) =>
+          fixture.querier.query(tenant, part.request, signal, part.stats),
+        );
         if (answer !== undefined) {
           answered[choosesSeries(work) ? "choices" : "others"]++;
           return answer;

@@ -140,9 +140,11 @@ test("groups that would fill the memory of whoever puts them together are left w
   };
   const limits = defaultConfig().limits;
   const work = queryWork(request, limits, QUERIER_DEFAULTS, NOW_MS);
-  const question = { tenant: "t", work, nowMs: NOW_MS, parts: shardsOf(1) };
   const { signal } = new AbortController();
-  const { answer } = await askInParts(question, querier, signal, newQueryStats());
+  const query = { tenant: "t", request, limits, nowMs: NOW_MS, signal, stats: newQueryStats() };
+  const { answer } = await askInParts(query, { work, parts: shardsOf(1) }, (part) =>
+    querier.query("t", part.request, signal, part.stats),
+  );
   assert.equal(answer, undefined);
   assert.deepEqual(answers, [0]);
 });

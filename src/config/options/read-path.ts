@@ -104,7 +104,7 @@ export const queryFrontendOptions = {
     yaml: "frontend.small_query_samples",
     flag: "query-frontend.small-query-samples",
     default: 75_000,
-    doc: "A range query up to now that read fewer samples last time (a step counts as 50), all from ingesters, goes to a querier as it is: that is quicker than to check what the results cache has of it. 0: none does.",
+    doc: "Deprecated, and has no effect: a range query bypasses the results cache when less than half of it could be cached.",
   }),
   logQueriesLongerThanMs: duration({
     yaml: "frontend.log_queries_longer_than",

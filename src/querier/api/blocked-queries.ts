@@ -2,7 +2,7 @@
 import { OpError } from "../../base/errors.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";
 import type { BlockedQuery } from "../../model/limits.ts";
-import { parseExpr } from "../../promql/parser.ts";
+import { type ParseOptions, parseExpr } from "../../promql/parser.ts";
 import { printLine } from "../../promql/printer.ts";
 import type { Question } from "../query-window.ts";
 
@@ -12,10 +12,10 @@ export class BlockedQueries {
   readonly #tests = new WeakMap<BlockedQuery, TextTest>();
 
   /** Throws OpError "query-blocked". */
-  check(question: Question, blocked: readonly BlockedQuery[]): void {
+  check(question: Question, blocked: readonly BlockedQuery[], syntax = EVERYTHING): void {
     const asked = blocked.filter((rule) => isOfSuchTime(question, rule));
     if (asked.length === 0) return;
-    const text = normalised(question.query);
+    const text = normalised(question.query, syntax);
     const rule = asked.find((one) => this.#testOf(one)(text));
     if (rule === undefined) return;
     const reason = rule.reason === undefined ? "" : `: ${rule.reason}`;
@@ -66,14 +66,15 @@ function tooLong(characters: number, charactersMax: number): OpError {
   );
 }
 
-const EVERYTHING = { experimentalFunctions: ["all"], durationExpressions: true };
+const EVERYTHING: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
 
 /** As the printer writes it, so that spaces and line breaks do not matter; what is no query stays as it is. */
-function normalised(query: string): string {
+function normalised(query: string, syntax = EVERYTHING): string {
   try {
-    return printLine(parseExpr(query, EVERYTHING));
+    return printLine(parseExpr(query, syntax));
   } catch (error) {
-    if (error instanceof OpError) return query.trim();
-    throw error;
+    if (!(error instanceof OpError)) throw error;
+    // The tenant's own syntax is tried first, because that tree is cached for the query itself.
+    return syntax === EVERYTHING ? query.trim() : normalised(query);
   }
 }

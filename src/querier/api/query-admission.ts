@@ -2,6 +2,7 @@
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
+import { parseOptions } from "../evaluation.ts";
 import type { QueryEstimates, ReadEstimate } from "../query-estimates.ts";
 import type { QueryRequest, QueryService } from "../query-service.ts";
 import { checkExpressionSize, type Question } from "../query-window.ts";
@@ -32,7 +33,7 @@ export class QueryAdmission {
   checkBlocked(tenant: string, question: Question): Limits {
     const limits = this.#deps.limits.forTenant(tenant);
     checkExpressionSize(Buffer.byteLength(question.query), limits);
-    this.#blocked.check(question, limits.blockedQueries);
+    this.#blocked.check(question, limits.blockedQueries, parseOptions(limits));
     return limits;
   }
 

@@ -1,0 +1,91 @@
+/** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
+import { NotePlaces } from "../../promql/note-places.ts";
+import type { AnswerCache } from "../answer-cache.ts";
+import type { Extent, Found, Gap } from "../extents.ts";
+import { KeptAnswers } from "../kept-answers.ts";
+import type { MatrixText } from "../matrix-text.ts";
+import { clippedExtent, type KnownExtent, newExtent } from "../results-cache.ts";
+import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
+import type { Stage } from "../stage.ts";
+
+interface CachedResult extends Omit<SplitResult, "matrix"> {
+  /** undefined: corrupt. */
+  readonly matrix: MatrixText | undefined;
+  /** The steps that its infos may be about. */
+  readonly infosOf: Extent;
+}
+
+/** Without a cache every split is a gap. */
+export function cacheStage(cache: AnswerCache | undefined): Stage {
+  return async (query, next) => {
+    const { splits, stats } = query;
+    if (splits === undefined) return await next(query);
+    const { work } = splits;
+    const runner = new SplitRunner(query, work, next);
+    const entries = new KeptAnswers({ ...query, work }, cache);
+    // Cached infos name a node of the query, since another text of it has other positions.
+    const positions = new NotePlaces(work.request.query, work.plan.expr);
+
+    const lookups = await entries.lookUp(splits.windows, splits.intervalMs);
+    const gaps = lookups.flatMap((lookup) => lookup.gaps);
+    const hits = lookups.flatMap((lookup) => lookup.found);
+    for (const { extent } of hits) {
+      const textBytes = extent.stored?.body.textBytes ?? 0;
+      stats.cachedBytes += textBytes;
+      runner.reserve(textBytes);
+    }
+    const [cached, fresh] = await Promise.all([
+      Promise.all(hits.map((hit) => readHit(hit, positions))),
+      runner.runJoined(gaps.map(({ window }) => window)),
+    ]);
+    for (const { window } of cached) stats.cachedSteps += stepsOf(window);
+
+    const isUsable = usableTest(work.window, cached, fresh);
+    const redone = await runner.run(cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])));
+    entries.keep(lookups, new Map(gaps.flatMap((gap) => extentFor(gap, fresh, positions))));
+    return mergeSplits([...fresh, ...cached.filter(isUsable), ...redone]);
+  };
+}
+
+async function readHit(
+  { extent, window }: Found<KnownExtent>,
+  positions: NotePlaces,
+): Promise<CachedResult> {
+  const { infos, infosOf, matrix } = clippedExtent(extent, window);
+  return {
+    window,
+    infos: infos.map((info) => positions.toPlace(info)),
+    infosOf,
+    warnings: [],
+    matrix: await matrix().catch(() => undefined),
+  };
+}
+
+/** A hit is run again if it is corrupt, or has an info that may be about steps outside the query and that no other split confirms. */
+function usableTest(
+  window: Extent,
+  cached: readonly CachedResult[],
+  fresh: readonly SplitResult[],
+): (hit: CachedResult) => hit is CachedResult & SplitResult {
+  const exact = cached.filter(({ infosOf }) => isWithin(infosOf, window));
+  const confirmed = new Set([...fresh, ...exact].flatMap(({ infos }) => infos));
+  return (hit): hit is CachedResult & SplitResult =>
+    hit.matrix !== undefined && hit.infos.every((info) => confirmed.has(info));
+}
+
+/** A result with a warning may be incomplete, so it is not cached. */
+function extentFor(
+  gap: Gap,
+  fresh: readonly SplitResult[],
+  positions: NotePlaces,
+): [Gap, KnownExtent][] {
+  const result = fresh.find(({ window }) => isWithin(gap.window, window));
+  if (result === undefined || result.warnings.length > 0) return [];
+  const infos = result.infos.flatMap((info) => positions.toPart(info) ?? []);
+  if (infos.length < result.infos.length) return [];
+  return [[gap, clippedExtent(newExtent(result.window, result.matrix, infos), gap.window)]];
+}
+
+function isWithin(inner: Extent, outer: Extent): boolean {
+  return inner.startMs >= outer.startMs && inner.endMs <= outer.endMs;
+}

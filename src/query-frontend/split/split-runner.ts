@@ -1,0 +1,98 @@
+/** Runs windows of one range query as queries of their own, and merges their results. */
+import { mapConcurrently } from "../../base/map-concurrently.ts";
+import { toldNotes } from "../../promql/annotations.ts";
+import { tooMuchMemory } from "../../promql/budget.ts";
+import type { QueryAnswer } from "../../querier/query-service.ts";
+import { addPiece, newQueryStats } from "../../querier/query-stats.ts";
+import type { QueryWindow } from "../../querier/query-window.ts";
+import type { QueryWork } from "../../querier/query-work.ts";
+import { joinWindows, typicalWindow } from "../join-windows.ts";
+import { joinMatrices, type MatrixText, readMatrix, writeMatrix } from "../matrix-text.ts";
+import type { FrontendQuery, Handler } from "../stage.ts";
+
+/** Fewer windows than this run at once, without a probe. */
+const PROBED_WINDOWS_MIN = 4;
+
+export interface SplitResult {
+  readonly window: QueryWindow;
+  readonly matrix: MatrixText;
+  readonly warnings: readonly string[];
+  readonly infos: readonly string[];
+}
+
+export class SplitRunner {
+  readonly #parent: FrontendQuery;
+  readonly #work: QueryWork;
+  readonly #next: Handler;
+  #resultBytes = 0;
+
+  constructor(parent: FrontendQuery, work: QueryWork, next: Handler) {
+    this.#parent = parent;
+    this.#work = work;
+    this.#next = next;
+  }
+
+  /** Runs one window first, and joins neighbouring ones if it had little to read. */
+  async runJoined(windows: readonly QueryWindow[]): Promise<SplitResult[]> {
+    const typical = typicalWindow(windows);
+    if (typical === undefined || windows.length < PROBED_WINDOWS_MIN)
+      return await this.run(windows);
+    const probe = await this.#runOne(typical, 1);
+    const others = windows.filter((window) => window !== typical);
+    return [probe, ...(await this.run(joinWindows(others, typical, probe.decodedSamples)))];
+  }
+
+  async run(windows: readonly QueryWindow[]): Promise<SplitResult[]> {
+    const { stats, limits } = this.#parent;
+    stats.piecesWanted += windows.length;
+    return await mapConcurrently(windows, limits.maxQueryParallelism, (window) =>
+      this.#runOne(window, windows.length),
+    );
+  }
+
+  /** Each split keeps to the memory limit by itself; their results must do so together. */
+  reserve(bytes: number): void {
+    const { maxEstimatedMemoryConsumptionPerQueryBytes: bytesMax } = this.#parent.limits;
+    this.#resultBytes += bytes;
+    if (bytesMax > 0 && this.#resultBytes > bytesMax) throw tooMuchMemory(bytesMax);
+  }
+
+  async #runOne(
+    window: QueryWindow,
+    pieces: number,
+  ): Promise<SplitResult & { readonly decodedSamples: number }> {
+    const { nowMs, stats } = this.#parent;
+    const { startMs, endMs } = this.#work.window;
+    const request = { ...this.#work.request, ...window, whole: { startMs, endMs, nowMs, pieces } };
+    const own = newQueryStats();
+    try {
+      const { json, warnings, infos } = await this.#next({
+        ...this.#parent,
+        request,
+        stats: own,
+        splits: undefined,
+      });
+      stats.askedBytes += json.length;
+      this.reserve(json.length);
+      const { decodedSamples } = own;
+      return { window, matrix: readMatrix(json), warnings, infos, decodedSamples };
+    } finally {
+      addPiece(stats, own);
+      stats.pieces++;
+      stats.askedSteps += stepsOf(window);
+    }
+  }
+}
+
+export function mergeSplits(results: readonly SplitResult[]): QueryAnswer {
+  const sorted = results.toSorted((left, right) => left.window.startMs - right.window.startMs);
+  return {
+    json: writeMatrix(joinMatrices(sorted.map(({ matrix }) => matrix))),
+    warnings: toldNotes(sorted.flatMap(({ warnings }) => warnings)),
+    infos: toldNotes(sorted.flatMap(({ infos }) => infos)),
+  };
+}
+
+export function stepsOf({ startMs, endMs, stepMs }: QueryWindow): number {
+  return Math.floor((endMs - startMs) / stepMs) + 1;
+}

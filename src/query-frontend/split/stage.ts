@@ -1,0 +1,45 @@
+/** Decides whether a range query is split by interval, and admits it with all its splits. */
+import type { QuerierOptions } from "../../querier/options.ts";
+import type { QueryQueue } from "../../querier/query-queue.ts";
+import { type QueryWork, queryWork } from "../../querier/query-work.ts";
+import { readRange } from "../cacheable.ts";
+import type { AnswerCacheMetrics } from "../metrics.ts";
+import { bypassesCache, intervalFor, isSplittable, splitWindow } from "../split.ts";
+import type { Splits, Stage } from "../stage.ts";
+
+export interface SplitOptions extends QuerierOptions {
+  /** 0: queries are neither split nor cached. */
+  readonly splitIntervalMs: number;
+}
+
+export function splitStage(
+  options: SplitOptions,
+  queue: QueryQueue,
+  metrics: AnswerCacheMetrics | undefined,
+): Stage {
+  const { splitIntervalMs } = options;
+  return async (query, next) => {
+    const { tenant, request, limits, nowMs, signal, stats } = query;
+    if (request.stepMs === 0 || splitIntervalMs <= 0) return await next(query);
+    if (bypassesCache(request, nowMs - limits.maxCacheFreshnessMs, splitIntervalMs)) {
+      metrics?.attempted.inc();
+      metrics?.skipped.inc({ reason: "small" });
+      return await next(query);
+    }
+    const work = queryWork(request, limits, options, nowMs);
+    if (!isSplittable(work)) return await next(query);
+    const splits = splitsOf(work, splitIntervalMs);
+    return await queue.run(
+      { tenant, client: signal, timeoutMs: request.timeoutMs, stats },
+      (deadline) => deadline.race(next({ ...query, signal: deadline.signal, splits })),
+    );
+  };
+}
+
+function splitsOf(work: QueryWork, configuredMs: number): Splits {
+  const { window, plan } = work;
+  const step = readRange(plan, { ...window, endMs: window.startMs });
+  const spanMs = step === undefined ? 0 : step.maxTimeMs - step.minTimeMs;
+  const intervalMs = intervalFor(window, configuredMs, spanMs);
+  return { work, intervalMs, windows: splitWindow(window, intervalMs) };
+}

@@ -1,0 +1,33 @@
+/** What passes through the frontend's stages (frontend.ts has the list). */
+import type { Limits } from "../model/limits.ts";
+import type { QueryAnswer, QueryRequest } from "../querier/query-service.ts";
+import type { QueryStats } from "../querier/query-stats.ts";
+import type { QueryWork } from "../querier/query-work.ts";
+import type { Piece } from "./split.ts";
+
+export interface FrontendQuery {
+  readonly tenant: string;
+  readonly request: QueryRequest;
+  /** Read once, so that all splits and shards of a query see the same limits and time. */
+  readonly limits: Limits;
+  readonly nowMs: number;
+  readonly signal: AbortSignal;
+  readonly stats: QueryStats;
+  /** Set by the split stage for the cache stage, which passes each missing window on as a query of its own. */
+  readonly splits?: Splits | undefined;
+}
+
+export interface Splits {
+  readonly work: QueryWork;
+  readonly intervalMs: number;
+  readonly windows: readonly Piece[];
+}
+
+export type Handler = (query: FrontendQuery) => Promise<QueryAnswer>;
+
+/** Calls `next` any number of times, with the query or with parts of it. */
+export type Stage = (query: FrontendQuery, next: Handler) => Promise<QueryAnswer>;
+
+export function chain(stages: readonly Stage[], last: Handler): Handler {
+  return stages.reduceRight<Handler>((next, stage) => (query) => stage(query, next), last);
+}
