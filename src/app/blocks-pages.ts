@@ -22,7 +22,7 @@ import type {
 import type { BlocksPagesSources } from "../ui/blocks-pages.ts";
 import type { CompactorPageSource } from "../ui/compactor/compactor-source.ts";
 import type { ObjectStorage } from "./object-storage.ts";
-import { RecentAnswers } from "./recent-answers.ts";
+import { withTtlCache } from "./ttl-cache.ts";
 
 /** Those of `Parts` that the process has. */
 export interface BlocksPagesParts {
@@ -59,12 +59,12 @@ function compactorSource(
   clock: Clock,
   compactor: Pick<Compactor, "status" | "plannedJobs">,
 ): CompactorPageSource {
-  const plans = new RecentAnswers(clock, {
-    freshMs: FRESH_MS,
-    keptMax: TENANTS_MAX,
-    ask: (tenant) => compactor.plannedJobs(tenant),
+  const plans = withTtlCache(clock, {
+    ttlMs: FRESH_MS,
+    entriesMax: TENANTS_MAX,
+    load: (tenant) => compactor.plannedJobs(tenant),
   });
-  return { status: () => compactor.status, plannedJobs: (tenant) => plans.get(tenant) };
+  return { status: () => compactor.status, plannedJobs: (tenant) => plans(tenant) };
 }
 
 function blocksSource(
@@ -73,21 +73,21 @@ function blocksSource(
   indexes: Pick<BucketIndexes, "get"> | undefined,
 ): BlocksSource {
   const inventories = new Inventories(bucket);
-  const tenants = new RecentAnswers(clock, {
-    freshMs: FRESH_MS,
-    keptMax: 1,
-    ask: () => summaries(bucket, (tenant) => indexes?.get(tenant) ?? writtenIndex(bucket, tenant)),
+  const tenants = withTtlCache(clock, {
+    ttlMs: FRESH_MS,
+    entriesMax: 1,
+    load: () => summaries(bucket, (tenant) => indexes?.get(tenant) ?? writtenIndex(bucket, tenant)),
   });
-  const blocks = new RecentAnswers(clock, {
-    freshMs: FRESH_MS,
-    keptMax: TENANTS_MAX,
-    ask: (tenant) => tenantBlocks(bucket, inventories, tenant, clock.nowMs()),
-    forget: (tenant) => inventories.forget(tenant),
+  const blocks = withTtlCache(clock, {
+    ttlMs: FRESH_MS,
+    entriesMax: TENANTS_MAX,
+    load: (tenant) => tenantBlocks(bucket, inventories, tenant, clock.nowMs()),
+    onEvict: (tenant) => inventories.forget(tenant),
   });
   return {
     nowMs: () => clock.nowMs(),
-    tenants: () => tenants.get(""),
-    blocks: (tenant) => blocks.get(tenant),
+    tenants: () => tenants(""),
+    blocks: (tenant) => blocks(tenant),
   };
 }
 

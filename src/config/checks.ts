@@ -2,11 +2,12 @@
  * Combinations that cannot work, though each value alone is fine. Every check says which key to change and what the other one
  * is; all of them run, so that an operator sees all at once.
  */
+
+import { formatDuration } from "../base/duration.ts";
 import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
 import type { Limits } from "../model/limits.ts";
 import { clusterFaults } from "./cluster-checks.ts";
-import { formatDuration } from "./duration.ts";
 import type { Config } from "./schema.ts";
 
 export interface Fault {

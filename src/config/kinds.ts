@@ -4,7 +4,8 @@
  * `parse(print(value))` gives the value again, for every kind but secrets (which print as stars).
  */
 import { z } from "zod";
-import { formatDuration, parseDuration } from "./duration.ts";
+import { formatDuration } from "../base/duration.ts";
+import { parseDuration } from "./duration.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
 import { formatSize, parseSize } from "./size.ts";
 

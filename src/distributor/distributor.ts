@@ -20,11 +20,11 @@ import type { Random } from "../base/random.ts";
 import { answerFor } from "../http/errors.ts";
 import {
   type IntakeAnswer,
-  type IntakeFailure,
   IntakeKernel,
   type IntakeLimits,
   type IntakeRows,
 } from "../kernel/host/intake.ts";
+import type { IntakeFailure } from "../kernel/host/intake-layout.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";

@@ -1,8 +1,6 @@
 import { must } from "../base/assert.ts";
-import type { Labels } from "../model/labels.ts";
-import { labelValue, METRIC_NAME } from "../model/labels.ts";
-import type { Binary, BinaryOp, Expr, VectorMatching } from "./ast.ts";
-import { isComparison, isSetOp } from "./ast.ts";
+import { type Labels, labelValue, METRIC_NAME } from "../model/labels.ts";
+import { type Binary, type Expr, isComparison, isSetOp, type VectorMatching } from "./ast.ts";
 import {
   droppingNames,
   type EvalContext,
@@ -10,7 +8,6 @@ import {
   withMaterialized,
 } from "./eval-context.ts";
 import { valueType } from "./functions.ts";
-import { powGo } from "./go-math.ts";
 import {
   dropLabels,
   dropMetadata,
@@ -21,6 +18,7 @@ import {
   printLabels,
   setLabel,
 } from "./label-ops.ts";
+import { arithmetic, comparison } from "./operators.ts";
 import type { Grid } from "./plan/grid.ts";
 import { newRow, type Row } from "./rows.ts";
 import { countPresent, type Emit, type Series, SeriesMerger } from "./series.ts";
@@ -41,51 +39,6 @@ export function evaluateBinary(context: EvalContext, expr: Binary, grid: Grid, e
       }),
     );
     merger.emitTo(emit);
-  }
-}
-
-export function scalarBinary(op: BinaryOp, left: Float64Array, right: Float64Array): Float64Array {
-  if (isComparison(op)) {
-    const compare = comparison(op);
-    return left.map((value, step) => (compare(value, right[step]!) ? 1 : 0));
-  }
-  const calculate = arithmetic(op);
-  return left.map((value, step) => calculate(value, right[step]!));
-}
-
-function arithmetic(op: BinaryOp): (a: number, b: number) => number {
-  switch (op) {
-    case "+":
-      return (a, b) => a + b;
-    case "-":
-      return (a, b) => a - b;
-    case "*":
-      return (a, b) => a * b;
-    case "/":
-      return (a, b) => a / b;
-    case "%":
-      return (a, b) => a % b;
-    case "^":
-      return powGo;
-    default:
-      return Math.atan2;
-  }
-}
-
-function comparison(op: BinaryOp): (a: number, b: number) => boolean {
-  switch (op) {
-    case "==":
-      return (a, b) => a === b;
-    case "!=":
-      return (a, b) => a !== b;
-    case ">":
-      return (a, b) => a > b;
-    case "<":
-      return (a, b) => a < b;
-    case ">=":
-      return (a, b) => a >= b;
-    default:
-      return (a, b) => a <= b;
   }
 }
 

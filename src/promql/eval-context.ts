@@ -1,15 +1,16 @@
 import { OpError } from "../base/errors.ts";
 import type { QueryKernel } from "../kernel/host/query-kernel.ts";
+import type { SelectHints } from "../storage/queryable.ts";
 import type { Annotations } from "./annotations.ts";
 import type { Aggregate, Call, Expr, VectorSelector } from "./ast.ts";
-import { hasFixedName, isComparison, isSetOp, stringValue, unwrapParens } from "./ast.ts";
 import type { QueryBudget } from "./budget.ts";
-import { valueType } from "./functions.ts";
 import type { Group } from "./group.ts";
 import { dropMetadata } from "./label-ops.ts";
+import { isDistinctWithoutNames } from "./plan/distinct.ts";
 import type { Grid } from "./plan/grid.ts";
 import type { QueryPlan } from "./plan.ts";
 import { copySeries, type Emit, type Series, SeriesMerger } from "./series.ts";
+import type { SeriesReader } from "./set-reader.ts";
 
 /** What operators see of the evaluation that they are a part of. */
 export interface EvalContext {
@@ -17,6 +18,10 @@ export interface EvalContext {
   readonly kernel: QueryKernel;
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
+  readerOf(selector: VectorSelector): SeriesReader;
+  hintsOf(selector: VectorSelector): SelectHints;
+  /** Call with each result of a range function, to detect values that downsampled data cannot bound. */
+  checkSigns(result: QueryKernel): void;
   /** Pushes the series of an instant vector expression. */
   vector(expr: Expr, grid: Grid, emit: Emit): void;
   /** The times, in seconds, of the samples that a selector finds. */
@@ -89,44 +94,4 @@ export function droppingNames(
     emit: (series) => merger.add(copySeries(drop(series))),
     finish: () => merger.emitTo(emit),
   };
-}
-
-/** False where series of the expression may differ in their metric names alone. */
-export function isDistinctWithoutNames(expr: Expr): boolean {
-  const inner = unwrapParens(expr);
-  switch (inner.kind) {
-    case "vector-selector":
-      return hasFixedName(inner);
-    case "matrix-selector":
-      return hasFixedName(inner.selector);
-    case "subquery":
-    case "unary":
-      return isDistinctWithoutNames(inner.expr);
-    case "aggregate":
-      return inner.op === "topk" || inner.op === "bottomk" || inner.op.startsWith("limit")
-        ? isDistinctWithoutNames(inner.expr)
-        : !inner.grouping.includes("__name__") &&
-            !(inner.op === "count_values" && stringValue(inner.param) === "__name__");
-    case "binary": {
-      if (isSetOp(inner.op)) return inner.op !== "or" && isDistinctWithoutNames(inner.left);
-      if (inner.matching?.include.includes("__name__") === true) return false;
-      if (!isComparison(inner.op) || inner.returnBool) return true;
-      return [inner.left, inner.right].every(
-        (side) => valueType(side) === "scalar" || isDistinctWithoutNames(side),
-      );
-    }
-    case "call":
-      if (inner.name === "label_replace" || inner.name === "label_join") return false;
-      if (
-        inner.name.startsWith("sort") ||
-        inner.name === "info" ||
-        inner.name === "last_over_time" ||
-        inner.name === "first_over_time"
-      ) {
-        return inner.args[0] === undefined || isDistinctWithoutNames(inner.args[0]);
-      }
-      return true;
-    default:
-      return true;
-  }
 }

@@ -4,9 +4,8 @@ import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series
 import type { SelectHints } from "../storage/queryable.ts";
 import { evaluateAggregate } from "./aggregate.ts";
 import { Annotations } from "./annotations.ts";
-import type { Aggregate, Call, Expr, VectorSelector } from "./ast.ts";
-import { unwrapParens } from "./ast.ts";
-import { evaluateBinary, scalarBinary } from "./binary.ts";
+import { type Aggregate, type Call, type Expr, unwrapParens, type VectorSelector } from "./ast.ts";
+import { evaluateBinary } from "./binary.ts";
 import { type EvaluateLimits, QueryBudget } from "./budget.ts";
 import { ReplicaReader } from "./dedup/replica-reader.ts";
 import { nearbyMs, withSurroundings } from "./dedup/surroundings.ts";
@@ -15,6 +14,7 @@ import { droppingNames, type EvalContext, notImplemented, stepTimesMs } from "./
 import { valueType } from "./functions.ts";
 import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
 import { KeptResults } from "./kept-results.ts";
+import { scalarBinary } from "./operators.ts";
 import { GATHERED_HERE, type GroupSource } from "./part-groups.ts";
 import { type Grid, windowEnds } from "./plan/grid.ts";
 import type { ReadPart } from "./plan/reads.ts";

@@ -34,10 +34,19 @@ const UNITS_MS = new Map([
 ]);
 
 /** int64 nanoseconds, about 292 years. */
-const DURATION_MS_MAX = 2 ** 63 / 1e6;
+export const DURATION_MS_MAX = 2 ** 63 / 1e6;
 
 /** In seconds. */
 export function readDuration(literal: string): number | string {
+  const totalMs = readDurationMs(literal);
+  // The rest is added as Go adds it, to the last bit.
+  return typeof totalMs === "string"
+    ? totalMs
+    : Math.trunc(totalMs / 1000) + (totalMs % 1000) / 1000;
+}
+
+/** `literal` alternates between digits and units. */
+export function readDurationMs(literal: string): number | string {
   if (literal.startsWith(".")) return `not a valid duration string: ${quoteGo(literal)}`;
   let totalMs = 0;
   let smallestMs = Number.POSITIVE_INFINITY;
@@ -53,6 +62,5 @@ export function readDuration(literal: string): number | string {
     totalMs += Number(digits) * unitMs;
     if (totalMs >= DURATION_MS_MAX) return "duration out of range";
   }
-  // The rest is added as Go adds it, to the last bit.
-  return Math.trunc(totalMs / 1000) + (totalMs % 1000) / 1000;
+  return totalMs;
 }

@@ -7,20 +7,14 @@ import {
 } from "../kernel/host/query-kernel.ts";
 import { type Labels, labelValue, METRIC_NAME } from "../model/labels.ts";
 import { NOWHERE } from "./annotations.ts";
-import type { Call, Expr, MatrixSelector, Subquery } from "./ast.ts";
-import { unwrapParens } from "./ast.ts";
+import { type Call, type Expr, type MatrixSelector, type Subquery, unwrapParens } from "./ast.ts";
 import { rangeView, selectorUse, type WindowUse, windowUse } from "./downsampled.ts";
-import {
-  executionError,
-  isDistinctWithoutNames,
-  notImplemented,
-  stepTimesMs,
-} from "./eval-context.ts";
-import type { Evaluator } from "./evaluator.ts";
+import { type EvalContext, executionError, notImplemented, stepTimesMs } from "./eval-context.ts";
 import { valueType } from "./functions.ts";
 import { formatShort, quoteGo } from "./go-text.ts";
 import { type Group, newGroup } from "./group.ts";
 import { dropMetadata } from "./label-ops.ts";
+import { isDistinctWithoutNames } from "./plan/distinct.ts";
 import { type Grid, subqueryGrid, type WindowEnds, windowEnds } from "./plan/grid.ts";
 import { copySeries, countPresent, DuplicateGuard, type Emit, type Series } from "./series.ts";
 import type { LoadRange } from "./set-reader.ts";
@@ -33,7 +27,7 @@ const COUNTER_FUNCTIONS = new Set(["rate", "increase", "irate", "resets"]);
 
 /** Functions of range vectors: the kernel slides their windows over the columns of one series after the other. */
 export function evaluateRangeFunction(
-  evaluator: Evaluator,
+  evaluator: EvalContext,
   call: Call,
   grid: Grid,
   emit: Emit,
@@ -88,7 +82,7 @@ export function evaluateRangeFunction(
 
 /** `rate` or `increase` where some data is downsampled. Calls `use` with each series' result in the kernel. */
 function overSpans(
-  evaluator: Evaluator,
+  evaluator: EvalContext,
   { call, input, grid }: { call: Call; input: MatrixSelector; grid: Grid },
   run: () => number,
   use: (labels: Labels) => void,
@@ -124,7 +118,7 @@ function overSpans(
 
 /** The mean of windows with more and fewer samples: sums by counts. */
 function divideByCounts(
-  { kernel }: Evaluator,
+  { kernel }: EvalContext,
   run: () => number,
   reload: (shown: ShownAggregate) => void,
 ): void {
@@ -136,7 +130,7 @@ function divideByCounts(
 }
 
 /** avg_over_time of a slice of its range: sums and counts, and means where a sum is no number that could be added. */
-export function averageGroups(evaluator: Evaluator, call: Call, grid: Grid): Group[] {
+export function averageGroups(evaluator: EvalContext, call: Call, grid: Grid): Group[] {
   const { kernel, budget } = evaluator;
   const input = unwrapParens(must(call.args[0], "a range vector"));
   assert(input.kind === "matrix-selector", "a range of samples");
@@ -165,7 +159,7 @@ export function averageGroups(evaluator: Evaluator, call: Call, grid: Grid): Gro
 
 /** What runs the function over the columns that are loaded, giving the number of steps with a value. */
 function runnerFor(
-  evaluator: Evaluator,
+  evaluator: EvalContext,
   call: Call,
   input: Expr,
   grid: Grid,
@@ -238,7 +232,7 @@ function loadRange(input: MatrixSelector, grid: Grid, options: LoadOptions): Loa
 
 /** Loads the samples of one series after the other into the columns and calls `use` for each. */
 export function overColumns(
-  evaluator: Evaluator,
+  evaluator: EvalContext,
   input: MatrixSelector | Subquery,
   grid: Grid,
   use: UseColumns,
@@ -261,7 +255,7 @@ export function overColumns(
   }
 }
 
-function overSubquery(evaluator: Evaluator, input: Subquery, grid: Grid, use: UseColumns): void {
+function overSubquery(evaluator: EvalContext, input: Subquery, grid: Grid, use: UseColumns): void {
   const { kernel, budget } = evaluator;
   const inner = subqueryGrid(input, grid);
   const rows: Series[] = [];
@@ -289,7 +283,7 @@ function overSubquery(evaluator: Evaluator, input: Subquery, grid: Grid, use: Us
 }
 
 function absentOverTime(
-  evaluator: Evaluator,
+  evaluator: EvalContext,
   input: MatrixSelector | Subquery,
   grid: Grid,
   emit: Emit,
@@ -318,7 +312,7 @@ function absentOverTime(
 }
 
 /** Of those that were asked of a window with samples. */
-function warnOfQuantiles(evaluator: Evaluator, call: Call, quantiles: Float64Array): void {
+function warnOfQuantiles(evaluator: EvalContext, call: Call, quantiles: Float64Array): void {
   const { presence } = evaluator.kernel;
   for (const q of new Set(quantiles.filter((_, step) => presence[step] === 1))) {
     if (q >= 0 && q <= 1) continue;
@@ -333,7 +327,7 @@ const COUNTER_SUFFIXES = ["_total", "_sum", "_count", "_bucket"];
 
 /** To be told of each series. Neighbours mostly are of one metric, about which nothing has to be said twice. */
 function gaugeNotice(
-  evaluator: Evaluator,
+  evaluator: EvalContext,
   input: MatrixSelector | Subquery,
 ): (labels: Labels) => void {
   // The label may have been left out of the set; then the selector names the metric.
@@ -358,7 +352,7 @@ function gaugeNotice(
 
 /** double_exponential_smoothing, over the columns. */
 function smoothe(
-  evaluator: Evaluator,
+  evaluator: EvalContext,
   windows: Windows,
   smoothing: Float64Array,
   trend: Float64Array,

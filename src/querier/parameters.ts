@@ -2,9 +2,11 @@
  * Request parameters of the Prometheus HTTP API: what they may be, and Prometheus 3.5's
  * words when they are wrong (clients and people know them). All failures are OpError "bad-data".
  */
+
 import { OpError } from "../base/errors.ts";
 import { parseFloatStrict, parseTimeMs } from "../http/time-parameter.ts";
 import { quoteGo } from "../promql/go-text.ts";
+import { DURATION_MS_MAX, readDurationMs } from "../promql/number-literal.ts";
 
 /** Prometheus answers at most this many steps, so that a typing error in `step` does not cost a day. */
 const STEPS_MAX = 11_000;
@@ -142,27 +144,17 @@ function stepTooSmall(): OpError<"bad-data"> {
   );
 }
 
-const DURATION =
-  /^(?:([0-9]+)y)?(?:([0-9]+)w)?(?:([0-9]+)d)?(?:([0-9]+)h)?(?:([0-9]+)m)?(?:([0-9]+)s)?(?:([0-9]+)ms)?$/;
-const UNITS_MS = [31_536_000_000, 604_800_000, 86_400_000, 3_600_000, 60_000, 1000, 1];
-/** Prometheus counts durations in int64 nanoseconds: 292 years. */
-const DURATION_MAX_MS = 2 ** 63 / 1e6;
-
 /** Seconds with decimals, or a Prometheus duration ("1h30m"). May have a fraction (microseconds). */
 function mustParseDurationMs(text: string, refuse: (why: string) => OpError): number {
   const seconds = parseFloatStrict(text);
   if (seconds !== undefined) {
-    if (Math.abs(seconds * 1000) > DURATION_MAX_MS) {
+    if (Math.abs(seconds * 1000) > DURATION_MS_MAX) {
       throw refuse(`cannot parse ${quoteGo(text)} to a valid duration. It overflows int64`);
     }
     // Through nanoseconds, so that 0.1 s is 100 ms to the last bit.
     return Math.trunc(seconds * 1e9) / 1e6;
   }
-  const match = DURATION.exec(text);
-  if (match !== null && text !== "") {
-    const units = UNITS_MS.map((unitMs, i) => Number(match[i + 1] ?? 0) * unitMs);
-    const durationMs = units.reduce((sum, unit) => sum + unit, 0);
-    if (durationMs <= DURATION_MAX_MS) return durationMs;
-  }
+  const durationMs = /^(?:\d+[a-z]+)+$/.test(text) ? readDurationMs(text) : undefined;
+  if (typeof durationMs === "number") return durationMs;
   throw refuse(`cannot parse ${quoteGo(text)} to a valid duration`);
 }

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { formatDuration, parseDuration } from "../../src/config/duration.ts";
+import { formatDuration } from "../../src/base/duration.ts";
+import { parseDuration } from "../../src/config/duration.ts";
 import type { Parsed } from "../../src/config/parsed.ts";
 import { formatSize, parseSize } from "../../src/config/size.ts";
 

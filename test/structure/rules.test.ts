@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogueFaults, errorCodes, listedNames, metricNames } from "./catalogues.ts";
+import { cycleFaults } from "./cycles.ts";
 import { determinismFaults } from "./determinism.ts";
 import { FILE_LINES_MAX, lengthFaults, linkFaults, noteFaults } from "./housekeeping.ts";
 import { layerFaults } from "./layers.ts";
@@ -40,6 +41,15 @@ test("source text: every kind of import is seen, with its line", () => {
     found.map(({ line, text: specifier }) => `${line} ${specifier}`),
     ["1 ./a.ts", "2 ./b.ts", "3 ./c.ts", "4 ./d.ts", "5 ./e.ts", "6 ./f.ts"],
   );
+});
+
+test("cycles: a ring of imports is found, through types too; a diamond is none", () => {
+  const file = (name: string, ...others: string[]) => ({
+    path: `src/base/${name}.ts`,
+    text: others.map((other) => `import type { X } from "./${other}.ts";`).join("\n"),
+  });
+  check(cycleFaults([file("a", "b", "c"), file("b", "d"), file("c", "d"), file("d")]), "none");
+  check(cycleFaults([file("a", "b"), file("b", "c"), file("c", "a")]), /a.ts -> .*c.ts -> .*a.ts/);
 });
 
 test("layers: down is fine, up, sideways, out and unknown are not", () => {

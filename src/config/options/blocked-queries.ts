@@ -1,9 +1,10 @@
 /** What `blocked_queries` may say, in Mimir's words. */
 import { z } from "zod";
+import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";
 import type { BlockedQuery } from "../../model/limits.ts";
-import { formatDuration, parseDuration } from "../duration.ts";
+import { parseDuration } from "../duration.ts";
 
 const durationMs = z.string().transform((text, context) => {
   const parsed = parseDuration(text);

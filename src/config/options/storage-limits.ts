@@ -1,9 +1,10 @@
 /** What happens to one tenant's blocks, and its rules. */
 import { z } from "zod";
+import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { SeriesRetention } from "../../model/limits.ts";
 import { parseSeriesSelector } from "../../promql/series-selector.ts";
-import { formatDuration, parseDuration } from "../duration.ts";
+import { parseDuration } from "../duration.ts";
 import { bool, choice, duration, int, size, structure, text } from "../option.ts";
 
 const seriesRetention: z.ZodType<readonly SeriesRetention[]> = z.array(

@@ -13,9 +13,9 @@
  * wherever that rule has an order at all: taken literally it can prefer a to b, b to c and c to a.
  */
 
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { encodeText } from "../../base/short-text.ts";
-import { ByteReader } from "../../gossip/codec/byte-reader.ts";
-import { ByteWriter } from "../../gossip/codec/byte-writer.ts";
+import { PacketReader } from "../../gossip/codec/packet-reader.ts";
 import { ProtocolError } from "../../gossip/codec/protocol-error.ts";
 import type { ValueType } from "../../gossip/kv/value-type.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
@@ -111,32 +111,32 @@ function encode(value: ElectedReplica): Uint8Array {
   const name = encodeText(replica);
   const writer = new ByteWriter(64);
   writer.uint32(MAGIC);
-  writer.uint8(VERSION);
+  writer.byte(VERSION);
   for (const number of [receivedAtMs, electedAtMs, deletedAtMs, electedChanges, name.length]) {
-    writer.varint(number);
+    writer.uvarint(number);
   }
-  writer.bytes(name);
-  writer.uint32(crc32c(writer.finish()));
-  return writer.finish();
+  writer.append(name);
+  writer.uint32(crc32c(writer.written));
+  return writer.written;
 }
 
 /** Throws a ProtocolError. */
 function decode(bytes: Uint8Array): ElectedReplica {
   const body = bytes.subarray(0, Math.max(0, bytes.length - CRC_BYTES));
-  const reader = new ByteReader(body);
+  const reader = new PacketReader(body);
   if (reader.uint32() !== MAGIC) throw new ProtocolError("malformed", "not an elected replica");
-  const version = reader.uint8();
+  const version = reader.byte();
   if (version !== VERSION) {
     throw new ProtocolError("malformed", `version ${version} of an elected replica is not known`);
   }
-  if (new ByteReader(bytes, body.length).uint32() !== crc32c(body)) {
+  if (new PacketReader(bytes, body.length).uint32() !== crc32c(body)) {
     throw new ProtocolError("malformed", "wrong checksum of an elected replica");
   }
   const receivedAtMs = readNumber(reader);
   const electedAtMs = readNumber(reader);
   const deletedAtMs = readNumber(reader);
   const electedChanges = readNumber(reader);
-  const nameBytes = reader.varint();
+  const nameBytes = reader.uvarint();
   if (nameBytes > REPLICA_BYTES_MAX || nameBytes !== reader.left) {
     throw new ProtocolError("malformed", `${nameBytes} bytes are no name of a replica`);
   }
@@ -144,8 +144,8 @@ function decode(bytes: Uint8Array): ElectedReplica {
   return { replica, receivedAtMs, electedAtMs, electedChanges, deletedAtMs };
 }
 
-function readNumber(reader: ByteReader): number {
-  const number = reader.varint();
+function readNumber(reader: PacketReader): number {
+  const number = reader.uvarint();
   if (number > NUMBER_MAX) throw new ProtocolError("too-large", `${number} is out of range`);
   return number;
 }

@@ -5,9 +5,10 @@
  *   │ 7 │ count │ count × u16 len │ messages, end to end│
  *   └───┴───────┴─────────────────┴─────────────────────┘
  */
-import { ByteReader } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
+
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { MESSAGE_TYPE } from "./messages.ts";
+import { PacketReader } from "./packet-reader.ts";
 
 export const COMPOUND_HEADER_BYTES = 2;
 /** For each message. */
@@ -16,14 +17,14 @@ const COMPOUND_COUNT_MAX = 255;
 
 /** `body` is what follows the type byte. A compound that was cut short still gives its whole messages. */
 export function splitCompound(body: Uint8Array): { parts: Uint8Array[]; truncated: number } {
-  const reader = new ByteReader(body);
-  const count = reader.uint8();
-  const lengths = new ByteReader(reader.bytes(2 * count));
+  const reader = new PacketReader(body);
+  const count = reader.byte();
+  const lengths = new PacketReader(reader.take(2 * count));
   const parts: Uint8Array[] = [];
   for (let index = 0; index < count; index++) {
     const length = lengths.uint16();
     if (length > reader.left) return { parts, truncated: count - index };
-    parts.push(reader.bytes(length));
+    parts.push(reader.take(length));
   }
   return { parts, truncated: 0 };
 }
@@ -40,9 +41,9 @@ export function makeCompounds(messages: readonly Uint8Array[]): Uint8Array[] {
 
 function makeCompound(messages: readonly Uint8Array[]): Uint8Array {
   const writer = new ByteWriter(1400);
-  writer.uint8(MESSAGE_TYPE.compound);
-  writer.uint8(messages.length);
+  writer.byte(MESSAGE_TYPE.compound);
+  writer.byte(messages.length);
   for (const message of messages) writer.uint16(message.length);
-  for (const message of messages) writer.bytes(message);
-  return writer.finish();
+  for (const message of messages) writer.append(message);
+  return writer.written;
 }

@@ -1,9 +1,10 @@
 /** The compress message: type 9, then {Algo: 0, Buf: LZW of a whole message with its type byte}. */
-import { ByteReader } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
+
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { lzwCompress, lzwDecompress } from "./lzw.ts";
 import { MESSAGE_TYPE } from "./messages.ts";
 import { readBytesView, readStruct, readUnsigned, writeStruct } from "./msgpack.ts";
+import { PacketReader } from "./packet-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 const LZW = 0;
@@ -11,16 +12,16 @@ const LZW = 0;
 export function compressMessage(message: Uint8Array): Uint8Array {
   const packed = lzwCompress(message);
   const writer = new ByteWriter(packed.length + 32);
-  writer.uint8(MESSAGE_TYPE.compress);
+  writer.byte(MESSAGE_TYPE.compress);
   writeStruct(writer, [
     ["Algo", LZW],
     ["Buf", packed],
   ]);
-  return writer.finish();
+  return writer.written;
 }
 
 /** `reader` stands after the type byte. */
-export function decompressMessage(reader: ByteReader, sizeBytesMax: number): Uint8Array {
+export function decompressMessage(reader: PacketReader, sizeBytesMax: number): Uint8Array {
   let algorithm = LZW;
   let packed = new Uint8Array() as Uint8Array;
   readStruct(reader, {

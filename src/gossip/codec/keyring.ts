@@ -1,4 +1,4 @@
-import { sameBytes } from "./byte-writer.ts";
+import { sameBytes } from "../../base/concat-bytes.ts";
 
 /**
  * The keys of a cluster. The first is the primary: it encrypts. All of them decrypt, so a key is rotated without a

@@ -5,9 +5,8 @@
 
 import { concatBytes } from "../../base/concat-bytes.ts";
 import { encodeText } from "../../base/short-text.ts";
-import { ByteReader } from "./byte-reader.ts";
-
 import { MESSAGE_TYPE } from "./messages.ts";
+import { PacketReader } from "./packet-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 const LABEL_BYTES_MAX = 255;
@@ -24,9 +23,9 @@ export function labelHeader(label: string): Uint8Array {
 
 /** Throws "incomplete" where more bytes are needed to tell. No bytes at all are "incomplete" too. */
 export function splitLabel(bytes: Uint8Array): { label: string; rest: Uint8Array } {
-  const reader = new ByteReader(bytes);
-  if (reader.uint8() !== MESSAGE_TYPE.hasLabel) return { label: "", rest: bytes };
-  const size = reader.uint8();
+  const reader = new PacketReader(bytes);
+  if (reader.byte() !== MESSAGE_TYPE.hasLabel) return { label: "", rest: bytes };
+  const size = reader.byte();
   if (size === 0) throw new ProtocolError("malformed", "an empty label");
   const label = reader.text(size);
   return { label, rest: reader.rest() };

@@ -3,7 +3,7 @@
  * first. 256 clears the table, 257 ends, entries begin at 258. The writer begins with a clear and clears again when
  * the table is full; the reader takes what any writer of the format may do.
  */
-import { ByteWriter } from "./byte-writer.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 const CLEAR = 256;
@@ -63,15 +63,15 @@ class BitWriter {
     this.#bits |= code << this.#count;
     this.#count += width;
     while (this.#count >= 8) {
-      this.#bytes.uint8(this.#bits & 0xff);
+      this.#bytes.byte(this.#bits & 0xff);
       this.#bits >>>= 8;
       this.#count -= 8;
     }
   }
 
   finish(): Uint8Array {
-    if (this.#count > 0) this.#bytes.uint8(this.#bits & 0xff);
-    return this.#bytes.finish();
+    if (this.#count > 0) this.#bytes.byte(this.#bits & 0xff);
+    return this.#bytes.written;
   }
 }
 

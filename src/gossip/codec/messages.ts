@@ -6,8 +6,8 @@
  * Wrappers (compound 7, compress 9, hasCrc 12, label 244, encryption) are in files of their own; 6 pushPull, 10
  * encrypt and 13 err occur in streams only (stream.ts).
  */
-import { ByteReader } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
+
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { hostFromBytes, tryHostToBytes } from "./ip-address.ts";
 import {
   type FieldValue,
@@ -19,6 +19,7 @@ import {
   readUnsigned,
   writeStruct,
 } from "./msgpack.ts";
+import { PacketReader } from "./packet-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 export const MESSAGE_TYPE = {
@@ -117,10 +118,10 @@ export function decodeMessage(type: number, body: Uint8Array): Message {
   if (decode === undefined) {
     throw new ProtocolError("malformed", `message type ${type} does not belong into a packet`);
   }
-  return decode(new ByteReader(body));
+  return decode(new PacketReader(body));
 }
 
-const DECODERS: Readonly<Record<number, (reader: ByteReader) => Message>> = {
+const DECODERS: Readonly<Record<number, (reader: PacketReader) => Message>> = {
   [MESSAGE_TYPE.ping]: decodePing,
   [MESSAGE_TYPE.indirectPing]: decodeIndirectPing,
   [MESSAGE_TYPE.ack]: decodeAck,
@@ -132,7 +133,7 @@ const DECODERS: Readonly<Record<number, (reader: ByteReader) => Message>> = {
 
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
-export function decodePing(reader: ByteReader): Ping {
+export function decodePing(reader: PacketReader): Ping {
   const ping: Mutable<Ping> = {
     type: "ping",
     sequence: 0,
@@ -145,7 +146,7 @@ export function decodePing(reader: ByteReader): Ping {
   return ping;
 }
 
-function decodeIndirectPing(reader: ByteReader): IndirectPing {
+function decodeIndirectPing(reader: PacketReader): IndirectPing {
   const ping: Mutable<IndirectPing> = {
     type: "indirect-ping",
     sequence: 0,
@@ -168,15 +169,15 @@ function decodeIndirectPing(reader: ByteReader): IndirectPing {
 
 function pingFields(ping: Mutable<Ping> | Mutable<IndirectPing>) {
   return {
-    SeqNo: (reader: ByteReader) => (ping.sequence = readUnsigned(reader, UINT32_MAX)),
-    Node: (reader: ByteReader) => (ping.node = readText(reader)),
-    SourceAddr: (reader: ByteReader) => (ping.sourceHost = hostFromBytes(readBytesView(reader))),
-    SourcePort: (reader: ByteReader) => (ping.sourcePort = readUnsigned(reader, UINT16_MAX)),
-    SourceNode: (reader: ByteReader) => (ping.sourceNode = readText(reader)),
+    SeqNo: (reader: PacketReader) => (ping.sequence = readUnsigned(reader, UINT32_MAX)),
+    Node: (reader: PacketReader) => (ping.node = readText(reader)),
+    SourceAddr: (reader: PacketReader) => (ping.sourceHost = hostFromBytes(readBytesView(reader))),
+    SourcePort: (reader: PacketReader) => (ping.sourcePort = readUnsigned(reader, UINT16_MAX)),
+    SourceNode: (reader: PacketReader) => (ping.sourceNode = readText(reader)),
   };
 }
 
-export function decodeAck(reader: ByteReader): Ack {
+export function decodeAck(reader: PacketReader): Ack {
   const ack: Mutable<Ack> = { type: "ack", sequence: 0, payload: new Uint8Array() };
   readStruct(reader, {
     SeqNo: (value) => (ack.sequence = readUnsigned(value, UINT32_MAX)),
@@ -185,13 +186,13 @@ export function decodeAck(reader: ByteReader): Ack {
   return ack;
 }
 
-function decodeNack(reader: ByteReader): Nack {
+function decodeNack(reader: PacketReader): Nack {
   const nack: Mutable<Nack> = { type: "nack", sequence: 0 };
   readStruct(reader, { SeqNo: (value) => (nack.sequence = readUnsigned(value, UINT32_MAX)) });
   return nack;
 }
 
-function decodeAccusation(reader: ByteReader): Omit<Suspect, "type"> {
+function decodeAccusation(reader: PacketReader): Omit<Suspect, "type"> {
   const found = { incarnation: 0, node: "", from: "" };
   readStruct(reader, {
     Incarnation: (value) => (found.incarnation = readUnsigned(value, UINT32_MAX)),
@@ -201,7 +202,7 @@ function decodeAccusation(reader: ByteReader): Omit<Suspect, "type"> {
   return found;
 }
 
-function decodeAlive(reader: ByteReader): Alive {
+function decodeAlive(reader: PacketReader): Alive {
   const alive: Mutable<Alive> = {
     type: "alive",
     incarnation: 0,
@@ -227,7 +228,7 @@ export function encodeMessage(message: Message): Uint8Array {
   const writer = new ByteWriter();
   switch (message.type) {
     case "ping":
-      writer.uint8(MESSAGE_TYPE.ping);
+      writer.byte(MESSAGE_TYPE.ping);
       writeStruct(writer, [
         ["Node", message.node],
         ["SeqNo", message.sequence],
@@ -235,7 +236,7 @@ export function encodeMessage(message: Message): Uint8Array {
       ]);
       break;
     case "indirect-ping":
-      writer.uint8(MESSAGE_TYPE.indirectPing);
+      writer.byte(MESSAGE_TYPE.indirectPing);
       writeStruct(writer, [
         ["Nack", message.wantsNack],
         ["Node", message.node],
@@ -246,19 +247,19 @@ export function encodeMessage(message: Message): Uint8Array {
       ]);
       break;
     case "ack":
-      writer.uint8(MESSAGE_TYPE.ack);
+      writer.byte(MESSAGE_TYPE.ack);
       writeStruct(writer, [
         ["Payload", message.payload.length === 0 ? null : message.payload],
         ["SeqNo", message.sequence],
       ]);
       break;
     case "nack":
-      writer.uint8(MESSAGE_TYPE.nack);
+      writer.byte(MESSAGE_TYPE.nack);
       writeStruct(writer, [["SeqNo", message.sequence]]);
       break;
     case "suspect":
     case "dead":
-      writer.uint8(MESSAGE_TYPE[message.type]);
+      writer.byte(MESSAGE_TYPE[message.type]);
       writeStruct(writer, [
         ["From", message.from],
         ["Incarnation", message.incarnation],
@@ -266,7 +267,7 @@ export function encodeMessage(message: Message): Uint8Array {
       ]);
       break;
     case "alive":
-      writer.uint8(MESSAGE_TYPE.alive);
+      writer.byte(MESSAGE_TYPE.alive);
       writeStruct(writer, [
         ["Addr", hostToBytes(message.host)],
         ["Incarnation", message.incarnation],
@@ -277,11 +278,11 @@ export function encodeMessage(message: Message): Uint8Array {
       ]);
       break;
     case "user":
-      writer.uint8(MESSAGE_TYPE.user);
-      writer.bytes(message.payload);
+      writer.byte(MESSAGE_TYPE.user);
+      writer.append(message.payload);
       break;
   }
-  return writer.finish();
+  return writer.written;
 }
 
 /** Absent fields are left out, as Go does. */

@@ -11,9 +11,9 @@
  * not know, takes nil and absence as the zero value, and lets the last of two equal keys win.
  */
 
+import type { ByteWriter } from "../../base/byte-writer.ts";
 import { encodeText } from "../../base/short-text.ts";
-import type { ByteReader } from "./byte-reader.ts";
-import { type ByteWriter } from "./byte-writer.ts";
+import type { PacketReader } from "./packet-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 /** Unknown fields may nest; deeper than this nobody does. */
@@ -22,9 +22,9 @@ const DEPTH_MAX = 16;
 const FIELDS_MAX = 64;
 
 /** Field name → reads its value. */
-export type FieldReaders = Readonly<Record<string, (reader: ByteReader) => void>>;
+export type FieldReaders = Readonly<Record<string, (reader: PacketReader) => void>>;
 
-export function readStruct(reader: ByteReader, fields: FieldReaders): void {
+export function readStruct(reader: PacketReader, fields: FieldReaders): void {
   const count = readMapHeader(reader);
   if (count > FIELDS_MAX) throw malformed(`a struct of ${count} fields`);
   for (let index = 0; index < count; index++) {
@@ -36,8 +36,8 @@ export function readStruct(reader: ByteReader, fields: FieldReaders): void {
   }
 }
 
-function readMapHeader(reader: ByteReader): number {
-  const tag = reader.uint8();
+function readMapHeader(reader: PacketReader): number {
+  const tag = reader.byte();
   if (tag >= 0x80 && tag <= 0x8f) return tag & 0x0f;
   if (tag === 0xde) return reader.uint16();
   if (tag === 0xdf) return reader.uint32();
@@ -45,27 +45,27 @@ function readMapHeader(reader: ByteReader): number {
   throw malformed(`a struct begins with ${hex(tag)}`);
 }
 
-export function readText(reader: ByteReader): string {
-  const tag = reader.uint8();
+export function readText(reader: PacketReader): string {
+  const tag = reader.byte();
   return tag === 0xc0 ? "" : reader.text(rawLength(reader, tag));
 }
 
 /** A copy: what is read may outlive the packet's buffer. */
-export function readBytes(reader: ByteReader): Uint8Array {
+export function readBytes(reader: PacketReader): Uint8Array {
   return readBytesView(reader).slice();
 }
 
-export function readBytesView(reader: ByteReader): Uint8Array {
-  const tag = reader.uint8();
-  return reader.bytes(tag === 0xc0 ? 0 : rawLength(reader, tag));
+export function readBytesView(reader: PacketReader): Uint8Array {
+  const tag = reader.byte();
+  return reader.take(tag === 0xc0 ? 0 : rawLength(reader, tag));
 }
 
-function rawLength(reader: ByteReader, tag: number): number {
+function rawLength(reader: PacketReader, tag: number): number {
   if (tag >= 0xa0 && tag <= 0xbf) return tag & 0x1f;
   switch (tag) {
     case 0xc4:
     case 0xd9:
-      return reader.uint8();
+      return reader.byte();
     case 0xc5:
     case 0xda:
       return reader.uint16();
@@ -77,42 +77,42 @@ function rawLength(reader: ByteReader, tag: number): number {
   }
 }
 
-export function readBoolean(reader: ByteReader): boolean {
-  const tag = reader.uint8();
+export function readBoolean(reader: PacketReader): boolean {
+  const tag = reader.byte();
   if (tag === 0xc2 || tag === 0xc0) return false;
   if (tag === 0xc3) return true;
   throw malformed(`a boolean begins with ${hex(tag)}`);
 }
 
-export function readUnsigned(reader: ByteReader, max: number): number {
+export function readUnsigned(reader: PacketReader, max: number): number {
   const value = readNumber(reader);
   if (value < 0 || value > max) throw malformed(`${value} is not within 0 and ${max}`);
   return value;
 }
 
-function readNumber(reader: ByteReader): number {
-  const tag = reader.uint8();
+function readNumber(reader: PacketReader): number {
+  const tag = reader.byte();
   if (tag <= 0x7f) return tag;
   if (tag >= 0xe0) return tag - 256;
   switch (tag) {
     case 0xc0:
       return 0;
     case 0xcc:
-      return reader.uint8();
+      return reader.byte();
     case 0xcd:
       return reader.uint16();
     case 0xce:
       return reader.uint32();
     case 0xcf:
-      return Number(reader.uint64());
+      return Number(reader.bigUint64());
     case 0xd0:
-      return reader.int8();
+      return (reader.byte() << 24) >> 24;
     case 0xd1:
-      return reader.int16();
+      return (reader.uint16() << 16) >> 16;
     case 0xd2:
-      return reader.int32();
+      return reader.uint32() | 0;
     case 0xd3:
-      return Number(reader.int64());
+      return Number(BigInt.asIntN(64, reader.bigUint64()));
     default:
       throw malformed(`a number begins with ${hex(tag)}`);
   }
@@ -140,26 +140,26 @@ const FIXED_BYTES: Readonly<Record<number, number>> = {
   0xd8: 17,
 };
 
-function skipValue(reader: ByteReader, depth: number): void {
+function skipValue(reader: PacketReader, depth: number): void {
   if (depth > DEPTH_MAX) throw malformed("values nest too deep");
-  const tag = reader.uint8();
+  const tag = reader.byte();
   if (tag <= 0x7f || tag >= 0xe0) return;
   const fixedBytes = FIXED_BYTES[tag];
-  if (fixedBytes !== undefined) reader.skip(fixedBytes);
+  if (fixedBytes !== undefined) reader.take(fixedBytes);
   else if (tag <= 0x8f) skipValues(reader, 2 * (tag & 0x0f), depth);
   else if (tag <= 0x9f) skipValues(reader, tag & 0x0f, depth);
   else if (tag === 0xdc) skipValues(reader, reader.uint16(), depth);
   else if (tag === 0xdd) skipValues(reader, reader.uint32(), depth);
   else if (tag === 0xde) skipValues(reader, 2 * reader.uint16(), depth);
   else if (tag === 0xdf) skipValues(reader, 2 * reader.uint32(), depth);
-  else if (tag === 0xc7) reader.skip(reader.uint8() + 1);
-  else if (tag === 0xc8) reader.skip(reader.uint16() + 1);
-  else if (tag === 0xc9) reader.skip(reader.uint32() + 1);
-  else reader.skip(rawLength(reader, tag));
+  else if (tag === 0xc7) reader.take(reader.byte() + 1);
+  else if (tag === 0xc8) reader.take(reader.uint16() + 1);
+  else if (tag === 0xc9) reader.take(reader.uint32() + 1);
+  else reader.take(rawLength(reader, tag));
 }
 
 /** Each value takes a byte at least, so a count that lies ends at the end of the input. */
-function skipValues(reader: ByteReader, count: number, depth: number): void {
+function skipValues(reader: PacketReader, count: number, depth: number): void {
   if (count > reader.left) throw new ProtocolError("incomplete", `${count} values are announced`);
   for (let index = 0; index < count; index++) skipValue(reader, depth + 1);
 }
@@ -171,7 +171,7 @@ export function writeStruct(
   writer: ByteWriter,
   fields: readonly (readonly [name: string, value: FieldValue])[],
 ): void {
-  writer.uint8(0x80 | fields.length);
+  writer.byte(0x80 | fields.length);
   for (const [name, value] of fields) {
     writeRaw(writer, fieldName(name));
     writeValue(writer, value);
@@ -188,36 +188,36 @@ function fieldName(name: string): Uint8Array {
 }
 
 function writeValue(writer: ByteWriter, value: FieldValue): void {
-  if (value === null) writer.uint8(0xc0);
-  else if (typeof value === "boolean") writer.uint8(value ? 0xc3 : 0xc2);
+  if (value === null) writer.byte(0xc0);
+  else if (typeof value === "boolean") writer.byte(value ? 0xc3 : 0xc2);
   else if (typeof value === "number") writeUnsigned(writer, value);
   else writeRaw(writer, typeof value === "string" ? encodeText(value) : value);
 }
 
 function writeUnsigned(writer: ByteWriter, value: number): void {
-  if (value <= 0x7f) return writer.uint8(value);
+  if (value <= 0x7f) return writer.byte(value);
   if (value <= 0xff) {
-    writer.uint8(0xcc);
-    return writer.uint8(value);
+    writer.byte(0xcc);
+    return writer.byte(value);
   }
   if (value <= 0xffff) {
-    writer.uint8(0xcd);
+    writer.byte(0xcd);
     return writer.uint16(value);
   }
-  writer.uint8(0xce);
+  writer.byte(0xce);
   writer.uint32(value);
 }
 
 function writeRaw(writer: ByteWriter, bytes: Uint8Array): void {
-  if (bytes.length <= 31) writer.uint8(0xa0 | bytes.length);
+  if (bytes.length <= 31) writer.byte(0xa0 | bytes.length);
   else if (bytes.length <= 0xffff) {
-    writer.uint8(0xda);
+    writer.byte(0xda);
     writer.uint16(bytes.length);
   } else {
-    writer.uint8(0xdb);
+    writer.byte(0xdb);
     writer.uint32(bytes.length);
   }
-  writer.bytes(bytes);
+  writer.append(bytes);
 }
 
 function malformed(what: string): ProtocolError {

@@ -1,6 +1,6 @@
 /** One node of a push/pull: {Addr, Incarnation, Meta, Name, Port, State, Vsn}. */
-import type { ByteReader } from "./byte-reader.ts";
-import type { ByteWriter } from "./byte-writer.ts";
+
+import type { ByteWriter } from "../../base/byte-writer.ts";
 import { hostFromBytes } from "./ip-address.ts";
 import { hostToBytes } from "./messages.ts";
 import {
@@ -11,6 +11,7 @@ import {
   readUnsigned,
   writeStruct,
 } from "./msgpack.ts";
+import type { PacketReader } from "./packet-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 /** In the order of their numbers on the wire. */
@@ -31,7 +32,7 @@ export function statusNumber(status: NodeStatus): number {
   return STATUSES.indexOf(status);
 }
 
-export function readNodeState(reader: ByteReader): NodeState {
+export function readNodeState(reader: PacketReader): NodeState {
   const node = {
     name: "",
     host: "",

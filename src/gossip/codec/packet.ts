@@ -7,12 +7,12 @@
  */
 
 import { crc32 } from "node:zlib";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { concatBytes } from "../../base/concat-bytes.ts";
-import { ByteReader } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
 import { splitCompound } from "./compound.ts";
 import { compressMessage, decompressMessage } from "./compression.ts";
 import { decodeMessage, MESSAGE_TYPE, type Message } from "./messages.ts";
+import { PacketReader } from "./packet-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import type { Security } from "./security.ts";
 
@@ -45,10 +45,10 @@ function smaller(plain: Uint8Array, packed: Uint8Array): Uint8Array {
 
 function checksummed(bytes: Uint8Array): Uint8Array {
   const writer = new ByteWriter(CRC_OVERHEAD_BYTES + bytes.length);
-  writer.uint8(MESSAGE_TYPE.hasCrc);
+  writer.byte(MESSAGE_TYPE.hasCrc);
   writer.uint32(crc32(bytes));
-  writer.bytes(bytes);
-  return writer.finish();
+  writer.append(bytes);
+  return writer.written;
 }
 
 export interface DecodedPacket {
@@ -77,7 +77,7 @@ function decryptPacket(bytes: Uint8Array, label: Uint8Array, security: Security)
 
 function withoutChecksum(bytes: Uint8Array): Uint8Array {
   if (bytes.length < CRC_OVERHEAD_BYTES || bytes[0] !== MESSAGE_TYPE.hasCrc) return bytes;
-  const reader = new ByteReader(bytes, 1);
+  const reader = new PacketReader(bytes, 1);
   const expected = reader.uint32();
   const rest = reader.rest();
   if (crc32(rest) !== expected) throw new ProtocolError("wrong-checksum", "damaged on its way");
@@ -91,8 +91,8 @@ class Unpacker {
 
   unpack(bytes: Uint8Array, depth: number): void {
     if (depth > DEPTH_MAX) throw new ProtocolError("too-large", "messages nest too deep");
-    const reader = new ByteReader(bytes);
-    const type = reader.uint8();
+    const reader = new PacketReader(bytes);
+    const type = reader.byte();
     if (type === MESSAGE_TYPE.compress) {
       const whole = decompressMessage(reader, this.#bytesLeft);
       this.#bytesLeft -= whole.length;

@@ -12,9 +12,9 @@
  * `StreamDecoder` takes bytes as they come. It holds no more than the lengths that it has checked allow, and it does
  * not read the same node state twice, however small the pieces are.
  */
+
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { concatBytes } from "../../base/concat-bytes.ts";
-import { ByteReader } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
 import { compressMessage, decompressMessage } from "./compression.ts";
 import { encryptedSizeBytes } from "./encryption.ts";
 import {
@@ -27,6 +27,7 @@ import {
 } from "./messages.ts";
 import { readBoolean, readStruct, readText, readUnsigned, writeStruct } from "./msgpack.ts";
 import { type NodeState, readNodeState, writeNodeState } from "./node-state.ts";
+import { PacketReader } from "./packet-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import type { Security } from "./security.ts";
 
@@ -74,34 +75,34 @@ function encodePlain(message: StreamMessage): Uint8Array {
   const writer = new ByteWriter();
   switch (message.type) {
     case "push-pull":
-      writer.uint8(MESSAGE_TYPE.pushPull);
+      writer.byte(MESSAGE_TYPE.pushPull);
       writeStruct(writer, [
         ["Join", message.join],
         ["Nodes", message.nodes.length],
         ["UserStateLen", message.userState.length],
       ]);
       for (const node of message.nodes) writeNodeState(writer, node);
-      writer.bytes(message.userState);
+      writer.append(message.userState);
       break;
     case "user":
-      writer.uint8(MESSAGE_TYPE.user);
+      writer.byte(MESSAGE_TYPE.user);
       writeStruct(writer, [["UserMsgLen", message.payload.length]]);
-      writer.bytes(message.payload);
+      writer.append(message.payload);
       break;
     case "error":
-      writer.uint8(MESSAGE_TYPE.error);
+      writer.byte(MESSAGE_TYPE.error);
       writeStruct(writer, [["Error", message.message]]);
       break;
   }
-  return writer.finish();
+  return writer.written;
 }
 
 function encryptBody(plain: Uint8Array, security: Security): Uint8Array {
   const header = new ByteWriter(5);
-  header.uint8(MESSAGE_TYPE.encrypt);
+  header.byte(MESSAGE_TYPE.encrypt);
   header.uint32(encryptedSizeBytes(security.encryptionVersion, plain.length));
-  const authenticated = concatBytes(header.finish(), security.ownLabel);
-  return concatBytes(header.finish(), security.encrypt(plain, authenticated));
+  const authenticated = concatBytes(header.written, security.ownLabel);
+  return concatBytes(header.written, security.encrypt(plain, authenticated));
 }
 
 /**
@@ -143,7 +144,7 @@ export class StreamDecoder {
   }
 
   #begin(label: Uint8Array): BodyDecoder {
-    const type = new ByteReader(this.#input.bytes).uint8();
+    const type = new PacketReader(this.#input.bytes).byte();
     if (type === MESSAGE_TYPE.encrypt) return wholeBody(this.#decrypt(label));
     if (this.#security.requiresEncryption) {
       throw new ProtocolError("wrong-key", "a stream that is not encrypted");
@@ -156,11 +157,11 @@ export class StreamDecoder {
     if (!this.#security.hasKeys) {
       throw new ProtocolError("wrong-key", "an encrypted stream, and there is no key");
     }
-    const reader = new ByteReader(this.#input.bytes, 1);
+    const reader = new PacketReader(this.#input.bytes, 1);
     const size = reader.uint32();
     if (size > BODY_BYTES_MAX) throw tooLarge("an encrypted message", size, BODY_BYTES_MAX);
     const header = this.#input.bytes.subarray(0, 5);
-    return this.#security.decrypt(reader.bytes(size), concatBytes(header, label));
+    return this.#security.decrypt(reader.take(size), concatBytes(header, label));
   }
 }
 
@@ -177,7 +178,7 @@ function unpacked(bytes: Uint8Array): Uint8Array {
   if (bytes.length > BODY_BYTES_MAX + 64) {
     throw tooLarge("a compressed message", bytes.length, BODY_BYTES_MAX);
   }
-  return decompressMessage(new ByteReader(bytes, 1), UNPACKED_BYTES_MAX);
+  return decompressMessage(new PacketReader(bytes, 1), UNPACKED_BYTES_MAX);
 }
 
 /** Bytes so far, in a buffer that doubles. */
@@ -244,12 +245,12 @@ class BodyDecoder {
 
   #decode(): StreamMessage {
     if (this.#header !== undefined) return this.#pushPull(this.#header);
-    const reader = new ByteReader(this.#input.bytes);
-    const type = reader.uint8();
+    const reader = new PacketReader(this.#input.bytes);
+    const type = reader.byte();
     switch (type) {
       case MESSAGE_TYPE.pushPull:
         this.#header = readPushPullHeader(reader);
-        this.#input.keepFrom(reader.offset);
+        this.#input.keepFrom(reader.at);
         return this.#pushPull(this.#header);
       case MESSAGE_TYPE.user:
         return readUserMessage(reader);
@@ -265,12 +266,12 @@ class BodyDecoder {
   }
 
   #pushPull(header: { join: boolean; nodeCount: number; userStateBytes: number }): PushPull {
-    const reader = new ByteReader(this.#input.bytes);
+    const reader = new PacketReader(this.#input.bytes);
     let done = 0;
     try {
       while (this.#nodes.length < header.nodeCount) {
         this.#nodes.push(readNodeState(reader));
-        done = reader.offset;
+        done = reader.at;
       }
     } finally {
       this.#input.keepFrom(done);
@@ -279,12 +280,12 @@ class BodyDecoder {
     if (this.#nodesBytes > BODY_BYTES_MAX) {
       throw tooLarge("the list of nodes", this.#nodesBytes, BODY_BYTES_MAX);
     }
-    const userState = reader.bytes(header.userStateBytes).slice();
+    const userState = reader.take(header.userStateBytes).slice();
     return { type: "push-pull", join: header.join, nodes: this.#nodes, userState };
   }
 }
 
-function readPushPullHeader(reader: ByteReader) {
+function readPushPullHeader(reader: PacketReader) {
   const header = { join: false, nodeCount: 0, userStateBytes: 0 };
   readStruct(reader, {
     Join: (value) => (header.join = readBoolean(value)),
@@ -294,13 +295,13 @@ function readPushPullHeader(reader: ByteReader) {
   return header;
 }
 
-function readUserMessage(reader: ByteReader): StreamUserMessage {
+function readUserMessage(reader: PacketReader): StreamUserMessage {
   let size = 0;
   readStruct(reader, { UserMsgLen: (value) => (size = readUnsigned(value, BODY_BYTES_MAX)) });
-  return { type: "user", payload: reader.bytes(size).slice() };
+  return { type: "user", payload: reader.take(size).slice() };
 }
 
-function readError(reader: ByteReader): StreamError {
+function readError(reader: PacketReader): StreamError {
   let message = "";
   readStruct(reader, { Error: (value) => (message = readText(value)) });
   return { type: "error", message };

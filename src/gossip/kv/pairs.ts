@@ -10,9 +10,9 @@
  * A value may be a part of what its sender knows: the receiver merges it.
  */
 
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { encodeText } from "../../base/short-text.ts";
-import { ByteReader } from "../codec/byte-reader.ts";
-import { ByteWriter } from "../codec/byte-writer.ts";
+import { PacketReader } from "../codec/packet-reader.ts";
 import { ProtocolError } from "../codec/protocol-error.ts";
 
 export interface Pair {
@@ -31,19 +31,19 @@ const VALUE_BYTES_MAX = 20 << 20;
 
 export function encodePairs(pairs: Iterable<Pair>): Uint8Array {
   const writer = new ByteWriter();
-  writer.uint8(MAGIC);
-  writer.uint8(VERSION);
+  writer.byte(MAGIC);
+  writer.byte(VERSION);
   for (const { key, type, value } of pairs) {
     writeSized(writer, encodeText(key));
     writeSized(writer, encodeText(type));
     writeSized(writer, value);
   }
-  return writer.finish();
+  return writer.written;
 }
 
 function writeSized(writer: ByteWriter, bytes: Uint8Array): void {
-  writer.varint(bytes.length);
-  writer.bytes(bytes);
+  writer.uvarint(bytes.length);
+  writer.append(bytes);
 }
 
 /** Several messages as one. */
@@ -54,19 +54,19 @@ export function joinMessages(messages: readonly Uint8Array[]): Uint8Array {
 
 /** Throws a ProtocolError at the first fault; pairs before it have been given. Values are views. */
 export function* decodePairs(bytes: Uint8Array): Generator<Pair> {
-  const reader = new ByteReader(bytes);
-  if (reader.uint8() !== MAGIC || reader.uint8() !== VERSION) {
+  const reader = new PacketReader(bytes);
+  if (reader.byte() !== MAGIC || reader.byte() !== VERSION) {
     throw new ProtocolError("malformed", "not of a key-value store, or of an unknown version");
   }
   while (reader.left > 0) {
     const key = reader.text(readSize(reader, KEY_BYTES_MAX));
     const type = reader.text(readSize(reader, TYPE_BYTES_MAX));
-    yield { key, type, value: reader.bytes(readSize(reader, VALUE_BYTES_MAX)) };
+    yield { key, type, value: reader.take(readSize(reader, VALUE_BYTES_MAX)) };
   }
 }
 
-function readSize(reader: ByteReader, sizeBytesMax: number): number {
-  const sizeBytes = reader.varint();
+function readSize(reader: PacketReader, sizeBytesMax: number): number {
+  const sizeBytes = reader.uvarint();
   if (sizeBytes > sizeBytesMax) {
     throw new ProtocolError("too-large", `${sizeBytes} bytes, at most ${sizeBytesMax}`);
   }

@@ -10,7 +10,7 @@
  * higher incarnation. News goes on to others, what is old does not: so each rumour ends.
  */
 
-import { sameBytes } from "../codec/byte-writer.ts";
+import { sameBytes } from "../../base/concat-bytes.ts";
 import type { Alive, Dead, Suspect } from "../codec/messages.ts";
 import type { NodeState } from "../codec/node-state.ts";
 import type { Appointment } from "./agenda.ts";

@@ -1,5 +1,4 @@
 /** What kernel/assembly/remote-write.ts exports, and its numbers and places, as they are drawn there. */
-import type { IntakeFailure } from "./intake.ts";
 
 export interface IntakeExports {
   intakeStart(seedLow: number, seedHigh: number): number;
@@ -50,3 +49,12 @@ export const RECORD_BYTES = 512;
 export const RECORD_TEXT_BYTES = 200;
 export const CONTROL_BYTES = RECORDS_AT + 8 * RECORD_BYTES;
 export const NO_TIME = -(2n ** 63n);
+
+/** The body as a whole cannot be read; nothing of it counts. */
+export interface IntakeFailure {
+  readonly kind: "bad-snappy" | "too-large" | "malformed" | "too-many-samples" | "out-of-memory";
+  /** What the snappy block declares ("too-large"). */
+  readonly declaredBytes: number;
+  /** Where in the decoded bytes the field begins that is wrong ("malformed"). */
+  readonly offsetBytes: number;
+}

@@ -7,6 +7,7 @@ import {
   FAILURES,
   INPUT,
   type IntakeExports,
+  type IntakeFailure,
   NO_TIME,
   OUTPUT,
   RECORD_BYTES,
@@ -50,15 +51,6 @@ export interface IntakeLimits {
 }
 
 export type IntakeAnswer = IntakeRows | IntakeFailure;
-
-/** The body as a whole cannot be read; nothing of it counts. */
-export interface IntakeFailure {
-  readonly kind: "bad-snappy" | "too-large" | "malformed" | "too-many-samples" | "out-of-memory";
-  /** What the snappy block declares ("too-large"). */
-  readonly declaredBytes: number;
-  /** Where in the decoded bytes the field begins that is wrong ("malformed"). */
-  readonly offsetBytes: number;
-}
 
 /** The shape of rpc's SeriesBatch, and what else is known about the request. */
 export interface IntakeRows {

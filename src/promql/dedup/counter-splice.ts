@@ -1,6 +1,5 @@
 import { maxOf, minOf } from "../../base/arrays.ts";
-import type { Picks } from "./merge-replicas.ts";
-import { countBefore, type Track } from "./track.ts";
+import { countBefore, type Picks, type Track } from "./track.ts";
 
 /** A sample that is taken. */
 interface Pick {

@@ -1,4 +1,4 @@
-import type { ReplicaSamples } from "./merge-replicas.ts";
+import type { ReplicaSamples } from "./track.ts";
 
 /** What a replica has of downsampled data, and of how many samples each value was made. */
 export interface CountedSamples extends ReplicaSamples {

@@ -9,15 +9,17 @@
  *     second    ○───○───○───●───●───○───○         a hole: no sample for more than 1.5 intervals
  *                       │←─ hole ─→│
  */
+
 import { CounterSplice } from "./counter-splice.ts";
 import { ScrapeInterval } from "./scrape-interval.ts";
-import { lastBefore, splitMarkers, type Track, writeMarker } from "./track.ts";
-
-export interface ReplicaSamples {
-  /** Ascending. */
-  readonly times: Float64Array;
-  readonly values: Float64Array;
-}
+import {
+  lastBefore,
+  Picks,
+  type ReplicaSamples,
+  splitMarkers,
+  type Track,
+  writeMarker,
+} from "./track.ts";
 
 /** Without a sample for so many intervals a replica has a hole. */
 export const HOLE_INTERVALS = 1.5;
@@ -48,26 +50,6 @@ export function mergeReplicas(
     ? new CounterSplice(tracks, nearMs).values(picks)
     : rawValues(tracks, picks);
   return withMarkers({ times, values }, endsOfAll(tracks, interval));
-}
-
-/** Which samples are taken: the replica, and the place in its track. */
-export class Picks {
-  count = 0;
-  readonly times: Float64Array;
-  readonly replicas: Uint32Array;
-  readonly places: Uint32Array;
-
-  constructor(countMax: number) {
-    this.times = new Float64Array(countMax);
-    this.replicas = new Uint32Array(countMax);
-    this.places = new Uint32Array(countMax);
-  }
-
-  add(timeMs: number, replica: number, place: number): void {
-    this.times[this.count] = timeMs;
-    this.replicas[this.count] = replica;
-    this.places[this.count++] = place;
-  }
 }
 
 function rawValues(tracks: readonly Track[], picks: Picks): Float64Array {

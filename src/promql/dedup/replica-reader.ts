@@ -6,8 +6,9 @@ import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { dropLabels } from "../label-ops.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../set-reader.ts";
 import { type CountedSamples, takeFullerWindows } from "./fuller-windows.ts";
-import { mergeReplicas, type ReplicaSamples } from "./merge-replicas.ts";
+import { mergeReplicas } from "./merge-replicas.ts";
 import { withSurroundings } from "./surroundings.ts";
+import type { ReplicaSamples } from "./track.ts";
 
 export class ReplicaReader implements SeriesReader {
   readonly #reader: SetReader;

@@ -1,5 +1,3 @@
-import type { ReplicaSamples } from "./merge-replicas.ts";
-
 /** What one replica has of a series. */
 export interface Track extends ReplicaSamples {
   /** Times of the staleness markers, which `times` and `values` are without. */
@@ -45,4 +43,30 @@ export function splitMarkers({ times, values }: ReplicaSamples): Track {
     values: values.filter((_, i) => !isStale(i)),
     markers: Float64Array.from(stale, (i) => times[i]!),
   };
+}
+
+export interface ReplicaSamples {
+  /** Ascending. */
+  readonly times: Float64Array;
+  readonly values: Float64Array;
+}
+
+/** Which samples are taken: the replica, and the place in its track. */
+export class Picks {
+  count = 0;
+  readonly times: Float64Array;
+  readonly replicas: Uint32Array;
+  readonly places: Uint32Array;
+
+  constructor(countMax: number) {
+    this.times = new Float64Array(countMax);
+    this.replicas = new Uint32Array(countMax);
+    this.places = new Uint32Array(countMax);
+  }
+
+  add(timeMs: number, replica: number, place: number): void {
+    this.times[this.count] = timeMs;
+    this.replicas[this.count] = replica;
+    this.places[this.count++] = place;
+  }
 }

@@ -8,9 +8,9 @@
 import { pushAll } from "../../base/arrays.ts";
 import { type Aggregate, type AggregateOp, type Call, type Expr, inputsOf } from "../ast.ts";
 import { candidateCount } from "../candidates.ts";
-import { isDistinctWithoutNames } from "../eval-context.ts";
 import { valueType } from "../functions.ts";
 import type { GroupOp } from "../group.ts";
+import { isDistinctWithoutNames } from "./distinct.ts";
 import { type Grid, subqueryGrid } from "./grid.ts";
 import { gridOf } from "./step-invariant.ts";
 

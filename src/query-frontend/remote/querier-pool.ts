@@ -12,6 +12,7 @@ import { type Member, type RingView, takesWrites } from "../../ring/ring-view.ts
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import { shuffleShard } from "../../ring/shuffle-shard.ts";
 import type { Peer } from "../../rpc/http/peer-error.ts";
+import { isUnreachable, PeerHealth } from "../../rpc/peer-health.ts";
 import type { QuerierClient } from "./querier-client.ts";
 
 /** Entry of `Instance.versions`: queries that the querier evaluates at once. */
@@ -20,9 +21,6 @@ export const PLACES_FACT = "query_places";
 const PLACES_DEFAULT = 20;
 
 const TRIES_MAX = 3;
-/** Who was not reached is asked last for so long, unless it answers: the ring takes a while to know. */
-const AVOIDED_MS = 10_000;
-const UNREACHED: ReadonlySet<string> = new Set(["ingester-unreachable", "ingester-timeout"]);
 
 export interface QuerierPoolDependencies {
   readonly ring: Pick<RingWatch, "view" | "onChange">;
@@ -36,7 +34,7 @@ interface Querier {
   readonly address: string;
   readonly client: QuerierClient;
   calls: number;
-  failedAtMs: number;
+  readonly health: PeerHealth;
   /** When it was chosen last, as a number that grows. */
   turn: number;
 }
@@ -91,7 +89,7 @@ export class QuerierPool {
   get isOutOfReach(): boolean {
     return this.#takers.members.every(({ instance }) => {
       const querier = this.#queriers.get(instance.id);
-      return querier !== undefined && this.#isAvoided(querier);
+      return querier?.health.isAvoided === true;
     });
   }
 
@@ -116,11 +114,11 @@ export class QuerierPool {
       querier.calls++;
       try {
         const answer = await question(querier.client, signal);
-        querier.failedAtMs = Number.NEGATIVE_INFINITY;
+        querier.health.responded();
         return { answer, retries };
       } catch (error) {
         const isAway = isUnreached(error, querier);
-        if (isAway) querier.failedAtMs = this.#deps.clock.monotonicMs();
+        if (isAway) querier.health.failed();
         if (signal.aborted || !isOfQuerier(error)) throw error;
         if (retries + 1 === TRIES_MAX) throw isAway ? noneReached(error) : error;
       } finally {
@@ -137,7 +135,7 @@ export class QuerierPool {
       const load = querier.calls / placesOf([member]);
       const rank = [
         Number(tried.has(querier)),
-        Number(this.#isAvoided(querier)),
+        Number(querier.health.isAvoided),
         load,
         querier.turn,
       ];
@@ -146,10 +144,6 @@ export class QuerierPool {
     if (best === undefined) throw noQuerier();
     best.querier.turn = ++this.#turns;
     return best.querier;
-  }
-
-  #isAvoided({ failedAtMs }: Querier): boolean {
-    return this.#deps.clock.monotonicMs() - failedAtMs < AVOIDED_MS;
   }
 
   #shard(tenant: string): readonly Member[] {
@@ -181,7 +175,7 @@ export class QuerierPool {
       address,
       client: this.#deps.clientFor({ instanceId: id, address }),
       calls: 0,
-      failedAtMs: Number.NEGATIVE_INFINITY,
+      health: new PeerHealth(this.#deps.clock),
       turn: 0,
     });
   }
@@ -224,7 +218,7 @@ function silent({ id, address }: Querier): OpError {
 
 /** The querier itself, and not an ingester that it asked. */
 function isUnreached(error: unknown, { id }: Querier): boolean {
-  return error instanceof OpError && UNREACHED.has(error.code) && error.data["instance"] === id;
+  return isUnreachable(error) && error.data["instance"] === id;
 }
 
 /** Another querier may answer the same request. */

@@ -1,7 +1,7 @@
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
-import { OpError } from "../../base/errors.ts";
 import { storeGatewayCallMetrics } from "../metrics.ts";
+import { isUnreachable, PeerHealth } from "../peer-health.ts";
 import type { StoreGatewayClient } from "../store-gateway.ts";
 import { ClientPool } from "./client-pool.ts";
 import { HttpStoreGatewayClient } from "./http-store-gateway-client.ts";
@@ -17,12 +17,8 @@ interface Entry {
   readonly address: string;
   readonly http: HttpStoreGatewayClient;
   readonly client: StoreGatewayClient;
-  failedAtMs: number;
+  readonly health: PeerHealth;
 }
-
-/** Who was not reached is avoided for so long, where another has the same blocks. */
-const AVOIDED_MS = 10_000;
-const UNREACHED: ReadonlySet<string> = new Set(["ingester-unreachable", "ingester-timeout"]);
 
 /** The clients to the store-gateways of the ring. */
 export class StoreGatewayPool extends ClientPool<Entry> {
@@ -48,29 +44,22 @@ export class StoreGatewayPool extends ClientPool<Entry> {
       clock,
       metrics: this.#metrics,
     });
-    const entry: Entry = {
-      address,
-      http,
-      client: noting(http, () => {
-        entry.failedAtMs = clock.monotonicMs();
-      }),
-      failedAtMs: Number.NEGATIVE_INFINITY,
-    };
+    const health = new PeerHealth(clock);
+    const entry: Entry = { address, http, client: noting(http, health), health };
     this.replace(instanceId, entry);
     return entry.client;
   }
 
   /** It could not be reached a moment ago. */
   isAvoided(instanceId: string): boolean {
-    const failedAtMs = this.entries.get(instanceId)?.failedAtMs ?? Number.NEGATIVE_INFINITY;
-    return this.#deps.clock.monotonicMs() - failedAtMs < AVOIDED_MS;
+    return this.entries.get(instanceId)?.health.isAvoided ?? false;
   }
 }
 
-function noting(client: StoreGatewayClient, onUnreached: () => void): StoreGatewayClient {
+function noting(client: StoreGatewayClient, health: PeerHealth): StoreGatewayClient {
   const noted = <Answer>(answer: Promise<Answer>): Promise<Answer> =>
     answer.catch((error: unknown) => {
-      if (error instanceof OpError && UNREACHED.has(error.code)) onUnreached();
+      if (isUnreachable(error)) health.failed();
       throw error;
     });
   return {

@@ -1,11 +1,11 @@
 import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
 import { INDEX_MAGIC, INDEX_VERSION } from "./block-files.ts";
-import { ByteReader } from "./byte-reader.ts";
 import { HashedSeriesCache } from "./hashed-series.ts";
 import { type IndexToc, readToc } from "./index-toc.ts";
 import { PostingsTable } from "./postings-table.ts";
 import { readRanges } from "./read-ranges.ts";
+import { SectionReader } from "./section-reader.ts";
 import { scanSection, textEnd } from "./section-scan.ts";
 
 /** Every so many symbols, the place of one is kept. */
@@ -48,7 +48,7 @@ export class BlockHeader {
   /** Reads all of the header once and checks it. Throws a CorruptionError that names the index. */
   static async open(index: ByteSource, signal?: AbortSignal): Promise<BlockHeader> {
     const toc = await readToc(index, signal);
-    const magic = new ByteReader(await index.read(0, 5, signal), index.name, 0);
+    const magic = new SectionReader(await index.read(0, 5, signal), index.name, 0);
     if (magic.uint32() !== INDEX_MAGIC) magic.fail("this is not the index of a block", 0);
     const version = magic.byte();
     if (version !== INDEX_VERSION) {
@@ -91,7 +91,7 @@ export class BlockHeader {
       this.#source,
       groups,
       (index, bytes) => {
-        const reader = new ByteReader(bytes, this.#source.name, groups.begins[index] as number);
+        const reader = new SectionReader(bytes, this.#source.name, groups.begins[index] as number);
         const first = (groups.groups[index] as number) * SYMBOLS_SAMPLED;
         let at = groups.firsts[index] as number;
         groupBytes[index] = bytes;
@@ -139,7 +139,7 @@ export class BlockHeader {
     const begin = this.#symbolPlaces[0] as number;
     const end = this.#symbolPlaces.at(-1) as number;
     const bytes = await this.#source.read(begin, end - begin, signal);
-    const reader = new ByteReader(bytes, this.#source.name, begin);
+    const reader = new SectionReader(bytes, this.#source.name, begin);
     const offsets = new Uint32Array(this.symbolCount + 1);
     // Closes the gaps where the lengths stood.
     let to = 0;

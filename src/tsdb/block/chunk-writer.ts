@@ -1,9 +1,10 @@
+import { ByteWriter } from "../../base/byte-writer.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { CHUNKS_MAGIC, CHUNKS_VERSION, SEGMENT_REFS, segmentFile } from "./block-files.ts";
 import type { BlockFile } from "./block-meta.ts";
-import { ByteWriter } from "./byte-writer.ts";
 import { OutputFile } from "./output-file.ts";
+import { writeChecksum } from "./section-reader.ts";
 
 export const SEGMENT_BYTES_MAX = 512 * 1024 * 1024;
 const HEADER_BYTES = 8;
@@ -59,7 +60,7 @@ export class ChunkWriter {
       const body = buffer.length;
       buffer.byte(encoding);
       buffer.appendPart(data, offset, offset + length);
-      buffer.checksum(body);
+      writeChecksum(buffer, body);
       const sizeBytes = buffer.length - begin;
       this.#segmentBytes += sizeBytes;
       if (sizeBytes > this.chunkBytesMax) this.chunkBytesMax = sizeBytes;

@@ -1,5 +1,5 @@
 import type { ByteSource } from "../../base/byte-source.ts";
-import { ByteReader } from "./byte-reader.ts";
+import { SectionReader } from "./section-reader.ts";
 
 /** Where the sections of an index begin. */
 export interface IndexToc {
@@ -17,8 +17,8 @@ const TOC_BYTES = 52;
 
 export async function readToc(index: ByteSource, signal?: AbortSignal): Promise<IndexToc> {
   const tocAt = index.sizeBytes - TOC_BYTES;
-  if (tocAt < 0) new ByteReader(new Uint8Array(0), index.name, 0).fail("it is too short");
-  const reader = new ByteReader(await index.read(tocAt, TOC_BYTES, signal), index.name, tocAt);
+  if (tocAt < 0) new SectionReader(new Uint8Array(0), index.name, 0).fail("it is too short");
+  const reader = new SectionReader(await index.read(tocAt, TOC_BYTES, signal), index.name, tocAt);
   const symbols = reader.uint64();
   const series = reader.uint64();
   const labelIndices = reader.uint64();

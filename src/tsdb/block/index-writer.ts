@@ -1,12 +1,13 @@
 import { assert } from "../../base/assert.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { INDEX_MAGIC, INDEX_VERSION, SERIES_ALIGNMENT } from "./block-files.ts";
 import { blockTooLarge } from "./block-limits.ts";
-import { ByteWriter } from "./byte-writer.ts";
 import { LabelPairs, type SortedPairs } from "./label-pairs.ts";
 import { OutputFile } from "./output-file.ts";
+import { writeChecksum } from "./section-reader.ts";
 import { SymbolTable } from "./symbol-table.ts";
 
 /** The buffer goes to the file when it is this long. */
@@ -81,7 +82,7 @@ export class IndexWriter {
     for (const at of [symbols, series, labelIndices, labelOffsets, postings, postingsOffsets]) {
       this.#buffer.uint64(at);
     }
-    this.#buffer.checksum(begin);
+    writeChecksum(this.#buffer, begin);
     await this.#file.take(this.#buffer);
     await this.#file.finish();
     return this.#file.sizeBytes;
@@ -221,7 +222,7 @@ export class IndexWriter {
       buffer.uint32(1);
       buffer.uint32(to - from);
       for (let i = from; i < to; i++) buffer.uint32(sorted.values[i] as number);
-      buffer.checksum(begin);
+      writeChecksum(buffer, begin);
       await this.#flushIfLong();
     }
     return offsets;
@@ -262,7 +263,7 @@ export class IndexWriter {
     const begin = buffer.length;
     buffer.uint32(to - from);
     buffer.uint32s(postings, from, to);
-    buffer.checksum(begin);
+    writeChecksum(buffer, begin);
   }
 
   async #writeLabelOffsets(

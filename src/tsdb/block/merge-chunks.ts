@@ -1,10 +1,10 @@
 import { Buffer } from "node:buffer";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { OpError } from "../../base/errors.ts";
 import { ChunkKernel, type EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { checkAddressable } from "../../storage/select-limits.ts";
-import { ByteWriter } from "./byte-writer.ts";
 
 export interface MergeOptions {
   /** Inclusive: samples outside of them are left out. */

@@ -1,5 +1,5 @@
+import type { ByteWriter } from "../../base/byte-writer.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
-import type { ByteWriter } from "./byte-writer.ts";
 
 /** A file that is written from front to back. */
 export class OutputFile {

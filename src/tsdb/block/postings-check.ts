@@ -1,9 +1,9 @@
 import type { SeriesLabels } from "../../storage/encoded-series.ts";
-import { ByteReader } from "./byte-reader.ts";
 import { grown } from "./columns.ts";
 import { hashBytes, mix32 } from "./hash.ts";
 import { numberEnd } from "./postings-table.ts";
 import { readParts } from "./read-ranges.ts";
+import { SectionReader } from "./section-reader.ts";
 import { scanSection, textEnd } from "./section-scan.ts";
 import type { OpenIndex } from "./select-series.ts";
 
@@ -45,20 +45,20 @@ export class PostingsCheck {
     const { pairs, offsets, count } = await readOffsetTable(this.#block);
     const ranges = { begins: offsets, ends: offsets.subarray(1), count };
     await readParts(index, ranges, ({ bytes, begin, from, to }) => {
-      const reader = new ByteReader(bytes, index.name, begin);
+      const reader = new SectionReader(bytes, index.name, begin);
       for (let i = from; i < to; i++) {
         reader.at = (offsets[i] as number) - begin;
         this.#subtractList(reader, pairs[i] as number);
       }
     });
     if (this.#balance.some((word) => word !== 0)) {
-      new ByteReader(new Uint8Array(0), index.name, header.toc.postings).fail(
+      new SectionReader(new Uint8Array(0), index.name, header.toc.postings).fail(
         "the postings do not agree with the labels of the series",
       );
     }
   }
 
-  #subtractList(reader: ByteReader, pair: number): void {
+  #subtractList(reader: SectionReader, pair: number): void {
     const length = reader.uint32();
     const begin = reader.at;
     const count = reader.uint32();
@@ -95,7 +95,7 @@ async function readOffsetTable({ index, header: { toc } }: OpenIndex) {
       const nameEnd = textEnd(piece, at + 1);
       const valueEnd = nameEnd < 0 ? -1 : textEnd(piece, nameEnd);
       if (valueEnd < 0 || numberEnd(piece, valueEnd) < 0) return -1;
-      const reader = new ByteReader(piece, index.name, pieceAt);
+      const reader = new SectionReader(piece, index.name, pieceAt);
       reader.at = at + 1;
       const name = reader.take(reader.uvarint());
       const value = reader.take(reader.uvarint());

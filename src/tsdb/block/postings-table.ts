@@ -1,10 +1,10 @@
 import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { blockTooLarge, MAP_ENTRIES_MAX } from "./block-limits.ts";
-import { ByteReader } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
 import type { IndexToc } from "./index-toc.ts";
 import { readRanges } from "./read-ranges.ts";
+import { SectionReader } from "./section-reader.ts";
 import { scanSection, textEnd } from "./section-scan.ts";
 
 /** Of the values of a name, the first and every so manieth is in memory. */
@@ -72,7 +72,7 @@ export class PostingsTable {
         const valueEnd = nameEnd < 0 ? -1 : textEnd(piece, nameEnd);
         const end = valueEnd < 0 ? -1 : numberEnd(piece, valueEnd);
         if (end < 0) return -1;
-        const reader = new ByteReader(piece, index.name, pieceAt);
+        const reader = new SectionReader(piece, index.name, pieceAt);
         if (piece[at] !== 2) reader.fail("an entry has other than two texts", at);
         reader.at = valueEnd;
         const postings = reader.uvarint();
@@ -189,7 +189,7 @@ export class PostingsTable {
 
   /** Entries of groups [from, to), of one name. */
   #parse(bytes: Uint8Array, from: number, to: number): PostingsPlace[] {
-    const reader = new ByteReader(bytes, this.#source.name, this.#places[from] as number);
+    const reader = new SectionReader(bytes, this.#source.name, this.#places[from] as number);
     const values: string[] = [];
     const begins: number[] = [];
     while (reader.left > 0) {

@@ -3,9 +3,9 @@ import { CorruptionError } from "../../base/errors.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { checkAddressable } from "../../storage/select-limits.ts";
 import { SEGMENT_REFS, segmentFile } from "./block-files.ts";
-import type { ByteReader } from "./byte-reader.ts";
 import { grown } from "./columns.ts";
 import { readFrames } from "./read-frames.ts";
+import type { SectionReader } from "./section-reader.ts";
 
 /** The index does not say how long a chunk is. Beyond this, a chunk is read again, whole. */
 const CHUNK_BYTES_GUESSED = 4096;
@@ -114,7 +114,7 @@ class ChunkColumns {
   }
 
   /** The reader stands at the encoding, `length` bytes of data follow. */
-  add(chunk: number, reader: ByteReader, length: number): void {
+  add(chunk: number, reader: SectionReader, length: number): void {
     const begin = reader.at;
     const encoding = reader.byte();
     reader.at += length;

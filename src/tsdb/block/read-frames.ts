@@ -1,6 +1,6 @@
 import type { ByteSource } from "../../base/byte-source.ts";
-import { ByteReader } from "./byte-reader.ts";
 import { readParts } from "./read-ranges.ts";
+import { SectionReader } from "./section-reader.ts";
 
 /**
  * Series entries and chunks begin with their length, and whoever refers to them does not know it: what is read first is a guess.
@@ -24,7 +24,7 @@ export interface Frames {
 export async function readFrames(
   source: ByteSource,
   frames: Frames,
-  visit: (index: number, reader: ByteReader, contentBytes: number) => void,
+  visit: (index: number, reader: SectionReader, contentBytes: number) => void,
   signal?: AbortSignal,
 ): Promise<void> {
   const { begins, end, trailerBytes, guessBytes, limitBytes } = frames;
@@ -40,7 +40,7 @@ export async function readFrames(
     source,
     { begins, ends, count: begins.length },
     ({ bytes, begin, from, to }) => {
-      const reader = new ByteReader(bytes, source.name, begin);
+      const reader = new SectionReader(bytes, source.name, begin);
       for (let i = from; i < to; i++) {
         reader.at = (begins[i] as number) - begin;
         const contentBytes = reader.uvarint();
@@ -67,7 +67,7 @@ export async function readFrames(
       count: long.length,
     },
     ({ bytes, begin, from, to }) => {
-      const reader = new ByteReader(bytes, source.name, begin);
+      const reader = new SectionReader(bytes, source.name, begin);
       for (const { index } of long.slice(from, to)) {
         reader.at = (begins[index] as number) - begin;
         visit(index, reader, reader.uvarint());

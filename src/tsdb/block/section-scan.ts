@@ -1,6 +1,6 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
-import { ByteReader } from "./byte-reader.ts";
+import { SectionReader } from "./section-reader.ts";
 
 const PIECE_BYTES = 1024 * 1024;
 /** No text is so long. What claims to be is damaged, and memory is not given for it. */
@@ -23,7 +23,7 @@ export async function scanSection(
   entryEnd: (piece: Uint8Array, at: number, pieceAt: number) => number,
   signal?: AbortSignal,
 ): Promise<Section> {
-  const head = new ByteReader(await source.read(sectionAt, 8, signal), source.name, sectionAt);
+  const head = new SectionReader(await source.read(sectionAt, 8, signal), source.name, sectionAt);
   const end = sectionAt + 4 + head.uint32();
   const count = head.uint32();
   if (end + 4 > endMax || end < sectionAt + 8) head.fail(`the length of ${what} is wrong`, 0);
@@ -41,14 +41,14 @@ export async function scanSection(
       seen++;
     }
     if (done === 0 && (at + piece.length === end || piece.length >= PIECE_BYTES_MAX)) {
-      new ByteReader(piece, source.name, at).fail(`an entry of ${what} does not end`);
+      new SectionReader(piece, source.name, at).fail(`an entry of ${what} does not end`);
     }
     // An entry longer than the piece: try with more.
     pieceBytes = done === 0 ? 2 * pieceBytes : PIECE_BYTES;
     crc = crc32c(piece.subarray(0, done), crc);
     at += done;
   }
-  const tail = new ByteReader(await source.read(end, 4, signal), source.name, end);
+  const tail = new SectionReader(await source.read(end, 4, signal), source.name, end);
   if (tail.uint32() !== crc) tail.fail(`the checksum of ${what} is wrong`, 0);
   if (seen !== count) tail.fail(`${what} has ${seen} entries and says ${count}`, 0);
   return section;

@@ -7,9 +7,9 @@ import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { MatcherTests } from "../../model/matcher-tests.ts";
 import { intersect, subtract, union } from "../head/postings.ts";
 import type { BlockHeader } from "./block-header.ts";
-import { ByteReader } from "./byte-reader.ts";
 import type { PostingsPlace } from "./postings-table.ts";
 import { readRanges } from "./read-ranges.ts";
+import { SectionReader } from "./section-reader.ts";
 
 export interface OpenIndex {
   readonly index: ByteSource;
@@ -93,14 +93,14 @@ export async function readPostings(
     index,
     ranges,
     (i, bytes) => {
-      lists[i] = parsePostings(new ByteReader(bytes, index.name, ranges.begins[i] as number));
+      lists[i] = parsePostings(new SectionReader(bytes, index.name, ranges.begins[i] as number));
     },
     { signal },
   );
   return lists;
 }
 
-function parsePostings(reader: ByteReader): Uint32Array {
+function parsePostings(reader: SectionReader): Uint32Array {
   const length = reader.uint32();
   if (length > reader.left || length % 4 !== 0) reader.fail("the length of postings is wrong", 0);
   const begin = reader.at;

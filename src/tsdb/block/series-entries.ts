@@ -1,9 +1,9 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { SERIES_ALIGNMENT } from "./block-files.ts";
-import { ByteReader } from "./byte-reader.ts";
 import { grown } from "./columns.ts";
 import type { IndexToc } from "./index-toc.ts";
 import { readFrames } from "./read-frames.ts";
+import { SectionReader } from "./section-reader.ts";
 import type { OpenIndex } from "./select-series.ts";
 import { remainingRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
 
@@ -66,12 +66,12 @@ async function readBatch(
   for (let i = 0; i < refs.length; i++) begins[i] = (refs[i] as number) * SERIES_ALIGNMENT;
   const first = begins[0] ?? toc.series;
   if (first < toc.series || (begins.at(-1) ?? first) >= toc.labelIndices) {
-    new ByteReader(new Uint8Array(0), index.name, toc.postings).fail(
+    new SectionReader(new Uint8Array(0), index.name, toc.postings).fail(
       "postings name a series that is not among the series",
     );
   }
   // Requests may be answered in any order, series have to stay in theirs.
-  const readers: ByteReader[] = [];
+  const readers: SectionReader[] = [];
   const places = new Uint32Array(refs.length);
   await readFrames(
     index,
@@ -83,7 +83,7 @@ async function readBatch(
     signal,
   );
   for (let i = 0; i < refs.length; i++) {
-    const reader = readers[i] as ByteReader;
+    const reader = readers[i] as SectionReader;
     reader.at = places[i] as number;
     decoder.add(refs[i] as number, reader);
   }
@@ -109,7 +109,7 @@ class EntryDecoder {
   }
 
   /** The reader stands behind the length. */
-  add(ref: number, reader: ByteReader): void {
+  add(ref: number, reader: SectionReader): void {
     const begin = reader.at;
     const series = this.#seriesCount;
     const labelsEnd = this.#addLabels(reader, this.#labelOffsets[series] as number);
@@ -128,7 +128,7 @@ class EntryDecoder {
   }
 
   /** From label `first` of the column on; where they end. */
-  #addLabels(reader: ByteReader, first: number): number {
+  #addLabels(reader: SectionReader, first: number): number {
     const count = reader.uvarint();
     if (2 * count > reader.left) reader.fail(`a series cannot have ${count} labels here`);
     const end = first + count;
@@ -150,7 +150,7 @@ class EntryDecoder {
     return end;
   }
 
-  #addChunks(reader: ByteReader, deleted: readonly TimeRange[] | undefined): void {
+  #addChunks(reader: SectionReader, deleted: readonly TimeRange[] | undefined): void {
     const { minTimeMs, maxTimeMs } = this.#filter;
     const chunkCount = reader.uvarint();
     let time = 0;

@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { blockTooLarge } from "./block-limits.ts";
-import { ByteWriter } from "./byte-writer.ts";
 import { grown } from "./columns.ts";
 import { hashBytes } from "./hash.ts";
 

@@ -2,10 +2,10 @@
  * Samples of a block that were deleted and are still in it: https://github.com/prometheus/prometheus/blob/main/tsdb/docs/format/tombstones.md
  */
 
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { TOMBSTONES_MAGIC, TOMBSTONES_VERSION } from "./block-files.ts";
 import { MAP_ENTRIES_MAX } from "./block-limits.ts";
-import { ByteReader } from "./byte-reader.ts";
-import { ByteWriter } from "./byte-writer.ts";
+import { SectionReader, writeChecksum } from "./section-reader.ts";
 
 /** Inclusive. */
 export interface TimeRange {
@@ -51,7 +51,7 @@ export function remainingRanges(
 
 /** Throws a CorruptionError that names `file`. */
 export function parseTombstones(bytes: Uint8Array, file: string): Tombstones {
-  const reader = new ByteReader(bytes, file, 0);
+  const reader = new SectionReader(bytes, file, 0);
   if (reader.uint32() !== TOMBSTONES_MAGIC) reader.fail("this is no list of tombstones", 0);
   const version = reader.byte();
   if (version !== TOMBSTONES_VERSION) {
@@ -86,6 +86,6 @@ export function formatTombstones(tombstones: Tombstones): Uint8Array {
       writer.varint(maxTimeMs);
     }
   }
-  writer.checksum(begin);
+  writeChecksum(writer, begin);
   return writer.written.slice();
 }

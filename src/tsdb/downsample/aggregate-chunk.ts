@@ -1,8 +1,9 @@
 /** Writes the chunks of downsampled blocks (encoding 255): docs/formats/downsampled-chunk.md. */
+
+import type { ByteWriter } from "../../base/byte-writer.ts";
 import { type AggregateParts, SPAN_PARTS, SPANS_ENCODING } from "../../storage/aggregate-parts.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { AGGREGATES } from "../../storage/queryable.ts";
-import type { ByteWriter } from "../block/byte-writer.ts";
 
 export { type AggregateParts, readAggregates } from "../../storage/aggregate-parts.ts";
 

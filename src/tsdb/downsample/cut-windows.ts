@@ -1,7 +1,7 @@
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { AGGREGATES } from "../../storage/queryable.ts";
-import { ByteWriter } from "../block/byte-writer.ts";
 import { windowCounts } from "../block/sample-counts.ts";
 import type { TimeRange } from "../block/tombstones.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";

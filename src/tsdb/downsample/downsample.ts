@@ -1,7 +1,7 @@
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
-import { ByteWriter } from "../block/byte-writer.ts";
 import { ChunkList } from "../block/merge-chunks.ts";
 import type { SeriesSource } from "../block/series-source.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";

@@ -1,7 +1,7 @@
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Aggregate } from "../../storage/queryable.ts";
-import { ByteWriter } from "../block/byte-writer.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
 
 /**

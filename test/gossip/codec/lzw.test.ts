@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { SeededRandom } from "../../../src/base/random.ts";
-import { ByteReader } from "../../../src/gossip/codec/byte-reader.ts";
 import { compressMessage, decompressMessage } from "../../../src/gossip/codec/compression.ts";
 import { lzwCompress, lzwDecompress } from "../../../src/gossip/codec/lzw.ts";
+import { PacketReader } from "../../../src/gossip/codec/packet-reader.ts";
 import { bytes, damage, decodesOrRefuses, refusal } from "./arbitrary.ts";
 import { packCodes, twinCompress, twinDecompress } from "./lzw-twin.ts";
 
@@ -88,7 +88,7 @@ test("a bomb is refused at its limit, and takes no more memory than that", () =>
 
 test("the compress message: there and back; another algorithm, damage and bombs are refused", () => {
   const unpacked = (message: Uint8Array, sizeMax = SIZE_MAX): Uint8Array =>
-    decompressMessage(new ByteReader(message, 1), sizeMax);
+    decompressMessage(new PacketReader(message, 1), sizeMax);
   fc.assert(
     fc.property(input, damage, (plain, spoil) => {
       const message = compressMessage(plain);

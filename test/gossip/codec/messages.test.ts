@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ByteReader } from "../../../src/gossip/codec/byte-reader.ts";
-import { ByteWriter } from "../../../src/gossip/codec/byte-writer.ts";
+import { ByteWriter } from "../../../src/base/byte-writer.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../../src/gossip/codec/messages.ts";
 import { readNodeState, writeNodeState } from "../../../src/gossip/codec/node-state.ts";
+import { PacketReader } from "../../../src/gossip/codec/packet-reader.ts";
 import { damage, decodesOrRefuses, message, refusal, streamMessage } from "./arbitrary.ts";
 
 function decoded(bytes: Uint8Array): Message {
@@ -45,7 +45,7 @@ test("what a message keeps is its own: the packet's buffer may be reused", () =>
     fc.property(message, (said) => {
       // Buffers too, as sockets give them: their `slice` does not copy.
       for (const bytes of [encodeMessage(said).slice(), Buffer.from(encodeMessage(said))]) {
-        const heard = decodeMessage(bytes[0] ?? 255, new ByteReader(bytes, 1).rest());
+        const heard = decodeMessage(bytes[0] ?? 255, new PacketReader(bytes, 1).rest());
         bytes.fill(0xee);
         assert.deepEqual(heard, said);
       }
@@ -71,7 +71,7 @@ test("node states survive the way; a status that nobody knows is refused", () =>
       for (const node of said.nodes) {
         const writer = new ByteWriter();
         writeNodeState(writer, node);
-        const reader = new ByteReader(writer.finish());
+        const reader = new PacketReader(writer.written);
         assert.deepEqual(readNodeState(reader), node);
         assert.equal(reader.left, 0);
       }
@@ -79,7 +79,7 @@ test("node states survive the way; a status that nobody knows is refused", () =>
   );
   const unknown = Uint8Array.of(0x81, 0xa5, ...Buffer.from("State"), 4);
   assert.equal(
-    refusal(() => readNodeState(new ByteReader(unknown))),
+    refusal(() => readNodeState(new PacketReader(unknown))),
     "malformed",
   );
 });

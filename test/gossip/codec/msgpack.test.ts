@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ByteReader } from "../../../src/gossip/codec/byte-reader.ts";
-import { ByteWriter } from "../../../src/gossip/codec/byte-writer.ts";
+import { ByteWriter } from "../../../src/base/byte-writer.ts";
 import {
   type FieldValue,
   readBoolean,
@@ -12,12 +11,13 @@ import {
   readUnsigned,
   writeStruct,
 } from "../../../src/gossip/codec/msgpack.ts";
+import { PacketReader } from "../../../src/gossip/codec/packet-reader.ts";
 import { bytes, decodesOrRefuses, refusal, text } from "./arbitrary.ts";
 
 function written(fields: readonly (readonly [string, FieldValue])[]): Uint8Array {
   const writer = new ByteWriter();
   writeStruct(writer, fields);
-  return writer.finish();
+  return writer.written;
 }
 
 interface Fields {
@@ -28,7 +28,7 @@ interface Fields {
 }
 
 function read(encoded: Uint8Array): Fields & { left: number } {
-  const reader = new ByteReader(encoded);
+  const reader = new PacketReader(encoded);
   const found = { number: 0, flag: false, text: "", bytes: new Uint8Array() as Uint8Array };
   readStruct(reader, {
     Number: (value) => (found.number = readUnsigned(value, 0xffff_ffff)),

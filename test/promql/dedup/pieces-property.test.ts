@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { mergeReplicas, type ReplicaSamples } from "../../../src/promql/dedup/merge-replicas.ts";
+import { mergeReplicas } from "../../../src/promql/dedup/merge-replicas.ts";
 import { withSurroundings } from "../../../src/promql/dedup/surroundings.ts";
-import { writeMarker } from "../../../src/promql/dedup/track.ts";
+import { type ReplicaSamples, writeMarker } from "../../../src/promql/dedup/track.ts";
 import { growth } from "./thanos-twin.ts";
 
 const NEAR_MS = 300_000;

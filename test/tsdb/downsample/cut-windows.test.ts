@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import { ByteWriter } from "../../../src/tsdb/block/byte-writer.ts";
+import { ByteWriter } from "../../../src/base/byte-writer.ts";
 import { writeAggregates } from "../../../src/tsdb/downsample/aggregate-chunk.ts";
 import { WindowCutter } from "../../../src/tsdb/downsample/cut-windows.ts";
 import { seriesSet } from "../../testkit/series-set.ts";

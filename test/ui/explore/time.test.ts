@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { formatDuration, parseDuration } from "../../../src/ui/explore/client/durations.ts";
+import { formatDuration } from "../../../src/base/duration.ts";
+import { parseDuration } from "../../../src/ui/explore/client/durations.ts";
 import {
   type PageState,
   searchOfState,

@@ -1,10 +1,12 @@
 /** `muninn tool block`: looks into a block in a directory, without a server. */
+
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { META_FILE } from "../../../tsdb/block/block-files.ts";
 import { type LocalBlock, openLocalBlock } from "../../../tsdb/block/local-block.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { parseFlags, verbOf } from "../words.ts";
+import type { BlockArguments } from "./block-arguments.ts";
 import { dump } from "./dump.ts";
 import { inspect } from "./inspect.ts";
 import { rewrite } from "./rewrite.ts";
@@ -28,14 +30,6 @@ For dump:
 
 Status: 0 done; 1 the block is damaged, has chunks that cannot be decoded, or its copy failed verification;
 2 there is no block, or the words make no sense.`;
-
-export interface BlockArguments {
-  readonly target: string | undefined;
-  readonly top: number;
-  readonly match: string | undefined;
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
 
 type Verb = (
   block: Block,

@@ -8,7 +8,7 @@ import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-
 import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
-import type { BlockArguments } from "./block.ts";
+import type { BlockArguments } from "./block-arguments.ts";
 
 const GO_EXPONENT_MIN = 6;
 const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };

@@ -1,9 +1,9 @@
 /** `muninn tool block inspect`: what is in a block, and what takes the room. */
-import { formatDuration } from "../../../config/duration.ts";
+import { formatDuration } from "../../../base/duration.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import type { CommandMachine } from "../../command.ts";
 import { type Column, harmless, percent, tableLines } from "../table.ts";
-import type { BlockArguments } from "./block.ts";
+import type { BlockArguments } from "./block-arguments.ts";
 
 const SIZES: readonly Column[] = [
   { title: "PART" },

@@ -4,7 +4,7 @@ import type { Block } from "../../../tsdb/block/block.ts";
 import { type BlockDigest, verifyWrittenBlock } from "../../../tsdb/block/block-digest.ts";
 import { writeBlock } from "../../../tsdb/block/block-writer.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
-import type { BlockArguments } from "./block.ts";
+import type { BlockArguments } from "./block-arguments.ts";
 
 export async function rewrite(
   block: Block,

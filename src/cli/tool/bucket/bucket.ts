@@ -1,9 +1,9 @@
 /** `muninn tool bucket`: looks at blocks in object storage and marks them, without a server. */
+
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/logger.ts";
 import type { Config } from "../../../config/config.ts";
 import { loadConfig } from "../../../config/load.ts";
-import type { Bucket } from "../../../objstore/bucket.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";
 import { type BucketArguments, parseBucketArguments } from "./bucket-arguments.ts";
@@ -11,6 +11,7 @@ import { inspect } from "./inspect.ts";
 import { lifecycle } from "./lifecycle.ts";
 import { ls } from "./ls.ts";
 import { mark } from "./mark.ts";
+import type { Storage } from "./storage.ts";
 import { verify } from "./verify.ts";
 
 export const BUCKET_HELP = `Usage: muninn tool bucket ls [TENANT] [flags]
@@ -48,12 +49,6 @@ For lifecycle:
   --apply              write them to the bucket; rules that others have written stay
 
 Status: 0 done, or nothing is wrong; 1 something is wrong, or was refused; 2 the question could not be asked.`;
-
-export interface Storage {
-  readonly bucket: Bucket;
-  readonly config: Config;
-  readonly logger: Logger;
-}
 
 type Verb = (
   storage: Storage,

@@ -1,9 +1,9 @@
 /** `muninn tool bucket inspect`: what is in a block, read in place. */
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { inspect as inspectBlock } from "../block/inspect.ts";
-import type { Storage } from "./bucket.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
 import { openRemoteBlock } from "./remote-block.ts";
+import type { Storage } from "./storage.ts";
 
 export async function inspect(
   { bucket }: Storage,

@@ -1,9 +1,9 @@
 /** `muninn tool bucket lifecycle`: prints, checks and writes the S3 rules that make years of data cheap. */
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless } from "../table.ts";
-import type { Storage } from "./bucket.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
 import { lifecycleFindings, wantedRule, withWantedRule } from "./lifecycle-rules.ts";
+import type { Storage } from "./storage.ts";
 
 export async function lifecycle(
   { config, logger }: Storage,

@@ -1,13 +1,14 @@
 /** `muninn tool bucket ls`: tenants, or the blocks of one. */
+
+import { formatDuration } from "../../../base/duration.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import { NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE } from "../../../blocks/layout.ts";
 import { listTenants } from "../../../blocks/tenants.ts";
-import { formatDuration } from "../../../config/duration.ts";
 import { formatBytes } from "../../../ui/format.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { age, type Column, tableLines } from "../table.ts";
-import type { Storage } from "./bucket.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
+import type { Storage } from "./storage.ts";
 import { readTenantBlocks, sizeOf, type TenantBlocks } from "./tenant-blocks.ts";
 
 const TENANTS: readonly Column[] = [

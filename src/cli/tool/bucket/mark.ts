@@ -14,8 +14,8 @@ import {
 } from "../../../blocks/marks.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
-import type { Storage } from "./bucket.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
+import type { Storage } from "./storage.ts";
 
 interface MarkKind {
   readonly file: string;

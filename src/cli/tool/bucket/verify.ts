@@ -12,9 +12,9 @@ import { TOMBSTONES_FILE } from "../../../tsdb/block/block-files.ts";
 import { parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { age, harmless } from "../table.ts";
-import type { Storage } from "./bucket.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
 import { openRemoteBlock } from "./remote-block.ts";
+import type { Storage } from "./storage.ts";
 import { readTenantBlocks, type TenantBlocks } from "./tenant-blocks.ts";
 
 const REQUESTS_MAX = 16;

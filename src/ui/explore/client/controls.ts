@@ -1,6 +1,8 @@
 /** The fields below the query box: they show the state of the page and say when a person changed them. */
+
+import { formatDuration } from "../../../base/duration.ts";
 import { part } from "./dom.ts";
-import { formatDuration, parseDuration } from "./durations.ts";
+import { parseDuration } from "./durations.ts";
 import type { PageState } from "./page-state.ts";
 import { between, boundsOf, type TimeRange } from "./time-range.ts";
 import { localInputText } from "./time-texts.ts";

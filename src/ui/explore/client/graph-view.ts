@@ -3,10 +3,11 @@ import { formatCount } from "../../format.ts";
 import type { MatrixSeries } from "./answers.ts";
 import { onColoursChanged, seriesColour } from "./colours.ts";
 import { button, element, nothingFound } from "./dom.ts";
-import { Graph, type Line } from "./graph.ts";
+import { Graph } from "./graph.ts";
 import { type GraphData, graphData } from "./graph-data.ts";
 import { pickLabels, seriesText, sortLabels } from "./labels.ts";
 import { Legend } from "./legend.ts";
+import type { Line } from "./pointed-value.ts";
 import type { QueryWindow } from "./time-range.ts";
 
 const DRAWN_AT_FIRST = 100;

@@ -1,18 +1,11 @@
 /** Lines over time, drawn by uPlot. Dragging chooses a time, pointing shows the nearest line and its value. */
+
 import uPlot from "uplot";
 import { pageColour } from "./colours.ts";
 import { drawable, type GraphData, lonePoints } from "./graph-data.ts";
 import { formatValue } from "./numbers.ts";
-import { PointedValue } from "./pointed-value.ts";
+import { type Line, PointedValue } from "./pointed-value.ts";
 import { axisTimes } from "./time-texts.ts";
-
-export interface Line {
-  /** What makes it different from the others. */
-  readonly text: string;
-  readonly allLabels: string;
-  readonly colour: string;
-  readonly isShown: boolean;
-}
 
 export interface GraphEvents {
   readonly onZoom: (startMs: number, endMs: number) => void;

@@ -1,7 +1,7 @@
 /** Names, colours and values of the lines. A click shows one line alone; with Ctrl or Shift it hides or shows that line. */
 import { element } from "./dom.ts";
-import type { Line } from "./graph.ts";
 import { formatValue } from "./numbers.ts";
+import type { Line } from "./pointed-value.ts";
 
 type Column = readonly (number | null)[];
 

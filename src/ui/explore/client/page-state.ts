@@ -1,5 +1,7 @@
 /** What the page shows, as it stands in its address: so that it can be shared, kept, and gone back to. */
-import { formatDuration, parseDuration } from "./durations.ts";
+
+import { formatDuration } from "../../../base/duration.ts";
+import { parseDuration } from "./durations.ts";
 import { between, type TimeRange } from "./time-range.ts";
 
 export const VIEWS = ["graph", "table", "plan"] as const;

@@ -1,6 +1,6 @@
 /** A small label beside the pointer: the time, and the nearest line with its value there. */
+
 import { element } from "./dom.ts";
-import type { Line } from "./graph.ts";
 import type { GraphData } from "./graph-data.ts";
 import { formatValue } from "./numbers.ts";
 import { timeText } from "./time-texts.ts";
@@ -41,4 +41,12 @@ export class PointedValue {
     const x = isRight ? `calc(${left - DISTANCE_PX}px - 100%)` : `${left + DISTANCE_PX}px`;
     this.element.style.transform = `translate(${x}, ${Math.max(0, top - DISTANCE_PX)}px)`;
   }
+}
+
+export interface Line {
+  /** What makes it different from the others. */
+  readonly text: string;
+  readonly allLabels: string;
+  readonly colour: string;
+  readonly isShown: boolean;
 }

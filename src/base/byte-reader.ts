@@ -1,47 +1,39 @@
-import { CorruptionError } from "../../base/errors.ts";
-import { crc32c } from "../../kernel/host/crc32c.ts";
-
 const LOW_BITS = 2 ** 32;
 const VARINT_BYTES_MAX = 10;
 
-/**
- * Reads what ByteWriter writes out of a part of a file. Every step is checked against the end of the part; what cannot be is a
- * CorruptionError that names file and place.
- */
-export class ByteReader {
+/** Reads what ByteWriter writes. Every read is checked against the end of the input; a subclass chooses the errors. */
+export abstract class ByteReader {
   readonly bytes: Uint8Array;
-  readonly #file: string;
-  /** Where the first of `bytes` stands in the file. */
-  readonly #offsetBytes: number;
   at = 0;
 
-  constructor(bytes: Uint8Array, file: string, offsetBytes: number) {
+  constructor(bytes: Uint8Array) {
     this.bytes = bytes;
-    this.#file = file;
-    this.#offsetBytes = offsetBytes;
+  }
+
+  abstract fail(message: string, at?: number): never;
+
+  protected truncated(message: string): never {
+    return this.fail(message);
   }
 
   get left(): number {
     return this.bytes.length - this.at;
   }
 
-  fail(message: string, at = this.at): never {
-    throw new CorruptionError(message, {
-      file: this.#file,
-      offsetBytes: this.#offsetBytes + at,
-    });
-  }
-
   byte(): number {
     const value = this.bytes[this.at];
-    if (value === undefined) this.fail("it ends early");
+    if (value === undefined) this.truncated("it ends early");
     this.at++;
     return value;
   }
 
+  uint16(): number {
+    return (this.byte() << 8) | this.byte();
+  }
+
   uint32(): number {
     const { bytes, at } = this;
-    if (this.left < 4) this.fail("it ends early");
+    if (this.left < 4) this.truncated("it ends early");
     this.at = at + 4;
     return (
       (((bytes[at] as number) << 24) |
@@ -52,14 +44,14 @@ export class ByteReader {
     );
   }
 
-  /** A place in a file: up to 2^53. */
+  /** Up to 2^53. */
   uint64(): number {
     const high = this.uint32();
     if (high >= 2 ** 21) this.fail("a number is too large", this.at - 4);
     return high * LOW_BITS + this.uint32();
   }
 
-  /** A count, a length, a place or a duration: up to 2^53. */
+  /** Up to 2^53. */
   uvarint(): number {
     const { bytes } = this;
     const first = bytes[this.at];
@@ -107,14 +99,9 @@ export class ByteReader {
 
   /** A view. */
   take(count: number): Uint8Array {
-    if (count > this.left) this.fail(`${count} bytes are expected here, ${this.left} are left`);
+    if (count > this.left)
+      this.truncated(`${count} bytes are expected here, ${this.left} are left`);
     this.at += count;
     return this.bytes.subarray(this.at - count, this.at);
-  }
-
-  /** Reads a CRC-32C and compares it with that of the bytes since `begin`. */
-  checksum(begin: number, what: string): void {
-    const computed = crc32c(this.bytes.subarray(begin, this.at));
-    if (this.uint32() !== computed) this.fail(`the checksum of ${what} is wrong`, begin);
   }
 }

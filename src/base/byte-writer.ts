@@ -1,13 +1,15 @@
-import { crc32c } from "../../kernel/host/crc32c.ts";
-
 const LOW_BITS = 2 ** 32;
 /** Beyond this, doubling a number would lose bits. */
 const ZIGZAG_EXACT_MAX = 2 ** 52;
 
-/** A growing buffer with the encodings of Prometheus' files: big-endian words, and Go's varints. Emptied by `length = 0`. */
+/** A growing buffer with big-endian words and Go's varints. Emptied by `length = 0`. */
 export class ByteWriter {
-  #bytes: Uint8Array = new Uint8Array(65536);
+  #bytes: Uint8Array;
   length = 0;
+
+  constructor(capacityBytes = 256) {
+    this.#bytes = new Uint8Array(capacityBytes);
+  }
 
   /** A view, good until more is written. */
   get written(): Uint8Array {
@@ -22,6 +24,11 @@ export class ByteWriter {
   byte(value: number): void {
     this.#reserve(1);
     this.#bytes[this.length++] = value;
+  }
+
+  uint16(value: number): void {
+    this.byte(value >>> 8);
+    this.byte(value);
   }
 
   uint32(value: number): void {
@@ -117,11 +124,6 @@ export class ByteWriter {
     const header = this.#bytes.slice(end, this.length);
     this.#bytes.copyWithin(begin + lengthBytes, begin, end);
     this.#bytes.set(header, begin);
-  }
-
-  /** CRC-32C of what was written since `begin`. */
-  checksum(begin: number): void {
-    this.uint32(crc32c(this.#bytes.subarray(begin, this.length)));
   }
 
   #reserve(count: number): void {

@@ -1,0 +1,7 @@
+export interface BlockArguments {
+  readonly target: string | undefined;
+  readonly top: number;
+  readonly match: string | undefined;
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+}

@@ -1,0 +1,9 @@
+import type { Logger } from "../../../base/logger.ts";
+import type { Config } from "../../../config/config.ts";
+import type { Bucket } from "../../../objstore/bucket.ts";
+
+export interface Storage {
+  readonly bucket: Bucket;
+  readonly config: Config;
+  readonly logger: Logger;
+}

@@ -1,0 +1,49 @@
+import {
+  type Expr,
+  hasFixedName,
+  isComparison,
+  isSetOp,
+  stringValue,
+  unwrapParens,
+} from "../ast.ts";
+import { valueType } from "../functions.ts";
+
+/** False where series of the expression may differ in their metric names alone. */
+export function isDistinctWithoutNames(expr: Expr): boolean {
+  const inner = unwrapParens(expr);
+  switch (inner.kind) {
+    case "vector-selector":
+      return hasFixedName(inner);
+    case "matrix-selector":
+      return hasFixedName(inner.selector);
+    case "subquery":
+    case "unary":
+      return isDistinctWithoutNames(inner.expr);
+    case "aggregate":
+      return inner.op === "topk" || inner.op === "bottomk" || inner.op.startsWith("limit")
+        ? isDistinctWithoutNames(inner.expr)
+        : !inner.grouping.includes("__name__") &&
+            !(inner.op === "count_values" && stringValue(inner.param) === "__name__");
+    case "binary": {
+      if (isSetOp(inner.op)) return inner.op !== "or" && isDistinctWithoutNames(inner.left);
+      if (inner.matching?.include.includes("__name__") === true) return false;
+      if (!isComparison(inner.op) || inner.returnBool) return true;
+      return [inner.left, inner.right].every(
+        (side) => valueType(side) === "scalar" || isDistinctWithoutNames(side),
+      );
+    }
+    case "call":
+      if (inner.name === "label_replace" || inner.name === "label_join") return false;
+      if (
+        inner.name.startsWith("sort") ||
+        inner.name === "info" ||
+        inner.name === "last_over_time" ||
+        inner.name === "first_over_time"
+      ) {
+        return inner.args[0] === undefined || isDistinctWithoutNames(inner.args[0]);
+      }
+      return true;
+    default:
+      return true;
+  }
+}
