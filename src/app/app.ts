@@ -88,10 +88,11 @@ export class App implements Overview {
   };
 
   readonly notices = (): readonly string[] => {
-    const { bucket, ingester } = this.parts;
+    const { bucket, ingester, http } = this.parts;
     const blocked = ingester?.ingester.status.blocked;
     return [
       ...this.#warnings,
+      ...(http?.files.failures ?? []),
       ...(bucket?.notice === undefined ? [] : [bucket.notice]),
       ...(blocked === undefined ? [] : [`pushes are refused: ${blocked}`]),
     ];

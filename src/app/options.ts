@@ -25,7 +25,20 @@ export function httpOptions({ server, auth }: Config): HttpOptions {
     writeTimeoutMs: server.httpWriteTimeoutMs,
     idleTimeoutMs: server.httpIdleTimeoutMs,
     shutdownTimeoutMs: server.gracefulShutdownTimeoutMs,
+    credentialsFile: auth.credentialsFile,
+    tls: httpTlsOptions(server),
   };
+}
+
+function httpTlsOptions(server: Config["server"]): HttpOptions["tls"] {
+  const { clientAuthType: type, ...files } = server.httpTls;
+  const clientAuth = type === "RequireClientCert" ? "RequireAnyClientCert" : type || "NoClientCert";
+  const minVersion = tlsMinVersion(server);
+  return files.certFile === "" ? undefined : { ...files, clientAuth, minVersion };
+}
+
+export function tlsMinVersion(server: Config["server"]): "TLSv1.2" | "TLSv1.3" {
+  return server.tlsMinVersion === "VersionTLS13" ? "TLSv1.3" : "TLSv1.2";
 }
 
 export function distributorOptions(

@@ -8,6 +8,7 @@ import { must } from "../base/assert.ts";
 import type { NetworkAddress } from "../base/network.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { instanceId, type Rings } from "../cluster/rings.ts";
+import type { FileWatcher } from "../http/file-watcher.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
 import type { GatewayClients } from "../querier/all-samples.ts";
 import type { ServedQueries } from "../query-frontend/remote/served-queries.ts";
@@ -29,11 +30,13 @@ import { storeGatewayRoutes } from "../rpc/http/store-gateway-routes.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";
 import type { StoreGatewayClient } from "../rpc/store-gateway.ts";
 import type { Context } from "./module.ts";
+import { rpcExposureWarning, watchClientTls, watchServerTls } from "./rpc-security.ts";
 
 export interface RpcDependencies {
   readonly cluster: Cluster;
   readonly rings: Pick<Rings, "ingester" | "storeGateway">;
   readonly httpMetrics: Pick<HttpMetrics, "forRoute">;
+  readonly files: FileWatcher;
 }
 
 interface LocalIngester {
@@ -125,6 +128,8 @@ export class Rpc {
     this.#server.register(this.#routes);
     const { address, port } = await this.#server.listen();
     this.#bound = { host: address, port };
+    const exposure = rpcExposureWarning(this.#context.config, address);
+    if (exposure !== undefined) logger.warn({}, exposure);
   }
 
   async stop(): Promise<void> {
@@ -143,8 +148,9 @@ export class Rpc {
 
   async #serverOptions(): Promise<RpcServerOptions> {
     const { server } = this.#context.config;
-    const { certFile, keyFile, clientCaFile } = server.rpcTls;
-    const [cert, key, clientCa] = await this.#pems([certFile, keyFile, clientCaFile]);
+    const tls = await watchServerTls(server, this.#deps.files, (renewed) =>
+      this.#server?.replaceCertificates(renewed),
+    );
     return {
       ...RPC_SERVER_DEFAULTS,
       listenAddress: server.rpcListenAddress,
@@ -158,15 +164,12 @@ export class Rpc {
         server.rpcMaxRecvMsgSizeBytes,
       ),
       shutdownTimeoutMs: server.gracefulShutdownTimeoutMs,
-      ...(cert === undefined || key === undefined ? {} : { tls: { cert, key, clientCa } }),
+      tls,
     };
   }
 
   async #readClientOptions(): Promise<RpcClientOptions> {
     const { server, ingesterClient, distributor, querier } = this.#context.config;
-    const { tlsEnabled, tlsCaFile, tlsCertFile, tlsKeyFile, tlsServerName } = ingesterClient;
-    const [ca, cert, key] = await this.#pems([tlsCaFile, tlsCertFile, tlsKeyFile]);
-    const serverName = tlsServerName === "" ? undefined : tlsServerName;
     return {
       ...RPC_CLIENT_DEFAULTS,
       clusterLabel: this.#deps.cluster.label,
@@ -174,7 +177,7 @@ export class Rpc {
       pushTimeoutMs: distributor.remoteTimeoutMs,
       readTimeoutMs: querier.timeoutMs,
       responseSizeMaxBytes: ingesterClient.maxResponseSizeBytes,
-      ...(tlsEnabled ? { tls: { ca, cert, key, serverName } } : {}),
+      tls: await watchClientTls(ingesterClient, this.#deps.files),
     };
   }
 
@@ -191,14 +194,5 @@ export class Rpc {
       inflightBytesMax: maxInflightBytes,
       pushBreaker: breaker,
     };
-  }
-
-  #pems(paths: readonly string[]): Promise<(string | undefined)[]> {
-    const { fileSystem } = this.#context.machine;
-    return Promise.all(
-      paths.map(async (path) =>
-        path === "" ? undefined : new TextDecoder().decode(await fileSystem.readFile(path)),
-      ),
-    );
   }
 }

@@ -35,6 +35,7 @@ export function clusterFaults(config: Config, isSet: IsSet): Fault[] {
     ...heartbeatsOf(config).flatMap(heartbeatFaults),
     ...zoneFaults(config),
     ...tlsFaults(config),
+    ...httpTlsFaults(config),
     ...joinFaults(config),
   ];
 }
@@ -158,6 +159,26 @@ function tlsFaults({ server: { rpcTls }, ingesterClient: client }: Config): Faul
       client.tlsKeyFile,
     ),
   ];
+}
+
+function httpTlsFaults({ server: { httpTls } }: Config): Fault[] {
+  const { certFile, keyFile, clientAuthType, clientCaFile } = httpTls;
+  const at = (name: string): string => `server.http_tls_config.${name}`;
+  const faults = pairFaults(at("cert_file"), certFile, at("key_file"), keyFile);
+  const add = (key: string, other: string, message: string): void =>
+    void faults.push({ key: at(key), other: at(other), message });
+  const asksClients = clientAuthType !== "" && clientAuthType !== "NoClientCert";
+  if (asksClients && certFile === "") {
+    add("cert_file", "client_auth_type", "must be set: certificates of clients need TLS");
+  }
+  if (!asksClients && clientCaFile !== "") {
+    const message = "must be set when client_ca_file is, for example to RequireAndVerifyClientCert";
+    add("client_auth_type", "client_ca_file", message);
+  }
+  if (clientAuthType.includes("Verify") && clientCaFile === "") {
+    add("client_ca_file", "client_auth_type", `must be set for ${clientAuthType}`);
+  }
+  return faults;
 }
 
 function pairFaults(certKey: string, cert: string, keyKey: string, key: string): Fault[] {

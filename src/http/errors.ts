@@ -7,11 +7,13 @@
  *   retryAfterSeconds  becomes the Retry-After header
  */
 import { OpError } from "../base/errors.ts";
+import { ACCESS_ERROR_RULES } from "./access-errors.ts";
 import { BLOCK_ERROR_RULES } from "./block-errors.ts";
 import { type ErrorRule, levelOfStatus, type PrometheusErrorType, rule } from "./error-rule.ts";
 
 export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   ...BLOCK_ERROR_RULES,
+  ...ACCESS_ERROR_RULES,
   // HTTP itself.
   "no-org-id": rule(
     401,

@@ -2,7 +2,7 @@
  * What the server says about its requests, under Mimir's names. A `RouteMetrics` is made once per route and method,
  * so that a request touches only objects that it already holds.
  */
-import { Gauge, type Registry } from "prom-client";
+import { Counter, Gauge, type Registry } from "prom-client";
 import { FastHistogram, type HistogramSeries } from "./fast-histogram.ts";
 
 /** Seconds; the buckets of Mimir's server, so that quantiles of both can be compared. */
@@ -123,4 +123,26 @@ export class HttpMetrics {
       registers: [registry],
     }).set({ protocol: "http" }, connectionsMax);
   }
+}
+
+export interface AuthMetrics {
+  readonly failures: Counter<"reason">;
+  readonly reloadSuccessful: Gauge<"setting">;
+}
+
+export function newAuthMetrics(registry: Registry): AuthMetrics {
+  return {
+    failures: new Counter({
+      name: "muninn_auth_failures_total",
+      help: "Requests refused for their credential, by reason: missing, wrong, forbidden or busy.",
+      labelNames: ["reason"],
+      registers: [registry],
+    }),
+    reloadSuccessful: new Gauge({
+      name: "muninn_file_last_reload_successful",
+      help: "1 if the credentials or certificates of a setting are in force as they are on disk, else 0.",
+      labelNames: ["setting"],
+      registers: [registry],
+    }),
+  };
 }

@@ -23,6 +23,25 @@ export interface HttpOptions {
   readonly connectionsMax: number;
   /** Bodies on routes that do not name a limit of their own (queries, forms). */
   readonly bodySizeMaxBytes: number;
+  /** "": nobody is asked for a credential. */
+  readonly credentialsFile: string;
+  /** Undefined: plain HTTP. */
+  readonly tls: HttpTlsOptions | undefined;
+}
+
+export interface HttpTlsOptions {
+  readonly certFile: string;
+  readonly keyFile: string;
+  /** "" unless certificates of clients are verified. */
+  readonly clientCaFile: string;
+  /** Go's `tls.ClientAuthType`. */
+  readonly clientAuth:
+    | "NoClientCert"
+    | "RequestClientCert"
+    | "RequireAnyClientCert"
+    | "VerifyClientCertIfGiven"
+    | "RequireAndVerifyClientCert";
+  readonly minVersion: "TLSv1.2" | "TLSv1.3";
 }
 
 /** Request line and headers together: Go's 1 MiB and its 4 KiB of slack. Grafana puts all values of a variable in the URL. */
@@ -41,4 +60,6 @@ export const HTTP_DEFAULTS: HttpOptions = {
   shutdownTimeoutMs: 30_000,
   connectionsMax: 0,
   bodySizeMaxBytes: 10 * 1024 * 1024,
+  credentialsFile: "",
+  tls: undefined,
 };

@@ -40,6 +40,7 @@ export class RequestLog {
       status: outcome.status,
       durationMs: Math.round(outcome.durationMs * 1000) / 1000,
       ...(request.tenant === "" ? {} : { tenant: request.tenant }),
+      ...(request.caller === undefined ? {} : { caller: request.caller.name }),
       requestBytes: outcome.requestBytes,
       responseBytes: outcome.responseBytes,
       ...failureFields(failure),

@@ -2,13 +2,14 @@
  * The HTTP server of a process: Fastify with our rules on it. Others register their routes through `routes`;
  * see docs/decisions/0007-http-on-fastify.md for what Fastify does and what we do ourselves.
  *
- *   life of a request   head arrives → tenant (onRequest) → body, up to the route's `bodyLimit` → handler →
- *                       answer or `answerFor(error)` → metrics and one log line when the response has closed
+ *   life of a request   head arrives → site, credential, tenant (onRequest) → body, up to the route's `bodyLimit` →
+ *                       handler → answer or `answerFor(error)` → metrics and one log line when the response has closed
  *
  * A handler throws OpErrors (or returns a promise that rejects); everything about status, format, log level is here.
  */
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
+import type { Server as TlsServer } from "node:https";
 import compress from "@fastify/compress";
 import fastify, {
   type FastifyInstance,
@@ -18,25 +19,34 @@ import fastify, {
 } from "fastify";
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
+import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { wantsJson } from "./accept.ts";
 import { changesState } from "./access.ts";
+import { isAudited, writeAudit } from "./audit-log.ts";
+import { AccessGuard } from "./auth/access-guard.ts";
+import type { Caller } from "./auth/credentials-file.ts";
 import { BODY_WANTED, lingerAfter, readBody } from "./body.ts";
 import { crossSiteRefusal } from "./cross-site.ts";
 import { answerFor, type ErrorAnswer } from "./errors.ts";
+import { exposureWarning } from "./exposure.ts";
+import { FileWatcher } from "./file-watcher.ts";
 import { listenError } from "./listen-error.ts";
-import { HttpMetrics, type RouteMetrics } from "./metrics.ts";
+import { HttpMetrics, newAuthMetrics, type RouteMetrics } from "./metrics.ts";
 import { KnownPaths } from "./not-found.ts";
 import { HEADER_BYTES_MAX, type HttpOptions } from "./options.ts";
 import { pathOf } from "./parameters.ts";
 import { type RequestFailure, RequestLog } from "./request-log.ts";
 import { routeName, UNMATCHED_ROUTE } from "./route-names.ts";
 import { type TenantHook, tenantHook } from "./tenancy.ts";
+import { certificateFiles, checkClientCertificates, tlsServerOptions } from "./tls.ts";
 
 declare module "fastify" {
   interface FastifyRequest {
     /** Set by `requireTenant`; "" on routes without it. */
     tenant: string;
+    /** Undefined without a credentials file, and on public routes. */
+    caller: Caller | undefined;
     /** Set by the error handler, for the request's log line. */
     failure: RequestFailure | undefined;
   }
@@ -73,6 +83,7 @@ export interface HttpServerDependencies {
   readonly logger: Logger;
   readonly registry: Registry;
   readonly clock: Clock;
+  readonly fileSystem: FileSystem;
 }
 
 export interface ListenAddress {
@@ -81,6 +92,9 @@ export interface ListenAddress {
 }
 
 export class HttpServer {
+  /** Also for the certificates of other listeners of the process. */
+  readonly files: FileWatcher;
+  readonly #guard: AccessGuard | undefined;
   readonly #options: HttpOptions;
   readonly #logger: Logger;
   readonly #clock: Clock;
@@ -89,10 +103,15 @@ export class HttpServer {
   readonly #knownPaths = new KnownPaths();
   readonly #unfinished = new Set<ServerResponse>();
   readonly #sockets = new Set<IncomingMessage["socket"]>();
+  readonly #tlsSockets = new Set<IncomingMessage["socket"]>();
   readonly #app: FastifyInstance;
   #shutdown: Promise<void> | undefined;
 
-  constructor(options: HttpOptions, { logger, registry, clock }: HttpServerDependencies) {
+  constructor(options: HttpOptions, deps: HttpServerDependencies) {
+    const { logger, registry, clock } = deps;
+    const forAuth = { ...deps, metrics: newAuthMetrics(registry) };
+    this.files = new FileWatcher(forAuth);
+    this.#guard = options.credentialsFile === "" ? undefined : new AccessGuard(options, forAuth);
     this.#options = options;
     this.#logger = logger;
     this.#clock = clock;
@@ -101,8 +120,10 @@ export class HttpServer {
       connections: () => this.#sockets.size,
     });
     this.#requestLog = new RequestLog(logger);
+    const http = { maxHeaderSize: HEADER_BYTES_MAX };
     this.#app = fastify({
-      http: { maxHeaderSize: HEADER_BYTES_MAX },
+      http,
+      ...(options.tls && { https: { ...http, ...tlsServerOptions(options.tls) } }),
       bodyLimit: options.bodySizeMaxBytes,
       requestTimeout: options.readTimeoutMs,
       connectionTimeout:
@@ -138,17 +159,43 @@ export class HttpServer {
   }
 
   async listen(): Promise<ListenAddress> {
-    const { listenAddress, listenPort, connectionsMax } = this.#options;
+    const { listenAddress, listenPort, connectionsMax, tls } = this.#options;
+    // For "localhost" Fastify opens a second server, which would never get the certificate.
+    const host = tls !== undefined && listenAddress === "localhost" ? "127.0.0.1" : listenAddress;
     if (connectionsMax > 0) this.#app.server.maxConnections = connectionsMax;
     try {
-      await this.#app.listen({ host: listenAddress, port: listenPort });
+      await this.#watchFiles();
+      await this.#app.listen({ host, port: listenPort });
     } catch (error) {
+      this.files.stop();
       const flags = "-server.http-listen-address and -server.http-listen-port";
       throw listenError(error, `${listenAddress}:${listenPort}`, flags);
     }
     const { address, port } = this.#app.server.address() as ListenAddress;
-    this.#logger.info({ address, port }, "HTTP server listening");
+    this.#logger.info({ address, port, ...(tls && { tls: true }) }, "HTTP server listening");
+    if (this.exposure !== undefined) this.#logger.warn({}, this.exposure);
     return { address, port };
+  }
+
+  /** A warning, if other machines can reach the port and it is not protected. */
+  get exposure(): string | undefined {
+    const bound = this.#app.server.address() as ListenAddress | null;
+    return bound === null ? undefined : exposureWarning(this.#options, bound.address);
+  }
+
+  async #watchFiles(): Promise<void> {
+    const { tls, credentialsFile } = this.#options;
+    if (tls !== undefined) await this.files.watch(certificateFiles(this.#tlsServer, tls));
+    if (this.#guard === undefined) return;
+    await this.files.watch({
+      setting: "auth.credentials_file",
+      paths: [credentialsFile],
+      apply: ([text = ""]) => this.#guard?.load(text),
+    });
+  }
+
+  get #tlsServer(): TlsServer {
+    return this.#app.server as TlsServer;
   }
 
   /**
@@ -161,14 +208,19 @@ export class HttpServer {
   }
 
   async #drain(): Promise<void> {
+    this.files.stop();
     for (const response of this.#unfinished) {
       if (!response.headersSent) response.setHeader("connection", "close");
     }
     // Node takes a connection that has never said anything for a request under way, and would wait for it.
-    for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy();
+    for (const socket of [...this.#sockets, ...this.#tlsSockets]) {
+      if (socket.bytesRead === 0) socket.destroy();
+    }
     const deadline = this.#clock.after(this.#options.shutdownTimeoutMs, () => {
       this.#logger.warn({ requests: this.#unfinished.size }, "closing connections by force");
       this.#app.server.closeAllConnections();
+      // Those in a TLS handshake are not among them.
+      for (const socket of this.#sockets) socket.destroy();
     });
     await this.#app.close();
     deadline.cancel();
@@ -178,13 +230,16 @@ export class HttpServer {
     const app = this.#app;
     app.decorate("requireTenant", tenantHook(this.#options));
     app.decorateRequest("tenant", "");
+    app.decorateRequest("caller", undefined);
     app.decorateRequest("failure", undefined);
     app.removeAllContentTypeParsers();
     app.addContentTypeParser("*", readBody);
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
       this.#onRequest(request, reply);
-      done(changesState(request) ? crossSiteRefusal(request.headers) : undefined);
+      const refusal = changesState(request) ? crossSiteRefusal(request.headers) : undefined;
+      if (refusal !== undefined || this.#guard === undefined) done(refusal);
+      else this.#guard.admit(request, reply, done);
     });
     app.setErrorHandler((error, request, reply) => this.#answerError(error, request, reply));
     app.setNotFoundHandler((request, reply) => this.#knownPaths.refuse(request, reply));
@@ -202,6 +257,13 @@ export class HttpServer {
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
     });
+    if (this.#options.tls !== undefined) {
+      checkClientCertificates(this.#tlsServer, this.#options.tls);
+      this.#tlsServer.on("secureConnection", (socket) => {
+        this.#tlsSockets.add(socket);
+        socket.once("close", () => this.#tlsSockets.delete(socket));
+      });
+    }
     server.on("checkContinue", (request: IncomingMessage, response: ServerResponse) => {
       request.once(BODY_WANTED, () => response.writeContinue());
       server.emit("request", request, response);
@@ -229,6 +291,7 @@ export class HttpServer {
     const response = reply.raw;
     const startMs = this.#clock.monotonicMs();
     const writtenBefore = request.raw.socket.bytesWritten;
+    const auditedAddress = isAudited(request) ? request.ip : undefined;
     metrics.inflight = (metrics.inflight ?? 0) + 1;
     this.#unfinished.add(response);
     if (this.#shutdown !== undefined) void reply.header("connection", "close");
@@ -243,6 +306,11 @@ export class HttpServer {
       metrics.requestBytes.observe(requestBytes);
       metrics.responseBytes.observe(responseBytes);
       this.#requestLog.write(request, { status, durationMs, requestBytes, responseBytes });
+      // Strangers must not be able to fill the log.
+      const isStranger = this.#guard !== undefined && request.caller === undefined;
+      if (auditedAddress !== undefined && !isStranger) {
+        writeAudit(this.#logger, request, { address: auditedAddress, status });
+      }
     });
   }
 

@@ -20,6 +20,9 @@ export interface HttpRequest {
   readonly form?: Readonly<Record<string, string>>;
   /** In place of `form`: one that is encoded already, and may repeat a name. */
   readonly encodedForm?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** PEM texts; `ca` replaces the authorities that Node knows. */
+  readonly tls?: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
   readonly timeoutMs: number;
 }
 
@@ -53,21 +56,31 @@ export class UndiciClient implements HttpClient, HttpByteClient {
     accept,
     form,
     encodedForm,
+    headers,
+    tls,
     timeoutMs,
   }: HttpRequest): Promise<HttpAnswer> {
     const sent = form === undefined ? encodedForm : new URLSearchParams(form).toString();
+    // Loaded when it is needed: the server starts without it.
+    const { Agent, request } = await import("undici");
+    const dispatcher = tls === undefined ? undefined : new Agent({ connect: tls });
     try {
-      // Loaded when it is needed: the server starts without it.
-      const { request } = await import("undici");
       const { statusCode, body } = await request(url, {
         method,
-        headers: sent === undefined ? { accept } : { accept, "content-type": FORM_TYPE },
+        headers: {
+          ...headers,
+          accept,
+          ...(sent === undefined ? {} : { "content-type": FORM_TYPE }),
+        },
+        ...(dispatcher && { dispatcher }),
         body: sent ?? null,
         signal: AbortSignal.timeout(timeoutMs),
       });
       return { status: statusCode, body: (await readBytes(body)).toString("utf8") };
     } catch (error) {
       throw new Error(reasonOf(error), { cause: error });
+    } finally {
+      await dispatcher?.destroy();
     }
   }
 

@@ -2,6 +2,7 @@ import { Registry } from "prom-client";
 import { HTTP_DEFAULTS, type HttpOptions } from "../../src/http/options.ts";
 import { HttpServer } from "../../src/http/server.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 export interface HttpFixture {
@@ -9,15 +10,17 @@ export interface HttpFixture {
   readonly clock: TestClock;
   readonly logger: MemoryLogger;
   readonly registry: Registry;
+  readonly fileSystem: MemoryFileSystem;
 }
 
 export function newHttpFixture(options: Partial<HttpOptions> = {}): HttpFixture {
   const clock = new TestClock();
   const logger = new MemoryLogger();
   const registry = new Registry();
+  const fileSystem = new MemoryFileSystem();
   const server = new HttpServer(
     { ...HTTP_DEFAULTS, listenAddress: "127.0.0.1", listenPort: 0, ...options },
-    { clock, logger, registry },
+    { clock, logger, registry, fileSystem },
   );
-  return { server, clock, logger, registry };
+  return { server, clock, logger, registry, fileSystem };
 }

@@ -2,6 +2,7 @@
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../command.ts";
 import { BLOCK_HELP, blockTool } from "./block/block.ts";
 import { BUCKET_HELP, bucketTool } from "./bucket/bucket.ts";
+import { CREDENTIAL_HELP, credentialTool } from "./credential.ts";
 import { RING_HELP, ringTool } from "./ring/ring.ts";
 
 const TOOL_HELP = `Usage: muninn tool <name> [flags]
@@ -9,6 +10,7 @@ const TOOL_HELP = `Usage: muninn tool <name> [flags]
   ring      look at the rings of a cluster and mend them
   block     look into a block on this machine
   bucket    look at the blocks in object storage, check and mark them
+  credential  make a token and its hash for -auth.credentials-file
 
 Each tool says more with --help.`;
 
@@ -21,6 +23,7 @@ const TOOLS: ReadonlyMap<string, Tool> = new Map([
   ["ring", { help: RING_HELP, run: ringTool }],
   ["bucket", { help: BUCKET_HELP, run: bucketTool }],
   ["block", { help: BLOCK_HELP, run: blockTool }],
+  ["credential", { help: CREDENTIAL_HELP, run: credentialTool }],
 ]);
 
 const HELP_WORDS = ["--help", "-help", "-h", "help"];

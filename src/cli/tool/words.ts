@@ -1,7 +1,7 @@
 /** The words behind the name of a tool. What makes no sense is a CommandError. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { errorMessage } from "../../base/errors.ts";
-import { CommandError } from "../command.ts";
+import { CommandError, type CommandMachine } from "../command.ts";
 
 export function verbOf<Verb>(verbs: ReadonlyMap<string, Verb>, word: string, help: string): Verb {
   const verb = verbs.get(word);
@@ -14,5 +14,17 @@ export function parseFlags<Flags extends ParseArgsConfig>(flags: Flags) {
     return parseArgs(flags);
   } catch (error) {
     throw new CommandError(errorMessage(error));
+  }
+}
+
+export async function readFlagFile(
+  flag: string,
+  path: string,
+  { fileSystem }: Pick<CommandMachine, "fileSystem">,
+): Promise<string> {
+  try {
+    return new TextDecoder().decode(await fileSystem.readFile(path));
+  } catch (error) {
+    throw new CommandError(`${flag}: ${errorMessage(error)}`);
   }
 }

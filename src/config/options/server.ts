@@ -53,6 +53,48 @@ export const serverOptions = {
     basic: true,
     doc: "Port the HTTP server listens on. 0 lets the system choose one, which the log then tells.",
   }),
+  httpTls: {
+    certFile: path({
+      yaml: "server.http_tls_config.cert_file",
+      flag: "server.http-tls-cert-path",
+      default: "",
+      doc: "PEM file with the certificate chain of the HTTP port; reloaded when it changes. Empty: no TLS.",
+    }),
+    keyFile: path({
+      yaml: "server.http_tls_config.key_file",
+      flag: "server.http-tls-key-path",
+      default: "",
+      doc: "PEM file with the key of that certificate.",
+    }),
+    clientAuthType: choice(
+      [
+        "",
+        "NoClientCert",
+        "RequestClientCert",
+        "RequireAnyClientCert",
+        "RequireClientCert",
+        "VerifyClientCertIfGiven",
+        "RequireAndVerifyClientCert",
+      ],
+      {
+        yaml: "server.http_tls_config.client_auth_type",
+        flag: "server.http-tls-client-auth",
+        default: "",
+        doc: "Whether clients of the HTTP port must show a certificate. Empty is NoClientCert; only RequireAndVerifyClientCert keeps strangers out.",
+      },
+    ),
+    clientCaFile: path({
+      yaml: "server.http_tls_config.client_ca_file",
+      flag: "server.http-tls-ca-path",
+      default: "",
+      doc: "PEM file with the authorities that certificates of clients must come from.",
+    }),
+  },
+  tlsMinVersion: choice(["", "VersionTLS10", "VersionTLS11", "VersionTLS12", "VersionTLS13"], {
+    yaml: "server.tls_min_version",
+    default: "",
+    doc: "Oldest TLS version that the HTTP and RPC ports accept. Versions before 1.2 are never accepted.",
+  }),
   rpcListenPort: int({
     yaml: "server.rpc_listen_port",
     default: 9095,
@@ -161,6 +203,12 @@ export const logOptions = {
 };
 
 export const authOptions = {
+  credentialsFile: path({
+    yaml: "auth.credentials_file",
+    default: "",
+    basic: true,
+    doc: "YAML file with the hashed credentials that may use the HTTP port; reloaded when it changes. `muninn tool credential` makes them. Empty: no authentication.",
+  }),
   multitenancyEnabled: bool({
     yaml: "multitenancy_enabled",
     flag: "auth.multitenancy-enabled",

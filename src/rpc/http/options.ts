@@ -28,6 +28,8 @@ export interface RpcServerTls {
   readonly key: string;
   /** Given: a caller must show a certificate of this authority. */
   readonly clientCa?: string | undefined;
+  /** Absent: 1.2. */
+  readonly minVersion?: "TLSv1.2" | "TLSv1.3";
 }
 
 const MEBIBYTE = 1024 * 1024;
@@ -60,7 +62,7 @@ export interface RpcClientOptions {
   readonly responseSizeMaxBytes: number;
 }
 
-/** PEM texts. */
+/** PEM texts, read for each new connection: their owner may replace them. */
 export interface RpcClientTls {
   /** Authorities that a server's certificate must come from; absent: those that Node knows. */
   readonly ca?: string | undefined;

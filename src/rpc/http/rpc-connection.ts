@@ -104,7 +104,7 @@ export class RpcConnection {
 function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
   const { tls } = options;
   // Loaded for the first member: a process that is alone starts without it.
-  const { Pool } = require("undici") as typeof import("undici");
+  const { Pool, buildConnector } = require("undici") as typeof import("undici");
   try {
     return new Pool(`${tls === undefined ? "http" : "https"}://${peer.address}`, {
       connections: options.connectionsMax,
@@ -113,13 +113,15 @@ function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
       // A call has one limit of time, and that is ours.
       headersTimeout: 0,
       bodyTimeout: 0,
-      connect: {
-        timeout: options.connectTimeoutMs,
-        ...(tls?.ca === undefined ? {} : { ca: tls.ca }),
-        ...(tls?.cert === undefined ? {} : { cert: tls.cert }),
-        ...(tls?.key === undefined ? {} : { key: tls.key }),
-        ...(tls?.serverName === undefined ? {} : { servername: tls.serverName }),
-      },
+      // Built for each connection, with the certificates of that moment.
+      connect: (target, done) =>
+        buildConnector({
+          timeout: options.connectTimeoutMs,
+          ...(tls?.ca === undefined ? {} : { ca: tls.ca }),
+          ...(tls?.cert === undefined ? {} : { cert: tls.cert }),
+          ...(tls?.key === undefined ? {} : { key: tls.key }),
+          ...(tls?.serverName === undefined ? {} : { servername: tls.serverName }),
+        })(target, done),
     });
   } catch (error) {
     return unreachable(peer, error);

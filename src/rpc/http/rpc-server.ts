@@ -25,7 +25,7 @@ import { Admission, tenantOf } from "./admit-caller.ts";
 import { announcedBytes, failureText, readBody, sendAnswer, sendText } from "./exchange.ts";
 import { IncomingStream, type StreamAnswer, streamAnswer } from "./incoming-stream.ts";
 import { createServer } from "./node-http.ts";
-import type { RpcServerOptions } from "./options.ts";
+import type { RpcServerOptions, RpcServerTls } from "./options.ts";
 import type { Socket } from "./outbox.ts";
 import { PATHS, STREAM_PROTOCOL } from "./protocol.ts";
 import type { RpcCall, RpcRoute } from "./rpc-route.ts";
@@ -104,6 +104,11 @@ export class RpcServer {
       const metrics = this.#httpMetrics.forRoute(route.method, route.operation);
       this.#endpoints.set(route.path, { route, metrics });
     }
+  }
+
+  /** For new connections of a server that was made with TLS; open ones stay. */
+  replaceCertificates(tls: RpcServerTls): void {
+    (this.#server as TlsServer).setSecureContext(secureContext(tls));
   }
 
   async listen(): Promise<ListenAddress> {
@@ -395,17 +400,16 @@ function newServer({ tls, readTimeoutMs, idleTimeoutMs }: RpcServerOptions): Any
     keepAliveTimeout: idleTimeoutMs,
   };
   if (tls === undefined) return createServer(options);
-  const { cert, key, clientCa } = tls;
   return createTlsServer({
     ...options,
+    ...secureContext(tls),
     handshakeTimeout: readTimeoutMs,
-    minVersion: "TLSv1.2",
-    cert,
-    key,
-    ...(clientCa === undefined
-      ? {}
-      : { ca: clientCa, requestCert: true, rejectUnauthorized: true }),
+    ...(tls.clientCa === undefined ? {} : { requestCert: true, rejectUnauthorized: true }),
   });
+}
+
+function secureContext({ cert, key, clientCa, minVersion = "TLSv1.2" }: RpcServerTls) {
+  return { cert, key, ca: clientCa, minVersion };
 }
 
 function tenantHeader({ headers }: IncomingMessage): string | undefined {

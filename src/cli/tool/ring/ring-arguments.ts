@@ -1,6 +1,7 @@
 /** The words after `muninn tool ring <verb>`: flags with two dashes, read by node:util. */
 import { parseDuration } from "../../../config/duration.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
+import { ACCESS_FLAGS, type AccessValues, memberClient } from "../member-access.ts";
 import { parseFlags } from "../words.ts";
 import { RING_NAMES, RingClient, type RingName } from "./ring-client.ts";
 
@@ -19,6 +20,7 @@ export interface RingArguments {
 const DEFAULT_URL = "http://localhost:8080";
 
 const COMMON = {
+  ...ACCESS_FLAGS,
   url: { type: "string", multiple: true },
   "ring-name": { type: "string", default: "ingester" },
   json: { type: "boolean", default: false },
@@ -34,11 +36,11 @@ const EVICT = {
 } as const;
 
 /** Throws a CommandError about words that make no sense. */
-export function parseRingArguments(
+export async function parseRingArguments(
   verb: string,
   argv: readonly string[],
-  { env, http }: Pick<CommandMachine, "env" | "http">,
-): RingArguments {
+  machine: Pick<CommandMachine, "env" | "http" | "fileSystem">,
+): Promise<RingArguments> {
   const options = verb === "evict" ? EVICT : COMMON;
   const values = parseFlags({ args: [...argv], options }).values as unknown as Values;
   const ring = RING_NAMES.find((known) => known === values["ring-name"]);
@@ -47,7 +49,8 @@ export function parseRingArguments(
       `--ring-name=${values["ring-name"]}: no such ring; there are ${RING_NAMES.join(", ")}`,
     );
   }
-  const urls = values.url ?? env["MUNINN_URL"]?.split(",") ?? [DEFAULT_URL];
+  const http = await memberClient(values, machine);
+  const urls = values.url ?? machine.env["MUNINN_URL"]?.split(",") ?? [DEFAULT_URL];
   return {
     ring,
     clients: urls.map((url) => new RingClient(checkedUrl(url.trim()), ring, http)),
@@ -60,7 +63,7 @@ export function parseRingArguments(
   };
 }
 
-interface Values {
+interface Values extends AccessValues {
   readonly url?: string[];
   readonly "ring-name": string;
   readonly json: boolean;

@@ -54,6 +54,11 @@ export class RingClient {
     if (status === 404) {
       throw new CommandError(`${url}: 404: ${firstLine(body)} (does the member have this ring?)`);
     }
+    if (status === 401 || status === 403) {
+      const advice =
+        "give a token with the scope admin for all tenants: --token-file or MUNINN_TOKEN";
+      throw new CommandError(`${url}: ${status} ${errorOf(body)} (${advice})`);
+    }
     if (status !== 200) throw new CommandError(`${url}: ${status} ${firstLine(body)}`);
     try {
       const page = readRingPage(body);

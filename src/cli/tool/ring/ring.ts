@@ -1,5 +1,6 @@
 /** `muninn tool ring`: its verbs. */
 import type { CommandMachine, ExitCode } from "../../command.ts";
+import { ACCESS_HELP } from "../member-access.ts";
 import { verbOf } from "../words.ts";
 import { evict } from "./evict.ts";
 import { list, status } from "./list.ts";
@@ -35,6 +36,8 @@ For evict:
   --dry-run            say what would happen, and change nothing
   --timeout=30s        how long to wait until all members that were named know
 
+${ACCESS_HELP}
+
 Status: 0 done, or nothing is wrong; 1 refused, or something is wrong; 2 the question could not be asked.`;
 
 export async function ringTool(
@@ -43,5 +46,5 @@ export async function ringTool(
 ): Promise<ExitCode> {
   const [verb = "", ...rest] = argv;
   const run = verbOf(VERBS, verb, RING_HELP);
-  return await run(parseRingArguments(verb, rest, machine), machine);
+  return await run(await parseRingArguments(verb, rest, machine), machine);
 }

@@ -1,0 +1,118 @@
+/** Lets a request in if its credential has the scope and the tenants that the route asks for. */
+import type { FastifyReply, FastifyRequest } from "fastify";
+import type { Clock } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
+import type { Logger } from "../../base/logger.ts";
+import { ACCESS_RULES, type AccessRule } from "../access.ts";
+import type { AuthMetrics } from "../metrics.ts";
+import { TENANT_HEADER, type TenancyOptions } from "../tenancy.ts";
+import { Authenticator, type Identity } from "./authenticator.ts";
+import { ALL_TENANTS, type Caller, parseCredentials } from "./credentials-file.ts";
+
+type Done = (error?: Error) => void;
+
+/** Log lines are written synchronously: a flood of wrong passwords gets one line per period. */
+const WRONG_LOG_PERIOD_MS = 10_000;
+const CHALLENGES = ['Basic realm="Muninn", charset="UTF-8"', 'Bearer realm="Muninn"'];
+
+export interface AccessGuardDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: AuthMetrics;
+}
+
+export class AccessGuard {
+  readonly #tenancy: TenancyOptions;
+  readonly #deps: AccessGuardDependencies;
+  readonly #authenticator: Authenticator;
+  #wrongLoggedMs = Number.NEGATIVE_INFINITY;
+  #wrongCount = 0;
+
+  /** Lets nobody in before `load`. */
+  constructor(tenancy: TenancyOptions, deps: AccessGuardDependencies) {
+    this.#tenancy = tenancy;
+    this.#deps = deps;
+    this.#authenticator = new Authenticator(deps.clock);
+  }
+
+  /** Takes the text of the credentials file. Throws, and changes nothing, if it is invalid. */
+  load(text: string): void {
+    this.#authenticator.replace(parseCredentials(text));
+  }
+
+  /** An onRequest hook. Sets `request.caller`. */
+  admit(request: FastifyRequest, reply: FastifyReply, done: Done): void {
+    if (request.routeOptions.config.access === "public") return done();
+    const identity = this.#authenticator.identify(request.headers.authorization);
+    if (!(identity instanceof Promise)) return done(this.#refusal(identity, request, reply));
+    identity.then((found) => {
+      // Later hooks reserve room until the response closes, which must not have happened yet.
+      if (reply.raw.closed) done(new OpError("body-incomplete", "the client went away"));
+      else done(this.#refusal(found, request, reply));
+    }, done);
+  }
+
+  #refusal(identity: Identity, request: FastifyRequest, reply: FastifyReply): OpError | undefined {
+    const { failures } = this.#deps.metrics;
+    if (typeof identity === "object") {
+      request.caller = identity;
+      const reason = this.#whyForbidden(identity, request);
+      if (reason === undefined) return undefined;
+      failures.inc({ reason: "forbidden" });
+      return new OpError("forbidden", reason);
+    }
+    failures.inc({ reason: identity });
+    if (identity === "busy") {
+      const text = "too many passwords wait to be checked; try again";
+      return new OpError("authentication-busy", text, { retryAfterSeconds: 1 });
+    }
+    if (identity === "wrong") this.#logWrong(request);
+    void reply.header("www-authenticate", CHALLENGES);
+    return new OpError(
+      "unauthenticated",
+      identity === "wrong"
+        ? "the token, or the user name and password, is wrong"
+        : "a credential is needed: send a bearer token, or a user name and password",
+    );
+  }
+
+  #whyForbidden(caller: Caller, request: FastifyRequest): string | undefined {
+    if (request.is404) return undefined;
+    const { access } = request.routeOptions.config;
+    if (access === undefined || access === "public") return "this route declares no scope";
+    const { scopes, tenants }: AccessRule = ACCESS_RULES[access];
+    if (!scopes.some((scope) => caller.scopes.has(scope))) {
+      return `the credential "${caller.name}" lacks the scope ${scopes.join(" or ")}`;
+    }
+    if (tenants === "none" || caller.tenants.has(ALL_TENANTS)) return undefined;
+    if (tenants === "all") {
+      return `this path concerns all tenants, and the credential "${caller.name}" is not for "${ALL_TENANTS}"`;
+    }
+    const foreign = this.#tenantsOf(caller, request).find((name) => !caller.tenants.has(name));
+    if (foreign === undefined) return undefined;
+    return `the credential "${caller.name}" is not for the tenant ${JSON.stringify(foreign.slice(0, 150))}`;
+  }
+
+  /** A credential for one tenant need not name it: the header is filled in for the route. */
+  #tenantsOf({ tenants }: Caller, { headers }: FastifyRequest): string[] {
+    if (!this.#tenancy.multitenancyEnabled) return [this.#tenancy.noAuthTenant];
+    const named = headers[TENANT_HEADER]?.toString() ?? "";
+    if (named !== "") return named.split("|");
+    if (tenants.size === 1) [headers[TENANT_HEADER]] = tenants;
+    return [];
+  }
+
+  #logWrong(request: FastifyRequest): void {
+    const { clock, logger } = this.#deps;
+    this.#wrongCount++;
+    if (clock.monotonicMs() - this.#wrongLoggedMs < WRONG_LOG_PERIOD_MS) return;
+    const fields = {
+      count: this.#wrongCount,
+      address: request.ip,
+      route: request.routeOptions.url,
+    };
+    logger.warn(fields, "requests with a wrong credential");
+    this.#wrongLoggedMs = clock.monotonicMs();
+    this.#wrongCount = 0;
+  }
+}

@@ -1,0 +1,87 @@
+/** Reads the file of `-auth.credentials-file` (docs/security.md). */
+import { isNode, LineCounter, parseDocument } from "yaml";
+import { z } from "zod";
+import { SCOPES, type Scope } from "../access.ts";
+import { parseTenant } from "../tenancy.ts";
+import { digestOf, type SecretHash, tryParseHash } from "./secret-hash.ts";
+
+export const ALL_TENANTS = "*";
+
+export interface Caller {
+  readonly name: string;
+  readonly scopes: ReadonlySet<Scope>;
+  /** May hold ALL_TENANTS. */
+  readonly tenants: ReadonlySet<string>;
+}
+
+export interface Credential extends Caller {
+  readonly hash: SecretHash;
+}
+
+const EMPTY_DIGEST = digestOf("");
+
+// No message quotes a hash: somebody may have put the secret itself there.
+const HASH = z.string().transform((text, context) => {
+  const hash = tryParseHash(text);
+  const isEmpty = hash?.kind === "sha256" && hash.digest === EMPTY_DIGEST;
+  if (hash !== undefined && !isEmpty) return hash;
+  const message = isEmpty
+    ? "is the hash of an empty secret"
+    : "is not a hash that `muninn tool credential` prints (sha256:… or $scrypt$…)";
+  context.addIssue({ code: "custom", message });
+  return z.NEVER;
+});
+
+const TENANT = z.string().superRefine((text, context) => {
+  const parsed = parseTenant(text);
+  if (parsed.kind === "tenant") return;
+  const message = parsed.kind === "invalid" ? parsed.message : "is empty";
+  context.addIssue({ code: "custom", message });
+});
+
+const FILE = z.strictObject({
+  credentials: z.array(
+    z.strictObject({
+      name: z.string().regex(/^[\w.@-]{1,128}$/, "must be 1 to 128 letters, digits and _.@-"),
+      hash: HASH,
+      tenants: z.array(TENANT).min(1, `must name a tenant, or "${ALL_TENANTS}" for all`),
+      scopes: z.array(z.enum(SCOPES)).min(1, `must name at least one of ${SCOPES.join(", ")}`),
+    }),
+  ),
+});
+
+/** Throws an Error that names the line and the field. */
+export function parseCredentials(text: string): Credential[] {
+  const lineCounter = new LineCounter();
+  // "failsafe": a tenant or a name such as 007 stays text.
+  const document = parseDocument(text, { schema: "failsafe", lineCounter, prettyErrors: false });
+  const [syntax] = document.errors;
+  if (syntax !== undefined) {
+    throw new Error(`line ${lineCounter.linePos(syntax.pos[0]).line}: ${syntax.message}`);
+  }
+  if (document.contents === null) {
+    throw new Error("the file is empty; write `credentials: []` to let nobody in");
+  }
+  const faultAt = (path: readonly PropertyKey[], message: string): Error => {
+    const node = path
+      .map((_, index) => document.getIn(path.slice(0, index + 1), true))
+      .findLast(isNode);
+    const { line } = lineCounter.linePos(node?.range?.[0] ?? 0);
+    return new Error(`line ${line}: ${z.core.toDotPath([...path]) || "the file"}: ${message}`);
+  };
+  const parsed = FILE.safeParse(document.toJS());
+  if (!parsed.success) {
+    const [issue] = parsed.error.issues;
+    throw faultAt(issue?.path ?? [], issue?.message ?? "is invalid");
+  }
+  const digests = new Set<string>();
+  return parsed.data.credentials.map(({ name, hash, tenants, scopes }, index) => {
+    if (hash.kind === "sha256") {
+      if (digests.has(hash.digest)) {
+        throw faultAt(["credentials", index, "hash"], "an earlier credential has the same token");
+      }
+      digests.add(hash.digest);
+    }
+    return { name, hash, tenants: new Set(tenants), scopes: new Set(scopes) };
+  });
+}

@@ -1,0 +1,118 @@
+/**
+ * Keeps certificates and credentials current. Files are polled, which also works for the symbolic
+ * links that Kubernetes swaps. A change is applied once two polls agree, so a file caught in
+ * mid-write, or a new certificate beside its old key, is not. What cannot be applied leaves the
+ * last good state in force.
+ */
+import { type Clock, every, type Timer } from "../base/clock.ts";
+import { errorMessage, OpError } from "../base/errors.ts";
+import type { FileSystem } from "../base/file-system.ts";
+import type { Logger } from "../base/logger.ts";
+import type { AuthMetrics } from "./metrics.ts";
+
+const POLL_PERIOD_MS = 2_000;
+const FILE_BYTES_MAX = 16 * 2 ** 20;
+
+/** One for each path; undefined for the path "". */
+export type FileTexts = readonly (string | undefined)[];
+
+export interface WatchedFiles {
+  /** The YAML key that names the files. */
+  readonly setting: string;
+  readonly paths: readonly string[];
+  /** Throws, and changes nothing, if the texts cannot be used. */
+  apply(texts: FileTexts): void;
+}
+
+export interface FileWatcherDependencies {
+  readonly clock: Clock;
+  readonly fileSystem: FileSystem;
+  readonly logger: Logger;
+  readonly metrics: Pick<AuthMetrics, "reloadSuccessful">;
+}
+
+export class FileWatcher {
+  readonly #deps: FileWatcherDependencies;
+  readonly #timers: Timer[] = [];
+  readonly #failures = new Map<string, string>();
+
+  constructor(deps: FileWatcherDependencies) {
+    this.#deps = deps;
+  }
+
+  /** One sentence for each set of files whose present content is not in force. */
+  get failures(): string[] {
+    return [...this.#failures.values()];
+  }
+
+  /** Applies the files now, or rejects, and again whenever they change. */
+  async watch(files: WatchedFiles): Promise<void> {
+    let seen = await this.#read(files);
+    const problem = tryApply(files, seen);
+    if (problem !== undefined) throw new OpError("file-unusable", problem);
+    this.#deps.metrics.reloadSuccessful.set({ setting: files.setting }, 1);
+    let isSettled = true;
+    const poll = async (): Promise<void> => {
+      const now = await this.#read(files);
+      if (!isSame(now, seen)) {
+        [seen, isSettled] = [now, false];
+      } else if (!isSettled) {
+        isSettled = true;
+        this.#report(files, tryApply(files, now));
+      }
+    };
+    this.#timers.push(every(this.#deps.clock, POLL_PERIOD_MS, poll));
+  }
+
+  stop(): void {
+    for (const timer of this.#timers.splice(0)) timer.cancel();
+  }
+
+  async #read({ paths }: WatchedFiles): Promise<FileTexts | Error> {
+    const { fileSystem } = this.#deps;
+    const texts: (string | undefined)[] = [];
+    try {
+      for (const path of paths) {
+        if (path !== "" && (await fileSystem.stat(path)).sizeBytes > FILE_BYTES_MAX) {
+          return new Error(`${path} is larger than ${FILE_BYTES_MAX} bytes`);
+        }
+        texts.push(
+          path === "" ? undefined : new TextDecoder().decode(await fileSystem.readFile(path)),
+        );
+      }
+      return texts;
+    } catch (error) {
+      return new Error(errorMessage(error));
+    }
+  }
+
+  #report({ setting }: WatchedFiles, problem: string | undefined): void {
+    const { logger, metrics } = this.#deps;
+    metrics.reloadSuccessful.set({ setting }, problem === undefined ? 1 : 0);
+    if (problem === undefined) {
+      this.#failures.delete(setting);
+      logger.info({ setting }, "files reloaded");
+      return;
+    }
+    const failure = `${problem}. What was loaded before stays in force`;
+    this.#failures.set(setting, failure);
+    logger.error({ setting }, failure);
+  }
+}
+
+/** Returns what is wrong, if anything. */
+function tryApply(files: WatchedFiles, texts: FileTexts | Error): string | undefined {
+  try {
+    if (texts instanceof Error) throw texts;
+    files.apply(texts);
+    return undefined;
+  } catch (error) {
+    const paths = files.paths.filter((path) => path !== "").join(", ");
+    return `${files.setting} (${paths}) cannot be used: ${errorMessage(error)}`;
+  }
+}
+
+function isSame(a: FileTexts | Error, b: FileTexts | Error): boolean {
+  if (a instanceof Error || b instanceof Error) return a instanceof Error && b instanceof Error;
+  return a.every((text, index) => text === b[index]);
+}
