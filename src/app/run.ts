@@ -9,6 +9,7 @@ import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Config } from "../config/config.ts";
 import { openCutThread } from "../ingester/cut-thread.ts";
+import type { Environment } from "../objstore/s3/options.ts";
 import { S3Bucket } from "../objstore/s3/s3-bucket.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { lockDataDirectory } from "../sys/data-dir-lock.ts";
@@ -27,10 +28,12 @@ export async function runApp({
   config,
   warnings,
   explicit,
+  env,
 }: {
   readonly config: Config;
   readonly warnings: readonly string[];
   readonly explicit: ReadonlySet<string>;
+  readonly env: Environment;
 }): Promise<void> {
   const clock = new SystemClock();
   const logger = createLogger(config.log, { clock });
@@ -67,7 +70,7 @@ export async function runApp({
         lockDirectory: lockDataDirectory,
         openCutThread,
         openS3: (options, log) =>
-          new S3Bucket(options, { clock, random, files: fileSystem, logger: log }),
+          new S3Bucket(options, { clock, random, files: fileSystem, logger: log, env }),
       },
       warnings,
       explicit,

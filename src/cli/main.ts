@@ -44,7 +44,7 @@ async function obey({ command, config, warnings, explicit }: Loaded): Promise<vo
     case "run": {
       // Loaded only now: help and mistakes answer at once.
       const { runApp } = await import("../app/run.ts");
-      await runApp({ config, warnings, explicit });
+      await runApp({ config, warnings, explicit, env: process.env });
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Our client of S3 on this machine's clock, for the tests that have a real server (e2e/s3*.e2e.ts). */
 import { SeededRandom } from "../../src/base/random.ts";
 import type { RetryOptions } from "../../src/objstore/retry.ts";
-import type { S3Options } from "../../src/objstore/s3/options.ts";
+import type { Environment, S3Options } from "../../src/objstore/s3/options.ts";
 import { S3Bucket } from "../../src/objstore/s3/s3-bucket.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
 import { SystemClock } from "../../src/sys/system-clock.ts";
@@ -31,7 +31,7 @@ export const S3_DEFAULTS: S3Options = {
 /** With the smallest parts that S3 allows: 5 MiB. */
 export function s3Client(
   options: Partial<S3Options>,
-  { responseTimeoutMs = 30_000, retries }: ClientPatience = {},
+  { responseTimeoutMs = 30_000, retries, env = {} }: ClientPatience = {},
 ): S3Bucket {
   const http = { ...S3_DEFAULTS.http, responseTimeoutMs };
   return new S3Bucket(
@@ -41,6 +41,7 @@ export function s3Client(
       random: new SeededRandom(1),
       files: new NodeFileSystem(),
       logger: new MemoryLogger(),
+      env,
     },
     retries,
   );
@@ -48,5 +49,6 @@ export function s3Client(
 
 export interface ClientPatience {
   readonly responseTimeoutMs?: number;
+  readonly env?: Environment;
   readonly retries?: RetryOptions;
 }

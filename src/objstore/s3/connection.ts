@@ -5,7 +5,15 @@
 import type { S3Client, S3ClientConfig } from "@aws-sdk/client-s3";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
-import { endpointUrl, isPathStyle, regionOf, type S3Options } from "./options.ts";
+import {
+  checksumOf,
+  type Environment,
+  endpointUrl,
+  isPathStyle,
+  regionOf,
+  type S3Options,
+} from "./options.ts";
+import { proxyEnvironment } from "./proxy.ts";
 
 export interface S3Connection {
   readonly sdk: typeof import("@aws-sdk/client-s3");
@@ -16,23 +24,30 @@ export interface ConnectionDeps {
   /** For certificates. */
   readonly files: Pick<FileSystem, "readFile">;
   readonly logger: Logger;
+  /** For the region, checksums and proxies; the SDK reads credentials by itself. */
+  readonly env?: Environment;
 }
 
 export async function connect(
   options: S3Options,
-  { files, logger }: ConnectionDeps,
+  { files, logger, env = {} }: ConnectionDeps,
 ): Promise<S3Connection> {
   const sdk = await import("@aws-sdk/client-s3");
-  const { accessKeyId, secretAccessKey, sendContentMd5, http } = options;
+  const { accessKeyId, secretAccessKey, http } = options;
   const { connectTimeoutMs, responseTimeoutMs, idleTimeoutMs, connectionsMax } = http;
   const maxSockets = connectionsMax === 0 ? Number.POSITIVE_INFINITY : connectionsMax;
-  const agent = { keepAlive: true, maxSockets, timeout: idleTimeoutMs };
+  const endpoint = endpointUrl(options);
+  const proxyEnv = proxyEnvironment(env, new URL(endpoint));
+  const agent = { keepAlive: true, maxSockets, timeout: idleTimeoutMs, proxyEnv };
   const config: S3ClientConfig = {
-    endpoint: endpointUrl(options),
-    region: regionOf(options),
+    endpoint,
+    region: regionOf(options, env),
     forcePathStyle: isPathStyle(options),
     maxAttempts: 1,
-    requestChecksumCalculation: sendContentMd5 ? "WHEN_REQUIRED" : "WHEN_SUPPORTED",
+    requestChecksumCalculation:
+      checksumOf(options, env) === "crc32" ? "WHEN_SUPPORTED" : "WHEN_REQUIRED",
+    // With it the SDK sends large bodies through an agent of its own, without our proxy and certificates.
+    expectContinueHeader: false,
     requestHandler: {
       connectionTimeout: connectTimeoutMs,
       socketTimeout: responseTimeoutMs,

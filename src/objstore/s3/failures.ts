@@ -35,6 +35,7 @@ const REASONS: ReadonlyMap<string, string> = new Map([
     "CredentialsProviderError",
     `there are no credentials; set ${KEYS}.access_key_id and ${KEYS}.secret_access_key, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the instance a role`,
   ],
+  ["ERR_PROXY_INVALID_CONFIG", "HTTPS_PROXY or HTTP_PROXY is not an http:// or https:// URL"],
   [
     "EPROTO",
     `the server does not speak TLS on that port; look at ${KEYS}.endpoint and ${KEYS}.insecure`,
@@ -107,6 +108,21 @@ export function failureOf(error: unknown): Failure {
     return { kind: "transient" };
   }
   return { kind: "refused", reason: `${name}: ${text}` };
+}
+
+/** The bucket's region, if the server names it in a refusal. An answer to HEAD has only the header. */
+export function regionNamedIn(error: unknown): string | undefined {
+  const { Region, $response } = (error ?? {}) as {
+    readonly Region?: unknown;
+    readonly $response?: { readonly headers?: Readonly<Record<string, string>> };
+  };
+  if (![301, 307, 400, 403].includes(factsOf(error).status ?? 0)) return undefined;
+  const named = [
+    $response?.headers?.["x-amz-bucket-region"],
+    Region,
+    /region.*expecting '([^']+)'/.exec(errorMessage(error))?.[1],
+  ];
+  return named.find((one): one is string => typeof one === "string" && /^[\w-]{1,63}$/.test(one));
 }
 
 /** What the SDK puts in place of a message that the server did not send. */

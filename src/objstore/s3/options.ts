@@ -1,7 +1,7 @@
 export interface S3Options {
   /** Host or host:port; with http:// or https:// in front, that counts. Empty: Amazon's for the region. */
   readonly endpoint: string;
-  /** Empty: the one that the endpoint names, else us-east-1. */
+  /** Empty: see `regionOf`; the server may then name another. */
   readonly region: string;
   readonly bucketName: string;
   /** Empty: from the environment, the shared AWS files, a web identity or the role of the instance, as the AWS SDK finds them. */
@@ -14,12 +14,15 @@ export interface S3Options {
   readonly storageClass: string;
   /** 0: 16 MiB, or more for objects that would have over 10,000 parts. */
   readonly partSizeBytes: number;
-  /** An MD5 of each body in place of a CRC32, for servers that ask for it. */
+  /** An MD5 of each body, whatever `checksumOf` would choose. */
   readonly sendContentMd5: boolean;
   readonly http: S3HttpOptions;
   /** How an object is to be encrypted by the server. Undefined: as the bucket says. */
   readonly encryptionOf: (key: string) => S3Encryption | undefined;
 }
+
+/** The environment variables of the process. */
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface S3HttpOptions {
   readonly connectTimeoutMs: number;
@@ -58,17 +61,42 @@ export function endpointUrl({ endpoint, region, insecure }: S3Options): string {
 const DEFAULT_REGION = "us-east-1";
 
 /** Amazon's endpoints name their region: s3.eu-west-1.amazonaws.com, s3.dualstack.eu-west-1.amazonaws.com, s3-eu-west-1.… */
-export function regionOf({ endpoint, region }: S3Options): string {
-  if (region !== "") return region;
-  return (
-    /s3[.-](?:dualstack\.|fips\.)?([a-z]+-[a-z-]+-\d+)\.amazonaws\.com/.exec(endpoint)?.[1] ??
-    DEFAULT_REGION
-  );
+const NAMED_REGION = /(?<=s3[.-](?:dualstack\.|fips\.)?)[a-z]+-[a-z-]+-\d+(?=\.amazonaws\.com)/;
+
+/** The endpoint goes before `AWS_REGION`, which in a pod names the cluster's region and not the bucket's. */
+export function regionOf({ endpoint, region }: S3Options, env: Environment = {}): string {
+  const named = NAMED_REGION.exec(endpoint)?.[0];
+  return region || named || env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || DEFAULT_REGION;
+}
+
+/** For a bucket that turns out to be in this region. Amazon serves it only at that region's endpoint. */
+export function inRegion(options: S3Options, region: string): S3Options {
+  const endpoint = options.endpoint
+    .replace(/(?<=^|\/\/)s3\.amazonaws\.com/, `s3.${DEFAULT_REGION}.amazonaws.com`)
+    .replace(NAMED_REGION, region)
+    .replace(`s3-${region}.amazonaws.com`, `s3.${region}.amazonaws.com`);
+  return { ...options, region, endpoint };
+}
+
+export type Checksum = "crc32" | "md5" | "none";
+
+/**
+ * What a body carries beside the SHA-256 of its signature. Some servers refuse Amazon's CRC32
+ * headers, and buckets with object lock need one of the two, so other servers get the older MD5.
+ */
+export function checksumOf(options: S3Options, env: Environment = {}): Checksum {
+  if (options.sendContentMd5) return "md5";
+  const wish = env["AWS_REQUEST_CHECKSUM_CALCULATION"]?.toLowerCase();
+  if (wish === "when_required") return "none";
+  return wish === "when_supported" || isAmazon(options.endpoint) ? "crc32" : "md5";
+}
+
+function isAmazon(endpoint: string): boolean {
+  return endpoint === "" || /\.amazonaws\.com(?:\.cn)?(?::\d+)?$/.test(endpoint);
 }
 
 /** A name with dots in the host would not fit the server's certificate. */
 export function isPathStyle({ endpoint, bucketLookupType, bucketName }: S3Options): boolean {
   if (bucketLookupType !== "auto") return bucketLookupType === "path";
-  const isAmazon = endpoint === "" || /\.amazonaws\.com(?:\.cn)?(?::\d+)?$/.test(endpoint);
-  return !isAmazon || bucketName.includes(".");
+  return !isAmazon(endpoint) || bucketName.includes(".");
 }

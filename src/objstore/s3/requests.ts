@@ -4,8 +4,8 @@ import { OpError } from "../../base/errors.ts";
 import { refused, unavailable } from "../errors.ts";
 import { type Retrier, withRetries } from "../retry.ts";
 import { type ConnectionDeps, connect, type S3Connection } from "./connection.ts";
-import { type Failure, failureOf, failureText } from "./failures.ts";
-import type { S3Options } from "./options.ts";
+import { type Failure, failureOf, failureText, regionNamedIn } from "./failures.ts";
+import { inRegion, regionOf, type S3Options } from "./options.ts";
 
 export interface Attempt {
   readonly sdk: S3Connection["sdk"];
@@ -30,10 +30,15 @@ export class S3Requests {
   readonly #deps: ConnectionDeps;
   readonly retrier: Retrier;
   #connection: Promise<S3Connection> | undefined;
+  /** Of the connection that is made next. */
+  #located: S3Options;
+  /** The connection before the region was found; requests may still be under way on it. */
+  #replaced: Promise<S3Connection> | undefined;
 
   constructor(bucket: string, options: S3Options, deps: ConnectionDeps, retrier: Retrier) {
     this.#bucket = bucket;
     this.#options = options;
+    this.#located = options;
     this.#deps = deps;
     this.retrier = retrier;
   }
@@ -50,12 +55,32 @@ export class S3Requests {
       return await withRetries(
         this.retrier,
         isTransient,
-        async (attempt) => await run({ ...(await this.#connect()), attempt }),
+        (attempt) => this.#inRightRegion(async () => run({ ...(await this.#connect()), attempt })),
         signal,
       );
     } catch (error) {
       if (signal?.aborted === true) throw error;
       throw this.explained(doing, error);
+    }
+  }
+
+  /** Unless a region is configured, a request that is refused for its region goes again to the one that the server names. */
+  async #inRightRegion<T>(run: () => Promise<T>): Promise<T> {
+    const { env, logger } = this.#deps;
+    const tried = regionOf(this.#located, env);
+    try {
+      return await run();
+    } catch (error) {
+      const region = this.#options.region === "" ? regionNamedIn(error) : undefined;
+      if (region === undefined || region === tried) throw error;
+      if (region !== regionOf(this.#located, env)) {
+        logger.info({ region }, `${this.#bucket} is in another region than ${tried}`);
+        void destroy(this.#replaced);
+        this.#replaced = this.#connection;
+        this.#connection = undefined;
+        this.#located = inRegion(this.#options, region);
+      }
+      return await run();
     }
   }
 
@@ -75,18 +100,21 @@ export class S3Requests {
   }
 
   async close(): Promise<void> {
-    const connection = await this.#connection?.catch(() => undefined);
-    connection?.client.destroy();
+    await Promise.all([destroy(this.#connection), destroy(this.#replaced)]);
   }
 
   #connect(): Promise<S3Connection> {
-    this.#connection ??= connect(this.#options, this.#deps);
+    this.#connection ??= connect(this.#located, this.#deps);
     // A certificate that cannot be read now may be there the next time.
     this.#connection.catch(() => {
       this.#connection = undefined;
     });
     return this.#connection;
   }
+}
+
+async function destroy(connection: Promise<S3Connection> | undefined): Promise<void> {
+  (await connection?.catch(() => undefined))?.client.destroy();
 }
 
 /** Not ours: from the SDK, or from the network below it. */

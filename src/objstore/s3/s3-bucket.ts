@@ -10,7 +10,7 @@ import { checkKey } from "../keys.ts";
 import { pause, type RetryOptions } from "../retry.ts";
 import { ConditionalWrites, type InputOf } from "./conditional-writes.ts";
 import type { ConnectionDeps } from "./connection.ts";
-import { endpointUrl, type S3Options } from "./options.ts";
+import { type Checksum, checksumOf, endpointUrl, type S3Options } from "./options.ts";
 import { S3Failure, S3Requests } from "./requests.ts";
 import { abortable, md5Of, partSizeOf, uploadInParts } from "./upload.ts";
 
@@ -28,12 +28,14 @@ type Body = AsyncIterable<Uint8Array> & { destroy?: () => void; on?: (...args: u
 export class S3Bucket implements Bucket {
   readonly name: string;
   readonly #options: S3Options;
+  readonly #checksum: Checksum;
   readonly #requests: S3Requests;
   readonly #conditional: ConditionalWrites;
 
   constructor(options: S3Options, deps: S3BucketDeps, retries: RetryOptions = S3_RETRIES) {
     this.name = `s3 bucket "${options.bucketName}" at ${endpointUrl(options)}`;
     this.#options = options;
+    this.#checksum = checksumOf(options, deps.env);
     const retrier = { ...deps, options: retries };
     this.#requests = new S3Requests(this.name, options, deps, retrier);
     const inputOf: InputOf = (key, body) => this.#putInput(key, body);
@@ -157,12 +159,13 @@ export class S3Bucket implements Bucket {
 
   async put(key: string, body: Uint8Array | ByteSource, signal?: AbortSignal): Promise<void> {
     checkKey(key);
-    const { bucketName, partSizeBytes, sendContentMd5 } = this.#options;
+    const { bucketName, partSizeBytes } = this.#options;
+    const checksum = this.#checksum;
     const source = body instanceof Uint8Array ? memorySource(key, body) : body;
     const { sizeBytes } = source;
     const settings = this.#settings(key);
     if (sizeBytes > partSizeOf(sizeBytes, partSizeBytes)) {
-      const upload = { bucket: bucketName, key, source, partSizeBytes, sendContentMd5, settings };
+      const upload = { bucket: bucketName, key, source, partSizeBytes, checksum, settings };
       return await uploadInParts(this.#requests, upload, signal);
     }
     const Body = body instanceof Uint8Array ? body : await source.read(0, sizeBytes, signal);
@@ -177,7 +180,7 @@ export class S3Bucket implements Bucket {
   }
 
   #putInput(key: string, Body: Uint8Array): PutObjectCommandInput {
-    const md5 = this.#options.sendContentMd5 ? { ContentMD5: md5Of(Body) } : {};
+    const md5 = this.#checksum === "md5" ? { ContentMD5: md5Of(Body) } : {};
     return { Bucket: this.#options.bucketName, Key: key, Body, ...md5, ...this.#settings(key) };
   }
 

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import type { CompletedPart, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
 import type { ByteSource } from "../../base/byte-source.ts";
 import { failureOf } from "./failures.ts";
+import type { Checksum } from "./options.ts";
 import { S3Failure, type S3Requests } from "./requests.ts";
 
 const PART_BYTES = 16 << 20;
@@ -18,7 +19,7 @@ export interface Upload {
   readonly key: string;
   readonly source: ByteSource;
   readonly partSizeBytes: number;
-  readonly sendContentMd5: boolean;
+  readonly checksum: Checksum;
   /** Storage class and encryption. */
   readonly settings: Partial<CreateMultipartUploadCommandInput>;
 }
@@ -41,7 +42,7 @@ export async function uploadInParts(
       new sdk.CreateMultipartUploadCommand({
         Bucket,
         Key,
-        ...(upload.sendContentMd5 ? {} : { ChecksumAlgorithm: "CRC32" as const }),
+        ...(upload.checksum === "crc32" ? { ChecksumAlgorithm: "CRC32" as const } : {}),
         ...settings,
       }),
       abortable(signal),
@@ -87,7 +88,7 @@ interface Place {
 
 async function sendParts(
   requests: S3Requests,
-  { source, partSizeBytes, sendContentMd5 }: Upload,
+  { source, partSizeBytes, checksum }: Upload,
   place: Place,
   signal: AbortSignal | undefined,
 ): Promise<CompletedPart[]> {
@@ -105,7 +106,7 @@ async function sendParts(
       const length = Math.min(sizeBytes, source.sizeBytes - offset);
       const Body = await source.read(offset, length, either);
       const PartNumber = index + 1;
-      const md5 = sendContentMd5 ? { ContentMD5: md5Of(Body) } : {};
+      const md5 = checksum === "md5" ? { ContentMD5: md5Of(Body) } : {};
       const doing = `writing ${place.Key}, part ${PartNumber} of ${count}`;
       const sent = await requests.send(doing, either, ({ sdk, client }) =>
         client.send(
@@ -113,7 +114,11 @@ async function sendParts(
           abortable(either),
         ),
       );
-      parts[index] = { PartNumber, ETag: sent.ETag, ChecksumCRC32: sent.ChecksumCRC32 };
+      parts[index] = {
+        PartNumber,
+        ETag: sent.ETag,
+        ...(checksum === "crc32" && { ChecksumCRC32: sent.ChecksumCRC32 }),
+      };
     }
   };
   const workers = Array.from({ length: Math.min(PARTS_AT_ONCE, count) }, () =>

@@ -9,7 +9,7 @@ import { SystemRandom } from "../../../sys/system-random.ts";
 import type { CommandMachine } from "../../command.ts";
 
 export function systemBucketMachine(
-  { clock, fileSystem }: CommandMachine,
+  { clock, fileSystem, env }: CommandMachine,
   logger: Logger,
 ): BucketMachine {
   const random = new SystemRandom();
@@ -20,7 +20,7 @@ export function systemBucketMachine(
     logger,
     lockDirectory: lockDataDirectory,
     openS3: (options, log) =>
-      new S3Bucket(options, { clock, random, files: fileSystem, logger: log }),
+      new S3Bucket(options, { clock, random, files: fileSystem, logger: log, env }),
   };
 }
 
@@ -31,5 +31,5 @@ export function openLifecycle(
 ): S3Lifecycle {
   const { clock, random, fileSystem: files } = systemBucketMachine(machine, logger);
   const options = s3Options(storage, { forTenant: () => limits });
-  return new S3Lifecycle(options, { clock, random, files, logger });
+  return new S3Lifecycle(options, { clock, random, files, logger, env: machine.env });
 }
