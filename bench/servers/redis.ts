@@ -5,23 +5,24 @@ import { temporaryFolder } from "../../e2e/harness/folder.ts";
 import { freePort } from "../../e2e/harness/free-port.ts";
 import { pollUntil } from "../../e2e/harness/poll.ts";
 import { Program } from "../../e2e/harness/program.ts";
+import type { CacheClient } from "../../src/cache/cache-client.ts";
 import { newCacheMetrics } from "../../src/cache/metrics.ts";
-import { REDIS_CACHE_DEFAULTS, RedisCache } from "../../src/cache/redis-cache.ts";
-import { openRedis, type RedisClient } from "../../src/cache/redis-client.ts";
+import { openRedis } from "../../src/cache/redis-client.ts";
+import { REMOTE_CACHE_DEFAULTS, RemoteCache } from "../../src/cache/remote-cache.ts";
 import { SystemClock } from "../../src/sys/system-clock.ts";
 import { MemoryLogger } from "../../test/testkit/loggers.ts";
 import { REDIS_OPTIONS } from "../../test/testkit/redis-options.ts";
 
 export class TestRedis implements AsyncDisposable {
-  readonly cache: RedisCache;
-  readonly #client: RedisClient;
+  readonly cache: RemoteCache;
+  readonly #client: CacheClient;
   readonly #open: AsyncDisposableStack;
 
-  private constructor(client: RedisClient, open: AsyncDisposableStack) {
+  private constructor(client: CacheClient, open: AsyncDisposableStack) {
     this.#client = client;
     this.#open = open;
-    this.cache = new RedisCache(
-      { ...REDIS_CACHE_DEFAULTS, name: "bench" },
+    this.cache = new RemoteCache(
+      { ...REMOTE_CACHE_DEFAULTS, name: "bench" },
       {
         client,
         clock: new SystemClock(),

@@ -1,6 +1,6 @@
 /**
  * Bytes that can be had again from elsewhere, kept near for a while. A cache never fails and never makes anybody wait for long: what it
- * cannot say in time, it does not have. Implementations: memory (one process), Redis (shared).
+ * cannot say in time, it does not have. Implementations: memory (one process), Redis and Memcached (shared).
  *
  * A key is text such as `chunks:TENANT:BLOCK:…`: whoever makes it puts the tenant in front of all that the tenant can choose.
  */

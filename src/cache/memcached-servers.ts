@@ -12,10 +12,16 @@ export interface MemcachedServer extends NetworkAddress {
   readonly name: string;
 }
 
-function parse(text: string): (NetworkAddress & { scheme: string | undefined }) | undefined {
+interface Address {
+  readonly scheme: string | undefined;
+  readonly host: string;
+  readonly port: number | undefined;
+}
+
+function parse(text: string): Address | undefined {
   const [, scheme, ipv6, host = ipv6, digits] = ADDRESS.exec(text) ?? [];
-  const port = Number(digits ?? MEMCACHED_PORT);
-  return host === undefined || port < 1 || port > 65_535 ? undefined : { scheme, host, port };
+  if (host === undefined || Number(digits) < 1 || Number(digits) > 65_535) return undefined;
+  return { scheme, host, port: digits === undefined ? undefined : Number(digits) };
 }
 
 export function addressesProblem(addresses: readonly string[]): string | undefined {
@@ -31,8 +37,8 @@ export async function resolveServers(text: string, resolver: Resolver): Promise<
   if (address === undefined) throw new Error(addressesProblem([text]));
   const { scheme, host, port } = address;
   const targets = scheme?.startsWith("dnssrv")
-    ? await resolver.lookupService(host)
-    : [{ host, port }];
+    ? (await resolver.lookupService(host)).map((found) => ({ ...found, port: port ?? found.port }))
+    : [{ host, port: port ?? MEMCACHED_PORT }];
   const servers = targets.map(async (target): Promise<MemcachedServer[]> => {
     const isExpanded = scheme === "dns" || scheme === "dnssrv";
     const hosts = isExpanded ? await resolver.lookup(target.host) : [target.host];

@@ -1,16 +1,22 @@
 /** The Redis that operators have: one server, servers that sentinels watch, or a cluster. The library is loaded when it is wanted. */
 import type { Cluster, Redis } from "ioredis";
+import { errorMessage } from "../base/errors.ts";
+import { type CacheClient, type CacheTls, tlsOptions } from "./cache-client.ts";
+import { deferredClient } from "./deferred-client.ts";
 
 export interface RedisClientOptions {
-  /** One address: that server. Several: a cluster, or the sentinels if `masterName` is set. */
+  /** A server or members of a cluster, or the sentinels if `masterName` is set. */
   readonly endpoints: readonly RedisEndpoint[];
   readonly masterName: string;
   readonly username: string;
   readonly password: string;
+  /** Empty: `username` and `password`, if the sentinels ask for a password. */
+  readonly sentinelUsername: string;
+  readonly sentinelPassword: string;
   readonly database: number;
   readonly connectTimeoutMs: number;
   readonly commandTimeoutMs: number;
-  readonly tls?: RedisTls | undefined;
+  readonly tls?: CacheTls | undefined;
 }
 
 export interface RedisEndpoint {
@@ -18,57 +24,98 @@ export interface RedisEndpoint {
   readonly port: number;
 }
 
-export interface RedisTls {
-  /** PEM. */
-  readonly ca?: string | undefined;
-  readonly cert?: string | undefined;
-  readonly key?: string | undefined;
-  readonly serverName?: string | undefined;
-  readonly insecureSkipVerify: boolean;
-}
-
-/** What a cache asks of Redis. Rejects at once while there is no connection; a new one is tried in the background all the time. */
-export interface RedisClient {
-  get(key: string): Promise<Uint8Array | null>;
-  set(key: string, value: Uint8Array, ttlMs: number): Promise<void>;
-  /** `listener` hears why there is no connection, again and again. */
-  onError(listener: (error: Error) => void): void;
-  close(): void;
-}
-
 const RECONNECT_MAX_MS = 5_000;
 
-/** Resolves when it is known whether there is a connection; later ones are found in the background. */
-export async function openRedis(options: RedisClientOptions): Promise<RedisClient> {
+/**
+ * Resolves when it is known whether there is a connection; later ones are found in the background.
+ * Calls reject at once while there is none.
+ */
+export async function openRedis(options: RedisClientOptions): Promise<CacheClient> {
   const ioredis = await import("ioredis");
   const connection = connectionOptions(options);
   const { endpoints, masterName } = options;
-  const retry = (attempt: number): number => Math.min(100 * 2 ** attempt, RECONNECT_MAX_MS);
-  if (masterName !== "") {
-    return wrap(
-      new ioredis.Redis({
-        ...connection,
-        sentinels: [...endpoints],
-        name: masterName,
-        retryStrategy: retry,
-        sentinelRetryStrategy: retry,
-        ...(connection.tls === undefined ? {} : { enableTLSForSentinelMode: true }),
+  if (masterName !== "") return wrap(viaSentinels(ioredis.Redis, options));
+  const openCluster = (): Promise<CacheClient> =>
+    wrap(
+      new ioredis.Cluster([...endpoints], {
+        redisOptions: connection,
+        enableAutoPipelining: true,
+        enableOfflineQueue: false,
+        clusterRetryStrategy: retry,
+        slotsRefreshTimeout: options.connectTimeoutMs,
+        // By default a name is replaced by its address, which the certificate does not have.
+        ...(options.tls && { dnsLookup: (name, done) => done(null, name) }),
       }),
     );
-  }
   const [endpoint] = endpoints;
-  if (endpoint !== undefined && endpoints.length === 1) {
-    return wrap(new ioredis.Redis({ ...connection, ...endpoint, retryStrategy: retry }));
-  }
-  return wrap(
-    new ioredis.Cluster([...endpoints], {
-      redisOptions: connection,
-      enableAutoPipelining: true,
-      enableOfflineQueue: false,
-      clusterRetryStrategy: retry,
-      slotsRefreshTimeout: options.connectTimeoutMs,
-    }),
+  if (endpoint === undefined || endpoints.length > 1) return openCluster();
+  const server = await wrap(
+    new ioredis.Redis({ ...connection, ...endpoint, retryStrategy: retry }),
   );
+  return clusterIfMoved(server, deferredClient(openCluster));
+}
+
+function retry(attempt: number): number {
+  return Math.min(100 * 2 ** attempt, RECONNECT_MAX_MS);
+}
+
+/** One address may be a server or the way into a cluster. A cluster says so by redirecting a key. */
+function clusterIfMoved(server: CacheClient, cluster: CacheClient): CacheClient {
+  let isCluster = false;
+  const call = async <Answer>(run: (client: CacheClient) => Promise<Answer>): Promise<Answer> => {
+    try {
+      if (!isCluster) return await run(server);
+    } catch (error) {
+      if (!isCluster && !errorMessage(error).startsWith("MOVED ")) throw error;
+      isCluster = true;
+      server.close();
+    }
+    return await run(cluster);
+  };
+  return {
+    get: (key) => call((client) => client.get(key)),
+    set: (key, value, ttlMs) => call((client) => client.set(key, value, ttlMs)),
+    onError: (listener) => {
+      server.onError(listener);
+      cluster.onError(listener);
+    },
+    close: () => {
+      server.close();
+      cluster.close();
+    },
+  };
+}
+
+/**
+ * Sentinels usually have the password and TLS of their master, but may have neither. They get the
+ * master's credentials when they ask for some, and never in plain text if TLS is on.
+ */
+function viaSentinels(Client: typeof Redis, options: RedisClientOptions): Redis {
+  const connection = connectionOptions(options);
+  const { tls } = connection;
+  const redis = new Client({
+    ...connection,
+    sentinels: [...options.endpoints],
+    name: options.masterName,
+    sentinelUsername: options.sentinelUsername,
+    sentinelPassword: options.sentinelPassword,
+    sentinelCommandTimeout: options.connectTimeoutMs,
+    retryStrategy: retry,
+    sentinelRetryStrategy: retry,
+    ...(tls && { enableTLSForSentinelMode: true, sentinelTLS: tls }),
+  });
+  const used = redis.options;
+  redis.on("sentinelError", (error: unknown) => {
+    const isExposed = tls !== undefined && used.sentinelTLS === undefined;
+    if (used.sentinelPassword || isExposed || !errorMessage(error).includes("NOAUTH")) return;
+    used.sentinelUsername = options.username;
+    used.sentinelPassword = options.password;
+  });
+  redis.on("error", ({ message }: Error) => {
+    if (used.sentinelPassword || !message.startsWith("All sentinels are unreachable")) return;
+    used.sentinelTLS = used.sentinelTLS === undefined ? tls : undefined;
+  });
+  return redis;
 }
 
 function connectionOptions(options: RedisClientOptions) {
@@ -90,18 +137,8 @@ function connectionOptions(options: RedisClientOptions) {
   };
 }
 
-function tlsOptions({ ca, cert, key, serverName, insecureSkipVerify }: RedisTls) {
-  return {
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
-    ...(serverName === undefined ? {} : { servername: serverName }),
-    rejectUnauthorized: !insecureSkipVerify,
-  };
-}
-
 /** Resolves when there is a connection, or none for now: the first call would find none in any case. */
-async function wrap(redis: Redis | Cluster): Promise<RedisClient> {
+async function wrap(redis: Redis | Cluster): Promise<CacheClient> {
   let listener: (error: Error) => void = () => undefined;
   await new Promise<void>((resolve) => {
     redis.once("ready", resolve);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { decodeEntry, encodeEntry } from "../../src/cache/entry-frame.ts";
 import { newCacheMetrics } from "../../src/cache/metrics.ts";
-import { REDIS_CACHE_DEFAULTS, RedisCache } from "../../src/cache/redis-cache.ts";
+import { REMOTE_CACHE_DEFAULTS, RemoteCache } from "../../src/cache/remote-cache.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
 import { TestRedis } from "../testkit/test-redis.ts";
@@ -16,8 +16,8 @@ function fixture() {
   const clock = new TestClock();
   const logger = new MemoryLogger();
   const registry = new Registry();
-  const cache = new RedisCache(
-    { ...REDIS_CACHE_DEFAULTS, name: "test" },
+  const cache = new RemoteCache(
+    { ...REMOTE_CACHE_DEFAULTS, name: "test" },
     { client: redis, clock, logger, metrics: newCacheMetrics(registry) },
   );
   return { redis, clock, logger, registry, cache };
@@ -50,7 +50,7 @@ test("an answer that comes late is not waited for, and what came in time counts"
   let calls = 0;
   redis.answer = () => (calls++ === 0 ? Promise.resolve() : new Promise(() => undefined));
   const found = cache.get(["a", "a"]);
-  await clock.advance(REDIS_CACHE_DEFAULTS.timeoutMs);
+  await clock.advance(REMOTE_CACHE_DEFAULTS.timeoutMs);
   assert.deepEqual(await found, [bytes("a"), undefined]);
 });
 
@@ -58,7 +58,7 @@ test("a Redis that is down is left alone, asked once after a while, and used aga
   const { cache, redis, clock, logger } = fixture();
   redis.values.set("a", encodeEntry("a", bytes("a")));
   redis.answer = () => Promise.reject(new Error("ECONNREFUSED"));
-  const { failuresMax, cooldownMs } = REDIS_CACHE_DEFAULTS;
+  const { failuresMax, cooldownMs } = REMOTE_CACHE_DEFAULTS;
   for (let i = 0; i < 10; i++) assert.deepEqual(await cache.get(["a"]), [undefined]);
   assert.equal(redis.calls, failuresMax);
   assert.equal(logger.lines.length, 1);

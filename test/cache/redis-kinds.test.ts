@@ -1,6 +1,6 @@
 /** The ways in which operators run Redis, each with real servers: over TLS, watched by a sentinel, as a cluster. */
 import assert from "node:assert/strict";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
@@ -10,11 +10,17 @@ import { pollUntil } from "../../e2e/harness/poll.ts";
 import { Program } from "../../e2e/harness/program.ts";
 import { unlessInstalled } from "../../e2e/harness/requirements.ts";
 import { openRedis, type RedisClientOptions } from "../../src/cache/redis-client.ts";
+import { clientTls, pemFile } from "../testkit/client-tls.ts";
 import { REDIS_OPTIONS } from "../testkit/redis-options.ts";
 
-const TLS = join(import.meta.dirname, "../testkit/tls");
-const pemFile = (name: string): string => join(TLS, `${name}.pem`);
 const LOCAL = ["--bind", "127.0.0.1", "--save", ""];
+const TLS_LINES = [
+  `tls-cert-file "${pemFile("server")}"`,
+  `tls-key-file "${pemFile("server.key")}"`,
+  `tls-ca-cert-file "${pemFile("ca")}"`,
+  "tls-replication yes",
+];
+
 class Servers implements AsyncDisposable {
   readonly #programs: Program[] = [];
 
@@ -31,17 +37,13 @@ class Servers implements AsyncDisposable {
 async function keepsValues(
   options: Pick<RedisClientOptions, "endpoints"> & Partial<RedisClientOptions>,
 ) {
-  const client = await pollUntil("Redis to take values", 30_000, async () => {
-    const opened = await openRedis({ ...REDIS_OPTIONS, ...options });
-    try {
-      await opened.set("first", Uint8Array.of(1), 60_000);
-      return opened;
-    } catch {
-      opened.close();
-      return undefined;
-    }
-  });
+  const client = await openRedis({ ...REDIS_OPTIONS, ...options });
   try {
+    await pollUntil("Redis to take values", 30_000, async () => {
+      const sets = Array.from("abcd", (key) => client.set(key, Uint8Array.of(1), 60_000));
+      const done = await Promise.allSettled(sets);
+      return done.every(({ status }) => status === "fulfilled") || undefined;
+    });
     const keys = Array.from({ length: 50 }, (_, i) => `key-${i}`);
     await Promise.all(keys.map((key, i) => client.set(key, Uint8Array.of(i), 60_000)));
     const found = await Promise.all(keys.map((key) => client.get(key)));
@@ -63,30 +65,57 @@ test("over TLS, with certificates on both sides", {
   const files = ["--tls-cert-file", pemFile("server"), "--tls-key-file", pemFile("server.key")];
   const place = ["--port", "0", "--tls-port", `${port}`, "--tls-ca-cert-file", pemFile("ca")];
   servers.start(...LOCAL, "--dir", folder.path, ...place, ...files);
-  const [ca, cert, key] = await Promise.all(
-    ["ca", "client", "client.key"].map((name) => readFile(pemFile(name), "utf8")),
-  );
-  const tls = { ca, cert, key, serverName: "ingester.test", insecureSkipVerify: false };
+  const tls = await clientTls();
   await keepsValues({ endpoints: [{ host: "127.0.0.1", port }], tls });
 });
 
-test("behind a sentinel", { skip: unlessInstalled("redis-server") }, async () => {
-  await using folder = await temporaryFolder("redis");
-  await using servers = new Servers();
-  const [port, sentinelPort] = [await freePort(), await freePort()];
-  servers.start(...LOCAL, "--dir", folder.path, "--port", `${port}`);
-  const file = join(folder.path, "sentinel.conf");
-  const lines = [
-    `port ${sentinelPort}`,
-    "bind 127.0.0.1",
-    `sentinel monitor main 127.0.0.1 ${port} 1`,
-  ];
-  await writeFile(file, lines.join("\n"));
-  servers.start(file, "--sentinel");
-  await keepsValues({ endpoints: [{ host: "127.0.0.1", port: sentinelPort }], masterName: "main" });
-});
+interface Watched {
+  readonly name: string;
+  readonly isTls?: "both" | "master";
+  readonly sentinelPassword?: string;
+  readonly options?: Partial<RedisClientOptions>;
+}
 
-test("a cluster of two", { skip: unlessInstalled("redis-server") }, async () => {
+const WATCHED: readonly Watched[] = [
+  { name: "without a password" },
+  { name: "with TLS and the master's password", isTls: "both", sentinelPassword: "main" },
+  { name: "with its own password", sentinelPassword: "own", options: { sentinelPassword: "own" } },
+  { name: "without the master's TLS", isTls: "master" },
+];
+
+for (const { name, isTls, sentinelPassword, options } of WATCHED) {
+  test(`behind a sentinel ${name}`, { skip: unlessInstalled("redis-server") }, async () => {
+    await using folder = await temporaryFolder("redis");
+    await using servers = new Servers();
+    const [port, sentinelPort] = [await freePort(), await freePort()];
+    const start = async (at: number, isSecure: boolean, more: string[], ...words: string[]) => {
+      const file = join(folder.path, `${at}.conf`);
+      const lines = [
+        ...["bind 127.0.0.1", `dir "${folder.path}"`],
+        ...(isSecure ? ["port 0", `tls-port ${at}`] : [`port ${at}`]),
+        ...(isTls ? TLS_LINES : []),
+      ];
+      await writeFile(file, [...lines, ...more].join("\n"));
+      servers.start(file, ...words);
+    };
+    await start(port, isTls !== undefined, ["requirepass main"]);
+    const lines = [`sentinel monitor main 127.0.0.1 ${port} 1`, "sentinel auth-pass main main"];
+    if (sentinelPassword) lines.push(`requirepass ${sentinelPassword}`);
+    await start(sentinelPort, isTls === "both", lines, "--sentinel");
+    await keepsValues({
+      endpoints: [{ host: "127.0.0.1", port: sentinelPort }],
+      masterName: "main",
+      password: "main",
+      connectTimeoutMs: 1_000,
+      ...(isTls && { tls: await clientTls() }),
+      ...options,
+    });
+  });
+}
+
+test("a cluster of two, by all its addresses or by one", {
+  skip: unlessInstalled("redis-server"),
+}, async () => {
   await using folder = await temporaryFolder("redis");
   await using servers = new Servers();
   const nodes: { port: number; busPort: number; slots: [number, number] }[] = [];
@@ -109,5 +138,7 @@ test("a cluster of two", { skip: unlessInstalled("redis-server") }, async () => 
     await redis.call("CLUSTER", "MEET", "127.0.0.1", `${first?.port}`, `${first?.busPort}`);
     redis.disconnect();
   }
-  await keepsValues({ endpoints: nodes.map(({ port }) => ({ host: "127.0.0.1", port })) });
+  const endpoints = nodes.map(({ port }) => ({ host: "127.0.0.1", port }));
+  await keepsValues({ endpoints });
+  await keepsValues({ endpoints: endpoints.slice(1) });
 });

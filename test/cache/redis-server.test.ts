@@ -7,10 +7,10 @@ import { freePort } from "../../e2e/harness/free-port.ts";
 import { pollUntil } from "../../e2e/harness/poll.ts";
 import { Program } from "../../e2e/harness/program.ts";
 import { unlessInstalled } from "../../e2e/harness/requirements.ts";
-import { deferredRedis } from "../../src/cache/deferred-redis.ts";
+import { deferredClient } from "../../src/cache/deferred-client.ts";
 import { newCacheMetrics } from "../../src/cache/metrics.ts";
-import { REDIS_CACHE_DEFAULTS, RedisCache } from "../../src/cache/redis-cache.ts";
 import { openRedis } from "../../src/cache/redis-client.ts";
+import { REMOTE_CACHE_DEFAULTS, RemoteCache } from "../../src/cache/remote-cache.ts";
 import { SystemClock } from "../../src/sys/system-clock.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { REDIS_OPTIONS } from "../testkit/redis-options.ts";
@@ -36,10 +36,10 @@ test("a cache goes on without its Redis, and with it again", {
     return server;
   };
   const clock = new SystemClock();
-  const cache = new RedisCache(
-    { ...REDIS_CACHE_DEFAULTS, name: "test", timeoutMs: 2_000, cooldownMs: 50 },
+  const cache = new RemoteCache(
+    { ...REMOTE_CACHE_DEFAULTS, name: "test", timeoutMs: 2_000, cooldownMs: 50 },
     {
-      client: deferredRedis(() =>
+      client: deferredClient(() =>
         openRedis({
           ...REDIS_OPTIONS,
           endpoints: [{ host: "127.0.0.1", port }],

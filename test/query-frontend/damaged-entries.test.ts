@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { Registry } from "prom-client";
 import { newCacheMetrics } from "../../src/cache/metrics.ts";
-import { REDIS_CACHE_DEFAULTS, RedisCache } from "../../src/cache/redis-cache.ts";
+import { REMOTE_CACHE_DEFAULTS, RemoteCache } from "../../src/cache/remote-cache.ts";
 import { newQueryStats } from "../../src/querier/query-stats.ts";
 import { HOUR_MS } from "../../src/storage/late-samples.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -19,8 +19,8 @@ const STEPS = 12;
 
 const clock = new TestClock(NOW_MS);
 const redis = new TestRedis();
-const cache = new RedisCache(
-  { ...REDIS_CACHE_DEFAULTS, name: "test" },
+const cache = new RemoteCache(
+  { ...REMOTE_CACHE_DEFAULTS, name: "test" },
   { client: redis, clock, logger: new MemoryLogger(), metrics: newCacheMetrics(new Registry()) },
 );
 const valuesOf = (first: number) =>

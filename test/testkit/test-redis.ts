@@ -1,7 +1,7 @@
-import type { RedisClient } from "../../src/cache/redis-client.ts";
+import type { CacheClient } from "../../src/cache/cache-client.ts";
 
 /** Redis as tests want it: with what it holds, and how it answers. */
-export class TestRedis implements RedisClient {
+export class TestRedis implements CacheClient {
   readonly values = new Map<string, Uint8Array>();
   /** Before each answer. */
   answer: () => Promise<void> = async () => undefined;

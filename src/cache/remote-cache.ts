@@ -1,16 +1,16 @@
 /**
- * A cache in Redis, shared by the processes of a cluster. Whatever is wrong with it costs a read at most `timeoutMs`, and after some
+ * A cache on a server, shared by the processes of a cluster. Whatever is wrong with it costs a read at most `timeoutMs`, and after some
  * failures in a row nothing: it is then left alone for a while, and one call after that says whether it is back.
  */
 import type { Clock } from "../base/clock.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Cache } from "./cache.ts";
+import type { CacheClient } from "./cache-client.ts";
 import { decodeEntry, encodeEntry } from "./entry-frame.ts";
 import type { CacheMetrics } from "./metrics.ts";
-import type { RedisClient } from "./redis-client.ts";
 
-export interface RedisCacheOptions {
+export interface RemoteCacheOptions {
   /** For metrics and the log: "index-cache". */
   readonly name: string;
   readonly timeoutMs: number;
@@ -22,7 +22,7 @@ export interface RedisCacheOptions {
   readonly cooldownMs: number;
 }
 
-export const REDIS_CACHE_DEFAULTS = {
+export const REMOTE_CACHE_DEFAULTS = {
   timeoutMs: 200,
   itemMaxBytes: 16 * 1024 * 1024,
   writesMaxBytes: 32 * 1024 * 1024,
@@ -30,8 +30,8 @@ export const REDIS_CACHE_DEFAULTS = {
   cooldownMs: 10_000,
 } as const;
 
-export interface RedisCacheDependencies {
-  readonly client: RedisClient;
+export interface RemoteCacheDependencies {
+  readonly client: CacheClient;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: CacheMetrics;
@@ -41,15 +41,15 @@ type Operation = "get" | "set";
 
 const LATE = Symbol("late");
 
-export class RedisCache implements Cache {
-  readonly #options: RedisCacheOptions;
-  readonly #deps: RedisCacheDependencies;
+export class RemoteCache implements Cache {
+  readonly #options: RemoteCacheOptions;
+  readonly #deps: RemoteCacheDependencies;
   #failures = 0;
   /** Until then it is left alone. */
   #restsUntilMs = 0;
   #writingBytes = 0;
 
-  constructor(options: RedisCacheOptions, deps: RedisCacheDependencies) {
+  constructor(options: RemoteCacheOptions, deps: RemoteCacheDependencies) {
     this.#options = options;
     this.#deps = deps;
     deps.client.onError((error) => this.#note("get", error));
@@ -137,7 +137,10 @@ export class RedisCache implements Cache {
     const { clock, logger } = this.#deps;
     this.#restsUntilMs = clock.monotonicMs() + this.#options.cooldownMs;
     const reason = error === LATE ? "it did not answer in time" : errorMessage(error);
-    logger.warn({ cache: this.#options.name, reason }, "Redis is left alone for a while");
+    logger.warn(
+      { cache: this.#options.name, reason },
+      "a cache server fails, and is not asked for a while",
+    );
   }
 
   #fail(operation: Operation, reason: string): void {
@@ -155,6 +158,7 @@ export class RedisCache implements Cache {
 function reasonOf(error: unknown): string {
   if (error === LATE) return "timeout";
   const message = errorMessage(error);
-  if (message.includes("timed out") || message.includes("ETIMEDOUT")) return "timeout";
+  if (/timed out|timeout|ETIMEDOUT/.test(message)) return "timeout";
+  if (/^(?:SERVER_|CLIENT_)?ERROR/.test(message)) return "server-error";
   return error instanceof Error && error.name === "ReplyError" ? "server-error" : "network";
 }
