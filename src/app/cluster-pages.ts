@@ -17,6 +17,7 @@ import type { ClusterSources } from "../ui/cluster/cluster-pages.ts";
 import type { HaTrackerPageSource } from "../ui/cluster/ha-tracker-page.ts";
 import type { MemberlistPageSource, MemberView } from "../ui/cluster/memberlist-source.ts";
 import type { UserStatsPageSource } from "../ui/cluster/user-stats-page.ts";
+import { watchedRing } from "../ui/ring/watched-ring.ts";
 import type { Context } from "./module.ts";
 import { tenantViews } from "./ring-shares.ts";
 import type { Rpc } from "./rpc.ts";
@@ -34,7 +35,7 @@ export function clusterSources({ machine }: Context, parts: ClusterParts): Clust
   const { cluster, rings } = parts;
   const { clock } = machine;
   return {
-    rings: rings.all,
+    rings: rings.all.map((ring) => watchedRing(ring, cluster.reachability)),
     ...(cluster.gossip === undefined
       ? {}
       : { memberlist: memberlistSource(cluster, cluster.gossip, rings, clock) }),

@@ -42,6 +42,7 @@ import {
 } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { queryModules } from "./query-modules.ts";
+import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
 import { healthyMembers, localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
 import { Rpc } from "./rpc.ts";
@@ -151,15 +152,16 @@ export const modules: readonly Module<Parts>[] = [
         },
       });
       rpc.serveIngester(part, () => life.beganAtMs);
+      const member = rings.ingesterMember();
       const life: IngesterLife = new IngesterLife(ingesterLifeOptions(config), {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "ingester" }),
         ingester: part,
-        member: rings.ingesterMember(),
+        member,
       });
       return {
-        part: { ingester: part, life },
+        part: { ingester: part, life, member, writeCopies: cuts.writeCopies },
         start: async () => {
           await life.enter(instanceAddress(context, "ingester", rpc.address));
           await part.start();
@@ -174,15 +176,21 @@ export const modules: readonly Module<Parts>[] = [
     },
   ),
 
-  module("ingesterRing", ["ingester", "http"], (_context, { ingester: { life }, http }) => {
-    http.routes((app) => registerIngesterLifeRoutes(app, life));
-    return {
-      part: life,
-      start: () => life.ready(),
-      stop: () => life.leave(),
-      progress: () => "entering the ring",
-    };
-  }),
+  repairModule,
+
+  module(
+    "ingesterRing",
+    ["ingester", "repair", "http"],
+    (_context, { ingester: { life }, http }) => {
+      http.routes((app) => registerIngesterLifeRoutes(app, life));
+      return {
+        part: life,
+        start: () => life.ready(),
+        stop: () => life.leave(),
+        progress: () => "entering the ring",
+      };
+    },
+  ),
 
   module("distributorRing", ["rings", "rpc"], (context, { rings, rpc }) =>
     membership("distributor", rings.serviceMember("distributor"), context, rpc),

@@ -11,6 +11,7 @@ import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import type { HttpServer } from "../http/server.ts";
 import type { Ingester } from "../ingester/ingester.ts";
 import type { IngesterLife } from "../ingester/ingester-life.ts";
+import type { WriteCopies } from "../ingester/repair/write-copies.ts";
 import type { QueryOverview } from "../querier/api/api-server.ts";
 import type { QuerierComponent } from "../querier/component.ts";
 import type { QueryFrontend } from "../query-frontend/frontend.ts";
@@ -37,7 +38,13 @@ export interface Parts {
   readonly cluster: Cluster;
   readonly rings: Rings;
   readonly rpc: Rpc;
-  readonly ingester: { readonly ingester: Ingester; readonly life: IngesterLife };
+  readonly ingester: {
+    readonly ingester: Ingester;
+    readonly life: IngesterLife;
+    readonly member: RingMember;
+    readonly writeCopies: WriteCopies;
+  };
+  readonly repair: undefined;
   readonly ingesterRing: IngesterLife;
   readonly distributorRing: RingMember;
   /** Undefined: pairs are not followed. */

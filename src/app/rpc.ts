@@ -23,11 +23,13 @@ import {
   type RpcClientOptions,
   type RpcServerOptions,
 } from "../rpc/http/options.ts";
+import { repairRoutes } from "../rpc/http/repair-calls.ts";
 import type { RpcRoute } from "../rpc/http/rpc-route.ts";
 import { RpcServer } from "../rpc/http/rpc-server.ts";
 import { StoreGatewayPool } from "../rpc/http/store-gateway-pool.ts";
 import { storeGatewayRoutes } from "../rpc/http/store-gateway-routes.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";
+import type { RepairPeer } from "../rpc/repair.ts";
 import type { StoreGatewayClient } from "../rpc/store-gateway.ts";
 import type { Context } from "./module.ts";
 import { rpcExposureWarning, watchClientTls, watchServerTls } from "./rpc-security.ts";
@@ -66,6 +68,11 @@ export class Rpc {
     const { config, machine } = this.#context;
     this.#local = { id: instanceId("ingester", config, machine.hostName), ingester, lifeMs };
     pushAll(this.#routes, ingesterRoutes(ingester));
+  }
+
+  /** Before `start`. */
+  serveRepair(source: RepairPeer): void {
+    pushAll(this.#routes, repairRoutes(source));
   }
 
   /** Before `start`. */

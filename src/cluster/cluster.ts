@@ -27,6 +27,7 @@ import { Acquaintance, type Acquainted } from "./acquaintance.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice } from "./interfaces.ts";
 import { isLiveAt, others } from "./members.ts";
+import { Reachability } from "./reachability.ts";
 import { instanceId, RING_KEYS, tokensFile } from "./rings.ts";
 
 /** How long a change that others must know of is given to reach them. */
@@ -39,6 +40,7 @@ export class Cluster {
   readonly store: KvStore;
   /** Undefined in a process that is alone. */
   readonly gossip: Gossip | undefined;
+  readonly reachability: Reachability | undefined;
   readonly label: string;
   readonly #config: Config["memberlist"];
   readonly #context: Context;
@@ -79,6 +81,7 @@ export class Cluster {
           user: this.store,
         })
       : undefined;
+    this.reachability = this.gossip && new Reachability(this.gossip, machine.clock);
     if (isInCluster && ingesterId(context) !== undefined) {
       this.#memory = new RingMemory(
         {

@@ -10,7 +10,6 @@
  * Before 3 the rest of an attempt is removed and the head has everything; after 3 a restart does 4 itself.
  */
 
-import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
@@ -76,7 +75,7 @@ export class BlockCutter {
    */
   async cut(tenant: Tenant, beforeMs: number): Promise<void> {
     await this.finish(tenant);
-    const cutUntilMs = maxOf(tenant.blocks.metas.map(({ maxTimeMs }) => maxTimeMs));
+    const { cutUntilMs } = tenant.blocks;
     for (let isPartial = true; isPartial; ) {
       const startMs = this.#deps.clock.monotonicMs();
       const cut = await this.#cutHead(tenant, beforeMs);

@@ -1,13 +1,17 @@
 import { OpError } from "../base/errors.ts";
+import { transferList } from "../storage/encoded-series.ts";
 import { openWorkerPool } from "../sys/worker-pool.ts";
-import type { CutJob } from "../tsdb/cut/write-cut.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import type { CutBlockMeta, CutJob } from "../tsdb/cut/write-cut.ts";
 import type { WriteCut } from "./block-cutter.ts";
 import type { CutResult } from "./cut-worker.ts";
+import type { CopiesJob, WriteCopies } from "./repair/write-copies.ts";
 
 /** Who writes the blocks of cuts (src/tsdb/cut/write-cut.ts). */
 export interface CutThread {
   /** The columns of the cut may be empty afterwards: they move to the thread. */
   readonly writeCut: WriteCut;
+  readonly writeCopies: WriteCopies;
   close(): Promise<void>;
 }
 
@@ -24,14 +28,16 @@ export function openCutThread(): CutThread {
     queueMax: QUEUE_MAX,
     idleMs: IDLE_MS,
   });
+  const run = async (job: CutJob | CopiesJob, buffers: ArrayBuffer[]): Promise<BlockMeta[]> => {
+    // Never aborted: a shutdown waits for it.
+    const { signal } = new AbortController();
+    const result = (await pool.run(job, buffers, signal)) as CutResult;
+    if (Array.isArray(result)) return result;
+    throw new OpError(result.code, result.message, result.data);
+  };
   return {
-    writeCut: async (job) => {
-      // Never aborted: a shutdown waits for it.
-      const { signal } = new AbortController();
-      const result = (await pool.run(job, buffersOf(job), signal)) as CutResult;
-      if (Array.isArray(result)) return result;
-      throw new OpError(result.code, result.message, result.data);
-    },
+    writeCut: async (job) => (await run(job, buffersOf(job))) as CutBlockMeta[],
+    writeCopies: async (job) => (await run(job, job.sets.flatMap(transferList)))[0] as BlockMeta,
     close: () => pool.close(),
   };
 }

@@ -3,7 +3,9 @@
 import { OpError } from "../base/errors.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
-import { type CutBlockMeta, type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import { type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
+import { type CopiesJob, writeCopies } from "./repair/write-copies.ts";
 
 // Pushes and queries go first.
 moveThreadToBackground();
@@ -11,11 +13,11 @@ moveThreadToBackground();
 const files = new NodeFileSystem();
 
 /** An OpError comes back as data: thrown, it would lose its code between the threads. */
-export type CutResult = CutBlockMeta[] | Pick<OpError, "code" | "message" | "data">;
+export type CutResult = BlockMeta[] | Pick<OpError, "code" | "message" | "data">;
 
-export default async function run(job: CutJob): Promise<CutResult> {
+export default async function run(job: CutJob | CopiesJob): Promise<CutResult> {
   try {
-    return await writeCut(job, files);
+    return "cut" in job ? await writeCut(job, files) : [await writeCopies(job, files)];
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const { code, message, data } = error as OpError;

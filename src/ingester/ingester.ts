@@ -41,6 +41,7 @@ import { logBytes, PushAdmission } from "./push-admission.ts";
 import { batchRows, frameRows, type PushRows } from "./push-rows.ts";
 import { RECORD } from "./record-types.ts";
 import { recoverTenants } from "./recover.ts";
+import type { LocalData } from "./repair/local-data.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping } from "./shipping.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
@@ -262,6 +263,11 @@ export class Ingester implements LocalIngester {
       }
     }
     return oldestMs;
+  }
+
+  get localData(): LocalData {
+    const mustRun = (): void => this.#mustRun();
+    return { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping, mustRun };
   }
 
   /** What the gauges show at a scrape. */

@@ -7,6 +7,7 @@
  *
  * So after a crash a sample is in the head or in a block, and never in both (src/ingester/block-cutter.ts).
  */
+import { maxOf } from "../base/arrays.ts";
 import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -17,6 +18,7 @@ import { META_FILE, TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { openLocalBlock, readTombstones } from "../tsdb/block/local-block.ts";
 import { formatTombstones, joinedRanges } from "../tsdb/block/tombstones.ts";
+import { isCutFromHead } from "./repair/repair-hint.ts";
 
 const UNFINISHED = ".tmp-for-creation";
 const DAMAGED = ".damaged";
@@ -75,6 +77,11 @@ export class LocalBlocks {
 
   get metas(): readonly BlockMeta[] {
     return this.#held.map(({ block }) => block.meta);
+  }
+
+  /** The end of the newest block that came from the head. */
+  get cutUntilMs(): number {
+    return maxOf(this.metas.filter(isCutFromHead).map(({ maxTimeMs }) => maxTimeMs));
   }
 
   /** Nobody misses the folder. */
@@ -170,6 +177,22 @@ export class LocalBlocks {
       if (answer.status === "rejected") throw answer.reason;
       return answer.value;
     });
+  }
+
+  /** As `read`, of one block; undefined if it is not here. */
+  async readOne<Answer>(
+    ulid: string,
+    read: (block: Block) => Promise<Answer>,
+  ): Promise<Answer | undefined> {
+    const held = this.#held.find((other) => other.ulid === ulid);
+    if (held === undefined) return undefined;
+    held.readers++;
+    try {
+      return await read(held.block);
+    } finally {
+      held.readers--;
+      if (held.isRemoved && held.readers === 0) await held.close();
+    }
   }
 
   /** Durable, and applied to queries, when it resolves. */

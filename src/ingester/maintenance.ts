@@ -178,8 +178,7 @@ export class Maintenance {
   }
 
   #lastCutMs(tenant: Tenant): number {
-    const ofBlocks = maxOf(tenant.blocks.metas.map(({ maxTimeMs }) => maxTimeMs));
-    return this.#cutUntilMs.get(tenant) ?? ofBlocks;
+    return this.#cutUntilMs.get(tenant) ?? tenant.blocks.cutUntilMs;
   }
 
   /** Retention counts from the tenant's newest sample: imported old data lives as long as new data would. */

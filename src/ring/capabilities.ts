@@ -14,6 +14,8 @@ export const CAPABILITIES = [
   "downsampled-v2",
   // Accepts push frames with the failover flag.
   "ha-failover",
+  // Serves its samples to ingesters that catch up.
+  "repair",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

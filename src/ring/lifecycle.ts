@@ -151,6 +151,13 @@ export class Lifecycle {
     return this.#change({ readOnly, readOnlyUpdatedAtMs: nowMs }, nowMs);
   }
 
+  /** Sets entries of `versions`; undefined removes one. */
+  setFacts(facts: Readonly<Record<string, string | undefined>>, nowMs: number): Instance {
+    const entries = Object.entries({ ...this.#entered.versions, ...facts });
+    const kept = entries.filter((entry): entry is [string, string] => entry[1] !== undefined);
+    return this.#change({ versions: Object.fromEntries(kept) }, nowMs);
+  }
+
   get #entered(): Instance {
     return must(this.#own, "an instance enters the ring first");
   }

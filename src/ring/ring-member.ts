@@ -95,6 +95,11 @@ export class RingMember {
     this.#publish(this.#lifecycle.setReadOnly(readOnly, this.#deps.watch.nowMs()));
   }
 
+  /** What changes while the instance runs; others find it in its `versions`. */
+  setFacts(facts: Readonly<Record<string, string | undefined>>): void {
+    if (!this.#isGone) this.#publish(this.#lifecycle.setFacts(facts, this.#deps.watch.nowMs()));
+  }
+
   /** LEAVING, told to the others, the final sleep, then the last words, told too. Beats no more. */
   async leave({ unregister }: { readonly unregister: boolean }): Promise<void> {
     const { watch, clock } = this.#deps;

@@ -7,6 +7,7 @@ import { LRUCache } from "lru-cache";
 import { EMPTY_RING, isSameVersions, type RingDescriptor } from "./descriptor.ts";
 import { HeartbeatWatch } from "./heartbeat-watch.ts";
 import { compareText, type Instance, isMember, lossAtMs } from "./instance.ts";
+import { isRepaired } from "./repair-facts.ts";
 import { type Loss, type Member, RingView, type RingViewOptions } from "./ring-view.ts";
 import { type ShardRequest, shuffleShard } from "./shuffle-shard.ts";
 
@@ -61,7 +62,7 @@ export class Ring {
         const { id, zone } = instance;
         return { id, zone, lostDataAtMs: lossAtMs(instance) };
       })
-      .filter(({ lostDataAtMs }) => lostDataAtMs > 0)
+      .filter((loss) => loss.lostDataAtMs > 0 && !isRepaired(loss, this.#descriptor))
       .sort((left, right) => compareText(left.id, right.id));
     const before = this.#view.members;
     const isSame = members.length === before.length && members.every(hasTwinIn(before));

@@ -21,6 +21,8 @@ export interface InstanceStatus {
   /** UNHEALTHY in place of the state of an instance that is silent for too long. */
   readonly state: string;
   readonly isAlive: boolean;
+  /** Set by pages, where gossip has lost touch with the process. */
+  readonly gossip?: "suspect" | "dead";
   readonly serving: boolean;
   readonly heartbeatMs: number;
   /** By our clock. */

@@ -57,6 +57,11 @@ export function onlyShard(set: EncodedSeriesSet, shard: SeriesShard | undefined)
   if (shard === undefined || shard.count === 1) return set;
   const all = Uint32Array.from({ length: set.seriesCount }, (_, i) => i);
   const series = all.filter((i) => shardOfSeries(set, i, shard.count) === shard.index);
+  return withSeries(set, series);
+}
+
+/** These series of the set, each once, in this order. Its bytes stay as they are. */
+export function withSeries(set: EncodedSeriesSet, series: Uint32Array): EncodedSeriesSet {
   const labels = rowsOf(set.labelOffsets, series);
   const chunks = rowsOf(set.chunkOffsets, series);
   const ofChunks = <Column extends Uint8Array | Uint32Array | Float64Array>(column: Column) => {
@@ -85,7 +90,7 @@ function rowsOf(
   offsets: Uint32Array,
   series: Uint32Array,
 ): { readonly offsets: Uint32Array; readonly rows: Uint32Array } {
-  const rows = new Uint32Array(offsets[(series.at(-1) ?? -1) + 1] as number);
+  const rows = new Uint32Array(offsets.at(-1) as number);
   let count = 0;
   const kept = new Uint32Array(series.length + 1);
   series.forEach((place, i) => {

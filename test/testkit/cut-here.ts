@@ -1,8 +1,13 @@
 import type { FileSystem } from "../../src/base/file-system.ts";
 import type { CutThread } from "../../src/ingester/cut-thread.ts";
+import { writeCopies } from "../../src/ingester/repair/write-copies.ts";
 import { writeCut } from "../../src/tsdb/cut/write-cut.ts";
 
 /** Writes blocks in the test's own thread, which alone sees a disk in memory. */
 export function cutHere(files: FileSystem): CutThread {
-  return { writeCut: (job) => writeCut(job, files), close: async () => undefined };
+  return {
+    writeCut: (job) => writeCut(job, files),
+    writeCopies: (job) => writeCopies(job, files),
+    close: async () => undefined,
+  };
 }

@@ -6,6 +6,7 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { newHaTrackerMetrics } from "../../src/distributor/ha-tracker/metrics.ts";
 import { newGossipMetrics } from "../../src/gossip/metrics.ts";
 import { openCutThread } from "../../src/ingester/cut-thread.ts";
+import { repairMetrics } from "../../src/ingester/repair/metrics.ts";
 import { querierCallMetrics, querierRetries } from "../../src/query-frontend/remote/metrics.ts";
 import {
   ingesterCallMetrics,
@@ -76,6 +77,7 @@ async function allMetrics(): Promise<readonly MetricObject[]> {
   await app.stop();
   const besides = new Registry();
   sidecarMetrics(besides);
+  repairMetrics(besides);
   const registries = [app.registry, registryOfMembers(), besides];
   return registries.flatMap(
     (registry) => registry.getMetricsAsArray() as unknown as MetricObject[],

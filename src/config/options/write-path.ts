@@ -75,6 +75,23 @@ export const ingesterOptions = {
       doc: "Bytes of the pushes under way at once in this ingester. 0 is no limit. The runtime file can change it.",
     }),
   },
+  repair: {
+    enabled: bool({
+      yaml: "ingester.repair.enabled",
+      default: true,
+      doc: "Copy from the other replicas the samples that this ingester missed or lost. An ingester serves its peers either way.",
+    }),
+    maxBytesPerSecond: size({
+      yaml: "ingester.repair.max_bytes_per_second",
+      default: "16MiB",
+      doc: "Bytes a second that replica repair reads from other ingesters. 0 is no limit.",
+    }),
+    intervalMs: duration({
+      yaml: "ingester.repair.interval",
+      default: "30m",
+      doc: "How often the ingester compares recent samples with the other replicas, to find pushes that it missed while it was up. 0 compares only after a start, an outage or a loss.",
+    }),
+  },
   wal: {
     dir: path({
       yaml: "ingester.wal.dir",

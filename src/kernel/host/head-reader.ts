@@ -53,6 +53,8 @@ export interface ReaderExports {
   listActive(since: bigint, fromRef: number, toRef: number, out: number): number;
   listTokens(name: number, nameLength: number, fromRef: number, toRef: number, out: number): number;
   countChunks(): number;
+  listIds(fromRef: number, toRef: number, out: number): number;
+  findRefs(ids: number, count: number): void;
   seriesLive(): number;
   seriesEnd(): number;
   nameCount(): number;
@@ -126,6 +128,20 @@ export class HeadReader {
     this.#memory.bytes.set(name, out + outBytes);
     const count = this.#kernel.listTokens(out + outBytes, name.length, fromRef, toRef, out);
     return this.#memory.words(out, count).slice();
+  }
+
+  /** Five words for each series among `count` refs from `fromRef` on: its SeriesId, then its ref. */
+  idsAndRefs(fromRef: number, count: number): Uint32Array {
+    const at = this.#memory.input(20 * count);
+    const found = this.#kernel.listIds(fromRef, fromRef + count, at);
+    return this.#memory.words(at, 5 * found).slice();
+  }
+
+  /** For SeriesIds of four words each: the ref, or -1. */
+  refsOfIds(ids: Uint32Array): Int32Array {
+    const at = this.#memory.put(asBytes(ids, ids.byteLength));
+    this.#kernel.findRefs(at, ids.length / 4);
+    return new Int32Array(this.#memory.copy(at, ids.length));
   }
 
   /** Goes through all series. */

@@ -48,3 +48,25 @@ export class SeriesIdHasher {
     this.#input.set(pending);
   }
 }
+
+/** Computes ring keys as the intake does: 32 bits of the hash of a tenant's name and a SeriesId. */
+export class RingKeyHasher {
+  readonly #kernel = instantiateKernel<HashExports>();
+
+  /** The function takes an id as four words at an index. It is valid until the next call. */
+  forTenant(tenant: string): (words: Uint32Array, at: number) => number {
+    const name = new TextEncoder().encode(tenant);
+    const hashAt = this.#kernel.inputArea(2 * ID_BYTES + name.length);
+    const nameAt = hashAt + ID_BYTES;
+    const { buffer } = this.#kernel.memory;
+    new Uint8Array(buffer).set(name, nameAt);
+    const view = new DataView(buffer);
+    return (words, at) => {
+      for (let word = 0; word < 4; word++) {
+        view.setUint32(nameAt + name.length + 4 * word, words[at + word] as number, true);
+      }
+      this.#kernel.murmur3To(hashAt, nameAt, name.length + ID_BYTES, 0n);
+      return view.getUint32(hashAt, true);
+    };
+  }
+}

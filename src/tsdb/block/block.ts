@@ -7,7 +7,11 @@ import {
 } from "../../model/compiled-matcher.ts";
 import { MatcherTests } from "../../model/matcher-tests.ts";
 import type { Matcher } from "../../model/matchers.ts";
-import { type EncodedSeriesSet, withoutChunks } from "../../storage/encoded-series.ts";
+import {
+  type EncodedSeriesSet,
+  type SeriesLabels,
+  withoutChunks,
+} from "../../storage/encoded-series.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/queryable.ts";
 import { checkSelectLimits } from "../../storage/select-limits.ts";
 import { QUERY_SHARDS_MAX, shardOfSeries } from "../../storage/series-shard.ts";
@@ -23,7 +27,7 @@ import { type EntryFilter, readSeriesEntries, type SeriesEntries } from "./serie
 import type { SeriesSource } from "./series-source.ts";
 import { nameSymbols, readLabelTexts } from "./series-texts.ts";
 import { type ClippedSet, withoutTombstonedWindows } from "./tombstoned-windows.ts";
-import type { Tombstones } from "./tombstones.ts";
+import type { TimeRange, Tombstones } from "./tombstones.ts";
 
 export interface BlockFiles {
   readonly meta: BlockMeta;
@@ -84,6 +88,29 @@ export class Block implements SeriesSource {
   /** Series that satisfy all matchers, by the refs under which tombstones name them. */
   async refs(matchers: readonly Matcher[], signal?: AbortSignal): Promise<Uint32Array> {
     return await this.#selectRefs([matchers], signal);
+  }
+
+  /** Those of `refs`, which ascend, that have chunks in the range. */
+  async labelsOfRefs(
+    refs: Uint32Array,
+    range: TimeRange,
+  ): Promise<{ readonly refs: Uint32Array; readonly labels: SeriesLabels }> {
+    const entries = await this.#entries(refs, range);
+    return { refs: entries.refs, labels: await readLabelTexts(this.header, entries) };
+  }
+
+  /** The same with their chunks. */
+  async selectRefs(
+    refs: Uint32Array,
+    range: TimeRange,
+    wanted: "with-labels" | "without-labels",
+  ): Promise<{ readonly refs: Uint32Array; readonly set: EncodedSeriesSet }> {
+    const entries = await this.#entries(refs, range);
+    const labels =
+      wanted === "with-labels"
+        ? await readLabelTexts(this.header, entries)
+        : noLabels(entries.refs.length);
+    return { refs: entries.refs, set: (await this.#withChunks(entries, labels)).set };
   }
 
   /** As a head answers it: series in the order of their labels. */
@@ -294,4 +321,13 @@ function selectsAll(sets: readonly (readonly CompiledMatcher[])[]): boolean {
 
 function cut<Item>(items: Item[], limit: number): Item[] {
   return limit > 0 && items.length > limit ? items.slice(0, limit) : items;
+}
+
+function noLabels(seriesCount: number): SeriesLabels {
+  return {
+    symbolBytes: new Uint8Array(0),
+    symbolOffsets: new Uint32Array(1),
+    labelOffsets: new Uint32Array(seriesCount + 1),
+    labels: new Uint32Array(0),
+  };
 }

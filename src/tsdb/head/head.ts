@@ -24,6 +24,7 @@ import type {
 } from "../../storage/queryable.ts";
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { HeadRebuild, isSparse } from "./head-rebuild.ts";
+import { HeadScan } from "./head-scan.ts";
 import { labelNames, labelValues, seriesLabels } from "./label-queries.ts";
 import { labelStatistics } from "./label-statistics.ts";
 import { selectChunks } from "./select-chunks.ts";
@@ -92,6 +93,10 @@ export class Head {
 
   get files(): HeadChunkFiles {
     return this.#files;
+  }
+
+  get scan(): HeadScan {
+    return new HeadScan(this.#kernel.reader, this.#kernel.refEnd, this.#files);
   }
 
   get stats(): HeadStats {

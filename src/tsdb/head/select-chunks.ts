@@ -7,13 +7,21 @@ import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { selectRefs } from "./select-refs.ts";
 
 /** The matching series of a head with their chunks, from the kernel and the head-chunk files. */
-export async function selectChunks(
+export function selectChunks(
   reader: HeadReader,
   files: HeadChunkFiles,
   matchers: readonly CompiledMatcher[],
   request: SelectRequest,
 ): Promise<EncodedSeriesSet> {
-  const refs = selectRefs(reader, matchers);
+  return chunksOfRefs(reader, files, selectRefs(reader, matchers), request);
+}
+
+export async function chunksOfRefs(
+  reader: HeadReader,
+  files: HeadChunkFiles,
+  refs: Uint32Array,
+  request: Omit<SelectRequest, "matchers">,
+): Promise<EncodedSeriesSet> {
   if (refs.length === 0) return emptySeriesSet();
   const collected = reader.collect(refs, {
     minTimeMs: request.minTimeMs,

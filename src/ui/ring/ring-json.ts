@@ -3,6 +3,7 @@ import type { Loss } from "../../ring/impact.ts";
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
 import { rfc3339 } from "../format.ts";
 import { ringKind } from "./ring-kind.ts";
+import { repairJson } from "./ring-repair.ts";
 import type { InstanceImpact, RingPageSource } from "./ring-source.ts";
 import { plainState } from "./ring-state.ts";
 
@@ -19,6 +20,7 @@ export function ringJson(
   const { writes, reads } = hasQuorum
     ? status.quorum
     : { writes: NOTHING_LOST, reads: NOTHING_LOST };
+  const restart = source.restart?.();
   return {
     shards: status.instances.map((instance) =>
       shardJson(instance, asked.tokens ? source.tokensOf(instance.id) : undefined),
@@ -28,6 +30,7 @@ export function ringJson(
     zone_aware: status.zoneAware,
     zones: status.zones,
     quorum: { writes: lossJson(writes), reads: lossJson(reads) },
+    ...(restart && { restart: { safe: restart.verdict === "safe", ...restart } }),
     events: source
       .events()
       .slice(0, EVENTS_MAX)
@@ -37,6 +40,7 @@ export function ringJson(
 }
 
 function shardJson(instance: InstanceStatus, tokens: Uint32Array | undefined): object {
+  const repair = repairJson(instance);
   return {
     id: instance.id,
     state: plainState(instance),
@@ -53,6 +57,8 @@ function shardJson(instance: InstanceStatus, tokens: Uint32Array | undefined): o
     token_count: instance.tokenCount,
     serving: instance.serving,
     versions: instance.versions,
+    ...(instance.gossip && { gossip: instance.gossip }),
+    ...(repair && { repair }),
   };
 }
 

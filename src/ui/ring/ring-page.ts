@@ -16,6 +16,7 @@ import { ringJson } from "./ring-json.ts";
 import { ringKind } from "./ring-kind.ts";
 import { ringNotices } from "./ring-notices.ts";
 import { ringOverview } from "./ring-overview.ts";
+import { restartCard } from "./ring-repair.ts";
 import { type RingPageSource, ringPaths } from "./ring-source.ts";
 import { ringTable } from "./ring-table.ts";
 import { ringVerdict } from "./ring-verdict.ts";
@@ -76,9 +77,11 @@ function ringPage(source: RingPageSource, status: RingStatus, parameters: URLSea
   const without = parameters.get("without");
   const closeLink = new URLSearchParams(parameters);
   closeLink.delete("without");
+  const restart = source.restart?.();
   return html`<h1>${kind.title}</h1>
 <p class="soft" data-key="purpose">${kind.purpose}</p>
 ${verdictCard(ringVerdict(source.name, status))}
+${restart && status.instances.length > 0 ? restartCard(restart) : undefined}
 ${ringNotices(status).map((notice) => html`<section class="notice" data-key="${notice}">${notice}</section>`)}
 ${status.instances.length === 0 ? undefined : ringOverview(source, status)}
 ${

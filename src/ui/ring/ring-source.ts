@@ -1,5 +1,6 @@
 /** What the pages of a ring ask. The composition root makes one for each ring that the process has. */
 import type { Impact } from "../../ring/impact.ts";
+import type { RestartSafety } from "../../ring/restart-safety.ts";
 import type { RingStatus } from "../../ring/status.ts";
 
 export interface RingPageSource {
@@ -13,6 +14,8 @@ export interface RingPageSource {
   forget(id: string): "forgotten" | "unknown";
   /** Changes of late, newest first. */
   events(): readonly RingEvent[];
+  /** Of the ingester ring of a cluster. */
+  restart?(): RestartSafety;
 }
 
 export interface InstanceImpact {

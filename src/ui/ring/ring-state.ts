@@ -15,10 +15,18 @@ const STATES: readonly ShownState[] = [
   { letter: "P", tone: "pending", name: "PENDING" },
   { letter: "J", tone: "joining", name: "JOINING" },
   { letter: "L", tone: "leaving", name: "LEAVING" },
+  { letter: "S", tone: "leaving", name: "SUSPECT" },
+  { letter: "X", tone: "unhealthy", name: "UNREACHABLE" },
   { letter: "U", tone: "unhealthy", name: "UNHEALTHY" },
 ];
 
-export function shownState({ state }: Pick<InstanceStatus, "state">): ShownState {
+const GOSSIP_STATES = { suspect: "SUSPECT", dead: "UNREACHABLE" } as const;
+
+/** What gossip knows comes first, until the heartbeat has timed out too. */
+export function shownState(instance: Pick<InstanceStatus, "state" | "gossip">): ShownState {
+  const { gossip } = instance;
+  const state =
+    gossip === undefined || instance.state === "UNHEALTHY" ? instance.state : GOSSIP_STATES[gossip];
   return STATES.find(({ name }) => name === state) ?? { letter: "?", tone: "pending", name: state };
 }
 
@@ -27,7 +35,7 @@ export function plainState({ state }: Pick<InstanceStatus, "state">): string {
   return state.replace(/, read-only$/, "");
 }
 
-export function stateBadge(instance: Pick<InstanceStatus, "state">): Html {
+export function stateBadge(instance: Pick<InstanceStatus, "state" | "gossip">): Html {
   const { letter, tone, name } = shownState(instance);
   return html`<span class="state"><b class="letter ${tone}">${letter}</b>${name}</span>`;
 }

@@ -5,6 +5,7 @@ import { type Html, html } from "../html.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 import { isVersion } from "./ring-notices.ts";
 import { type NumberedInstance, numbered } from "./ring-parts.ts";
+import { repairCell, repairJson } from "./ring-repair.ts";
 import { stateBadge } from "./ring-state.ts";
 
 export function ringTable(status: RingStatus, parameters: URLSearchParams): Html {
@@ -15,6 +16,13 @@ export function ringTable(status: RingStatus, parameters: URLSearchParams): Html
     parameters,
   });
 }
+
+const REPAIR_COLUMN: Column<NumberedInstance> = {
+  key: "repair",
+  title: "Repair",
+  sortBy: ({ instance }) => repairJson(instance)?.progress ?? -1,
+  cell: ({ instance }) => repairCell(instance, (share) => bar(share, 1)),
+};
 
 /** Columns that say nothing about any instance are left out. */
 function columnsOf(status: RingStatus, parameters: URLSearchParams): Column<NumberedInstance>[] {
@@ -59,6 +67,7 @@ function columnsOf(status: RingStatus, parameters: URLSearchParams): Column<Numb
       cell: ({ instance }) =>
         html`<span title="${formatTime(instance.heartbeatMs)} by its own clock"${instance.isAlive ? undefined : html` class="bad"`}>${formatDuration(instance.heartbeatAgeMs)} ago</span>`,
     },
+    ...(instances.some((instance) => repairJson(instance) !== null) ? [REPAIR_COLUMN] : []),
     ...(hasTokens ? shareColumns(maxOf(instances.map(({ owned }) => owned))) : []),
     {
       key: "address",

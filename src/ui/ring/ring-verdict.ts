@@ -143,8 +143,12 @@ function trouble({ instances }: RingStatus): string[] {
     ({ isAlive, state }) => isAlive && !["ACTIVE", "ACTIVE, read-only"].includes(state),
   );
   const readOnly = instances.filter(({ isAlive, readOnly }) => isAlive && readOnly);
+  const suspect = instances.filter(({ isAlive, gossip }) => isAlive && gossip === "suspect");
   return [
     ...(dead.length === 0 ? [] : [silentFact(dead)]),
+    ...(suspect.length === 0
+      ? []
+      : [`Not answering gossip probes: ${formatSome(suspect.map(({ id }) => id))}.`]),
     ...(moving.length === 0
       ? []
       : [

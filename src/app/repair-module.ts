@@ -1,0 +1,55 @@
+import { repairMetrics } from "../ingester/repair/metrics.ts";
+import { REPAIR_BLOCK_BYTES, type RepairOptions } from "../ingester/repair/options.ts";
+import { RepairSource } from "../ingester/repair/repair-source.ts";
+import { ReplicaRepair } from "../ingester/repair/replica-repair.ts";
+import { HttpRepairClient } from "../rpc/http/repair-calls.ts";
+import { type Context, moduleOf } from "./module.ts";
+import type { Parts } from "./parts.ts";
+
+/** For the news that an ingester is ACTIVE to reach every distributor. */
+const RING_DELAY_MS = 1000;
+
+export const repairModule = moduleOf<Parts>()(
+  "repair",
+  ["limits", "bucket", "deletedTenants", "cluster", "rings", "rpc", "ingester"],
+  (context, { limits, bucket, deletedTenants, cluster, rings, rpc, ingester }) => {
+    if (cluster.isAlone) return { part: undefined };
+    const { machine, registry } = context;
+    const { clock } = machine;
+    const options = repairOptions(context);
+    const local = ingester.ingester.localData;
+    rpc.serveRepair(new RepairSource(options, { local, clock, limits }));
+    const repair = new ReplicaRepair(options, {
+      local,
+      clock,
+      limits,
+      deletedTenants,
+      files: machine.fileSystem,
+      random: machine.random,
+      logger: machine.logger.child({ component: "repair" }),
+      bucket: bucket.bucketFor("ingester"),
+      metrics: repairMetrics(registry),
+      writeCopies: ingester.writeCopies,
+      ring: rings.ingester,
+      member: ingester.member,
+      unreachable: () => new Set(cluster.reachability?.failing().keys()),
+      connect: ({ instance: { id: instanceId, address, registeredAtMs: lifeMs } }) =>
+        new HttpRepairClient({ instanceId, address, lifeMs }, rpc.clientOptions(), clock),
+    });
+    return { part: undefined, start: () => repair.start(), stop: () => repair.stop() };
+  },
+);
+
+function repairOptions({ config: { ingester, tsdb, distributor } }: Context): RepairOptions {
+  return {
+    enabled: ingester.repair.enabled,
+    // No tenant's name begins with "~".
+    directory: `${tsdb.dir}/~repair`,
+    bytesPerSecondMax: ingester.repair.maxBytesPerSecond,
+    intervalMs: ingester.repair.intervalMs,
+    settleMs: distributor.remoteTimeoutMs + RING_DELAY_MS,
+    blockBytes: REPAIR_BLOCK_BYTES,
+    rangeMs: tsdb.blockRangeMs,
+    retentionPeriodMs: tsdb.retentionPeriodMs,
+  };
+}

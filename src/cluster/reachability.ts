@@ -1,0 +1,61 @@
+/** Gossip notices a dead process within seconds, long before its heartbeats in a ring time out. */
+import { LRUCache } from "lru-cache";
+import type { Clock } from "../base/clock.ts";
+import type { Gossip } from "../gossip/gossip.ts";
+import type { Member } from "../gossip/membership/member.ts";
+import { metaTexts } from "./members.ts";
+
+export interface ReachabilityEvent {
+  readonly atMs: number;
+  readonly id: string;
+  readonly isReachable: boolean;
+}
+
+const DEAD_MAX = 1000;
+const EVENTS_KEPT = 200;
+
+export class Reachability {
+  readonly #gossip: Pick<Gossip, "members">;
+  /** Gossip forgets a dead member sooner than a ring may. */
+  readonly #dead = new LRUCache<string, true>({ max: DEAD_MAX });
+  readonly #events: ReachabilityEvent[] = [];
+
+  constructor(gossip: Pick<Gossip, "members" | "onMemberChange">, clock: Clock) {
+    this.#gossip = gossip;
+    gossip.onMemberChange(({ member }) => {
+      const id = instanceIdOf(member);
+      // With random node names, the process that replaces a dead one may have joined already.
+      const isDead =
+        member.status === "dead" &&
+        !gossip.members.some((other) => other.status === "alive" && instanceIdOf(other) === id);
+      if (isDead === this.#dead.has(id)) return;
+      if (isDead) this.#dead.set(id, true);
+      else this.#dead.delete(id);
+      this.#events.push({ atMs: clock.nowMs(), id, isReachable: !isDead });
+      this.#events.splice(0, this.#events.length - EVENTS_KEPT);
+    });
+  }
+
+  /** By instance id. */
+  failing(): Map<string, "suspect" | "dead"> {
+    const { members } = this.#gossip;
+    const failing = new Map<string, "suspect" | "dead">();
+    for (const member of members) {
+      if (member.status === "suspect") failing.set(instanceIdOf(member), "suspect");
+    }
+    for (const id of this.#dead.keys()) failing.set(id, "dead");
+    if (failing.size === 0) return failing;
+    for (const member of members)
+      if (member.status === "alive") failing.delete(instanceIdOf(member));
+    return failing;
+  }
+
+  /** Oldest first. */
+  events(): readonly ReachabilityEvent[] {
+    return this.#events;
+  }
+}
+
+function instanceIdOf({ name, meta }: Member): string {
+  return metaTexts(meta)["ingester"] ?? name;
+}

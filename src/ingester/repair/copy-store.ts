@@ -1,0 +1,122 @@
+/**
+ * Turns copied samples into a local block of their tenant. A block, unlike the head, takes samples of any age and is subject to
+ * no ingestion limit. It is written outside of the tenant's folder and moved in, so a crash leaves all of it or nothing.
+ */
+import type { Clock } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
+import type { FileSystem } from "../../base/file-system.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { Random } from "../../base/random.ts";
+import { newUlid } from "../../base/ulid.ts";
+import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
+import { withoutCuts } from "../../blocks/deletions/cut-series.ts";
+import { readDeletionHistory } from "../../blocks/deletions/deletions-store.ts";
+import { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import type { Bucket } from "../../objstore/bucket.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { oldBeforeMs } from "../late-log.ts";
+import type { LocalData } from "./local-data.ts";
+import type { RepairMetrics } from "./metrics.ts";
+import type { WriteCopies } from "./write-copies.ts";
+
+/** Samples from one page of a peer. */
+export interface Copy {
+  readonly set: EncodedSeriesSet;
+  /** Of the tenant on that peer. */
+  readonly createdAtMs: number;
+}
+
+export interface CopyStoreDependencies {
+  readonly local: LocalData;
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly limits: LimitsSource;
+  readonly bucket: Bucket;
+  readonly deletedTenants: DeletedTenants;
+  readonly metrics: RepairMetrics;
+  readonly writeCopies: WriteCopies;
+}
+
+export class CopyStore {
+  readonly #staging: string;
+  readonly #deps: CopyStoreDependencies;
+
+  constructor(directory: string, deps: CopyStoreDependencies) {
+    this.#staging = `${directory}/block`;
+    this.#deps = deps;
+  }
+
+  async removeUnfinished(): Promise<void> {
+    await this.#deps.files.removeDirectory(this.#staging);
+  }
+
+  /** Deleted samples are left out. Rejects if the bucket cannot say which these are. */
+  async store(tenant: string, copies: readonly Copy[], pause: () => Promise<void>): Promise<void> {
+    const { clock, random, deletedTenants, writeCopies } = this.#deps;
+    await deletedTenants.refresh();
+    if (!deletedTenants.isCurrent) {
+      throw new OpError(
+        "object-storage-unavailable",
+        "cannot check the bucket for deleted tenants",
+      );
+    }
+    const deletedAtMs = deletedTenants.deletedAtMs(tenant);
+    if (await deletedTenants.isDeleting(tenant)) return;
+    const cuts = await this.#seriesDeletions(tenant);
+    const sets: EncodedSeriesSet[] = [];
+    for (const { set, createdAtMs } of copies) {
+      if (createdAtMs <= (deletedAtMs ?? -1)) continue;
+      if (!cuts.areNone) await pause();
+      const kept = cuts.areNone ? set : withoutCuts(set, cuts);
+      if (kept.seriesCount > 0) sets.push(kept);
+    }
+    if (sets.length === 0) return;
+    const ulid = newUlid(clock.nowMs(), random);
+    const job = { sets, isClipped: !cuts.areNone, ulid, directory: this.#staging };
+    try {
+      const meta = await writeCopies(job);
+      if (meta.stats.numSamples > 0) await this.#publish(tenant, meta, deletedAtMs);
+    } finally {
+      await this.removeUnfinished();
+    }
+  }
+
+  /** Finished ones too: a peer that was frozen while one was in force still has its samples. */
+  async #seriesDeletions(tenant: string): Promise<SeriesCuts> {
+    const history = await readDeletionHistory(this.#deps.bucket, tenant);
+    return new SeriesCuts(
+      history
+        .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
+        .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs),
+    );
+  }
+
+  async #publish(name: string, meta: BlockMeta, deletedAtMs: number | undefined): Promise<void> {
+    const { local, files, clock, limits, deletedTenants, metrics, logger } = this.#deps;
+    const { ulid, minTimeMs, maxTimeMs, stats } = meta;
+    local.mustRun();
+    const tenant = await local.tenants.mustOpen(name);
+    const mustBeUnchanged = (): void => {
+      const isSame = local.tenants.getLive(name) === tenant;
+      if (isSame && deletedTenants.deletedAtMs(name) === deletedAtMs) return;
+      throw new OpError("unavailable", `tenant ${name} was closed or deleted during its repair`);
+    };
+    mustBeUnchanged();
+    await files.rename(this.#staging, tenant.blocks.unfinishedDirectory(ulid));
+    await tenant.blocks.publish(ulid);
+    // Cached results of this time were computed without these samples.
+    const newestMs = Math.min(maxTimeMs, oldBeforeMs(limits.forTenant(name), clock.nowMs()));
+    if (minTimeMs <= newestMs) local.lateLog.note(name, { oldestMs: minTimeMs, newestMs });
+    mustBeUnchanged();
+    metrics.blocks.inc();
+    metrics.samples.inc(stats.numSamples);
+    logger.info(
+      { user: name, block: ulid, minTimeMs, maxTimeMs, ...stats },
+      "wrote a block of samples copied from other replicas",
+    );
+  }
+}

@@ -1,0 +1,221 @@
+/** One comparison with some peers: tenant by tenant and block range by block range, it copies what they have and this ingester lacks. */
+import type { Clock } from "../../base/clock.ts";
+import { compareText } from "../../ring/instance.ts";
+import {
+  PAGE_SERIES_MAX,
+  type RepairCursor,
+  type RepairPeer,
+  type RepairTask,
+} from "../../rpc/repair.ts";
+import { frameSizeBytes } from "../../storage/series-set-frame.ts";
+import type { Copy, CopyStore } from "./copy-store.ts";
+import type { LocalData } from "./local-data.ts";
+import type { RepairMetrics } from "./metrics.ts";
+import type { MissingSamples } from "./missing-samples.ts";
+import type { RepairOptions } from "./options.ts";
+import { OwnSamples } from "./own-samples.ts";
+import type { RepairStateFile } from "./repair-state.ts";
+
+/** Pages are sized to about this, which is a few milliseconds of work on each side. */
+const PAGE_BYTES = 96 * 1024;
+const FIRST_PAGE_SERIES = 32;
+/** A routine comparison leaves out samples that may still be on their way here. */
+const IN_FLIGHT_MS = 60_000;
+
+export interface RoundDependencies {
+  readonly local: LocalData;
+  readonly clock: Clock;
+  readonly metrics: RepairMetrics;
+  readonly state: RepairStateFile;
+  readonly store: CopyStore;
+  readonly missing: MissingSamples;
+  readonly keyRanges: (tenant: string) => readonly number[];
+  readonly signal: AbortSignal;
+}
+
+export interface RoundResult {
+  /** This ingester has what these peers had when the round began. */
+  readonly caughtUp: readonly string[];
+  readonly failures: ReadonlyMap<string, unknown>;
+}
+
+interface Source {
+  readonly id: string;
+  readonly peer: RepairPeer;
+  readonly sinceMs: number;
+  /** What `comparedUntilMs` becomes. */
+  readonly untilMs: number;
+  readonly isResumed: boolean;
+}
+
+/** One block range of one tenant. */
+interface Step {
+  readonly tenant: string;
+  readonly startMs: number;
+  readonly tasks: { readonly source: Source; readonly task: RepairTask }[];
+}
+
+export class RepairRound {
+  readonly #options: RepairOptions;
+  readonly #deps: RoundDependencies;
+  readonly #isRoutine: boolean;
+  readonly #sources: Source[] = [];
+  readonly #failures = new Map<string, unknown>();
+  #copies: Copy[] = [];
+  #copiedBytes = 0;
+  #series = { done: 0, total: 0 };
+  #workingSinceMs: number;
+
+  constructor(options: RepairOptions, deps: RoundDependencies, kind: "catch-up" | "routine") {
+    this.#options = options;
+    this.#deps = deps;
+    this.#isRoutine = kind === "routine";
+    this.#workingSinceMs = deps.clock.monotonicMs();
+  }
+
+  /** From 0 to 1. */
+  get progress(): number {
+    return Math.min(1, this.#series.done / Math.max(1, this.#series.total));
+  }
+
+  /** A peer that fails is left out from then on. A failure here, or the signal, rejects. */
+  async run(peers: ReadonlyMap<string, RepairPeer>): Promise<RoundResult> {
+    const { state, signal } = this.#deps;
+    for (const step of await this.#plan(peers)) await this.#step(step);
+    signal.throwIfAborted();
+    const finished = this.#unfailed();
+    for (const { id, untilMs } of finished) state.comparedUntilMs.set(id, untilMs);
+    if (finished.length > 0) state.resume = undefined;
+    await state.save();
+    const caughtUp = finished.filter(({ isResumed }) => !isResumed).map(({ id }) => id);
+    return { caughtUp, failures: this.#failures };
+  }
+
+  async #plan(peers: ReadonlyMap<string, RepairPeer>): Promise<Step[]> {
+    const { state, signal } = this.#deps;
+    const { rangeMs } = this.#options;
+    const { resume } = state;
+    const steps = new Map<string, Step>();
+    for (const [id, peer] of peers) {
+      const sinceMs = state.comparedUntilMs.get(id) ?? 0;
+      const plan = await this.#ask(id, () => peer.plan({ sinceMs, rangeMs }, signal));
+      if (plan === undefined) continue;
+      const resumedMs = resume?.peers.get(id);
+      const untilMs = resumedMs ?? plan.nowMs;
+      const source = { id, peer, sinceMs, untilMs, isResumed: resumedMs !== undefined };
+      this.#sources.push(source);
+      const newestMs = this.#isRoutine ? plan.nowMs - IN_FLIGHT_MS : Infinity;
+      for (const task of plan.tasks.filter(({ minTimeMs }) => minTimeMs <= newestMs)) {
+        const { tenant, seriesCount } = task;
+        const startMs = Math.floor(task.minTimeMs / rangeMs) * rangeMs;
+        const step = steps.get(`${startMs} ${tenant}`) ?? { tenant, startMs, tasks: [] };
+        this.#series.total += seriesCount;
+        if (resume !== undefined && source.isResumed && compareSteps(step, resume) <= 0) {
+          this.#series.done += seriesCount;
+          continue;
+        }
+        const maxTimeMs = Math.min(task.maxTimeMs, newestMs);
+        step.tasks.push({ source, task: { ...task, maxTimeMs } });
+        steps.set(`${startMs} ${tenant}`, step);
+      }
+    }
+    this.#workingSinceMs = this.#deps.clock.monotonicMs();
+    return [...steps.values()].sort(compareSteps);
+  }
+
+  async #step({ tenant, startMs, tasks }: Step): Promise<void> {
+    const { state, signal } = this.#deps;
+    const own = new OwnSamples(() => this.#pause());
+    let hasCopied = false;
+    for (const { source, task } of tasks) {
+      const doneAfter = this.#series.done + task.seriesCount;
+      if (!this.#failures.has(source.id) && (await this.#task(source, task, own))) hasCopied = true;
+      this.#series.done = doneAfter;
+    }
+    await this.#store(tenant);
+    signal.throwIfAborted();
+    if (!hasCopied || this.#isRoutine) return;
+    const peers = new Map(this.#unfailed().map(({ id, untilMs }) => [id, untilMs]));
+    state.resume = { tenant, startMs, peers };
+    await state.save();
+  }
+
+  /** Resolves to whether anything was missing. */
+  async #task({ id, peer, sinceMs }: Source, task: RepairTask, own: OwnSamples): Promise<boolean> {
+    const { local, missing, metrics, signal } = this.#deps;
+    const { tenant: name, minTimeMs, maxTimeMs } = task;
+    const keyRanges = this.#deps.keyRanges(name);
+    if (keyRanges.length === 0) return false;
+    let hasCopied = false;
+    let seriesMax = FIRST_PAGE_SERIES;
+    let cursor: RepairCursor | undefined;
+    do {
+      const request = { sinceMs, minTimeMs, maxTimeMs, keyRanges, seriesMax, cursor };
+      const page = await this.#ask(id, () => peer.page(name, request, signal));
+      if (page === undefined) break;
+      const sizeBytes = frameSizeBytes(page.set);
+      metrics.receivedBytes.inc(sizeBytes);
+      const tenant = local.tenants.getLive(name);
+      const ours = tenant === undefined ? [] : await own.of(tenant, page.set, task);
+      const set = missing.of(page.set, ours, task);
+      if (set !== undefined) {
+        hasCopied = true;
+        this.#copies.push({ set, createdAtMs: page.createdAtMs });
+        this.#copiedBytes += frameSizeBytes(set);
+      }
+      this.#series.done += page.scannedSeries;
+      await this.#pause(sizeBytes);
+      if (this.#copiedBytes >= this.#options.blockBytes) await this.#store(name);
+      const fitting = Math.ceil((seriesMax * PAGE_BYTES) / sizeBytes);
+      seriesMax = Math.min(fitting, 2 * seriesMax, PAGE_SERIES_MAX);
+      cursor = page.next;
+    } while (cursor !== undefined);
+    return hasCopied;
+  }
+
+  async #store(tenant: string): Promise<void> {
+    const copies = this.#copies;
+    if (copies.length === 0) return;
+    this.#copies = [];
+    this.#copiedBytes = 0;
+    await this.#deps.store.store(tenant, copies, () => this.#pause());
+    this.#workingSinceMs = this.#deps.clock.monotonicMs();
+  }
+
+  async #ask<Answer>(id: string, call: () => Promise<Answer>): Promise<Answer | undefined> {
+    try {
+      return await call();
+    } catch (error) {
+      this.#deps.signal.throwIfAborted();
+      this.#failures.set(id, error);
+      return undefined;
+    }
+  }
+
+  #unfailed(): Source[] {
+    return this.#sources.filter(({ id }) => !this.#failures.has(id));
+  }
+
+  /** Rests for as long as the last piece of work took, so repair slows down when either machine is busy, and keeps the byte rate. */
+  async #pause(receivedBytes = 0): Promise<void> {
+    const { clock, signal } = this.#deps;
+    const workedMs = clock.monotonicMs() - this.#workingSinceMs;
+    const dueMs = (1000 * receivedBytes) / (this.#options.bytesPerSecondMax || Infinity);
+    signal.throwIfAborted();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = clock.after(Math.max(Math.min(workedMs, 1000), dueMs - workedMs), resolve);
+    const wake = (): void => resolve();
+    signal.addEventListener("abort", wake);
+    await promise;
+    timer.cancel();
+    signal.removeEventListener("abort", wake);
+    signal.throwIfAborted();
+    this.#workingSinceMs = clock.monotonicMs();
+  }
+}
+
+type Place = Pick<Step, "tenant" | "startMs">;
+
+function compareSteps(left: Place, right: Place): number {
+  return compareText(left.tenant, right.tenant) || left.startMs - right.startMs;
+}

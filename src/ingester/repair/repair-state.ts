@@ -1,0 +1,96 @@
+/** How far repair has come, kept over restarts (docs/formats/replica-repair.md). Without it everything is compared again. */
+import { z } from "zod";
+import type { FileSystem } from "../../base/file-system.ts";
+import type { Logger } from "../../base/logger.ts";
+
+const VERSION = 1;
+
+const times = z.array(z.tuple([z.string(), z.number()]));
+const schema = z.object({
+  version: z.literal(VERSION),
+  peers: times,
+  losses: z.array(z.string()),
+  closed: z.array(z.string()),
+  resume: z.object({ tenant: z.string(), start_ms: z.number(), peers: times }).optional(),
+});
+
+/** An interrupted round was through with this block range of this tenant, and all before it. */
+export interface Resume {
+  readonly tenant: string;
+  readonly startMs: number;
+  /** The times of the peers' plans. */
+  readonly peers: ReadonlyMap<string, number>;
+}
+
+export class RepairStateFile {
+  /** By peer: what it took before this time, by its own clock, is here too. */
+  readonly comparedUntilMs = new Map<string, number>();
+  /** Marks of the losses that were known when `comparedUntilMs` was last cleared. */
+  losses: readonly string[] = [];
+  /** Marks of repaired losses. */
+  closed: readonly string[] = [];
+  resume: Resume | undefined;
+  readonly #directory: string;
+  readonly #file: string;
+  readonly #files: FileSystem;
+  readonly #logger: Logger;
+  #saving: Promise<void> = Promise.resolve();
+
+  constructor(directory: string, files: FileSystem, logger: Logger) {
+    this.#directory = directory;
+    this.#file = `${directory}/state.json`;
+    this.#files = files;
+    this.#logger = logger;
+  }
+
+  async load(): Promise<void> {
+    try {
+      const text = new TextDecoder().decode(await this.#files.readFile(this.#file));
+      const { peers, losses, closed, resume } = schema.parse(JSON.parse(text));
+      for (const [id, untilMs] of peers) this.comparedUntilMs.set(id, untilMs);
+      this.losses = losses;
+      this.closed = closed;
+      if (resume === undefined) return;
+      const { tenant, start_ms: startMs } = resume;
+      this.resume = { tenant, startMs, peers: new Map(resume.peers) };
+    } catch (err) {
+      if ((err as { code?: unknown }).code === "ENOENT") return;
+      this.#logger.warn(
+        { err, file: this.#file },
+        "the state of replica repair is unreadable; comparing everything again",
+      );
+    }
+  }
+
+  /** Never rejects: an older state only repeats work. */
+  save(): Promise<void> {
+    this.#saving = this.#saving.then(() =>
+      this.#write().catch((err: unknown) => {
+        this.#logger.warn({ err, file: this.#file }, "cannot save the state of replica repair");
+      }),
+    );
+    return this.#saving;
+  }
+
+  /** Resolves when no save is under way. */
+  saved(): Promise<void> {
+    return this.#saving;
+  }
+
+  async #write(): Promise<void> {
+    const { losses, closed, resume } = this;
+    const text = JSON.stringify({
+      version: VERSION,
+      peers: [...this.comparedUntilMs],
+      losses,
+      closed,
+      resume: resume && {
+        tenant: resume.tenant,
+        start_ms: resume.startMs,
+        peers: [...resume.peers],
+      },
+    });
+    await this.#files.makeDirectory(this.#directory);
+    await this.#files.writeFileAtomic(this.#file, new TextEncoder().encode(text));
+  }
+}

@@ -1,0 +1,290 @@
+/** Decides when this ingester compares itself with which peers, and tells the ring how far it is (docs/replica-repair.md). */
+import { every, type Timer } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import { hasCapability } from "../../ring/capabilities.ts";
+import {
+  allLosses,
+  formatRepairFacts,
+  hasCopied,
+  isRepaired,
+  lossMark,
+  MARKS_MAX,
+  type RepairState,
+} from "../../ring/repair-facts.ts";
+import { restartSafety } from "../../ring/restart-safety.ts";
+import type { RingMember } from "../../ring/ring-member.ts";
+import { answersReads, type Member } from "../../ring/ring-view.ts";
+import type { RingWatch } from "../../ring/ring-watch.ts";
+import type { RepairPeer } from "../../rpc/repair.ts";
+import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
+import { ownedKeyRanges } from "./key-ranges.ts";
+import { MissingSamples } from "./missing-samples.ts";
+import type { RepairOptions } from "./options.ts";
+import { RepairRound } from "./repair-round.ts";
+import { RepairStateFile } from "./repair-state.ts";
+
+const TICK_MS = 500;
+/** A tick that is this late means that the process stood still, and pushes to it have timed out. */
+const STALL_MS = 5000;
+/** Distributors whose circuit breaker has opened leave an ingester out for 10 s more. */
+const BREAKER_MS = 10_000;
+const RETRY_MIN_MS = 2000;
+const RETRY_MAX_MS = 60_000;
+
+export interface ReplicaRepairDependencies extends CopyStoreDependencies {
+  readonly ring: Pick<RingWatch, "view" | "descriptor" | "shard">;
+  readonly member: Pick<RingMember, "instance" | "setFacts">;
+  readonly connect: (member: Member) => RepairPeer & { close(): Promise<void> };
+  /** Ingesters that gossip suspects or has declared dead. */
+  readonly unreachable: () => ReadonlySet<string>;
+}
+
+interface Running {
+  readonly round: RepairRound;
+  readonly abort: AbortController;
+  readonly isRoutine: boolean;
+  /** Peers that may have taken samples without this ingester since the round began. */
+  readonly outdated: Set<string>;
+}
+
+export class ReplicaRepair {
+  readonly #options: RepairOptions;
+  readonly #deps: ReplicaRepairDependencies;
+  readonly #state: RepairStateFile;
+  readonly #store: CopyStore;
+  #missing: MissingSamples | undefined;
+  /** Peers that have no sample which this ingester is known to have missed. */
+  readonly #caughtUp = new Set<string>();
+  /** Peers that fell silent without leaving. This ingester may have been the one that was cut off. */
+  #silent: ReadonlySet<string> = new Set();
+  #running: Running | undefined;
+  #ended: Promise<void> = Promise.resolve();
+  #failure: string | undefined;
+  #retryMs = RETRY_MIN_MS;
+  #notBeforeMs = 0;
+  #routineAtMs = Infinity;
+  #lastTickMs = 0;
+  #timer: Timer | undefined;
+
+  constructor(options: RepairOptions, deps: ReplicaRepairDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#state = new RepairStateFile(options.directory, deps.files, deps.logger);
+    this.#store = new CopyStore(options.directory, deps);
+  }
+
+  /** Call before the instance becomes ACTIVE, so that it never looks complete too early. */
+  async start(): Promise<void> {
+    const { clock } = this.#deps;
+    await this.#state.load();
+    await this.#store.removeUnfinished();
+    this.#lastTickMs = clock.monotonicMs();
+    this.#tick();
+    this.#timer = every(clock, TICK_MS, () => this.#tick());
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    this.#running?.abort.abort();
+    await this.#ended;
+    await this.#state.saved();
+  }
+
+  #tick(): void {
+    this.#noticeOutages();
+    this.#noticeLosses();
+    if (this.#options.enabled && this.#deps.member.instance?.state === "ACTIVE") this.#beginRound();
+    this.#closeLosses();
+    this.#publish();
+  }
+
+  get #peers(): Member[] {
+    const { ring, member } = this.#deps;
+    const ownId = member.instance?.id;
+    return ring.view.members.filter(({ instance }) => instance.hasData && instance.id !== ownId);
+  }
+
+  get #behind(): Member[] {
+    return this.#peers.filter(({ instance }) => !this.#caughtUp.has(instance.id));
+  }
+
+  #noticeOutages(): void {
+    const { clock, member, unreachable } = this.#deps;
+    const { settleMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#lastTickMs > STALL_MS) this.#fallBehind(settleMs + BREAKER_MS);
+    this.#lastTickMs = nowMs;
+    if (member.instance?.state !== "ACTIVE") {
+      this.#running?.abort.abort();
+      this.#fallBehind(settleMs);
+    }
+    const failing = unreachable();
+    const active = this.#peers.filter(({ instance }) => instance.state === "ACTIVE");
+    const silent = new Set(
+      active
+        .filter(({ instance, isAlive }) => !isAlive || failing.has(instance.id))
+        .map(({ instance }) => instance.id),
+    );
+    const back = active.filter(({ instance: { id } }) => this.#silent.has(id) && !silent.has(id));
+    if (back.length > 0) this.#fallBehind(settleMs, back);
+    this.#silent = silent;
+  }
+
+  #fallBehind(delayMs: number, peers: readonly Member[] = this.#peers): void {
+    for (const { instance } of peers) {
+      this.#caughtUp.delete(instance.id);
+      this.#running?.outdated.add(instance.id);
+    }
+    this.#notBeforeMs = Math.max(this.#notBeforeMs, this.#deps.clock.monotonicMs() + delayMs);
+  }
+
+  /** After a loss any sample may be short of a copy, and keys may have new owners: everything is compared again. */
+  #noticeLosses(): void {
+    const state = this.#state;
+    const marks = this.#deps.ring.view.losses
+      .toSorted((left, right) => right.lostDataAtMs - left.lostDataAtMs)
+      .slice(0, MARKS_MAX)
+      .map(lossMark)
+      .filter((mark) => !state.closed.includes(mark));
+    const isNew = marks.some((mark) => !state.losses.includes(mark));
+    state.losses = marks;
+    if (!isNew) return;
+    state.comparedUntilMs.clear();
+    state.resume = undefined;
+    this.#running?.abort.abort();
+    this.#fallBehind(this.#options.settleMs);
+  }
+
+  /**
+   * A loss is closed when every ingester has compared everything since. Not if so many were lost together that a sample may have
+   * gone with them: queries must go on warning of that.
+   */
+  #closeLosses(): void {
+    const { ring, clock, logger } = this.#deps;
+    const { view, descriptor } = ring;
+    const state = this.#state;
+    const keptFromMs = clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
+    const open = view.losses.filter(({ lostDataAtMs }) => lostDataAtMs > keptFromMs);
+    const holders = view.members.filter(({ instance }) => instance.hasData);
+    const canClose =
+      view.countUnits(open.map((instance) => ({ instance }))) < view.minSuccess &&
+      view.countUnits(holders.filter(({ instance }) => !instance.readOnly)) >= view.minSuccess;
+    const closing = (canClose ? open : []).filter((loss) =>
+      holders.every(({ instance }) => hasCopied(descriptor.get(instance.id) ?? instance, loss)),
+    );
+    // Each ingester repeats what others have closed, so that it outlives their disks.
+    const known = allLosses(descriptor).filter((loss) => isRepaired(loss, descriptor));
+    const added = [...closing, ...known].slice(0, MARKS_MAX);
+    const news = added.filter((loss) => !state.closed.includes(lossMark(loss)));
+    if (news.length === 0) return;
+    for (const { id } of news) logger.info({ instance: id }, "the loss of a replica is repaired");
+    state.closed = added.map(lossMark);
+    void state.save();
+  }
+
+  #beginRound(): void {
+    const { clock, ring, member, limits } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    if (this.#running !== undefined || nowMs < this.#notBeforeMs) return;
+    const behind = this.#behind.filter(canServe);
+    const isRoutine = behind.length === 0;
+    if (isRoutine && nowMs < this.#routineAtMs) return;
+    const keyRanges = (tenant: string): readonly number[] => {
+      const size = limits.forTenant(tenant).ingestionTenantShardSize;
+      return ownedKeyRanges(ring.shard({ tenant, size }), member.instance?.id ?? "");
+    };
+    this.#missing ??= new MissingSamples();
+    const abort = new AbortController();
+    const parts = { state: this.#state, store: this.#store, missing: this.#missing, keyRanges };
+    const deps = { ...this.#deps, ...parts, signal: abort.signal };
+    const round = new RepairRound(this.#options, deps, isRoutine ? "routine" : "catch-up");
+    this.#running = { round, abort, isRoutine, outdated: new Set() };
+    this.#ended = this.#run(this.#running, isRoutine ? this.#peers.filter(canServe) : behind);
+  }
+
+  async #run(running: Running, members: readonly Member[]): Promise<void> {
+    const { round, abort, isRoutine, outdated } = running;
+    const { connect, clock, random, logger, metrics } = this.#deps;
+    const peers = new Map(members.map((member) => [member.instance.id, connect(member)]));
+    const startMs = clock.monotonicMs();
+    try {
+      this.#forgetFormerPeers();
+      const { caughtUp, failures } = await round.run(peers);
+      abort.signal.throwIfAborted();
+      for (const id of isRoutine ? [] : caughtUp) if (!outdated.has(id)) this.#caughtUp.add(id);
+      if (isRoutine || this.#routineAtMs === Infinity) {
+        const delayMs = (this.#options.intervalMs || Infinity) * (0.75 + random.float() / 4);
+        this.#routineAtMs = clock.monotonicMs() + delayMs;
+      }
+      if (failures.size > 0) return this.#fail([...failures.values()][0]);
+      this.#failure = undefined;
+      this.#retryMs = RETRY_MIN_MS;
+      if (this.#behind.length > 0) return;
+      metrics.lastSuccess.set(clock.nowMs() / 1000);
+      const durationMs = Math.round(clock.monotonicMs() - startMs);
+      if (!isRoutine) logger.info({ durationMs }, "caught up with the other replicas");
+    } catch (error) {
+      if (abort.signal.aborted) return;
+      // What was found missing may not have been stored.
+      for (const id of peers.keys()) this.#caughtUp.delete(id);
+      this.#fail(error);
+    } finally {
+      await Promise.allSettled([...peers.values()].map((peer) => peer.close()));
+      this.#running = undefined;
+    }
+  }
+
+  #forgetFormerPeers(): void {
+    const ids = new Set(this.#peers.map(({ instance }) => instance.id));
+    for (const id of this.#state.comparedUntilMs.keys()) {
+      if (ids.has(id)) continue;
+      this.#state.comparedUntilMs.delete(id);
+      this.#caughtUp.delete(id);
+    }
+  }
+
+  #fail(err: unknown): void {
+    const { clock, logger, metrics } = this.#deps;
+    metrics.failures.inc();
+    logger.warn({ err }, "replica repair failed, trying again later");
+    this.#failure = errorMessage(err);
+    this.#notBeforeMs = Math.max(this.#notBeforeMs, clock.monotonicMs() + this.#retryMs);
+    this.#retryMs = Math.min(RETRY_MAX_MS, 2 * this.#retryMs);
+  }
+
+  #publish(): void {
+    const { member, metrics, ring, unreachable } = this.#deps;
+    const state = this.#shownState();
+    const { losses, closed } = this.#state;
+    const copied = state.phase === "done" ? losses : [];
+    const facts = formatRepairFacts({ state, copied, closed });
+    const told = member.instance?.versions ?? {};
+    if (Object.entries(facts).some(([key, value]) => told[key] !== value)) member.setFacts(facts);
+    metrics.peersBehind.set(state.phase === "off" ? 0 : this.#behind.length);
+    metrics.progress.set(state.percent / 100);
+    const { verdict } = restartSafety(ring.view, ring.descriptor, unreachable());
+    metrics.restartSafe.set(verdict === "safe" ? 1 : 0);
+  }
+
+  #shownState(): RepairState {
+    if (!this.#options.enabled) return { phase: "off", percent: 100, detail: "" };
+    const behind = this.#behind;
+    if (behind.length === 0) return { phase: "done", percent: 100, detail: "" };
+    const running = this.#running?.isRoutine === false ? this.#running : undefined;
+    const detail = behind.some(canServe) ? this.#failure : behind.map(whyNotServing).join("; ");
+    if (running === undefined && detail !== undefined) {
+      return { phase: "waiting", percent: 0, detail };
+    }
+    const percent = Math.min(99, Math.floor(100 * (running?.round.progress ?? 0)));
+    return { phase: "running", percent, detail: "" };
+  }
+}
+
+function canServe(member: Member): boolean {
+  return answersReads(member) && hasCapability(member.instance, "repair");
+}
+
+function whyNotServing(member: Member): string {
+  const why = answersReads(member) ? "runs a release without repair" : "does not answer";
+  return `${member.instance.id} ${why}`;
+}

@@ -1,0 +1,67 @@
+/** Whether one more ingester may be restarted, or lose its disk, without putting an acknowledged sample at risk. */
+import { hasCapability } from "./capabilities.ts";
+import type { RingDescriptor } from "./descriptor.ts";
+import type { Instance } from "./instance.ts";
+import { hasCopied, MARKS_MAX, repairStateOf } from "./repair-facts.ts";
+import { type Member, type RingView, shownState, takesWrites } from "./ring-view.ts";
+
+export interface RestartSafety {
+  /** "unknown": all are ACTIVE, but some do not repair. "never": the ring is too small to do without one. */
+  readonly verdict: "safe" | "wait" | "unknown" | "never";
+  readonly reasons: readonly string[];
+}
+
+/** `unreachable`: instances that gossip has given up before their heartbeats time out. */
+export function restartSafety(
+  view: RingView,
+  descriptor: RingDescriptor,
+  unreachable: ReadonlySet<string>,
+): RestartSafety {
+  // The view keeps instances as they were when it was made.
+  const members = view.members.map((member) => ({
+    ...member,
+    instance: descriptor.get(member.instance.id) ?? member.instance,
+  }));
+  const away = members.flatMap((member) => whyAway(member, unreachable));
+  const running = members.flatMap(({ instance }) => whileIn("running", instance));
+  if (away.length + running.length > 0) return { verdict: "wait", reasons: [...away, ...running] };
+  const writers = members.filter(takesWrites).length;
+  if (writers <= view.minSuccess || view.options.replicationFactor <= view.minSuccess) {
+    const copies = Math.min(writers, view.options.replicationFactor);
+    const reason = `a write needs ${view.minSuccess} of its ${copies} replicas, so none can be spared`;
+    return { verdict: "never", reasons: [reason] };
+  }
+  const unrepairing = members.flatMap(({ instance }) => whyNoRepair(instance));
+  if (unrepairing.length > 0) return { verdict: "unknown", reasons: unrepairing };
+  const waiting = members.flatMap(({ instance }) => whileIn("waiting", instance));
+  const reasons = waiting.length > 0 ? waiting : uncopiedLosses(view, members);
+  return { verdict: reasons.length > 0 ? "wait" : "safe", reasons };
+}
+
+function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
+  const { id, state } = member.instance;
+  if (!member.isAlive || state !== "ACTIVE") return [`${id} is ${shownState(member)}`];
+  return unreachable.has(id) ? [`${id} does not answer`] : [];
+}
+
+function whileIn(phase: "running" | "waiting", instance: Instance): string[] {
+  const state = repairStateOf(instance);
+  if (state?.phase !== phase) return [];
+  return phase === "running"
+    ? [`${instance.id} is catching up (${state.percent}%)`]
+    : [`${instance.id} cannot catch up yet: ${state.detail}`];
+}
+
+function whyNoRepair(instance: Instance): string[] {
+  if (!hasCapability(instance, "repair")) return [`${instance.id} runs a release without repair`];
+  const phase = repairStateOf(instance)?.phase ?? "off";
+  return phase === "off" ? [`${instance.id} has repair turned off`] : [];
+}
+
+function uncopiedLosses({ losses }: RingView, members: readonly Member[]): string[] {
+  return losses
+    .toSorted((left, right) => right.lostDataAtMs - left.lostDataAtMs)
+    .slice(0, MARKS_MAX)
+    .filter((loss) => !members.every(({ instance }) => hasCopied(instance, loss)))
+    .map(({ id }) => `the samples that ${id} held are being copied again`);
+}

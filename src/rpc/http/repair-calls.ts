@@ -1,0 +1,126 @@
+/** Both sides of replica repair over HTTP. Only members with the capability "repair" have these routes. */
+import { z } from "zod";
+import type { Clock } from "../../base/clock.ts";
+import {
+  PAGE_SERIES_MAX,
+  type RepairPage,
+  type RepairPageRequest,
+  type RepairPeer,
+  type RepairPlan,
+  type RepairPlanRequest,
+} from "../repair.ts";
+import { answerJson } from "./answer-json.ts";
+import { bodyOf, failureOf, JSON_MAX_BYTES, preambleOf, seriesOf, withPeer } from "./answers.ts";
+import { parsed } from "./messages.ts";
+import type { RpcClientOptions } from "./options.ts";
+import type { Peer } from "./peer-error.ts";
+import { PROTOCOL_VERSION } from "./protocol.ts";
+import { type OutgoingCall, RpcConnection, type RpcResponse } from "./rpc-connection.ts";
+import type { RpcRoute } from "./rpc-route.ts";
+
+const PLAN_PATH = `/rpc/v${PROTOCOL_VERSION}/ingester/repair-plan`;
+const PAGE_PATH = `/rpc/v${PROTOCOL_VERSION}/ingester/repair-page`;
+
+/** A page takes milliseconds. A peer that hangs holds up the repair from the others for this long. */
+const PAGE_TIMEOUT_MS = 30_000;
+
+const count = z.int().nonnegative();
+const cursor = z.object({ part: z.string(), at: count }).optional();
+const times = { minTimeMs: z.number(), maxTimeMs: z.number() };
+
+const planRequest = z.object({ sinceMs: z.number(), rangeMs: z.int().positive() });
+const plan = z.object({
+  nowMs: z.number(),
+  tasks: z.array(z.object({ tenant: z.string(), ...times, seriesCount: count })),
+});
+const pageRequest = z.object({
+  sinceMs: z.number(),
+  ...times,
+  keyRanges: z.array(z.uint32()),
+  seriesMax: count.min(1).max(PAGE_SERIES_MAX),
+  cursor,
+});
+const pagePreamble = z.object({ scannedSeries: count, createdAtMs: z.number(), next: cursor });
+
+export function repairRoutes(source: RepairPeer): RpcRoute[] {
+  return [
+    {
+      method: "POST",
+      path: PLAN_PATH,
+      operation: "/muninn.Ingester/RepairPlan",
+      forTenant: false,
+      answer: async ({ body, signal }) => ({
+        kind: "json",
+        text: answerJson(await source.plan(parsed("request", planRequest, body), signal)),
+      }),
+    },
+    {
+      method: "POST",
+      path: PAGE_PATH,
+      operation: "/muninn.Ingester/RepairPage",
+      forTenant: true,
+      answer: async ({ tenant, body, signal }) => {
+        const request = parsed("request", pageRequest, body);
+        const { set, ...preamble } = await source.page(tenant, request, signal);
+        return { kind: "series", set, preamble: JSON.stringify(preamble) };
+      },
+    },
+  ];
+}
+
+/** Has its own connection and no circuit breaker, so that repair never counts against pushes or queries. */
+export class HttpRepairClient implements RepairPeer {
+  readonly #options: RpcClientOptions;
+  readonly #connection: RpcConnection;
+
+  constructor(peer: Peer, options: RpcClientOptions, clock: Clock) {
+    this.#options = options;
+    this.#connection = new RpcConnection(peer, options, clock);
+  }
+
+  plan(request: RepairPlanRequest, signal?: AbortSignal): Promise<RepairPlan> {
+    const call = {
+      path: PLAN_PATH,
+      tenant: "",
+      body: JSON.stringify(request),
+      timeoutMs: this.#options.readTimeoutMs,
+      answerMaxBytes: JSON_MAX_BYTES,
+      signal,
+    };
+    return this.#call(call, (response) => parsed("answer", plan, bodyOf(response)));
+  }
+
+  page(tenant: string, request: RepairPageRequest, signal?: AbortSignal): Promise<RepairPage> {
+    const call = {
+      path: PAGE_PATH,
+      tenant,
+      body: JSON.stringify(request),
+      timeoutMs: PAGE_TIMEOUT_MS,
+      answerMaxBytes: this.#options.responseSizeMaxBytes,
+      wantsSeries: true,
+      signal,
+    };
+    return this.#call(call, (response) => ({
+      set: seriesOf(response),
+      ...parsed("answer", pagePreamble, preambleOf(response)),
+    }));
+  }
+
+  close(): Promise<void> {
+    return this.#connection.close();
+  }
+
+  async #call<Answer>(
+    call: OutgoingCall,
+    decode: (response: RpcResponse) => Answer,
+  ): Promise<Answer> {
+    const { peer } = this.#connection;
+    try {
+      const response = await this.#connection.call(call);
+      if (response.kind === "bytes" && response.status >= 300) throw failureOf(peer, response);
+      return decode(response);
+    } catch (error) {
+      throw withPeer(error, peer);
+    }
+  }
+}

@@ -1,0 +1,58 @@
+/** What an ingester asks of its peers to catch up with them (docs/replica-repair.md). */
+import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+
+export interface RepairPeer {
+  /** Where the peer may have samples that it took after `sinceMs`. */
+  plan(request: RepairPlanRequest, signal?: AbortSignal): Promise<RepairPlan>;
+  /** The next series of a task. A series comes once for the head and once for each block that has it. */
+  page(tenant: string, request: RepairPageRequest, signal?: AbortSignal): Promise<RepairPage>;
+}
+
+export interface RepairPlanRequest {
+  /** By the peer's clock: the `nowMs` of an earlier plan, or 0 for everything. */
+  readonly sinceMs: number;
+  /** No task spans a multiple of this. */
+  readonly rangeMs: number;
+}
+
+export interface RepairPlan {
+  readonly nowMs: number;
+  readonly tasks: readonly RepairTask[];
+}
+
+/** Times are inclusive on both ends. */
+export interface RepairTask {
+  readonly tenant: string;
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+  /** About how many series its pages will scan. */
+  readonly seriesCount: number;
+}
+
+export const PAGE_SERIES_MAX = 1024;
+
+export interface RepairPageRequest {
+  readonly sinceMs: number;
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+  /** Only series whose ring key is in one of these: first key, last key, first key, …, ascending. */
+  readonly keyRanges: readonly number[];
+  readonly seriesMax: number;
+  /** Absent: from the beginning. */
+  readonly cursor?: RepairCursor | undefined;
+}
+
+/** Only the peer that made it knows what it means. */
+export interface RepairCursor {
+  readonly part: string;
+  readonly at: number;
+}
+
+export interface RepairPage {
+  readonly set: EncodedSeriesSet;
+  readonly scannedSeries: number;
+  /** A deletion of the tenant at or after this time applies to these samples. */
+  readonly createdAtMs: number;
+  /** Absent: this was the last page. */
+  readonly next?: RepairCursor | undefined;
+}

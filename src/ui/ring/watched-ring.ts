@@ -1,0 +1,74 @@
+/** A ring for its pages, together with what gossip knows of its members. For pages only: pushes and queries go by heartbeats. */
+import { type Impact, whatIf } from "../../ring/impact.ts";
+import { restartSafety } from "../../ring/restart-safety.ts";
+import { RingView } from "../../ring/ring-view.ts";
+import type { RingWatch } from "../../ring/ring-watch.ts";
+import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
+import { ringKind } from "./ring-kind.ts";
+import type { RingEvent, RingPageSource } from "./ring-source.ts";
+
+export interface GossipNews {
+  failing(): ReadonlyMap<string, "suspect" | "dead">;
+  events(): readonly {
+    readonly atMs: number;
+    readonly id: string;
+    readonly isReachable: boolean;
+  }[];
+}
+
+export function watchedRing(ring: RingWatch, gossip: GossipNews | undefined): RingPageSource {
+  if (gossip === undefined) return ring;
+  let last: { readonly key: string; readonly quorum: Impact } | undefined;
+  const quorumWithout = (dead: readonly string[]): Impact => {
+    const key = JSON.stringify([ring.version, dead]);
+    if (last?.key === key) return last.quorum;
+    const members = ring.view.members.map((member) =>
+      dead.includes(member.instance.id) ? { ...member, isAlive: false } : member,
+    );
+    last = { key, quorum: whatIf(new RingView(members, ring.view.options)) };
+    return last.quorum;
+  };
+  const restart = () => restartSafety(ring.view, ring.descriptor, new Set(gossip.failing().keys()));
+  return {
+    name: ring.name,
+    tokensOf: (id) => ring.tokensOf(id),
+    impactWithout: (id) => ring.impactWithout(id),
+    forget: (id) => ring.forget(id),
+    status: () => withGossip(ring.status(), gossip, quorumWithout),
+    events: () => [...gossipEvents(ring, gossip), ...ring.events()].sort((a, b) => b.atMs - a.atMs),
+    ...(ringKind(ring.name).hasQuorum && { restart }),
+  };
+}
+
+function withGossip(
+  status: RingStatus,
+  gossip: GossipNews,
+  quorumWithout: (dead: readonly string[]) => Impact,
+): RingStatus {
+  const failing = gossip.failing();
+  const instances = status.instances.map((instance): InstanceStatus => {
+    const known = failing.get(instance.id);
+    if (known === undefined) return instance;
+    return { ...instance, gossip: known, isAlive: instance.isAlive && known !== "dead" };
+  });
+  const dead = instances.filter((instance) => instance.gossip === "dead").map(({ id }) => id);
+  if (dead.length === 0) return { ...status, instances };
+  const zones = status.zones.map((zone) => ({
+    ...zone,
+    alive: instances.filter((instance) => instance.isAlive && instance.zone === zone.zone).length,
+  }));
+  return { ...status, instances, zones, quorum: quorumWithout(dead) };
+}
+
+function gossipEvents(ring: RingWatch, gossip: GossipNews): RingEvent[] {
+  return gossip
+    .events()
+    .filter(({ id }) => ring.descriptor.has(id))
+    .map(({ atMs, id, isReachable }) => ({
+      atMs,
+      text: isReachable
+        ? `${id} answers gossip again`
+        : `${id} is unreachable: gossip declared it dead`,
+    }))
+    .toReversed();
+}

@@ -1,0 +1,255 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
+import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
+
+const NOW = 1_700_000_000_000;
+
+async function assertSame(cluster: RepairCluster, id: string, other: string, tenant = "t") {
+  const expected = await cluster.read(other, tenant);
+  assert.notDeepEqual(expected, {});
+  assert.deepEqual(await cluster.read(id, tenant), expected);
+}
+
+test("an ingester that was down copies exactly what it missed, with no out-of-order window", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("abc", "t", samples("m", 100, [NOW - 3000]));
+  await cluster.crash("a");
+  await cluster.push("bc", "t", samples("m", 120, [NOW - 2000, NOW - 1000]));
+  await cluster.push("b", "t", samples("only_b", 1, [NOW]));
+  await cluster.push("c", "new", samples("only_c", 1, [NOW + 300_000]));
+  await cluster.start("a");
+  await cluster.push("abc", "t", samples("m", 120, [NOW]));
+  assert.deepEqual(cluster.safety, { verdict: "wait", reasons: ["a is catching up (0%)"] });
+  await cluster.untilSafe();
+  await assertSame(cluster, "a", "b");
+  await assertSame(cluster, "a", "c", "new");
+  assert.equal(await cluster.counted("a", "samples"), 242);
+
+  await cluster.crash("a");
+  await cluster.start("a");
+  await cluster.untilSafe();
+  await assertSame(cluster, "a", "b");
+  assert.equal(await cluster.counted("a", "blocks"), 0, "nothing is copied twice");
+});
+
+test("a lost disk is refilled from heads and blocks past all limits, and then is no loss", async () => {
+  const limits = { maxGlobalSeriesPerUser: 0, outOfOrderTimeWindowMs: 400 * 24 * HOUR_MS };
+  let instanceLimits = {};
+  const cluster = await RepairCluster.start({ limits, instanceLimits: () => instanceLimits });
+  await cluster.push("abc", "t", samples("m", 70, [NOW - 9 * HOUR_MS, NOW - 5 * HOUR_MS]));
+  await cluster.push("ab", "t", samples("not_on_c", 3, [NOW - 5 * HOUR_MS]));
+  await cluster.node("a").fixture.flush();
+  await cluster.push("abc", "t", samples("m", 70, [NOW, NOW - 300 * 24 * HOUR_MS]));
+  await cluster.push("abc", "u", samples("m", 5, [NOW]));
+  instanceLimits = { maxSeries: 1, maxTenants: 1 };
+  await cluster.replaceDisk("b");
+  assert.equal(cluster.ring.view.losses.length, 1);
+  await cluster.untilSafe();
+  for (const id of "bc") await assertSame(cluster, id, "a");
+  await assertSame(cluster, "b", "a", "u");
+  assert.deepEqual(cluster.ring.view.losses, []);
+
+  await cluster.replaceDisk("c");
+  assert.deepEqual(
+    cluster.ring.view.losses.map(({ id }) => id),
+    ["c"],
+  );
+});
+
+test("two disks lost together are refilled, but stay losses", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("abc", "t", samples("m", 3, [NOW]));
+  await cluster.replaceDisk("b");
+  await cluster.replaceDisk("c");
+  await cluster.untilSafe();
+  for (const id of "bc") await assertSame(cluster, id, "a");
+  assert.equal(cluster.ring.view.losses.length, 2);
+});
+
+test("only owned series are copied: each ends up on three of five ingesters", async () => {
+  const cluster = await RepairCluster.start({ count: 5 });
+  await cluster.push("a", "t", samples("m", 200, [NOW - 3 * HOUR_MS]));
+  await cluster.node("a").fixture.flush();
+  await cluster.push("a", "t", samples("n", 200, [NOW]));
+  await cluster.replaceDisk("e");
+  await cluster.untilSafe();
+  const copies = new Map<string, number>();
+  for (const id of "bcde") {
+    const names = Object.keys(await cluster.read(id, "t"));
+    assert.ok(names.length > 120 && names.length < 360, `${id} has ${names.length}`);
+    for (const name of names) copies.set(name, (copies.get(name) ?? 0) + 1);
+  }
+  assert.equal(copies.size, 400);
+  assert.deepEqual(new Set(copies.values()), new Set([2, 3]));
+});
+
+test("a crash at any page loses nothing, and finished tenants are not fetched again", async () => {
+  for (const crashAtPage of [1, 3, 8, 11, 15]) {
+    const cluster = await RepairCluster.start({ repair: { blockBytes: 4000 } });
+    for (const tenant of "tu") {
+      await cluster.push("bc", tenant, samples("m", 150, [NOW - HOUR_MS / 6]));
+    }
+    await cluster.crash("a");
+    const pages: string[] = [];
+    const reached = Promise.withResolvers<void>();
+    cluster.onPage = async (_from, _to, tenant) => {
+      if (pages.push(tenant) === crashAtPage) await reached.promise;
+    };
+    await cluster.start("a");
+    await cluster.until(() => pages.length >= crashAtPage || cluster.safety.verdict === "safe");
+    const wasPastFirst = pages.includes("u");
+    const crashed = cluster.crash("a");
+    reached.resolve();
+    await crashed;
+    const resumed: string[] = [];
+    cluster.onPage = (_from, _to, tenant) => resumed.push(tenant);
+    await cluster.start("a");
+    await cluster.untilSafe();
+    for (const tenant of "tu") await assertSame(cluster, "a", "b", tenant);
+    if (crashAtPage === 8) assert.deepEqual([wasPastFirst, resumed[0]], [true, "u"]);
+  }
+});
+
+test("a peer that cuts its head, or fails, between two pages hides nothing", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.crash("a");
+  await cluster.push("b", "t", samples("m", 300, [NOW]));
+  await cluster.push("c", "t", samples("n", 300, [NOW]));
+  const pages = { b: 0, c: 0 };
+  cluster.onPage = async (from) => {
+    if (from === "b" && ++pages.b === 2) await cluster.node("b").fixture.ingester.flush();
+    if (from === "c" && ++pages.c === 2) throw new OpError("ingester-timeout", "c is slow");
+  };
+  await cluster.start("a");
+  await cluster.until(() => cluster.stateOf("a")?.phase === "waiting");
+  assert.deepEqual(cluster.safety.reasons, ["a cannot catch up yet: c is slow"]);
+  await cluster.untilSafe();
+  assert.equal(Object.keys(await cluster.read("a", "t")).length, 600);
+  assert.equal(await cluster.counted("a", "samples"), 600);
+});
+
+test("deleted series are not copied from peers that missed the deletion", async () => {
+  const cluster = await RepairCluster.start();
+  const times = [NOW - 3000, NOW - 2000, NOW - 1000];
+  await cluster.push("bc", "t", [...samples("gone", 2, times), ...samples("part", 1, times)]);
+  const common = { requestedAtMs: NOW, maxTimeMs: NOW - 2000, minTimeMs: NOW - 2000 };
+  const pending = { ...common, id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", selectors: ["part"] };
+  const finished = { ...common, id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", selectors: ["gone"] };
+  await changeDeletions(cluster.bucket, "t", () => [pending]);
+  await finishDeletions(
+    cluster.bucket,
+    "t",
+    [{ ...finished, minTimeMs: 0, maxTimeMs: 2 * NOW }],
+    NOW,
+  );
+  await cluster.push("bc", "t", samples("gone", 1, [NOW + 1000]));
+  await cluster.replaceDisk("a");
+  await cluster.untilSafe();
+  const copied = Object.values(await cluster.read("a", "t"));
+  assert.deepEqual(
+    copied.map((points) => points.map(([timeMs]) => timeMs - NOW)),
+    [[1000], [-3000, -1000]],
+  );
+  assert.equal(await cluster.counted("a", "samples"), 3, "they are not in the chunks either");
+});
+
+test("a deleted tenant is not copied from a peer that has not heard of the deletion", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("b", "t", samples("before", 2, [NOW]));
+  await cluster.crash("a");
+  const { bucket, clock } = cluster;
+  await new DeletedTenants({ bucket, clock, logger: new MemoryLogger() }).record("t", NOW);
+  await cluster.node("c").deletedTenants.refresh();
+  await cluster.push("c", "t", samples("after", 2, [NOW]));
+  await cluster.start("a");
+  await cluster.untilSafe();
+  assert.equal(Object.keys(await cluster.read("b", "t")).length, 2, "b still has it");
+  await assertSame(cluster, "a", "c");
+});
+
+test("nothing is stored while the bucket cannot say what is deleted", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.crash("a");
+  await cluster.push("bc", "t", samples("m", 2, [NOW]));
+  await cluster.start("a");
+  cluster.bucket.before = () => {
+    throw new OpError("object-storage-unavailable", "down");
+  };
+  await cluster.until(() => cluster.stateOf("a")?.phase === "waiting");
+  assert.match(cluster.safety.reasons.join(), /cannot check the bucket/);
+  assert.deepEqual(await cluster.read("a", "t"), {});
+  cluster.bucket.before = () => undefined;
+  await cluster.untilSafe();
+  await assertSame(cluster, "a", "b");
+});
+
+test("old samples that were missed are found by routine, and reported to the results cache", async () => {
+  const cluster = await RepairCluster.start({ repair: { intervalMs: 10_000 } });
+  await cluster.push("bc", "t", samples("import", 2, [NOW - 6 * HOUR_MS]));
+  await cluster.clock.advance(12_000);
+  await assertSame(cluster, "a", "b");
+  const { hours } = await cluster.node("a").fixture.ingester.lateSamples("t");
+  assert.deepEqual(
+    hours.map(({ startMs }) => startMs),
+    [Math.floor(NOW / HOUR_MS - 6) * HOUR_MS],
+  );
+  await cluster.clock.advance(150_000);
+  const bytes = await cluster.counted("a", "receivedBytes");
+  await cluster.clock.advance(12_000);
+  assert.equal(await cluster.counted("a", "receivedBytes"), bytes, "it is not compared for ever");
+});
+
+test("a block of copies does not delay the next cut of the head", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.crash("a");
+  await cluster.push("bc", "t", samples("m", 1, [NOW]));
+  await cluster.start("a");
+  await cluster.untilSafe();
+  await cluster.push("a", "t", samples("n", 1, [NOW - 4 * HOUR_MS, NOW]));
+  await cluster.node("a").fixture.maintain();
+  assert.equal(
+    cluster.node("a").fixture.ingester.localData.tenants.get("t")?.blocks.metas.length,
+    2,
+  );
+});
+
+test("the byte rate is kept", async () => {
+  const cluster = await RepairCluster.start({ repair: { bytesPerSecondMax: 5000 } });
+  await cluster.crash("a");
+  await cluster.push("bc", "t", samples("m", 400, [NOW]));
+  await cluster.start("a");
+  const startMs = cluster.clock.nowMs();
+  await cluster.until(() => (cluster.stateOf("a")?.percent ?? 0) > 0);
+  assert.equal(cluster.stateOf("a")?.phase, "running");
+  await cluster.until(() => cluster.safety.verdict === "safe");
+  const bytes = await cluster.counted("a", "receivedBytes");
+  assert.ok(bytes > 40_000 && bytes / ((cluster.clock.nowMs() - startMs) / 1000) <= 5000);
+});
+
+test("it copies from the peers that can serve, and names the one that it waits for", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("bc", "t", samples("m", 2, [NOW]));
+  await cluster.node("c").repair.stop();
+  cluster.change("c", { versions: { muninn: "0.1.0" } });
+  cluster.onPage = (from) => assert.notEqual(from, "c");
+  await cluster.replaceDisk("a");
+  await cluster.until(() => cluster.safety.verdict === "unknown");
+  await assertSame(cluster, "a", "b");
+  assert.equal(cluster.stateOf("a")?.detail, "c runs a release without repair");
+  assert.equal(cluster.ring.view.losses.length, 1);
+});
+
+test("a damaged state file only repeats the comparison", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.push("bc", "t", samples("m", 2, [NOW]));
+  const { files } = cluster.node("a").fixture;
+  await files.writeFileAtomic("/data/tsdb/~repair/state.json", Buffer.from('{"version":7}'));
+  await cluster.crash("a");
+  await cluster.start("a");
+  await cluster.untilSafe();
+  await assertSame(cluster, "a", "b");
+});
