@@ -29,6 +29,7 @@ import { queries } from "./programs/queries.ts";
 import { query24h } from "./programs/query-24h.ts";
 import { query90d } from "./programs/query-90d.ts";
 import { recovery } from "./programs/recovery.ts";
+import { repair } from "./programs/repair.ts";
 import { replication } from "./programs/replication.ts";
 import { restart } from "./programs/restart.ts";
 import { ringLookup } from "./programs/ring-lookup.ts";
@@ -49,6 +50,7 @@ const PROGRAMS = [
   writeLatencyUnderQuery,
   ringLookup,
   replication,
+  repair,
   recovery,
   gossipConvergence,
   storeGateway,

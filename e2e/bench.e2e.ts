@@ -25,6 +25,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "gossip-convergence": ["gossip-change-p50", "gossip-packets", "gossip-bytes", "gossip-death"],
   "ring-lookup": ["ring-lookup", "ring-placement"],
   replication: ["replication-cpu", "replica-bytes", "replication-p99"],
+  repair: ["repair-time", "repair-bytes", "repair-p99-ratio"],
   recovery: ["recovery", "recovery-cpu"],
   blocks: ["block-bytes"],
 };

@@ -1,5 +1,6 @@
 /** Muninn as a cluster on loopback: a distributor, ingesters, queriers and a query frontend, each a process of its own. */
 import assert from "node:assert/strict";
+import { rm } from "node:fs/promises";
 import { temporaryFolder } from "../../e2e/harness/folder.ts";
 import { freePort } from "../../e2e/harness/free-port.ts";
 import { pollUntil } from "../../e2e/harness/poll.ts";
@@ -56,6 +57,15 @@ export class ClusterProcess {
 
   async kill(): Promise<void> {
     await this.#program.stop("SIGKILL");
+  }
+
+  /** While it is stopped. */
+  async removeData(): Promise<void> {
+    const flag = must(
+      this.#arguments.find((word) => word.startsWith("-data-dir=")),
+      "a data directory",
+    );
+    await rm(flag.slice("-data-dir=".length), { recursive: true });
   }
 
   /** Starts it again on the same data and ports; does not wait until it is ready. */
