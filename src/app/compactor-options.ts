@@ -5,6 +5,9 @@ import type { Config } from "../config/config.ts";
 /** An ingester may keep a sample this much longer than its retention period, or after its start: until the block is cut, uploaded and known to queriers. */
 const LOCAL_BLOCK_GRACE_MS = 6 * 3_600_000;
 
+/** Where Mimir has no limit: each validation takes a thread. */
+const VALIDATIONS_MAX = 16;
+
 export function compactorOptions({ compactor, tsdb }: Config): CompactorComponentOptions {
   return {
     directory: compactor.dataDir,
@@ -13,6 +16,7 @@ export function compactorOptions({ compactor, tsdb }: Config): CompactorComponen
     compactionPeriodMs: compactor.compactionIntervalMs,
     cleanupPeriodMs: compactor.cleanupIntervalMs,
     concurrency: compactor.compactionConcurrency,
+    uploadValidationsMax: compactor.maxBlockUploadValidationConcurrency || VALIDATIONS_MAX,
     deletionDelayMs: compactor.deletionDelayMs,
     tenantCleanupDelayMs: compactor.tenantCleanupDelayMs,
     enabledTenants: compactor.enabledTenants,

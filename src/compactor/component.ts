@@ -16,6 +16,9 @@ import { compactorMetrics } from "./metrics.ts";
 import { COMPACTOR_DEFAULTS, type CompactorOptions } from "./options.ts";
 import { OWNS_ALL, type Ownership } from "./ownership.ts";
 import { registerCompactorRoutes } from "./routes.ts";
+import { BlockUploads } from "./upload/block-uploads.ts";
+import { uploadMetrics } from "./upload/metrics.ts";
+import { registerUploadRoutes } from "./upload/routes.ts";
 
 /** What has a default need not be given. */
 export type CompactorComponentOptions = Partial<CompactorOptions> &
@@ -41,12 +44,17 @@ export class CompactorComponent {
   readonly compactor: Compactor;
   readonly #deps: CompactorComponentDependencies;
   readonly #workshop: Workshop;
+  readonly #uploads: BlockUploads;
 
   constructor(options: CompactorComponentOptions, deps: CompactorComponentDependencies) {
     const all: CompactorOptions = { ...COMPACTOR_DEFAULTS, ...options };
     const { ownership = OWNS_ALL, registry } = deps;
     this.#deps = deps;
-    this.#workshop = deps.workshop ?? threadWorkshop(all.concurrency);
+    this.#workshop = deps.workshop ?? threadWorkshop(all.concurrency + all.uploadValidationsMax);
+    this.#uploads = new BlockUploads(
+      { directory: `${all.directory}/block-uploads`, validationsMax: all.uploadValidationsMax },
+      { ...deps, workshop: this.#workshop, metrics: uploadMetrics(registry) },
+    );
     // It is emptied at the start: the directory itself may be one that others use too.
     const runner = new JobRunner(`${all.directory}/compaction-jobs`, {
       ...deps,
@@ -56,18 +64,21 @@ export class CompactorComponent {
     this.compactor = new Compactor(all, { ...deps, runner, metrics, ownership });
   }
 
-  /** Mimir's: deletion of a tenant. */
+  /** Mimir's: deletion of a tenant, and block upload. */
   registerRoutes(app: FastifyInstance): void {
     registerCompactorRoutes(app, this.#deps);
+    registerUploadRoutes(app, this.#uploads);
   }
 
   /** Rejects if the directory cannot be used. The first rounds begin at once. */
-  start(): Promise<void> {
-    return this.compactor.start();
+  async start(): Promise<void> {
+    await this.compactor.start();
+    await this.#uploads.start();
   }
 
   /** Also for one that was never started. */
   async stop(): Promise<void> {
+    await this.#uploads.stop();
     await this.compactor.stop();
     await this.#workshop.close();
   }

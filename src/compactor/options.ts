@@ -13,6 +13,8 @@ export interface CompactorOptions {
   readonly cleanupPeriodMs: number;
   /** Jobs at the same time. */
   readonly concurrency: number;
+  /** Uploaded blocks that are validated at the same time. */
+  readonly uploadValidationsMax: number;
   /** How long a block stays after it was marked for deletion. */
   readonly deletionDelayMs: number;
   /** How long the mark of a deleted tenant stays. */
@@ -34,6 +36,7 @@ export const COMPACTOR_DEFAULTS: Omit<CompactorOptions, "directory"> = {
   compactionPeriodMs: 10 * MINUTE_MS,
   cleanupPeriodMs: 5 * MINUTE_MS,
   concurrency: 1,
+  uploadValidationsMax: 1,
   deletionDelayMs: 12 * HOUR_MS,
   tenantCleanupDelayMs: 6 * HOUR_MS,
   enabledTenants: [],

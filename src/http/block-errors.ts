@@ -7,6 +7,28 @@ export const BLOCK_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "internal",
     "A block would exceed a limit of its format, which the text names. Split the tenant's blocks with `limits.compactor_split_and_merge_shards`.",
   ),
+  "block-exists": rule(409, "bad_data", "An upload names a block that the bucket has already."),
+  "block-upload-invalid": rule(
+    400,
+    "bad_data",
+    "Block upload is disabled for the tenant, or the request does not fit the block or the state of its upload. The text says which.",
+  ),
+  "block-upload-not-found": rule(404, "not_found", "No upload of this block was started."),
+  "block-upload-too-old": rule(
+    422,
+    "bad_data",
+    "The uploaded block is older than the tenant's retention period, and would be deleted at once.",
+  ),
+  "block-upload-busy": rule(
+    429,
+    "too_many_requests",
+    "The compactor receives as many files, or validates as many blocks (`-compactor.max-block-upload-validation-concurrency`), as it may. Retry.",
+  ),
+  "block-upload-no-space": rule(
+    507,
+    "unavailable",
+    "Uploads under way would take more than half of the free space in `-compactor.data-dir`.",
+  ),
   "block-verification": rule(
     500,
     "internal",

@@ -17,6 +17,7 @@ import { expectedDigests, UnsupportedChunksError } from "../merge/expected-diges
 import { type MergeOutput, mergeBlocks } from "../merge/merge-blocks.ts";
 import { SeriesEdits } from "../merge/series-edits.ts";
 import type { BlockEdits, BlockRange } from "../plan/edits.ts";
+import { type VerifyTask, verifyUpload } from "../upload/verify-upload.ts";
 import { StructureCheck } from "./verify-block.ts";
 
 export interface Task {
@@ -53,11 +54,12 @@ export interface TaskFailure {
 }
 
 /** Never rejects; what is left of a failure on the disk is the caller's to remove. */
-export async function runTask(files: FileSystem, task: Task): Promise<TaskAnswer> {
+export async function runTask(files: FileSystem, task: Task | VerifyTask): Promise<TaskAnswer> {
   try {
+    if ("verify" in task) return { ok: true, blocks: [await verifyUpload(files, task)] };
     return { ok: true, blocks: await run(files, task) };
   } catch (error) {
-    return failureOf(error, task);
+    return failureOf(error, "verify" in task ? [] : task.inputs);
   }
 }
 
@@ -114,7 +116,7 @@ function mergeSource(block: Block): SeriesSource {
   };
 }
 
-function failureOf(error: unknown, { inputs }: Task): TaskFailure {
+function failureOf(error: unknown, inputs: readonly TaskInput[]): TaskFailure {
   const message = errorMessage(error);
   const code = errorCode(error);
   if (error instanceof UnsupportedChunksError) {

@@ -1,11 +1,12 @@
 /** Where blocks are made out of others: a disk, and who does the work on it. */
 import { freeDiskBytes } from "../../sys/disk-space.ts";
 import { openWorkerPool } from "../../sys/worker-pool.ts";
+import type { VerifyTask } from "../upload/verify-upload.ts";
 import type { Task, TaskAnswer } from "./task.ts";
 
 export interface Workshop {
   /** Rejects only when a thread dies or `signal` aborts. */
-  run(task: Task, signal: AbortSignal): Promise<TaskAnswer>;
+  run(task: Task | VerifyTask, signal: AbortSignal): Promise<TaskAnswer>;
   /** Of the disk under this path. */
   freeBytes(path: string): Promise<number>;
   close(): Promise<void>;

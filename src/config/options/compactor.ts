@@ -48,7 +48,7 @@ export const compactorOptions = {
   maxBlockUploadValidationConcurrency: int({
     yaml: "compactor.max_block_upload_validation_concurrency",
     default: 1,
-    doc: "Uploaded blocks that are verified at the same time; more get 429. 0 is no limit.",
+    doc: "Uploaded blocks that are verified at the same time; more get 429. 0 is 16.",
   }),
   enabledTenants: list({
     yaml: "compactor.enabled_tenants",

@@ -1,0 +1,298 @@
+/**
+ * Blocks that clients send (docs/block-upload.md). Until meta.json is written, which is last, the
+ * folder is a partial block that no query reads.
+ *
+ *     start ──► uploading ──finish──► validating ──► complete
+ *                   ▲                     │
+ *                   └─────── start ──── failed
+ */
+import { type Clock, every } from "../../base/clock.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
+import { openFileSource } from "../../base/file-source.ts";
+import type { FileSystem } from "../../base/file-system.ts";
+import type { Logger } from "../../base/logger.ts";
+import { listBlockFiles } from "../../blocks/block-listing.ts";
+import { blockFile, CHUNKS_DIRECTORY, isUlid, META_FILE } from "../../blocks/layout.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import type { Bucket } from "../../objstore/bucket.ts";
+import { missing } from "../../objstore/errors.ts";
+import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
+import { deleteCopy } from "../cleaner/delete-block.ts";
+import { readTenantDeletion } from "../cleaner/tenant-deletion.ts";
+import type { Workshop } from "../jobs/workshop.ts";
+import type { UploadMetrics } from "./metrics.ts";
+import { Scratch, spool } from "./scratch.ts";
+import {
+  acceptedMeta,
+  checkLimits,
+  filesToUpload,
+  invalidUpload,
+  quoted,
+  sizeBytesOf,
+} from "./upload-meta.ts";
+import {
+  HEARTBEAT_PERIOD_MS,
+  readState,
+  UPLOADING_META_FILE,
+  type UploadId,
+  type UploadState,
+  VALIDATION_FILE,
+  writeValidation,
+} from "./upload-state.ts";
+
+export interface BlockUploadsOptions {
+  /** Emptied at the start. */
+  readonly directory: string;
+  readonly validationsMax: number;
+}
+
+export interface BlockUploadsDependencies {
+  readonly bucket: Bucket;
+  readonly limits: LimitsSource;
+  readonly clock: Clock;
+  readonly files: FileSystem;
+  readonly logger: Logger;
+  readonly metrics: UploadMetrics;
+  /** With a thread for each validation. */
+  readonly workshop: Workshop;
+}
+
+export interface UploadedFile {
+  readonly path: string;
+  /** From Content-Length. */
+  readonly sizeBytes: number | undefined;
+  /** Not read unless the file is wanted. */
+  readonly body: AsyncIterable<Uint8Array>;
+}
+
+export interface UploadProgress {
+  readonly result: "uploading" | "validating" | "complete" | "failed";
+  readonly error?: string;
+}
+
+/** Each may hold three parts of an S3 upload in memory. */
+const FILES_AT_ONCE_MAX = 16;
+
+export class BlockUploads {
+  readonly #options: BlockUploadsOptions;
+  readonly #deps: BlockUploadsDependencies;
+  readonly #scratch: Scratch;
+  readonly #stopped = new AbortController();
+  /** By tenant and block. */
+  readonly #validations = new Map<string, Promise<void>>();
+  #filesUnderWay = 0;
+
+  constructor(options: BlockUploadsOptions, deps: BlockUploadsDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#scratch = new Scratch(options.directory, deps.files, deps.workshop);
+  }
+
+  async start(): Promise<void> {
+    await this.#scratch.clear();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort(new OpError("stopping", "the compactor is shutting down"));
+    await Promise.all(this.#validations.values());
+  }
+
+  async begin(id: UploadId, metaJson: Uint8Array): Promise<void> {
+    const { bucket, limits, clock } = this.#deps;
+    const { tenant, ulid } = id;
+    const state = await this.#state(id);
+    if (state.kind === "complete" || state.kind === "validating") throw refusalIn(state);
+    const meta = acceptedMeta(ulid, metaJson);
+    checkLimits(meta, limits.forTenant(tenant), clock.nowMs());
+    await this.#mustNotBeDeleting(tenant);
+    const json = formatBlockMeta(meta);
+    const isResumed =
+      state.kind === "uploading" && Buffer.from(json).equals(formatBlockMeta(state.meta));
+    // Files and marks of an earlier attempt must not become part of this block.
+    if (!isResumed) await deleteCopy(bucket, tenant, ulid);
+    await bucket.put(blockFile(tenant, ulid, UPLOADING_META_FILE), json);
+  }
+
+  async putFile(id: UploadId, { path, sizeBytes: announced, body }: UploadedFile): Promise<void> {
+    const { bucket, files } = this.#deps;
+    const wanted = filesToUpload(await this.#uploading(id)).find((file) => file.path === path);
+    if (wanted === undefined) {
+      throw invalidUpload(
+        `unexpected file: path must be an index or chunk file that meta.json lists, not ${quoted(path)}`,
+      );
+    }
+    const { sizeBytes } = wanted;
+    const wrongSize = invalidUpload(
+      `file size doesn't match meta.json, by which ${path} has ${sizeBytes} bytes`,
+    );
+    if (announced !== undefined && announced !== sizeBytes) throw wrongSize;
+    if (this.#filesUnderWay >= FILES_AT_ONCE_MAX)
+      throw busy("block file uploads", FILES_AT_ONCE_MAX);
+    this.#filesUnderWay++;
+    try {
+      // Through the disk, because the bucket reads a part again when it has to retry.
+      await this.#scratch.use(sizeBytes, async (folder) => {
+        if ((await spool(files, `${folder}/file`, body, sizeBytes)) !== sizeBytes) throw wrongSize;
+        // Another request may have finished the block meanwhile.
+        await this.#uploading(id);
+        const source = await openFileSource(files, `${folder}/file`);
+        await bucket
+          .put(blockFile(id.tenant, id.ulid, path), source, this.#stopped.signal)
+          .finally(() => source.close());
+      });
+    } finally {
+      this.#filesUnderWay--;
+    }
+  }
+
+  async finish(id: UploadId): Promise<void> {
+    const meta = await this.#uploading(id);
+    const limits = this.#deps.limits.forTenant(id.tenant);
+    checkLimits(meta, limits, this.#deps.clock.nowMs());
+    if (limits.compactorBlockUploadValidationEnabled) await this.#beginValidation(id, meta);
+    else await this.#complete(id, meta);
+  }
+
+  async progress(id: UploadId): Promise<UploadProgress> {
+    const state = await this.#state(id);
+    if (state.kind === "absent") throw new OpError("block-upload-not-found", "block doesn't exist");
+    if (state.kind === "failed") return { result: "failed", error: state.error };
+    if (state.kind !== "interrupted") return { result: state.kind };
+    // mimirtool only polls from here on, so the poll resumes the validation.
+    if (this.#validations.size < this.#options.validationsMax) {
+      await this.#beginValidation(id, state.meta);
+    }
+    return { result: "validating" };
+  }
+
+  async #state(id: UploadId): Promise<UploadState> {
+    const { bucket, limits, clock } = this.#deps;
+    if (!isUlid(id.ulid)) throw invalidUpload(`invalid block ID ${quoted(id.ulid)}`);
+    if (!limits.forTenant(id.tenant).compactorBlockUploadEnabled) {
+      throw invalidUpload("block upload is disabled; configure -compactor.block-upload-enabled");
+    }
+    return await readState(bucket, id, clock.nowMs());
+  }
+
+  async #uploading(id: UploadId): Promise<BlockMeta> {
+    const state = await this.#state(id);
+    if (state.kind === "uploading" || state.kind === "interrupted") return state.meta;
+    throw refusalIn(state);
+  }
+
+  async #mustNotBeDeleting(tenant: string): Promise<void> {
+    if ((await readTenantDeletion(this.#deps.bucket, tenant)) === undefined) return;
+    throw invalidUpload("the tenant is being deleted, and the block would be deleted with it");
+  }
+
+  /** Resolves when the bucket says "validating". */
+  async #beginValidation(id: UploadId, meta: BlockMeta): Promise<void> {
+    const { bucket, clock, metrics } = this.#deps;
+    const { validationsMax } = this.#options;
+    const key = `${id.tenant}/${id.ulid}`;
+    this.#stopped.signal.throwIfAborted();
+    if (this.#validations.has(key)) return;
+    if (this.#validations.size >= validationsMax)
+      throw busy("block upload validations", validationsMax);
+    const noted = writeValidation(bucket, id, clock.nowMs());
+    const done = noted
+      .then(() => this.#validate(id, meta))
+      .catch((err: unknown) =>
+        this.#log("warn", id, "the state of a block upload was not stored", err),
+      )
+      .finally(() => {
+        this.#validations.delete(key);
+        metrics.validations.dec();
+      });
+    this.#validations.set(key, done);
+    metrics.validations.inc();
+    await noted;
+  }
+
+  async #validate(id: UploadId, meta: BlockMeta): Promise<void> {
+    const { bucket, clock } = this.#deps;
+    let beat: Promise<void> | undefined;
+    const heartbeat = every(clock, HEARTBEAT_PERIOD_MS, () => {
+      beat = writeValidation(bucket, id, clock.nowMs()).catch(() => undefined);
+      return beat;
+    });
+    try {
+      const verified = await this.#verify(id, meta).finally(() => {
+        heartbeat.cancel();
+        return beat;
+      });
+      await this.#complete(id, verified);
+    } catch (error) {
+      // Time 0 reads as interrupted, so the next poll goes on elsewhere.
+      if (this.#stopped.signal.aborted) return await writeValidation(bucket, id, 0);
+      this.#log("warn", id, "an uploaded block failed validation", error);
+      await writeValidation(bucket, id, clock.nowMs(), errorMessage(error));
+    }
+  }
+
+  async #verify(id: UploadId, meta: BlockMeta): Promise<BlockMeta> {
+    const { bucket, files, limits, workshop } = this.#deps;
+    const { signal } = this.#stopped;
+    await this.#mustHaveFiles(id, meta);
+    return await this.#scratch.use(sizeBytesOf(meta), async (folder) => {
+      await files.makeDirectory(`${folder}/${CHUNKS_DIRECTORY}`);
+      await files.writeFileAtomic(`${folder}/${META_FILE}`, formatBlockMeta(meta));
+      for (const { path, sizeBytes } of filesToUpload(meta)) {
+        const key = blockFile(id.tenant, id.ulid, path);
+        const body = await bucket.getStream(key, signal);
+        if (body === undefined) throw missing(bucket.name, key);
+        await spool(files, `${folder}/${path}`, body, sizeBytes);
+      }
+      const decodesChunks = limits.forTenant(id.tenant).compactorBlockUploadVerifyChunks;
+      const answer = await workshop.run({ verify: folder, decodesChunks }, signal);
+      if (answer.ok) return answer.blocks[0] as BlockMeta;
+      throw invalidUpload(`error validating block: ${answer.message.replaceAll(folder, id.ulid)}`);
+    });
+  }
+
+  async #mustHaveFiles({ tenant, ulid }: UploadId, meta: BlockMeta): Promise<void> {
+    const stored = await listBlockFiles(this.#deps.bucket, tenant, ulid);
+    for (const { path, sizeBytes } of filesToUpload(meta)) {
+      if (stored.get(path)?.sizeBytes !== sizeBytes)
+        throw invalidUpload(`${path} was not uploaded`);
+    }
+  }
+
+  async #complete(id: UploadId, meta: BlockMeta): Promise<void> {
+    const { bucket, metrics } = this.#deps;
+    const { tenant: user, ulid } = id;
+    await this.#mustHaveFiles(id, meta);
+    await this.#mustNotBeDeleting(user);
+    await bucket.put(blockFile(user, ulid, META_FILE), formatBlockMeta(meta));
+    metrics.blocks.inc({ user });
+    metrics.bytes.inc({ user }, sizeBytesOf(meta));
+    metrics.files.inc({ user }, meta.thanos?.files.length);
+    this.#log("info", id, "an uploaded block is complete");
+    for (const name of [UPLOADING_META_FILE, VALIDATION_FILE]) {
+      // What stays does no harm, and goes with the block.
+      await bucket.delete(blockFile(user, ulid, name)).catch(() => undefined);
+    }
+  }
+
+  #log(level: "info" | "warn", { tenant, ulid }: UploadId, message: string, error?: unknown): void {
+    const fields = {
+      user: tenant,
+      block: ulid,
+      ...(error !== undefined && { err: errorMessage(error) }),
+    };
+    this.#deps.logger[level](fields, message);
+  }
+}
+
+function refusalIn(state: UploadState): OpError {
+  if (state.kind === "complete") return new OpError("block-exists", "block already exists");
+  if (state.kind === "absent")
+    return new OpError("block-upload-not-found", "block upload not started");
+  if (state.kind === "failed") return invalidUpload(`block validation failed: ${state.error}`);
+  return invalidUpload("block validation in progress");
+}
+
+function busy(what: string, limit: number): OpError {
+  return new OpError("block-upload-busy", `too many ${what} in progress, limit is ${limit}`);
+}

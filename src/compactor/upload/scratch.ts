@@ -1,0 +1,61 @@
+/** Disk space for uploads under way. */
+import { OpError } from "../../base/errors.ts";
+import type { FileSystem } from "../../base/file-system.ts";
+import type { Workshop } from "../jobs/workshop.ts";
+
+export class Scratch {
+  readonly #directory: string;
+  readonly #files: FileSystem;
+  readonly #disk: Pick<Workshop, "freeBytes">;
+  #reservedBytes = 0;
+  #folders = 0;
+
+  constructor(directory: string, files: FileSystem, disk: Pick<Workshop, "freeBytes">) {
+    this.#directory = directory;
+    this.#files = files;
+    this.#disk = disk;
+  }
+
+  async clear(): Promise<void> {
+    await this.#files.removeDirectory(this.#directory);
+  }
+
+  /** Lends an empty folder with room for so many bytes. The disk may be the write-ahead log's too, so a client must not fill it. */
+  async use<Result>(sizeBytes: number, work: (folder: string) => Promise<Result>): Promise<Result> {
+    const folder = `${this.#directory}/${++this.#folders}`;
+    await this.#files.makeDirectory(folder);
+    this.#reservedBytes += sizeBytes;
+    try {
+      const freeBytes = await this.#disk.freeBytes(folder);
+      if (freeBytes >= 2 * this.#reservedBytes) return await work(folder);
+      throw new OpError(
+        "block-upload-no-space",
+        `${sizeBytes} bytes do not fit on the compactor's disk: uploads may take half of the ${freeBytes} that are free in -compactor.data-dir`,
+      );
+    } finally {
+      this.#reservedBytes -= sizeBytes;
+      await this.#files.removeDirectory(folder);
+    }
+  }
+}
+
+/** Writes at most `bytesMax` to a new file. Resolves with the size of the body, or with more than `bytesMax`. */
+export async function spool(
+  files: FileSystem,
+  path: string,
+  body: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+): Promise<number> {
+  const file = await files.open(path, "write");
+  try {
+    let sizeBytes = 0;
+    for await (const piece of body) {
+      if (sizeBytes + piece.length > bytesMax) return sizeBytes + piece.length;
+      await file.write(piece, sizeBytes);
+      sizeBytes += piece.length;
+    }
+    return sizeBytes;
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,258 @@
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { test } from "node:test";
+import { Registry } from "prom-client";
+import { writeTenantDeletion } from "../../../src/compactor/cleaner/tenant-deletion.ts";
+import type { Workshop } from "../../../src/compactor/jobs/workshop.ts";
+import { BlockUploads } from "../../../src/compactor/upload/block-uploads.ts";
+import { uploadMetrics } from "../../../src/compactor/upload/metrics.ts";
+import { registerUploadRoutes } from "../../../src/compactor/upload/routes.ts";
+import { defaultConfig } from "../../../src/config/defaults.ts";
+import { HTTP_DEFAULTS } from "../../../src/http/options.ts";
+import { HttpServer } from "../../../src/http/server.ts";
+import type { Limits } from "../../../src/model/limits.ts";
+import { parseBlockMeta } from "../../../src/tsdb/block/block-meta-json.ts";
+import { writeBlock } from "../../../src/tsdb/block/block-writer.ts";
+import { SILENT } from "../../testkit/loggers.ts";
+import { MemoryBucket } from "../../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
+import { seriesSource } from "../../testkit/series-source.ts";
+import { settle, TestClock } from "../../testkit/test-clock.ts";
+import { DAY_MS, START_MS, workshopOn } from "../fixture.ts";
+
+const ULID = "01HZZZZZZZZZZZZZZZZZZZZZZ0";
+const OTHER = "01HZZZZZZZZZZZZZZZZZZZZZZ1";
+const FROM_MS = START_MS - 10 * DAY_MS;
+const PATHS = ["index", "chunks/000001"];
+
+async function blockFiles(): Promise<Map<string, Buffer>> {
+  const files = new MemoryFileSystem();
+  const timestampsMs = BigInt64Array.of(BigInt(FROM_MS), BigInt(FROM_MS + 500));
+  const columns = { timestampsMs, values: Float64Array.of(1, 2) };
+  const series = Array.from("abcdefgh", (pod) => ({
+    labels: { __name__: "m", pod },
+    chunks: [{ columns }],
+  }));
+  const times = { minTimeMs: FROM_MS, maxTimeMs: FROM_MS + 1000 };
+  const compaction = { level: 1, sources: [ULID] };
+  const thanos = { labels: {}, resolutionMs: 0, source: "" };
+  await writeBlock(files, "b", seriesSource(series, 1000), {
+    ulid: ULID,
+    ...times,
+    compaction,
+    thanos,
+  });
+  const contents = PATHS.map(
+    async (path) => [path, Buffer.from(await files.readFile(`b/${path}`))] as const,
+  );
+  return new Map(await Promise.all(contents));
+}
+
+const FILES = await blockFiles();
+const LISTED = Array.from(FILES, ([path, bytes]) => ({ rel_path: path, size_bytes: bytes.length }));
+
+function metaJson(changes: object = {}, thanos: object = {}): string {
+  return JSON.stringify({
+    version: 1,
+    ulid: OTHER,
+    minTime: FROM_MS,
+    maxTime: FROM_MS + 1000,
+    compaction: { level: 4, sources: [OTHER], hints: [`muninn:copy-of:${OTHER}`] },
+    thanos: { files: LISTED, ...thanos },
+    ...changes,
+  });
+}
+
+interface Setting {
+  readonly limits?: Partial<Limits>;
+  readonly workshop?: Partial<Workshop>;
+  readonly bucket?: MemoryBucket;
+  readonly nowMs?: number;
+}
+
+function compactor(setting: Setting = {}) {
+  const clock = new TestClock(setting.nowMs ?? START_MS);
+  const { bucket = new MemoryBucket(clock) } = setting;
+  const [files, registry] = [new MemoryFileSystem(), new Registry()];
+  const limits = {
+    ...defaultConfig().limits,
+    compactorBlockUploadEnabled: true,
+    ...setting.limits,
+  };
+  const uploads = new BlockUploads(
+    { directory: "uploads", validationsMax: 1 },
+    {
+      ...{ bucket, clock, files, logger: SILENT, metrics: uploadMetrics(registry) },
+      limits: { forTenant: () => limits, version: 1 },
+      workshop: { ...workshopOn(files), ...setting.workshop },
+    },
+  );
+  const server = new HttpServer(HTTP_DEFAULTS, {
+    clock,
+    registry,
+    logger: SILENT,
+    fileSystem: files,
+  });
+  server.routes((app) => registerUploadRoutes(app, uploads));
+  /** Status and body. */
+  const call = async (path: string, payload: string | Buffer | Readable = "", ulid = ULID) => {
+    const { statusCode, body } = await server.app.inject({
+      method: path === "check" ? "GET" : "POST",
+      url: `/api/v1/upload/block/${ulid}/${path}`,
+      headers: {
+        "x-scope-orgid": "t",
+        ...(payload instanceof Readable && { "transfer-encoding": "chunked" }),
+      },
+      payload,
+    });
+    return `${statusCode} ${body}`.trim();
+  };
+  const send = async (meta = metaJson(), ulid = ULID): Promise<void> => {
+    assert.equal(await call("start", meta, ulid), "200");
+    for (const [path, bytes] of FILES)
+      assert.equal(await call(`files?path=${path}`, bytes, ulid), "200");
+  };
+  const outcome = async (): Promise<string> => {
+    for (;;) {
+      const answer = await call("check");
+      if (!answer.includes('"validating"')) return answer;
+      await settle();
+    }
+  };
+  const stored = async (): Promise<string[]> =>
+    (await Array.fromAsync(bucket.list(`t/${ULID}/`))).map(({ key }) => key.slice(29));
+  return { uploads, bucket, files, call, send, outcome, stored };
+}
+
+const COMPLETE = '200 {"result":"complete"}';
+
+test("a block is stored with its own history and the counts that were found", async () => {
+  const { call, send, outcome, stored, bucket, files } = compactor();
+  assert.match(await call("check"), /^404/);
+  assert.match(await call("finish"), /^404 block upload not started/);
+  await send(metaJson({}, { labels: { __org_id__: "other" } }));
+  assert.equal(await call("check"), '200 {"result":"uploading"}');
+  assert.deepEqual(await stored(), ["chunks/000001", "index", "uploading-meta.json"]);
+  assert.equal(await call("finish"), "200");
+  assert.equal(await outcome(), COMPLETE);
+  await settle();
+  assert.deepEqual(await stored(), ["chunks/000001", "index", "meta.json"]);
+  assert.deepEqual(await files.list("uploads"), []);
+  const meta = parseBlockMeta((await bucket.get(`t/${ULID}/meta.json`, 9999)) as Uint8Array, "");
+  assert.deepEqual(
+    [meta.ulid, meta.stats, meta.compaction, meta.thanos?.labels, meta.thanos?.source],
+    [
+      ULID,
+      { numSamples: 16, numSeries: 8, numChunks: 8 },
+      { level: 1, sources: [ULID] },
+      {},
+      "upload",
+    ],
+  );
+  for (const path of ["start", "files?path=index", "finish"])
+    assert.match(await call(path), /^409/);
+});
+
+test("what start refuses leaves nothing in the bucket", async () => {
+  const check = async (meta: string, expected: RegExp, limits: Partial<Limits> = {}) => {
+    const { call, stored } = compactor({ limits });
+    assert.match(await call("start", meta), expected);
+    assert.deepEqual(await stored(), []);
+  };
+  const withFile = (rel_path: string): string =>
+    metaJson({}, { files: [...LISTED, { rel_path, size_bytes: 1 }] });
+  await check(metaJson(), /^400 block upload is disabled/, { compactorBlockUploadEnabled: false });
+  await check("{", /^400 malformed request body/);
+  await check(metaJson({ version: 2 }), /^400 .*version/);
+  await check(metaJson({ minTime: -1 }), /^400 invalid minTime/);
+  await check(metaJson({ maxTime: START_MS + 1 }), /^400 .*greater than the present/);
+  await check(metaJson({ stats: { numTombstones: 1 } }), /^400 .*clean_tombstones/);
+  await check(metaJson({}, { downsample: { resolution: 300_000 } }), /^400 .*downsampled/);
+  await check(metaJson({}, { labels: { site: "a" } }), /^400 unsupported external label: site/);
+  await check(
+    metaJson({}, { labels: { __compactor_shard_id__: "3_of_2" } }),
+    /^400 invalid __comp/,
+  );
+  await check(withFile("../../u/x/index"), /^400 file with invalid path/);
+  await check(withFile("chunks/000003"), /^400 thanos.files must list/);
+  await check(withFile("index"), /^400 thanos.files must list/);
+  await check(metaJson(), /^400 .*size limit of 10 /, {
+    compactorBlockUploadMaxBlockSizeBytes: 10,
+  });
+  await check(metaJson(), /^422 .*retention/, { compactorBlocksRetentionPeriodMs: DAY_MS });
+  const { call, bucket } = compactor();
+  assert.match(await call("start", metaJson(), "..%2Fu"), /^400 invalid block ID/);
+  await writeTenantDeletion(bucket, "t", { requestedAtMs: START_MS });
+  assert.match(await call("start", metaJson()), /^400 the tenant is being deleted/);
+});
+
+test("a file must be listed, have its size and fit on the disk", async () => {
+  let freeBytes = 1e9;
+  const { call, stored } = compactor({ workshop: { freeBytes: async () => freeBytes } });
+  const index = FILES.get("index") as Buffer;
+  await call("start", metaJson());
+  for (const path of ["meta.json", "..%2Fx", "chunks/000002", ""]) {
+    assert.match(await call(`files?path=${path}`, index), /^400 unexpected file/);
+  }
+  for (const body of [
+    index.subarray(1),
+    Readable.from([index, index]),
+    Readable.from([index.subarray(1)]),
+  ]) {
+    assert.match(await call("files?path=index", body), /^400 file size doesn't match/);
+  }
+  freeBytes = index.length;
+  assert.match(await call("files?path=index", index), /^507 .*-compactor.data-dir/);
+  assert.deepEqual(await stored(), ["uploading-meta.json"]);
+});
+
+test("a block that is not what it says never appears, and can be sent again", async () => {
+  const { call, send, outcome, stored } = compactor();
+  const fails = async (expected: RegExp): Promise<void> => {
+    await call("finish");
+    assert.match(await outcome(), expected);
+    assert.ok(!(await stored()).includes("meta.json"));
+    assert.match(await call("finish"), /^400 block validation failed/);
+  };
+  await call("start", metaJson());
+  await fails(/"failed".*was not uploaded/);
+  await send(metaJson({ maxTime: FROM_MS + 500 }));
+  await fails(/"failed".*ends after the block/);
+  await send(metaJson({}, { labels: { __compactor_shard_id__: "1_of_2" } }));
+  await fails(/"failed".*does not belong to the shard/);
+  for (const [path, bytes] of FILES) {
+    await send();
+    await call(`files?path=${path}`, Buffer.from(bytes).fill(0x55, 20, 24));
+    await fails(new RegExp(`"failed".*${ULID}/${path}`));
+  }
+  await send();
+  await call("finish");
+  assert.equal(await outcome(), COMPLETE);
+});
+
+test("without validation, finish still needs every file", async () => {
+  const { call, send } = compactor({ limits: { compactorBlockUploadValidationEnabled: false } });
+  await call("start", metaJson());
+  assert.match(await call("finish"), /^400 .* was not uploaded/);
+  await send();
+  assert.equal(await call("finish"), "200");
+  assert.equal(await call("check"), COMPLETE);
+});
+
+for (const end of ["stops", "is killed"]) {
+  test(`validations are limited, and another compactor resumes when one ${end}`, async () => {
+    const run: Workshop["run"] = (_task, signal) =>
+      new Promise((_resolve, reject) =>
+        signal.addEventListener("abort", () => reject(signal.reason)),
+      );
+    const first = compactor({ workshop: { run } });
+    await first.send();
+    await first.send(metaJson(), OTHER);
+    assert.equal(await first.call("finish"), "200");
+    assert.match(await first.call("finish", "", OTHER), /^429 too many block upload validations/);
+    assert.match(await first.call("start", metaJson()), /^400 block validation in progress/);
+    if (end === "stops") await first.uploads.stop();
+    const nowMs = START_MS + (end === "stops" ? 0 : 5 * 60_000);
+    assert.equal(await compactor({ bucket: first.bucket, nowMs }).outcome(), COMPLETE);
+  });
+}
