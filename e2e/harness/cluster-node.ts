@@ -30,6 +30,8 @@ export class ClusterNode implements AsyncDisposable {
   readonly target: string;
   readonly dataDirectory: string;
   readonly place: NodePlace;
+  /** Another built checkout to run from the next start on, such as an earlier release. */
+  checkout: string | undefined;
   readonly #flags: readonly string[];
   readonly #earlier: Muninn[] = [];
   #muninn: Muninn | undefined;
@@ -86,6 +88,7 @@ export class ClusterNode implements AsyncDisposable {
       port: httpPort,
       host,
       flags: this.#flags,
+      ...(this.checkout !== undefined && { checkout: this.checkout }),
       ...(within !== undefined && { within }),
     });
   }

@@ -20,6 +20,10 @@ export interface ClusterOptions {
   readonly queriers?: number;
   /** Query frontends; none unless said. */
   readonly frontends?: number;
+  readonly storeGateways?: number;
+  readonly compactors?: number;
+  /** Another built checkout that all nodes run at first. */
+  readonly checkout?: string;
   /** So many with all components, in place of the others. */
   readonly all?: number;
   /** For every node. */
@@ -99,6 +103,7 @@ export class Cluster implements AsyncDisposable {
         return new ClusterNode({ name, target: targetOf(name), dataDirectory, place, flags });
       }),
     );
+    for (const node of nodes) node.checkout = options.checkout;
     await Promise.all(nodes.map((node) => node.launch()));
     return new Cluster(nodes, folder);
   }
@@ -185,6 +190,8 @@ function namesOf(options: ClusterOptions): string[] {
     ...named("distributor", distributors),
     ...named("querier", queriers),
     ...named("query-frontend", frontends),
+    ...named("store-gateway", options.storeGateways ?? 0),
+    ...named("compactor", options.compactors ?? 0),
   ];
 }
 

@@ -40,7 +40,7 @@ export function unlessNamespaces(): string | false {
   return skipUnless(reason === undefined, reason ?? "");
 }
 
-function skipUnless(fulfilled: boolean, reason: string): string | false {
+export function skipUnless(fulfilled: boolean, reason: string): string | false {
   if (fulfilled || process.env["CI"] === "true") return false;
   process.stderr.write(`SKIPPED tests of ${process.argv[1] ?? "?"}: ${reason}\n`);
   return reason;

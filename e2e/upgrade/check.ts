@@ -54,7 +54,7 @@ async function checkSamples(api: Api, tenant: string, batches: readonly Batch[])
   assert.equal(difference(answer, { resultType: "matrix", result }, 0), undefined);
 }
 
-async function checkWindows(api: Api, tenant: string, batch: Batch): Promise<void> {
+export async function checkWindows(api: Api, tenant: string, batch: Batch): Promise<void> {
   const series = expectedSeries(tenant, [batch]);
   for (const [resolution, windowMs] of Object.entries(RESOLUTIONS_MS)) {
     // The shortest range that is answered at this resolution.

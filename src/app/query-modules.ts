@@ -24,6 +24,7 @@ import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { answerCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { RemoteQuerierComponent } from "../query-frontend/remote/component.ts";
 import { ResultsCache } from "../query-frontend/results-cache.ts";
+import { membersLacking } from "../ring/capabilities.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
@@ -219,7 +220,13 @@ function answerCache(
   registry: Registry,
   parts: Pick<
     Parts,
-    "caches" | "bucketIndexes" | "deletions" | "deletedTenants" | "limits" | "ingesterReads"
+    | "caches"
+    | "bucketIndexes"
+    | "deletions"
+    | "deletedTenants"
+    | "limits"
+    | "ingesterReads"
+    | "rings"
   > &
     Partial<Parts>,
   { clock }: Pick<Machine, "clock">,
@@ -229,10 +236,12 @@ function answerCache(
   const { caches, bucketIndexes: indexes, ingesterReads: ingesters } = parts;
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
+  const readers = [parts.rings.querier, parts.rings.storeGateway];
+  const hasOldReaders = (): boolean => membersLacking(readers, "downsampled-v2").length > 0;
   return {
     results: new ResultsCache(kept),
     lists: kept,
-    histories: new StoredHistories({ ...parts, ingesters, indexes, clock }),
+    histories: new StoredHistories({ ...parts, ingesters, indexes, clock, hasOldReaders }),
     metrics: answerCacheMetrics(registry),
   };
 }

@@ -6,6 +6,7 @@ import { instanceId } from "../cluster/rings.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
+import { membersLacking } from "../ring/capabilities.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
 import { compactorOptions } from "./compactor-options.ts";
@@ -109,6 +110,7 @@ export const blockModules: readonly Module<Parts>[] = [
         limits,
         deletedTenants,
         bucket: bucket.bucketFor("compactor"),
+        oldMembers: () => membersLacking(rings.all, "downsampled-v2"),
         ...(cluster.isAlone ? {} : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),
       });
       http.routes((app) => part.registerRoutes(app));

@@ -44,6 +44,8 @@ export interface CompactorDependencies {
   readonly limits: { forTenant(tenant: string): Limits };
   readonly ownership: Ownership;
   readonly deletedTenants?: Pick<DeletedTenants, "record">;
+  /** Members that cannot read `downsampled/`. Absent: there are none. */
+  readonly oldMembers?: () => readonly string[];
 }
 
 export class Compactor {
@@ -86,6 +88,13 @@ export class Compactor {
   async compact(): Promise<void> {
     const { metrics, clock, logger } = this.#deps;
     metrics.runsStarted.inc();
+    const old = this.#oldMembers;
+    if (old.length > 0) {
+      logger.warn(
+        { count: old.length, members: old.slice(0, 10) },
+        "downsampling and the migration of downsampled blocks wait until these members are upgraded or forgotten",
+      );
+    }
     this.#round = { beganAtMs: clock.nowMs(), failures: 0 };
     let failures = 0;
     try {
@@ -111,6 +120,7 @@ export class Compactor {
   async clean(): Promise<void> {
     const { metrics, clock, logger } = this.#deps;
     metrics.cleanupsStarted.inc();
+    metrics.oldMembers.set(this.#oldMembers.length);
     let failures = 1;
     try {
       failures = await this.#cleanTenants();
@@ -214,7 +224,7 @@ export class Compactor {
         (job) => this.#isOurs(tenant, job) && !tried.has(`${tenant}/${job.key}`),
       );
       const turn = jobs.slice(0, JOBS_A_TURN * concurrency);
-      const migrated = await this.#migrate(tenant, inventory, tried);
+      const migrated = options.hasOldMembers ? [] : await this.#migrate(tenant, inventory, tried);
       const done = await mapConcurrently(turn, concurrency, async (job) => {
         const isDone = await this.#desk.run({ tenant, job, wishes: options }, signal);
         if (!isDone) tried.add(`${tenant}/${job.key}`);
@@ -275,11 +285,10 @@ export class Compactor {
       const inventory = await this.#inventories.take(tenant, clock.nowMs(), signal);
       const { metas, markedForDeletion } = inventory;
       const blocks = metas.filter(({ ulid }) => !markedForDeletion.has(ulid));
-      const options: PlanOptions = planOptionsOf(
-        limits.forTenant(tenant),
-        this.#options,
-        deletions,
-      );
+      const options: PlanOptions = {
+        ...planOptionsOf(limits.forTenant(tenant), this.#options, deletions),
+        hasOldMembers: this.#oldMembers.length > 0,
+      };
       const plan = planTenant({ ...inventory, blocks }, options, clock.nowMs());
       return { plan, inventory, options };
     } catch (error) {
@@ -288,6 +297,10 @@ export class Compactor {
     } finally {
       metrics.syncSeconds.observe((clock.monotonicMs() - beganAtMs) / 1000);
     }
+  }
+
+  get #oldMembers(): readonly string[] {
+    return this.#deps.oldMembers?.() ?? [];
   }
 
   #isEnabled(tenant: string): boolean {

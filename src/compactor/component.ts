@@ -34,6 +34,8 @@ export interface CompactorComponentDependencies {
   readonly registry: Registry;
   /** Tells queriers and ingesters of a deletion. */
   readonly deletedTenants?: Pick<DeletedTenants, "record">;
+  /** Members that cannot read `downsampled/`. Absent: there are none. */
+  readonly oldMembers?: () => readonly string[];
   /** Absent: there are no other compactors. */
   readonly ownership?: Ownership;
   /** Absent: threads on the machine's disk, which `files` must be then. */

@@ -27,6 +27,10 @@ export function compactorMetrics(registry: Registry) {
       "cortex_compactor_last_successful_run_timestamp_seconds",
       "When the last round without a failure ended.",
     ),
+    oldMembers: gauge(
+      "muninn_compactor_members_awaiting_upgrade",
+      "Ring members of an earlier release that hold back downsampling, as of the last cleanup.",
+    ),
     tenantsDiscovered: gauge("cortex_compactor_tenants_discovered", "Tenants in the bucket."),
     tenantsSkipped: gauge(
       "cortex_compactor_tenants_skipped",

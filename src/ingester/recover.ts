@@ -2,6 +2,7 @@ import type { Logger } from "../base/logger.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import type { ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
 import { HeadReplay } from "./head-replay.ts";
+import { RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
 
 export interface Recovery {
@@ -40,7 +41,14 @@ export async function recoverTenants(
   for (const tenant of [...tenants.all()]) {
     await tenant.blocks.settle(blocks);
     const isEmpty = tenant.head.seriesCount === 0 && tenant.blocks.isEmpty;
-    if (isEmpty) await tenants.remove(tenant.name);
-    else await tenant.head.finishReplay();
+    if (!isEmpty) {
+      await tenant.head.finishReplay();
+      continue;
+    }
+    // Its next head begins its ids at 0. Without this record, 06bb0de would give new series the old labels after a rollback.
+    await wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0)).catch((err: unknown) => {
+      logger.warn({ user: tenant.name, err }, "cannot log that an empty tenant is closed");
+    });
+    await tenants.remove(tenant.name);
   }
 }

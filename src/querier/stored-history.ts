@@ -29,6 +29,8 @@ export interface StoredHistoriesDependencies {
   readonly indexes: { getSoon(tenant: string): Promise<BucketIndex | undefined> };
   readonly deletions: { lastRequestedAtMs(tenant: string): Promise<number> };
   readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  /** Members of an earlier release may have a part in answers, which must not be used after the upgrade. */
+  readonly hasOldReaders?: () => boolean;
   readonly limits?: { forTenant(tenant: string): Limits };
   readonly clock: Clock;
 }
@@ -64,11 +66,12 @@ export class StoredHistories {
       limits ? retentionPeriodsMs(limits.forTenant(tenant)) : [],
     );
     const times = { nowMs, settledBeforeMs: nowMs - minOf([SETTLED_MS, ...periodsMs]) };
+    const mixed = this.#deps.hasOldReaders?.() ? "|mixed" : "";
     return {
       late: mergeLateSamples(late),
       deletedAtMs: maxOf([...deletedAtMs, ...tenantsDeletedAtMs]),
       blocksMark: (range, resolutionMaxMs) =>
-        all.map((index) => blocksMark(index, range, resolutionMaxMs, times)).join("|"),
+        all.map((index) => blocksMark(index, range, resolutionMaxMs, times)).join("|") + mixed,
     };
   }
 }

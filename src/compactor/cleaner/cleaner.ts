@@ -37,6 +37,8 @@ export interface CleanerDependencies {
   readonly limits: { forTenant(tenant: string): Limits };
   readonly inventories: Inventories;
   readonly deletedTenants?: Pick<DeletedTenants, "record">;
+  /** Members that cannot read `downsampled/`. Absent: there are none. */
+  readonly oldMembers?: () => readonly string[];
 }
 
 type MarkReason = "retention" | "superseded";
@@ -94,7 +96,8 @@ export class Cleaner {
     const { clock, limits } = this.#deps;
     const blocks = metas.filter(({ ulid }) => !markedForDeletion.has(ulid));
     const options = planOptionsOf(limits.forTenant(tenant), this.#options, deletions);
-    return planTenant({ ...marks, blocks }, options, clock.nowMs());
+    const hasOldMembers = (this.#deps.oldMembers?.().length ?? 0) > 0;
+    return planTenant({ ...marks, blocks }, { ...options, hasOldMembers }, clock.nowMs());
   }
 
   /** ULIDs, and when they were marked. */

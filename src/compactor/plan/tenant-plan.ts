@@ -9,7 +9,7 @@ import type { Wishes } from "./edits.ts";
 import type { Job } from "./job.ts";
 import { type ExpiredBlock, expiredBlocks } from "./retention.ts";
 import { planRewrites } from "./rewrites.ts";
-import { streamKey } from "./stream.ts";
+import { resolutionOf, streamKey } from "./stream.ts";
 import { supersededBlocks } from "./superseded.ts";
 
 export interface TenantBlocks {
@@ -22,7 +22,10 @@ export interface TenantBlocks {
   readonly notToDownsample?: ReadonlySet<string>;
 }
 
-export interface PlanOptions extends CompactionOptions, Wishes {}
+export interface PlanOptions extends CompactionOptions, Wishes {
+  /** Some members cannot read `downsampled/`: write nothing there, and delete nothing in favour of what is there. */
+  readonly hasOldMembers?: boolean;
+}
 
 export interface TenantPlan {
   /** To be marked for deletion at once, before any job. */
@@ -39,9 +42,13 @@ export function planTenant(
   options: PlanOptions,
   nowMs: number,
 ): TenantPlan {
-  const superseded = supersededBlocks(blocks);
+  const { hasOldMembers = false } = options;
+  const superseded = supersededBlocks(hasOldMembers ? blocks.filter(isRaw) : blocks);
   const current = blocks.filter(({ ulid }) => !superseded.has(ulid));
-  const expired = expiredBlocks(current, notToCompact, options.retention, nowMs);
+  const retention = hasOldMembers
+    ? { ...options.retention, byResolution: new Map<number, number>() }
+    : options.retention;
+  const expired = expiredBlocks(current, notToCompact, retention, nowMs);
   const gone = new Set(expired.map(({ ulid }) => ulid));
   const kept = current.filter(({ ulid }) => !gone.has(ulid));
   const usable = kept.filter(({ ulid }) => !notToCompact.has(ulid));
@@ -57,11 +64,17 @@ export function planTenant(
   return {
     superseded: [...superseded],
     expired,
-    jobs: [...planned, ...downsampling],
+    jobs: hasOldMembers
+      ? planned.filter((job) => job.blocks.every(isRaw))
+      : [...planned, ...downsampling],
     ofTheFuture: kept
       .filter((block) => isOfTheFuture(block, options, nowMs))
       .map(({ ulid }) => ulid),
   };
+}
+
+function isRaw(block: BlockMeta): boolean {
+  return resolutionOf(block) === 0;
 }
 
 /** A query reads one resolution per moment, so downsampling these blocks would hide the marked ones that they overlap. */

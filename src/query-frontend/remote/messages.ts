@@ -22,15 +22,16 @@ import type { ReadRequest } from "../../wire/remote-read.ts";
 const texts = z.array(z.string());
 const count = z.int().nonnegative();
 
-const timeSlice = z
-  .strictObject({ index: count, count })
-  .refine((slice) => slice.index < slice.count);
+const timeSlice = z.object({ index: count, count }).refine((slice) => slice.index < slice.count);
 
 /** More than clients may ask for, also after their step was rounded. Each costs memory before anything is read. */
 const STEPS_MAX = 25_000;
 
-/** Strict: a querier that does not know a field would answer another question. */
-const queryFields = z.strictObject({
+/**
+ * Unknown fields are ignored here, and refused by 06bb0de. So a new field goes only to queriers that have a capability for it
+ * (ring/capabilities.ts); one that changes the answer must not be left out for the others either.
+ */
+const queryFields = z.object({
   startMs: z.number(),
   endMs: z.number(),
   stepMs: z.number().nonnegative(),
@@ -43,7 +44,7 @@ const queryFields = z.strictObject({
   resolutionMaxMs: z.union([z.number(), z.literal("auto")]).optional(),
   noStore: z.boolean().exactOptional(),
   whole: z
-    .strictObject({
+    .object({
       startMs: z.number(),
       endMs: z.number(),
       nowMs: z.number(),
@@ -65,7 +66,7 @@ const queryRequest = z.compile(
   { strict: true },
 );
 
-const labelsQuery = z.strictObject({
+const labelsQuery = z.object({
   matcherSets: z.array(z.array(matcher)),
   startMs: z.number(),
   endMs: z.number(),
@@ -76,7 +77,7 @@ const labelsQuery = z.strictObject({
 
 const labelValuesQuery = labelsQuery.extend({ name: z.string() });
 
-const readRequest = z.strictObject({
+const readRequest = z.object({
   questions: z.array(
     z.object({ minTimeMs: z.number(), maxTimeMs: z.number(), matchers: z.array(matcher) }),
   ),

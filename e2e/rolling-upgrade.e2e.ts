@@ -1,0 +1,244 @@
+/** Release 06bb0de and this checkout side by side: the steps of docs/upgrading.md, there and back. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { globSync } from "node:fs";
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { Cluster } from "./harness/cluster.ts";
+import type { ClusterNode } from "./harness/cluster-node.ts";
+import { ClusterWriter } from "./harness/cluster-writer.ts";
+import { compacted } from "./harness/compaction.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { Muninn } from "./harness/muninn.ts";
+import { delay, pollUntil } from "./harness/poll.ts";
+import { Api, seconds } from "./harness/query.ts";
+import { checkWindows } from "./upgrade/check.ts";
+import { BATCHES, DOWNSAMPLED_ONLY, HOUR_MS, TENANTS } from "./upgrade/model.ts";
+import { buildRelease, unlessHistory } from "./upgrade/release.ts";
+
+const skip = unlessHistory();
+const release = skip === false ? await buildRelease() : undefined;
+const OLD = release?.path ?? "";
+after(() => release?.[Symbol.asyncDispose]());
+
+const TENANT = "load";
+const WAIT_MS = 120_000;
+
+/**
+ * Writers of new formats go before their readers. The way back takes the same order, so every role runs beside every other in
+ * both versions. `SEED` picks another order.
+ */
+const ROLES = [
+  "compactor",
+  "query-frontend",
+  "distributor",
+  "store-gateway",
+  "ingester",
+  "querier",
+];
+
+function inOrder(cluster: Cluster): ClusterNode[] {
+  const nodes = ROLES.flatMap((role) => cluster.targets(role));
+  const seed = process.env["SEED"];
+  if (seed === undefined) return nodes;
+  const rank = ({ name }: ClusterNode): string =>
+    createHash("sha256").update(`${seed} ${name}`).digest("hex");
+  return nodes.sort((left, right) => rank(left).localeCompare(rank(right)));
+}
+
+/** Writes and reads all the time, as behind a load balancer that drains a process before it stops. */
+class Load {
+  readonly writer: ClusterWriter;
+  readonly #cluster: Cluster;
+  readonly #failures: string[] = [];
+  readonly #reading: Promise<void>;
+  #drained: ClusterNode | undefined;
+  #rounds = 0;
+  #isStopped = false;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    const targets = (): Muninn[] => this.#serving("distributor").map(({ muninn }) => muninn);
+    this.writer = new ClusterWriter({ tenant: TENANT, targets, connections: 2, pauseMs: 50 });
+    this.writer.start();
+    this.#reading = this.#read();
+  }
+
+  /** Restarts the node as another version, and checks the answers of the cluster that results. */
+  async replace(node: ClusterNode, checkout: string | undefined): Promise<void> {
+    this.#drained = node;
+    await this.#progress(1);
+    assert.equal((await node.stop()).code, 0);
+    node.checkout = checkout;
+    await node.start();
+    this.#drained = undefined;
+    await this.#progress(2);
+    await this.check(`${node.name} is ${checkout === OLD ? "old" : "new"}`);
+  }
+
+  async check(stage: string): Promise<void> {
+    assert.equal(this.writer.refusalText(), "", stage);
+    assert.deepEqual(this.#failures, [], stage);
+    for (const querier of this.#serving("querier")) {
+      // Only downsampled blocks have this day.
+      await checkWindows(querier.api("team-b"), "team-b", DOWNSAMPLED_ONLY).catch((cause) => {
+        throw new Error(`${stage}, asked ${querier.name}`, { cause });
+      });
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all([this.writer.stop(), this.#reading]);
+  }
+
+  async #progress(steps: number): Promise<void> {
+    const wanted = this.#rounds + steps;
+    await this.writer.acknowledges(steps);
+    await pollUntil("queries", WAIT_MS, () => this.#rounds >= wanted || undefined);
+  }
+
+  #serving(target: string): ClusterNode[] {
+    return this.#cluster.targets(target).filter((node) => node !== this.#drained);
+  }
+
+  async #read(): Promise<void> {
+    for (; !this.#isStopped; this.#rounds++) {
+      const [node] = [...this.#serving("query-frontend"), ...this.#serving("querier")];
+      assert.ok(node);
+      try {
+        await this.writer.verifyNewest(node.api(TENANT), this.#rounds % 2);
+        const labels = await node.api("team-b").get("label/instance/values", { start: "0" });
+        assert.deepEqual(labels, ["0", "1", "2"]);
+      } catch (error) {
+        this.#failures.push(`${node.name}: ${String(error)}`);
+      }
+      await delay(50);
+    }
+  }
+}
+
+test("a cluster under load is upgraded and rolled back, and no write or query fails", {
+  skip,
+}, async () => {
+  await using folder = await temporaryFolder("rolling");
+  execFileSync("tar", [
+    "-xzf",
+    join(import.meta.dirname, "upgrade/06bb0de.tar.gz"),
+    "-C",
+    folder.path,
+  ]);
+  const bucket = join(folder.path, "blocks");
+  await using cluster = await Cluster.start({
+    checkout: OLD,
+    queriers: 2,
+    frontends: 1,
+    storeGateways: 2,
+    compactors: 1,
+    flags: [
+      `-blocks-storage.filesystem.dir=${bucket}`,
+      "-ingester.ring.heartbeat-timeout=1m",
+      "-querier.ring.heartbeat-timeout=1m",
+      // So that a compactor that did not wait would take the old blocks away during the test.
+      "-compactor.compaction-interval=2s",
+      "-compactor.cleanup-interval=1s",
+      "-compactor.deletion-delay=4s",
+      "-blocks-storage.bucket-store.ignore-deletion-marks-delay=2s",
+    ],
+  });
+  const compactor = cluster.node("compactor-1");
+  await compacted(compactor.muninn);
+  await using load = new Load(cluster);
+  const inNewLayout = (): string[] => globSync("*/downsampled/*/meta.json", { cwd: bucket });
+  /** 06bb0de answers this with the means of windows, this version with samples. */
+  const graph = (node: ClusterNode, more = {}): Promise<unknown> =>
+    node.api("team-b").get("query_range", {
+      query: "load",
+      start: seconds(BATCHES.rewritten.fromMs - 1000 + HOUR_MS),
+      end: seconds(BATCHES.rewritten.toMs),
+      step: "3600",
+      ...more,
+    });
+  const frontend = cluster.node("query-frontend-1");
+  const exact = await graph(frontend, { max_source_resolution: "0s" });
+  assert.notDeepEqual(await graph(frontend), exact);
+
+  for (const node of inOrder(cluster)) {
+    assert.deepEqual(inNewLayout(), [], `before ${node.name} is upgraded`);
+    await graph(frontend);
+    await load.replace(node, undefined);
+  }
+  assert.deepEqual(await graph(frontend), exact, "no old querier's answer is cached");
+  await pollUntil(
+    "the migration",
+    WAIT_MS,
+    () => {
+      const moved = inNewLayout().filter((path) => path.startsWith("team-b/"));
+      const left = moved.flatMap((path) =>
+        globSync(path.replace("downsampled/", ""), { cwd: bucket }),
+      );
+      return (moved.length >= 6 && left.length === 0) || undefined;
+    },
+    500,
+  );
+  await cluster.node("ingester-1").muninn.flush();
+  await load.check("migrated");
+
+  await compactor.stop();
+  for (const tenant of TENANTS) {
+    const downsampled = join(bucket, tenant, "downsampled");
+    await cp(downsampled, join(bucket, tenant), { recursive: true });
+    await rm(downsampled, { recursive: true });
+    await rm(join(bucket, tenant, "bucket-index.json.gz"));
+  }
+  compactor.checkout = OLD;
+  await compactor.start();
+  for (const node of inOrder(cluster)) if (node !== compactor) await load.replace(node, OLD);
+  await load[Symbol.asyncDispose]();
+  assert.equal(await load.writer.verify(frontend.api(TENANT)), load.writer.acknowledgedSamples);
+  await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten);
+});
+
+test("06bb0de replays this version's log, also of a tenant that was empty at a restart", {
+  skip,
+}, async () => {
+  await using folder = await temporaryFolder("rollback");
+  const options = { dataDirectory: folder.path };
+  const nowMs = Date.now();
+  const push = async (muninn: Muninn, name: string, count: number, timestampMs: number) => {
+    const series = Array.from({ length: count }, (_, n) => ({
+      labels: { __name__: name, [name]: String(n) },
+      samples: [{ timestampMs, value: n }],
+    }));
+    for (const tenant of ["emptied", "kept"]) {
+      assert.equal((await muninn.push(tenant, series)).status, 200);
+    }
+  };
+  {
+    await using muninn = await Muninn.start(options);
+    await push(muninn, "first", 30, nowMs - 3000);
+    await muninn.flush();
+    await muninn.stop();
+  }
+  // As local retention does hours later.
+  for (const block of globSync(join(folder.path, "tsdb/emptied/01*")))
+    await rm(block, { recursive: true });
+  {
+    await using muninn = await Muninn.start(options);
+    await push(muninn, "second", 20, nowMs - 2000);
+    await push(muninn, "first", 10, nowMs - 1000);
+    await muninn.stop("SIGKILL");
+  }
+  await using old = await Muninn.start({ ...options, checkout: OLD });
+  for (const tenant of ["emptied", "kept"]) {
+    const api = new Api(`${old.url}/prometheus`, tenant);
+    const counts = async (name: string): Promise<number[]> => {
+      const series = await api.samples(`${name}{${name}!=""}[2500ms]`, nowMs);
+      return Array.from(series.values(), (samples) => samples.size);
+    };
+    assert.deepEqual(await counts("second"), Array(20).fill(1), tenant);
+    assert.deepEqual(await counts("first"), Array(10).fill(1), tenant);
+  }
+});
