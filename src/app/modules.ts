@@ -32,6 +32,7 @@ import { registerPages } from "../ui/pages.ts";
 import { blocksSources } from "./blocks-pages.ts";
 import { BUILD } from "./build.ts";
 import { clusterSources, formKey } from "./cluster-pages.ts";
+import { ingesterHoldings, sharesBucket } from "./ingester-holdings.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import {
@@ -123,7 +124,7 @@ export const modules: readonly Module<Parts>[] = [
 
   module(
     "ingester",
-    ["dataDir", "limits", "bucket", "deletedTenants", "rings", "rpc"],
+    ["dataDir", "limits", "bucket", "deletedTenants", "cluster", "rings", "rpc"],
     (context, parts) => {
       const { config, machine, registry } = context;
       const { limits, bucket, rings, rpc } = parts;
@@ -145,6 +146,7 @@ export const modules: readonly Module<Parts>[] = [
         walMetrics: walMetrics(registry),
         chunkMetrics: headChunkMetrics(registry),
         writeCut: cuts.writeCut,
+        admitPush: (tenant) => life.admitPush(tenant),
         deletedTenants: parts.deletedTenants,
         storage: {
           bucket: bucket.bucketFor("ingester"),
@@ -153,12 +155,15 @@ export const modules: readonly Module<Parts>[] = [
       });
       rpc.serveIngester(part, () => life.beganAtMs);
       const member = rings.ingesterMember();
-      const life: IngesterLife = new IngesterLife(ingesterLifeOptions(config), {
+      const { isAlone } = parts.cluster;
+      const lifeOptions = { ...ingesterLifeOptions(config), sharesBucket: sharesBucket(context) };
+      const life: IngesterLife = new IngesterLife(lifeOptions, {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "ingester" }),
         ingester: part,
         member,
+        holdings: ingesterHoldings(context, { rings, member, ingester: part, isAlone }),
       });
       return {
         part: { ingester: part, life, member, writeCopies: cuts.writeCopies },

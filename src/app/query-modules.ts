@@ -42,6 +42,7 @@ export const queryModules: readonly Module<Parts>[] = [
       const ring = new IngesterQueryable(ingesterReadOptions(config, own), {
         ring: rings.ingester,
         clientFor: rpc.ingesterFor,
+        catchUpWith: (id) => rings.catchUp.with(id),
         limits,
         clock: machine.clock,
         metrics: ingesterReadMetrics(registry),

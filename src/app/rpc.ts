@@ -12,6 +12,7 @@ import type { FileWatcher } from "../http/file-watcher.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
 import type { GatewayClients } from "../querier/all-samples.ts";
 import type { ServedQueries } from "../query-frontend/remote/served-queries.ts";
+import { ringDigest } from "../ring/ring-digest.ts";
 import { answersReads, type Member, takesWrites } from "../ring/ring-view.ts";
 import { CIRCUIT_BREAKER_DEFAULTS } from "../rpc/circuit-breaker.ts";
 import { GUARD_DEFAULTS, type GuardOptions } from "../rpc/guard.ts";
@@ -36,7 +37,7 @@ import { rpcExposureWarning, watchClientTls, watchServerTls } from "./rpc-securi
 
 export interface RpcDependencies {
   readonly cluster: Cluster;
-  readonly rings: Pick<Rings, "ingester" | "storeGateway">;
+  readonly rings: Pick<Rings, "ingester" | "storeGateway" | "catchUp">;
   readonly httpMetrics: Pick<HttpMetrics, "forRoute">;
   readonly files: FileWatcher;
 }
@@ -98,7 +99,9 @@ export class Rpc {
     if (this.#local !== undefined && instance.id === this.#local.id) return this.#local.ingester;
     const pool = must(this.#pool, "ingesters are called once RPC has started");
     const { id: instanceId, address, registeredAtMs: lifeMs } = instance;
-    return pool.clientFor({ instanceId, address, lifeMs });
+    const onRingDigest = (digest: string | undefined): void =>
+      this.#deps.rings.catchUp.heard(instanceId, digest);
+    return pool.clientFor({ instanceId, address, lifeMs, onRingDigest });
   };
 
   readonly storeGateways: GatewayClients = {
@@ -131,6 +134,7 @@ export class Rpc {
       ...common,
       httpMetrics,
       lifeMs: () => this.#local?.lifeMs(),
+      ringDigest: () => ringDigest(rings.ingester.view),
     });
     this.#server.register(this.#routes);
     const { address, port } = await this.#server.listen();

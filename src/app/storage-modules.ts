@@ -7,6 +7,7 @@ import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { membersLacking } from "../ring/capabilities.ts";
+import { departuresOf } from "../ring/losses.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
 import { compactorOptions } from "./compactor-options.ts";
@@ -44,8 +45,8 @@ export const bucketModules: readonly Module<Parts>[] = [
 export const blockModules: readonly Module<Parts>[] = [
   module(
     "bucketIndexes",
-    ["bucket", "deletedTenants"],
-    ({ config, machine, registry }, { bucket, deletedTenants }) => ({
+    ["bucket", "deletedTenants", "rings"],
+    ({ config, machine, registry }, { bucket, deletedTenants, rings }) => ({
       part: new BucketIndexes(
         {
           ...bucketIndexesOptions(config),
@@ -56,6 +57,7 @@ export const blockModules: readonly Module<Parts>[] = [
           logger: machine.logger.child({ component: "bucket-index" }),
           registry,
           deletedTenants,
+          departures: () => departuresOf(rings.ingester.view.losses),
           bucket: bucket.bucketFor("querier"),
         },
       ),

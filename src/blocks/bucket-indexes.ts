@@ -3,6 +3,7 @@
  *
  *     first question   waits for the bucket
  *     later ones       are answered at once; when the knowledge is older than `refreshPeriodMs`, it is renewed meanwhile
+ *     an ingester left   with a flush: the next question waits for a listing, as no index has its last blocks yet
  *     bucket down      the last knowledge serves until it is older than `stalePeriodMaxMs`; then questions fail
  *
  * Where the bucket has no index, or one that is damaged or that no compactor has renewed for too long, the index is made here from a
@@ -45,12 +46,16 @@ export interface BucketIndexesDependencies {
   readonly logger: Logger;
   readonly registry: Registry;
   readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "isDeleting">;
+  /** Changes when an ingester has left its samples to the bucket; "": none has. */
+  readonly departures?: () => string;
 }
 
 /** Anybody can ask for a tenant that does not exist. */
 const TENANTS_MAX = 50_000;
 const MOMENT_MS = 1_000;
 const SILENCE_MS = 10_000;
+/** By which the clock of a compactor may be ahead of ours. */
+const CLOCK_MARGIN_MS = 5 * 60_000;
 
 interface Entry {
   /** The tenant's latest deletion when the entry was made. */
@@ -60,6 +65,8 @@ interface Entry {
   index: BucketIndex | undefined;
   /** When `index` was right, by our own clock. */
   loadedAtMs: number;
+  /** Those that `index` has the blocks of. */
+  departures: string;
   triedAtMs: number;
   usedAtMs: number;
   loading: Promise<BucketIndex> | undefined;
@@ -75,6 +82,8 @@ export class BucketIndexes {
   readonly #views = new WeakMap<BucketIndex, { dueCount: number; view: BucketIndex }>();
   /** Until then nobody who must not depend on the bucket waits for it. */
   #silentUntilMs = 0;
+  /** As last seen, and when they were seen first. */
+  #departures = { text: "", sinceMs: 0 };
 
   constructor(options: BucketIndexesOptions, deps: BucketIndexesDependencies) {
     this.#options = options;
@@ -117,7 +126,11 @@ export class BucketIndexes {
     entry.usedAtMs = nowMs;
     const { refreshPeriodMs, retryPeriodMs, stalePeriodMaxMs } = this.#options;
     const ageMs = nowMs - entry.loadedAtMs;
-    if (entry.index === undefined) return this.#load(tenant, entry);
+    if (entry.index === undefined || this.#lacksDeparted(entry)) {
+      const index = await this.#load(tenant, entry);
+      // That load may have begun before the departure.
+      return this.#lacksDeparted(entry) ? this.#load(tenant, entry) : index;
+    }
     const isDue =
       (ageMs >= refreshPeriodMs || entry.isDeleting) &&
       nowMs - entry.triedAtMs >= Math.min(retryPeriodMs, refreshPeriodMs);
@@ -126,6 +139,14 @@ export class BucketIndexes {
     // The log has why it failed.
     loading?.catch(() => undefined);
     return entry.index;
+  }
+
+  #lacksDeparted(entry: Entry): boolean {
+    const text = this.#deps.departures?.() ?? "";
+    if (text !== this.#departures.text) {
+      this.#departures = { text, sinceMs: this.#deps.clock.nowMs() };
+    }
+    return text !== "" && text !== entry.departures;
   }
 
   /**
@@ -169,6 +190,7 @@ export class BucketIndexes {
       isDeleting: false,
       index: undefined,
       loadedAtMs: 0,
+      departures: "",
       triedAtMs: 0,
       usedAtMs: nowMs,
       loading: undefined,
@@ -200,8 +222,10 @@ export class BucketIndexes {
     const startMs = clock.monotonicMs();
     entry.triedAtMs = beganAtMs;
     this.#metrics.loads.inc();
+    const departures = this.#departures.text;
     try {
       entry.index = await this.#read(tenant, entry, beganAtMs);
+      entry.departures = departures;
       entry.loadedAtMs = beganAtMs;
       return entry.index;
     } catch (error) {
@@ -222,7 +246,9 @@ export class BucketIndexes {
     const written = await this.#readWritten(tenant, entry);
     // Other writers do not see downsampled blocks, tombstones or Thanos' marks.
     const isComplete = written !== undefined && !written.lacksResolutions && !written.isOldFormat;
-    if (isComplete && this.#isCurrent(tenant, entry, written, nowMs)) {
+    const { text, sinceMs } = this.#departures;
+    const hasDeparted = text === "" || (written?.updatedAtMs ?? 0) > sinceMs + CLOCK_MARGIN_MS;
+    if (isComplete && hasDeparted && this.#isCurrent(tenant, entry, written, nowMs)) {
       entry.complaint = undefined;
       return written;
     }

@@ -17,6 +17,7 @@ import { newKvMetrics } from "../gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../gossip/kv/options.ts";
 import { encodePairs } from "../gossip/kv/pairs.ts";
 import type { ValueType } from "../gossip/kv/value-type.ts";
+import type { Member } from "../gossip/membership/member.ts";
 import { newGossipMetrics } from "../gossip/metrics.ts";
 import { GOSSIP_DEFAULTS, type GossipOptions } from "../gossip/options.ts";
 import { ringOf } from "../ring/descriptor.ts";
@@ -26,7 +27,7 @@ import { RING_VALUE } from "../ring/ring-value.ts";
 import { Acquaintance, type Acquainted } from "./acquaintance.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice } from "./interfaces.ts";
-import { isLiveAt, others } from "./members.ts";
+import { addressesOf, isLiveAt, metaTexts, others } from "./members.ts";
 import { Reachability } from "./reachability.ts";
 import { instanceId, RING_KEYS, tokensFile } from "./rings.ts";
 
@@ -105,12 +106,27 @@ export class Cluster {
    */
   async announce(ringKey: string, instance: Instance): Promise<void> {
     if (this.gossip === undefined || this.gossip.liveCount < 2) return;
+    await Promise.all([this.tell(ringKey, instance), this.store.waitUntilSent(TELL_TIMEOUT_MS)]);
+  }
+
+  /** The same without waiting for gossip. */
+  async tell(ringKey: string, instance: Instance): Promise<void> {
+    if (this.gossip === undefined) return;
     const value = RING_VALUE.encode(ringOf([instance]));
     const message = encodePairs([{ key: ringKey, type: RING_VALUE.id, value }]);
-    await Promise.all([
-      this.#sendToEach(this.gossip, message),
-      this.store.waitUntilSent(TELL_TIMEOUT_MS),
-    ]);
+    await this.#sendToEach(this.gossip, message);
+  }
+
+  /** Exchanges all values with this ingester. False: it cannot be reached. */
+  async fetchFrom(ingesterId: string): Promise<boolean> {
+    const { gossip } = this;
+    if (gossip === undefined) return true;
+    const addresses = (members: readonly Member[]): string[] =>
+      addressesOf(members.filter(({ meta }) => metaTexts(meta)["ingester"] === ingesterId));
+    // After a partition it counts as dead, and after a long one gossip has forgotten it.
+    if (addresses(gossip.members).length === 0) await gossip.join(this.#config.joinMembers);
+    const live = addresses(others(gossip));
+    return (await gossip.join(live.length > 0 ? live : addresses(gossip.members))).joined > 0;
   }
 
   async #sendToEach(gossip: Gossip, message: Uint8Array): Promise<void> {

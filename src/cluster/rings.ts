@@ -6,9 +6,12 @@ import type { Config } from "../config/config.ts";
 import { RETENTION_FACT } from "../querier/complete-since.ts";
 import { PLACES_FACT } from "../query-frontend/remote/querier-pool.ts";
 import { OWN_CAPABILITIES } from "../ring/capabilities.ts";
+import { DISTRIBUTOR_QUORUM_FACT } from "../ring/facts.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
+import { RingCatchUp } from "../ring/ring-digest.ts";
 import { RingMember, type RingMemberOptions } from "../ring/ring-member.ts";
 import { RingWatch } from "../ring/ring-watch.ts";
+import { type Quorum, quorumOf, quorumText, weakestQuorum } from "../ring/write-quorums.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
@@ -37,10 +40,13 @@ export class Rings {
   readonly querier: RingWatch;
   readonly storeGateway: RingWatch;
   readonly compactor: RingWatch;
+  /** With the ring of an ingester that has answered a query. */
+  readonly catchUp: RingCatchUp;
   readonly #context: Context;
   readonly #cluster: Cluster;
   readonly #logger: Logger;
   readonly #metrics: RingMetrics;
+  #weakest: { readonly version: number; readonly quorum: Quorum } | undefined;
 
   constructor(context: Context, cluster: Cluster) {
     const { ring, distributorRing, querierRing, storeGatewayRing, compactorRing } = context.config;
@@ -57,7 +63,13 @@ export class Rings {
       zoneAware: ring.zoneAwarenessEnabled,
       excludedZones: ring.excludedZones,
       holdsData: true,
+      keptMs: context.config.tsdb.retentionPeriodMs,
       autoForgetPeriods: ring.autoForgetUnhealthyPeriods,
+    });
+    this.catchUp = new RingCatchUp({
+      ring: this.ingester,
+      fetchFrom: (id) => cluster.fetchFrom(id),
+      clock: context.machine.clock,
     });
     const service = {
       replicationFactor: 1,
@@ -88,6 +100,16 @@ export class Rings {
 
   get all(): readonly RingWatch[] {
     return [this.ingester, this.distributor, this.querier, this.storeGateway, this.compactor];
+  }
+
+  /** Under which a push may be acknowledged now. Asked for every push. */
+  get weakestQuorum(): Quorum {
+    const { ingester, distributor } = this;
+    const version = ingester.version + distributor.version;
+    if (this.#weakest?.version !== version) {
+      this.#weakest = { version, quorum: weakestQuorum(ingester.view, distributor.view) };
+    }
+    return this.#weakest.quorum;
   }
 
   start(): void {
@@ -121,7 +143,7 @@ export class Rings {
   /** The membership of a component without data: others count it. */
   serviceMember(name: "distributor" | "querier"): RingMember {
     const { heartbeatPeriodMs, heartbeatTimeoutMs } = this.#context.config[`${name}Ring`];
-    return this.#member(name, {
+    const member = this.#member(name, {
       heartbeatPeriodMs,
       observePeriodMs: 0,
       observationsMax: 1,
@@ -129,6 +151,15 @@ export class Rings {
       tokensFile: undefined,
       finalSleepMs: 0,
     });
+    if (name === "distributor") {
+      const tellQuorum = (): void =>
+        void member.tellFacts({
+          [DISTRIBUTOR_QUORUM_FACT]: quorumText(quorumOf(this.ingester.view)),
+        });
+      // Its own entering is the first change of its ring that it follows.
+      for (const ring of [this.ingester, this.distributor]) ring.onChange(tellQuorum);
+    }
+    return member;
   }
 
   /** The membership of a component whose ring shares out work. */
@@ -192,6 +223,7 @@ export class Rings {
         logger: this.#logger,
         metrics: this.#metrics,
         announce: (instance) => this.#cluster.announce(RING_KEYS[name], instance),
+        tell: (instance) => this.#cluster.tell(RING_KEYS[name], instance),
       },
     );
   }

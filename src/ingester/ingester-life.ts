@@ -7,6 +7,7 @@ import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { RingMember } from "../ring/ring-member.ts";
+import type { Holdings } from "./holdings.ts";
 import type { Ingester } from "./ingester.ts";
 
 export interface IngesterLifeOptions {
@@ -16,11 +17,14 @@ export interface IngesterLifeOptions {
   readonly preparedFile: string;
   /** From ACTIVE to ready. */
   readonly minReadyDurationMs: number;
+  /** Queriers read the bucket that this ingester uploads to. */
+  readonly sharesBucket?: boolean;
 }
 
 export interface IngesterLifeDependencies {
   readonly ingester: Pick<Ingester, "flush" | "stop" | "status">;
   readonly member: RingMember;
+  readonly holdings?: Holdings;
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,6 +36,9 @@ export class IngesterLife {
   #isPrepared = false;
   #unregister: boolean;
   #isShutDown = false;
+  #isDraining = false;
+  /** A push came after the last flush on the way out began. */
+  #hasNewSamples = false;
 
   constructor(options: IngesterLifeOptions, deps: IngesterLifeDependencies) {
     this.#options = options;
@@ -54,29 +61,50 @@ export class IngesterLife {
 
   /** After it. Resolves when the instance is ACTIVE and others have been told. */
   async ready(): Promise<void> {
-    const { member, clock } = this.#deps;
+    const { member, holdings, clock } = this.#deps;
+    await holdings?.start();
     await member.ready();
     const { minReadyDurationMs } = this.#options;
     if (minReadyDurationMs === 0) return;
     await new Promise<void>((resolve) => void clock.after(minReadyDurationMs, resolve));
   }
 
+  /** To be called before each push is stored; its answer waits for the result. Throws if the push must not be stored. */
+  admitPush(tenant: string): Promise<unknown> | undefined {
+    if (this.#isDraining) {
+      throw new OpError(
+        "stopping",
+        "the ingester is leaving the ring; retry, another one will answer",
+      );
+    }
+    this.#hasNewSamples = true;
+    return this.#deps.holdings?.notePush(tenant);
+  }
+
   /** On the way out: pushes and queries are still answered while others learn of it. */
   async leave(): Promise<void> {
-    const { member, ingester, files } = this.#deps;
+    const { member, holdings, ingester, files } = this.#deps;
+    holdings?.stop();
     const isFlushed = this.#isPrepared && !this.#isShutDown && (await this.#flushBeforeLeaving());
-    await member.leave({ unregister: this.willUnregister });
+    const drain = isFlushed ? () => this.#drain() : undefined;
+    await member.leave({ unregister: this.willUnregister, drain });
     if (!this.#isPrepared) return;
-    // What came since then.
     await ingester.stop({ flush: true });
     // It is done: the same machine may come back as a new instance.
     if (isFlushed || this.#isShutDown) await files.remove(this.#options.preparedFile);
   }
 
+  /** Flushes what came since the first flush. True if queriers find all samples in the bucket then. */
+  async #drain(): Promise<boolean> {
+    this.#isDraining = true;
+    const isFlushed = !this.#hasNewSamples || (await this.#flushBeforeLeaving());
+    return isFlushed && this.#options.sharesBucket === true;
+  }
+
   /** While the ring still sends queries here: later only the bucket has the samples. */
   async #flushBeforeLeaving(): Promise<boolean> {
     try {
-      await this.#deps.ingester.flush();
+      await this.#flushAll();
       return true;
     } catch (err) {
       this.#deps.logger.error(
@@ -85,6 +113,11 @@ export class IngesterLife {
       );
       return false;
     }
+  }
+
+  async #flushAll(): Promise<void> {
+    this.#hasNewSamples = false;
+    await this.#deps.ingester.flush();
   }
 
   /** Since when it has kept its samples; undefined before `enter`. Callers say which life they mean (rpc/other-life.ts). */
@@ -157,11 +190,11 @@ export class IngesterLife {
   async shutdown(): Promise<void> {
     this.#mustRun();
     const { ingester, member } = this.#deps;
-    await ingester.flush();
+    await this.#flushAll();
     // Somebody else may have asked for the same meanwhile.
     this.#mustRun();
     this.#isShutDown = true;
-    await member.leave({ unregister: true });
+    await member.leave({ unregister: true, drain: () => this.#drain() });
     await ingester.stop({ flush: true });
     this.#deps.logger.warn(
       {},

@@ -59,6 +59,8 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly walMetrics: WalMetrics;
   readonly chunkMetrics: HeadChunkMetrics;
   readonly writeCut: WriteCut;
+  /** Before a push is stored: it may throw, and the answer waits for its result. */
+  readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly deletedTenants?: DeletedTenants;
   readonly wasmInstancesMax?: number;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
@@ -358,6 +360,7 @@ export class Ingester implements LocalIngester {
   }
 
   async #pushOpen(tenant: Tenant, rows: PushRows): Promise<PushAnswer> {
+    const admitted = this.#deps.admitPush?.(tenant.name);
     const limits = this.#deps.limits.forTenant(tenant.name);
     const report = rows.append(tenant.head, {
       seriesMax: this.#seriesLimit.headMax(tenant, this.#series),
@@ -375,7 +378,7 @@ export class Ingester implements LocalIngester {
       unknownSeries: report.unknownSeries,
       rejected: report.refused.map((refusal) => this.#rejected(refusal, limits)),
     };
-    await logged;
+    await (admitted === undefined ? logged : Promise.all([logged, admitted]));
     if (report.isFull) throw tenant.head.fullError();
     return answer;
   }

@@ -5,6 +5,7 @@ import type { BlockOwners } from "../blocks/block-owners.ts";
 import type { Member, RingView } from "../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../rpc/store-gateway.ts";
 import type { Queryable } from "../storage/queryable.ts";
+import { AcrossDepartures } from "./across-departures.ts";
 import type { StoreGateway } from "./blocks/blocks-read.ts";
 import { BlocksReader, type BlocksReaderDependencies } from "./blocks/blocks-reader.ts";
 import { blocksReadMetrics } from "./blocks/metrics.ts";
@@ -41,7 +42,8 @@ export function allSamples(
     isAlone,
     blocks,
   });
-  return new RecentUploads({ others, completeSinceMs: sinceMs, blocks });
+  const samples = new RecentUploads({ others, completeSinceMs: sinceMs, blocks });
+  return new AcrossDepartures({ samples, ring: ingesterRing, keptSinceMs });
 }
 
 /** The gateway of this process, which has all blocks. */

@@ -2,10 +2,12 @@
  * The ingesters of a ring behind one Queryable. A request goes to as many of the tenant's shard as an answer needs, and what
  * they answer is merged, so that every sample that was acknowledged at quorum is in it (quorum-read.ts).
  */
+import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { answerFor } from "../http/errors.ts";
 import type { LimitsSource } from "../model/limits.ts";
-import { planReads } from "../ring/reads.ts";
+import { flushedLosses } from "../ring/losses.ts";
+import { planReads, type ReadPlan } from "../ring/reads.ts";
 import type { Member, RingView } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
 import type { IngesterReads } from "../rpc/ingester.ts";
@@ -51,16 +53,26 @@ export interface IngesterQueryableDependencies {
   readonly ring: { shard(request: ShardRequest): RingView };
   /** Called for each request; throwing counts as a failure of the member. */
   readonly clientFor: (member: Member) => IngesterReads;
+  /** After an answer of the instance: true when our ring is at least as new as its own (ring-digest.ts). Absent: it always is. */
+  readonly catchUpWith?: (instanceId: string) => Promise<boolean>;
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: IngesterReadMetrics;
 }
+
+export const RING_KEEPS_CHANGING =
+  "samples may be missing: the ring of ingesters kept changing during the query";
+const RING_OUTDATED =
+  "samples may be missing: an ingester knows of changes to the ring that have not reached this querier; check that gossip works between them";
+/** A read is repeated if the ring has changed under it. */
+const ATTEMPTS_MAX = 3;
 
 interface Read {
   readonly tenant: string;
   /** As Mimir calls it, for the metric. */
   readonly method: string;
   readonly signal: AbortSignal | undefined;
+  readonly minTimeMs?: number;
 }
 
 interface Answers<Answer> {
@@ -94,7 +106,7 @@ export class IngesterQueryable implements IngesterReads {
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const everyLabel = withEveryLabel(request);
-    const read = { tenant, method: "Distributor.QueryStream", signal: request.signal };
+    const read = { tenant, method: "Distributor.QueryStream", ...boundsOf(request) };
     const { answers, isAlone, doubt } = await this.#read(read, (source, signal, alone) =>
       source.select(tenant, { ...(alone ? request : everyLabel), signal }),
     );
@@ -104,7 +116,7 @@ export class IngesterQueryable implements IngesterReads {
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
-    const read = { tenant, method: "Distributor.LabelNames", signal: request.signal };
+    const read = { tenant, method: "Distributor.LabelNames", ...boundsOf(request) };
     const { answers, doubt } = await this.#read(read, (source, signal) =>
       source.labelNames(tenant, { ...request, signal }),
     );
@@ -113,7 +125,7 @@ export class IngesterQueryable implements IngesterReads {
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
-    const read = { tenant, method: "Distributor.LabelValues", signal: request.signal };
+    const read = { tenant, method: "Distributor.LabelValues", ...boundsOf(request) };
     const { answers, doubt } = await this.#read(read, (source, signal) =>
       source.labelValues(tenant, name, { ...request, signal }),
     );
@@ -122,7 +134,7 @@ export class IngesterQueryable implements IngesterReads {
   }
 
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const read = { tenant, method: "Distributor.MetricsForLabelMatchers", signal: request.signal };
+    const read = { tenant, method: "Distributor.MetricsForLabelMatchers", ...boundsOf(request) };
     const { answers, doubt } = await this.#read(read, (source, signal) =>
       source.series(tenant, { ...request, signal }),
     );
@@ -136,36 +148,29 @@ export class IngesterQueryable implements IngesterReads {
       source.lateSamples(tenant, ending),
     );
     const merged = mergeLateSamples(answers);
-    // Whoever did not answer may know more.
-    return doubt === undefined ? merged : { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
+    // Whoever did not answer, or has left, may know more.
+    if (doubt !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
+    const { losses } = this.#deps.ring.shard({ tenant, size: 0 });
+    const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
+    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs]) };
   }
 
-  async #read<Answer>(
-    { tenant, method, signal }: Read,
-    question: Question<Answer>,
-  ): Promise<Answers<Answer>> {
-    const { clock, clientFor, metrics } = this.#deps;
+  async #read<Answer>(read: Read, question: Question<Answer>): Promise<Answers<Answer>> {
+    const { clock, metrics, catchUpWith } = this.#deps;
+    const { method } = read;
     const startMs = clock.monotonicMs();
     let status = 200;
     try {
-      const { view, sinceMs } = this.#shardOf(tenant);
-      const plan = planReads(view, sinceMs);
-      const units = readUnits(plan, {
-        isLocal: (member) => this.#isLocal(member),
-        expectedMs: (instanceId) => this.#answerTimes.expectedMs(instanceId),
-        // Who hung or failed is at this for one half-life of the averages: about a minute.
-        slowMs: this.#options.hedgingDelayMs / 2,
-      });
-      const isAlone = units.length === 1 && units[0]?.members.length === 1;
-      const ask = (member: Member, ending: AbortSignal): Promise<Answer> =>
-        question(clientFor(member), ending, isAlone);
-      const read = new QuorumRead({ plan, units, question: ask }, this.#options, {
-        clock,
-        answerTimes: this.#answerTimes,
-        asked: (reason) => metrics.requests.inc({ reason }),
-      });
-      const answers = await read.run(signal);
-      return { answers, isAlone, doubt: read.doubt };
+      for (let attempt = 1; ; attempt++) {
+        const plan = this.#planOf(read);
+        const { heard, ...answers } = await this.#ask(plan, read, question);
+        if (catchUpWith === undefined) return answers;
+        const isCurrent = (await Promise.all(heard.map((id) => catchUpWith(id)))).every(Boolean);
+        const holds = premisesOf(this.#planOf(read)).isSubsetOf(premisesOf(plan));
+        if (!holds && attempt < ATTEMPTS_MAX) continue;
+        if (holds && isCurrent) return answers;
+        return { ...answers, doubt: holds ? RING_OUTDATED : RING_KEEPS_CHANGING };
+      }
     } catch (error) {
       ({ status } = answerFor(error));
       throw error;
@@ -175,7 +180,31 @@ export class IngesterQueryable implements IngesterReads {
     }
   }
 
-  #shardOf(tenant: string): { readonly view: RingView; readonly sinceMs: number } {
+  async #ask<Answer>(
+    plan: ReadPlan,
+    { signal }: Read,
+    question: Question<Answer>,
+  ): Promise<Answers<Answer> & { readonly heard: readonly string[] }> {
+    const { clock, clientFor, metrics } = this.#deps;
+    const units = readUnits(plan, {
+      isLocal: (member) => this.#isLocal(member),
+      expectedMs: (instanceId) => this.#answerTimes.expectedMs(instanceId),
+      // Who hung or failed is at this for one half-life of the averages: about a minute.
+      slowMs: this.#options.hedgingDelayMs / 2,
+    });
+    const isAlone = units.length === 1 && units[0]?.members.length === 1;
+    const ask = (member: Member, ending: AbortSignal): Promise<Answer> =>
+      question(clientFor(member), ending, isAlone);
+    const read = new QuorumRead({ plan, units, question: ask }, this.#options, {
+      clock,
+      answerTimes: this.#answerTimes,
+      asked: (reason) => metrics.requests.inc({ reason }),
+    });
+    const answers = await read.run(signal);
+    return { answers, isAlone, doubt: read.doubt, heard: read.heard };
+  }
+
+  #planOf({ tenant, minTimeMs }: Read): ReadPlan {
     const { shuffleShardingEnabled, lookBackMs: keptMs } = this.#options;
     const { ingestionTenantShardSize, queryIngestersWithinMs } =
       this.#deps.limits.forTenant(tenant);
@@ -186,7 +215,7 @@ export class IngesterQueryable implements IngesterReads {
       size: shuffleShardingEnabled ? ingestionTenantShardSize : 0,
       lookBack: { nowMs, lookBackMs },
     });
-    return { view, sinceMs: nowMs - lookBackMs };
+    return planReads(view, nowMs - lookBackMs, minTimeMs);
   }
 
   #isLocal({ instance }: Member): boolean {
@@ -194,4 +223,22 @@ export class IngesterQueryable implements IngesterReads {
     if (localInstanceId !== "" && instance.id === localInstanceId) return true;
     return localZone !== "" && instance.zone === localZone;
   }
+}
+
+function boundsOf({ signal, minTimeMs }: Pick<SelectRequest, "signal" | "minTimeMs">): Pick<
+  Read,
+  "signal"
+> & {
+  readonly minTimeMs: number;
+} {
+  return { signal, minTimeMs };
+}
+
+/** What a plan takes for granted about where samples are. */
+function premisesOf({ ask, missing, lost, thin }: ReadPlan): Set<string> {
+  return new Set([
+    ...[...ask, ...missing].map(({ instance }) => `${instance.id} ${instance.registeredAtMs}`),
+    ...lost.map(({ id, lostDataAtMs }) => `lost ${id} ${lostDataAtMs}`),
+    ...thin.map(({ id, copies, zones }) => `thin ${id} ${copies} ${zones}`),
+  ]);
 }

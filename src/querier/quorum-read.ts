@@ -83,7 +83,7 @@ export class QuorumRead<Answer> {
     const mayFail = Math.max(0, Math.min(plan.mayFail, units.length - 1));
     this.#quorum = new ReadQuorum({ ...plan, mayFail });
     this.#unasked = [...units];
-    const needsAll = plan.lost.length > 0 || !options.minimizeRequests;
+    const needsAll = plan.lost.length > 0 || plan.thin.length > 0 || !options.minimizeRequests;
     this.#unitsWanted = needsAll ? units.length : units.length - mayFail;
   }
 
@@ -109,6 +109,11 @@ export class QuorumRead<Answer> {
   /** Why the answer may be incomplete; undefined: it is not. */
   get doubt(): string | undefined {
     return this.#quorum.doubt;
+  }
+
+  /** Ids of the instances that answered. */
+  get heard(): string[] {
+    return Array.from(this.#answers.keys(), ({ instance }) => instance.id);
   }
 
   #askWanted(reason: AskReason): void {

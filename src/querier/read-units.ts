@@ -1,6 +1,7 @@
 /**
  * What a read asks as a whole: a zone where replicas span zones, else an instance. Units of which a part is missing from the
- * start are left out: they cannot answer for their rows.
+ * start are left out: they cannot answer for their rows. Not so while there are thin writes (ring/reads.ts), which any
+ * member may have the last copy of.
  */
 import { maxOf } from "../base/arrays.ts";
 import type { ReadPlan } from "../ring/reads.ts";
@@ -24,7 +25,7 @@ export function readUnits(
   { isLocal, expectedMs, slowMs }: UnitPreferences,
 ): readonly ReadUnit[] {
   const nameOf = ({ instance }: Member): string => (plan.byZone ? instance.zone : instance.id);
-  const incomplete = new Set(plan.missing.map(nameOf));
+  const incomplete = new Set(plan.thin.length > 0 ? [] : plan.missing.map(nameOf));
   const complete = plan.ask.filter((member) => !incomplete.has(nameOf(member)));
   return [...Map.groupBy(complete, nameOf).values()]
     .map((members) => {

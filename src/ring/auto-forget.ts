@@ -12,6 +12,7 @@
  */
 import { whatIf } from "./impact.ts";
 import { compareText } from "./instance.ts";
+import { exposedWrites, thinWrites } from "./reads.ts";
 import { answersReads, type Member, type RingView } from "./ring-view.ts";
 
 export interface ForgetOptions {
@@ -19,6 +20,8 @@ export interface ForgetOptions {
   readonly forgetAfterMs: number;
   /** How long we ourselves have waited for news of it: a clock that is wrong must not make anybody forgotten. */
   readonly quietMs: (id: string) => number;
+  /** Older samples are in the bucket. */
+  readonly sinceMs?: number;
 }
 
 export interface ForgetDecision {
@@ -38,15 +41,18 @@ export function decideForget(view: RingView, options: ForgetOptions): ForgetDeci
     );
   const kept: { member: Member; reason: string }[] = [];
   for (const member of silent) {
-    const reason = reasonToKeep(view, member);
+    const reason = reasonToKeep(view, member, options.sinceMs);
     if (reason === undefined) return { forget: member, kept };
     kept.push({ member, reason });
   }
   return { forget: undefined, kept };
 }
 
-/** Why an instance may not go, for people; undefined if it may. Also what the evict tool asks. */
-export function reasonToKeep(view: RingView, member: Member): string | undefined {
+/**
+ * Why an instance may not go, for people; undefined if it may. Also what the evict tool asks. `sinceMs`: older samples are in
+ * the bucket.
+ */
+export function reasonToKeep(view: RingView, member: Member, sinceMs = 0): string | undefined {
   const { ranges, writes, reads } = whatIf(view, member.instance.id);
   if (writes.rangesBelowQuorum > 0 || writes.share > 0) {
     return `without it ${percent(writes.share)} of the keys (${writes.rangesBelowQuorum} of ${ranges} ranges) could not be written to ${view.minSuccess} instances${and(writes.because)}`;
@@ -58,9 +64,14 @@ export function reasonToKeep(view: RingView, member: Member): string | undefined
   // What is gone for good counts like what is away.
   const away = [member, ...others];
   const lost = view.losses
+    .filter(({ goneBeforeMs }) => goneBeforeMs !== 0)
     .filter(({ id }) => away.every(({ instance }) => instance.id !== id))
     .map((instance) => ({ instance }));
-  if (view.countUnits([...away, ...lost]) < view.minSuccess) return undefined;
+  const absent = [...away, ...lost].map(({ instance }) => instance);
+  const isThin = exposedWrites(thinWrites(view, sinceMs), absent).length > 0;
+  if (!isThin && view.countUnits([...away, ...lost]) < view.minSuccess) return undefined;
+  if (isThin)
+    return "samples from before the replication factor or the zones changed may be on no instance that answers";
   const whose =
     reads.rangesBelowQuorum === 0
       ? "samples of some tenants or of times when others were away"

@@ -14,15 +14,11 @@
  */
 import { assert, must } from "../base/assert.ts";
 import { type RingDescriptor, tombstone } from "./descriptor.ts";
-import { type Instance, isMember, NO_TOKENS } from "./instance.ts";
+import { LEFT_GONE_FACT, withFacts } from "./facts.ts";
+import { type Arrival, firstEntry } from "./first-entry.ts";
+import { type Instance, isMember } from "./instance.ts";
+import { goneBeforeMs } from "./losses.ts";
 import { lostTokens, mendTokens, planTokens, type TokenPlanOptions } from "./token-plan.ts";
-
-/** What the file says (token-file.ts). */
-export interface KeptTokens {
-  readonly tokens: Uint32Array;
-  /** When the life began that wrote it; undefined in files of other programs. */
-  readonly registeredAtMs: number | undefined;
-}
 
 export interface LifecycleOptions {
   readonly id: string;
@@ -68,42 +64,10 @@ export class Lifecycle {
     return isWaiting ? Math.min(heartbeatMs, this.#observedAtMs ?? heartbeatMs) : heartbeatMs;
   }
 
-  /**
-   * `address`: host:port where others reach it; `kept`: what the file tells of this life. Returns what to publish.
-   */
-  enter(
-    ring: RingDescriptor,
-    nowMs: number,
-    { address, kept }: { readonly address: string; readonly kept?: KeptTokens | undefined },
-  ): Instance {
-    const { id, zone, versions } = this.#options;
-    const known = ring.get(id);
-    const before = known !== undefined && isMember(known) ? known : undefined;
-    const keptTokens = kept?.tokens ?? NO_TOKENS;
-    const tokens = before !== undefined && before.tokens.length > 0 ? before.tokens : keptTokens;
-    const stamp = Math.max(nowMs, (known?.heartbeatMs ?? 0) + 1);
-    // The file of the tokens goes with the disk: one that had data and comes without it has lost its disk.
-    const hasLostDisk = known?.hasData === true && keptTokens.length === 0;
-    const own: Instance = {
-      id,
-      address,
-      zone,
-      versions,
-      state: tokens.length > 0 ? "JOINING" : "PENDING",
-      heartbeatMs: stamp,
-      registeredAtMs: hasLostDisk
-        ? stamp
-        : (before?.registeredAtMs ?? kept?.registeredAtMs ?? stamp),
-      readOnly: before?.readOnly ?? false,
-      readOnlyUpdatedAtMs: before?.readOnlyUpdatedAtMs ?? 0,
-      serving: false,
-      // Tokens in a file tell of a life in which it was ACTIVE.
-      hasData: before?.hasData ?? keptTokens.length > 0,
-      lostDataAtMs: hasLostDisk ? stamp : lostBefore(known, keptTokens),
-      firstDataAtMs: known?.firstDataAtMs ?? kept?.registeredAtMs ?? 0,
-      tokens,
-      tokensUpdatedAtMs: tokens === before?.tokens ? before.tokensUpdatedAtMs : stamp,
-    };
+  /** Returns what to publish. */
+  enter(ring: RingDescriptor, nowMs: number, arrival: Arrival): Instance {
+    const own = firstEntry(ring, this.#options, nowMs, arrival);
+    const { tokens, heartbeatMs: stamp } = own;
     this.#own = own;
     this.#publishedAtMs = nowMs;
     const mended = mendTokens(ring, own, this.#options.tokens);
@@ -136,11 +100,19 @@ export class Lifecycle {
     return this.#change({ state: "LEAVING" }, nowMs);
   }
 
-  /** It answers no more. `unregister`: and it will not come back. */
-  lastWords(nowMs: number, { unregister }: { readonly unregister: boolean }): Instance {
+  /** It answers no more. `unregister`: and it will not come back. `isFlushed`: all its samples are in the shared bucket. */
+  lastWords(
+    nowMs: number,
+    {
+      unregister,
+      isFlushed = false,
+    }: { readonly unregister: boolean; readonly isFlushed?: boolean },
+  ): Instance {
     this.#isLeaving = true;
     if (!unregister) return this.#change({ state: "LEAVING", serving: false }, nowMs);
-    this.#own = tombstone(this.#entered, nowMs);
+    const own = this.#entered;
+    const facts = isFlushed ? { [LEFT_GONE_FACT]: String(goneBeforeMs(own)) } : {};
+    this.#own = { ...tombstone(own, nowMs), versions: withFacts(own.versions, facts) };
     return this.#own;
   }
 
@@ -153,9 +125,7 @@ export class Lifecycle {
 
   /** Sets entries of `versions`; undefined removes one. */
   setFacts(facts: Readonly<Record<string, string | undefined>>, nowMs: number): Instance {
-    const entries = Object.entries({ ...this.#entered.versions, ...facts });
-    const kept = entries.filter((entry): entry is [string, string] => entry[1] !== undefined);
-    return this.#change({ versions: Object.fromEntries(kept) }, nowMs);
+    return this.#change({ versions: withFacts(this.#entered.versions, facts) }, nowMs);
   }
 
   get #entered(): Instance {
@@ -220,12 +190,6 @@ export class Lifecycle {
     const life = { registeredAtMs: sinceMs, firstDataAtMs, hasData: true };
     this.#change({ ...life, state: "ACTIVE", serving: true }, nowMs);
   }
-}
-
-function lostBefore(known: Instance | undefined, kept: Uint32Array): number {
-  if (known === undefined) return 0;
-  // Forgotten with its data, it brings that back; what a member has lost stays lost.
-  return kept.length > 0 && !isMember(known) ? 0 : known.lostDataAtMs;
 }
 
 function isSame(left: Uint32Array, right: Uint32Array): boolean {

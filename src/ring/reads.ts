@@ -7,9 +7,15 @@
  *
  * **Losses.** A unit that left the ring with its samples, or lost its disk, is one of those units for good. From then on, until
  * what it held is past the look-back, a sample may be on minSuccess − 1 of the others only: so all of them are waited
- * for. If then others are missing too, the answer says that it may be incomplete.
+ * for. If then others are missing too, the answer says that it may be incomplete. What was flushed to
+ * the bucket before the unit left is no reason for that.
+ *
+ * **Thin writes.** Samples from before the replication factor or the number of zones was raised have fewer copies than the present
+ * quorum gives (write-quorums.ts). While an ingester has some, all are asked, and the answer waits until those that are not
+ * heard cannot have been a whole quorum of that time; if they can, it says so.
  */
 import { maxOf } from "../base/arrays.ts";
+import type { Instance } from "./instance.ts";
 import {
   answersReads,
   describeMembers,
@@ -18,6 +24,12 @@ import {
   type RingView,
   START_MORE,
 } from "./ring-view.ts";
+import { isWeaker, type PastQuorum, quorumOf, quorumsOf } from "./write-quorums.ts";
+
+/** Samples on this instance that were written under a weaker quorum than the present one. */
+export interface ThinWrites extends PastQuorum {
+  readonly id: string;
+}
 
 export interface ReadPlan {
   readonly ask: readonly Member[];
@@ -30,26 +42,58 @@ export interface ReadPlan {
   readonly fault: string | undefined;
   /** Of these instances acknowledged samples may be gone. If there are any, all that are asked are waited for. */
   readonly lost: readonly Loss[];
+  /** Those of `lost` that did not flush to the bucket first. */
+  readonly gone: readonly Loss[];
+  readonly thin: readonly ThinWrites[];
   /** So many units may be lost, missing or fail in all before the answer may be incomplete. */
   readonly tolerated: number;
 }
 
-/** `sinceMs`: samples from before then are not looked for here, so what was lost before then does not matter. */
-export function planReads(view: RingView, sinceMs = 0): ReadPlan {
+/**
+ * `sinceMs`: samples from before then are not looked for here, so what was lost before then does not matter. `minTimeMs`: the
+ * oldest time that the query asks for.
+ */
+export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): ReadPlan {
   const holders = view.members.filter(({ instance }) => instance.hasData);
   const ask = holders.filter(answersReads);
   const missing = holders.filter((member) => !answersReads(member));
   const left = view.minSuccess - 1 - view.countUnits(missing);
   const fault = faultOf(view, missing, left);
+  const lost = view.losses.filter(
+    (loss) => loss.lostDataAtMs > sinceMs && loss.isRepaired !== true,
+  );
   return {
     ask,
     missing,
     byZone: view.spansZones,
     mayFail: fault === undefined ? left : 0,
     fault,
-    lost: view.losses.filter(({ lostDataAtMs }) => lostDataAtMs > sinceMs),
+    lost,
+    gone: lost.filter(({ lostDataAtMs, goneBeforeMs = lostDataAtMs }) => goneBeforeMs > sinceMs),
+    thin: thinWrites(view, Math.max(sinceMs, minTimeMs)),
     tolerated: view.minSuccess - 1,
   };
+}
+
+export function thinWrites(view: RingView, sinceMs: number): ThinWrites[] {
+  const present = quorumOf(view);
+  const holders = view.members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+  const gone = view.losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0);
+  return [...holders, ...gone].flatMap(({ id, versions = {} }) =>
+    quorumsOf(versions, present, Number.POSITIVE_INFINITY)
+      .filter((quorum) => quorum.untilMs > sinceMs && isWeaker(quorum, present))
+      .map((quorum) => ({ ...quorum, id })),
+  );
+}
+
+/** Those of which all copies may be on the absent instances. */
+export function exposedWrites(
+  thin: readonly ThinWrites[],
+  absent: readonly Pick<Instance, "id" | "zone">[],
+): ThinWrites[] {
+  const ids = new Set(absent.map(({ id }) => id));
+  const zones = new Set(absent.map(({ zone }) => zone));
+  return thin.filter((one) => ids.has(one.id) && ids.size >= one.copies && zones.size >= one.zones);
 }
 
 function faultOf(view: RingView, missing: readonly Member[], left: number): string | undefined {
@@ -79,6 +123,9 @@ export class ReadQuorum {
   readonly #missing: ReadonlySet<string>;
   readonly #plan: ReadPlan;
   #unanswered: number;
+  /** Of `plan.ask`: those that have not answered, and those of them that still may. */
+  readonly #unheard: Set<Member>;
+  readonly #awaited: Set<Member>;
 
   constructor(plan: ReadPlan) {
     this.#plan = plan;
@@ -92,9 +139,13 @@ export class ReadQuorum {
       this.#waiting.set(unit, (this.#waiting.get(unit) ?? 0) + 1);
     }
     this.#unanswered = this.#waiting.size;
+    this.#unheard = new Set(plan.ask);
+    this.#awaited = new Set(plan.ask);
   }
 
   answered(member: Member): void {
+    this.#unheard.delete(member);
+    this.#awaited.delete(member);
     const unit = this.#unit(member);
     const waiting = this.#waiting.get(unit);
     if (waiting === undefined) return;
@@ -103,6 +154,7 @@ export class ReadQuorum {
   }
 
   failed(member: Member): void {
+    this.#awaited.delete(member);
     const unit = this.#unit(member);
     if (this.#waiting.has(unit)) this.#failed.add(unit);
   }
@@ -111,12 +163,30 @@ export class ReadQuorum {
     if (this.#isHopeless || this.#failed.size > this.#mayFail) return "failed";
     // Those that failed are among the unanswered.
     const mayLack = this.#plan.lost.length > 0 ? this.#failed.size : this.#mayFail;
-    return this.#unanswered <= mayLack ? "enough" : "pending";
+    if (this.#unanswered > mayLack) return "pending";
+    return this.#awaited.size > 0 && this.#exposed.length > 0 ? "pending" : "enough";
   }
 
   /** Why the answer may lack acknowledged samples, for people; undefined if it cannot. For when the verdict is "enough". */
   get doubt(): string | undefined {
-    const { lost, tolerated } = this.#plan;
+    return this.#lossDoubt ?? this.#thinDoubt;
+  }
+
+  get #exposed(): ThinWrites[] {
+    const { thin, missing, gone } = this.#plan;
+    if (thin.length === 0) return [];
+    const away = [...missing, ...this.#unheard].map(({ instance }) => instance);
+    return exposedWrites(thin, [...away, ...gone]);
+  }
+
+  get #thinDoubt(): string | undefined {
+    const ids = new Set(this.#exposed.map(({ id }) => id));
+    if (ids.size === 0) return undefined;
+    return `samples from before the replication factor or the zones changed may be missing: they have fewer copies, and those on ${[...ids].join(", ")} cannot be read`;
+  }
+
+  get #lossDoubt(): string | undefined {
+    const { gone: lost, tolerated } = this.#plan;
     if (lost.length === 0) return undefined;
     const gone = new Set(lost.map((instance) => (this.#byZone ? instance.zone : instance.id)));
     const away = new Set([...this.#missing, ...this.#failed]);

@@ -60,6 +60,7 @@ function whyNoRepair(instance: Instance): string[] {
 
 function uncopiedLosses({ losses }: RingView, members: readonly Member[]): string[] {
   return losses
+    .filter(({ isRepaired }) => isRepaired !== true)
     .toSorted((left, right) => right.lostDataAtMs - left.lostDataAtMs)
     .slice(0, MARKS_MAX)
     .filter((loss) => !members.every(({ instance }) => hasCopied(instance, loss)))

@@ -8,12 +8,22 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
-import { type Instance, NO_TOKENS } from "./instance.ts";
+import { ringOf, withoutTokens } from "./descriptor.ts";
+import { QUORUMS_FACT } from "./facts.ts";
+import type { Arrival } from "./first-entry.ts";
+import type { Instance } from "./instance.ts";
 import { Lifecycle, type LifecycleOptions } from "./lifecycle.ts";
 import type { RingMetrics } from "./metrics.ts";
 import { RING_VALUE } from "./ring-value.ts";
 import type { RingWatch } from "./ring-watch.ts";
-import { readTokenFile, writeTokenFile } from "./token-file.ts";
+import { hasEnded, predecessorOf, renamed, replacedBy } from "./succession.ts";
+import { type KeptTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
+import { quorumOf } from "./write-quorums.ts";
+
+/** So many heartbeat periods without one, and the earlier name of this disk counts as dead. */
+const SILENT_PERIODS = 3;
+/** How long `tellFacts` waits for the others to be told. Pushes wait for it. */
+const TELL_WAIT_MS = 250;
 
 export interface RingMemberOptions extends LifecycleOptions {
   readonly key: string;
@@ -32,6 +42,8 @@ export interface RingMemberDependencies {
   readonly metrics: RingMetrics;
   /** Resolves when the others have been told what was published, or there is no hope of that. */
   readonly announce: (published: Instance) => Promise<void>;
+  /** The same without waiting for gossip; absent: `announce`. */
+  readonly tell?: (published: Instance) => Promise<void>;
 }
 
 export class RingMember {
@@ -41,7 +53,12 @@ export class RingMember {
   readonly #activeWaiters = new Set<() => void>();
   #listening: Watch | undefined;
   #timer: Timer | undefined;
-  #tokensOnDisk: Uint32Array = NO_TOKENS;
+  #onDisk: KeptTokens | undefined;
+  /** The announcement that this instance replaces another. */
+  #succession: Promise<unknown> | undefined;
+  #telling: Promise<void> = Promise.resolve();
+  /** Begins when `#telling` ends. */
+  #nextTelling: Promise<void> | undefined;
   #writing: Promise<void> = Promise.resolve();
   #hasBeenActive = false;
   #isGone = false;
@@ -63,20 +80,108 @@ export class RingMember {
    * a CorruptionError.
    */
   async enter(address: string): Promise<void> {
-    const { files, watch, logger } = this.#deps;
-    const { tokensFile } = this.#options;
-    const kept = tokensFile === undefined ? undefined : await readTokenFile(files, tokensFile);
-    this.#tokensOnDisk = kept?.tokens ?? NO_TOKENS;
-    const instance = this.#lifecycle.enter(watch.descriptor, watch.nowMs(), { address, kept });
+    const { watch, logger, announce } = this.#deps;
+    const arrival = await this.#arrive(address);
+    const instance = this.#lifecycle.enter(watch.descriptor, watch.nowMs(), arrival);
     logger.info(
       { ring: watch.name, instance: instance.id, tokens: instance.tokens.length },
       instance.tokens.length > 0
         ? "entering the ring with the tokens of before"
         : "entering the ring for the first time",
     );
-    this.#publish(instance);
+    if (arrival.predecessor === undefined) this.#publish(instance);
+    else {
+      const old = replacedBy(instance.id, arrival.predecessor, instance.heartbeatMs);
+      this.#publish(instance, old);
+      this.#succession = Promise.all([announce(withoutTokens(old)), announce(instance)]);
+    }
     this.#listening = watch.onChange(() => this.#onRing());
     this.#step();
+  }
+
+  /** Finds out whose disk this is: our own, that of an instance that had another name, or a copy of a running one's. */
+  async #arrive(address: string): Promise<Arrival> {
+    const { files, watch, logger } = this.#deps;
+    const { id, tokensFile } = this.#options;
+    if (tokensFile === undefined) return { address };
+    const kept = await readTokenFile(files, tokensFile);
+    this.#onDisk = kept;
+    if (!watch.holdsData) return { address, kept };
+    const arrival = { address, kept, quorum: quorumOf(watch.view) };
+    const found = kept && predecessorOf(watch.descriptor, id, kept);
+    if (kept === undefined || found === undefined) return arrival;
+    const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
+    const isEntered = watch.descriptor.get(id)?.registeredAtMs === kept.registeredAtMs;
+    if (!hasEnded(found, address) && (await this.#beats(found.id))) {
+      if (isEntered) return arrival;
+      logger.warn(
+        fields,
+        "the data directory is a copy of a running instance's: joining as a new one",
+      );
+      return { ...arrival, isCopy: true };
+    }
+    logger.info(fields, "the data directory had another name in the ring: replacing that entry");
+    const predecessor = watch.descriptor.get(found.id) ?? found;
+    if (isEntered) return { ...arrival, predecessor };
+    this.#onDisk = renamed(kept, predecessor);
+    // Before the ring hears of it, or a restart would take the file for that of another disk.
+    await writeTokenFile(files, tokensFile, this.#onDisk);
+    return { ...arrival, kept: this.#onDisk, predecessor };
+  }
+
+  /** Heartbeats that arrive in the first period may be the last ones of a dead instance. */
+  async #beats(id: string): Promise<boolean> {
+    const { watch, logger } = this.#deps;
+    const { heartbeatPeriodMs } = this.#options;
+    logger.info(
+      { ring: watch.name, other: id },
+      "waiting for a heartbeat of the instance that had this data directory",
+    );
+    await this.#sleep(heartbeatPeriodMs);
+    const before = watch.descriptor.get(id);
+    for (let period = 1; period < SILENT_PERIODS; period++) {
+      await this.#sleep(heartbeatPeriodMs);
+      const now = watch.descriptor.get(id);
+      if (now?.heartbeatMs !== before?.heartbeatMs && now?.state !== "LEFT") return true;
+    }
+    return false;
+  }
+
+  #sleep(forMs: number): Promise<void> {
+    return new Promise((resolve) => void this.#deps.clock.after(forMs, resolve));
+  }
+
+  /** What changes while the instance runs; others find it in its `versions`. */
+  setFacts(facts: Readonly<Record<string, string | undefined>>): void {
+    if (!this.#isGone) this.#publish(this.#lifecycle.setFacts(facts, this.#deps.watch.nowMs()));
+  }
+
+  /**
+   * `setFacts` for what others must know at once. Resolves when facts that belong to the disk are on it, and the others have been
+   * told or that takes long.
+   */
+  async tellFacts(facts: Readonly<Record<string, string | undefined>>): Promise<void> {
+    const { instance } = this;
+    if (instance === undefined || this.#isGone) return;
+    if (Object.entries(facts).every(([key, value]) => instance.versions[key] === value)) return;
+    this.setFacts(facts);
+    // `ready` announces whatever was set before.
+    if (!this.#hasBeenActive) return;
+    const late = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(TELL_WAIT_MS, late.resolve);
+    await Promise.all([this.#writing, Promise.race([this.#tell(), late.promise])]);
+    timer.cancel();
+  }
+
+  /** One at a time; changes that come meanwhile share the next. */
+  #tell(): Promise<void> {
+    const { tell = this.#deps.announce } = this.#deps;
+    this.#nextTelling ??= this.#telling.then(() => {
+      this.#nextTelling = undefined;
+      this.#telling = tell(withoutTokens(must(this.instance, "an instance enters the ring first")));
+      return this.#telling;
+    });
+    return this.#nextTelling;
   }
 
   /** What the instance is a part of runs. Resolves when it is ACTIVE and the others have been told. */
@@ -88,34 +193,37 @@ export class RingMember {
     }
     // A crash now must find them again: what is acknowledged from here on lies where they say.
     await this.#writing;
-    await this.#announce();
+    await Promise.all([this.#succession, this.#announce()]);
   }
 
   setReadOnly(readOnly: boolean): void {
     this.#publish(this.#lifecycle.setReadOnly(readOnly, this.#deps.watch.nowMs()));
   }
 
-  /** What changes while the instance runs; others find it in its `versions`. */
-  setFacts(facts: Readonly<Record<string, string | undefined>>): void {
-    if (!this.#isGone) this.#publish(this.#lifecycle.setFacts(facts, this.#deps.watch.nowMs()));
-  }
-
-  /** LEAVING, told to the others, the final sleep, then the last words, told too. Beats no more. */
-  async leave({ unregister }: { readonly unregister: boolean }): Promise<void> {
-    const { watch, clock } = this.#deps;
+  /**
+   * LEAVING, told to the others, the final sleep, then the last words, told too. Beats no more. `drain` runs before the last
+   * words, and says whether all samples are in the shared bucket.
+   */
+  async leave({
+    unregister,
+    drain,
+  }: {
+    readonly unregister: boolean;
+    readonly drain?: (() => Promise<boolean>) | undefined;
+  }): Promise<void> {
+    const { watch } = this.#deps;
     const { finalSleepMs } = this.#options;
     if (this.#lifecycle.instance === undefined || this.#isGone) return;
     if (this.#lifecycle.isActive) {
       this.#publish(this.#lifecycle.leave(watch.nowMs()));
       await this.#announce();
-      if (finalSleepMs > 0) {
-        await new Promise<void>((resolve) => void clock.after(finalSleepMs, resolve));
-      }
+      if (finalSleepMs > 0) await this.#sleep(finalSleepMs);
     }
+    const isFlushed = drain !== undefined && (await drain());
     this.#isGone = true;
     this.#timer?.cancel();
     this.#listening?.cancel();
-    this.#publish(this.#lifecycle.lastWords(watch.nowMs(), { unregister }));
+    this.#publish(this.#lifecycle.lastWords(watch.nowMs(), { unregister, isFlushed }));
     for (const resolve of this.#activeWaiters) resolve();
     await this.#writing;
     await this.#announce();
@@ -142,10 +250,10 @@ export class RingMember {
     this.#arm();
   }
 
-  #publish(instance: Instance): void {
+  #publish(instance: Instance, ...others: readonly Instance[]): void {
     const { store, metrics, watch } = this.#deps;
     metrics.heartbeats.inc({ name: watch.name });
-    store.update(this.#options.key, RING_VALUE, () => new Map([[instance.id, instance]]));
+    store.update(this.#options.key, RING_VALUE, () => ringOf([instance, ...others]));
     this.#keepTokens(instance);
   }
 
@@ -157,23 +265,31 @@ export class RingMember {
   }
 
   /** On disk only once it is ACTIVE: a file says that there may be data. One that unregisters loses its claim. */
-  #keepTokens({ tokens, state, registeredAtMs }: Instance): void {
+  #keepTokens({ tokens, state, registeredAtMs, versions }: Instance): void {
     const { tokensFile } = this.#options;
-    if (tokensFile === undefined) return;
     if (state === "ACTIVE") this.#hasBeenActive = true;
     const hasLeft = state === "LEFT";
-    const kept = hasLeft ? NO_TOKENS : tokens;
-    if (kept === this.#tokensOnDisk || (!hasLeft && !this.#hasBeenActive)) return;
-    this.#tokensOnDisk = kept;
+    if (tokensFile === undefined || (!hasLeft && !this.#hasBeenActive)) return;
+    const kept = hasLeft ? undefined : { tokens, registeredAtMs, quorums: versions[QUORUMS_FACT] };
+    if (isSameFile(kept, this.#onDisk)) return;
+    this.#onDisk = kept;
     const { files, logger } = this.#deps;
     const write = async (): Promise<void> => {
       try {
-        if (hasLeft) await files.remove(tokensFile);
-        else await writeTokenFile(files, tokensFile, { tokens, registeredAtMs });
+        if (kept === undefined) await files.remove(tokensFile);
+        else await writeTokenFile(files, tokensFile, kept);
       } catch (error) {
         logger.error({ err: error, file: tokensFile }, "the tokens could not be written");
       }
     };
     this.#writing = this.#writing.then(write);
   }
+}
+
+function isSameFile(left: KeptTokens | undefined, right: KeptTokens | undefined): boolean {
+  return (
+    left?.tokens === right?.tokens &&
+    left?.registeredAtMs === right?.registeredAtMs &&
+    left?.quorums === right?.quorums
+  );
 }

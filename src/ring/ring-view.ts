@@ -32,7 +32,13 @@ export interface KnownOfView {
 }
 
 /** What is known of an instance, member or not, that lost samples: see `lossAtMs`. */
-export type Loss = Pick<Instance, "id" | "zone" | "lostDataAtMs">;
+export interface Loss extends Pick<Instance, "id" | "zone" | "lostDataAtMs"> {
+  /** Only samples from before this are gone: the others were flushed to the bucket. Absent: all are gone. */
+  readonly goneBeforeMs?: number;
+  /** Replica repair has made up for it, and it is listed only because the bucket has samples of it. */
+  readonly isRepaired?: boolean;
+  readonly versions?: Instance["versions"];
+}
 
 /** An instance, and what this process thinks of it. */
 export interface Member {

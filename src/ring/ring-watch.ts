@@ -28,6 +28,8 @@ export interface RingWatchOptions extends RingOptions {
   readonly autoForgetPeriods: number;
   /** Members hold data: one is forgotten only if no range falls below quorum. */
   readonly holdsData: boolean;
+  /** How long members keep samples; absent or 0: for ever. */
+  readonly keptMs?: number;
   /** Members in these zones are treated as if they were not there. */
   readonly excludedZones: readonly string[];
 }
@@ -86,6 +88,10 @@ export class RingWatch {
   /** Time as heartbeats are measured by. */
   nowMs(): number {
     return Math.trunc(this.#clockOffsetMs + this.#deps.clock.monotonicMs());
+  }
+
+  get holdsData(): boolean {
+    return this.#options.holdsData;
   }
 
   get view(): RingView {
@@ -207,7 +213,11 @@ export class RingWatch {
       if (silent !== undefined) this.#forget(silent.instance, "auto");
       return;
     }
-    const { forget, kept } = decideForget(this.view, { forgetAfterMs, quietMs });
+    const { forget, kept } = decideForget(this.view, {
+      forgetAfterMs,
+      quietMs,
+      sinceMs: this.#sinceMs,
+    });
     this.#logKept(kept);
     if (forget !== undefined) this.#forget(forget.instance, "auto");
   }
@@ -245,7 +255,11 @@ export class RingWatch {
   }
 
   #reasonToKeep(member: Member): string | undefined {
-    return this.#options.holdsData ? reasonToKeep(this.view, member) : undefined;
+    return this.#options.holdsData ? reasonToKeep(this.view, member, this.#sinceMs) : undefined;
+  }
+
+  get #sinceMs(): number {
+    return this.nowMs() - (this.#options.keptMs || Number.POSITIVE_INFINITY);
   }
 
   #gauges(): RingGauges {

@@ -6,8 +6,8 @@
 import { LRUCache } from "lru-cache";
 import { EMPTY_RING, isSameVersions, type RingDescriptor } from "./descriptor.ts";
 import { HeartbeatWatch } from "./heartbeat-watch.ts";
-import { compareText, type Instance, isMember, lossAtMs } from "./instance.ts";
-import { isRepaired } from "./repair-facts.ts";
+import { type Instance, isMember } from "./instance.ts";
+import { lossesOf } from "./losses.ts";
 import { type Loss, type Member, RingView, type RingViewOptions } from "./ring-view.ts";
 import { type ShardRequest, shuffleShard } from "./shuffle-shard.ts";
 
@@ -57,13 +57,7 @@ export class Ring {
 
   refresh(nowMs: number): RingView {
     const members = this.#members(nowMs);
-    const losses = [...this.#descriptor.values()]
-      .map((instance): Loss => {
-        const { id, zone } = instance;
-        return { id, zone, lostDataAtMs: lossAtMs(instance) };
-      })
-      .filter((loss) => loss.lostDataAtMs > 0 && !isRepaired(loss, this.#descriptor))
-      .sort((left, right) => compareText(left.id, right.id));
+    const losses = lossesOf(this.#descriptor);
     const before = this.#view.members;
     const isSame = members.length === before.length && members.every(hasTwinIn(before));
     if (isSame && hasSameLosses(losses, this.#view.losses)) return this.#view;
@@ -148,8 +142,11 @@ function hasSameLosses(now: readonly Loss[], before: readonly Loss[]): boolean {
   return (
     now.length === before.length &&
     now.every(
-      ({ id, lostDataAtMs }, index) =>
-        before[index]?.id === id && before[index].lostDataAtMs === lostDataAtMs,
+      ({ id, lostDataAtMs, goneBeforeMs, isRepaired }, index) =>
+        before[index]?.id === id &&
+        before[index].lostDataAtMs === lostDataAtMs &&
+        before[index].goneBeforeMs === goneBeforeMs &&
+        before[index].isRepaired === isRepaired,
     )
   );
 }

@@ -6,12 +6,15 @@
  * place of one at most, and one that goes is replaced by one.
  *
  * **Reads** look back: who is in the shard now only because others came, went read-only or came back within the lookback is
- * not counted, so all that were in the shard at some time since then are there, as long as they are in the ring.
+ * not counted, so all that were in the shard at some time since then are there, as long as they are in the ring. So is
+ * every ingester that says it has samples of the tenant: the shard may have been larger, or the ingester had another name.
  */
 import { minOf } from "../base/arrays.ts";
+import { TENANTS_FACT } from "./facts.ts";
 import { hashText } from "./hash-text.ts";
 import { compareText } from "./instance.ts";
 import type { Member, RingView } from "./ring-view.ts";
+import { mayHoldTenant } from "./tenant-filter.ts";
 
 export interface ShardRequest {
   readonly tenant: string;
@@ -42,7 +45,13 @@ export function shuffleShard(view: RingView, request: ShardRequest): Shard {
     );
     return firstOf(inRankOrder(inZone, request.tenant), perZone, sinceMs);
   });
-  return { members, validUntilMs };
+  if (lookBack === undefined) return { members, validUntilMs };
+  const others = candidates.filter(
+    (member) =>
+      !members.includes(member) &&
+      mayHoldTenant(member.instance.versions[TENANTS_FACT], request.tenant),
+  );
+  return { members: [...members, ...others], validUntilMs };
 }
 
 /** Among how many zones, at least, the shard was shared out all the time since then. Fewer zones give more instances each. */

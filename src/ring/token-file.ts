@@ -6,8 +6,16 @@
 import { CorruptionError, errorMessage } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { TOKENS_PER_INSTANCE_MAX } from "./codec.ts";
-import type { KeptTokens } from "./lifecycle.ts";
 import { TOKEN_SPACE } from "./token-table.ts";
+import { parseQuorums, quorumsText } from "./write-quorums.ts";
+
+export interface KeptTokens {
+  readonly tokens: Uint32Array;
+  /** When the life began that wrote it; undefined in files of other programs. */
+  readonly registeredAtMs: number | undefined;
+  /** Under which quorums the samples on this disk were written (write-quorums.ts); absent in files of release 06bb0de. */
+  readonly quorums?: string | undefined;
+}
 
 /** undefined: there is no file. Throws a CorruptionError if it is not what was written. */
 export async function readTokenFile(
@@ -27,9 +35,13 @@ export async function readTokenFile(
 export async function writeTokenFile(
   files: FileSystem,
   path: string,
-  { tokens, registeredAtMs }: KeptTokens,
+  { tokens, registeredAtMs, quorums }: KeptTokens,
 ): Promise<void> {
-  const text = JSON.stringify({ tokens: [...tokens], registered_at_ms: registeredAtMs });
+  const text = JSON.stringify({
+    tokens: [...tokens],
+    registered_at_ms: registeredAtMs,
+    write_quorums: quorums,
+  });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
 
@@ -55,10 +67,19 @@ function parseTokens(text: string, path: string): KeptTokens {
   if (sinceMs !== undefined && !(Number.isSafeInteger(sinceMs) && (sinceMs as number) > 0)) {
     return fail("registered_at_ms is no time in milliseconds");
   }
+  const quorums = (content as { write_quorums?: unknown }).write_quorums;
+  if (quorums !== undefined && !isQuorumsText(quorums)) {
+    return fail("write_quorums is no list of quorums");
+  }
   return {
+    ...(quorums !== undefined && { quorums }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),
     registeredAtMs: sinceMs as number | undefined,
   };
+}
+
+function isQuorumsText(value: unknown): value is string {
+  return typeof value === "string" && quorumsText(parseQuorums(value)) === value;
 }
 
 function isToken(value: unknown): value is number {

@@ -76,7 +76,9 @@ export function mendTokens(
   const others = [...ring.values()].filter((other) => isMember(other) && other.id !== own.id);
   const taken = new Set(others.flatMap(({ tokens }) => [...tokens]));
   const neighbours = others.filter((other) => isNear(other, own, options));
-  return withMoreTokens({ neighbours, taken, id: own.id, count: options.tokenCount }, kept);
+  const placement = { neighbours, taken, id: own.id, count: options.tokenCount };
+  // Copies of one disk that started at the same time claim the same tokens, and all but one lose all of them.
+  return kept.length === 0 ? placeTokens(placement) : withMoreTokens(placement, kept);
 }
 
 /** Nothing was written to it yet: its tokens may still change. */

@@ -11,6 +11,8 @@ export interface Peer {
   readonly address: string;
   /** When the life of the instance began that is meant; undefined: whichever is there. */
   readonly lifeMs?: number | undefined;
+  /** Gets the RING_HEADER of each successful answer. */
+  readonly onRingDigest?: (digest: string | undefined) => void;
 }
 
 export function peerName({ component = "ingester", instanceId, address }: Peer): string {

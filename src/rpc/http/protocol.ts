@@ -76,6 +76,8 @@ export const SECRET_HEADER = "authorization";
 export const PREAMBLE_HEADER = "x-muninn-preamble-bytes";
 /** Which life of an ingester the caller means: other-life.ts. */
 export const LIFE_HEADER = "x-muninn-instance-life";
+/** Of an answer: a digest of the ring of ingesters as that member knows it (ring/ring-digest.ts). */
+export const RING_HEADER = "x-muninn-ring-digest";
 
 /** What a request is upgraded to for calls one after another and side by side on its connection. */
 export const STREAM_PROTOCOL = "muninn-calls";

@@ -10,7 +10,7 @@ import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { SeriesSetReceiver } from "../../storage/series-set-frame.ts";
 import type { RpcClientOptions } from "./options.ts";
 import { answerTooLarge, malformedAnswer, type Peer, timedOut, unreachable } from "./peer-error.ts";
-import { memberHeaders, PREAMBLE_HEADER } from "./protocol.ts";
+import { memberHeaders, PREAMBLE_HEADER, RING_HEADER } from "./protocol.ts";
 import { reasonOf } from "./reason-of.ts";
 
 const require = createRequire(import.meta.url);
@@ -173,6 +173,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
     headers: Record<string, string | string[] | undefined>,
   ): void {
     this.#status = status;
+    if (status === 200) this.#peer.onRingDigest?.(headers[RING_HEADER]?.toString());
     this.#preambleBytes = Number(headers[PREAMBLE_HEADER] ?? 0) || 0;
     const announced = headers["content-length"];
     if (announced === undefined) return;

@@ -27,7 +27,7 @@ import { IncomingStream, type StreamAnswer, streamAnswer } from "./incoming-stre
 import { createServer } from "./node-http.ts";
 import type { RpcServerOptions, RpcServerTls } from "./options.ts";
 import type { Socket } from "./outbox.ts";
-import { PATHS, STREAM_PROTOCOL } from "./protocol.ts";
+import { PATHS, RING_HEADER, STREAM_PROTOCOL } from "./protocol.ts";
 import type { RpcCall, RpcRoute } from "./rpc-route.ts";
 
 type AnyServer = Server | TlsServer;
@@ -40,6 +40,8 @@ export interface RpcServerDependencies {
   readonly httpMetrics: Pick<HttpMetrics, "forRoute">;
   /** When the life of the ingester of this process began; undefined: there is none in the ring. */
   readonly lifeMs: () => number | undefined;
+  /** For RING_HEADER. */
+  readonly ringDigest?: () => string;
 }
 
 interface Endpoint {
@@ -76,6 +78,7 @@ export class RpcServer {
   readonly #httpMetrics: Pick<HttpMetrics, "forRoute">;
   readonly #metrics: RpcServerMetrics;
   readonly #admission: Admission;
+  readonly #ringDigest: RpcServerDependencies["ringDigest"];
   readonly #server: AnyServer;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #sockets = new Set<Socket>();
@@ -93,6 +96,7 @@ export class RpcServer {
     this.#httpMetrics = deps.httpMetrics;
     this.#metrics = newRpcServerMetrics(deps.registry, () => this.#sockets.size);
     this.#admission = new Admission(options, deps.lifeMs);
+    this.#ringDigest = deps.ringDigest;
     this.#server = newServer(options);
     this.#prepareServer();
     this.register([HEALTH]);
@@ -173,8 +177,12 @@ export class RpcServer {
     response.sendDate = false;
     if (this.#shutdown !== undefined) response.setHeader("connection", "close");
     const admitted = this.#admit(request);
-    if (admitted instanceof OpError) this.#refuse(admitted, request, response);
-    else void this.#serve(admitted, request, response);
+    if (admitted instanceof OpError) {
+      this.#refuse(admitted, request, response);
+      return;
+    }
+    if (this.#ringDigest !== undefined) response.setHeader(RING_HEADER, this.#ringDigest());
+    void this.#serve(admitted, request, response);
   }
 
   /** Calls of one route, many on one connection: docs/rpc.md. */

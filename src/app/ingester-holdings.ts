@@ -1,0 +1,92 @@
+/** What an ingester tells the ring about its samples, from the parts of the process that know. */
+import { resolve } from "node:path";
+import { ulidTimeMs } from "../base/ulid.ts";
+import { blockFolders, isUlid } from "../blocks/layout.ts";
+import { listTenants } from "../blocks/tenants.ts";
+import type { Rings } from "../cluster/rings.ts";
+import { inside } from "../config/defaults.ts";
+import { Holdings } from "../ingester/holdings.ts";
+import type { Ingester } from "../ingester/ingester.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import { FileBucket } from "../objstore/file-bucket.ts";
+import { prefixed } from "../objstore/prefixed.ts";
+import { localBlocksFact } from "../ring/local-blocks.ts";
+import type { RingMember } from "../ring/ring-member.ts";
+import { AHEAD_MS } from "../ring/write-quorums.ts";
+import type { Context } from "./module.ts";
+
+export interface HoldingsParts {
+  readonly rings: Rings;
+  readonly member: RingMember;
+  readonly ingester: Pick<Ingester, "status">;
+  readonly isAlone: boolean;
+}
+
+export function ingesterHoldings(context: Context, parts: HoldingsParts): Holdings {
+  const { rings, member, ingester, isAlone } = parts;
+  return new Holdings({
+    member,
+    clock: context.machine.clock,
+    tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
+    quorum: () => rings.weakestQuorum,
+    localBlocks: async () =>
+      readsDefaultBucket(context, isAlone) ? undefined : await localBlocks(context),
+  });
+}
+
+/** False for the default folder, which each member has for itself. */
+export function sharesBucket({ config, explicit }: Context): boolean {
+  const keys = ["blocks_storage.filesystem.dir", "common.storage.filesystem.dir"];
+  return config.storage.backend !== "filesystem" || keys.some((key) => explicit.has(key));
+}
+
+function defaultBucket({ config }: Context): string {
+  return inside(config.dataDir, "blocks");
+}
+
+/** Whether all queriers read the default folder of this process. */
+function readsDefaultBucket(context: Context, isAlone: boolean): boolean {
+  const { backend, filesystem } = context.config.storage;
+  const isInUse =
+    backend === "filesystem" && resolve(filesystem.dir) === resolve(defaultBucket(context));
+  return isInUse && (isAlone || sharesBucket(context));
+}
+
+async function localBlocks(context: Context): Promise<string | undefined> {
+  const { config, machine } = context;
+  const directory = defaultBucket(context);
+  const root = new FileBucket(directory, { ...machine, files: machine.fileSystem });
+  const tenants = new Set<string>();
+  let newestMs = 0;
+  try {
+    for (const prefix of new Set(["", config.storage.storagePrefix])) {
+      const bucket = prefixed(root, prefix);
+      for (const tenant of await listTenants(bucket)) {
+        const madeMs = await newestBlockMs(bucket, tenant);
+        if (madeMs > 0) tenants.add(tenant);
+        newestMs = Math.max(newestMs, madeMs);
+      }
+    }
+  } catch (err) {
+    machine.logger.warn({ err, directory }, "the local bucket cannot be listed");
+  }
+  if (tenants.size > 0) {
+    machine.logger.warn(
+      { directory, tenants: tenants.size },
+      'queries do not read the blocks in this directory: move them to the shared bucket (docs/ring.md, "From one process to a cluster")',
+    );
+  }
+  return localBlocksFact(tenants, newestMs + AHEAD_MS);
+}
+
+/** When it was made; 0: the tenant has none. */
+async function newestBlockMs(bucket: Bucket, tenant: string): Promise<number> {
+  let newestMs = 0;
+  for (const folder of blockFolders(tenant)) {
+    for await (const { key } of bucket.list(`${folder}/`, { delimiter: "/" })) {
+      const name = key.slice(folder.length + 1, -1);
+      if (isUlid(name)) newestMs = Math.max(newestMs, ulidTimeMs(name));
+    }
+  }
+  return newestMs;
+}

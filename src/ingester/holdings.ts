@@ -1,0 +1,111 @@
+/**
+ * Tells the ring what this ingester holds: of which tenants, and written under which quorums. A push that changes either is
+ * answered only when the news is out, so that a query right after it finds its samples.
+ */
+import { type Clock, every, type Timer } from "../base/clock.ts";
+import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT } from "../ring/facts.ts";
+import type { RingMember } from "../ring/ring-member.ts";
+import { mayHoldTenant, tenantFilter } from "../ring/tenant-filter.ts";
+import {
+  AHEAD_MS,
+  type PastQuorum,
+  parseQuorums,
+  type Quorum,
+  quorumsText,
+  SINGLE_COPY,
+} from "../ring/write-quorums.ts";
+
+/** A quorum in use is extended to a full hour, so that the ring does not change with every push. */
+const STEP_MS = 3_600_000;
+/** How often closed tenants are dropped and local blocks are looked for. */
+const REFRESH_MS = 10 * 60_000;
+
+export interface HoldingsDependencies {
+  readonly member: Pick<RingMember, "instance" | "tellFacts">;
+  readonly clock: Clock;
+  /** Those that have a head or blocks here. */
+  readonly tenants: () => readonly string[];
+  /** The weakest that a push may be acknowledged under now. */
+  readonly quorum: () => Quorum;
+  /** The value of LOCAL_BLOCKS_FACT. Never rejects. */
+  readonly localBlocks: () => Promise<string | undefined>;
+}
+
+export class Holdings {
+  readonly #deps: HoldingsDependencies;
+  /** Each with the announcement that its pushes wait for, while that lasts. */
+  #tenants = new Map<string, Promise<void> | undefined>();
+  #quorum: PastQuorum = { ...SINGLE_COPY, untilMs: 0 };
+  #quorumTold: Promise<void> | undefined;
+  #timer: Timer | undefined;
+
+  constructor(deps: HoldingsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** After the log is replayed. */
+  async start(): Promise<void> {
+    const { clock, tenants } = this.#deps;
+    // Samples without any record of how they were written: the token file is gone.
+    if (this.#quorums.length === 0 && tenants().length > 0) {
+      await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
+    }
+    await this.#refresh();
+    this.#timer = every(clock, REFRESH_MS, () => this.#refresh());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** What the answer to a push must wait for; undefined in the ordinary case. */
+  notePush(tenant: string): Promise<unknown> | undefined {
+    this.#noteQuorum();
+    if (!this.#tenants.has(tenant)) this.#noteTenant(tenant);
+    const told = this.#tenants.get(tenant);
+    return told === undefined ? this.#quorumTold : Promise.all([told, this.#quorumTold]);
+  }
+
+  #noteQuorum(): void {
+    const { copies, zones } = this.#deps.quorum();
+    const neededMs = this.#deps.clock.nowMs() + AHEAD_MS;
+    const last = this.#quorum;
+    const isSame = last.copies === copies && last.zones === zones;
+    if (isSame && last.untilMs >= neededMs) return;
+    this.#quorum = { copies, zones, untilMs: Math.ceil(neededMs / STEP_MS) * STEP_MS };
+    const told = this.#addQuorum(this.#quorum).finally(() => {
+      if (this.#quorumTold === told) this.#quorumTold = undefined;
+    });
+    // An extension comes minutes before it is needed.
+    if (!isSame || last.untilMs < neededMs - AHEAD_MS / 3) this.#quorumTold = told;
+  }
+
+  #noteTenant(tenant: string): void {
+    const { member } = this.#deps;
+    this.#tenants.set(tenant, undefined);
+    if (mayHoldTenant(member.instance?.versions[TENANTS_FACT], tenant)) return;
+    // Before `start` only the ring knows the other tenants.
+    const others = this.#timer === undefined ? this.#deps.tenants() : [];
+    const filter = tenantFilter(new Set([...this.#tenants.keys(), ...others]));
+    const told = member.tellFacts({ [TENANTS_FACT]: filter }).finally(() => {
+      if (this.#tenants.get(tenant) === told) this.#tenants.set(tenant, undefined);
+    });
+    this.#tenants.set(tenant, told);
+  }
+
+  get #quorums(): PastQuorum[] {
+    return parseQuorums(this.#deps.member.instance?.versions[QUORUMS_FACT] ?? "");
+  }
+
+  #addQuorum(quorum: PastQuorum): Promise<void> {
+    return this.#deps.member.tellFacts({ [QUORUMS_FACT]: quorumsText([...this.#quorums, quorum]) });
+  }
+
+  async #refresh(): Promise<void> {
+    const { member, tenants, localBlocks } = this.#deps;
+    const blocks = await localBlocks();
+    this.#tenants = new Map(tenants().map((tenant) => [tenant, this.#tenants.get(tenant)]));
+    const filter = tenantFilter(new Set(this.#tenants.keys()));
+    await member.tellFacts({ [TENANTS_FACT]: filter, [LOCAL_BLOCKS_FACT]: blocks });
+  }
+}

@@ -1,0 +1,34 @@
+/**
+ * Entries of `Instance.versions` that say what an ingester holds, so that queries stay complete when the cluster changes
+ * (docs/formats/ring.md). Release 06bb0de passes them on unread, and ring pages hide keys that have an underscore.
+ */
+
+/** The quorums under which an ingester took samples, and until when: write-quorums.ts. */
+export const QUORUMS_FACT = "write_quorums";
+/** The quorum that a distributor waits for. */
+export const DISTRIBUTOR_QUORUM_FACT = "write_quorum";
+/** The tenants that an ingester has samples of: tenant-filter.ts. */
+export const TENANTS_FACT = "tenant_filter";
+/** Blocks in an ingester's data directory that the shared bucket may lack: the newest one's time, a space, a tenant filter. */
+export const LOCAL_BLOCKS_FACT = "local_blocks";
+/** On a tombstone: the name under which its disk went on. */
+export const REPLACED_BY_FACT = "replaced_by";
+/**
+ * Until when samples are really gone; the rest of what `lossAtMs` counts is in the bucket or under another name. There are two
+ * keys because whoever forgets a member copies its facts to the tombstone.
+ */
+export const GONE_FACT = "gone_ms";
+export const LEFT_GONE_FACT = "left_gone_ms";
+
+export type Facts = Readonly<Record<string, string>>;
+
+/** A change to undefined removes the key. */
+export function withFacts(
+  facts: Facts,
+  changes: Readonly<Record<string, string | undefined>>,
+): Facts {
+  const entries = Object.entries({ ...facts, ...changes });
+  return Object.fromEntries(
+    entries.filter((entry): entry is [string, string] => entry[1] !== undefined),
+  );
+}

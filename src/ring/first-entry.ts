@@ -1,0 +1,140 @@
+/** The entry with which an instance enters the ring: what it takes over from its disk, its earlier entry and its predecessor. */
+import type { RingDescriptor } from "./descriptor.ts";
+import {
+  type Facts,
+  GONE_FACT,
+  LEFT_GONE_FACT,
+  QUORUMS_FACT,
+  TENANTS_FACT,
+  withFacts,
+} from "./facts.ts";
+import { type Instance, isMember, lossAtMs, NO_TOKENS } from "./instance.ts";
+import { goneBeforeMs } from "./losses.ts";
+import { ANY_TENANT } from "./tenant-filter.ts";
+import type { KeptTokens } from "./token-file.ts";
+import {
+  AHEAD_MS,
+  parseQuorums,
+  type Quorum,
+  quorumsOf,
+  quorumsText,
+  SINGLE_COPY,
+} from "./write-quorums.ts";
+
+export interface Arrival {
+  /** host:port where others reach it. */
+  readonly address: string;
+  /** What the token file tells of this life. */
+  readonly kept?: KeptTokens | undefined;
+  /** The entry that this disk had under another name (succession.ts). */
+  readonly predecessor?: Instance;
+  /** The disk is a copy of a running instance's, so its tokens and its life are taken. */
+  readonly isCopy?: boolean;
+  /** The present one; absent in rings whose members hold no samples. */
+  readonly quorum?: Quorum;
+}
+
+interface Inherited {
+  readonly lostDataAtMs: number;
+  readonly goneBeforeMs?: number;
+}
+
+type Self = Pick<Instance, "id" | "zone" | "versions">;
+
+export function firstEntry(
+  ring: RingDescriptor,
+  self: Self,
+  nowMs: number,
+  arrival: Arrival,
+): Instance {
+  const { predecessor } = arrival;
+  const kept = arrival.isCopy === true ? undefined : arrival.kept;
+  const known = ring.get(self.id);
+  const member = known !== undefined && isMember(known) ? known : undefined;
+  const before = predecessor ?? member;
+  const keptTokens = kept?.tokens ?? NO_TOKENS;
+  const tokens = before !== undefined && before.tokens.length > 0 ? before.tokens : keptTokens;
+  const stamp = Math.max(nowMs, (known?.heartbeatMs ?? 0) + 1, (predecessor?.heartbeatMs ?? 0) + 1);
+  const hasLostDisk = known?.hasData === true && !isDiskOf(known, kept);
+  const lifeMs = predecessor === undefined ? member?.registeredAtMs : undefined;
+  const loss: Inherited = hasLostDisk
+    ? { lostDataAtMs: stamp }
+    : inheritedLoss(known, predecessor, kept);
+  const facts = {
+    ...inheritedFacts(self, [known, predecessor], nowMs, arrival),
+    [GONE_FACT]: loss.goneBeforeMs?.toString(),
+  };
+  return {
+    id: self.id,
+    address: arrival.address,
+    zone: self.zone,
+    versions: withFacts(self.versions, facts),
+    state: tokens.length > 0 ? "JOINING" : "PENDING",
+    heartbeatMs: stamp,
+    registeredAtMs: hasLostDisk ? stamp : (lifeMs ?? kept?.registeredAtMs ?? stamp),
+    readOnly: before?.readOnly ?? false,
+    readOnlyUpdatedAtMs: before?.readOnlyUpdatedAtMs ?? 0,
+    serving: false,
+    // Tokens in a file tell of a life in which it was ACTIVE.
+    hasData: member?.hasData === true || keptTokens.length > 0,
+    lostDataAtMs: loss.lostDataAtMs,
+    firstDataAtMs: known?.firstDataAtMs ?? kept?.registeredAtMs ?? 0,
+    tokens,
+    tokensUpdatedAtMs: tokens === member?.tokens ? member.tokensUpdatedAtMs : stamp,
+  };
+}
+
+/** The token file goes with the disk: without it, or with that of another life, the samples of the entry are not here. */
+function isDiskOf(known: Instance, kept: KeptTokens | undefined): boolean {
+  if (kept === undefined || kept.tokens.length === 0) return false;
+  return (kept.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
+}
+
+function inheritedLoss(
+  known: Instance | undefined,
+  predecessor: Instance | undefined,
+  kept: KeptTokens | undefined,
+): Inherited {
+  const entries = [known, predecessor]
+    .filter((entry) => entry !== undefined)
+    .map((entry) =>
+      // Forgotten with this disk, it brings its samples back; what a member has lost stays lost.
+      !isMember(entry) && (entry === predecessor || isDiskOf(entry, kept))
+        ? { ...entry, state: "LEAVING" as const, lostDataAtMs: 0 }
+        : entry,
+    );
+  if (entries.length === 0) return { lostDataAtMs: 0 };
+  const lostDataAtMs = Math.max(...entries.map(lossAtMs));
+  const isTold = entries.some(
+    (entry) => entry.versions[isMember(entry) ? GONE_FACT : LEFT_GONE_FACT] !== undefined,
+  );
+  // A new life under a name that had data looks like a loss (`lossAtMs`) unless the entry says otherwise.
+  if (!isTold) return { lostDataAtMs };
+  return { lostDataAtMs, goneBeforeMs: Math.max(...entries.map(goneBeforeMs)) };
+}
+
+function inheritedFacts(
+  { zone }: Self,
+  earlier: readonly (Instance | undefined)[],
+  nowMs: number,
+  { kept, quorum }: Arrival,
+): Facts {
+  if (quorum === undefined) return {};
+  const entries = earlier.filter((entry) => entry !== undefined);
+  const untilMs = nowMs + AHEAD_MS;
+  const quorums = [
+    ...parseQuorums(kept?.quorums ?? ""),
+    ...entries.flatMap(({ versions }) => quorumsOf(versions, quorum, untilMs)),
+  ];
+  // A single process of release 06bb0de leaves no record but its token file.
+  const isUnknown = kept !== undefined && kept.quorums === undefined && entries.length === 0;
+  if (isUnknown) quorums.push({ ...SINGLE_COPY, untilMs });
+  // In its new zone it may be beside the other copy.
+  const hasMoved = entries.some((entry) => entry.zone !== zone);
+  return {
+    [QUORUMS_FACT]: quorumsText(hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums),
+    // Until the log is replayed.
+    [TENANTS_FACT]:
+      entries.at(-1)?.versions[TENANTS_FACT] ?? (kept === undefined ? "" : ANY_TENANT),
+  };
+}

@@ -1,0 +1,59 @@
+/** Which acknowledged samples are no longer on the ingester that took them, and whether they are anywhere else. */
+import type { RingDescriptor } from "./descriptor.ts";
+import { GONE_FACT, LEFT_GONE_FACT, QUORUMS_FACT, REPLACED_BY_FACT } from "./facts.ts";
+import { compareText, type Instance, isMember, lossAtMs } from "./instance.ts";
+import { isRepaired } from "./repair-facts.ts";
+import type { Loss } from "./ring-view.ts";
+import { parseQuorums } from "./write-quorums.ts";
+
+/** Longer than ingesters keep samples by default. */
+const DAY_MS = 86_400_000;
+
+/** In the order of ids. */
+export function lossesOf(ring: RingDescriptor): Loss[] {
+  return [...ring.values()]
+    .map((instance) => lossOf(instance, ring))
+    .filter(({ lostDataAtMs }) => lostDataAtMs > 0)
+    .flatMap((loss) => (isRepaired(loss, ring) ? afterRepair(loss) : [loss]))
+    .sort((left, right) => compareText(left.id, right.id));
+}
+
+/** Repair copies from other ingesters. It cannot bring back an only copy, nor what all its replicas have left to the bucket. */
+function afterRepair(loss: Loss): Loss[] {
+  const { lostDataAtMs, goneBeforeMs = lostDataAtMs, versions } = loss;
+  const hadOnlyCopy = parseQuorums(versions?.[QUORUMS_FACT] ?? "").some(
+    ({ copies, untilMs }) => copies === 1 && goneBeforeMs > 0 && untilMs > goneBeforeMs - DAY_MS,
+  );
+  if (hadOnlyCopy) return [loss];
+  return goneBeforeMs < lostDataAtMs ? [{ ...loss, goneBeforeMs: 0, isRepaired: true }] : [];
+}
+
+function lossOf(instance: Instance, ring: RingDescriptor): Loss {
+  const { id, zone, versions, heartbeatMs } = instance;
+  const successor = isMember(instance) ? undefined : versions[REPLACED_BY_FACT];
+  if (successor === undefined) {
+    const lostDataAtMs = lossAtMs(instance);
+    return { id, zone, versions, lostDataAtMs, goneBeforeMs: goneBeforeMs(instance) };
+  }
+  // The tombstone may arrive before the entry of the new name.
+  const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
+  return { id, zone, versions, lostDataAtMs: isKnown ? 0 : heartbeatMs };
+}
+
+/** `lossAtMs` without what is known to be elsewhere. */
+export function goneBeforeMs(instance: Instance): number {
+  const told = Number(instance.versions[isMember(instance) ? GONE_FACT : LEFT_GONE_FACT]);
+  return told >= 0 ? Math.min(told, lossAtMs(instance)) : lossAtMs(instance);
+}
+
+/** Those of which queries must find the samples in the bucket. */
+export function flushedLosses(losses: readonly Loss[]): Loss[] {
+  return losses.filter((loss) => (loss.goneBeforeMs ?? loss.lostDataAtMs) < loss.lostDataAtMs);
+}
+
+/** Changes whenever an ingester has left its samples to the bucket; "": none has. */
+export function departuresOf(losses: readonly Loss[]): string {
+  return flushedLosses(losses)
+    .map(({ id, lostDataAtMs }) => `${id}@${lostDataAtMs}`)
+    .join();
+}

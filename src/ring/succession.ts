@@ -1,0 +1,51 @@
+/**
+ * A disk that comes back under another name, as in a recreated container. The token file identifies it: the entry with its
+ * tokens and the start of its life is the one that it had before. Files of release 06bb0de have both.
+ */
+import { type RingDescriptor, tombstone } from "./descriptor.ts";
+import { LEFT_GONE_FACT, REPLACED_BY_FACT, withFacts } from "./facts.ts";
+import { type Instance, isMember } from "./instance.ts";
+import type { KeptTokens } from "./token-file.ts";
+
+/** Each rename moves the start of the life by a millisecond (`renamed`). */
+const RENAMES_MAX = 1000;
+
+export function predecessorOf(
+  ring: RingDescriptor,
+  id: string,
+  { tokens, registeredAtMs = Number.NaN }: KeptTokens,
+): Instance | undefined {
+  const own = new Set(tokens);
+  return ring
+    .values()
+    .find(
+      (other) =>
+        other.id !== id &&
+        (isMember(other) || other.versions[LEFT_GONE_FACT] === undefined) &&
+        Math.abs(other.registeredAtMs - registeredAtMs) <= RENAMES_MAX &&
+        other.tokens.some((token) => own.has(token)),
+    );
+}
+
+/** False if it may still be running, on the disk that ours is a copy of. */
+export function hasEnded(predecessor: Instance, ownAddress: string): boolean {
+  const { state, serving, address } = predecessor;
+  return state === "LEFT" || (state === "LEAVING" && !serving) || address === ownAddress;
+}
+
+/** Calls for the old name are refused from then on, so that one disk never counts as two replicas. */
+export function renamed(kept: KeptTokens, predecessor: Instance): KeptTokens {
+  const lifeMs = Math.max(kept.registeredAtMs ?? 0, predecessor.registeredAtMs);
+  return { ...kept, registeredAtMs: lifeMs + 1 };
+}
+
+/** The tombstone of the old name. It shows no loss, also to release 06bb0de: the successor carries any. */
+export function replacedBy(successorId: string, predecessor: Instance, nowMs: number): Instance {
+  const facts = { [REPLACED_BY_FACT]: successorId, [LEFT_GONE_FACT]: "0" };
+  return {
+    ...tombstone(predecessor, nowMs),
+    registeredAtMs: predecessor.firstDataAtMs || predecessor.registeredAtMs,
+    lostDataAtMs: 0,
+    versions: withFacts(predecessor.versions, facts),
+  };
+}
