@@ -11,12 +11,12 @@ export function isConverged(cluster: SimCluster): boolean {
 /** What is not as it should be, for people. */
 export function convergenceFaults(cluster: SimCluster): string[] {
   const faults: string[] = [];
-  const live = cluster.nodes.filter(({ state }) => state !== "gone");
+  const { live } = cluster;
   for (const node of live) {
     if (node.state !== "up") faults.push(`${node.name} is ${node.state}`);
   }
   const names = live.map(({ name }) => name).sort();
-  const ingesters = live.filter(({ role }) => role === "ingester").map(({ name }) => name);
+  const ingesters = cluster.ingesters.map(({ name }) => name).sort();
   const digests = new Set<string>();
   for (const { name, process, state } of live) {
     if (process === undefined || state !== "up") continue;

@@ -1,5 +1,5 @@
 /**
- * `npm run sim -- --seed S --runs N`: whole clusters in this process, on virtual time, with everything that can go wrong. A
+ * `npm run sim -- --seed S --runs N`: whole clusters in this process, on virtual time, with faults and planned changes. A
  * failing seed replays exactly: `npm run sim -- --seed S --verbose`.
  */
 import { availableParallelism } from "node:os";
@@ -26,7 +26,16 @@ if (!Number.isSafeInteger(first) || ![count, jobCount].every(isPositive)) {
   process.exit(2);
 }
 const failed: number[] = [];
-const sum = { acknowledged: 0, failedPushes: 0, reads: 0, failedReads: 0, virtualMs: 0, faults: 0 };
+const sum = {
+  acknowledged: 0,
+  failedPushes: 0,
+  reads: 0,
+  failedReads: 0,
+  warnedReads: 0,
+  virtualMs: 0,
+  faults: 0,
+  operations: 0,
+};
 const beganMs = performance.now();
 let started = 0;
 let done = 0;
@@ -61,6 +70,8 @@ function take(seed: number, report: RunReport): void {
   sum.failedPushes += report.failedPushes;
   sum.reads += report.reads;
   sum.failedReads += report.failedReads;
+  sum.warnedReads += report.warnedReads;
+  sum.operations += report.plan.operations?.length ?? 0;
   sum.virtualMs += report.virtualMs;
   sum.faults += report.plan.faults.length;
   if (report.faults.length > 0) {
@@ -75,8 +86,8 @@ function take(seed: number, report: RunReport): void {
 
 const seconds = (performance.now() - beganMs) / 1000;
 console.log(
-  `${count} runs in ${seconds.toFixed(1)} s (${(sum.virtualMs / 3_600_000).toFixed(1)} h of virtual time), ${sum.faults} faults struck: ` +
-    `${sum.acknowledged} samples acknowledged, ${sum.failedPushes} pushes failed and were retried, ${sum.reads} queries checked, ${sum.failedReads} queries refused`,
+  `${count} runs in ${seconds.toFixed(1)} s (${(sum.virtualMs / 3_600_000).toFixed(1)} h of virtual time), ${sum.faults} faults struck, ${sum.operations} planned changes: ` +
+    `${sum.acknowledged} samples acknowledged, ${sum.failedPushes} pushes failed and were retried, ${sum.reads - sum.warnedReads} queries checked, ${sum.warnedReads} warned, ${sum.failedReads} queries refused`,
 );
 if (failed.length > 0) {
   console.error(

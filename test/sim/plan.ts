@@ -1,8 +1,9 @@
-/** What happens in one run, all of it drawn from the seed: the cluster, its network, and the faults in their time. Pure. */
-import { SeededRandom } from "../../src/base/random.ts";
+/** What happens in one run, all of it drawn from the seed: the cluster, its network, the faults in their time, and planned changes. Pure. */
 import type { SimNetworkOptions } from "../testkit/sim-network.ts";
+import { Dice } from "./dice.ts";
+import { type Changes, planChanges } from "./operation-plan.ts";
 
-export interface RunPlan {
+export interface RunPlan extends Partial<Changes> {
   readonly seed: number;
   readonly ingesters: number;
   readonly distributors: number;
@@ -18,7 +19,7 @@ export interface RunPlan {
   readonly faults: readonly Fault[];
 }
 
-/** Nodes by their number: ingesters first, then distributors, then the querier. */
+/** Nodes by their number: ingesters first, then distributors, the querier, then those that only planned changes touch. */
 export type Fault = { readonly atMs: number } & FaultKind;
 
 export type FaultKind =
@@ -50,7 +51,23 @@ export type FaultKind =
     }
   | { readonly kind: "clock-jump"; readonly node: number; readonly byMs: number };
 
+/** Faults and, for three seeds of four, planned changes. */
 export function planRun(seed: number): RunPlan {
+  const plan = planFaults(seed);
+  const dice = new Dice(seed ^ 0x0c4a_0000);
+  if (dice.chance(0.25)) return plan;
+  return {
+    ...plan,
+    ...planChanges(dice, plan.zones),
+    // An unnoticed loss would excuse every answer, and an operator does not wait for a machine that never comes back.
+    walSync: "commit",
+    faults: plan.faults.map((fault) =>
+      fault.kind === "gone" ? { ...fault, kind: "lost-disk", backAfterMs: 5_000 } : fault,
+    ),
+  };
+}
+
+export function planFaults(seed: number): RunPlan {
   const dice = new Dice(seed);
   const ingesters = dice.oneOf([3, 3, 3, 4, 5, 6]);
   const zones = ingesters >= 3 && dice.chance(0.3) ? 3 : 1;
@@ -113,6 +130,18 @@ function losesData(fault: FaultKind, walSync: RunPlan["walSync"]): boolean {
   return fault.kind === "lost-disk" || fault.kind === "gone" || losesUnnoticed(fault, walSync);
 }
 
+export function losesDisk({ faults }: RunPlan): boolean {
+  return faults.some((fault) =>
+    fault.kind === "blackout" ? fault.emptyDisk !== undefined : losesData(fault, "commit"),
+  );
+}
+
+/** Some samples are acknowledged with one copy, which a lost disk takes along. */
+export function hasSingleCopies({ single, replicationFactor, operations = [] }: RunPlan): boolean {
+  const isLowered = operations.some((one) => one.kind === "replication-factor" && one.to === 1);
+  return single !== undefined || replicationFactor === 1 || isLowered;
+}
+
 /** And nobody can know: the last second before a power cut. */
 export function losesUnnoticed(fault: FaultKind, walSync: RunPlan["walSync"]): boolean {
   return fault.kind === "power-cut" && walSync !== "commit";
@@ -148,35 +177,4 @@ function faultOf(dice: Dice, { ingesters, nodes, walSync }: Scene, mayLose: bool
       : []),
   ];
   return dice.oneOf(kinds)();
-}
-
-export class Dice {
-  readonly #random: SeededRandom;
-
-  constructor(seed: number) {
-    this.#random = new SeededRandom(seed);
-  }
-
-  /** Both ends included. */
-  between(least: number, most: number): number {
-    return least + Math.floor(this.#random.float() * (most - least + 1));
-  }
-
-  chance(part: number): boolean {
-    return this.#random.float() < part;
-  }
-
-  oneOf<T>(choices: readonly T[]): T {
-    return choices[this.between(0, choices.length - 1)] as T;
-  }
-
-  /** At least one, not all. */
-  some(count: number): number[] {
-    const order = Array.from({ length: count }, (_, index) => index);
-    for (let at = count - 1; at > 0; at--) {
-      const other = this.between(0, at);
-      [order[at], order[other]] = [order[other] as number, order[at] as number];
-    }
-    return order.slice(0, this.between(1, count - 1)).sort((left, right) => left - right);
-  }
 }

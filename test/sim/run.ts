@@ -1,12 +1,22 @@
 /** One run: a cluster comes up, suffers what its plan says under load, is left in peace, and is then held to its promises. */
 import { OpError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
+import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { convergenceFaults, isConverged } from "./convergence.ts";
-import { type Fault, losesUnnoticed, planRun, type RunPlan } from "./plan.ts";
+import type { Operation, SingleStart } from "./operation-plan.ts";
+import { Operator } from "./operations.ts";
+import {
+  type Fault,
+  hasSingleCopies,
+  losesDisk,
+  losesUnnoticed,
+  planRun,
+  type RunPlan,
+} from "./plan.ts";
 import { Acknowledged } from "./record.ts";
-import { SimCluster, type SimNode } from "./sim-cluster.ts";
+import { HEARTBEAT_TIMEOUT_MS, SimCluster, type SimNode } from "./sim-cluster.ts";
 import { type Push, pushOf, TENANT } from "./workload.ts";
 
 export interface RunReport {
@@ -16,6 +26,8 @@ export interface RunReport {
   readonly failedPushes: number;
   readonly reads: number;
   readonly failedReads: number;
+  /** Of `reads`: answered with a warning, and so not held against the record. */
+  readonly warnedReads: number;
   readonly virtualMs: number;
 }
 
@@ -23,6 +35,7 @@ const PUSH_EVERY_MS = 200;
 const READ_EVERY_MS = 1_500;
 /** Attempts of a push, as a sender's queue would make them. */
 const ATTEMPTS_MAX = 8;
+const OPERATE_MS_MAX = 600_000;
 const SETTLE_MS_MAX = 120_000;
 
 export function run(seed: number, logger: Logger): Promise<RunReport> {
@@ -43,6 +56,7 @@ class Simulation {
   readonly #pending = new Set<Promise<void>>();
   #reads = 0;
   #failedReads = 0;
+  #warnedReads = 0;
   #round = 0;
   #isOver = false;
   /** Faults that still run their course. */
@@ -58,8 +72,9 @@ class Simulation {
 
   async run(): Promise<RunReport> {
     const { clock, nodes } = this.#cluster;
-    const starting = nodes.map((node) => this.#cluster.start(node));
-    await clock.during(Promise.all(starting));
+    const { single, operations = [] } = this.#plan;
+    if (single !== undefined) await clock.during(this.#runAlone(single));
+    await clock.during(Promise.all(nodes.map((node) => this.#cluster.start(node))));
     for (const fault of this.#plan.faults) {
       clock.after(fault.atMs, () => {
         this.#striking++;
@@ -68,7 +83,11 @@ class Simulation {
     }
     this.#everyMs(PUSH_EVERY_MS, () => this.#background(this.#push()));
     this.#everyMs(READ_EVERY_MS, () => this.#background(this.#read()));
+    let isOperating = true;
+    this.#background(this.#operate(operations).finally(() => (isOperating = false)));
     await clock.advance(this.#plan.chaosMs);
+    while (isOperating && clock.monotonicMs() < OPERATE_MS_MAX) await clock.advance(1_000);
+    if (isOperating) this.#faults.push("the planned changes did not come to an end");
     await this.#settle();
     this.#isOver = true;
     await clock.advance(5_000);
@@ -82,6 +101,7 @@ class Simulation {
       failedPushes: this.#failedPushes.count,
       reads: this.#reads,
       failedReads: this.#failedReads,
+      warnedReads: this.#warnedReads,
       virtualMs: clock.monotonicMs(),
     };
   }
@@ -106,6 +126,47 @@ class Simulation {
     this.#logger.info({ atMs: Math.round(this.#cluster.clock.monotonicMs()) }, text);
   }
 
+  // ---------------------------------------------------------------------------------- planned changes
+
+  async #runAlone({ isFlushed, isOldRelease, joinsLast }: SingleStart): Promise<void> {
+    const cluster = this.#cluster;
+    const node = cluster.node(0);
+    await cluster.start(node, true);
+    for (let round = 0; round < 8; round++) {
+      await this.#push();
+      if (isFlushed && round === 4) await node.process?.ingester?.flush();
+      await cluster.sleep(PUSH_EVERY_MS);
+    }
+    await cluster.stop(node);
+    const kept = await readTokenFile(node.disk, "data/tokens");
+    if (isOldRelease && kept !== undefined) {
+      await writeTokenFile(node.disk, "data/tokens", { ...kept, quorums: undefined });
+    }
+    if (joinsLast) await Promise.all(cluster.nodes.slice(1).map((other) => cluster.start(other)));
+  }
+
+  async #operate(operations: readonly Operation[]): Promise<void> {
+    const cluster = this.#cluster;
+    const operator = new Operator(cluster);
+    const querier = cluster.nodes.find(({ role }) => role === "querier") as SimNode;
+    for (const operation of operations) {
+      await cluster.sleep(operation.pauseMs);
+      this.#log(`operation ${JSON.stringify(operation)}`);
+      const work = operator.perform(operation);
+      if (operation.cutsQuerier === true) {
+        const others = cluster.live.filter((node) => node !== querier).map(({ host }) => host);
+        cluster.network.partition([querier.host], others);
+        // Shorter than the heartbeat timeout, after which the querier knows that it is cut off.
+        await Promise.race([work, cluster.sleep(HEARTBEAT_TIMEOUT_MS - 2_500)]);
+        await cluster.sleep(1_000);
+        cluster.network.heal();
+        this.#background(this.#read());
+      }
+      await work;
+      this.#background(this.#read());
+    }
+  }
+
   // ------------------------------------------------------------------------------------------- load
 
   async #push(): Promise<void> {
@@ -120,7 +181,9 @@ class Simulation {
   }
 
   async #pushOnce(push: Push, turn: number): Promise<boolean> {
-    const up = this.#cluster.up("distributor");
+    const up = this.#cluster.live.filter(
+      ({ state, process }) => state === "up" && process?.distributor !== undefined,
+    );
     const node = up[turn % Math.max(1, up.length)];
     const distributor = node?.process?.distributor;
     if (node === undefined || distributor === undefined) return false;
@@ -141,9 +204,7 @@ class Simulation {
 
   /** The answer of a process, unless it dies first. */
   #orNever<T>(node: SimNode, work: Promise<T>): Promise<T | undefined> {
-    const { process } = node;
-    if (process === undefined) return work;
-    return Promise.race([work, process.clock.death]);
+    return node.process?.unlessKilled(work) ?? work;
   }
 
   async #read(): Promise<void> {
@@ -154,6 +215,10 @@ class Simulation {
       const answer = await this.#select(node);
       if (answer === undefined) continue;
       this.#reads++;
+      if (answer.warnings !== undefined) {
+        this.#warnedReads++;
+        this.#log(`a query warned: ${answer.warnings.join("; ")}`);
+      }
       // An answer that says that it may be incomplete may be.
       if (mayMiss || this.#mayMiss || answer.warnings !== undefined) continue;
       this.#report(this.#acknowledged.faultsOf(readSeriesSet(answer), beganMs), "a query");
@@ -222,31 +287,27 @@ class Simulation {
           ),
         );
         return;
-      case "gone": {
-        const node = this.#cluster.node(fault.node);
-        this.#cluster.kill(node);
-        node.state = "gone";
-        return;
-      }
+      case "gone":
+        return this.#cluster.discard(this.#cluster.node(fault.node));
       case "restart":
         return await this.#restart(this.#cluster.node(fault.node), fault.backAfterMs);
       case "rolling-restart":
-        for (const node of this.#cluster.nodes.filter(({ role }) => role === "ingester")) {
+        for (const node of this.#cluster.ingesters) {
           await this.#restart(node, 200);
-          await this.#sleep(fault.pauseMs);
+          await this.#cluster.sleep(fault.pauseMs);
         }
         return;
       case "freeze": {
         const process = this.#cluster.node(fault.node).process;
         process?.clock.freeze();
-        await this.#sleep(fault.forMs);
+        await this.#cluster.sleep(fault.forMs);
         process?.clock.thaw();
         return;
       }
       case "slow": {
         const { host } = this.#cluster.node(fault.node);
         rpc.slowMs.set(host, fault.byMs);
-        await this.#sleep(fault.forMs);
+        await this.#cluster.sleep(fault.forMs);
         rpc.slowMs.delete(host);
         return;
       }
@@ -257,7 +318,7 @@ class Simulation {
           .filter((host) => !here.includes(host));
         if (fault.oneWay) for (const from of here) for (const to of there) network.cut(from, to);
         else network.partition(here, there);
-        await this.#sleep(fault.forMs);
+        await this.#cluster.sleep(fault.forMs);
         network.heal();
         return;
       }
@@ -276,26 +337,15 @@ class Simulation {
   ): Promise<void> {
     const node = this.#cluster.node(number);
     down(node);
-    await this.#sleep(backAfterMs);
-    await this.#start(node);
+    await this.#cluster.sleep(backAfterMs);
+    await this.#cluster.start(node);
   }
 
   async #restart(node: SimNode, backAfterMs: number): Promise<void> {
-    const { process } = node;
-    if (process === undefined || node.state !== "up") return;
-    await this.#orNever(node, this.#cluster.stop(node));
-    await this.#sleep(backAfterMs);
-    await this.#start(node);
-  }
-
-  async #start(node: SimNode): Promise<void> {
-    if (node.state !== "down") return;
-    const starting = this.#cluster.start(node);
-    await this.#orNever(node, starting);
-  }
-
-  #sleep(forMs: number): Promise<void> {
-    return new Promise((resolve) => void this.#cluster.clock.after(forMs, resolve));
+    if (node.state !== "up") return;
+    await this.#cluster.stop(node);
+    await this.#cluster.sleep(backAfterMs);
+    await this.#cluster.start(node);
   }
 
   // ----------------------------------------------------------------------------------------- the end
@@ -310,7 +360,8 @@ class Simulation {
     const untilMs = clock.monotonicMs() + SETTLE_MS_MAX;
     while (clock.monotonicMs() < untilMs) {
       await clock.advance(2_000);
-      for (const node of nodes) if (node.state === "down") this.#background(this.#start(node));
+      for (const node of nodes)
+        if (node.state === "down") this.#background(this.#cluster.start(node));
       if (this.#striking === 0 && isConverged(this.#cluster)) return;
     }
     this.#faults.push(...convergenceFaults(this.#cluster));
@@ -321,16 +372,25 @@ class Simulation {
     this.#faults.push(...convergenceFaults(this.#cluster));
     const nowMs = clock.monotonicMs();
     // Nothing may be lost, but one has to ask all ingesters.
-    const answer = await clock.during(this.#mayMiss ? this.#union() : this.#lastQuery());
-    if (answer === undefined) this.#faults.push("the last query failed, with all in peace");
-    else this.#report(this.#acknowledged.faultsOf(answer, nowMs), "the last query");
+    if (this.#mayMiss) {
+      const held = await clock.during(this.#union());
+      this.#report(this.#acknowledged.faultsOf(held, nowMs), "all ingesters");
+    } else await clock.during(this.#lastQuery(nowMs));
     if (this.#acknowledged.count === 0) this.#faults.push("nothing was ever acknowledged");
   }
 
-  async #lastQuery(): Promise<Record<string, [number, string][]> | undefined> {
+  /** In peace it has every sample, unless the only copy was on a lost disk; and it warns only if a disk was lost. */
+  async #lastQuery(nowMs: number): Promise<void> {
     const [querier] = this.#cluster.up("querier");
     const set = querier === undefined ? undefined : await this.#select(querier);
-    return set === undefined ? undefined : readSeriesSet(set);
+    if (set === undefined)
+      return void this.#faults.push("the last query failed, with all in peace");
+    if (set.warnings !== undefined) {
+      if (!losesDisk(this.#plan))
+        this.#faults.push(`the last query warned: ${set.warnings.join()}`);
+      else if (hasSingleCopies(this.#plan)) return;
+    }
+    this.#report(this.#acknowledged.faultsOf(readSeriesSet(set), nowMs), "the last query");
   }
 
   /** What the ingesters hold together. */

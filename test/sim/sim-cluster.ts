@@ -3,6 +3,7 @@ import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
 import type { RunPlan } from "./plan.ts";
@@ -12,14 +13,26 @@ import { SimRpc } from "./sim-rpc.ts";
 
 export interface SimNode {
   readonly number: number;
-  readonly name: string;
   readonly role: Role;
-  readonly host: string;
+  /** Name, host and zone count from the next start. */
+  name: string;
+  host: string;
+  zone: number;
   disk: MemoryFileSystem;
   process: SimProcess | undefined;
   state: "down" | "starting" | "up" | "stopping" | "gone";
   starts: number;
 }
+
+/** What a process is started with. */
+export interface Settings {
+  replicationFactor: number;
+  zoneAware: boolean;
+  shardSize: number;
+}
+
+/** Resolves to two of the ingesters. */
+const SEEDS_NAME = "seeds.sim";
 
 /** Heartbeats and timeouts are shorter than in life, in about the same proportions. */
 export const HEARTBEAT_TIMEOUT_MS = 6_000;
@@ -30,9 +43,13 @@ export class SimCluster {
   readonly clock = new SimClock();
   readonly network: SimNetwork;
   readonly rpc: SimRpc;
-  readonly nodes: readonly SimNode[];
+  readonly bucket = new MemoryBucket(this.clock);
+  readonly settings: Settings;
+  readonly nodes: SimNode[] = [];
   readonly #logger: Logger;
   readonly #chance: SeededRandom;
+  #names = 0;
+  #hosts = 0;
 
   constructor(plan: RunPlan, logger: Logger) {
     this.plan = plan;
@@ -47,17 +64,51 @@ export class SimCluster {
       ...Array.from({ length: plan.ingesters }, () => "ingester" as const),
       ...Array.from({ length: plan.distributors }, () => "distributor" as const),
       "querier",
+      ...Array.from(
+        { length: plan.operations === undefined ? 0 : 2 },
+        () => "store-gateway" as const,
+      ),
     ];
-    this.nodes = roles.map((role, number) => ({
-      number,
+    const { replicationFactor = 3, zones, shardSize } = plan;
+    this.settings = { replicationFactor, zoneAware: zones > 1, shardSize };
+    for (const [number, role] of roles.entries()) this.add(role, number % zones);
+  }
+
+  /** Not started yet. */
+  add(role: Role, zone: number, disk = new MemoryFileSystem()): SimNode {
+    const node: SimNode = {
+      number: this.nodes.length,
       role,
-      name: `${role}-${number}`,
-      host: `10.0.0.${number + 1}`,
-      disk: new MemoryFileSystem(),
+      name: this.newName(role),
+      host: this.newHost(),
+      zone,
+      disk,
       process: undefined,
       state: "down",
       starts: 0,
-    }));
+    };
+    this.nodes.push(node);
+    return node;
+  }
+
+  newName(role: Role): string {
+    return `${role}-${this.#names++}`;
+  }
+
+  newHost(): string {
+    return `10.0.0.${++this.#hosts}`;
+  }
+
+  get live(): SimNode[] {
+    return this.nodes.filter(({ state }) => state !== "gone");
+  }
+
+  get ingesters(): SimNode[] {
+    return this.live.filter(({ role }) => role === "ingester");
+  }
+
+  sleep(forMs: number): Promise<void> {
+    return new Promise((resolve) => void this.clock.after(forMs, resolve));
   }
 
   node(number: number): SimNode {
@@ -68,9 +119,10 @@ export class SimCluster {
     return this.nodes.filter((node) => node.role === role && node.state === "up");
   }
 
-  /** Resolves when the process is ready, or was killed before. */
-  async start(node: SimNode): Promise<void> {
+  /** Resolves when the process is ready, or was killed before. `isAlone`: as a single process, with a distributor. */
+  async start(node: SimNode, isAlone = false): Promise<void> {
     if (node.state !== "down") return;
+    this.#updateSeeds();
     node.state = "starting";
     node.starts++;
     const process = new SimProcess(
@@ -78,7 +130,8 @@ export class SimCluster {
         name: node.name,
         role: node.role,
         host: node.host,
-        config: configOf(this.plan, node),
+        config: configOf(this.plan, this.settings, node, isAlone),
+        isAlone,
         seed: this.plan.seed * 1000 + node.number * 50 + node.starts,
         skewMs: this.plan.skewsMs[node.number] ?? 0,
         disk: node.disk,
@@ -87,11 +140,12 @@ export class SimCluster {
         clock: this.clock,
         network: this.network,
         rpc: this.rpc,
+        bucket: this.bucket,
         logger: this.#logger,
       },
     );
     node.process = process;
-    await process.start();
+    await process.unlessKilled(process.start());
     if (node.process === process && node.state === "starting") node.state = "up";
   }
 
@@ -99,7 +153,7 @@ export class SimCluster {
     const { process } = node;
     if (node.state !== "up" || process === undefined) return;
     node.state = "stopping";
-    await process.stop();
+    await process.unlessKilled(process.stop());
     if (node.process === process) this.#end(node, process);
   }
 
@@ -108,6 +162,18 @@ export class SimCluster {
     if (process === undefined || node.state === "gone") return;
     node.disk = node.disk.copy();
     this.#end(node, process);
+  }
+
+  /** For good. */
+  discard(node: SimNode): void {
+    this.kill(node);
+    node.state = "gone";
+    this.#updateSeeds();
+  }
+
+  #updateSeeds(): void {
+    const hosts = this.ingesters.slice(0, 2).map(({ host }) => host);
+    this.network.names.set(SEEDS_NAME, hosts);
   }
 
   powerCut(node: SimNode): void {
@@ -130,19 +196,21 @@ export class SimCluster {
   }
 }
 
-function configOf(plan: RunPlan, node: SimNode): Config {
+function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boolean): Config {
   const defaults = defaultConfig();
   const heartbeats = { heartbeatPeriodMs: 1_000, heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS };
   return {
     ...defaults,
-    target: [node.role],
+    target: [isAlone ? "all" : node.role],
     dataDir: "data",
     server: { ...defaults.server },
+    storage: { ...defaults.storage, backend: "s3" },
+    storeGateway: { ...defaults.storeGateway, syncDir: "data/sync" },
     limits: {
       ...defaults.limits,
       ingestionRate: 1e9,
       ingestionBurstSize: 1e9,
-      ingestionTenantShardSize: plan.shardSize,
+      ingestionTenantShardSize: settings.shardSize,
     },
     tsdb: { ...defaults.tsdb, dir: "data/tsdb" },
     ingester: {
@@ -153,8 +221,9 @@ function configOf(plan: RunPlan, node: SimNode): Config {
       ...defaults.ring,
       ...heartbeats,
       instanceId: node.name,
-      instanceAvailabilityZone: plan.zones === 1 ? "" : `zone-${node.number % plan.zones}`,
-      zoneAwarenessEnabled: plan.zones > 1,
+      instanceAvailabilityZone: settings.zoneAware ? `zone-${node.zone}` : "",
+      zoneAwarenessEnabled: settings.zoneAware,
+      replicationFactor: settings.replicationFactor,
       numTokens: 32,
       tokensFilePath: "data/tokens",
       observePeriodMs: 1_000,
@@ -162,12 +231,18 @@ function configOf(plan: RunPlan, node: SimNode): Config {
     },
     distributorRing: { ...defaults.distributorRing, ...heartbeats, instanceId: node.name },
     querierRing: { ...defaults.querierRing, ...heartbeats, instanceId: node.name },
+    storeGatewayRing: {
+      ...defaults.storeGatewayRing,
+      ...heartbeats,
+      tokensFilePath: "data/gateway-tokens",
+      waitStabilityMinDurationMs: 500,
+    },
     memberlist: {
       ...defaults.memberlist,
       nodeName: node.name,
       bindAddr: node.host,
       bindPort: 7946,
-      joinMembers: ["10.0.0.1", "10.0.0.2"],
+      joinMembers: [SEEDS_NAME],
       clusterLabel: "sim",
       compressionEnabled: false,
       gossipIntervalMs: 400,

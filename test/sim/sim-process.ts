@@ -2,13 +2,23 @@
  * One process of the simulated cluster, made of the parts that the program is made of (src/cluster/cluster.ts, rings.ts): only
  * the HTTP servers are missing, and RPC is a call over the simulated network.
  */
+import assert from "node:assert/strict";
 import { Registry } from "prom-client";
+import { ingesterHoldings, sharesBucket } from "../../src/app/ingester-holdings.ts";
 import type { Context, Overview } from "../../src/app/module.ts";
-import { ingesterLifeOptions, ingesterOptions } from "../../src/app/options.ts";
+import {
+  bucketIndexesOptions,
+  ingesterLifeOptions,
+  ingesterOptions,
+  storeGatewayOptions,
+} from "../../src/app/options.ts";
+import { must } from "../../src/base/assert.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
+import { BlockOwners } from "../../src/blocks/block-owners.ts";
+import { BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { instanceId, Rings } from "../../src/cluster/rings.ts";
+import { Rings } from "../../src/cluster/rings.ts";
 import type { Config } from "../../src/config/config.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { REPLICA_VALUE } from "../../src/distributor/ha-tracker/replica-value.ts";
@@ -17,34 +27,42 @@ import { DISTRIBUTOR_DEFAULTS, INSTANCE_LIMITS_DEFAULTS } from "../../src/distri
 import { ReplicatedStore } from "../../src/distributor/replicated-store.ts";
 import { Ingester } from "../../src/ingester/ingester.ts";
 import { IngesterLife } from "../../src/ingester/ingester-life.ts";
-import { ingesterMetrics } from "../../src/ingester/metrics.ts";
+import { ingesterMetrics, shippingMetrics } from "../../src/ingester/metrics.ts";
 import { INGESTER_INSTANCE_LIMITS_DEFAULTS } from "../../src/ingester/options.ts";
 import type { LimitsSource } from "../../src/model/limits.ts";
+import { allSamples, gatewaysOfRing } from "../../src/querier/all-samples.ts";
 import { IngesterQueryable } from "../../src/querier/ingester-queryable.ts";
 import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
+import { departuresOf } from "../../src/ring/losses.ts";
+import { ringDigest } from "../../src/ring/ring-digest.ts";
 import type { RingMember } from "../../src/ring/ring-member.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
+import type { Queryable } from "../../src/storage/queryable.ts";
+import { StoreGatewayComponent } from "../../src/store-gateway/component.ts";
 import { UndiciClient } from "../../src/sys/http-client.ts";
 import { headChunkMetrics } from "../../src/tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../../src/tsdb/wal/metrics.ts";
 import { workshopOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
-import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import type { MemoryBucket } from "../testkit/memory-bucket.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import type { SimNetwork } from "../testkit/sim-network.ts";
+import type { Retirement } from "./operation-plan.ts";
 import { ProcessNetwork } from "./process-network.ts";
 import { ProcessClock, type SimClock } from "./sim-clock.ts";
-import type { IngesterEndpoint, SimRpc } from "./sim-rpc.ts";
+import type { ServingEndpoint, SimRpc } from "./sim-rpc.ts";
 
-export type Role = "ingester" | "distributor" | "querier";
+export type Role = "ingester" | "distributor" | "querier" | "store-gateway";
 
 export interface SimProcessOptions {
   readonly name: string;
   readonly role: Role;
   readonly host: string;
   readonly config: Config;
+  /** A single process: an ingester with a distributor, and no gossip. */
+  readonly isAlone: boolean;
   readonly seed: number;
   readonly skewMs: number;
   readonly disk: MemoryFileSystem;
@@ -54,6 +72,7 @@ export interface SimMachine {
   readonly clock: SimClock;
   readonly network: SimNetwork;
   readonly rpc: SimRpc;
+  readonly bucket: MemoryBucket;
   readonly logger: Logger;
 }
 
@@ -73,31 +92,29 @@ export class SimProcess {
   readonly cluster: Cluster;
   readonly rings: Rings;
   readonly distributor: Distributor | undefined;
-  readonly queryable: IngesterQueryable | undefined;
+  readonly queryable: Queryable | undefined;
+  readonly #gateway: StoreGatewayComponent | undefined;
+  #tenantLimits: Config["limits"];
   readonly #ingester: Ingester | undefined;
   readonly #life: IngesterLife | undefined;
   readonly #member: RingMember | undefined;
   readonly #machine: SimMachine;
-  #served: IngesterEndpoint | undefined;
+  #served: ServingEndpoint | undefined;
   readonly #registry = new Registry();
 
   constructor(options: SimProcessOptions, machine: SimMachine) {
     this.options = options;
     this.#machine = machine;
     this.clock = new ProcessClock(machine.clock, options.skewMs);
+    this.#tenantLimits = options.config.limits;
     const context = this.#context();
     this.cluster = new Cluster(context, [RING_VALUE, REPLICA_VALUE]);
     this.rings = new Rings(context, this.cluster);
     switch (options.role) {
       case "ingester":
         this.#ingester = this.#newIngester(context);
-        this.#life = new IngesterLife(ingesterLifeOptions(options.config), {
-          ingester: this.#ingester,
-          member: this.rings.ingesterMember(),
-          files: options.disk,
-          clock: this.clock,
-          logger: context.machine.logger,
-        });
+        this.#life = this.#newLife(context, this.#ingester);
+        if (options.isAlone) this.distributor = this.#newDistributor(context);
         break;
       case "distributor":
         this.#member = this.rings.serviceMember("distributor");
@@ -105,7 +122,11 @@ export class SimProcess {
         break;
       case "querier":
         this.#member = this.rings.serviceMember("querier");
-        this.queryable = this.#newQueryable();
+        this.queryable = this.#newQueryable(context);
+        break;
+      case "store-gateway":
+        this.#member = this.rings.sharingMember("storeGateway");
+        this.#gateway = this.#newGateway(context);
         break;
     }
   }
@@ -121,26 +142,51 @@ export class SimProcess {
   async start(): Promise<void> {
     await this.cluster.start();
     this.rings.start();
+    this.#served = {
+      ...this.endpoint,
+      ingester: this.#ingester,
+      gateway: this.#gateway?.gateway,
+      lifeMs: () => this.#life?.beganAtMs,
+      ringDigest: () => ringDigest(this.rings.ingester.view),
+    };
+    this.#machine.rpc.serve(this.address, this.#served);
+    await this.options.disk.makeDirectory("data");
     if (this.#ingester !== undefined && this.#life !== undefined) {
-      const life = this.#life;
-      this.#served = {
-        ...this.endpoint,
-        ingester: this.#ingester,
-        lifeMs: () => life.beganAtMs,
-      };
-      this.#machine.rpc.serve(this.address, this.#served);
       await this.#life.enter(this.address);
       await this.#ingester.start();
       await this.#life.ready();
     }
     await this.#member?.enter(this.address);
     await this.#member?.ready();
+    await this.#gateway?.start();
     this.distributor?.start();
+  }
+
+  /** The result of the work, or undefined if the process dies first. */
+  unlessKilled<T>(work: Promise<T>): Promise<T | undefined> {
+    return Promise.race([work, this.clock.death]);
+  }
+
+  /** As a change of the runtime configuration. */
+  setShardSize(ingestionTenantShardSize: number): void {
+    this.#tenantLimits = { ...this.#tenantLimits, ingestionTenantShardSize };
+  }
+
+  /** Takes the ingester out of service for good, and stops. */
+  async retire(how: Retirement): Promise<void> {
+    const life = must(this.#life, "only ingesters are retired");
+    if (how === "read-only") {
+      life.setReadOnly(true);
+      await new Promise<void>((resolve) => void this.clock.after(1_000, resolve));
+    }
+    await (how === "shutdown" ? life.shutdown() : life.prepareShutdown());
+    await this.stop();
   }
 
   /** As SIGTERM: in the order of src/app/modules.ts. */
   async stop(): Promise<void> {
     this.distributor?.stop();
+    await this.#gateway?.stop();
     await this.#member?.leave({ unregister: true });
     await this.#life?.leave();
     await this.#ingester?.stop();
@@ -165,7 +211,7 @@ export class SimProcess {
     const { network, logger } = this.#machine;
     return {
       config,
-      explicit: new Set(["memberlist.join_members"]),
+      explicit: new Set(this.options.isAlone ? [] : ["memberlist.join_members"]),
       registry: this.#registry,
       overview: NO_OVERVIEW,
       machine: {
@@ -179,18 +225,19 @@ export class SimProcess {
         openCutThread: () => cutHere(disk),
         workshop: workshopOn(disk),
         httpClient: new UndiciClient(),
-        openS3: () => new MemoryBucket(),
+        openS3: () => assert.fail("parts are handed the bucket"),
       },
     };
   }
 
   get #limits(): LimitsSource {
-    const { limits } = this.options.config;
-    return { forTenant: () => limits, version: 1 };
+    return { forTenant: () => this.#tenantLimits, version: 1 };
   }
 
   readonly #clientFor = (member: Member): IngesterClient =>
-    this.#machine.rpc.client(this.endpoint, member.instance);
+    this.#machine.rpc.client(this.endpoint, member.instance, (digest) =>
+      this.rings.catchUp.heard(member.instance.id, digest),
+    );
 
   #newIngester({ config, machine }: Context): Ingester {
     const ingester: Ingester = new Ingester(ingesterOptions(config), {
@@ -204,8 +251,50 @@ export class SimProcess {
       walMetrics: walMetrics(this.#registry),
       chunkMetrics: headChunkMetrics(this.#registry),
       writeCut: machine.openCutThread().writeCut,
+      admitPush: (tenant) => this.#life?.admitPush(tenant),
+      storage: {
+        bucket: this.#machine.bucket,
+        metrics: shippingMetrics(this.#registry, () => ingester.oldestUnshippedMs),
+      },
     });
     return ingester;
+  }
+
+  #newLife(context: Context, ingester: Ingester): IngesterLife {
+    const { rings, options } = this;
+    const member = rings.ingesterMember();
+    const holdings = ingesterHoldings(context, {
+      rings,
+      member,
+      ingester,
+      isAlone: options.isAlone,
+    });
+    return new IngesterLife(
+      { ...ingesterLifeOptions(context.config), sharesBucket: sharesBucket(context) },
+      { ...context.machine, ingester, member, holdings, files: options.disk },
+    );
+  }
+
+  #newIndexes({ config, machine, registry }: Context): BucketIndexes {
+    return new BucketIndexes(bucketIndexesOptions(config), {
+      ...machine,
+      registry,
+      bucket: this.#machine.bucket,
+      departures: () => departuresOf(this.rings.ingester.view.losses),
+    });
+  }
+
+  #newGateway(context: Context): StoreGatewayComponent {
+    const { config, machine, registry } = context;
+    const owners = new BlockOwners(this.rings.storeGateway, this.#limits);
+    return new StoreGatewayComponent(storeGatewayOptions(config), {
+      ...machine,
+      registry,
+      files: this.options.disk,
+      bucket: this.#machine.bucket,
+      indexes: this.#newIndexes(context),
+      ring: { owners, instanceId: this.options.name },
+    });
   }
 
   #newDistributor({ config, machine }: Context): Distributor {
@@ -230,21 +319,32 @@ export class SimProcess {
     );
   }
 
-  #newQueryable(): IngesterQueryable {
-    return new IngesterQueryable(
+  #newQueryable(context: Context): Queryable {
+    const { rings, clock } = this;
+    const ingesters = new IngesterQueryable(
       {},
       {
-        ring: this.rings.ingester,
+        ring: rings.ingester,
         clientFor: this.#clientFor,
+        catchUpWith: (id) => rings.catchUp.with(id),
         limits: this.#limits,
-        clock: this.clock,
+        clock,
         metrics: ingesterReadMetrics(this.#registry),
       },
     );
-  }
-
-  /** In the ring. */
-  get instanceId(): string {
-    return instanceId(this.options.role, this.options.config, this.options.name);
+    return allSamples(
+      { ingesterRetentionMs: context.config.tsdb.retentionPeriodMs },
+      {
+        ingesters,
+        ingesterRing: rings.ingester,
+        indexes: this.#newIndexes(context),
+        gatewaysFor: gatewaysOfRing(new BlockOwners(rings.storeGateway, this.#limits), {
+          clientFor: ({ instance }) => this.#machine.rpc.gateway(this.endpoint, instance),
+          isAvoided: () => false,
+        }),
+        clock,
+        registry: this.#registry,
+      },
+    );
   }
 }

@@ -2,11 +2,13 @@
  * Calls between processes on the simulated network: they take time both ways, stall while the way is cut, and end in an
  * error if the other process is not there or dies. A frozen process answers when it goes on.
  */
+import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { remoteError } from "../../src/rpc/http/peer-error.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
 import { otherLife } from "../../src/rpc/other-life.ts";
+import type { StoreGatewayClient } from "../../src/rpc/store-gateway.ts";
 import type { SimNetwork } from "../testkit/sim-network.ts";
 import type { ProcessClock, SimClock } from "./sim-clock.ts";
 
@@ -15,18 +17,22 @@ export interface Endpoint {
   readonly clock: ProcessClock;
 }
 
-export interface IngesterEndpoint extends Endpoint {
-  readonly ingester: IngesterClient;
+/** What listens on the RPC port of a process. */
+export interface ServingEndpoint extends Endpoint {
+  readonly ingester: IngesterClient | undefined;
+  readonly gateway: StoreGatewayClient | undefined;
   readonly lifeMs: () => number | undefined;
+  readonly ringDigest: () => string;
 }
 
 /** How often a stalled message tries again. */
 const RETRY_MS = 100;
+const GATEWAY_TIMEOUT_MS = 30_000;
 
 export class SimRpc {
   readonly #network: SimNetwork;
   readonly #clock: SimClock;
-  readonly #endpoints = new Map<string, IngesterEndpoint>();
+  readonly #endpoints = new Map<string, ServingEndpoint>();
   /** What resets each call that is under way at an endpoint. */
   readonly #open = new Map<Endpoint, Set<() => void>>();
   /** Milliseconds more for each way to and from a host. */
@@ -38,15 +44,31 @@ export class SimRpc {
   }
 
   /** `address`: host:port as the ring has it. */
-  serve(address: string, endpoint: IngesterEndpoint): void {
+  serve(address: string, endpoint: ServingEndpoint): void {
     this.#endpoints.set(address, endpoint);
   }
 
-  client(from: Endpoint, instance: Instance): IngesterClient {
+  /** `onRingDigest` gets what the header of each answer would say. */
+  client(
+    from: Endpoint,
+    instance: Instance,
+    onRingDigest: (digest: string) => void,
+  ): IngesterClient {
     const call = <T>(
-      work: (ingester: IngesterClient, signal: AbortSignal) => Promise<T>,
+      work: (ingester: IngesterClient) => Promise<T>,
       signal?: AbortSignal,
-    ): Promise<T> => this.#call(from, instance, work, signal);
+    ): Promise<T> =>
+      this.#call(from, instance, signal, async ({ ingester, lifeMs, ringDigest }) => {
+        const refusal = otherLife(instance.registeredAtMs, lifeMs());
+        const peer = { instanceId: instance.id, address: instance.address };
+        if (refusal !== undefined) throw remoteError(peer, refusal);
+        const digest = ringDigest();
+        const value = await work(must(ingester, "what has a life is an ingester"));
+        return () => {
+          onRingDigest(digest);
+          return value;
+        };
+      });
     return {
       pushFrame: (tenant, frame, signal) => {
         const sent = frame.slice();
@@ -68,11 +90,32 @@ export class SimRpc {
     };
   }
 
+  gateway(from: Endpoint, instance: Instance): StoreGatewayClient {
+    const call = <T>(work: (gateway: StoreGatewayClient) => Promise<T>): Promise<T> => {
+      const timeout = new AbortController();
+      const timer = from.clock.after(GATEWAY_TIMEOUT_MS, () =>
+        timeout.abort(new OpError("ingester-timeout", `no answer from ${instance.address}`)),
+      );
+      return this.#call(from, instance, timeout.signal, async ({ gateway }) => {
+        const value = await work(must(gateway, "addresses are not used twice"));
+        return () => value;
+      }).finally(() => timer.cancel());
+    };
+    return {
+      select: (tenant, request) => call((gateway) => gateway.select(tenant, request)),
+      labelNames: (tenant, request) => call((gateway) => gateway.labelNames(tenant, request)),
+      labelValues: (tenant, name, request) =>
+        call((gateway) => gateway.labelValues(tenant, name, request)),
+      series: (tenant, request) => call((gateway) => gateway.series(tenant, request)),
+    };
+  }
+
+  /** `work` runs at the other end; the function that it returns runs when the answer arrives. */
   #call<T>(
     from: Endpoint,
-    { id, address, registeredAtMs }: Instance,
-    work: (ingester: IngesterClient, signal: AbortSignal) => Promise<T>,
+    { address }: Instance,
     signal: AbortSignal | undefined,
+    work: (endpoint: ServingEndpoint) => Promise<() => T>,
   ): Promise<T> {
     const to = address.slice(0, address.lastIndexOf(":"));
     return new Promise((resolve, reject) => {
@@ -94,12 +137,8 @@ export class SimRpc {
           this.#travel(to, from.host, isOver, () => from.clock.run(settle));
         };
         endpoint.clock.run(() => {
-          const refusal = otherLife(registeredAtMs, endpoint.lifeMs());
-          if (refusal !== undefined) {
-            return answer(() => reject(remoteError({ instanceId: id, address }, refusal)));
-          }
-          work(endpoint.ingester, signal ?? new AbortController().signal).then(
-            (value) => answer(() => resolve(value)),
+          work(endpoint).then(
+            (arrive) => answer(() => resolve(arrive())),
             (error: Error) => answer(() => reject(error)),
           );
         });

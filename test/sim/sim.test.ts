@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SILENT } from "../testkit/loggers.ts";
-import { planRun, type RunPlan } from "./plan.ts";
+import { planFaults, planRun, type RunPlan } from "./plan.ts";
 import { run, runPlan } from "./run.ts";
 
 for (const seed of [8, 23, 40]) {
@@ -60,7 +60,7 @@ test("all processes go down, one loses its disk and is back first: no query lack
 
 test("a distributor that has not heard of the tokens of two zones yet puts no two copies into the third", async () => {
   // Packets are lost while the ring comes about; later a query leaves out the zone that had both.
-  const { faults, acknowledged } = await run(100_088, SILENT);
+  const { faults, acknowledged } = await runPlan(planFaults(100_088), SILENT);
   assert.deepEqual(faults, []);
   assert.ok(acknowledged > 0);
 });
