@@ -1,16 +1,30 @@
 import { randomUUID } from "node:crypto";
-import { link, mkdir, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
+import {
+  type FileHandle,
+  link,
+  mkdir,
+  open,
+  readFile,
+  realpath,
+  rename,
+  rm,
+  stat,
+  unlink,
+} from "node:fs/promises";
+import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { OpError } from "../base/errors.ts";
+import { isFileLocked, lockEmptyFile } from "./file-lock.ts";
 
 /**
- * A lock file that keeps two processes from one data folder. It holds the process id and what tells this process
- * from a later one with the same id (containers give the same few ids again and again): on Linux the boot id and
- * the start time of the process. A lock whose process is gone is taken over.
+ * A lock file that keeps two processes from one data folder. It names its holder, who keeps a kernel lock on it (file-lock.ts);
+ * a file that nobody has locked is stale and is taken over.
  *
- * The file appears whole (it is linked from a finished one, which fails if the name exists). Taking over is itself
+ * Older releases, and file systems without locks, leave a file without a kernel lock. Its holder is judged by the process id
+ * and, on Linux, the boot id and start time, which works only within one PID namespace.
+ *
+ * The file appears whole and locked (it is linked from a finished one, which fails if the name exists). Taking over is itself
  * done under a lock of the same kind, so of several processes that see a stale lock only one replaces it.
- * Processes that do not see each other's ids (two containers with one volume) are not kept apart.
  */
 export interface DataDirLock {
   release(): Promise<void>;
@@ -25,59 +39,74 @@ interface Holder {
   readonly birth: string;
   /** Tells this lock from all others. */
   readonly token: string;
+  /** A container's name, as a rule; "" in files of older releases. */
+  readonly host: string;
+  readonly hasKernelLock: boolean;
 }
+
+/**
+ * The locks of this process, by real path. It must not read a lock file of its own, nor let the collector close one:
+ * either would drop the kernel lock.
+ */
+const held = new Map<string, Promise<AsyncDisposable>>();
 
 /** Throws OpError "data-dir-locked" if a living process has the folder. Makes the folder if it is missing. */
 export async function lockDataDirectory(directory: string): Promise<DataDirLock> {
   await mkdir(directory, { recursive: true });
   const path = join(directory, NAME);
-  const mine: Holder = {
-    pid: process.pid,
-    birth: await birthOf(process.pid),
-    token: randomUUID(),
-  };
-  await hold(path, mine);
-  return {
-    async release() {
-      const holder = await holderOf(path);
-      if (holder?.token === mine.token) await rm(path, { force: true });
-    },
-  };
+  const key = await realpath(directory);
+  if (held.has(key)) throw lockedError(path, { pid: process.pid, host: hostname() });
+  const holding = hold(path);
+  held.set(key, holding);
+  await using undo = new AsyncDisposableStack();
+  undo.defer(() => void held.delete(key));
+  undo.use(await holding);
+  const lock = undo.move();
+  return { release: () => lock.disposeAsync() };
 }
 
-async function hold(path: string, mine: Holder): Promise<void> {
-  const prepared = `${path}.${mine.token}`;
+async function hold(path: string): Promise<AsyncDisposable> {
+  const token = randomUUID();
+  const prepared = `${path}.${token}`;
+  await using undo = new AsyncDisposableStack();
+  const file = undo.use(await open(prepared, "wx+"));
   try {
-    for (;;) {
-      await writeFile(prepared, JSON.stringify(mine));
-      if (await linkNew(prepared, path)) return;
+    const hasKernelLock = undo.use(lockEmptyFile(prepared)) !== undefined;
+    const { pid } = process;
+    const mine: Holder = { pid, birth: await birthOf(pid), token, host: hostname(), hasKernelLock };
+    await file.writeFile(JSON.stringify(mine));
+    // Other machines on a network file system must not find it empty.
+    await file.datasync();
+    while (!(await linkNew(prepared, path))) {
       const holder = await holderOf(path);
       if (holder === undefined) continue;
-      if (await isAlive(holder)) throw lockedError(path, holder);
-      if (await replaceStale(path, holder, prepared, mine)) return;
+      if (await isAlive(holder, path)) throw lockedError(path, holder);
+      if (await replaceStale(path, holder, prepared)) break;
     }
   } finally {
     await rm(prepared, { force: true });
   }
+  undo.defer(async () => {
+    if (await isStillMine(path, file, token)) await unlink(path);
+  });
+  return undo.move();
 }
 
 /** False if somebody else replaced or removed the stale lock first. */
-async function replaceStale(
-  path: string,
-  stale: Holder,
-  prepared: string,
-  mine: Holder,
-): Promise<boolean> {
-  const takeover = `${path}.takeover`;
-  await hold(takeover, mine);
-  try {
-    const now = await holderOf(path);
-    if (now?.token !== stale.token) return false;
-    await rename(prepared, path);
-    return true;
-  } finally {
-    await unlink(takeover);
-  }
+async function replaceStale(path: string, stale: Holder, prepared: string): Promise<boolean> {
+  await using _takeover = await hold(`${path}.takeover`);
+  const now = await holderOf(path);
+  if (now?.token !== stale.token) return false;
+  await rename(prepared, path);
+  return true;
+}
+
+/** Reads through the descriptor that is open already, so the kernel lock stays until the file is gone. */
+async function isStillMine(path: string, file: FileHandle, token: string): Promise<boolean> {
+  const named = await unlessMissing(stat(path, { bigint: true }));
+  if (named?.ino !== (await file.stat({ bigint: true })).ino) return false;
+  const { buffer, bytesRead } = await file.read({ position: 0 });
+  return buffer.subarray(0, bytesRead).includes(token);
 }
 
 async function linkNew(from: string, to: string): Promise<boolean> {
@@ -90,28 +119,39 @@ async function linkNew(from: string, to: string): Promise<boolean> {
   }
 }
 
-/** Undefined if there is no lock. A file that is none of ours is a holder that is gone. */
-async function holderOf(path: string): Promise<Holder | undefined> {
-  let text: string;
+async function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
   try {
-    text = await readFile(path, "utf8");
+    return await work;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
   }
-  const gone: Holder = { pid: 0, birth: "", token: text };
+}
+
+/** Undefined if there is no lock. A file that is none of ours is a holder that is gone. */
+async function holderOf(path: string): Promise<Holder | undefined> {
+  const text = await unlessMissing(readFile(path, "utf8"));
+  if (text === undefined) return undefined;
+  const gone: Holder = { pid: 0, birth: "", token: text, host: "", hasKernelLock: false };
   try {
-    const { pid, birth, token } = (JSON.parse(text) ?? {}) as Partial<Holder>;
+    const {
+      pid,
+      birth,
+      token,
+      host = "",
+      hasKernelLock = false,
+    } = (JSON.parse(text) ?? {}) as Partial<Holder>;
     const isOurs = typeof pid === "number" && Number.isInteger(pid) && pid > 0;
     if (!isOurs || typeof birth !== "string" || typeof token !== "string") return gone;
-    return { pid, birth, token };
+    return { pid, birth, token, host, hasKernelLock };
   } catch (error) {
     if (error instanceof SyntaxError) return gone;
     throw error;
   }
 }
 
-async function isAlive(holder: Holder): Promise<boolean> {
+async function isAlive(holder: Holder, path: string): Promise<boolean> {
+  if (holder.hasKernelLock) return isFileLocked(path);
   if (holder.pid === 0) return false;
   try {
     process.kill(holder.pid, 0);
@@ -136,10 +176,10 @@ async function birthOf(pid: number): Promise<string> {
   }
 }
 
-function lockedError(path: string, holder: Holder): OpError {
+function lockedError(path: string, { pid, host }: Pick<Holder, "pid" | "host">): OpError {
   return new OpError(
     "data-dir-locked",
-    `${dirname(path)} is in use by process ${holder.pid} (lock file ${path}): stop that process, or give this one another -data-dir`,
-    { path, pid: holder.pid },
+    `${dirname(path)} is in use by process ${pid}${host === "" ? "" : ` on host ${host}`} (lock file ${path}): stop that process, or give this one another -data-dir`,
+    { path, pid },
   );
 }

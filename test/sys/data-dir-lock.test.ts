@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { lockDataDirectory } from "../../src/sys/data-dir-lock.ts";
+
+const MODULE = new URL("../../src/sys/data-dir-lock.ts", import.meta.url).href;
 
 async function inFolder(run: (folder: string) => Promise<void>): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "muninn-lock-"));
@@ -110,5 +112,61 @@ test("a release leaves a lock that is somebody else's", async () => {
     await writeFile(join(folder, "~muninn.lock"), lockOf(1, ""));
     await lock.release();
     assert.deepEqual(await readdir(folder), ["~muninn.lock"]);
+  });
+});
+
+/** A process that locks the folder, says how that went, and keeps the lock until it is killed. */
+async function otherProcess(folder: string): Promise<{ child: ChildProcess; said: string }> {
+  const program = `
+    const { lockDataDirectory } = await import(${JSON.stringify(MODULE)});
+    globalThis.lock = await lockDataDirectory(process.argv[1]).catch((error) => error);
+    process.stdout.write(lock.code ?? "locked");
+    if (lock.code === undefined) process.stdin.resume();`;
+  const child = spawn(process.execPath, ["--input-type=module", "-e", program, folder]);
+  return { child, said: String(await once(child.stdout, "data")) };
+}
+
+test("a frozen holder keeps its lock whatever its process id means here, and loses it by kill -9", async () => {
+  await inFolder(async (folder) => {
+    const { child, said } = await otherProcess(folder);
+    try {
+      assert.equal(said, "locked");
+      child.kill("SIGSTOP");
+      const path = join(folder, "~muninn.lock");
+      const holder = JSON.parse(await readFile(path, "utf8"));
+      await writeFile(path, JSON.stringify({ ...holder, pid: 999_999_999 }));
+      await assert.rejects(lockDataDirectory(folder), { code: "data-dir-locked" });
+    } finally {
+      child.kill("SIGKILL");
+      await once(child, "exit");
+    }
+    await (await lockDataDirectory(folder)).release();
+    assert.deepEqual(await readdir(folder), []);
+  });
+});
+
+test("a second attempt of the holder itself, by another path, does not drop the kernel lock", async () => {
+  await inFolder(async (folder) => {
+    const lock = await lockDataDirectory(join(folder, "data"));
+    await symlink("data", join(folder, "alias"));
+    await assert.rejects(lockDataDirectory(join(folder, "alias")), { code: "data-dir-locked" });
+    const { child, said } = await otherProcess(join(folder, "data"));
+    child.kill("SIGKILL");
+    assert.equal(said, "data-dir-locked");
+    await lock.release();
+  });
+});
+
+test("of several processes that find a stale lock exactly one gets it", async () => {
+  await inFolder(async (folder) => {
+    const stale = { pid: process.pid, birth: "", token: "theirs", hasKernelLock: true };
+    await writeFile(join(folder, "~muninn.lock"), JSON.stringify(stale));
+    const all = await Promise.all([1, 2, 3].map(() => otherProcess(folder)));
+    for (const { child } of all) child.kill("SIGKILL");
+    assert.deepEqual(all.map(({ said }) => said).sort(), [
+      "data-dir-locked",
+      "data-dir-locked",
+      "locked",
+    ]);
   });
 });
