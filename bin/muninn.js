@@ -1,16 +1,19 @@
 #!/usr/bin/env node
 /*
- * Starts src/cli/main.ts with a Node that can run TypeScript (24 or newer). If this Node is older, the one that `npm ci`
- * brings (node_modules/.bin/node) takes over: same arguments, same streams, same exit code, signals passed on.
+ * Starts Muninn on Node 24 or newer: from src/ in a checkout, from dist/ in a package, which has no src/. If this Node is
+ * older, the one that npm installs with Muninn takes over: same arguments, same streams, same exit code, signals passed on.
  * Must parse on Node 12, so that an old one can say what is missing: no syntax after ES2019, no top-level await.
  * (The file is an ES module by package.json, hence the imports.)
  */
 import { spawn } from "child_process";
 import { existsSync } from "fs";
+import { createRequire } from "module";
 import { dirname, join } from "path";
 import { fileURLToPath } from "url";
 
 const NODE_MAJOR_MIN = 24;
+/** Marks the process that an older Node has started. */
+const HANDED_OVER = "MUNINN_HANDED_OVER";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const launcher = join(root, "bin", "muninn.js");
 
@@ -32,7 +35,18 @@ async function start() {
   const { directory } = enableCompileCache();
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE = dirname(directory);
   setFlagsFromString("--heap-growing-percent=400");
-  await import("../src/cli/main.ts");
+  if (process.env[HANDED_OVER] !== undefined) endWithLauncher();
+  if (existsSync(join(root, "src", "cli", "main.ts"))) await import("../src/cli/main.ts");
+  else await import("../dist/cli/main.js");
+}
+
+/** SIGKILL cannot be passed on, and a server that outlived its launcher would keep the ports and the data directory. */
+function endWithLauncher() {
+  delete process.env[HANDED_OVER];
+  const end = () => process.kill(process.pid, "SIGKILL");
+  if (!process.connected) return end();
+  process.on("disconnect", end);
+  process.channel.unref();
 }
 
 function startNewerNode() {
@@ -46,12 +60,15 @@ function startNewerNode() {
           process.version +
           ". `npm ci` in " +
           root +
-          " installs one beside the program (optional dependencies must not be left out); or start bin/muninn.js with a newer Node.",
+          " installs one beside the program, as does `npm install` of the package (optional dependencies must not be left out); or start bin/muninn.js with a newer Node.",
       ),
     );
     return;
   }
-  const child = spawn(node, [launcher].concat(process.argv.slice(2)), { stdio: "inherit" });
+  const child = spawn(node, [launcher].concat(process.argv.slice(2)), {
+    stdio: ["inherit", "inherit", "inherit", "ipc"],
+    env: Object.assign({}, process.env, { [HANDED_OVER]: "1" }),
+  });
   const forward = (signal) => child.kill(signal);
   // A terminal sends SIGINT to both; it is for the child alone to act on it.
   const ignore = () => undefined;
@@ -71,11 +88,16 @@ function startNewerNode() {
   });
 }
 
+/** By its package, wherever npm has put that: beside Muninn's own, or hoisted above it. */
 function newerNode() {
-  const names = process.platform === "win32" ? ["node.exe", "node.cmd"] : ["node"];
-  return names
-    .map((name) => join(root, "node_modules", ".bin", name))
-    .find((path) => existsSync(path));
+  const system = { win32: "win", darwin: "bin-darwin" }[process.platform] || process.platform;
+  const file = process.platform === "win32" ? "node.exe" : "node";
+  try {
+    return createRequire(launcher).resolve("node-" + system + "-" + process.arch + "/bin/" + file);
+  } catch {
+    const linked = join(root, "node_modules", ".bin", file);
+    return existsSync(linked) ? linked : undefined;
+  }
 }
 
 function fail(error) {

@@ -2,9 +2,10 @@
  * Bundles src/ui/explore/client for browsers, into src/ui/explore/bundle (half a second). Each file is written beside and
  * renamed, so that a running test never reads half a file.
  */
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { build } from "esbuild";
+import { licenses } from "./licenses.ts";
 
 const folder = "src/ui/explore/bundle";
 const { outputFiles, metafile } = await build({
@@ -30,20 +31,4 @@ function put(name: string, contents: Uint8Array | string): void {
   const temporary = join(folder, `${process.pid}.${name}`);
   writeFileSync(temporary, contents);
   renameSync(temporary, join(folder, name));
-}
-
-/** Of the packages that are in the bundle; they want to go with it wherever it goes. */
-function licenses(inputs: readonly string[]): string {
-  const packages = new Set(
-    inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []),
-  );
-  return [...packages]
-    .sort()
-    .map((path) => {
-      const file = readdirSync(path).find((name) => /^licen[cs]e/i.test(name));
-      const text =
-        file === undefined ? "see its package.json" : readFileSync(join(path, file), "utf8");
-      return `${path.replace(/^.*node_modules\//, "")}\n\n${text}`;
-    })
-    .join("\n\n---\n\n");
 }

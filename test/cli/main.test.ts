@@ -129,3 +129,22 @@ test("an old Node alone says what is missing, in one line", async (context) => {
     /^muninn needs Node 24 or newer, and this is v\S+\. `npm ci` in \S+ installs one .*\n$/,
   );
 });
+
+test("kill -9 of an old Node ends the one it has started", async (context) => {
+  const program = "setInterval(() => undefined, 1000); process.stdout.write('ready');";
+  const child = start(...asOldNode, installation(context, program, true));
+  const end = ended(child);
+  child.stdout?.once("data", () => child.kill("SIGKILL"));
+  // The streams end only when the last process that holds them has.
+  assert.equal((await end).out, "ready");
+});
+
+test("dist/ runs only where there is no src/", async (context) => {
+  const path = installation(context, "process.stdout.write('src');", false);
+  const folder = join(path, "../..");
+  mkdirSync(join(folder, "dist/cli"), { recursive: true });
+  writeFileSync(join(folder, "dist/cli/main.js"), "process.stdout.write('dist');");
+  assert.equal((await ended(start(path))).out, "src");
+  rmSync(join(folder, "src"), { recursive: true });
+  assert.equal((await ended(start(path))).out, "dist");
+});

@@ -1,5 +1,6 @@
 /** `muninn dev-cluster`: a whole cluster of processes on this machine, for trying and for tests. */
 import { join, resolve } from "node:path";
+import { isSea } from "node:sea";
 import { parseArgs } from "node:util";
 import { errorMessage } from "../../base/errors.ts";
 import type { ChildProcesses } from "../../sys/child-processes.ts";
@@ -11,7 +12,7 @@ import { runCluster } from "./run-cluster.ts";
 export interface DevClusterMachine extends CommandMachine {
   readonly network: Listening;
   readonly processes: Pick<ChildProcesses, "start">;
-  /** This Node. */
+  /** This Node, or the binary that is Node and Muninn in one. */
   readonly nodePath: string;
   readonly stopAsked: Promise<unknown>;
 }
@@ -62,7 +63,7 @@ export async function devCluster(
     { plans, restart, stopAsked: machine.stopAsked, out: machine.out },
     {
       ...machine,
-      launcher: { program: machine.nodePath, arguments: [launcher] },
+      launcher: { program: machine.nodePath, arguments: isSea() ? [] : [launcher] },
       say: machine.err,
     },
   );

@@ -1,5 +1,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { getRawAsset, isSea } from "node:sea";
 import { checkSources } from "./sources.ts";
 
 /**
@@ -12,10 +13,15 @@ const PATH = join(import.meta.dirname, "../kernel.wasm");
 
 /** Reads and compiles once. The only file access outside `sys`: code is loaded, not data. */
 export function kernelModule(): WebAssembly.Module {
-  if (compiled !== undefined) return compiled;
+  compiled ??= isSea()
+    ? new WebAssembly.Module(new Uint8Array(getRawAsset("kernel.wasm")))
+    : kernelOnDisk();
+  return compiled;
+}
+
+function kernelOnDisk(): WebAssembly.Module {
   const kernel = new WebAssembly.Module(readFileSync(PATH));
   checkSources(kernel, statSync(PATH).mtimeMs);
-  compiled = kernel;
   return kernel;
 }
 

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { getAsset, isSea } from "node:sea";
 
 /** A script or style of the Explore page, as `npm run build` made it from client/. */
 export interface BundledFile {
@@ -30,7 +31,9 @@ export function exploreBundle(): Bundle | undefined {
 }
 
 function bundledFile(extension: "js" | "css", type: string): BundledFile {
-  const content = readFileSync(new URL(`./bundle/explore.${extension}`, import.meta.url));
+  const content = isSea()
+    ? Buffer.from(getAsset(`explore.${extension}`))
+    : readFileSync(new URL(`./bundle/explore.${extension}`, import.meta.url));
   const hash = createHash("sha256").update(content).digest("hex").slice(0, 12);
   return { name: `explore-${hash}.${extension}`, type, content };
 }

@@ -1,0 +1,124 @@
+/** `npm run build:binary`: one file that works with no Node on PATH, far from the sources it was built from. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
+import { freePort } from "./harness/free-port.ts";
+import { assertSum, assertWorks, copyCheckout, push, shell } from "./harness/installed.ts";
+import { pollUntil } from "./harness/poll.ts";
+import { Program } from "./harness/program.ts";
+
+let folder: TemporaryFolder;
+let binary: string;
+let licenses: string;
+
+before(async () => {
+  folder = await temporaryFolder("binary");
+  const clone = join(folder.path, "clone");
+  binary = join(folder.path, "muninn ü #1");
+  await copyCheckout(clone);
+  await shell(clone, "npm", "run", "build:binary");
+  await rename(join(clone, "build/muninn"), binary);
+  licenses = await readFile(join(clone, "build/muninn-licenses.txt"), "utf8");
+  await rm(clone, { recursive: true });
+});
+
+after(() => folder[Symbol.asyncDispose]());
+
+test("it serves with no Node on PATH and no temporary folder to write to", async () => {
+  await assertWorks([binary], { PATH: "", TMPDIR: join(binary, "none") });
+});
+
+test("it runs with the launcher's heap growth and compile cache", async () => {
+  await using temporary = await temporaryFolder("binary-cache");
+  const probe = join(temporary.path, "probe.cjs");
+  await writeFile(probe, 'require("node:v8").setFlagsFromString("--trace-gc --trace-gc-verbose");');
+  const program = new Program({
+    name: "the binary",
+    command: binary,
+    arguments: [
+      `-data-dir=${temporary.path}/data`,
+      "-server.http-listen-address=127.0.0.1",
+      "-server.http-listen-port=0",
+    ],
+    environment: {
+      PATH: "",
+      TMPDIR: temporary.path,
+      NODE_COMPILE_CACHE: "",
+      NODE_OPTIONS: `--require=${probe}`,
+    },
+  });
+  await pollUntil(
+    "a start",
+    120_000,
+    () => program.exit ?? (/msg=ready/.exec(program.output) || undefined),
+  );
+  assert.equal((await program.stop()).code, 0, program.output);
+  // --heap-growing-percent=400. V8's own factor is at most 4.
+  assert.match(program.output, /\[HeapController\] factor 5\.0 /);
+  const cached = await readdir(join(temporary.path, "node-compile-cache"), { recursive: true });
+  assert.ok(cached.length > 3, String(cached));
+});
+
+test("its dev-cluster starts copies of the binary, which replicate a push", async (t) => {
+  await using data = await temporaryFolder("binary-cluster");
+  const offset = (await freePort()) - 8080;
+  const cluster = new Program({
+    name: "dev-cluster",
+    command: binary,
+    arguments: ["dev-cluster", "--all=3", `--data-dir=${data.path}`, `--port-offset=${offset}`],
+    environment: { PATH: "" },
+  });
+  t.after(() => cluster.stop());
+  const pushUrl = /(http:\/\/127\.0\.0\.1:\d+)\/api\/v1\/push/;
+  await pollUntil(
+    "the cluster",
+    180_000,
+    () => cluster.exit ?? pushUrl.exec(cluster.output) ?? undefined,
+  );
+  const url = pushUrl.exec(cluster.output)?.[1] ?? assert.fail(cluster.output);
+  const nowMs = Math.floor(Date.now() / 1000) * 1000;
+  await push(url, [nowMs]);
+  await assertSum(url, nowMs, 21);
+  assert.equal((await cluster.stop()).code, 0, cluster.output);
+});
+
+test("the S3 client and its credential providers, which are loaded on demand, are in it", async () => {
+  const asked: string[] = [];
+  await using server = createServer((request, response) => {
+    asked.push(request.headers.authorization ?? "");
+    response.end("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const s3 = {
+    endpoint: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    region: "local",
+    insecure: true,
+    "bucket-name": "metrics",
+  };
+  const flags = Object.entries(s3).map(([name, value]) => `-blocks-storage.s3.${name}=${value}`);
+  const credentials = join(folder.path, "credentials");
+  await writeFile(credentials, "[default]\naws_access_key_id=AK\naws_secret_access_key=SK\n");
+  const tool = new Program({
+    name: "tool",
+    command: binary,
+    arguments: ["tool", "bucket", "ls", "-blocks-storage.backend=s3", ...flags],
+    environment: {
+      PATH: "",
+      AWS_ACCESS_KEY_ID: "",
+      AWS_SHARED_CREDENTIALS_FILE: credentials,
+      AWS_EC2_METADATA_DISABLED: "true",
+    },
+  });
+  assert.equal((await tool.exited).code, 0, tool.output);
+  assert.match(asked[0] ?? "", /^AWS4-HMAC-SHA256 Credential=AK\//);
+});
+
+test("the licenses of Node and of the bundled packages come with it", () => {
+  for (const name of [/^Node\.js is licensed/m, /^fastify$/m, /^uplot$/m])
+    assert.match(licenses, name);
+});

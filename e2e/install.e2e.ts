@@ -1,0 +1,80 @@
+/** The three ways to install with npm, outside the checkout and started by the machine's own Node. Needs the npm registry. */
+import assert from "node:assert/strict";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { SourceMap } from "node:module";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
+import { assertWorks, copyCheckout, shell, USER_PATH } from "./harness/installed.ts";
+
+const INSTALL = ["install", "--prefer-offline", "--no-audit", "--no-fund"];
+
+let folder: TemporaryFolder;
+let clone: string;
+let tarball: string;
+
+before(async () => {
+  folder = await temporaryFolder("install");
+  clone = join(folder.path, "clone");
+  await copyCheckout(clone);
+  const packed = await shell(clone, "npm", "pack", "--silent", `--pack-destination=${folder.path}`);
+  tarball = join(folder.path, packed.trim());
+  await rm(join(clone, "node_modules"));
+});
+
+after(() => folder[Symbol.asyncDispose]());
+
+async function installInProject(name: string, source: string): Promise<string> {
+  const project = join(folder.path, name);
+  await mkdir(project);
+  await writeFile(join(project, "package.json"), "{}");
+  await shell(project, "npm", ...INSTALL, source);
+  return join(project, "node_modules");
+}
+
+test("npm pack, then npm install", async () => {
+  const modules = await installInProject("project", tarball);
+  await assertWorks([join(modules, ".bin/muninn")], { PATH: USER_PATH });
+
+  const files = await readdir(join(modules, "muninn"), { recursive: true });
+  assert.deepEqual(
+    files.filter((name) => name.endsWith(".ts") && !name.startsWith("node_modules/")),
+    [],
+  );
+  const built = await readFile(join(modules, "muninn/dist/cli/main.js"), "utf8");
+  const source = await readFile(join(clone, "src/cli/main.ts"), "utf8");
+  const map = new SourceMap(
+    JSON.parse(await readFile(join(modules, "muninn/dist/cli/main.js.map"), "utf8")),
+  );
+  const lineOf = (text: string): number =>
+    text.split("\n").findIndex((line) => line.startsWith("async function main"));
+  assert.notEqual(lineOf(source), -1);
+  assert.partialDeepStrictEqual(map.findEntry(lineOf(built), 0), { originalLine: lineOf(source) });
+});
+
+test("npm install --global", async () => {
+  const prefix = join(folder.path, "prefix");
+  await shell(folder.path, "npm", ...INSTALL, "--global", `--prefix=${prefix}`, tarball);
+  assert.deepEqual(
+    await readdir(join(prefix, "bin")),
+    ["muninn"],
+    "the user's own Node is not replaced",
+  );
+  await assertWorks([join(prefix, "bin/muninn")], { PATH: USER_PATH });
+});
+
+test("npm install from a git repository", async () => {
+  const git = [
+    "-c",
+    "user.name=test",
+    "-c",
+    "user.email=test@example.invalid",
+    "-c",
+    "commit.gpgsign=false",
+  ];
+  await shell(clone, "git", "init");
+  await shell(clone, "git", "add", ".");
+  await shell(clone, "git", ...git, "commit", "--message=test");
+  const modules = await installInProject("from-git", `git+file://${clone}`);
+  await assertWorks([join(modules, ".bin/muninn")], { PATH: USER_PATH });
+});
