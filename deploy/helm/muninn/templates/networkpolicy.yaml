@@ -1,0 +1,16 @@
+# RPC and gossip are for members only.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "muninn.name" . }}
+  labels: {{- include "muninn.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "muninn.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - port: 8080
+    - from:
+        - podSelector:
+            matchLabels: {{- include "muninn.selector" . | nindent 14 }}
