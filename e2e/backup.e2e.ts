@@ -1,0 +1,83 @@
+/** The procedures of docs/backup.md, with default settings. */
+import assert from "node:assert/strict";
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { runTool } from "./harness/cluster-tool.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { push } from "./harness/installed.ts";
+import { Muninn } from "./harness/muninn.ts";
+import { Api } from "./harness/query.ts";
+
+const HOUR_MS = 3_600_000;
+
+async function storedTimes(muninn: Muninn): Promise<number[]> {
+  const series = await new Api(`${muninn.url}/prometheus`, "team-a").samples(
+    "installed[7d]",
+    Date.now(),
+  );
+  return [...series.values()].flatMap((samples) => [...samples.keys()]);
+}
+
+test("a copy of the bucket restores everything up to the flush, on an empty disk", async () => {
+  await using folder = await temporaryFolder("backup");
+  const [data, backup] = [join(folder.path, "data"), join(folder.path, "backup")];
+  const times = [72, 20, 2, 0.1].map((hours) => Date.now() - hours * HOUR_MS);
+  await using original = await Muninn.start({ dataDirectory: data });
+  for (const time of times) await push(original.url, [time]);
+  await original.flush();
+  await original.stop("SIGKILL");
+  await cp(join(data, "blocks"), backup, {
+    recursive: true,
+    filter: (path) => !path.endsWith("bucket-index.json.gz"),
+  });
+  const verified = await runTool(
+    "bucket",
+    "verify",
+    "--deep",
+    `-blocks-storage.filesystem.dir=${backup}`,
+  );
+  assert.equal(verified.code, 0, verified.output);
+  assert.match(verified.output, /ok: [1-9]\d* blocks/);
+
+  await rm(data, { recursive: true });
+  await cp(backup, join(data, "blocks"), { recursive: true });
+  await using restored = await Muninn.start({ dataDirectory: data });
+  assert.deepEqual(await storedTimes(restored), times);
+  const nowMs = Date.now();
+  await push(restored.url, [nowMs]);
+  assert.deepEqual(await storedTimes(restored), [...times, nowMs]);
+});
+
+test("a snapshot of a running process's directory restores the head too, lock file and all", async () => {
+  await using folder = await temporaryFolder("snapshot");
+  const [data, snapshot] = [join(folder.path, "data"), join(folder.path, "snapshot")];
+  const times = [Date.now() - 48 * HOUR_MS, Date.now()];
+  await using original = await Muninn.start({ dataDirectory: data });
+  await push(original.url, times.slice(0, 1));
+  await original.flush();
+  await push(original.url, times.slice(1));
+  // Nothing changes during the copy, as in an atomic snapshot.
+  original.program.signal("SIGSTOP");
+  await cp(data, snapshot, { recursive: true });
+  await using restored = await Muninn.start({ dataDirectory: snapshot });
+  assert.deepEqual(await storedTimes(restored), times);
+});
+
+test("an ingester that kept its disk uploads its blocks again to a restored bucket", async () => {
+  await using folder = await temporaryFolder("reupload");
+  const [data, restored] = [join(folder.path, "data"), join(folder.path, "restored")];
+  const times = [Date.now() - 4 * HOUR_MS];
+  await using original = await Muninn.start({ dataDirectory: data });
+  await push(original.url, times);
+  await original.flush();
+  await original.stop();
+
+  await rm(join(data, "tsdb/team-a/thanos.shipper.json"));
+  const flags = [`-blocks-storage.filesystem.dir=${restored}`];
+  await using survivor = await Muninn.start({ dataDirectory: data, flags });
+  await survivor.flush();
+  await survivor.stop();
+  await using reader = await Muninn.start({ dataDirectory: join(folder.path, "empty"), flags });
+  assert.deepEqual(await storedTimes(reader), times);
+});
