@@ -44,13 +44,13 @@ export async function askEveryIngester<Answer>(
   const either = signal ? AbortSignal.any([signal, stragglers.signal]) : stragglers.signal;
   const startMs = ring.clock.monotonicMs();
   let timer: Timer | undefined;
-  let refusal: unknown;
+  let refusal: Error | undefined;
   const askOne = async (member: Member): Promise<void> => {
     try {
       answers.set(member, await question(member, either));
     } catch (error) {
       // What is wrong with the question, each of them would say.
-      if (isAboutRequest(error)) refusal ??= error;
+      if (isAboutRequest(error)) refusal ??= error as OpError;
       faults.set(member, error instanceof OpError ? errorMessage(error) : "internal error");
     }
     if (timer !== undefined || !isEnough([...missing, ...ask.filter((one) => !answers.has(one))]))

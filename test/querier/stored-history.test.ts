@@ -23,8 +23,14 @@ const BLOCK: IndexedBlock = {
   labels: {},
 };
 
-async function historyAt(hour: number, index: Partial<BucketIndex>, retentionMs = 0) {
+async function historyAt(
+  hour: number,
+  index: Partial<BucketIndex>,
+  retentionMs = 0,
+  isMixed = false,
+) {
   const histories = new StoredHistories({
+    hasOldReaders: () => isMixed,
     ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
     indexes: { getSoon: async () => ({ blocks: [], deletionMarks: [], updatedAtMs: 0, ...index }) },
     deletions: { lastRequestedAtMs: async () => 0 },
@@ -70,4 +76,11 @@ test("tombstones end cached answers when they appear, and again when every store
 
 test("the deletion of one tenant of a query counts as a deletion", async () => {
   assert.equal((await historyAt(5, {})).deletedAtMs, 5);
+});
+
+test("answers cached beside old queriers hold until the last of those is gone", async () => {
+  const mixed = async (hour: number): Promise<string> =>
+    (await historyAt(hour, {}, 0, true)).blocksMark(BLOCK, 0);
+  assert.equal(await mixed(5), await mixed(6));
+  assert.notEqual(await mixed(5), await markAt(5, {}));
 });
