@@ -30,7 +30,12 @@ export class App implements Overview {
     warnings: readonly string[] = [],
     explicit: ReadonlySet<string> = new Set(),
   ) {
-    const wanted = config.target.flatMap((target) => TARGETS[target]);
+    // With only Mimir's idle targets (-target=ruler) the process still answers probes and scrapes.
+    const wanted = [
+      ...config.target.flatMap((target) => TARGETS[target]),
+      "pages",
+      "traffic",
+    ] as const;
     this.#warnings = warnings;
     this.#machine = machine;
     this.registry = newRegistry(BUILD, config.target.join(","));

@@ -9,7 +9,7 @@ import { Cluster } from "../cluster/cluster.ts";
 import { instanceAddress, instanceId, Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
-import { flagTexts, limitsTree, printConfig } from "../config/print.ts";
+import { flagTexts, printConfig, userLimits } from "../config/print.ts";
 import { DirectStore } from "../distributor/direct-store.ts";
 import { Distributor } from "../distributor/distributor.ts";
 import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
@@ -314,7 +314,7 @@ export const modules: readonly Module<Parts>[] = [
           configText: (mode) => printConfig(config, mode),
           flags: () => flagTexts(config),
           runtimeConfigText: (mode) => limits.page(mode),
-          userLimits: (tenant) => limitsTree(limits.forTenant(tenant)),
+          userLimits: (tenant) => userLimits(limits.forTenant(tenant)),
           cluster: clusterSources(context, parts),
           blocks: blocksSources(context.machine.clock, parts),
           queries: parts.queryOverview && {

@@ -252,7 +252,7 @@ export class Cluster {
 function joinFailed(outcome: JoinOutcome): OpError {
   return new OpError(
     "join-failed",
-    `no member of the cluster answers: ${failuresText(outcome)}; see -memberlist.join (with -memberlist.abort-if-cluster-join-fails=false the process starts all the same and goes on asking)`,
+    `no member of the cluster answers: ${failuresText(outcome)}; see -memberlist.join (with -memberlist.abort-if-join-fails=false the process starts all the same and goes on asking)`,
   );
 }
 

@@ -7,7 +7,8 @@ import { formatDuration } from "../base/duration.ts";
 import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
 import type { Limits } from "../model/limits.ts";
-import { clusterFaults } from "./cluster-checks.ts";
+import { clusterFaults, clusterWarnings } from "./cluster-checks.ts";
+import { inside } from "./defaults.ts";
 import type { Config } from "./schema.ts";
 
 export interface Fault {
@@ -36,6 +37,20 @@ export function configFaults(config: Config, isSet: (yaml: string) => boolean): 
   ];
 }
 
+/** What works, but is unlikely to be what was meant. */
+export function configWarnings(config: Config, isSet: (yaml: string) => boolean): Fault[] {
+  return [...clusterWarnings(config, isSet), ...walWarnings(config, isSet)];
+}
+
+/** Mimir keeps its log in tsdb.dir, so its files put only that directory on the persistent volume. */
+function walWarnings({ target, ingester }: Config, isSet: (yaml: string) => boolean): Fault[] {
+  const key = "blocks_storage.tsdb.dir";
+  const isIngester = target.includes("all") || target.includes("ingester");
+  if (!isIngester || !isSet(key) || isSet("data_dir") || isSet("ingester.wal.dir")) return [];
+  const message = `does not hold the write-ahead log, unlike in Mimir. The log is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: set data_dir to a persistent directory (and move an existing log there)`;
+  return [{ key, message }];
+}
+
 function timeFaults({ tsdb, querier, server }: Config): Fault[] {
   const faults: Fault[] = [];
   if (tsdb.retentionPeriodMs < tsdb.blockRangeMs) {
@@ -61,7 +76,9 @@ function directoryFaults({ tsdb, ingester, storage }: Config): Fault[] {
     { key: "ingester.wal.dir", path: ingester.wal.dir },
   ];
   if (storage.backend === "filesystem") {
-    directories.push({ key: "blocks_storage.filesystem.dir", path: storage.filesystem.dir });
+    const { filesystem, storagePrefix } = storage;
+    const path = storagePrefix === "" ? filesystem.dir : inside(filesystem.dir, storagePrefix);
+    directories.push({ key: "blocks_storage.filesystem.dir", path });
   }
   return directories.flatMap(({ key, path }, index) => {
     const other = directories.slice(0, index).find((before) => overlap(before.path, path));

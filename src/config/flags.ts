@@ -3,8 +3,9 @@
  * as well as one, a boolean alone is true (and takes its value only after `=`), `--` ends the flags. There are no arguments beside flags.
  */
 import { closest, configFlags } from "./key-table.ts";
-import type { Option } from "./option.ts";
-import { ranks, type Setting } from "./setting.ts";
+import { classOfKey, classOfValue } from "./mimir/classes.ts";
+import { mimirFlag, mimirFlags } from "./mimir/names.ts";
+import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
 
 export const printModes = ["full", "diff", "defaults"] as const;
 export type PrintMode = (typeof printModes)[number];
@@ -16,11 +17,10 @@ export type Command =
   | { readonly kind: "version" }
   | { readonly kind: "print-config"; readonly mode: PrintMode };
 
-export interface CommandLine {
+export interface CommandLine extends Settings {
   readonly command: Command;
   readonly configFile: string | undefined;
   readonly expandEnv: boolean;
-  readonly settings: readonly Setting[];
   readonly problems: readonly string[];
 }
 
@@ -57,6 +57,8 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
   return new CommandLineParser(argv).parse();
 }
 
+const WHERE = "command line";
+
 interface Flag {
   readonly name: string;
   /** Undefined: nothing after "=". */
@@ -66,6 +68,7 @@ interface Flag {
 class CommandLineParser {
   readonly #rest: string[];
   readonly #settings: Setting[] = [];
+  readonly #unhonoured: Unhonoured[] = [];
   readonly #problems: string[] = [];
   #command: Command = { kind: "run" };
   #configFile: string | undefined;
@@ -88,6 +91,7 @@ class CommandLineParser {
       configFile: this.#configFile,
       expandEnv: this.#expandEnv,
       settings: this.#settings,
+      unhonoured: this.#unhonoured,
       problems: this.#problems,
     };
   }
@@ -95,27 +99,37 @@ class CommandLineParser {
   #flag(flag: Flag): void {
     const known = configFlags.get(flag.name);
     if (known === undefined) return this.#commandFlag(flag);
-    const { option, inherited } = known;
+    const { option, inherited, key } = known;
     const value = this.#valueOf(flag, option.kind.bareFlag);
     if (value === undefined) return;
-    const parsed = option.kind.parse(value);
-    if ("problem" in parsed) return this.#problem(`-${flag.name}: ${parsed.problem}`);
     const name = `-${flag.name}`;
-    const rank = inherited ? ranks.inheritedFlag : ranks.ownFlag;
-    this.#settings.push({
-      option,
-      value: this.#joined(option, name, parsed.value),
-      where: "command line",
+    const given = {
+      key,
       name,
-      rank,
-    });
+      where: WHERE,
+      rank: inherited ? ranks.inheritedFlag : ranks.ownFlag,
+    };
+    // A list flag that stands several times names more items each time.
+    const before = this.#settings.findLast((setting) => setting.name === name);
+    const text =
+      option.kind.form === "list" && before !== undefined ? `${before.text},${value}` : value;
+    const parsed = option.kind.parse(text);
+    if ("value" in parsed) return void this.#settings.push({ ...given, option, text, ...parsed });
+    const row = classOfValue(key, value);
+    if (row === undefined) this.#problem(`${name}: ${parsed.problem}`);
+    else this.#unhonoured.push({ ...given, row });
   }
 
-  /** A list flag that stands several times names more items each time. */
-  #joined(option: Option, name: string, value: unknown): unknown {
-    const before = this.#settings.findLast((setting) => setting.name === name);
-    if (option.kind.form !== "list" || before === undefined) return value;
-    return [...(before.value as string[]), ...(value as string[])];
+  #mimirFlag(flag: Flag): void {
+    const known = mimirFlag(flag.name);
+    if (known === undefined) return this.#unknown(flag);
+    const { key, isBoolean } = known;
+    const value = this.#valueOf(flag, isBoolean ? "true" : undefined);
+    if (value === undefined) return;
+    const row = classOfKey(key, () => value);
+    if (row === undefined) return this.#unknown(flag);
+    const rank = key.startsWith("common.") ? ranks.inheritedFlag : ranks.ownFlag;
+    this.#unhonoured.push({ key, name: `-${flag.name}`, where: WHERE, rank, row });
   }
 
   #commandFlag(flag: Flag): void {
@@ -136,7 +150,7 @@ class CommandLineParser {
       case "version":
         return this.#ask(flag, { kind: "version" });
       default:
-        return this.#unknown(flag);
+        return this.#mimirFlag(flag);
     }
   }
 
@@ -163,13 +177,13 @@ class CommandLineParser {
   }
 
   #unknown(flag: Flag): void {
-    const names = [...configFlags.keys(), ...commandFlags.map(({ name }) => name)];
-    const nearest = closest(flag.name, names);
+    const own = [...configFlags.keys(), ...commandFlags.map(({ name }) => name)];
+    const nearest = closest(flag.name, [...own, ...mimirFlags.keys()]);
     const hint = nearest === undefined ? "" : `; did you mean -${nearest}?`;
     this.#problem(`-${flag.name}: unknown flag${hint}`);
   }
 
   #problem(message: string): void {
-    this.#problems.push(`command line: ${message}`);
+    this.#problems.push(`${WHERE}: ${message}`);
   }
 }

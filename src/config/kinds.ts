@@ -39,6 +39,13 @@ export function booleanKind(): Kind<boolean> {
     ["f", false],
     ["1", true],
     ["0", false],
+    // YAML 1.1, which Mimir's parser accepts.
+    ["yes", true],
+    ["no", false],
+    ["y", true],
+    ["n", false],
+    ["on", true],
+    ["off", false],
   ]);
   return {
     name: "boolean",
@@ -94,7 +101,8 @@ function numberKind(
     form: "scalar",
     print,
     parse(text) {
-      const parsed = read(text.trim());
+      // YAML 1.1 and Go's flags allow 1_000_000.
+      const parsed = read(/^[-+]?\d+(_\d+)+$/.test(text) ? text.replaceAll("_", "") : text.trim());
       if ("problem" in parsed) return parsed;
       const checked = check(parsed.value);
       return "problem" in checked ? bad(`${text} ${checked.problem}`) : checked;

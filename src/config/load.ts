@@ -3,16 +3,22 @@
  * the file comes through `readFile`.
  */
 import { errorMessage } from "../base/errors.ts";
-import { configFaults, type Fault } from "./checks.ts";
-import { clusterWarnings } from "./cluster-checks.ts";
+import { configFaults, configWarnings, type Fault } from "./checks.ts";
+import {
+  type Classified,
+  classify,
+  inertWarnings,
+  refusals,
+  unhonouredWarnings,
+} from "./classify.ts";
 import { buildConfig, defaultConfig } from "./defaults.ts";
 import { type Environment, expandEnv, refersToEnv } from "./expand-env.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
 import { configKeys } from "./key-table.ts";
-import type { Feature, Option } from "./option.ts";
+import { reconcile } from "./mimir/reconcile.ts";
 import { readMapping } from "./read-yaml.ts";
 import { type Config, placedOptions } from "./schema.ts";
-import { type Setting, settle } from "./setting.ts";
+import { type Setting, type Settings, settle } from "./setting.ts";
 import { YamlFile } from "./yaml-file.ts";
 
 export interface LoadInput {
@@ -29,57 +35,74 @@ export interface Loaded {
   readonly warnings: readonly string[];
   /** YAML paths of the options to which the operator gave a value, by whatever name, also if it is the default. */
   readonly explicit: ReadonlySet<string>;
+  /** Everything that the operator set, with its class. */
+  readonly classified: readonly Classified[];
 }
 
-export type LoadResult = Loaded | { readonly errors: readonly string[] };
+export interface NotLoaded {
+  readonly errors: readonly string[];
+  readonly classified: readonly Classified[];
+  /** From the settings that could be read: enough to check the runtime files too, not to run. */
+  readonly partial: Config;
+}
+
+export type LoadResult = Loaded | NotLoaded;
 
 export async function loadConfig(input: LoadInput): Promise<LoadResult> {
   const commandLine = parseCommandLine(input.argv);
   const { command } = commandLine;
   // Who asks for help may well have a mistake elsewhere.
   if (command.kind === "help" || command.kind === "version") {
-    return { config: defaultConfig(), command, warnings: [], explicit: new Set() };
+    return { config: defaultConfig(), command, warnings: [], explicit: new Set(), classified: [] };
   }
   const file = await readSettings(commandLine, input);
-  const { winners, problems } = settle([...file.settings, ...commandLine.settings]);
-  const found = [...commandLine.problems, ...file.problems, ...problems];
-  // The checks below compare values; with values missing they would find faults that are not there.
-  if (found.length > 0) return { errors: found };
+  const given = reconcile({
+    settings: [...file.settings, ...commandLine.settings],
+    unhonoured: [...file.unhonoured, ...commandLine.unhonoured],
+  });
+  const classified = classify(given);
+  const { winners, problems } = settle(given.settings);
   const config = buildConfig(new Map([...winners].map(([option, { value }]) => [option, value])));
+  const found = [...commandLine.problems, ...file.problems, ...refusals(given), ...problems];
+  // The checks below compare values; with values missing they would find faults that are not there.
+  if (found.length > 0) return { errors: found, classified, partial: config };
   const byYaml = new Map([...winners].map(([option, setting]) => [option.yaml, setting]));
   const isSet = (yaml: string): boolean => byYaml.has(yaml);
   const errors = configFaults(config, isSet).map((fault) => faultText(fault, byYaml));
-  if (errors.length > 0) return { errors };
+  if (errors.length > 0) return { errors, classified, partial: config };
   const warnings = [
     ...file.warnings,
-    ...clusterWarnings(config, isSet).map((fault) => faultText(fault, byYaml)),
-    ...waitingWarnings(winners),
-    ...noEffectWarnings(winners),
+    ...configWarnings(config, isSet).map((fault) => faultText(fault, byYaml)),
+    ...inertWarnings(placedOptions.flatMap(({ option }) => winners.get(option) ?? [])),
+    ...unhonouredWarnings(given),
   ];
-  return { config, command, warnings, explicit: new Set(byYaml.keys()) };
+  return { config, command, warnings, explicit: new Set(byYaml.keys()), classified };
 }
 
-interface FileSettings {
-  readonly settings: readonly Setting[];
+interface FileSettings extends Settings {
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
 }
 
+const NOTHING: FileSettings = { settings: [], unhonoured: [], problems: [], warnings: [] };
+
 async function readSettings(commandLine: CommandLine, input: LoadInput): Promise<FileSettings> {
   const path = commandLine.configFile;
-  if (path === undefined) return { settings: [], problems: [], warnings: [] };
+  if (path === undefined) return NOTHING;
   let text: string;
   try {
     text = await input.readFile(path);
   } catch (error) {
-    return { settings: [], problems: [`${path}: ${errorMessage(error)}`], warnings: [] };
+    return { ...NOTHING, problems: [`${path}: ${errorMessage(error)}`] };
   }
   const file = new YamlFile(path, text);
   const root = file.root();
   const env = new EnvExpansion(commandLine.expandEnv, input.env);
-  const settings =
-    root === undefined ? [] : readMapping(file, root, { keys: configKeys, expand: env.expand });
-  return { settings, problems: file.problems, warnings: env.warnings };
+  const read =
+    root === undefined
+      ? NOTHING
+      : readMapping(file, root, { keys: configKeys, expand: env.expand });
+  return { ...read, problems: file.problems, warnings: [...file.warnings, ...env.warnings] };
 }
 
 /** Expands when asked to; else keeps the text, as Mimir does, but says so: a literal "${KEY}" is hardly what was meant. */
@@ -94,6 +117,11 @@ class EnvExpansion {
   }
 
   readonly expand = (text: string, where: string, name: string): string => {
+    if (this.#isOn && /^\$[A-Z_][A-Z0-9_]*$/.test(text)) {
+      this.warnings.push(
+        `${where}: ${name}: $NAME is not expanded, unlike in Mimir; write \${NAME}`,
+      );
+    }
     if (!refersToEnv(text)) return text;
     if (!this.#isOn) {
       this.warnings.push(
@@ -115,24 +143,4 @@ function faultText({ key, message, other }: Fault, byYaml: ReadonlyMap<string, S
   const own = byYaml.get(key);
   const where = (own ?? byYaml.get(other ?? ""))?.where ?? "configuration";
   return `${where}: ${own?.name ?? key}: ${message}`;
-}
-
-/** One sentence for each feature that settings wait for: also if they are set to the default, which does not happen either. */
-function waitingWarnings(winners: ReadonlyMap<Option, Setting>): string[] {
-  const waiting = new Map<Feature, Setting[]>();
-  for (const { option } of placedOptions) {
-    const setting = winners.get(option);
-    if (option.waitsFor === undefined || setting === undefined) continue;
-    waiting.set(option.waitsFor, [...(waiting.get(option.waitsFor) ?? []), setting]);
-  }
-  return [...waiting].map(([feature, settings]) => {
-    const names = settings.map(({ name, where }) => `${name} (${where})`).join(", ");
-    return `read and checked, but without effect until this version has the feature "${feature}": ${names}`;
-  });
-}
-
-function noEffectWarnings(winners: ReadonlyMap<Option, Setting>): string[] {
-  return [...winners].flatMap(([{ noEffect }, { name, where }]) =>
-    noEffect === undefined ? [] : [`${where}: ${name}: has no effect: ${noEffect}`],
-  );
 }

@@ -21,6 +21,7 @@ import {
   structureKind,
 } from "./kinds.ts";
 import { formatSize } from "./size.ts";
+import { type Target, targetsKind } from "./targets.ts";
 
 /**
  * "process": may differ between members. "cluster": must be the same in all of them.
@@ -169,11 +170,8 @@ export function ranges(texts: Texts<string>): Option<readonly number[]> {
   return parsed(rangesKind(), texts);
 }
 
-export function choices<const T extends string>(
-  values: readonly T[],
-  texts: Texts<readonly NoInfer<T>[]>,
-): Option<readonly T[]> {
-  return option(listKind(values), texts, texts.default as readonly T[]);
+export function targets(texts: Texts<readonly Target[]>): Option<readonly Target[]> {
+  return option(targetsKind(), texts, texts.default);
 }
 
 /** Lists and maps of mappings. They have no flag. */
@@ -183,6 +181,11 @@ export function structure<T>(
   texts: Texts<T> & { readonly print?: (value: T) => unknown },
 ): Option<T> {
   return option(structureKind(name, check, texts.print), { ...texts, flag: null }, texts.default);
+}
+
+/** Why a declared option does nothing; undefined if it works. */
+export function whyInert({ waitsFor, noEffect }: Option): string | undefined {
+  return waitsFor === undefined ? noEffect : `this version lacks the feature "${waitsFor}"`;
 }
 
 /** The default in one word or line, as an operator would write it; empty if it is nothing. */

@@ -4,25 +4,29 @@
  * - `start` reads them once and fails if they are bad: a process never starts with limits that nobody wrote.
  * - Later, a reading that fails changes nothing. It is told in the log once for each change of what is wrong, by the
  *   metrics, and by `status` until a reading succeeds.
+ * - A file that may have been caught in mid-write (partial-write.ts) takes effect only after it has stayed the same for SETTLE_MS.
+ *   An emptied one is a failed reading.
  * - `version` grows only when some limit has changed: a new comment in the file empties no caches.
  */
 import { createHash } from "node:crypto";
 import type { Registry } from "prom-client";
-import { stringify } from "yaml";
 import { pushAll } from "../base/arrays.ts";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
+import { decodeText } from "./file-text.ts";
 import { newOverridesMetrics, type OverridesMetrics } from "./metrics.ts";
-import { limitsTree } from "./print.ts";
+import { isEmptied, mayBeTruncated } from "./partial-write.ts";
+import { limitsTree, printOverrides } from "./print.ts";
 import {
   type InstanceLimits,
   type NamedText,
   type RuntimeConfig,
-  type RuntimeReading,
+  type RuntimeLoaded,
   readRuntimeFiles,
+  runtimeDefaults,
 } from "./runtime-file.ts";
 import type { Config } from "./schema.ts";
 
@@ -54,6 +58,9 @@ interface Files {
   readonly sha256: string;
 }
 
+/** Longer than a writer pauses between two parts of a file. */
+const SETTLE_MS = 5_000;
+
 export class Overrides implements LimitsSource {
   readonly #options: OverridesOptions;
   readonly #clock: Clock;
@@ -66,6 +73,10 @@ export class Overrides implements LimitsSource {
   #loadedAtMs: number | undefined;
   #errors: readonly string[] = [];
   #timer: Timer | undefined;
+  /** What the files in force had to say. */
+  #loaded: Pick<RuntimeLoaded, "warnings" | "versions"> = { warnings: [], versions: [] };
+  /** Files that may be truncated, and since when they have been like this. */
+  #held: { readonly sha256: string; readonly sinceMs: number } | undefined;
 
   constructor(options: OverridesOptions, collaborators: OverridesCollaborators) {
     const { clock, fileSystem, logger, registry } = collaborators;
@@ -73,7 +84,8 @@ export class Overrides implements LimitsSource {
     this.#clock = clock;
     this.#fileSystem = fileSystem;
     this.#logger = logger;
-    this.#current = { tenants: new Map(), instanceLimits: instanceLimitsOf(options) };
+    const { distributor, ingester } = runtimeDefaults(options);
+    this.#current = { tenants: new Map(), instanceLimits: { distributor, ingester } };
     this.#metrics = newOverridesMetrics(registry, () => ({
       defaults: options.limits,
       tenants: this.#current.tenants,
@@ -111,9 +123,11 @@ export class Overrides implements LimitsSource {
 
   /** Reads the files now. Never throws: what went wrong is in `status`. */
   async reload(): Promise<void> {
-    const reading = await this.#read();
-    if ("errors" in reading) this.#failed(reading.errors);
-    else this.#succeeded(reading.files, reading.config);
+    try {
+      this.#take(await this.#readFiles());
+    } catch (error) {
+      this.#failed([errorMessage(error)]);
+    }
     this.#metrics.reloaded(this.#errors.length === 0, this.#sha256);
   }
 
@@ -134,7 +148,7 @@ export class Overrides implements LimitsSource {
     for (const [tenant, limits] of this.#current.tenants) {
       overrides[tenant] = limitsTree(limits, mode === "diff" ? this.#options.limits : undefined);
     }
-    return `${this.#pageHead()}${stringify({ overrides }, { lineWidth: 0 })}`;
+    return `${this.#pageHead()}${printOverrides(overrides)}`;
   }
 
   #pageHead(): string {
@@ -147,31 +161,44 @@ export class Overrides implements LimitsSource {
       lines.push("the last reading failed, what follows is from the one before:");
       pushAll(
         lines,
-        errors.flatMap((error) => error.split("\n")).map((error) => `  ${error}`),
+        errors.map((error) => `  ${error}`),
       );
     }
-    return lines.map((line) => `# ${line}\n`).join("");
+    if (this.#held !== undefined) lines.push("a change is held back: a file may be half written");
+    pushAll(
+      lines,
+      this.#loaded.warnings.map((warning) => `warning: ${warning}`),
+    );
+    // Messages quote keys, which may contain line ends.
+    return lines.map((line) => `# ${line.replaceAll(/\r\n?|\n/g, "\n#   ")}\n`).join("");
   }
 
-  async #read(): Promise<
-    | { readonly files: Files; readonly config: RuntimeConfig }
-    | { readonly errors: readonly string[] }
-  > {
-    let files: Files;
-    try {
-      files = await this.#readFiles();
-    } catch (error) {
-      return { errors: [errorMessage(error)] };
+  #take({ texts, sha256 }: Files): void {
+    const held = this.#held?.sha256 === sha256 ? this.#held : undefined;
+    this.#held = undefined;
+    // The usual case, nothing new, costs no parsing.
+    if (sha256 === this.#sha256) {
+      if (this.#errors.length > 0)
+        this.#logger.info({ sha256 }, "runtime configuration is as before");
+      this.#errors = [];
+      return;
     }
-    const config = this.#parse(files);
-    return "errors" in config ? config : { files, config };
-  }
-
-  /** The usual case, nothing new, costs no parsing. */
-  #parse({ texts, sha256 }: Files): RuntimeReading {
-    if (sha256 === this.#sha256) return this.#current;
-    const { limits, tsdb } = this.#options;
-    return readRuntimeFiles(texts, { limits, tsdb, ...instanceLimitsOf(this.#options) });
+    const reading = readRuntimeFiles(texts, runtimeDefaults(this.#options));
+    if ("errors" in reading) return this.#failed(reading.errors);
+    const changed = (isSuspect: typeof isEmptied): NamedText[] =>
+      texts.filter((_, index) => {
+        const [before, now] = [this.#loaded.versions[index], reading.versions[index]];
+        return before !== undefined && now !== undefined && isSuspect(before, now);
+      });
+    const emptied = changed(isEmptied).map(
+      ({ path }) => `${path}: the file is empty; to remove all overrides write "overrides: {}"`,
+    );
+    if (emptied.length > 0) return this.#failed(emptied);
+    const nowMs = this.#clock.monotonicMs();
+    const sinceMs = held?.sinceMs ?? nowMs;
+    if (nowMs - sinceMs < SETTLE_MS && changed(mayBeTruncated).length > 0) {
+      this.#held = { sha256, sinceMs };
+    } else this.#succeeded(sha256, reading);
   }
 
   async #readFiles(): Promise<Files> {
@@ -180,30 +207,26 @@ export class Overrides implements LimitsSource {
     for (const path of this.#options.runtimeConfig.files) {
       const bytes = await this.#fileSystem.readFile(path);
       hashes.push(sha256(bytes));
-      texts.push({ path, text: new TextDecoder().decode(bytes) });
+      texts.push({ path, text: decodeText(bytes) });
     }
     // One file: what sha256sum prints for it.
     const [only] = hashes;
     return { texts, sha256: hashes.length === 1 && only ? only : sha256(hashes.join(",")) };
   }
 
-  #succeeded(files: Files, config: RuntimeConfig): void {
-    const wasBad = this.#errors.length > 0;
+  #succeeded(sha256: string, { tenants, instanceLimits, warnings, versions }: RuntimeLoaded): void {
     this.#errors = [];
-    if (files.sha256 === this.#sha256) {
-      if (wasBad) this.#logger.info({ sha256: files.sha256 }, "runtime configuration is as before");
-      return;
-    }
-    if (!isSame(this.#current, config)) {
-      this.#current = config;
+    if (!isSame(this.#current, { tenants, instanceLimits })) {
+      this.#current = { tenants, instanceLimits };
       this.#version++;
     }
-    this.#sha256 = files.sha256;
+    this.#sha256 = sha256;
     this.#loadedAtMs = this.#clock.nowMs();
-    this.#logger.info(
-      { sha256: files.sha256, tenants: config.tenants.size },
-      "runtime configuration loaded",
-    );
+    this.#logger.info({ sha256, tenants: tenants.size }, "runtime configuration loaded");
+    for (const warning of warnings) {
+      if (!this.#loaded.warnings.includes(warning)) this.#logger.warn({}, warning);
+    }
+    this.#loaded = { warnings, versions };
   }
 
   #failed(errors: readonly string[]): void {
@@ -215,10 +238,6 @@ export class Overrides implements LimitsSource {
       "runtime configuration is bad: the limits of before stay in force",
     );
   }
-}
-
-function instanceLimitsOf({ distributor, ingester }: OverridesOptions): InstanceLimits {
-  return { distributor: distributor.instanceLimits, ingester: ingester.instanceLimits };
 }
 
 function isSame(left: RuntimeConfig, right: RuntimeConfig): boolean {

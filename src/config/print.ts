@@ -1,9 +1,10 @@
 /** A configuration as YAML with Mimir's keys, for /config and -print.config. Secrets are stars. */
-import { stringify } from "yaml";
+import { Document, isCollection, isScalar, type Node, visit } from "yaml";
 import type { Limits } from "../model/limits.ts";
 import { configValue, defaultConfig, inside } from "./defaults.ts";
 import type { PrintMode } from "./flags.ts";
 import { lastPart } from "./key-table.ts";
+import { whyInert } from "./option.ts";
 import { type Config, type PlacedOption, placedOptions } from "./schema.ts";
 
 export type { PrintMode } from "./flags.ts";
@@ -15,7 +16,26 @@ export function printConfig(config: Config, mode: PrintMode): string {
   for (const { option, place } of options) {
     put(tree, option.yaml.split("."), option.kind.print(configValue(shown, place)));
   }
-  return stringify(tree, { lineWidth: 0 });
+  return markedYaml(tree);
+}
+
+/** `overrides`: the `limitsTree` of each tenant. */
+export function printOverrides(overrides: Record<string, unknown>): string {
+  return markedYaml({ overrides });
+}
+
+/** Options that do nothing stay in the output, for programs that read it, and get a comment. */
+function markedYaml(tree: Record<string, unknown>): string {
+  const document = new Document(tree, { aliasDuplicateObjects: false });
+  visit(document, {
+    Pair(_index, { key, value }) {
+      if (!isScalar(key) || !inertKeys.has(String(key.value))) return;
+      const hasLines = isCollection(value) && value.items.length > 0;
+      if (isCollection(value)) value.flow = !hasLines;
+      (value as Node)[hasLines ? "commentBefore" : "comment"] = " no effect";
+    },
+  });
+  return document.toString({ lineWidth: 0 });
 }
 
 /** Each flag with the text that gives its value, for /api/v1/status/flags. */
@@ -49,6 +69,21 @@ export function limitsTree(limits: Limits, unlike?: Limits): Record<string, unkn
 export const limitOptions = placedOptions
   .filter(({ place }) => place[0] === "limits")
   .map(({ option, place }) => ({ option, name: place[1] as keyof Config["limits"] }));
+
+const inertKeys: ReadonlySet<string> = new Set(
+  placedOptions
+    .filter(({ option }) => whyInert(option) !== undefined)
+    .map(({ option }) => lastPart(option.yaml)),
+);
+
+const inertLimits: readonly string[] = limitOptions
+  .map(({ option }) => lastPart(option.yaml))
+  .filter((key) => inertKeys.has(key));
+
+/** The answer of /api/v1/user_limits. */
+export function userLimits(limits: Limits): Record<string, unknown> {
+  return { ...limitsTree(limits), limits_without_effect: inertLimits };
+}
 
 /** A directory under data_dir is compared with the one that this data_dir gives, so that moving it alone shows one line. */
 function differsIn(config: Config): (placed: PlacedOption) => boolean {

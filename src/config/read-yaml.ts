@@ -2,9 +2,10 @@
 import { isMap, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
 import type { KeyTable, KnownKey } from "./key-table.ts";
 import type { Kind } from "./kinds.ts";
+import { classOfKey, classOfValue } from "./mimir/classes.ts";
 import type { Option } from "./option.ts";
-import { bad, type Parsed } from "./parsed.ts";
-import { ranks, type Setting } from "./setting.ts";
+import { bad, good, type Parsed } from "./parsed.ts";
+import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
 import { isEmpty, scalarText, type YamlFile } from "./yaml-file.ts";
 
 export interface ReadOptions {
@@ -15,11 +16,15 @@ export interface ReadOptions {
   readonly expand?: (text: string, where: string, name: string) => string;
 }
 
-export function readMapping(file: YamlFile, map: YAMLMap, options: ReadOptions): Setting[] {
-  return new MappingReader(file, options).read(map, "");
+export function readMapping(file: YamlFile, map: YAMLMap, options: ReadOptions): Settings {
+  const reader = new MappingReader(file, options);
+  reader.read(map, "");
+  return { settings: reader.settings, unhonoured: reader.unhonoured };
 }
 
 class MappingReader {
+  readonly settings: Setting[] = [];
+  readonly unhonoured: Unhonoured[] = [];
   readonly #file: YamlFile;
   readonly #options: ReadOptions;
   readonly #prefix: string;
@@ -30,22 +35,40 @@ class MappingReader {
     this.#prefix = options.prefix ?? "";
   }
 
-  read(map: YAMLMap, section: string): Setting[] {
-    return this.#file.entries(map).flatMap(({ key, keyNode, value }) => {
+  read(map: YAMLMap, section: string): void {
+    const { keys } = this.#options;
+    for (const { key, keyNode, value } of this.#file.entries(map)) {
       const path = section === "" ? key : `${section}.${key}`;
-      const known = this.#options.keys.find(path);
-      if (known !== undefined) return this.#setting(known, path, value);
-      if (this.#options.keys.isSection(path)) return this.#section(path, value);
-      this.#unknown(path, keyNode);
-      return [];
-    });
+      const known = keys.find(path);
+      if (known !== undefined) this.#setting(known, path, value);
+      else if (keys.isSection(path)) this.#section(path, value);
+      else this.#undeclared(path, keyNode, value);
+    }
   }
 
-  #section(path: string, value: Node | null): Setting[] {
-    if (isEmpty(value)) return [];
+  #section(path: string, value: Node | null): void {
+    if (isEmpty(value)) return;
     if (isMap(value)) return this.read(value, path);
     this.#file.problem(value, `${this.#prefix}${path}: must be a mapping of keys to values`);
-    return [];
+  }
+
+  #undeclared(path: string, keyNode: Node, node: Node | null): void {
+    const name = this.#prefix + path;
+    const key = this.#options.keys.mimirKey(path);
+    if (key === undefined) return this.#unknown(path, keyNode);
+    if (isEmpty(node)) return;
+    // Read at most once, because expanding it may warn.
+    let text: string | undefined;
+    const row = classOfKey(key, () => (text ??= this.#anyText(node, name)));
+    if (row === undefined) return this.#unknown(path, keyNode);
+    const rank = key.startsWith("common.") ? ranks.inheritedKey : ranks.ownKey;
+    this.unhonoured.push({ key, name, where: this.#file.where(node), rank, row });
+  }
+
+  /** For a list or mapping, all that a class asks is whether it is empty. */
+  #anyText(node: Node, name: string): string {
+    if (isMap(node) || isSeq(node)) return node.items.length === 0 ? "" : "items";
+    return this.#text(node, name);
   }
 
   #unknown(path: string, keyNode: Node): void {
@@ -54,41 +77,40 @@ class MappingReader {
     this.#file.problem(keyNode, `${this.#prefix}${path}: unknown key${hint}`);
   }
 
-  #setting({ option, inherited }: KnownKey, path: string, node: Node | null): Setting[] {
-    if (isEmpty(node)) return [];
+  #setting({ option, inherited, key }: KnownKey, path: string, node: Node | null): void {
+    if (isEmpty(node)) return;
     const name = this.#prefix + path;
-    const parsed = this.#value(option, node, name);
-    if (parsed === undefined) return [];
-    if ("problem" in parsed) {
-      this.#file.problem(node, `${name}: ${parsed.problem}`);
-      return [];
-    }
     const rank = inherited ? ranks.inheritedKey : ranks.ownKey;
-    return [{ option, value: parsed.value, where: this.#file.where(node), name, rank }];
+    const given = { key, name, where: this.#file.where(node), rank };
+    if (option.kind.form === "structure") {
+      const checked = this.#structure(option.kind, node, name);
+      if (checked !== undefined) this.settings.push({ ...given, option, text: "", ...checked });
+      return;
+    }
+    if (option.acceptsListOfOne && isSeq(node) && node.items.length === 0) return;
+    const read = this.#valueText(option, node, name);
+    if ("problem" in read) return this.#file.problem(node, `${name}: ${read.problem}`);
+    const text = read.value;
+    const parsed = option.kind.parse(text);
+    if ("value" in parsed) return void this.settings.push({ ...given, option, text, ...parsed });
+    // `key: ${UNSET}` is `key:` to Mimir, which expands variables before it parses the file.
+    if (text === "" && isScalar(node) && scalarText(node) !== "") return;
+    const row = classOfValue(key, text);
+    if (row === undefined) this.#file.problem(node, `${name}: ${parsed.problem}`);
+    else this.unhonoured.push({ ...given, row });
   }
 
-  /** Undefined: the problem has been told already, at its own place inside the value. */
-  #value(option: Option, node: Node, name: string): Parsed<unknown> | undefined {
-    const { kind } = option;
-    if (kind.form === "structure") return this.#structure(kind, node, name);
-    if (isSeq(node)) return this.#sequence(option, node.items, name);
-    if (!isScalar(node)) return bad(`must be of type ${kind.name}, not a mapping`);
-    return kind.parse(this.#text(node, name));
-  }
-
-  #sequence(option: Option, items: readonly unknown[], name: string): Parsed<unknown> {
-    const { kind } = option;
-    const nodes = items.map((item) => this.#file.resolve(item));
-    if (!nodes.every((node) => isScalar(node))) return bad(`must be of type ${kind.name}`);
-    const texts = nodes.map((node) => this.#text(node, name));
-    if (kind.form === "list") return kind.parse(texts.join(","));
-    const [only] = texts;
-    if (option.acceptsListOfOne && only !== undefined && texts.length === 1)
-      return kind.parse(only);
+  /** The value as a flag would have it. */
+  #valueText({ kind, acceptsListOfOne }: Option, node: Node, name: string): Parsed<string> {
+    if (isScalar(node)) return good(this.#text(node, name));
+    if (!isSeq(node)) return bad(`must be of type ${kind.name}, not a mapping`);
+    const nodes = node.items.map((item) => this.#file.resolve(item));
+    if (!nodes.every((item) => isScalar(item))) return bad(`must be of type ${kind.name}`);
+    if (kind.form === "list" || (acceptsListOfOne && nodes.length === 1)) {
+      return good(nodes.map((item) => this.#text(item, name)).join(","));
+    }
     return bad(
-      option.acceptsListOfOne
-        ? `must be one ${kind.name}`
-        : `must be of type ${kind.name}, not a list`,
+      acceptsListOfOne ? `must be one ${kind.name}` : `must be of type ${kind.name}, not a list`,
     );
   }
 
@@ -97,7 +119,8 @@ class MappingReader {
     return this.#options.expand?.(text, this.#file.where(node), name) ?? text;
   }
 
-  #structure(kind: Kind<unknown>, node: Node, name: string): Parsed<unknown> | undefined {
+  /** Undefined: the problems have been reported, each at its own place inside the value. */
+  #structure(kind: Kind<unknown>, node: Node, name: string): { value: unknown } | undefined {
     const checked = kind.structure?.safeParse(node.toJS(this.#file.document));
     if (checked?.success) return { value: checked.data };
     for (const issue of checked?.error.issues ?? []) {

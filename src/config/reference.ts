@@ -1,8 +1,10 @@
 /** docs/configuration.md, written from the tables. `UPDATE=1 node --test test/config/reference.test.ts` rewrites the page. */
 import { commandFlags } from "./flags.ts";
 import { sectionOf, sectionTitles } from "./help.ts";
+import { CLASS_ROWS, type ClassRow } from "./mimir/classes.ts";
 import { flagOfPath, type Option, shownDefault } from "./option.ts";
 import { placedOptions } from "./schema.ts";
+import { IDLE_TARGETS } from "./targets.ts";
 
 const introduction = `# Configuration
 
@@ -16,7 +18,9 @@ and gossip whose texts below say so.
 - A flag goes before the file, the file before the default. Flags are written \`-flag=value\`, \`-flag value\` or with two dashes; a boolean flag
   alone means true.
 - The file is strict. An unknown key, a wrong type, a key given twice or a combination that cannot work ends the program with status 1 and a
-  message with file, line, column and, for a misspelt key, the nearest right one. All problems are told at once.
+  message with file, line, column and, for a misspelt key, the right one if it is close. All problems are told at once.
+- Mimir's keys and flags that are not listed here are ignored or refused: see [Mimir's settings](#mimirs-settings).
+  \`muninn tool config check\` validates files without starting a server.
 - Durations: \`500ms\`, \`30s\`, \`1h30m\`, \`2d\`, \`1w\`. Sizes: bytes as a number, or \`64KiB\`, \`100MiB\`, \`1GB\`. Lists: YAML lists, or texts with commas.
 - \`\${NAME}\` and \`\${NAME:default}\` in values are replaced by environment variables with \`-config.expand-env\`; without it they stay as they are
   written, with a warning.
@@ -45,6 +49,34 @@ ingester_limits: # in place of ingester.instance_limits
 
 A file that cannot be read or has a mistake changes nothing: the limits of before stay in force, the log says why (once for each change of
 the file), \`cortex_runtime_config_last_reload_successful\` becomes 0 and \`GET /runtime_config\` shows the error. At start a mistake ends the program.
+
+Replace the file by renaming a new one over it, as Kubernetes does with a ConfigMap. A file that is
+rewritten in place can be read half written, so Muninn takes two precautions:
+
+- A file that becomes empty counts as a mistake. To remove all overrides, write \`overrides: {}\`.
+  A file that is empty at start is fine.
+- A change that removes a setting or cuts off the end of the file takes effect at the first reading
+  that finds the file unchanged for 5 seconds. A writer that stalls longer at a place where the text
+  is valid cannot be told from a deliberate removal.
+
+An override that has no effect is logged, listed in the comment at the top of \`/runtime_config\` and
+left out of the tenant's limits. \`/config\` and \`/runtime_config\` mark such options with \`# no effect\`,
+and \`/api/v1/user_limits\` names them in \`limits_without_effect\`.
+`;
+
+const mimirIntroduction = `## Mimir's settings
+
+Every key and flag of Mimir 2.0 to 3.2, in the main file and in runtime files, is in one of three
+classes. Any other name is an error. [migrating.md](migrating.md) has the steps of a migration.
+
+1. **Honoured**: the options above, unless marked as waiting or without effect. Mimir's flag for a
+   key or alias works too, such as \`-server.grpc-listen-port\`.
+2. **Not applicable**: accepted without checking the value, and listed once at start. Those marked
+   *warned* below get a warning of their own.
+3. **Unsafe to ignore**: refused, unless a flag or a more specific key overrides the setting.
+
+For a key that is not honoured, or a value that its option rejects, the first matching row decides.
+A flag has the class of its key.
 `;
 
 export function referencePage(): string {
@@ -55,7 +87,19 @@ export function referencePage(): string {
       .map(({ option }) => option);
     parts.push(`## ${title}\n`, table(options));
   }
+  parts.push(mimirIntroduction, classTable());
   return `${parts.join("\n")}`;
+}
+
+function classTable(): string {
+  const classes = { refused: "3, refused", warned: "2, warned", ignored: "2" };
+  const line = ({ keys, when, verdict, reason }: ClassRow): string =>
+    `| ${keys.map(code).join(", ")} | ${when?.say ?? ""} | ${classes[verdict]} | ${cell(reason)} |\n`;
+  const targets = [...IDLE_TARGETS].map(
+    ([name, reason]) => `| ${code("target")} | ${name} | ${classes.warned} | ${cell(reason)} |\n`,
+  );
+  const head = "| Keys | Only if | Class | Reason |\n| --- | --- | --- | --- |\n";
+  return head + [...CLASS_ROWS.map(line), ...targets].join("");
 }
 
 function commandTable(): string {

@@ -11,11 +11,21 @@ import { isMap, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
 import { limitFaults } from "./checks.ts";
-import { closest, type KeyTable, keysUnder } from "./key-table.ts";
-import type { Option } from "./option.ts";
+import {
+  type Classified,
+  classify,
+  inertWarnings,
+  refusals,
+  unhonouredWarnings,
+} from "./classify.ts";
+import { closest, KeyTable } from "./key-table.ts";
+import { classOfKey } from "./mimir/classes.ts";
+import { type Option, whyInert } from "./option.ts";
+import type { FileVersion } from "./partial-write.ts";
 import { limitOptions } from "./print.ts";
 import { readMapping } from "./read-yaml.ts";
 import { type Config, placedOptions } from "./schema.ts";
+import { ranks, type Setting, type Unhonoured } from "./setting.ts";
 import { isEmpty, YamlFile } from "./yaml-file.ts";
 
 export interface InstanceLimits {
@@ -40,13 +50,38 @@ export interface NamedText {
   readonly text: string;
 }
 
-export type RuntimeReading = RuntimeConfig | { readonly errors: readonly string[] };
+export interface RuntimeLoaded extends RuntimeConfig {
+  readonly warnings: readonly string[];
+  /** One for each file, in their order. */
+  readonly versions: readonly FileVersion[];
+}
 
-const limitKeys = keysUnder("limits");
-const instanceKeys = {
-  distributor_limits: keysUnder("distributor.instance_limits"),
-  ingester_limits: keysUnder("ingester.instance_limits"),
+export type RuntimeReading = (RuntimeLoaded | { readonly errors: readonly string[] }) & {
+  readonly classified: readonly Classified[];
 };
+
+export function runtimeDefaults({
+  limits,
+  tsdb,
+  distributor,
+  ingester,
+}: Pick<Config, "limits" | "tsdb" | "distributor" | "ingester">): RuntimeDefaults {
+  return {
+    limits,
+    tsdb,
+    distributor: distributor.instanceLimits,
+    ingester: ingester.instanceLimits,
+  };
+}
+
+const limitKeys = new KeyTable("limits");
+const instanceKeys = {
+  distributor_limits: new KeyTable("distributor.instance_limits"),
+  ingester_limits: new KeyTable("ingester.instance_limits"),
+};
+
+/** Top-level keys that only Mimir's runtime file has. */
+const MIMIR_KEYS = ["multi_kv_config", "ingester_stream_chunks_when_using_blocks"];
 
 type Values = Map<Option, unknown>;
 
@@ -61,23 +96,46 @@ export function readRuntimeFiles(
 
 class RuntimeReader {
   readonly #errors: string[] = [];
+  readonly #warnings: string[] = [];
+  readonly #settings: Setting[] = [];
+  readonly #unhonoured: Unhonoured[] = [];
+  readonly #versions: FileVersion[] = [];
   readonly #tenants = new Map<string, { values: Values; where: string }>();
   readonly #instance: Values = new Map();
 
   read({ path, text }: NamedText): void {
     const file = new YamlFile(path, text);
     const root = file.root();
+    const first = this.#settings.length;
     for (const { key, keyNode, value } of root === undefined ? [] : file.entries(root)) {
       if (key === "overrides") this.#readTenants(file, value);
       else if (key === "distributor_limits" || key === "ingester_limits") {
         this.#readInto(this.#instance, file, value, { keys: instanceKeys[key], prefix: key });
-      } else {
-        const nearest = closest(key, ["overrides", ...Object.keys(instanceKeys)]);
-        const hint = nearest === undefined ? "" : `; did you mean ${nearest}?`;
-        file.problem(keyNode, `${key}: unknown key${hint}`);
-      }
+      } else this.#readOther(file, key, keyNode);
     }
     pushAll(this.#errors, file.problems);
+    pushAll(this.#warnings, file.warnings);
+    this.#versions.push({
+      text,
+      names: new Set(this.#settings.slice(first).map(({ name }) => name)),
+    });
+  }
+
+  #readOther(file: YamlFile, key: string, keyNode: Node): void {
+    const row = MIMIR_KEYS.includes(key) ? classOfKey(key, () => "") : undefined;
+    if (row !== undefined) {
+      this.#unhonoured.push({
+        key,
+        name: key,
+        where: file.where(keyNode),
+        rank: ranks.ownKey,
+        row,
+      });
+      return;
+    }
+    const nearest = closest(key, ["overrides", ...Object.keys(instanceKeys), ...MIMIR_KEYS]);
+    const hint = nearest === undefined ? "" : `; did you mean ${nearest}?`;
+    file.problem(keyNode, `${key}: unknown key${hint}`);
   }
 
   #readTenants(file: YamlFile, value: Node | null): void {
@@ -105,14 +163,20 @@ class RuntimeReader {
       file.problem(map, `${prefix}: must be a mapping of limits to values`);
       return;
     }
-    for (const { option, value } of readMapping(file, map, { keys, prefix: `${prefix}.` })) {
-      values.set(option, value);
+    const { settings, unhonoured } = readMapping(file, map, { keys, prefix: `${prefix}.` });
+    pushAll(this.#settings, settings);
+    pushAll(this.#unhonoured, unhonoured);
+    for (const { option, value } of settings) {
+      // An override that does nothing stays out of the limits, which pages and metrics show as in force.
+      if (whyInert(option) === undefined) values.set(option, value);
     }
   }
 
   result(defaults: RuntimeDefaults): RuntimeReading {
     const tenants = new Map<string, Limits>();
-    const errors = [...this.#errors];
+    const given = { settings: this.#settings, unhonoured: this.#unhonoured };
+    const classified = classify(given);
+    const errors = [...this.#errors, ...refusals(given)];
     for (const [tenant, { values, where }] of this.#tenants) {
       const limits = limitsWith(values, defaults.limits);
       tenants.set(tenant, limits);
@@ -120,8 +184,14 @@ class RuntimeReader {
         errors.push(`${where}: overrides.${tenant}.${key}: ${message}`);
       }
     }
-    if (errors.length > 0) return { errors };
-    return { tenants, instanceLimits: instanceLimitsWith(this.#instance, defaults) };
+    if (errors.length > 0) return { errors, classified };
+    return {
+      tenants,
+      instanceLimits: instanceLimitsWith(this.#instance, defaults),
+      warnings: [...this.#warnings, ...inertWarnings(given.settings), ...unhonouredWarnings(given)],
+      versions: this.#versions,
+      classified,
+    };
   }
 }
 

@@ -4,16 +4,35 @@
  * Order, later wins (Mimir's): inherited key in the file, own key in the file, inherited flag, own flag. Within one of these
  * an option has several settings only if it was named by several names; they must agree, since no order between them would be clear.
  */
+import type { ClassRow } from "./mimir/classes.ts";
 import type { Option } from "./option.ts";
 
-export interface Setting {
-  readonly option: Option;
-  readonly value: unknown;
+interface Given {
+  /** The full YAML path that was used, or the one that the flag stands for. */
+  readonly key: string;
   /** "mimir.yaml:12:5", or "command line". */
   readonly where: string;
   /** The name that was used: a YAML path (perhaps an alias), or a flag with its dash. */
   readonly name: string;
   readonly rank: number;
+}
+
+export interface Setting extends Given {
+  readonly option: Option;
+  readonly value: unknown;
+  /** What `value` was parsed from; empty for a structure. */
+  readonly text: string;
+}
+
+/** A Mimir setting that no option takes. */
+export interface Unhonoured extends Given {
+  readonly row: Pick<ClassRow, "verdict" | "reason">;
+}
+
+/** What a file or the command line sets. */
+export interface Settings {
+  readonly settings: readonly Setting[];
+  readonly unhonoured: readonly Unhonoured[];
 }
 
 export const ranks = { inheritedKey: 1, ownKey: 2, inheritedFlag: 3, ownFlag: 4 } as const;

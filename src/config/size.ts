@@ -15,7 +15,7 @@ const units: ReadonlyMap<string, number> = new Map([
 ]);
 
 export function parseSize(text: string): Parsed<number> {
-  const found = /^([-+]?\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim());
+  const found = /^([-+]?\d+(?:\.\d+)?(?:e\+?\d+)?)\s*([a-z]*)$/i.exec(text.trim());
   const unit = found === null ? undefined : units.get((found[2] as string).toLowerCase());
   if (found === null || unit === undefined) {
     return bad(`"${text}" is not a size (write bytes as a number, or like 100MiB)`);

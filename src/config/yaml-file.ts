@@ -13,9 +13,11 @@ import {
   type Node,
   parseDocument,
   type Scalar,
+  visit,
   type YAMLMap,
 } from "yaml";
 import { pushAll } from "../base/arrays.ts";
+import { findIndentingTab, findOddSpace, type Oddity } from "./file-text.ts";
 
 const DEPTH_MAX = 32;
 
@@ -26,38 +28,69 @@ export interface Entry {
 }
 
 export class YamlFile {
-  readonly problems: string[] = [];
   readonly document: Document;
+  readonly #problems: string[] = [];
   readonly #name: string;
   readonly #lines = new LineCounter();
+  /** Invisible characters, which are the likely cause of any other problem. */
+  readonly #oddities: string[];
 
-  constructor(name: string, text: string) {
+  constructor(name: string, rawText: string) {
     this.#name = name;
+    // YAML counts a lone CR as a line end; the library does not.
+    const text = rawText.replaceAll(/\r(?!\n)/g, "\n");
     this.document = parseDocument(text, {
       lineCounter: this.#lines,
       prettyErrors: false,
       merge: true,
     });
-    for (const error of this.document.errors) {
+    const { errors } = this.document;
+    for (const error of errors) {
       const message =
         error.code === "DUPLICATE_KEY"
           ? "this key is in the same mapping twice"
           : `not valid YAML: ${error.message}`;
-      this.problems.push(`${this.#at(error.pos[0])}: ${message}`);
+      this.#problems.push(`${this.#at(error.pos[0])}: ${message}`);
     }
+    const tab = errors.length > 0 ? findIndentingTab(text) : undefined;
+    this.#oddities = [tab, this.#firstOddSpace(text)]
+      .filter((oddity) => oddity !== undefined)
+      .map(({ offset, message }) => `${this.#at(offset)}: ${message}`);
+  }
+
+  get problems(): readonly string[] {
+    return this.#problems.length === 0 ? [] : [...this.#oddities, ...this.#problems];
+  }
+
+  get warnings(): readonly string[] {
+    return this.#problems.length === 0 ? this.#oddities : [];
+  }
+
+  /** In quotes and comments such a character is harmless, or meant. */
+  #firstOddSpace(text: string): Oddity | undefined {
+    const first = findOddSpace(text, 0, text.length);
+    // The tree of a file with syntax errors may lack the place.
+    if (first === undefined || this.document.errors.length > 0) return first;
+    let found: Oddity | undefined;
+    visit(this.document, {
+      Scalar(_key, { type, range }) {
+        if (type === "PLAIN" && range) found ??= findOddSpace(text, range[0], range[1]);
+      },
+    });
+    return found;
   }
 
   /** The top of the file: undefined if it is empty or no mapping (which is then a problem). */
   root(): YAMLMap | undefined {
     const top = this.document.contents;
-    if (this.problems.length > 0 || top === null || isEmpty(top)) return undefined;
+    if (this.#problems.length > 0 || top === null || isEmpty(top)) return undefined;
     if (isMap(top)) return top;
     this.problem(top, "the file must be a mapping of keys to values");
     return undefined;
   }
 
   problem(node: Node, message: string): void {
-    this.problems.push(`${this.where(node)}: ${message}`);
+    this.#problems.push(`${this.where(node)}: ${message}`);
   }
 
   /** "file:line:column". */

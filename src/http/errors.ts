@@ -105,7 +105,7 @@ export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "join-failed": rule(
     500,
     "internal",
-    "At start, with `-memberlist.abort-if-cluster-join-fails`: none of `-memberlist.join` answers. The text says why each did not.",
+    "At start, with `-memberlist.abort-if-join-fails`: none of `-memberlist.join` answers. The text says why each did not.",
   ),
   "runtime-config-invalid": rule(
     500,

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TARGETS } from "../../src/app/modules.ts";
 import { must } from "../../src/base/assert.ts";
+import { targetsKind } from "../../src/config/targets.ts";
 import { during, get, push, until } from "./app-fixture.ts";
 import { member, newNetwork } from "./member-fixture.ts";
 
@@ -77,4 +78,32 @@ test("ingesters here, distributor and querier there: a push is taken, and a quer
   const again = await during(clock, push(front.server, "anonymous", timeMs + 1000));
   assert.deepEqual(again, { status: 200, body: "" }, "two of three are enough");
   assert.deepEqual(await asked(), expected);
+});
+
+test("write, read and backend make a cluster, and a target that starts nothing is still ready", async () => {
+  const { clock, network } = newNetwork();
+  const join = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
+  const start = (id: string, target: string) => {
+    const parsed = targetsKind().parse(target);
+    assert.ok("value" in parsed);
+    return member(id, parsed.value, { clock, network, join, replicationFactor: 1 });
+  };
+  const [write, read] = [start("10.0.0.1", "write"), start("10.0.0.2", "read")];
+  const [backend, ruler] = [start("10.0.0.3", "backend"), start("10.0.0.4", "ruler")];
+  const all = [write, read, backend, ruler];
+  await during(clock, Promise.all(all.map(({ app }) => app.start())));
+  const rings = must(read.app.parts.rings, "every member follows the rings");
+  await until(clock, () => rings.ingester.view.members.some(({ instance }) => instance.serving));
+  await until(clock, () => all.every(({ app }) => app.readiness().isReady));
+
+  const timeMs = clock.nowMs();
+  assert.equal((await during(clock, push(write.server, "anonymous", timeMs))).status, 200);
+  const query = `/prometheus/api/v1/query?query=up&time=${timeMs / 1000}`;
+  const { body } = await during(clock, get(read.server, query));
+  assert.deepEqual(JSON.parse(body).data.result[0].value, [timeMs / 1000, "1"]);
+  assert.equal((await get(backend.server, "/compactor/tenants")).status, 200);
+  assert.equal((await get(backend.server, "/store-gateway/tenants")).status, 200);
+  assert.equal((await get(ruler.server, "/ready")).status, 200);
+  assert.equal((await get(ruler.server, query)).status, 404);
+  await during(clock, Promise.all(all.map(({ app }) => app.stop())));
 });

@@ -158,7 +158,9 @@ test("all rings are in one store: contradictions between them are told", async (
   const file = "distributor: {ring: {kvstore: {store: inmemory}}}";
   assert.equal((await good([], file)).config.ring.store, "inmemory");
   const loaded = await load([], `${file}\ningester: {ring: {kvstore: {store: memberlist}}}`);
-  assert.match("errors" in loaded ? loaded.errors.join() : "", /are the same setting/);
+  assert.ok("config" in loaded);
+  assert.equal(loaded.config.ring.store, "memberlist");
+  assert.match(loaded.warnings.join(), /are ignored .*: distributor\.ring\.kvstore\.store$/);
 });
 
 test("Mimir's list of one bind address is an address", async () => {
@@ -170,10 +172,17 @@ test("Mimir's list of one bind address is an address", async () => {
   ]);
 });
 
-test("an address has no port, a name has no spaces", async () => {
+test("an address has no port, a zone has no spaces, an id none at its ends", async () => {
   await assertErrors(
-    ["-ingester.ring.instance-addr=http://a/", "-ingester.ring.instance-id=a b"],
+    [
+      "-ingester.ring.instance-addr=http://a/",
+      "-ingester.ring.instance-availability-zone=a b",
+      "-ingester.ring.instance-id=a ",
+    ],
     'command line: -ingester.ring.instance-addr: "http://a/" is not an address (an IP address or a host name, without brackets and port)',
-    'command line: -ingester.ring.instance-id: "a b" has spaces or more than 255 characters',
+    'command line: -ingester.ring.instance-availability-zone: "a b" has spaces or more than 255 characters',
+    'command line: -ingester.ring.instance-id: "a " has control characters, a space at one end or more than 255 characters',
   );
+  const { config } = await good(["-ingester.ring.instance-id=Ingester 1"]);
+  assert.equal(config.ring.instanceId, "Ingester 1");
 });

@@ -73,8 +73,8 @@ test("a change is in force after the reload period; the version grows only if a 
   assert.equal(overrides.forTenant("team-a").ingestionRate, 6);
   assert.equal(overrides.version, version + 1);
 
-  await write("r.yaml", "");
-  await clock.advance(10_000);
+  await write("r.yaml", "overrides: {}\n");
+  await clock.advance(20_000);
   assert.equal(overrides.forTenant("team-a").ingestionRate, 10_000);
   assert.equal(overrides.version, version + 2);
 
@@ -181,7 +181,7 @@ test("instance limits change too", async () => {
   assert.equal(overrides.instanceLimits.distributor.maxInflightPushRequests, 3);
   const { version } = overrides;
   await write("r.yaml", "ingester_limits: {max_series: 8}");
-  await clock.advance(10_000);
+  await clock.advance(20_000);
   assert.equal(overrides.instanceLimits.ingester.maxSeries, 8);
   assert.equal(overrides.instanceLimits.distributor.maxInflightPushRequests, 2000);
   assert.equal(overrides.version, version + 1);
@@ -220,8 +220,8 @@ test("metrics: hash as sha256sum prints it, defaults, overrides of tenants that 
   assert.equal(await metric("cortex_limits_overrides", { ...rate, user: "team-a" }), 5);
   assert.equal(await metric("cortex_limits_overrides", { ...rate, user: "someone" }), undefined);
 
-  await write("r.yaml", "");
-  await clock.advance(10_000);
+  await write("r.yaml", "overrides: {}\n");
+  await clock.advance(20_000);
   assert.equal(await metric("cortex_runtime_config_hash", { sha256 }), undefined);
   assert.equal(await metric("cortex_limits_overrides", { ...rate, user: "team-a" }), undefined);
   await overrides.stop();
@@ -244,4 +244,96 @@ test("the examples in config/ load", async () => {
     assert.ok("config" in loaded, "errors" in loaded ? loaded.errors.join("\n") : "");
     assert.deepEqual(loaded.warnings, []);
   }
+});
+
+const twoTenants =
+  "# Limits\noverrides:\n  a:\n    ingestion_rate: 5000\n  b:\n    query_replica_labels:\n      - x\n      - y\n";
+
+test("a file that is cut at any byte while it is rewritten changes no limit", async () => {
+  const { overrides, clock, write } = await setUp({ "r.yaml": twoTenants });
+  await overrides.start();
+  const { version } = overrides;
+  for (let length = 0; length < twoTenants.length; length++) {
+    await write("r.yaml", twoTenants.slice(0, length));
+    await clock.advance(10_000);
+    assert.equal(overrides.version, version, JSON.stringify(twoTenants.slice(0, length)));
+  }
+  // The new text differs before the place where it is cut.
+  const changed = twoTenants.replace("5000", "7000");
+  for (const cut of ["000", "  b:", "y\n"]) {
+    await write("r.yaml", changed.slice(0, changed.indexOf(cut)));
+    await clock.advance(10_000);
+    assert.equal(overrides.version, version, cut);
+  }
+  await write("r.yaml", changed);
+  await clock.advance(10_000);
+  assert.equal(overrides.forTenant("a").ingestionRate, 7000);
+  await overrides.stop();
+});
+
+test("a removal takes effect once the file has stayed the same for five seconds", async () => {
+  const { overrides, clock, write } = await setUp({ "r.yaml": twoTenants }, [
+    "-runtime-config.reload-period=1s",
+  ]);
+  await overrides.start();
+  await write("r.yaml", twoTenants.slice(0, twoTenants.indexOf("  b:")));
+  await clock.advance(5_000);
+  assert.deepEqual(overrides.forTenant("b").queryReplicaLabels, ["x", "y"]);
+  assert.match(overrides.page("diff"), /^# a change is held back/m);
+  await clock.advance(1_000);
+  assert.deepEqual(overrides.forTenant("b").queryReplicaLabels, []);
+  assert.doesNotMatch(overrides.page("diff"), /held back/);
+  await overrides.stop();
+});
+
+test("an emptied file keeps the overrides and is reported; one that was empty at start is fine", async () => {
+  const { overrides, clock, write, metric } = await setUp({ "r.yaml": teamA, "empty.yaml": "" });
+  await overrides.start();
+  await write("r.yaml", teamA.replace("5", "6"));
+  await clock.advance(10_000);
+  assert.deepEqual(overrides.status().errors, []);
+  await write("r.yaml", "\n");
+  await clock.advance(600_000);
+  assert.equal(overrides.forTenant("team-a").ingestionRate, 6);
+  assert.equal(await metric("cortex_runtime_config_last_reload_successful"), 0);
+  assert.deepEqual(overrides.status().errors, [
+    'r.yaml: the file is empty; to remove all overrides write "overrides: {}"',
+  ]);
+  await overrides.stop();
+});
+
+test("overrides without effect are logged once and not shown as in force", async () => {
+  const text = `${teamA}    ruler_max_rules_per_rule_group: 7
+    alertmanager_max_alerts_count: 1
+    subquery_spin_off_enabled: true
+    max_query_length: 2d
+multi_kv_config: {primary: memberlist}
+`;
+  const { overrides, clock, logger, write, metric } = await setUp({ "r.yaml": text });
+  await overrides.start();
+  await write("r.yaml", text.replace("5", "6"));
+  await clock.advance(10_000);
+  const [inert, rules, ignored, ...others] = warnings(logger);
+  assert.match(
+    inert ?? "",
+    /"ruler": overrides\.team-a\.ruler_max_rules_per_rule_group \(r\.yaml:4/,
+  );
+  assert.match(rules ?? "", /rules are not evaluated.*team-a\.alertmanager_max_alerts_count/);
+  assert.match(ignored ?? "", /: overrides\.team-a\.subquery_spin_off_enabled, multi_kv_config/);
+  assert.deepEqual(others, []);
+  assert.deepEqual(parse(overrides.page("diff")), {
+    overrides: { "team-a": { ingestion_rate: 6, max_partial_query_length: "2d" } },
+  });
+  assert.match(overrides.page("diff"), /^# warning: .*ruler_max_rules_per_rule_group/m);
+  assert.match(overrides.page("full"), /^ +ruler_max_rules_per_rule_group: 20 # no effect$/m);
+  const labels = { user: "team-a", limit_name: "ruler_max_rules_per_rule_group" };
+  assert.equal(await metric("cortex_limits_overrides", labels), 20);
+  await overrides.stop();
+});
+
+test("an override that is unsafe to ignore is refused", async () => {
+  const { overrides } = await setUp({
+    "r.yaml": "overrides: {a: {blocked_requests: [{path: /}]}}",
+  });
+  await assert.rejects(overrides.start(), /overrides\.a\.blocked_requests: .*use blocked_queries/);
 });

@@ -20,3 +20,5 @@ function corpus(variable: string, defaultFolder: string): Corpus {
 export const PROMQL_SCRIPTS = corpus("PROMQL_SCRIPTS", "promqltest");
 /** A second recording of the memberlist sessions in test/gossip/testdata. */
 export const MEMBERLIST_TRANSCRIPTS = corpus("MEMBERLIST_TRANSCRIPTS", "testdata/memberlist");
+/** Configuration files of Mimir's users, as `*.yaml`. */
+export const MIMIR_CONFIGS = corpus("MIMIR_CONFIGS", "testdata/mimir-configs");

@@ -2,6 +2,7 @@
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../command.ts";
 import { BLOCK_HELP, blockTool } from "./block/block.ts";
 import { BUCKET_HELP, bucketTool } from "./bucket/bucket.ts";
+import { CONFIG_HELP, configTool } from "./config/config.ts";
 import { CREDENTIAL_HELP, credentialTool } from "./credential.ts";
 import { RING_HELP, ringTool } from "./ring/ring.ts";
 
@@ -10,6 +11,7 @@ const TOOL_HELP = `Usage: muninn tool <name> [flags]
   ring      look at the rings of a cluster and mend them
   block     look into a block on this machine
   bucket    look at the blocks in object storage, check and mark them
+  config    check configuration and runtime files without starting anything
   credential  make a token and its hash for -auth.credentials-file
 
 Each tool says more with --help.`;
@@ -23,6 +25,7 @@ const TOOLS: ReadonlyMap<string, Tool> = new Map([
   ["ring", { help: RING_HELP, run: ringTool }],
   ["bucket", { help: BUCKET_HELP, run: bucketTool }],
   ["block", { help: BLOCK_HELP, run: blockTool }],
+  ["config", { help: CONFIG_HELP, run: configTool }],
   ["credential", { help: CREDENTIAL_HELP, run: credentialTool }],
 ]);
 

@@ -20,6 +20,12 @@ const rule = z
     reason: z.string().exactOptional(),
     time_range_longer_than: durationMs.exactOptional(),
     step_size_shorter_than: durationMs.exactOptional(),
+    // Notes for people, in Mimir too: an expired rule still blocks.
+    id: z.string().exactOptional(),
+    note: z.string().exactOptional(),
+    created_by: z.string().exactOptional(),
+    created_at: z.string().exactOptional(),
+    expires_at: z.string().exactOptional(),
   })
   .transform(
     ({

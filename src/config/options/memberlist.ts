@@ -17,7 +17,7 @@ export const memberlistOptions = {
   randomizeNodeName: bool({
     yaml: "memberlist.randomize_node_name",
     default: true,
-    doc: "Add a random end to the name, so that a node that returns at another address need not wait until the others believe that it was gone.",
+    doc: "Add a random end to the name, if `node_name` is empty, so that a node that returns at another address need not wait until the others believe that it was gone.",
   }),
   bindAddr: text({
     yaml: "memberlist.bind_addr",
@@ -117,7 +117,7 @@ export const memberlistOptions = {
   leaveTimeoutMs: duration({
     yaml: "memberlist.leave_timeout",
     default: "20s",
-    doc: "How long a node that stops may take to say so.",
+    doc: "How long a node that stops may take to say so. A value above 3s counts as 3s.",
   }),
   abortIfClusterJoinFails: bool({
     yaml: "memberlist.abort_if_cluster_join_fails",

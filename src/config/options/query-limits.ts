@@ -42,6 +42,7 @@ export const queryLimits = {
   maxPartialQueryLengthMs: duration({
     yaml: "limits.max_partial_query_length",
     flag: "querier.max-partial-query-length",
+    aliases: ["limits.max_query_length"],
     default: "0",
     doc: "Longest range of a piece of a query, or of a query that stays whole. 0 is no limit.",
   }),
@@ -103,6 +104,7 @@ export const queryLimits = {
   queryIngestersWithinMs: duration({
     yaml: "limits.query_ingesters_within",
     flag: "querier.query-ingesters-within",
+    aliases: ["querier.query_ingesters_within"],
     default: "13h",
     doc: "Ingesters are asked for samples up to this old, and for so long also those that have left the tenant's shard. 0 is always.",
   }),
@@ -141,6 +143,7 @@ export const queryLimits = {
   cacheUnalignedRequests: bool({
     yaml: "limits.cache_unaligned_requests",
     flag: "query-frontend.cache-unaligned-requests",
+    aliases: ["frontend.cache_unaligned_requests"],
     default: false,
     doc: "Cache queries whose start is no multiple of the step.",
   }),

@@ -67,6 +67,7 @@ export const queryFrontendOptions = {
     default: 100,
     min: 1,
     aliases: ["query_frontend.max_outstanding_requests_per_tenant"],
+    inherits: "query_scheduler.max_outstanding_requests_per_tenant",
     doc: "Queries of one tenant that may wait for their turn; more are refused with 429.",
   }),
   cacheResults: bool({
@@ -104,7 +105,8 @@ export const queryFrontendOptions = {
     yaml: "frontend.small_query_samples",
     flag: "query-frontend.small-query-samples",
     default: 75_000,
-    doc: "Deprecated, and has no effect: a range query bypasses the results cache when less than half of it could be cached.",
+    noEffect: "a range query bypasses the results cache when less than half of it could be cached",
+    doc: "Deprecated.",
   }),
   logQueriesLongerThanMs: duration({
     yaml: "frontend.log_queries_longer_than",

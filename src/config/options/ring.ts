@@ -11,6 +11,12 @@ const name = {
   say: "has spaces or more than 255 characters",
 };
 
+/** Mimir's examples have ids like "Ingester 1". */
+const id = {
+  matches: /^(?! )(?:[^\s\p{C}]| (?!$)){0,255}$/u,
+  say: "has control characters, a space at one end or more than 255 characters",
+};
+
 export const ringOptions = {
   store: choice(["memberlist", "inmemory"], {
     yaml: "ingester.ring.kvstore.store",
@@ -39,7 +45,7 @@ export const ringOptions = {
   instanceId: text({
     yaml: "ingester.ring.instance_id",
     default: "",
-    ...name,
+    ...id,
     basic: true,
     doc: "Name of this instance in the ring, the same after each restart and unique in the cluster. Empty: `memberlist.node_name`, or the host name.",
   }),
@@ -190,7 +196,7 @@ function instanceId(yaml: string, flag: string): Option<string> {
     yaml: `${yaml}.instance_id`,
     flag: `${flag}.instance-id`,
     default: "",
-    ...name,
+    ...id,
     doc: "Name of this instance in the ring, unique in the cluster. Empty: `memberlist.node_name`, or the host name.",
   });
 }

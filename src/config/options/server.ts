@@ -1,16 +1,5 @@
 /** The HTTP server, the log and who may call: options of the process as a whole. */
-import { bool, choice, choices, duration, int, path, secret, size, text } from "../option.ts";
-
-export const targetNames = [
-  "all",
-  "distributor",
-  "ingester",
-  "querier",
-  "query-frontend",
-  "store-gateway",
-  "compactor",
-  "sidecar",
-] as const;
+import { bool, choice, duration, int, path, secret, size, targets, text } from "../option.ts";
 
 export const port = { min: 0, max: 65_535 };
 
@@ -25,11 +14,11 @@ const prefix = {
 };
 
 export const processOptions = {
-  target: choices(targetNames, {
+  target: targets({
     yaml: "target",
     default: ["all"],
     basic: true,
-    doc: "Components to run in this process. `all` is every one of them but `sidecar`, which lives beside a Prometheus.",
+    doc: "Components to run in this process. `all` is every one of them but `sidecar`, which lives beside a Prometheus. `write` is `distributor,ingester`, `read` is `query-frontend,querier`, `backend` is `store-gateway,compactor`. Mimir's other targets are accepted and start nothing.",
   }),
   dataDir: path({
     yaml: "data_dir",

@@ -36,6 +36,7 @@ export const storeGatewayOptions = {
   }),
   indexHeaderIdleTimeoutMs: duration({
     yaml: `${store}.index_header.lazy_loading_idle_timeout`,
+    aliases: [`${store}.index_header_lazy_loading_idle_timeout`],
     default: "20m",
     min: 1000,
     doc: "An index header that nobody has asked for so long leaves memory and stays on disk. (Mimir's default is 1h.)",

@@ -84,18 +84,21 @@ export const writeLimits = {
   haTrackerUpdateTimeoutMs: duration({
     yaml: "limits.ha_tracker_update_timeout",
     flag: "distributor.ha-tracker.update-timeout",
+    aliases: ["distributor.ha_tracker.ha_tracker_update_timeout"],
     default: "15s",
     doc: "How often it is written down for the other distributors that the elected replica sends.",
   }),
   haTrackerUpdateTimeoutJitterMaxMs: duration({
     yaml: "limits.ha_tracker_update_timeout_jitter_max",
     flag: "distributor.ha-tracker.update-timeout-jitter-max",
+    aliases: ["distributor.ha_tracker.ha_tracker_update_timeout_jitter_max"],
     default: "5s",
     doc: "Each distributor lengthens or shortens that time by a part of this, chosen at its start, so that one of them spares the others the writing.",
   }),
   haTrackerFailoverTimeoutMs: duration({
     yaml: "limits.ha_tracker_failover_timeout",
     flag: "distributor.ha-tracker.failover-timeout",
+    aliases: ["distributor.ha_tracker.ha_tracker_failover_timeout"],
     default: "30s",
     doc: "How long the elected replica may be silent before the next one that sends is elected. At least the two above and a second.",
   }),

@@ -3,6 +3,7 @@
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/logger.ts";
 import type { Config } from "../../../config/config.ts";
+import { decodeText } from "../../../config/file-text.ts";
 import { loadConfig } from "../../../config/load.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";
@@ -100,7 +101,7 @@ export async function bucketTool(
 async function configOf(argv: readonly string[], machine: CommandMachine): Promise<Config> {
   const loaded = await loadConfig({
     argv,
-    readFile: async (path) => new TextDecoder().decode(await machine.fileSystem.readFile(path)),
+    readFile: async (path) => decodeText(await machine.fileSystem.readFile(path)),
     env: machine.env,
   });
   if ("errors" in loaded) throw new CommandError(loaded.errors.join("\n"));

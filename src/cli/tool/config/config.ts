@@ -1,0 +1,106 @@
+/** `muninn tool config check`: what a server would make of its flags and files. It only reads those files. */
+import { pushAll } from "../../../base/arrays.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Classified } from "../../../config/classify.ts";
+import type { Config } from "../../../config/config.ts";
+import { decodeText } from "../../../config/file-text.ts";
+import { loadConfig } from "../../../config/load.ts";
+import { type NamedText, readRuntimeFiles, runtimeDefaults } from "../../../config/runtime-file.ts";
+import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+
+export const CONFIG_HELP: string = `Usage: muninn tool config check [FILE] [flags of the server]
+
+Validates a configuration and its runtime files without starting anything, and prints each setting
+as honoured, not applicable or refused. FILE is short for -config.file=FILE.
+
+  muninn tool config check mimir.yaml -target=ingester -config.expand-env
+  muninn tool config check -runtime-config.file=overrides.yaml
+
+A runtime file that FILE names and that is not on this machine is reported as not checked; give a
+copy with -runtime-config.file. Buckets, certificates and other members are not contacted or read.
+
+Status: 0 valid; 1 not valid; 2 wrong usage.`;
+
+interface Findings {
+  readonly classified: Classified[];
+  readonly warnings: string[];
+  readonly errors: string[];
+  readonly unchecked: string[];
+}
+
+export async function configTool(
+  [verb = "", ...words]: readonly string[],
+  machine: CommandMachine,
+): Promise<ExitCode> {
+  if (verb !== "check") throw new CommandError(`unknown command "${verb}"\n\n${CONFIG_HELP}`);
+  const [first, ...flags] = words;
+  if (first === undefined) throw new CommandError(`nothing to check\n\n${CONFIG_HELP}`);
+  const argv = first.startsWith("-") ? words : [`-config.file=${first}`, ...flags];
+  const readFile = async (path: string): Promise<string> =>
+    decodeText(await machine.fileSystem.readFile(path));
+  const loaded = await loadConfig({ argv, readFile, env: machine.env });
+  const isLoaded = "config" in loaded;
+  if (isLoaded && loaded.command.kind !== "run") {
+    throw new CommandError(`-version, -help-all and -print.config check nothing\n\n${CONFIG_HELP}`);
+  }
+  const findings: Findings = {
+    classified: [...loaded.classified],
+    warnings: isLoaded ? [...loaded.warnings] : [],
+    errors: isLoaded ? [] : [...loaded.errors],
+    unchecked: [],
+  };
+  await checkRuntimeFiles(isLoaded ? loaded.config : loaded.partial, readFile, findings);
+  for (const line of report(findings)) machine.out(line);
+  return findings.errors.length === 0 ? EXIT.ok : EXIT.refused;
+}
+
+async function checkRuntimeFiles(
+  config: Config,
+  readFile: (path: string) => Promise<string>,
+  findings: Findings,
+): Promise<void> {
+  const isAskedFor = findings.classified.some(({ name }) => name === "-runtime-config.file");
+  const texts: NamedText[] = [];
+  for (const path of config.runtimeConfig.files) {
+    try {
+      texts.push({ path, text: await readFile(path) });
+    } catch (error) {
+      const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
+      if (isAbsent && !isAskedFor) findings.unchecked.push(path);
+      else findings.errors.push(`${path}: ${errorMessage(error)}`);
+    }
+  }
+  const reading = readRuntimeFiles(texts, runtimeDefaults(config));
+  pushAll(findings.classified, reading.classified);
+  if ("errors" in reading) pushAll(findings.errors, reading.errors);
+  else pushAll(findings.warnings, reading.warnings);
+}
+
+function report({ classified, warnings, errors, unchecked }: Findings): string[] {
+  const byClass = Map.groupBy(classified, (setting) => setting.class);
+  const count = (name: Classified["class"]): string => `${byClass.get(name)?.length ?? 0} ${name}`;
+  const counts = [count("honoured"), count("not applicable"), count("refused")].join(", ");
+  const missing = unchecked.map(
+    (path) => `${path} is not here; a server does not start without it`,
+  );
+  return [
+    ...section("Honoured", settingLines(byClass.get("honoured"))),
+    ...section("Not applicable", settingLines(byClass.get("not applicable"))),
+    ...section("Refused, unsafe to ignore", settingLines(byClass.get("refused"))),
+    ...section("Warnings at start", warnings),
+    ...section("Runtime files not checked", missing),
+    ...section("Errors", errors),
+    `The configuration is ${errors.length === 0 ? "valid" : "not valid"}: ${counts}.`,
+  ];
+}
+
+function settingLines(settings: readonly Classified[] = []): string[] {
+  return [...Map.groupBy(settings, ({ reason }) => reason)].flatMap(([reason, list]) => {
+    const lines = list.map(({ name, where }) => `${name} (${where})`);
+    return reason === "" ? lines : [`${reason}:`, ...lines.map((line) => `  ${line}`)];
+  });
+}
+
+function section(title: string, lines: readonly string[]): string[] {
+  return lines.length === 0 ? [] : [`${title}:`, ...lines.map((line) => `  ${line}`), ""];
+}

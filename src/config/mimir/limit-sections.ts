@@ -1,0 +1,126 @@
+/** Mimir's per-tenant limits, grouped by the prefix of their flags. Notation: names.ts. */
+export const LIMIT_SECTIONS: string = `
+limits=distributor
+  ingestion_rate=ingestion-rate-limit ingestion_burst_size
+  accept_ha_samples=ha-tracker.enable-for-all-users! ha_cluster_label=ha-tracker.cluster
+  ha_replica_label=ha-tracker.replica ha_max_clusters=ha-tracker.max-clusters drop_labels=drop-label
+  ingestion_tenant_shard_size request_rate=request-rate-limit request_burst_size
+  ephemeral_series_matchers service_overload_status_code_on_rate_limit_enabled!
+  otel_metric_suffixes_enabled! ingestion_burst_factor metric_relabeling_enabled!
+  max_exemplars_per_series_per_request otel_created_timestamp_zero_ingestion_enabled!
+  promote_otel_resource_attributes=otel-promote-resource-attributes
+  otel_keep_identifying_resource_attributes! ha_tracker_update_timeout=ha-tracker.update-timeout
+  ha_tracker_update_timeout_jitter_max=ha-tracker.update-timeout-jitter-max
+  ha_tracker_failover_timeout=ha-tracker.failover-timeout otel_convert_histograms_to_nhcb!
+  otel_promote_scope_metadata! otel_native_delta_ingestion!
+  ha_tracker_sample_failover_timeout=ha-tracker.failover-sample-timeout otel_translation_strategy
+  ha_tracker_per_sample_dedupe=ha-tracker.per-sample-dedupe!
+  otel_label_name_underscore_sanitization!
+  otel_label_name_preserve_multiple_underscores=otel-label-name-preserve-underscores!
+  active_series_limit_response_code
+  ingestion_artificial_delay_condition_for_tenants_with_id_greater_than
+  ingestion_artificial_delay_condition_for_tenants_with_less_than_max_series
+  ingestion_artificial_delay_duration_for_tenants_with_id_greater_than
+  ingestion_artificial_delay_duration_for_tenants_with_less_than_max_series
+limits=validation
+  max_label_name_length=max-length-label-name max_label_value_length=max-length-label-value
+  max_label_names_per_series max_metadata_length creation_grace_period=create-grace-period
+  enforce_metadata_metric_name! separate_metrics_group_label max_native_histogram_buckets
+  reduce_native_histogram_over_max_buckets! past_grace_period max_label_names_per_info_series
+  cost_attribution_labels max_cost_attribution_labels_per_user
+  max_cost_attribution_cardinality_per_user cost_attribution_cooldown
+  max_cost_attribution_cardinality label_value_length_over_limit_strategy name_validation_scheme
+  enforce_out_of_order_window_on_distributor! max_active_series_additional_custom_trackers
+  cost_attribution_trackers
+limits
+  metric_relabel_configs= s3_sse_type= s3_sse_kms_key_id= s3_sse_kms_encryption_context=
+  forwarding_rules= forwarding_endpoint= forwarding_drop_older_than=
+  out_of_order_blocks_external_label_enabled=-out-of-order-blocks-external-label-enabled!
+  out_of_order_blocks_external_label_enabled=-ingester.out-of-order-blocks-external-label-enabled!
+  blocked_queries= active_series_additional_custom_trackers= blocked_requests= limited_queries=
+  cost_attribution_labels_structured= additional_cost_attribution_trackers=
+limits=ingester
+  max_global_series_per_user max_global_series_per_metric max_global_metadata_per_user
+  max_global_metadata_per_metric max_global_exemplars_per_user
+  active_series_custom_trackers_config=active-series-custom-trackers active_series_custom_trackers
+  out_of_order_time_window max_ephemeral_series_per_user native_histograms_ingestion_enabled!
+  ignore_ooo_exemplars! ooo_native_histograms_ingestion_enabled!
+  early_head_compaction_owned_series_threshold
+  early_head_compaction_min_estimated_series_reduction_percentage float_chunk_encoding
+limits=querier
+  max_fetched_chunks_per_query max_fetched_series_per_query max_fetched_chunk_bytes_per_query
+  max_query_lookback max_query_parallelism cardinality_analysis_enabled!
+  label_names_and_values_results_max_size_bytes label_values_max_cardinality_label_names_per_request
+  max_partial_query_length query_ingesters_within max_estimated_fetched_chunks_per_query_multiplier
+  active_series_results_max_size_bytes max_estimated_memory_consumption_per_query
+  max_series_query_limit cardinality_analysis_max_results=cardinality-api-max-series-limit
+  max_label_names_limit max_label_values_limit enable_delayed_name_removal!
+  max_blocks_per_store_request
+limits=store
+  max_query_length max_labels_query_length
+limits=query-frontend
+  max_cache_freshness max_queriers_per_tenant query_sharding_total_shards
+  query_sharding_max_sharded_queries split_instant_queries_by_interval max_total_query_length
+  query_sharding_max_regexp_size_bytes results_cache_ttl
+  results_cache_ttl_for_out_of_order_time_window max_query_expression_size_bytes
+  results_cache_ttl_for_cardinality_query results_cache_ttl_for_labels_query
+  cache_unaligned_requests! align_queries_with_step! results_cache_ttl_for_errors
+  enabled_promql_experimental_functions prom2_range_compat! instant_queries_with_subquery_spin_off
+  subquery_spin_off_enabled! labels_query_optimizer_enabled! enabled_promql_extended_range_selectors
+  cardinality_sharding_max_sharded_queries
+limits=ruler
+  ruler_evaluation_delay_duration=evaluation-delay-duration
+  ruler_tenant_shard_size=tenant-shard-size ruler_max_rules_per_rule_group=max-rules-per-rule-group
+  ruler_max_rule_groups_per_tenant=max-rule-groups-per-tenant
+  ruler_recording_rules_evaluation_enabled=recording-rules-evaluation-enabled!
+  ruler_alerting_rules_evaluation_enabled=alerting-rules-evaluation-enabled!
+  ruler_sync_rules_on_changes_enabled=sync-rules-on-changes-enabled!
+  ruler_max_rules_per_rule_group_by_namespace=max-rules-per-rule-group-by-namespace
+  ruler_max_rule_groups_per_tenant_by_namespace=max-rule-groups-per-tenant-by-namespace
+  ruler_protected_namespaces=protected-namespaces
+  ruler_max_independent_rule_evaluation_concurrency_per_tenant=max-independent-rule-evaluation-concurrency-per-tenant
+  ruler_min_rule_evaluation_interval=min-rule-evaluation-interval
+  ruler_evaluation_consistency_max_delay=evaluation-consistency-max-delay
+  ruler_max_rule_evaluation_results=max-rule-evaluation-results
+limits=store-gateway
+  store_gateway_tenant_shard_size=tenant-shard-size
+  store_gateway_tenant_shard_size_per_zone=tenant-shard-size-per-zone
+limits=compactor
+  compactor_blocks_retention_period=blocks-retention-period
+  compactor_split_and_merge_shards=split-and-merge-shards compactor_split_groups=split-groups
+  compactor_tenant_shard_size compactor_block_upload_enabled=block-upload-enabled!
+  compactor_partial_block_deletion_delay=partial-block-deletion-delay
+  compactor_block_upload_validation_enabled=block-upload-validation-enabled!
+  compactor_block_upload_verify_chunks=block-upload-verify-chunks!
+  compactor_block_upload_max_block_size_bytes=block-upload-max-block-size-bytes
+  compactor_max_lookback=max-lookback
+  compactor_max_per_block_upload_concurrency=max-per-block-upload-concurrency
+  compactor_ooo_split_and_merge_shards=ooo-split-and-merge-shards
+  compactor_in_memory_tenant_meta_cache_size=in-memory-tenant-meta-cache-size
+limits=alertmanager
+  alertmanager_receivers_firewall_block_cidr_networks=receivers-firewall-block-cidr-networks
+  alertmanager_receivers_firewall_block_private_addresses=receivers-firewall-block-private-addresses!
+  alertmanager_notification_rate_limit=notification-rate-limit
+  alertmanager_notification_rate_limit_per_integration=notification-rate-limit-per-integration
+  alertmanager_max_config_size_bytes=max-config-size-bytes
+  alertmanager_max_templates_count=max-templates-count
+  alertmanager_max_template_size_bytes=max-template-size-bytes
+  alertmanager_max_dispatcher_aggregation_groups=max-dispatcher-aggregation-groups
+  alertmanager_max_alerts_count=max-alerts-count
+  alertmanager_max_alerts_size_bytes=max-alerts-size-bytes
+  alertmanager_max_silences_count=max-silences-count
+  alertmanager_max_silence_size_bytes=max-silence-size-bytes
+  alertmanager_max_grafana_config_size_bytes=max-grafana-config-size-bytes
+  alertmanager_max_grafana_state_size_bytes=max-grafana-state-size-bytes
+  alertmanager_notify_hook_url=notify-hook-url
+  alertmanager_notify_hook_receivers=notify-hook-receivers
+  alertmanager_notify_hook_timeout=notify-hook-timeout
+limits=ingest-storage
+  ingest_storage_read_consistency=read-consistency
+  ingestion_partitions_tenant_shard_size=ingestion-partition-tenant-shard-size
+  ingestion_partitions_tenant_write_shard_size=ingestion-partition-tenant-write-shard-size
+limits.ruler_alertmanager_client_config=ruler.alertmanager-client
+  alertmanager_url=-ruler.alertmanager-url tls_enabled! tls_cert_path tls_key_path tls_ca_path
+  tls_server_name tls_insecure_skip_verify! tls_cipher_suites tls_min_version basic_auth_username
+  basic_auth_password proxy_url
+`;

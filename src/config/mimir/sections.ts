@@ -1,0 +1,395 @@
+/** The blocks of Mimir's configuration that occur once, except limits. Notation: names.ts. */
+export const SECTIONS: string = `
+.
+  target multitenancy_enabled=-auth.multitenancy-enabled! no_auth_tenant=-auth.no-auth-tenant
+  shutdown_delay max_separate_metrics_groups_per_user enable_go_runtime_metrics!
+  timeseries_unmarshal_caching_optimization_enabled!
+  cost_attribution_eviction_interval=-cost-attribution.eviction-interval
+  cost_attribution_registry_path=-cost-attribution.registry-path
+  cost_attribution_cleanup_interval=-cost-attribution.cleanup-interval
+  include_tenant_id_in_profile_labels!
+  label_access_control_enabled=-auth.label-access-control-enabled!
+activity_tracker
+  filepath max_entries
+alertmanager
+  data_dir=storage.path retention=storage.retention external_url=web.external-url
+  poll_interval=configs.poll-interval max_recv_msg_size fallback_config_file=configs.fallback
+  peer_timeout enable_api! persist_interval max_concurrent_get_requests_per_tenant
+  enable_state_cleanup! grafana_alertmanager_compatibility_enabled!
+  utf8_strict_mode=utf8-strict-mode-enabled! log_parsing_label_matchers!
+  utf8_migration_logging=utf8-migration-logging-enabled!
+  grafana_alertmanager_conditionally_skip_tenant_suffix enable_notify_hooks=notify-hooks-enabled!
+  grafana_alertmanager_idle_grace_period=grafana-alertmanager-grace-period
+  strict_initialization=strict-initialization-enabled! state_read_timeout=storage.state-read-timeout
+  strict_initialization_idle_grace_period
+alertmanager.sharding_ring
+  heartbeat_period heartbeat_timeout replication_factor zone_awareness_enabled! instance_id
+  instance_interface_names instance_port instance_addr instance_availability_zone
+  instance_enable_ipv6!
+alertmanager_storage.local
+  path
+api
+  skip_label_name_validation_header_enabled! alertmanager_http_prefix=-http.alertmanager-http-prefix
+  prometheus_http_prefix=-http.prometheus-http-prefix
+  enable_otel_metadata_translation=-distributor.enable-otlp-metadata-storage!
+  get_request_for_ingester_shutdown_enabled! skip_label_count_validation_header_enabled!
+  otlp_translation_headers_enabled! response_compression_level=-http.response-compression-level
+blocks_storage.bucket_store
+  sync_dir sync_interval max_concurrent tenant_sync_concurrency block_sync_concurrency
+  meta_sync_concurrency consistency_delay ignore_deletion_mark_delay=ignore-deletion-marks-delay
+  ignore_blocks_within max_chunk_pool_bytes chunk_pool_min_bucket_size_bytes
+  chunk_pool_max_bucket_size_bytes series_hash_cache_max_size_bytes
+  index_header_lazy_loading_enabled! index_header_lazy_loading_idle_timeout
+  partitioner_max_gap_bytes postings_offsets_in_mem_sampling=posting-offsets-in-mem-sampling
+  index_header_thread_pool_size max_concurrent_reject_over_limit!
+  streaming_series_batch_size=batch-series-size fine_grained_chunks_caching_ranges_per_series
+  series_selection_strategy max_concurrent_queue_timeout
+  ignore_deletion_mark_while_querying_delay=ignore-deletion-marks-while-querying-delay
+  series_fetch_preference partitioner_max_gap_bytes_chunks
+blocks_storage.bucket_store.bucket_index
+  enabled! update_on_error_interval idle_timeout max_stale_period
+blocks_storage.bucket_store.chunks_cache
+  backend subrange_size max_get_range_requests attributes_ttl attributes_in_memory_max_items
+  subrange_ttl fine_grained_chunks_caching_enabled!
+blocks_storage.bucket_store.index_cache.inmemory
+  max_size_bytes
+blocks_storage.bucket_store.index_header
+  map_populate_enabled! stream_reader_enabled! stream_reader_max_idle_file_handles
+  max_idle_file_handles eager_loading_startup_enabled! lazy_loading_enabled!
+  lazy_loading_idle_timeout lazy_loading_concurrency sparse_persistence_enabled! verify_on_load!
+  lazy_loading_concurrency_queue_timeout
+blocks_storage.bucket_store.index_header.bucket_reader
+  enabled! index_sections
+blocks_storage.bucket_store.index_header_cache
+  backend attributes_ttl subrange_ttl subrange_in_memory_max_items max_get_range_requests
+  attributes_in_memory_max_items
+blocks_storage.bucket_store.metadata_cache
+  backend tenants_list_ttl tenant_blocks_list_ttl chunks_list_ttl metafile_exists_ttl
+  metafile_doesnt_exist_ttl metafile_content_ttl metafile_max_size_bytes metafile_attributes_ttl
+  block_index_attributes_ttl bucket_index_content_ttl bucket_index_max_size_bytes
+blocks_storage.bucket_store.series_selection_strategies
+  worst_case_series_preference
+blocks_storage.ephemeral_tsdb
+  retention_period head_chunks_write_buffer_size_bytes head_chunks_end_time_variance stripe_size
+  head_chunks_write_queue_size head_postings_for_matchers_cache_ttl
+  head_postings_for_matchers_cache_size head_postings_for_matchers_cache_force!
+blocks_storage.tsdb
+  dir block_ranges_period retention_period ship_interval ship_concurrency head_compaction_interval
+  head_compaction_concurrency head_compaction_idle_timeout head_chunks_write_buffer_size_bytes
+  head_chunks_end_time_variance stripe_size wal_compression_enabled! wal_segment_size_bytes
+  flush_blocks_on_shutdown! close_idle_tsdb_timeout memory_snapshot_on_shutdown!
+  head_chunks_write_queue_size isolation_enabled! series_hash_cache_max_size_bytes
+  max_tsdb_opening_concurrency_on_startup new_chunk_disk_mapper! out_of_order_capacity_min
+  out_of_order_capacity_max head_postings_for_matchers_cache_ttl
+  head_postings_for_matchers_cache_size head_postings_for_matchers_cache_force!
+  wal_replay_concurrency block_postings_for_matchers_cache_ttl
+  block_postings_for_matchers_cache_size block_postings_for_matchers_cache_force!
+  early_head_compaction_min_in_memory_series
+  early_head_compaction_min_estimated_series_reduction_percentage
+  head_postings_for_matchers_cache_max_bytes block_postings_for_matchers_cache_max_bytes
+  timely_head_compaction_enabled! bigger_out_of_order_blocks_for_old_samples!
+  shared_postings_for_matchers_cache! head_postings_for_matchers_cache_invalidation!
+  head_postings_for_matchers_cache_versions close_idle_tsdb_when_shipping_disabled!
+blocks_storage.tsdb.index_lookup_planning
+  retrieved_posting_cost retrieved_series_cost retrieved_posting_list_cost
+  min_series_per_block_for_query_planning index_lookup_planning_enabled=enabled!
+  index_lookup_planning_comparison_portion=comparison-portion statistics_collection_frequency
+  label_cardinality_for_larger_sketch label_cardinality_for_smaller_sketch
+blocks_storage.tsdb.offset_catalogue
+  enabled! sync_concurrency
+compactor
+  block_ranges block_sync_concurrency meta_sync_concurrency consistency_delay data_dir
+  compaction_interval compaction_retries compaction_concurrency cleanup_interval cleanup_concurrency
+  deletion_delay tenant_cleanup_delay max_compaction_time max_opening_blocks_concurrency
+  max_closing_blocks_concurrency symbols_flushers_concurrency enabled_tenants disabled_tenants
+  compaction_jobs_order first_level_compaction_wait_period max_block_upload_validation_concurrency
+  no_blocks_file_cleanup_enabled! upload_sparse_index_headers! update_blocks_concurrency
+  first_level_compaction_skip_future_max_time! first_level_compaction_ooo_wait_period
+  block_health_validation_concurrency read_compartment_id
+compactor.block_upload
+  block_validation_enabled!
+compactor.scheduler_client
+  enabled! scheduler_endpoint leasing_min_backoff leasing_max_backoff update_interval
+  update_min_backoff update_max_backoff compaction_dir_cleanup_interval
+  terminating_final_status_timeout lanes enable_interrupted_reassign!
+compactor.scheduler_client.metadata_cache
+  backend metafile_content_ttl
+compactor.sharding_ring=compactor.ring
+  heartbeat_period heartbeat_timeout wait_stability_min_duration wait_stability_max_duration
+  instance_id instance_interface_names instance_port instance_addr wait_active_instance_timeout
+  instance_enable_ipv6! auto_forget_unhealthy_periods
+compactor_scheduler
+  max_leases lease_duration planning_interval maintenance_interval
+  maintenance_intervals_before_lease_expiration maintenance_intervals_before_cold_start_planning
+  tenant_discovery_interval persistence_type repeated_failure_report_threshold
+compactor_scheduler.bbolt
+  dir shard_count
+compactor_scheduler.lane_policy
+  policy
+compactor_scheduler.tenant_discovery_backoff
+  min_period=backoff-min-period max_period=backoff-max-period max_retries=backoff-retries
+distributor
+  max_recv_msg_size remote_timeout extend_writes! ephemeral_series_enabled!
+  write_requests_buffer_pooling_enabled! limit_inflight_requests_using_grpc_method_limiter!
+  reusable_ingester_push_workers max_request_pool_buffer_size direct_otlp_translation_enabled!
+  max_otlp_request_size max_influx_request_size influx_endpoint_enabled!
+  start_time_quiet_zero=otel-start-time-quiet-zero! write_compartment_id
+distributor.forwarding
+  enabled! request_timeout propagate_errors! request_concurrency
+distributor.ha_tracker
+  enable_ha_tracker=enable! ha_tracker_update_timeout=update-timeout
+  ha_tracker_update_timeout_jitter_max=update-timeout-jitter-max
+  ha_tracker_failover_timeout=failover-timeout enable_elected_replica_metric!
+distributor.instance_limits
+  max_ingestion_rate max_inflight_push_requests max_inflight_push_requests_bytes
+distributor.pool=distributor
+  client_cleanup_period health_check_ingesters! ingester_health_check_grace_period
+distributor.reactive_limiter
+  enabled! min_limit max_limit initial_limit max_limit_factor recent_window_min_duration
+  recent_window_max_duration recent_window_min_samples recent_quantile baseline_window_age
+  correlation_window initial_rejection_factor max_rejection_factor max_limit_factor_decay
+  min_limit_factor
+distributor.retry_after_header
+  enabled! base_seconds max_backoff_exponent min_backoff max_backoff
+distributor.ring
+  heartbeat_period heartbeat_timeout instance_id instance_interface_names instance_port
+  instance_addr instance_enable_ipv6! auto_forget_unhealthy_periods instance_availability_zone
+flusher
+  exit_after_flush!
+frontend=query-frontend
+  log_queries_longer_than max_body_size query_stats_enabled!
+  max_outstanding_per_tenant=-querier.max-outstanding-requests-per-tenant querier_forget_delay
+  scheduler_address scheduler_dns_lookup_period scheduler_worker_concurrency
+  instance_interface_names address=instance-addr port=instance-port split_queries_by_interval
+  align_queries_with_step=align-querier-with-step! align_queries_with_step! cache_results!
+  max_retries=max-retries-per-request parallelize_shardable_queries! cache_unaligned_requests!
+  downstream_url query_sharding_target_series_per_shard query_result_response_format
+  log_query_request_headers instance_enable_ipv6! not_running_timeout active_series_write_timeout
+  additional_query_queue_dimensions_enabled! shard_active_series_queries! use_active_series_decoder!
+  remote_read_limits_enabled! prune_queries! cache_errors! block_promql_experimental_functions!
+  extra_propagated_headers cache_samples_processed_stats! query_engine enable_query_engine_fallback!
+  remote_execution_batch_size enable_remote_execution! use_mimir_query_engine_for_sharding!
+  rewrite_histogram_queries! rewrite_propagate_matchers! remote_execution_series_metadata_batch_size
+  enable_multiple_node_remote_execution_requests!
+  use_mimir_query_engine_for_splitting_and_caching_results! active_series_max_shard_concurrency
+  active_series_framed_responses! subquery_spin_off_simple_subqueries!
+  subquery_spin_off_with_excess_downstream_queries! wait_for_querier_ring_on_startup!
+frontend_worker=querier
+  frontend_address scheduler_address dns_lookup_duration=dns-lookup-period id
+  response_streaming_enabled!
+ingest_storage
+  enabled! write_logs_fsync_before_kafka_commit_enabled!
+  write_logs_fsync_before_kafka_commit_concurrency ingester_partition_metric_label_enabled!
+ingest_storage.kafka
+  address topic client_id dial_timeout write_timeout write_clients consumer_group
+  consumer_group_offset_commit_interval last_produced_offset_poll_interval
+  last_produced_offset_retry_timeout consume_from_position_at_startup
+  consume_from_timestamp_at_startup target_consumer_lag_at_startup max_consumer_lag_at_startup
+  auto_create_topic_enabled! auto_create_topic_default_partitions producer_max_record_size_bytes
+  producer_max_buffered_bytes wait_strong_read_consistency_timeout sasl_username sasl_password
+  startup_fetch_concurrency ongoing_fetch_concurrency use_compressed_bytes_as_fetch_max_bytes!
+  max_buffered_bytes ingestion_concurrency_max ingestion_concurrency_batch_size
+  ingestion_concurrency_queue_capacity ingestion_concurrency_target_flushes_per_shard
+  ingestion_concurrency_estimated_bytes_per_sample fetch_concurrency_max producer_record_version
+  fetch_max_wait client_rack sasl_mechanism sasl_oauthbearer_token sasl_oauthbearer_zid
+  sasl_oauthbearer_extensions sasl_oauthbearer_file_path sasl_oauthbearer_http_socket_path
+  sasl_oauthbearer_http_socket_timeout sasl_msk_iam_access_key sasl_msk_iam_secret_key
+  sasl_msk_iam_session_token sasl_msk_iam_user_agent sasl_msk_iam_file_path
+  sasl_msk_iam_http_socket_path sasl_msk_iam_http_socket_timeout tls_enabled! tls_cert_path
+  tls_key_path tls_ca_path tls_server_name tls_insecure_skip_verify! tls_cipher_suites
+  tls_min_version consumer_group_offset_commit_file_enforced! backend write_timeout_overhead
+  warpstream_health_check_slow_multiplier warpstream_health_check_max_slow_fraction
+  warpstream_health_check_faulty_threshold warpstream_health_check_max_faulty_fraction
+  warpstream_hedge_min_delay warpstream_hedge_max_agents warpstream_demoter_probe_interval
+  producer_compression
+ingest_storage.migration
+  distributor_send_to_ingesters_enabled! ignore_ingest_storage_errors! ingest_storage_max_wait_time
+ingest_storage.ordered_consumption
+  enabled! max_batch_records max_batch_wait input_buffer_size
+ingester
+  metadata_retain_period rate_update_period active_series_metrics_enabled!
+  active_series_metrics_update_period active_series_metrics_idle_timeout
+  active_series_custom_trackers exemplars_update_period ignore_series_limit_for_metric_names
+  tsdb_config_update_period read_path_cpu_utilization_limit read_path_memory_utilization_limit
+  log_utilization_based_limiter_cpu_samples! limit_inflight_requests_using_grpc_method_limiter!
+  error_sample_rate return_only_grpc_errors! use_ingester_owned_series_for_limits!
+  track_ingester_owned_series! owned_series_update_interval
+  early_compaction_non_owned_series_enabled! early_compaction_non_owned_series_min_grace_period
+  early_compaction_non_owned_series_max_grace_period compute_workers read_compartment_id
+  push_grpc_method_enabled!
+ingester.instance_limits
+  max_ingestion_rate max_tenants max_series max_inflight_push_requests max_ephemeral_series
+  max_inflight_push_requests_bytes
+ingester.label_values_count
+  chunk_size=-ingester.label-values-count-chunk-size
+ingester.partition_ring
+  min_partition_owners_count min_partition_owners_duration delete_inactive_partition_after
+ingester.rejection_prioritizer
+  calibration_interval
+ingester.ring
+  heartbeat_period heartbeat_timeout replication_factor zone_awareness_enabled! excluded_zones
+  tokens_file_path num_tokens instance_id instance_interface_names instance_port instance_addr
+  instance_availability_zone unregister_on_shutdown! observe_period join_after min_ready_duration
+  final_sleep readiness_check_ring_health! instance_enable_ipv6! token_generation_strategy
+  spread_minimizing_join_ring_in_order! spread_minimizing_zones
+ingester_client=ingester.client
+  report_grpc_codes_in_instrumentation_label_enabled!
+ingester_client.circuit_breaker=ingester.client.circuit-breaker
+  enabled! failure_threshold cooldown_period failure_execution_threshold thresholding_period
+instrument_ref_leaks=instrument-reference-leaks
+  percentage before_reuse_period max_inflight_instrumented_bytes
+memberlist
+  node_name=nodename randomize_node_name! stream_timeout retransmit_factor
+  pull_push_interval=pullpush-interval gossip_interval gossip_nodes gossip_to_dead_nodes_time
+  dead_node_reclaim_time compression_enabled! advertise_addr advertise_port join_members=join
+  min_join_backoff max_join_backoff max_join_retries
+  abort_if_cluster_join_fails=abort-if-join-fails! rejoin_interval left_ingesters_timeout
+  leave_timeout message_history_buffer_bytes bind_addr bind_port packet_dial_timeout
+  packet_write_timeout tls_enabled! tls_cert_path tls_key_path tls_ca_path tls_server_name
+  tls_insecure_skip_verify! cluster_label cluster_label_verification_disabled! tls_cipher_suites
+  tls_min_version broadcast_timeout_for_local_updates_on_shutdown notify_interval
+  max_concurrent_writes acquire_writer_timeout obsolete_entries_timeout
+  abort_if_cluster_fast_join_fails=abort-if-fast-join-fails! watch_prefix_buffer_size
+  received_messages_queue_size
+  abort_if_cluster_fast_join_fails_min_nodes=abort-if-fast-join-fails-min-nodes rejoin_seed_nodes
+  processed_messages_queue_size compression_algorithm
+memberlist.propagation_delay_tracker
+  enabled! beacon_interval beacon_lifetime log_beacons_latency_longer_than
+memberlist.zone_aware_routing
+  enabled! instance_availability_zone role
+overrides_exporter
+  enabled_metrics
+overrides_exporter.ring
+  enabled! heartbeat_period heartbeat_timeout wait_stability_min_duration
+  wait_stability_max_duration instance_id instance_interface_names instance_port instance_addr
+  instance_enable_ipv6! auto_forget_unhealthy_periods
+querier
+  iterators! batch_iterators! query_ingesters_within query_store_after max_query_into_future
+  shuffle_sharding_ingesters_lookback_period max_concurrent timeout max_samples
+  default_evaluation_interval lookback_delta shuffle_sharding_ingesters_enabled!
+  prefer_streaming_chunks!
+  streaming_chunks_per_ingester_series_buffer_size=streaming-chunks-per-ingester-buffer-size
+  prefer_streaming_chunks_from_ingesters! prefer_streaming_chunks_from_store_gateways!
+  streaming_chunks_per_store_gateway_series_buffer_size=streaming-chunks-per-store-gateway-buffer-size
+  minimize_ingester_requests! minimize_ingester_requests_hedging_delay
+  promql_experimental_functions_enabled! promql_engine enable_promql_engine_fallback! query_engine
+  enable_query_engine_fallback! filter_queryables_enabled! max_concurrent_remote_read_queries
+  prefer_availability_zone enable_delayed_name_removal! prefer_availability_zones
+  enable_delayed_name_removal_prometheus_engine! experimental_search_api_enabled!
+querier.mimir_query_engine
+  enable_aggregation_operations! enable_binary_operations! enable_offset_modifier!
+  enable_over_time_functions! enable_scalars! enable_unary_negation!
+  enable_vector_vector_binary_comparison_operations!
+  enable_vector_scalar_binary_comparison_operations!
+  enable_scalar_scalar_binary_comparison_operations! enable_binary_logical_operations!
+  enable_subqueries! enable_histogram_quantile_function!
+  enable_one_to_many_and_many_to_one_binary_operations! disabled_aggregations disabled_functions
+  enable_common_subexpression_elimination! enable_skipping_histogram_decoding! enable_prune_toggles!
+  enable_common_subexpression_elimination_for_range_vector_expressions_in_instant_queries!
+  enable_narrow_binary_selectors! enable_eliminate_deduplicate_and_merge!
+  enable_subset_selector_elimination!
+  enable_range_query_range_vector_common_subexpression_elimination! enable_reduce_matchers!
+  enable_projection_pushdown! enable_multi_aggregation! enable_remove_statically_empty_expressions!
+  enable_scalar_common_subexpression_elimination!
+querier.mimir_query_engine.cardinality_estimation
+  bucket_size ttl max_buckets_read_per_selector estimate_update_threshold
+querier.mimir_query_engine.range_vector_splitting
+  enabled! split_interval
+querier.mimir_query_engine.time_splitting_and_caching
+  cache_unconsumed_results!
+query_scheduler
+  max_outstanding_requests_per_tenant querier_forget_delay service_discovery_mode max_used_instances
+  additional_query_queue_dimensions_enabled! prioritize_query_components!
+  queue_max_wait_metric_enabled! max_queue_length_metric_enabled!
+ruler
+  external_url=external.url evaluation_interval poll_interval rule_path alertmanager_url
+  alertmanager_refresh_interval notification_queue_capacity notification_timeout
+  for_outage_tolerance for_grace_period resend_delay search_pending_for flush_period enable_api!
+  enabled_tenants disabled_tenants query_stats_enabled! outbound_sync_queue_poll_interval
+  inbound_sync_queue_poll_interval max_independent_rule_evaluation_concurrency
+  independent_rule_evaluation_concurrency_min_duration_percentage rule_evaluation_write_enabled!
+  max_notification_batch_size
+ruler.alertmanager_client
+  tls_cert_path tls_key_path tls_ca_path tls_server_name tls_insecure_skip_verify!
+  basic_auth_username basic_auth_password tls_cipher_suites tls_min_version tls_enabled! proxy_url
+ruler.distributor
+  address remote_timeout
+ruler.query_frontend
+  address query_result_response_format max_retries_rate
+ruler.query_frontend.http_client_config
+  connect_timeout
+ruler.ring
+  heartbeat_period heartbeat_timeout instance_id instance_interface_names instance_port
+  instance_addr num_tokens instance_enable_ipv6! auto_forget_unhealthy_periods
+ruler_storage.cache
+  backend rule_group_enabled!
+ruler_storage.local
+  directory
+runtime_config
+  period=reload-period file http_client_timeout http_client_disable_keep_alives!
+server
+  http_listen_network http_listen_address http_listen_port http_listen_conn_limit=http-conn-limit
+  grpc_listen_network grpc_listen_address grpc_listen_port grpc_listen_conn_limit=grpc-conn-limit
+  register_instrumentation! graceful_shutdown_timeout http_server_read_timeout=http-read-timeout
+  http_server_write_timeout=http-write-timeout http_server_idle_timeout=http-idle-timeout
+  grpc_server_max_recv_msg_size=grpc-max-recv-msg-size-bytes
+  grpc_server_max_send_msg_size=grpc-max-send-msg-size-bytes
+  grpc_server_max_concurrent_streams=grpc-max-concurrent-streams
+  grpc_server_max_connection_idle=grpc.keepalive.max-connection-idle
+  grpc_server_max_connection_age=grpc.keepalive.max-connection-age
+  grpc_server_max_connection_age_grace=grpc.keepalive.max-connection-age-grace
+  grpc_server_keepalive_time=grpc.keepalive.time
+  grpc_server_keepalive_timeout=grpc.keepalive.timeout
+  grpc_server_min_time_between_pings=grpc.keepalive.min-time-between-pings
+  grpc_server_ping_without_stream_allowed=grpc.keepalive.ping-without-stream-allowed!
+  log_format=-log.format log_level=-log.level log_source_ips_enabled! log_source_ips_header
+  log_source_ips_regex http_path_prefix=path-prefix log_request_at_info_level_enabled!
+  tls_cipher_suites tls_min_version log_request_headers!
+  log_request_exclude_headers_list=log-request-headers-exclude-list
+  report_grpc_codes_in_instrumentation_label_enabled!
+  http_server_read_header_timeout=http-read-header-timeout
+  http_log_closed_connections_without_response_enabled! grpc_server_num_workers=grpc.num-workers
+  log_source_ips_full! proxy_protocol_enabled! grpc_collect_max_streams_by_conn!
+  trace_request_headers! trace_request_exclude_headers_list=trace-request-headers-exclude-list
+  grpc_server_read_buffer_size=grpc.read-buffer-size-bytes
+  grpc_server_write_buffer_size=grpc.write-buffer-size-bytes create_new_traces!
+server.cluster_validation
+  label additional_labels
+server.cluster_validation.grpc
+  enabled! soft_validation!
+server.cluster_validation.http
+  enabled! soft_validation! excluded_paths excluded_user_agents
+server.grpc_tls_config
+  cert_file=-server.grpc-tls-cert-path key_file=-server.grpc-tls-key-path
+  client_auth_type=-server.grpc-tls-client-auth client_ca_file=-server.grpc-tls-ca-path cert= key=
+  client_ca=
+server.http_tls_config
+  cert_file=-server.http-tls-cert-path key_file=-server.http-tls-key-path
+  client_auth_type=-server.http-tls-client-auth client_ca_file=-server.http-tls-ca-path cert= key=
+  client_ca=
+store_gateway
+  thread_pool_size enabled_tenants disabled_tenants read_compartment_id
+store_gateway.dynamic_replication
+  enabled! max_time_threshold multiple
+store_gateway.sharding_ring
+  heartbeat_period heartbeat_timeout replication_factor tokens_file_path zone_awareness_enabled!
+  wait_stability_min_duration wait_stability_max_duration instance_id instance_interface_names
+  instance_port instance_addr instance_availability_zone unregister_on_shutdown!
+  instance_enable_ipv6! auto_forget_enabled! num_tokens auto_forget_unhealthy_periods excluded_zones
+tenant_federation
+  enabled! max_concurrent max_tenants
+usage_stats
+  enabled! installation_mode
+vault
+  enabled! url token mount_path
+vault.auth
+  type
+vault.auth.approle
+  role_id secret_id wrapping_token! mount_path
+vault.auth.kubernetes
+  role_name service_account_token service_account_token_path mount_path
+vault.auth.token=vault.auth
+  token
+vault.auth.userpass
+  username password mount_path
+`;

@@ -1,0 +1,60 @@
+/** The names that `-target` takes, and the components that each of them starts. */
+import { type Kind, listKind } from "./kinds.ts";
+import { RULES_NOT_EVALUATED } from "./mimir/classes.ts";
+import { good } from "./parsed.ts";
+
+const COMPONENTS = [
+  "all",
+  "distributor",
+  "ingester",
+  "querier",
+  "query-frontend",
+  "store-gateway",
+  "compactor",
+  "sidecar",
+] as const;
+
+export type Target = (typeof COMPONENTS)[number];
+
+/** Mimir's read-write deployment mode. */
+const GROUPS: ReadonlyMap<string, readonly Target[]> = new Map([
+  ["write", ["distributor", "ingester"]],
+  ["read", ["query-frontend", "querier"]],
+  ["backend", ["store-gateway", "compactor"]],
+]);
+
+const KAFKA_ONLY = "this component belongs to Kafka ingest storage, which is not supported";
+
+/** Mimir's targets that start nothing here, each with the reason. */
+export const IDLE_TARGETS: ReadonlyMap<string, string> = new Map([
+  ["ruler", RULES_NOT_EVALUATED],
+  ["alertmanager", RULES_NOT_EVALUATED],
+  ["overrides-exporter", "every process exports the limits as metrics"],
+  ["query-scheduler", "query frontends schedule queries themselves"],
+  ["compactor-scheduler", "compactors share their work through their ring"],
+  ["flusher", "nothing is flushed; start an ingester on the directory and POST /ingester/flush"],
+  ["purger", "compactors delete tenants"],
+  ["continuous-test", "no test series are written or read"],
+  ["block-builder", KAFKA_ONLY],
+  ["block-builder-scheduler", KAFKA_ONLY],
+  ["usage-tracker", KAFKA_ONLY],
+  ["memberlist-kv", "every process with memberlist.join_members takes part in the gossip"],
+]);
+
+/** Parses to components only, so the rest of the program sees neither groups nor idle targets. */
+export function targetsKind(): Kind<readonly Target[]> {
+  const names = listKind([...COMPONENTS, ...GROUPS.keys()]);
+  return {
+    name: names.name,
+    form: "list",
+    print: names.print,
+    parse(text) {
+      const running = text.split(",").filter((name) => !IDLE_TARGETS.has(name.trim()));
+      const parsed = names.parse(running.join(","));
+      if ("problem" in parsed) return parsed;
+      return good([
+        ...new Set(parsed.value.flatMap((name) => GROUPS.get(name) ?? [name as Target])),
+      ]);
+    },
+  };
+}

@@ -1,0 +1,77 @@
+/** `muninn tool config check` on a disk in memory. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CommandError } from "../../../src/cli/command.ts";
+import { tool } from "../../../src/cli/tool/tool.ts";
+import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
+import { TestClock } from "../../testkit/test-clock.ts";
+
+async function check(files: Readonly<Record<string, string>>, ...words: readonly string[]) {
+  const fileSystem = new MemoryFileSystem();
+  for (const [path, text] of Object.entries(files)) {
+    await fileSystem.writeFileAtomic(path, Buffer.from(text));
+  }
+  const out: string[] = [];
+  const code = await tool(["config", "check", ...words], {
+    clock: new TestClock(),
+    http: { request: () => Promise.reject(new Error("nobody is asked")) },
+    fileSystem,
+    env: {},
+    out: (line) => out.push(line),
+    err: (line) => out.push(line),
+  });
+  return { code, out: out.join("\n") };
+}
+
+const main = "runtime_config: {file: r.yaml}\nusage_stats: {enabled: false}\n";
+
+test("it prints the class of each setting of the file, the flags and the runtime file", async () => {
+  const runtime = "overrides:\n  a: {ingestion_rate: 5, ruler_max_rules_per_rule_group: 1}\n";
+  const { code, out } = await check(
+    { "m.yaml": main, "r.yaml": runtime },
+    "m.yaml",
+    "-blocks-storage.s3.secret-access-key=hunter2",
+  );
+  assert.equal(code, 0);
+  assert.equal(
+    out.slice(0, out.indexOf("Warnings at start:")),
+    `Honoured:
+  runtime_config.file (m.yaml:1:24)
+  -blocks-storage.s3.secret-access-key (command line)
+  overrides.a.ingestion_rate (r.yaml:2:23)
+
+Not applicable:
+  no usage statistics are sent:
+    usage_stats.enabled (m.yaml:2:24)
+  this version lacks the feature "ruler":
+    overrides.a.ruler_max_rules_per_rule_group (r.yaml:2:58)
+
+`,
+  );
+  assert.match(out, /is valid: 3 honoured, 2 not applicable, 0 refused\.$/);
+  assert.doesNotMatch(out, /hunter2/);
+});
+
+test("errors of the main file and of the runtime file come together, with status 1", async () => {
+  const { code, out } = await check(
+    { "m.yaml": `${main}ingest_storage: {enabled: true}`, "r.yaml": "overides: {}" },
+    "-config.file=m.yaml",
+  );
+  assert.equal(code, 1);
+  assert.match(out, /Refused, unsafe to ignore:\n {2}Kafka.*\n {4}ingest_storage\.enabled/);
+  assert.match(out, /r\.yaml:1:1: overides: unknown key; did you mean overrides\?/);
+  assert.match(out, /is not valid: 1 honoured, 1 not applicable, 1 refused\.$/);
+});
+
+test("a missing runtime file is reported, and is an error if the command line names it", async () => {
+  const named = await check({ "m.yaml": main }, "m.yaml");
+  assert.equal(named.code, 0);
+  assert.match(named.out, /Runtime files not checked:\n {2}r\.yaml/);
+  assert.equal((await check({}, "-runtime-config.file=r.yaml")).code, 1);
+  assert.equal((await check({}, "m.yaml")).code, 1);
+});
+
+test("nothing to check is wrong usage", async () => {
+  await assert.rejects(check({}), CommandError);
+  await assert.rejects(check({}, "m.yaml", "-version"), CommandError);
+});
