@@ -6,7 +6,6 @@ import { backfill } from "./harness/backfill.ts";
 import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
-import { pollUntil } from "./harness/poll.ts";
 import { boundsFrom, HOUR_S, HOURS, INSTANCES, writeBlocks } from "./harness/promtool-blocks.ts";
 import { Api } from "./harness/query.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
@@ -26,7 +25,6 @@ test("promtool's blocks are uploaded, replace a cached answer, and survive compa
       flags: [
         "-compactor.block-upload-enabled=true",
         "-query-frontend.cache-unaligned-requests=true",
-        "-blocks-storage.bucket-store.sync-interval=1s",
         ...flags,
       ],
     });
@@ -38,7 +36,7 @@ test("promtool's blocks are uploaded, replace a cached answer, and survive compa
   const samples = (muninn: Muninn, tenant = TENANT) =>
     api(muninn, tenant).samples("temperature[1d]", (startS + HOURS * HOUR_S) * 1000);
 
-  await using first = await start("-compactor.cleanup-interval=500ms");
+  await using first = await start();
   assert.deepEqual([await counts(first), await counts(first)], [[], []]);
   assert.ok((await first.metric("thanos_cache_hits_total")) > 0);
 
@@ -54,12 +52,7 @@ test("promtool's blocks are uploaded, replace a cached answer, and survive compa
     assert.deepEqual(await backfill(first, TENANT, block), { result: "complete" });
   }
   await assert.rejects(backfill(first, TENANT, blocks[0] ?? ""), /409 block already exists/);
-  await pollUntil("the blocks to be in the answer", 120_000, async () => {
-    const found = await counts(first);
-    return found.length === 12 * HOURS && found.every((count) => count === `${INSTANCES}`)
-      ? true
-      : undefined;
-  });
+  assert.deepEqual(await counts(first), new Array(12 * HOURS).fill(`${INSTANCES}`));
   const expected = await samples(first);
   assert.deepEqual(
     Array.from(expected.values(), ({ size }) => size),
@@ -68,7 +61,10 @@ test("promtool's blocks are uploaded, replace a cached answer, and survive compa
   assert.equal((await samples(first, "team-b")).size, 0);
   await first.stop();
 
-  await using second = await start(...compactAtOnce());
+  await using second = await start(
+    ...compactAtOnce(),
+    "-blocks-storage.bucket-store.sync-interval=1s",
+  );
   await compacted(second);
   assert.ok((await listBlocks(second, TENANT)).length < blocks.length);
   assert.deepEqual(await samples(second), expected);

@@ -99,8 +99,19 @@ export const blockModules: readonly Module<Parts>[] = [
 
   module(
     "compactor",
-    ["dataDir", "limits", "bucket", "http", "cluster", "rings", "compactorRing", "deletedTenants"],
-    ({ config, machine, registry }, { limits, bucket, http, cluster, rings, deletedTenants }) => {
+    [
+      "dataDir",
+      "limits",
+      "bucket",
+      "http",
+      "cluster",
+      "rings",
+      "compactorRing",
+      "deletedTenants",
+      "bucketIndexes?",
+    ],
+    ({ config, machine, registry }, parts) => {
+      const { limits, bucket, http, cluster, rings, deletedTenants, bucketIndexes } = parts;
       const id = instanceId("compactor", config, machine.hostName);
       const shardSizeOf = (tenant: string): number =>
         limits.forTenant(tenant).compactorTenantShardSize;
@@ -111,6 +122,7 @@ export const blockModules: readonly Module<Parts>[] = [
         registry,
         limits,
         deletedTenants,
+        indexes: bucketIndexes,
         bucket: bucket.bucketFor("compactor"),
         oldMembers: () => membersLacking(rings.all, "downsampled-v2"),
         ...(cluster.isAlone ? {} : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),

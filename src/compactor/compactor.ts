@@ -57,6 +57,8 @@ export class Compactor {
   readonly #stopping = new AbortController();
   /** Tenants that were cleaned here last. */
   #cleaned: ReadonlySet<string> = new Set();
+  /** By tenant. */
+  readonly #cleaning = new Map<string, Promise<void>>();
   #round: RoundStatus = { failures: 0 };
   #lastSuccessMs: number | undefined;
   #timers: Timer[] = [];
@@ -148,7 +150,7 @@ export class Compactor {
     let failures = 0;
     for (const tenant of tenants) {
       try {
-        await this.#cleaner.clean(tenant, signal);
+        await this.#cleanTenant(tenant);
       } catch (error) {
         signal.throwIfAborted();
         failures++;
@@ -156,6 +158,24 @@ export class Compactor {
       }
     }
     return failures;
+  }
+
+  /** Cleans a tenant and writes its bucket index ahead of the next round, if that is for this compactor to do. */
+  async cleanNow(tenant: string): Promise<void> {
+    if (!this.#deps.ownership.ownsTenant(tenant)) return;
+    // One that is under way may have listed the bucket too early.
+    await this.#cleaning.get(tenant)?.catch(() => undefined);
+    await this.#cleanTenant(tenant);
+  }
+
+  #cleanTenant(tenant: string): Promise<void> {
+    const cleaning =
+      this.#cleaning.get(tenant) ??
+      this.#cleaner.clean(tenant, this.#stopping.signal).finally(() => {
+        this.#cleaning.delete(tenant);
+      });
+    this.#cleaning.set(tenant, cleaning);
+    return cleaning;
   }
 
   get status(): CompactorStatus {

@@ -6,6 +6,7 @@ import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -36,6 +37,8 @@ export interface CompactorComponentDependencies {
   readonly deletedTenants?: Pick<DeletedTenants, "record">;
   /** Members that cannot read `downsampled/`. Absent: there are none. */
   readonly oldMembers?: () => readonly string[];
+  /** What queries in this process know of the bucket. */
+  readonly indexes?: Pick<BucketIndexes, "reload"> | undefined;
   /** Absent: there are no other compactors. */
   readonly ownership?: Ownership;
   /** Absent: threads on the machine's disk, which `files` must be then. */
@@ -53,9 +56,13 @@ export class CompactorComponent {
     const { ownership = OWNS_ALL, registry } = deps;
     this.#deps = deps;
     this.#workshop = deps.workshop ?? threadWorkshop(all.concurrency + all.uploadValidationsMax);
+    const announce = async (tenant: string): Promise<void> => {
+      await this.compactor.cleanNow(tenant);
+      await deps.indexes?.reload(tenant);
+    };
     this.#uploads = new BlockUploads(
       { directory: `${all.directory}/block-uploads`, validationsMax: all.uploadValidationsMax },
-      { ...deps, workshop: this.#workshop, metrics: uploadMetrics(registry) },
+      { ...deps, workshop: this.#workshop, metrics: uploadMetrics(registry), announce },
     );
     // It is emptied at the start: the directory itself may be one that others use too.
     const runner = new JobRunner(`${all.directory}/compaction-jobs`, {
@@ -80,8 +87,7 @@ export class CompactorComponent {
 
   /** Also for one that was never started. */
   async stop(): Promise<void> {
-    await this.#uploads.stop();
-    await this.compactor.stop();
+    await Promise.all([this.#uploads.stop(), this.compactor.stop()]);
     await this.#workshop.close();
   }
 }

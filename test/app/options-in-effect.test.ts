@@ -20,10 +20,16 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "limits.outOfOrderBlocksExternalLabelEnabled": "block-cutter.ts, when late samples make a block",
   "limits.compactorTenantShardSize": "ownership.ts, when there are several compactors",
   "limits.maxQueriersPerTenant": "querier-pool.ts, when a frontend asks the queriers of others",
+  "limits.metricRelabelingEnabled": "relabelling.ts, when the tenant has rules",
+  "limits.compactorBlockUploadEnabled": "block-uploads.ts, when a block is uploaded",
+  "limits.compactorBlockUploadMaxBlockSizeBytes": "upload-meta.ts, when a block is uploaded",
+  "limits.compactorBlockUploadValidationEnabled": "block-uploads.ts, when a block is uploaded",
+  "limits.compactorBlockUploadVerifyChunks": "block-uploads.ts, when a block is uploaded",
 };
 
-/** Read by caches.ts when a cache in Redis is first asked: e2e/redis.e2e.ts. */
-const OF_REDIS = /^(storeGateway\.(index|chunks)|queryFrontend\.results)Cache\.redis\./;
+/** Read by caches.ts when a cache on a server is used: e2e/redis.e2e.ts, e2e/memcached.e2e.ts. */
+const OF_CACHE_SERVERS =
+  /^(storeGateway\.(index|chunks)|queryFrontend\.results)Cache\.(redis|memcached)\./;
 
 test("every option is read by the program, unless it says that it waits for a feature or has no effect", async () => {
   const seen = new Set<string>();
@@ -56,7 +62,7 @@ test("every option is read by the program, unless it says that it waits for a fe
     .filter(({ option }) => option.waitsFor === undefined && option.noEffect === undefined)
     .filter(({ place }) => !seen.has(place.join(".")))
     .map(({ place }) => place.join("."))
-    .filter((name) => !OF_REDIS.test(name));
+    .filter((name) => !OF_CACHE_SERVERS.test(name));
   assert.deepEqual(unread.sort(), Object.keys(ELSEWHERE).sort());
 });
 

@@ -56,6 +56,8 @@ export interface BlockUploadsDependencies {
   readonly metrics: UploadMetrics;
   /** With a thread for each validation. */
   readonly workshop: Workshop;
+  /** Makes a tenant's new block known to queries ahead of the periodic updates. */
+  readonly announce: (tenant: string) => Promise<void>;
 }
 
 export interface UploadedFile {
@@ -137,9 +139,11 @@ export class BlockUploads {
         // Another request may have finished the block meanwhile.
         await this.#uploading(id);
         const source = await openFileSource(files, `${folder}/file`);
-        await bucket
-          .put(blockFile(id.tenant, id.ulid, path), source, this.#stopped.signal)
-          .finally(() => source.close());
+        try {
+          await bucket.put(blockFile(id.tenant, id.ulid, path), source, this.#stopped.signal);
+        } finally {
+          await source.close();
+        }
       });
     } finally {
       this.#filesUnderWay--;
@@ -158,6 +162,8 @@ export class BlockUploads {
     const state = await this.#state(id);
     if (state.kind === "absent") throw new OpError("block-upload-not-found", "block doesn't exist");
     if (state.kind === "failed") return { result: "failed", error: state.error };
+    // So that a client which reads "complete" from the same process can query the block.
+    if (this.#validations.has(`${id.tenant}/${id.ulid}`)) return { result: "validating" };
     if (state.kind !== "interrupted") return { result: state.kind };
     // mimirtool only polls from here on, so the poll resumes the validation.
     if (this.#validations.size < this.#options.validationsMax) {
@@ -212,22 +218,29 @@ export class BlockUploads {
 
   async #validate(id: UploadId, meta: BlockMeta): Promise<void> {
     const { bucket, clock } = this.#deps;
-    let beat: Promise<void> | undefined;
-    const heartbeat = every(clock, HEARTBEAT_PERIOD_MS, () => {
-      beat = writeValidation(bucket, id, clock.nowMs()).catch(() => undefined);
-      return beat;
-    });
     try {
-      const verified = await this.#verify(id, meta).finally(() => {
-        heartbeat.cancel();
-        return beat;
-      });
-      await this.#complete(id, verified);
+      await this.#complete(id, await this.#withHeartbeat(id, () => this.#verify(id, meta)));
     } catch (error) {
       // Time 0 reads as interrupted, so the next poll goes on elsewhere.
       if (this.#stopped.signal.aborted) return await writeValidation(bucket, id, 0);
       this.#log("warn", id, "an uploaded block failed validation", error);
       await writeValidation(bucket, id, clock.nowMs(), errorMessage(error));
+    }
+  }
+
+  async #withHeartbeat(id: UploadId, work: () => Promise<BlockMeta>): Promise<BlockMeta> {
+    const { bucket, clock } = this.#deps;
+    let beat: Promise<void> | undefined;
+    const timer = every(clock, HEARTBEAT_PERIOD_MS, () => {
+      beat = writeValidation(bucket, id, clock.nowMs()).catch(() => undefined);
+      return beat;
+    });
+    try {
+      return await work();
+    } finally {
+      timer.cancel();
+      // Or it could overwrite the outcome.
+      await beat;
     }
   }
 
@@ -273,6 +286,9 @@ export class BlockUploads {
       // What stays does no harm, and goes with the block.
       await bucket.delete(blockFile(user, ulid, name)).catch(() => undefined);
     }
+    await this.#deps.announce(user).catch((error: unknown) => {
+      this.#log("warn", id, "an uploaded block waits for the next bucket index", error);
+    });
   }
 
   #log(level: "info" | "warn", { tenant, ulid }: UploadId, message: string, error?: unknown): void {

@@ -83,6 +83,7 @@ function compactor(setting: Setting = {}) {
     { directory: "uploads", validationsMax: 1 },
     {
       ...{ bucket, clock, files, logger: SILENT, metrics: uploadMetrics(registry) },
+      announce: async () => undefined,
       limits: { forTenant: () => limits, version: 1 },
       workshop: { ...workshopOn(files), ...setting.workshop },
     },
@@ -243,7 +244,7 @@ for (const end of ["stops", "is killed"]) {
   test(`validations are limited, and another compactor resumes when one ${end}`, async () => {
     const run: Workshop["run"] = (_task, signal) =>
       new Promise((_resolve, reject) =>
-        signal.addEventListener("abort", () => reject(signal.reason)),
+        signal.addEventListener("abort", () => reject(new Error("aborted"))),
       );
     const first = compactor({ workshop: { run } });
     await first.send();
