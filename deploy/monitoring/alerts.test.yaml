@@ -104,6 +104,62 @@ tests:
           - labels: '{job="muninn", instance="a"}'
             value: 1
 
+  - name: MuninnFileReloadFailed
+    interval: 1m
+    input_series:
+      - series: muninn_file_last_reload_successful{job="muninn", instance="a", setting="auth.credentials_file"}
+        values: 0x10
+      - series: muninn_file_last_reload_successful{job="muninn", instance="b", setting="auth.credentials_file"}
+        values: 1 1 1 0 0 1x5
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnFileReloadFailed", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - labels: '{job="muninn", instance="a", setting="auth.credentials_file"}'
+            value: 1
+
+  - name: MuninnUpgradeUnfinished
+    interval: 1m
+    input_series:
+      - series: muninn_compactor_members_awaiting_upgrade{job="muninn"}
+        values: 1x370
+      - series: muninn_compactor_members_awaiting_upgrade{job="muninn-b"}
+        values: 1x100 0x270
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnUpgradeUnfinished", alertstate="firing"})
+        eval_time: 361m
+        exp_samples:
+          - labels: '{job="muninn"}'
+            value: 1
+
+  - name: MuninnRepairBehind
+    interval: 1m
+    input_series:
+      - series: muninn_ingester_repair_pending_peers{job="muninn", instance="a"}
+        values: 2x70
+      - series: muninn_ingester_repair_pending_peers{job="muninn", instance="b"}
+        values: 2x20 0x50
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnRepairBehind", alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - labels: '{job="muninn", instance="a"}'
+            value: 1
+
+  - name: MuninnRepairFailing
+    interval: 1m
+    input_series:
+      - series: muninn_ingester_repair_failures_total{job="muninn", instance="a"}
+        values: 0x10 1x29 2x29 3x29
+      - series: muninn_ingester_repair_failures_total{job="muninn", instance="b"}
+        values: 0x10 5x90
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnRepairFailing", alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - labels: '{job="muninn", instance="a"}'
+            value: 1
+
   - name: MuninnPushErrors
     interval: 1m
     input_series:

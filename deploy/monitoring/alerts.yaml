@@ -62,8 +62,44 @@ groups:
           summary: "{{ $labels.instance }} cannot load its runtime file."
           runbook: docs/runbook.md#muninnruntimeconfiginvalid
 
+      - alert: MuninnFileReloadFailed
+        expr: muninn_file_last_reload_successful{job=~".*muninn.*"} == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot reload the file of {{ $labels.setting }}."
+          runbook: docs/runbook.md#muninnfilereloadfailed
+
+      - alert: MuninnUpgradeUnfinished
+        expr: max by (namespace, job) (muninn_compactor_members_awaiting_upgrade{job=~".*muninn.*"}) > 0
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} members of an earlier release hold back downsampling."
+          runbook: docs/runbook.md#muninnupgradeunfinished
+
   - name: muninn-writes
     rules:
+      - alert: MuninnRepairBehind
+        expr: muninn_ingester_repair_pending_peers{job=~".*muninn.*"} > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has not caught up with {{ $value }} of its peers for an hour."
+          runbook: docs/runbook.md#muninnrepairbehind
+
+      - alert: MuninnRepairFailing
+        expr: increase(muninn_ingester_repair_failures_total{job=~".*muninn.*"}[45m]) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to compare its samples with its peers."
+          runbook: docs/runbook.md#muninnrepairfailing
+
       - alert: MuninnPushErrors
         expr: |
           sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route="api_v1_push", status_code=~"5.."}[5m]))

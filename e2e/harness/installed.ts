@@ -65,14 +65,25 @@ export async function copySources(name: string, target: string): Promise<void> {
   });
 }
 
+/** Sends again after a 5xx, as Prometheus does. */
 export async function push(url: string, times: readonly number[]): Promise<void> {
   const samples = times.map((timestampMs) => ({ timestampMs, value: 21 }));
-  const { statusCode, body } = await request(`${url}/api/v1/push`, {
-    method: "POST",
-    headers: { ...WRITE_HEADERS, "x-scope-orgid": "team-a" },
-    body: encodeBody([{ labels: { __name__: "installed" }, samples }]),
-  });
-  assert.equal(statusCode, 200, await body.text());
+  const answer = await pollUntil(
+    "a push to be answered",
+    WAIT_MS,
+    async () => {
+      const { statusCode, body } = await request(`${url}/api/v1/push`, {
+        method: "POST",
+        headers: { ...WRITE_HEADERS, "x-scope-orgid": "team-a" },
+        body: encodeBody([{ labels: { __name__: "installed" }, samples }]),
+      });
+      const text = await body.text();
+      assert.ok(statusCode < 500, text);
+      return { statusCode, text };
+    },
+    500,
+  );
+  assert.equal(answer.statusCode, 200, answer.text);
 }
 
 export async function assertSum(url: string, timeMs: number, sum: number): Promise<void> {

@@ -1,0 +1,135 @@
+/** deploy/ without a container engine or Kubernetes: docs/deploy.md says what that shows and what it does not. */
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { parse } from "yaml";
+import { checkCompose } from "./deploy/compose.ts";
+import { checkHelm, find, render, statefulSet } from "./deploy/helm.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { ROOT, shell } from "./harness/installed.ts";
+import { unlessInstalled } from "./harness/requirements.ts";
+import { S3_PROGRAMS, S3Server } from "./harness/s3-server.ts";
+
+const MONITORING = join(ROOT, "deploy/monitoring");
+const VALUES = { image: { repository: "muninn" }, s3: { endpoint: "s3:9000", bucket: "metrics" } };
+
+test("the alerts pass their promtool tests", { skip: unlessInstalled("promtool") }, async () => {
+  assert.match(await shell(MONITORING, "promtool", "test", "rules", "alerts.test.yaml"), /SUCCESS/);
+});
+
+test("every alert has a test and a runbook entry", async () => {
+  const read = (path: string): Promise<string> => readFile(join(MONITORING, path), "utf8");
+  const { groups } = parse(await read("alerts.yaml")) as {
+    groups: { rules: { alert: string; annotations: { runbook: string } }[] }[];
+  };
+  const rules = groups.flatMap((group) => group.rules);
+  const names = rules.map(({ alert }) => alert);
+  const found = async (path: string, pattern: RegExp): Promise<unknown> =>
+    [...(await read(path)).matchAll(pattern)].map(([, name]) => name);
+  assert.deepEqual(await found("alerts.test.yaml", /alertname="(\w+)"/g), names);
+  assert.deepEqual(await found("../../docs/runbook.md", /^### (\w+)$/gm), names);
+  for (const { alert, annotations } of rules)
+    assert.equal(annotations.runbook, `docs/runbook.md#${alert.toLowerCase()}`);
+});
+
+test("the chart", { skip: unlessInstalled("helm") }, async (t) => {
+  await using folder = await temporaryFolder("chart");
+  const plain = await render(folder.path, VALUES);
+
+  await t.test("selects its own pods, and lets one go at a time", () => {
+    const { labels } = statefulSet(plain).template.metadata;
+    const budget = find<{ maxUnavailable: number; selector: { matchLabels: object } }>(
+      plain,
+      "PodDisruptionBudget",
+    ).spec;
+    assert.equal(budget.maxUnavailable, 1);
+    const services = ["prod-muninn", "prod-muninn-members"].map(
+      (name) => find<{ selector: object }>(plain, "Service", name).spec.selector,
+    );
+    for (const selector of [budget.selector.matchLabels, ...services]) {
+      assert.partialDeepStrictEqual(selector, { "app.kubernetes.io/instance": "prod" });
+      assert.partialDeepStrictEqual(labels, selector);
+    }
+  });
+
+  await t.test("restarts pods for a new configuration, not for new limits", async () => {
+    const templateOf = async (values: object): Promise<unknown> =>
+      statefulSet(await render(folder.path, { ...VALUES, ...values })).template;
+    assert.notDeepEqual(
+      await templateOf({ config: { limits: { ingestion_rate: 1 } } }),
+      statefulSet(plain).template,
+    );
+    assert.deepEqual(
+      await templateOf({ runtimeConfig: { overrides: { a: { ingestion_rate: 1 } } } }),
+      statefulSet(plain).template,
+    );
+  });
+
+  await t.test(
+    "probes and scrapes by TLS and under a path prefix, with every option set",
+    async () => {
+      const all = await render(folder.path, {
+        ...VALUES,
+        config: {
+          server: { http_path_prefix: "/muninn/", http_tls_config: { cert_file: "/tls/tls.crt" } },
+        },
+        antiAffinity: "preferred",
+        extraArgs: ["-log.level=debug"],
+        extraVolumes: [{ name: "tls", secret: { secretName: "tls" } }],
+        extraVolumeMounts: [{ name: "tls", mountPath: "/tls" }],
+        podAnnotations: { a: "b" },
+        persistence: { storageClass: "fast" },
+        serviceMonitor: { enabled: true, labels: { release: "x" }, endpoint: { interval: "15s" } },
+      });
+      const [pod] = statefulSet(all).template.spec.containers;
+      assert.deepEqual(pod.readinessProbe.httpGet, {
+        port: "http",
+        scheme: "HTTPS",
+        path: "/muninn/ready",
+      });
+      assert.deepEqual(
+        [pod.args.at(-1), pod.volumeMounts.at(-1)?.mountPath],
+        ["-log.level=debug", "/tls"],
+      );
+      const monitor = find<{ selector: { matchLabels: object }; endpoints: object[] }>(
+        all,
+        "ServiceMonitor",
+      ).spec;
+      assert.partialDeepStrictEqual(monitor.endpoints, [
+        { scheme: "https", path: "/muninn/metrics", interval: "15s" },
+      ]);
+      assert.partialDeepStrictEqual(
+        find(all, "Service", "prod-muninn-members").metadata.labels,
+        monitor.selector.matchLabels,
+      );
+    },
+  );
+
+  await t.test("names the value that is missing or wrong", async () => {
+    await assert.rejects(render(folder.path, { s3: VALUES.s3 }), /set image\.repository/);
+    await assert.rejects(render(folder.path, { image: VALUES.image }), /set s3\./);
+    await assert.rejects(
+      render(folder.path, { ...VALUES, replicas: 2 }),
+      /replicas \(2\) must be at least replicationFactor \(3\)/,
+    );
+  });
+});
+
+test("the rendered arguments as processes", {
+  skip: unlessInstalled("helm", "docker-compose", "prometheus", "redis-server", ...S3_PROGRAMS),
+  // Both mostly wait.
+  concurrency: true,
+}, async (t) => {
+  await using s3 = await S3Server.start();
+  await using folder = await temporaryFolder("deploy");
+  await Promise.all([
+    t.test(
+      "Compose: Prometheus writes to the nodes, and the dashboard and alerts fit their metrics",
+      () => checkCompose(folder.path, s3),
+    ),
+    t.test("Helm: the pods form a cluster and lose nothing in a rolling update", () =>
+      checkHelm(folder.path, s3),
+    ),
+  ]);
+});
