@@ -135,7 +135,7 @@ writeFileSync(
 );
 execFileSync(process.execPath, [`--experimental-sea-config=${WORK}/sea.json`]);
 copyFileSync(process.execPath, `${WORK}/muninn`);
-const { inject } = require("postject") as {
+const postject = require("postject") as {
   inject(
     file: string,
     name: string,
@@ -143,7 +143,7 @@ const { inject } = require("postject") as {
     options: { sentinelFuse: string },
   ): Promise<void>;
 };
-await inject(`${WORK}/muninn`, "NODE_SEA_BLOB", readFileSync(`${WORK}/sea.blob`), {
+await postject.inject(`${WORK}/muninn`, "NODE_SEA_BLOB", readFileSync(`${WORK}/sea.blob`), {
   sentinelFuse: FUSE,
 });
 renameSync(`${WORK}/muninn`, TARGET);
