@@ -17,11 +17,11 @@ const SWITCHES = [
   "--disable-sync",
 ];
 
-export async function startBrowser(): Promise<Browser> {
+export async function startBrowser(switches: readonly string[] = []): Promise<Browser> {
   const { chromium } = await import("playwright-core");
   const executablePath = findProgram("chromium");
   if (executablePath === undefined) throw new Error("chromium is not installed");
-  return chromium.launch({ executablePath, args: SWITCHES });
+  return chromium.launch({ executablePath, args: [...SWITCHES, ...switches] });
 }
 
 export interface WatchedPage {
@@ -57,6 +57,6 @@ export async function accessibilityFaults(page: Page): Promise<string[]> {
 const SCREENSHOTS = join(import.meta.dirname, "../../tmp/screenshots");
 
 /** Kept for people to look at: tmp/screenshots/NAME.png. */
-export async function keepScreenshot(page: Page, name: string): Promise<void> {
-  await page.screenshot({ path: join(SCREENSHOTS, `${name}.png`) });
+export async function keepScreenshot(page: Page, name: string, fullPage = false): Promise<void> {
+  await page.screenshot({ path: join(SCREENSHOTS, `${name}.png`), fullPage });
 }

@@ -13,6 +13,8 @@ export interface PrometheusOptions {
   /** Job name to address ("127.0.0.1:1234"); it always scrapes itself as "prometheus". */
   readonly targets: Readonly<Record<string, string>>;
   readonly remoteWriteUrl?: string;
+  /** More keys of that entry, such as `authorization`. */
+  readonly remoteWrite?: object;
   /** Asked for all times, also for those that it has itself. */
   readonly remoteReadUrl?: string;
   readonly externalLabels?: Readonly<Record<string, string>>;
@@ -83,6 +85,7 @@ function configurationOf(options: PrometheusOptions, port: number): object {
         : [
             {
               url: options.remoteWriteUrl,
+              ...options.remoteWrite,
               queue_config: { batch_send_deadline: "500ms", max_shards: 4 },
             },
           ],

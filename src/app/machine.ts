@@ -1,4 +1,5 @@
 /** What the program stands on. `run.ts` brings the real one; tests bring parts of their own. */
+
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -9,6 +10,7 @@ import type { CutThread } from "../ingester/cut-thread.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { S3Options } from "../objstore/s3/options.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
+import type { DiskSpace } from "../sys/disk-space.ts";
 import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
 
 export interface Machine {
@@ -20,6 +22,8 @@ export interface Machine {
   readonly hostName: string;
   /** WebAssembly instances that fit in the process; absent: unknown. */
   readonly wasmInstancesMax?: number;
+  /** Absent: unknown. */
+  readonly diskSpace?: (path: string) => Promise<DiskSpace>;
   readonly logger: Logger;
   /** Keeps other processes out of the data directory until it is released; rejects if one is in. */
   readonly lockDirectory: (path: string) => Promise<DataDirLock>;

@@ -4,6 +4,7 @@
  * while the ingester replays, and `traffic` is last: it lets pushes and queries in once everything runs, and
  * on the way out it is first: no new work, then the work under way, then the parts below.
  */
+
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { instanceAddress, instanceId, Rings } from "../cluster/rings.ts";
@@ -32,6 +33,8 @@ import { registerPages } from "../ui/pages.ts";
 import { blocksSources } from "./blocks-pages.ts";
 import { BUILD } from "./build.ts";
 import { clusterSources, formKey } from "./cluster-pages.ts";
+import { NodeHealth } from "./health/node-health.ts";
+import { TenantUsage } from "./health/tenant-usage.ts";
 import { ingesterHoldings, sharesBucket } from "./ingester-holdings.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -296,6 +299,8 @@ export const modules: readonly Module<Parts>[] = [
       "storeGateway?",
       "compactor?",
       "queryOverview?",
+      "ingester?",
+      "distributor?",
     ],
     (context, parts) => {
       const { config, registry, overview } = context;
@@ -306,6 +311,8 @@ export const modules: readonly Module<Parts>[] = [
         isSharding: config.queryFrontend.parallelizeShardableQueries,
         formKey: formKey(context, cluster),
       };
+      const health = new NodeHealth(context, parts);
+      const usage = new TenantUsage(context, parts);
       http.routes((app) =>
         registerPages(app, options, {
           ...overview,
@@ -315,6 +322,8 @@ export const modules: readonly Module<Parts>[] = [
           flags: () => flagTexts(config),
           runtimeConfigText: (mode) => limits.page(mode),
           userLimits: (tenant) => userLimits(limits.forTenant(tenant)),
+          health,
+          usage,
           cluster: clusterSources(context, parts),
           blocks: blocksSources(context.machine.clock, parts),
           queries: parts.queryOverview && {
@@ -324,7 +333,17 @@ export const modules: readonly Module<Parts>[] = [
           },
         }),
       );
-      return { part: undefined };
+      return {
+        part: undefined,
+        start: async () => {
+          usage.start();
+          await health.traffic.start();
+        },
+        stop: async () => {
+          usage.stop();
+          health.traffic.stop();
+        },
+      };
     },
   ),
 

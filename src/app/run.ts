@@ -5,6 +5,7 @@
  *     1      it could not start, could not stop cleanly, or met a bug
  *     130    second SIGINT; 143: second SIGTERM: at once, as a crash would end it (the WAL has what was acknowledged)
  */
+
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Config } from "../config/config.ts";
@@ -13,6 +14,7 @@ import type { Environment } from "../objstore/s3/options.ts";
 import { S3Bucket } from "../objstore/s3/s3-bucket.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { lockDataDirectory } from "../sys/data-dir-lock.ts";
+import { diskSpace } from "../sys/disk-space.ts";
 import { UndiciClient } from "../sys/http-client.ts";
 import { createLogger } from "../sys/logger.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
@@ -67,6 +69,7 @@ export async function runApp({
         hostName: host.name,
         wasmInstancesMax: wasmInstancesMax(),
         httpClient: new UndiciClient(),
+        diskSpace,
         lockDirectory: lockDataDirectory,
         openCutThread,
         openS3: (options, log) =>

@@ -30,15 +30,13 @@ import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";
 import { type Admission, Inflight } from "./admission.ts";
 import { HaDedup, type KeptRows } from "./ha-dedup.ts";
-import { clustersMax, type HaTracker } from "./ha-tracker/ha-tracker.ts";
+import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
 import { intakeLimits } from "./intake-limits.ts";
 import { isLarge, storeInPieces } from "./large-push.ts";
 import {
-  haClustersText,
   ingestionRateText,
   instanceLimitText,
   problemText,
-  rejectedText,
   requestRateText,
   seriesText,
   summaryText,
@@ -59,6 +57,7 @@ import {
   STORED,
 } from "./push-outcome.ts";
 import { requestBurst } from "./rate-limiter.ts";
+import { refusalsOf } from "./refusals.ts";
 import { Relabelling } from "./relabelling.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
 import { type DecodedPush, FINAL_REFUSALS, type RowStore } from "./row-store.ts";
@@ -224,15 +223,6 @@ export class Distributor {
     this.#account(tenant, state, rows);
     const kept = this.#haDedup.elect(tenant, state, limits, rows);
     const { samples } = kept;
-    if (!this.#takeSamples(state, limits, samples)) {
-      addTo(state.counts.discardedSamples, "rate_limited", samples);
-      const burst = this.#ingestionBurst(limits);
-      const text = ingestionRateText(limits, burst, samples);
-      // No wait makes this push fit. It gets 429 as in Mimir, and a sender that retries it is stopped.
-      if (burst > 0 && samples > burst && Number(retryAttempt) > 0) return invalid(text, 413);
-      return this.#rateLimited(limits, text, retryAttempt);
-    }
-    this.#accept(state, samples);
     const { problems, rejections } = rows;
     const intake: Intake = {
       tenant,
@@ -244,6 +234,22 @@ export class Distributor {
       problems,
       rejections,
     };
+    if (!this.#takeSamples(state, limits, samples)) {
+      addTo(state.counts.discardedSamples, "rate_limited", samples);
+      const burst = this.#ingestionBurst(limits);
+      const text = ingestionRateText(limits, burst, samples);
+      // No wait makes this push fit. It gets 429 as in Mimir, and a sender that retries it is stopped.
+      const isHopeless = burst > 0 && samples > burst && Number(retryAttempt) > 0;
+      const outcome = isHopeless
+        ? invalid(text, 413)
+        : this.#rateLimited(limits, text, retryAttempt);
+      const example = (): string => (samples === 0 ? "" : this.#rowText(intake, 0));
+      return {
+        ...outcome,
+        refusals: [{ id: "tenant-max-ingestion-rate", samples, text, example }],
+      };
+    }
+    this.#accept(state, samples);
     const keptCount = kept.kept?.length ?? rows.seriesCount;
     if (keptCount === 0) return this.#outcome(intake, state, [], retryAttempt);
     try {
@@ -373,32 +379,22 @@ export class Distributor {
     if (rejected.length === 0 && problem === undefined && refusedSamples === 0) {
       return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
     }
-    const summary: { id: string; samples: number; series?: number }[] = [];
-    let stored = intake.samples;
+    let storedSamples = intake.samples;
     for (const { reason, count } of rejected) {
       addTo(state.counts.discardedSamples, DISCARD_REASONS[reason], count);
-      summary.push({ id: reason, samples: count });
-      stored -= count;
+      storedSamples -= count;
     }
-    for (const { code, samples, series } of intake.rejections) {
-      summary.push({ id: code, samples, series });
-    }
-    if (refusedSamples > 0) {
-      summary.push({ id: "tenant-too-many-ha-clusters", samples: refusedSamples });
-    }
+    const refusals = refusalsOf(intake, rejected, (row) => this.#rowText(intake, row));
     // A full ingester may have room later: the sender is to come back, and what is stored already is no harm.
-    const full = rejected.find(({ reason }) => reason === "ingester-max-series");
-    const worst = full ?? rejected[0];
+    const full = refusals.find(({ id }) => id === "ingester-max-series");
     const text =
-      worst !== undefined
-        ? rejectedText(worst, intake.tenant, this.#rowText(intake, worst.seriesIndex))
-        : problem !== undefined
-          ? problemText(problem, intake.limits)
-          : haClustersText(clustersMax(intake.limits));
-    const message = `${text.replace(/\.$/, "")}. ${summaryText(summary, stored)}`;
-    return full === undefined
-      ? invalid(message)
-      : this.#refuse("failed", 500, message, retryAttempt);
+      rejected.length === 0 && problem !== undefined
+        ? problemText(problem, intake.limits)
+        : ((full ?? refusals[0])?.text ?? "");
+    const message = `${text.replace(/\.$/, "")}. ${summaryText(refusals, storedSamples)}`;
+    const outcome =
+      full === undefined ? invalid(message) : this.#refuse("failed", 500, message, retryAttempt);
+    return { ...outcome, refusals, storedSamples };
   }
 
   /** Labels of a row, for a message. */

@@ -37,7 +37,7 @@ export function seriesText(labels: readonly Label[]): string {
   return cut(formatLabels(labels));
 }
 
-function problemSeriesText(problem: SeriesProblem): string {
+export function problemSeriesText(problem: SeriesProblem): string {
   return seriesText(decodeSeriesLabels(problem.series).filter((label) => label.value !== ""));
 }
 

@@ -1,3 +1,5 @@
+import type { Refusal } from "./refusals.ts";
+
 /** How a push ended: a value, because refusals are everyday. routes.ts turns it into an answer. */
 export interface PushOutcome {
   readonly kind: PushOutcomeKind;
@@ -7,6 +9,9 @@ export interface PushOutcome {
   readonly retryAfterSeconds: number | undefined;
   /** What was thrown, for the log ("failed"). */
   readonly cause?: unknown;
+  /** Of a push that was decoded and lost samples. */
+  readonly refusals?: readonly Refusal[];
+  readonly storedSamples?: number;
 }
 
 export type PushOutcomeKind =

@@ -71,8 +71,8 @@ function retryAttempt(request: FastifyRequest): string | undefined {
 
 /** Codes of docs/errors.md; status and Retry-After come from the outcome. */
 function errorOf(outcome: PushOutcome): Error {
-  const { status, message, retryAfterSeconds } = outcome;
-  const data = { httpStatus: status, retryAfterSeconds };
+  const { status, message, retryAfterSeconds, refusals, storedSamples } = outcome;
+  const data = { httpStatus: status, retryAfterSeconds, refusals, storedSamples };
   switch (outcome.kind) {
     case "rate-limited":
       return new OpError("push-rate-limited", message, data);

@@ -22,7 +22,7 @@ import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { wantsJson } from "./accept.ts";
-import { changesState } from "./access.ts";
+import { type Access, changesState } from "./access.ts";
 import { isAudited, writeAudit } from "./audit-log.ts";
 import { AccessGuard } from "./auth/access-guard.ts";
 import type { Caller } from "./auth/credentials-file.ts";
@@ -91,6 +91,15 @@ export interface ListenAddress {
   readonly port: number;
 }
 
+export interface Answered {
+  /** As in the `route` label of metrics. */
+  readonly route: string;
+  readonly access: Access | undefined;
+  readonly status: number;
+}
+
+type AnswerListener = (request: FastifyRequest, answered: Answered) => void;
+
 export class HttpServer {
   /** Also for the certificates of other listeners of the process. */
   readonly files: FileWatcher;
@@ -104,6 +113,7 @@ export class HttpServer {
   readonly #unfinished = new Set<ServerResponse>();
   readonly #sockets = new Set<IncomingMessage["socket"]>();
   readonly #tlsSockets = new Set<IncomingMessage["socket"]>();
+  readonly #answerListeners: AnswerListener[] = [];
   readonly #app: FastifyInstance;
   #shutdown: Promise<void> | undefined;
 
@@ -156,6 +166,11 @@ export class HttpServer {
       },
       { prefix: this.#options.pathPrefix },
     );
+  }
+
+  /** `listener` is called when a response has closed. */
+  onAnswer(listener: AnswerListener): void {
+    this.#answerListeners.push(listener);
   }
 
   async listen(): Promise<ListenAddress> {
@@ -306,6 +321,8 @@ export class HttpServer {
       metrics.requestBytes.observe(requestBytes);
       metrics.responseBytes.observe(responseBytes);
       this.#requestLog.write(request, { status, durationMs, requestBytes, responseBytes });
+      const answered = { route: metrics.route, access: request.routeOptions.config.access, status };
+      for (const listener of this.#answerListeners) listener(request, answered);
       // Strangers must not be able to fill the log.
       const isStranger = this.#guard !== undefined && request.caller === undefined;
       if (auditedAddress !== undefined && !isStranger) {

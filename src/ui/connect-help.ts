@@ -12,6 +12,8 @@ export interface ConnectHelpData {
   readonly multitenancyEnabled: boolean;
   readonly takesPushes: boolean;
   readonly hasQueries: boolean;
+  /** Not empty: clients need a credential. */
+  readonly credentialsFile?: string;
 }
 
 export function connectHelp({
@@ -21,6 +23,7 @@ export function connectHelp({
   multitenancyEnabled,
   takesPushes,
   hasQueries,
+  credentialsFile = "",
 }: ConnectHelpData): Html {
   const addressOf = (target: string, isHere: boolean): string =>
     `${isHere ? origin : `http://<${target}>`}${pathPrefix}`;
@@ -34,13 +37,23 @@ export function connectHelp({
   const grafanaHeader = multitenancyEnabled
     ? html` and, under <i>HTTP headers</i>, <code>X-Scope-OrgID</code> with the tenant's name`
     : undefined;
+  const hasAuth = credentialsFile !== "";
+  const authorization = hasAuth
+    ? "\n    authorization:\n      credentials_file: <file with a token>"
+    : "";
+  const curlToken = hasAuth ? html` -H "Authorization: Bearer $TOKEN"` : undefined;
+  const grafanaAuth = hasAuth
+    ? ", with basic authentication: a credential's name and its token"
+    : "";
+  // address.js corrects the text that this attribute names.
+  const own = html` data-address="${origin}${pathPrefix}"`;
   return html`<section>
 <h2>Send metrics: add to prometheus.yml</h2>
-<pre>remote_write:\n  - url: ${pushBase}/api/v1/push${headers}</pre>
+<pre tabindex="0"${own}>remote_write:\n  - url: ${pushBase}/api/v1/push${headers}${authorization}</pre>
 </section>
 <section>
 <h2>Read them: in Grafana, a Prometheus data source</h2>
-URL <code>${queryBase}${prometheusPrefix}</code>${grafanaHeader}. Or from a shell:
-<pre>curl -G${curlHeader} ${queryBase}${prometheusPrefix}/api/v1/query --data-urlencode 'query=up'</pre>
+<span${own}>URL <code>${queryBase}${prometheusPrefix}</code></span>${grafanaHeader}${grafanaAuth}. Or from a shell:
+<pre tabindex="0"${own}>curl -G${curlToken}${curlHeader} ${queryBase}${prometheusPrefix}/api/v1/query --data-urlencode 'query=up'</pre>
 </section>`;
 }

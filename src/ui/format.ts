@@ -8,6 +8,11 @@ export function formatCount(count: number): string {
     .replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
+/** Three significant digits below 100: "0.033", "12.5", "8,012". */
+export function formatRate(rate: number): string {
+  return rate < 100 ? String(Number(rate.toPrecision(3))) : formatCount(rate);
+}
+
 /** Three digits are enough: "1.46 MiB". */
 export function formatBytes(sizeBytes: number): string {
   let size = sizeBytes;

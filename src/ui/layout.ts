@@ -1,6 +1,9 @@
 /** The frame of every page, and how a page is sent. */
+
 import type { FastifyReply } from "fastify";
+import { isOperator } from "../http/auth/credentials-file.ts";
 import { type Html, html } from "./html.ts";
+import { withRelativeLinks } from "./links.ts";
 import { ACTIVE_PATH } from "./queries/tabs.ts";
 
 /** Nothing from elsewhere, no inline script or style, no framing: injected markup could do nothing. */
@@ -39,16 +42,18 @@ export interface Page {
 }
 
 export function sendPage(reply: FastifyReply, frame: PageFrame, page: Page): FastifyReply {
+  const { request } = reply;
+  const text = renderPage(frame, page, request.caller === undefined || isOperator(request.caller));
   return reply
     .type("text/html; charset=utf-8")
     .header("content-security-policy", CONTENT_SECURITY_POLICY)
     .header("x-content-type-options", "nosniff")
     .header("referrer-policy", "same-origin")
     .header("cache-control", "no-store")
-    .send(renderPage(frame, page));
+    .send(withRelativeLinks(text, request, frame.pathPrefix));
 }
 
-function renderPage(frame: PageFrame, page: Page): string {
+function renderPage(frame: PageFrame, page: Page, mayNavigate: boolean): string {
   const { pathPrefix, version } = frame;
   const { title, body, isLive = false, isWide = false, styles = [], scripts = [] } = page;
   const asset = (name: string): string => `${pathPrefix}/ui/${name}?v=${version}`;
@@ -68,7 +73,7 @@ ${["style.css", ...styles].map(
 <header>
 <a href="${pathPrefix}/"><span class="mark">M</span><b>Muninn</b></a>
 ${isLive ? liveBar : undefined}
-<nav>${navigation(frame)}</nav>
+<nav>${mayNavigate ? navigation(frame) : undefined}</nav>
 <button type="button" class="scheme" data-scheme-switch hidden></button>
 </header>
 <main>

@@ -1,4 +1,4 @@
-/** All status pages and the APIs beside them. None needs a tenant but `user_limits`. */
+/** All status pages and the APIs beside them. */
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { Registry } from "prom-client";
@@ -18,9 +18,16 @@ import { registerQueriesPages } from "./queries/queries-pages.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { servicesPage } from "./services-page.ts";
-import { statusPage } from "./status-page.ts";
-import { tenantsPage } from "./tenants-page.ts";
-import type { BuildView, Readiness, ServiceView, TenantView } from "./views.ts";
+import { statusJson, statusPage } from "./status-page.ts";
+import { registerTenantsPage } from "./tenants/tenants-page.ts";
+import type {
+  BuildView,
+  HealthSource,
+  Readiness,
+  ServiceView,
+  TenantView,
+  UsageSource,
+} from "./views.ts";
 
 export interface PagesOptions {
   readonly pathPrefix: string;
@@ -53,6 +60,10 @@ export interface PagesSources {
   runtimeConfigText(mode: "full" | "diff"): string;
   /** Limits of one tenant by their YAML names. */
   userLimits(tenant: string): Readonly<Record<string, unknown>>;
+  /** Absent: the pages show no rates, health or rejections. */
+  readonly health?: HealthSource;
+  /** Absent: the tenants page shows no limits. */
+  readonly usage?: UsageSource;
   /** The parts of a cluster that this process has. */
   readonly cluster?: ClusterSources;
   /** Absent: this process neither serves nor compacts blocks. */
@@ -89,25 +100,29 @@ export function registerPages(
     takesPushes: isAlso("distributor"),
     hasQueries: sources.queries !== undefined,
   };
-  const status = (request: FastifyRequest, reply: FastifyReply): FastifyReply =>
-    sendPage(reply, frame, {
-      title: "Status",
-      isLive: true,
-      body: statusPage({
-        ...connection,
-        targets,
-        origin: `${request.protocol}://${request.host}`,
-        readiness: sources.readiness(),
-        notices: sources.notices(),
-        tenants: sources.tenants(),
-        cluster: sources.cluster,
-        blocks: sources.blocks,
-        hasIngester: isAlso("ingester"),
-      }),
-    });
+  const isCluster = sources.cluster?.memberlist !== undefined;
+  registerTenantsPage(app, frame, { ...sources, ...connection, isCluster });
+  const status = async (request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> => {
+    const data = {
+      ...connection,
+      targets,
+      origin: `${request.protocol}://${request.host}`,
+      health: await sources.health?.view(),
+      rejections: sources.health?.rejections() ?? [],
+      readiness: sources.readiness(),
+      notices: sources.notices(),
+      tenants: sources.tenants(),
+      cluster: sources.cluster,
+      blocks: sources.blocks,
+      hasIngester: isAlso("ingester"),
+    };
+    if (wantsJson(request)) return reply.send(statusJson(data));
+    const body = statusPage(data);
+    return sendPage(reply, frame, { title: "Status", isLive: true, scripts: ["address.js"], body });
+  };
   app.get("/status", OPERATOR, status);
   if (sources.queries !== undefined) {
-    const data = { ...connection, tenantPaths: tenantPaths(options, sources) };
+    const data = { ...connection, tenantPaths: tenantPaths(sources) };
     registerExplore(app, frame, data, exploreBundle());
   } else {
     app.get("/", OPERATOR, status);
@@ -116,12 +131,12 @@ export function registerPages(
 }
 
 /** Pages whose JSON names tenants, for the Explore page to offer. */
-function tenantPaths({ pathPrefix }: PagesOptions, { cluster, blocks }: PagesSources): string[] {
+function tenantPaths({ cluster, blocks }: PagesSources): string[] {
   return [
     "/ingester/tenants",
     ...(cluster?.userStats === undefined ? [] : ["/distributor/all_user_stats"]),
     ...(blocks?.storeGateway === undefined ? [] : ["/store-gateway/tenants"]),
-  ].map((path) => pathPrefix + path);
+  ];
 }
 
 /** Prometheus' status API, at the root and below the Prometheus prefix. */
@@ -169,19 +184,6 @@ function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSo
       title: "Services",
       isLive: true,
       body: servicesPage(services, notices),
-    });
-  });
-  app.get("/ingester/tenants", OPERATOR, (request, reply) => {
-    const tenants = sources.tenants();
-    if (wantsJson(request)) return reply.send({ tenants });
-    return sendPage(reply, frame, {
-      title: "Tenants",
-      isLive: true,
-      body: tenantsPage({
-        tenants,
-        parameters: requestParameters(request),
-        hasUserStats: sources.cluster?.userStats !== undefined,
-      }),
     });
   });
 }

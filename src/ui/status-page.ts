@@ -3,18 +3,22 @@
 import { type BlocksPagesSources, blocksLinks } from "./blocks-pages.ts";
 import type { ClusterSources } from "./cluster/cluster-pages.ts";
 import { type ConnectHelpData, connectHelp } from "./connect-help.ts";
-import { formatBytes, formatCount } from "./format.ts";
+import { formatBytes, formatCount, formatDuration, formatSome } from "./format.ts";
+import { type HealthCheck, healthChecks, worstTone } from "./health-checks.ts";
 import { type Html, html } from "./html.ts";
 import { ACTIVE_PATH, STATISTICS_PATH } from "./queries/tabs.ts";
 import { ringKind } from "./ring/ring-kind.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { ringVerdict } from "./ring/ring-verdict.ts";
-import { TONE_MARK } from "./verdict.ts";
-import type { Readiness, TenantView } from "./views.ts";
+import { TENANTS_PATH } from "./tenants/tenants-page.ts";
+import { TONE_MARK, type Tone } from "./verdict.ts";
+import type { HealthView, Readiness, RejectionView, TenantView } from "./views.ts";
 
 export interface StatusPageData extends ConnectHelpData {
   readonly targets?: readonly string[] | undefined;
   readonly readiness: Readiness;
+  readonly health: HealthView | undefined;
+  readonly rejections: readonly RejectionView[];
   readonly notices: readonly string[];
   readonly tenants: readonly TenantView[];
   readonly cluster: ClusterSources | undefined;
@@ -23,12 +27,18 @@ export interface StatusPageData extends ConnectHelpData {
 }
 
 export function statusPage(data: StatusPageData): Html {
-  const { readiness } = data;
-  return html`<h1>${nameOf(data)}, <span class="${readiness.isReady ? "good" : "bad"}">${readiness.isReady ? "ready" : "not ready"}</span></h1>
+  const { readiness, health } = data;
+  const { tone, checks, problems } = judge(data);
+  const state = readiness.isReady ? READY_TEXTS[tone] : "not ready";
+  return html`<h1>${nameOf(data)}, <span class="${tone}">${state}</span></h1>
+${health && html`<p class="soft" data-key="node">Node <b>${health.node}</b>, up for ${formatDuration(health.uptimeMs)}. Figures are of this process; rates are over the last minute.</p>`}
 ${notReady(readiness)}
-${data.notices.map((notice) => html`<section class="notice">${notice}</section>`)}
+${problems.length === 0 ? undefined : problemsCard(tone, problems, data)}
+${data.notices.filter((notice) => !problems.includes(notice)).map((notice) => html`<section class="notice">${notice}</section>`)}
+${checks.length === 0 ? undefined : html`<div class="grid checks" data-key="checks">${checks.map(checkTile)}</div>`}
 ${data.hasIngester ? headFigures(data.tenants) : undefined}
 ${ringLines(data)}
+${health?.exposure && html`<section class="notice" data-key="exposure">Security: ${health.exposure}</section>`}
 ${connectHelp(data)}
 <div class="grid">
 ${linkGroup("Service", data.pathPrefix, [
@@ -44,7 +54,7 @@ ${linkGroup("Configuration", data.pathPrefix, [
   ["/runtime_config", "Overrides per tenant"],
 ])}
 ${linkGroup("Tenants", data.pathPrefix, [
-  ...(data.hasIngester ? [["/ingester/tenants", "In this process"] as const] : []),
+  [TENANTS_PATH, "Limits and rejections"],
   ...(data.cluster?.userStats === undefined
     ? []
     : [["/distributor/all_user_stats", "In the whole cluster"] as const]),
@@ -65,6 +75,62 @@ ${clusterLinks(data)}
 </div>`;
 }
 
+export function statusJson(data: StatusPageData): object {
+  const { tone, checks, problems } = judge(data);
+  return {
+    node: data.health?.node,
+    uptime_ms: data.health?.uptimeMs,
+    ready: data.readiness.isReady,
+    health: tone,
+    problems: [...data.readiness.reasons, ...problems],
+    notices: data.notices,
+    checks: checks.map(({ title, tone, figure, note }) => ({ title, health: tone, figure, note })),
+  };
+}
+
+const READY_TEXTS: Readonly<Record<Tone, string>> = {
+  good: "ready",
+  warn: "needs attention",
+  bad: "failing",
+};
+
+/** The process is as well as the worst of its checks and rings. */
+function judge(data: StatusPageData): { tone: Tone; checks: HealthCheck[]; problems: string[] } {
+  const { health, readiness, cluster } = data;
+  const checks = health === undefined ? [] : healthChecks(health, data);
+  const findings: Pick<HealthCheck, "tone" | "problem">[] = [
+    { tone: readiness.isReady ? "good" : "bad" },
+    ...checks,
+    ...(cluster?.rings ?? []).map((ring) => {
+      const { tone, title } = ringVerdict(ring.name, ring.status());
+      return { tone, problem: `${ringKind(ring.name).title}: ${title}` };
+    }),
+    ...(health?.reloadFailures ?? []).map((problem) => ({ tone: "warn" as const, problem })),
+  ];
+  return {
+    tone: worstTone(findings.map(({ tone }) => tone)),
+    checks,
+    problems: findings.flatMap(({ tone, problem }) => (tone === "good" ? [] : (problem ?? []))),
+  };
+}
+
+function problemsCard(tone: Tone, problems: readonly string[], data: StatusPageData): Html {
+  const sinceMs = (data.health?.nowMs ?? 0) - (data.health?.lastFiveMinutes.lengthMs ?? 0);
+  const reasons = data.rejections
+    .filter(({ lastMs }) => lastMs >= sinceMs)
+    .map(({ tenant, reason }) => (tenant === "" ? reason : `${reason} (${tenant})`));
+  const why =
+    reasons.length === 0
+      ? undefined
+      : html`<p>Rejected for ${formatSome(reasons, 3)}. <a href="${data.pathPrefix}${TENANTS_PATH}">Examples, and what to change</a></p>`;
+  return html`<section class="verdict ${tone}" role="status" data-key="problems"><span class="tone" aria-hidden="true">${TONE_MARK[tone]}</span>
+<div>${problems.map((problem) => html`<p><b>${problem}</b></p>`)}${why}</div></section>`;
+}
+
+function checkTile({ title, tone, figure, note }: HealthCheck): Html {
+  return html`<section><div class="soft"><span class="dot ${tone}" role="img" aria-label="${tone}">${TONE_MARK[tone]}</span> ${title}</div><div class="figure small">${figure}</div><div class="soft">${note}</div></section>`;
+}
+
 /** "Query frontend". */
 function nameOf({ targets = ["all"] }: StatusPageData): string {
   const text = targets.join(" and ").replaceAll("-", " ");
@@ -77,7 +143,7 @@ function headFigures(tenants: readonly TenantView[]): Html {
   return html`<div class="grid">
 ${figure("Tenants", formatCount(tenants.length))}
 ${figure("Series in memory", formatCount(sum(({ seriesCount }) => seriesCount)))}
-${figure("Samples taken in since start", formatCount(sum(({ samplesCount }) => samplesCount)))}
+${figure("Samples received since start", formatCount(sum(({ samplesCount }) => samplesCount)))}
 ${figure("Memory of the heads", formatBytes(sum(({ memoryBytes }) => memoryBytes)))}
 </div>`;
 }

@@ -30,3 +30,109 @@ export interface BuildView {
   readonly branch: string;
   readonly nodeVersion: string;
 }
+
+export interface TrafficCounts {
+  readonly pushes: number;
+  /** Answered with an error, whether or not some samples were stored. */
+  readonly pushesRejected: number;
+  /** Those of them of which nothing counts as stored. */
+  readonly pushesLost: number;
+  readonly samplesReceived: number;
+  readonly samplesStored: number;
+  /** By the ingester of this process, whichever distributor sent them. */
+  readonly samplesRefusedByIngester: number;
+  readonly pushesRefusedByIngester: number;
+  readonly queries: number;
+  /** Answered with 5xx. */
+  readonly queriesFailed: number;
+  readonly walBytes: number;
+  readonly walFailures: number;
+  readonly bucketOperations: number;
+  readonly bucketFailures: number;
+}
+
+export interface TrafficWindow extends TrafficCounts {
+  readonly lengthMs: number;
+}
+
+export interface DiskView {
+  readonly path: string;
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}
+
+export interface HealthView {
+  readonly node: string;
+  readonly nowMs: number;
+  readonly uptimeMs: number;
+  readonly lastMinute: TrafficWindow;
+  readonly lastFiveMinutes: TrafficWindow;
+  /** Undefined: the process has no ingester. */
+  readonly wal:
+    | { readonly sizeBytes: number | undefined; readonly blocked: string | undefined }
+    | undefined;
+  /** Undefined: the disk did not answer in time. */
+  readonly disks: readonly DiskView[] | undefined;
+  /** Undefined: the process uses no bucket. */
+  readonly bucket:
+    | {
+        readonly backend: string;
+        readonly problem: string | undefined;
+        readonly oldestUnshippedMs: number | undefined;
+      }
+    | undefined;
+  /** Credentials and certificates that are not in force as they are on disk. */
+  readonly reloadFailures: readonly string[];
+  /** The warning about an unprotected port, if there is one. */
+  readonly exposure: string | undefined;
+}
+
+/** Of one tenant and reason, since `firstMs`. */
+export interface RejectionView {
+  /** "": rejected before the tenant was known. */
+  readonly tenant: string;
+  readonly reason: string;
+  readonly pushes: number;
+  /** 0 if the pushes were rejected unread. */
+  readonly samples: number;
+  readonly firstMs: number;
+  readonly lastMs: number;
+  /** What a recent sender was told, and a series of its push; either may be empty. */
+  readonly message: string;
+  readonly series: string;
+}
+
+export interface HealthSource {
+  readonly node: string;
+  nowMs(): number;
+  view(): Promise<HealthView>;
+  /** Of the pushes that this process has answered, the most recent first. */
+  rejections(): readonly RejectionView[];
+}
+
+export interface Usage {
+  /** Undefined: not known. */
+  readonly used: number | undefined;
+  /** 0: no limit. */
+  readonly limit: number;
+}
+
+export interface LimitUsage extends Usage {
+  readonly title: string;
+  /** Its key under `limits`. */
+  readonly setting: string;
+}
+
+/** Over all ingesters, each series counted once. */
+export interface ClusterUsage {
+  readonly tenants: readonly string[];
+  /** Why the figures are estimates, or missing. */
+  readonly warnings: readonly string[];
+  of(tenant: string): { readonly series: Usage; readonly samplesPerSecond: Usage };
+}
+
+export interface UsageSource {
+  cluster(): Promise<ClusterUsage>;
+  /** The other limits of one tenant. */
+  details(tenant: string): Promise<readonly LimitUsage[]>;
+}

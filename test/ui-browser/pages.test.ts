@@ -4,12 +4,14 @@ import { after, afterEach, before, describe, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import {
   accessibilityFaults,
+  keepScreenshot,
   openPage,
   startBrowser,
   unlessBrowser,
   type WatchedPage,
 } from "../../e2e/harness/browser.ts";
 import { ulidOf } from "../ui/blocks-fixture.ts";
+import { fakeMemberlist, member } from "../ui/cluster-fixture.ts";
 import { type FakeRing, fakeIngesters } from "../ui/fake-ring.ts";
 import { type Site, serveHtml, servePages } from "./site.ts";
 
@@ -181,6 +183,26 @@ describe("pages in Chromium", { skip: unlessBrowser }, () => {
       assert.deepEqual(await rows(page), ["ingester-0", "ingester-1"]);
       await page.getByText("ingester-2 was forgotten by hand").waitFor();
     });
+  });
+
+  test("the memberlist page of a large cluster fits two screens", async () => {
+    const small = fakeMemberlist(Array.from({ length: 100 }, (_, n) => member(`node-${n}`)));
+    const times = <Item>([item]: readonly Item[]): Item[] => Array(300).fill(item);
+    const memberlist = {
+      ...small,
+      keys: () => times(small.keys()).map((key, n) => ({ ...key, key: `ha-tracker/${n}` })),
+      history: () => times(small.history()),
+    };
+    const site = await servePages({ memberlist });
+    open.push({ close: () => site.stop() });
+    const { page } = await newPage({ viewport: { width: 1440, height: 900 } });
+    await page.goto(`${site.url}/memberlist`);
+    await keepScreenshot(page, "memberlist-large", true);
+    await page.getByText(/The last 200 of 300/).click();
+    await page.getByRole("region", { name: "Messages" }).waitFor();
+    const height = Number(await page.evaluate("document.documentElement.scrollHeight"));
+    assert.ok(height <= 2 * 900, `${height} px`);
+    assert.deepEqual(await accessibilityFaults(page), []);
   });
 
   test("a form of another site does nothing", async () => {

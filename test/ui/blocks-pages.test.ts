@@ -46,8 +46,8 @@ async function json(url: string): Promise<Record<string, unknown>> {
 
 test("the first page and the navigation lead to the pages that the process has", async () => {
   const { body } = await ask("/");
-  assert.match(body, /<nav>.*<a href="\/store-gateway\/tenants">Blocks<\/a>/);
-  assert.match(body, /<li><a href="\/compactor\/tenants">/);
+  assert.match(body, /<nav>.*<a href="\.\/store-gateway\/tenants">Blocks<\/a>/);
+  assert.match(body, /<li><a href="\.\/compactor\/tenants">/);
   const { compactor: _, ...gatewayOnly } = fakeBlocksPages();
   const without = await ask("/", { blocks: gatewayOnly });
   assert.doesNotMatch(without.body, /compactor\/tenants/);

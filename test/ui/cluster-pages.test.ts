@@ -38,21 +38,23 @@ test("the first page has a line for each ring, and links to every page", async (
   const { body } = await get(fixture, "/");
   assert.match(
     body,
-    /dot bad">✕<\/span><a href="\/ingester\/ring">Ingester ring<\/a> <span class="soft">Writes and reads fail/,
+    /dot bad">✕<\/span><a href="\.\/ingester\/ring">Ingester ring<\/a> <span class="soft">Writes and reads fail/,
   );
-  assert.match(body, /dot good">✓<\/span><a href="\/distributor\/ring">/);
-  for (const [, link] of body.matchAll(/<li>(?:<span[^/]*<\/span>)?<a href="([^"]+)"/g)) {
+  assert.match(body, /dot good">✓<\/span><a href="\.\/distributor\/ring">/);
+  for (const [, link] of body.matchAll(/<li>(?:<span[^/]*<\/span>)?<a href="\.([^"]+)"/g)) {
     assert.equal((await get(fixture, link ?? "")).statusCode, 200, link);
   }
   for (const link of ["/memberlist", "/distributor/ha_tracker", "/distributor/all_user_stats"]) {
-    assert.ok(body.includes(`<li><a href="${link}">`), link);
+    assert.ok(body.includes(`<li><a href=".${link}">`), link);
   }
 });
 
 test("assets are there under the addresses that pages use", async () => {
   const fixture = clusterPages();
   const { body } = await get(fixture, "/ring");
-  const assets = [...body.matchAll(/(?:href|src)="(\/ui\/[^"]+)"/g)].map(([, link]) => link ?? "");
+  const assets = [...body.matchAll(/(?:href|src)="\.(\/ui\/[^"]+)"/g)].map(
+    ([, link]) => link ?? "",
+  );
   assert.equal(assets.length, 4);
   for (const asset of assets) {
     const answer = await get(fixture, asset);

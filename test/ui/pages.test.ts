@@ -94,14 +94,18 @@ test("without multitenancy the first page speaks of no header", async () => {
 });
 
 test("below a path prefix every link has it", async () => {
-  const { body } = await get(pages({}, { pathPrefix: "/muninn" }), "/muninn/");
-  const links = [...body.matchAll(/(?:href|src)="([^"]+)"/g)].map(([, link]) => link);
-  assert.ok(links.length > 8);
-  assert.deepEqual(
-    links.filter((link) => link?.startsWith("/muninn/") !== true),
-    [],
-  );
-  assert.match(body, /\/muninn\/api\/v1\/push/);
+  for (const url of ["/muninn/", "/muninn", "/muninn/status"]) {
+    const { body } = await get(pages({}, { pathPrefix: "/muninn" }), url);
+    const links = [...body.matchAll(/(?:href|src)="([^"]+)"/g)].map(
+      ([, link = ""]) => new URL(link, `http://host${url}`).href,
+    );
+    assert.ok(links.length > 8);
+    assert.deepEqual(
+      links.filter((link) => !link.startsWith("http://host/muninn/")),
+      [],
+    );
+    assert.match(body, /\/muninn\/api\/v1\/push/);
+  }
 });
 
 test("no page loads or runs anything inline or from elsewhere", async () => {

@@ -74,7 +74,7 @@ test("a query is ended by the form of its page, or by a program", async () => {
   assert.deepEqual([first.aborted, second.aborted], [false, false]);
 
   const done = await pages.kill({ kill, form_token: token }, BROWSER);
-  assert.deepEqual([done.statusCode, done.headers.location], [302, "/queries"]);
+  assert.deepEqual([done.statusCode, done.headers.location], [302, "./queries"]);
   assert.deepEqual([first.aborted, second.aborted], [true, false]);
 
   const byProgram = await pages.kill({ kill: other ?? "" }, JSON_ACCEPTED);
@@ -164,7 +164,7 @@ test("a query leads to its plan, and to the line that blocks it", async () => {
   const query = 'sum by (a) (\n  up{b="\\"c\\\\"}\n)';
   queries.remember("team-a", query, 1);
   const { body } = await pagesOf(queries).get("/queries/statistics");
-  const [, search = ""] = /href="\/\?([^"]+)"/.exec(body) ?? [];
+  const [, search = ""] = /href="\.\.\/\?([^"]+)"/.exec(body) ?? [];
   const parameters = new URLSearchParams(plain(search));
   assert.deepEqual(Object.fromEntries(parameters), {
     query,

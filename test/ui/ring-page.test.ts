@@ -113,7 +113,9 @@ test("nothing of the page is inline or from elsewhere, and links have the path p
   assert.doesNotMatch(body, / style=|<style|onclick|<script>|src="http|href="http/);
   const links = [...body.matchAll(/(?:href|src|action)="([^"]+)"/g)].map(([, link]) => link ?? "");
   assert.deepEqual(
-    links.filter((link) => !link.startsWith("/muninn/") && !link.startsWith("?")),
+    links.filter(
+      (link) => !new URL(link, "http://host/muninn/ring").href.startsWith("http://host/muninn/"),
+    ),
     [],
   );
 });

@@ -18,6 +18,11 @@ export interface Credential extends Caller {
   readonly hash: SecretHash;
 }
 
+/** May open the status pages. */
+export function isOperator({ scopes, tenants }: Caller): boolean {
+  return scopes.has("admin") && tenants.has(ALL_TENANTS);
+}
+
 const EMPTY_DIGEST = digestOf("");
 
 // No message quotes a hash: somebody may have put the secret itself there.

@@ -88,6 +88,14 @@ svg.ring.has-lit .centre text:first-child { font-size: 15px; }
 svg.ring.has-lit .centre text { font-size: 12px; }
 svg.bar { width: 2.6rem; height: .5rem; margin-right: .5rem; vertical-align: .08em; background: var(--line); border-radius: .25rem; }
 svg.bar rect { fill: var(--accent); }
+svg.bar.warn rect { fill: var(--warn); } svg.bar.bad rect { fill: var(--bad); }
+.checks { grid-template-columns: repeat(auto-fit, minmax(16rem, 1fr)); overflow-wrap: anywhere; }
+.rejections td { vertical-align: top; }
+.rejections summary { font-size: .87rem; cursor: pointer; }
+.bounded { max-height: 20.9rem; overflow: auto; }
+.bounded > .scroll { overflow: visible; }
+.bounded th { position: sticky; top: 0; background: var(--card); }
+.bounded td, .bounded th { padding-top: .25rem; padding-bottom: .25rem; }
 .events { list-style: none; padding: 0; max-height: 13rem; overflow-y: auto; font-size: .9rem; }
 .events li { padding: .12rem 0; overflow-wrap: anywhere; }
 p.tokens { font: 12px/1.5 ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; overflow-wrap: anywhere; }

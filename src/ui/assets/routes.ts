@@ -2,6 +2,7 @@
 
 import type { FastifyInstance } from "fastify";
 import { PUBLIC } from "../../http/access.ts";
+import { ADDRESS_SCRIPT } from "./address-script.ts";
 import { BLOCKS_SCRIPT } from "./blocks-script.ts";
 import { BLOCKS_STYLE } from "./blocks-style.ts";
 import { CLUSTER_STYLE } from "./cluster-style.ts";
@@ -18,6 +19,7 @@ const ASSETS: readonly { readonly name: string; readonly type: string; readonly 
     text: STYLE + CLUSTER_STYLE + BLOCKS_STYLE + QUERIES_STYLE,
   },
   { name: "scheme.js", type: "text/javascript", text: SCHEME_SCRIPT },
+  { name: "address.js", type: "text/javascript", text: ADDRESS_SCRIPT },
   { name: "live.js", type: "text/javascript", text: LIVE_SCRIPT },
   { name: "ring.js", type: "text/javascript", text: RING_SCRIPT },
   { name: "blocks.js", type: "text/javascript", text: BLOCKS_SCRIPT },

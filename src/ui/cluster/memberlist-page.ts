@@ -18,6 +18,7 @@ import {
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { sendPage } from "../layout.ts";
+import { redirectTo } from "../links.ts";
 import type { FormPagesOptions } from "../ring/ring-page.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 import type { MemberlistPageSource, MemberlistStatus, MemberView } from "./memberlist-source.ts";
@@ -27,6 +28,8 @@ const FORM_BYTES_MAX = 64 * 1024;
 /** Of a value, in the page; JSON has all of it. */
 const VALUE_CHARACTERS_MAX = 100_000;
 const MESSAGES_SHOWN = 200;
+/** The HA tracker has a key for each pair. */
+const KEYS_SHOWN = 500;
 
 export function registerMemberlistPage(
   app: FastifyInstance,
@@ -50,7 +53,7 @@ export function registerMemberlistPage(
   app.post(PATH, { ...OPERATOR, bodyLimit: FORM_BYTES_MAX }, (request, reply) => {
     clearHistory(source, guard, request);
     if (wantsJson(request)) return reply.send({ cleared: "history" });
-    return reply.redirect(`${frame.pathPrefix}${PATH}`, 302);
+    return redirectTo(reply, frame.pathPrefix, PATH);
   });
 }
 
@@ -140,22 +143,40 @@ ${tile("Messages", status.isEncrypted ? "encrypted" : "not encrypted", `${format
 ${tile("News", newsText(status.oldestNewsMs), "Age of the oldest news among live members; they say something every few seconds")}
 ${healthTile(status.healthScore)}
 </div>
-<section data-key="members"><h2>${membersTitle(status.members)}</h2>${sortedTable(status.members, {
-    columns: memberColumns(status),
-    rowKey: ({ name }) => name,
-    parameters,
-  })}</section>
+<section data-key="members"><h2>${membersTitle(status.members)}</h2>${bounded(
+    "Members",
+    sortedTable(unwellFirst(status.members), {
+      columns: memberColumns(status),
+      rowKey: ({ name }) => name,
+      parameters,
+    }),
+  )}</section>
 <section data-key="keys"><h2>What all hold together</h2>${
     keys.length === 0
       ? html`<p class="soft">Nothing yet.</p>`
-      : sortedTable(keys, {
-          columns: keyColumns(status.nowMs),
-          rowKey: ({ key }) => key,
-          parameters,
-        })
-  }
+      : bounded(
+          "Keys",
+          sortedTable(keys, {
+            columns: keyColumns(status.nowMs),
+            rowKey: ({ key }) => key,
+            parameters,
+            rowsMax: KEYS_SHOWN,
+          }),
+        )
+  }${keys.length > KEYS_SHOWN ? html`<p class="soft">The first ${KEYS_SHOWN} of ${formatCount(keys.length)} keys; the JSON has all.</p>` : undefined}
 ${convergence(status, keys)}</section>
 ${messages(source.history(), guard)}`;
+}
+
+/** A long table scrolls in place, so that the page stays short whatever the size of the cluster. */
+function bounded(name: string, content: Html): Html {
+  return html`<div class="bounded" role="region" aria-label="${name}" tabindex="0">${content}</div>`;
+}
+
+function unwellFirst(members: readonly MemberView[]): MemberView[] {
+  const rank = ({ status }: MemberView): number =>
+    ["dead", "suspect", "alive", "left"].indexOf(status);
+  return members.toSorted((left, right) => rank(left) - rank(right));
 }
 
 function tile(title: string, value: string, note: string, tone = ""): Html {
@@ -307,7 +328,7 @@ function convergence(status: MemberlistStatus, keys: readonly KeyStatus[]): Html
   if (differing.length === 0) {
     return html`<p class="good">${known.length} of ${others.length} other members were heard of, and hold the same.</p>`;
   }
-  return html`<p class="warn">Not all hold the same yet, as of what they told last:</p><ul>${differing}</ul>`;
+  return html`<p class="warn">Not all hold the same yet, as of what they told last:</p>${bounded("Differences", html`<ul>${differing}</ul>`)}`;
 }
 
 const DIRECTIONS: Readonly<Record<HistoryEntry["direction"], string>> = {
@@ -324,14 +345,14 @@ function messages(history: readonly HistoryEntry[], guard: FormGuard): Html {
   return html`<section data-key="messages">
 <form method="post" class="close"><input type="hidden" name="clear" value="history"><input type="hidden" name="${TOKEN_FIELD}" value="${guard.tokenFor("memberlist", "clear")}"><button class="button" type="submit">Clear</button></form>
 <h2>Messages</h2>
-<p class="soft">The last ${formatCount(newest.length)} of ${formatCount(history.length)} remembered, newest first.</p>
-<div class="scroll"><table>
+<details><summary class="soft">The last ${formatCount(newest.length)} of ${formatCount(history.length)} remembered, newest first.</summary>
+<div class="bounded" role="region" aria-label="Messages" tabindex="0"><table>
 <tr><th>When</th><th>Way</th><th>Key</th><th class="number">Size</th><th>What was new</th></tr>
 ${newest.map(
   ({ atMs, direction, key, value, news }) =>
     html`<tr><td>${formatTime(atMs)}</td><td>${DIRECTIONS[direction]}</td><td>${key}</td><td class="number">${formatBytes(value.length)}</td><td class="long">${news.length === 0 ? html`<span class="soft">nothing</span>` : news.slice(0, 8).join(", ")}${news.length > 8 ? ` and ${news.length - 8} more` : undefined}</td></tr>
 `,
-)}</table></div></section>`;
+)}</table></div></details></section>`;
 }
 
 function valuePage(source: MemberlistPageSource, key: string): Html {

@@ -6,7 +6,7 @@ import { wantsJson } from "../../http/accept.ts";
 import { OPERATOR } from "../../http/access.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import { formatCount, rfc3339 } from "../format.ts";
+import { formatCount, formatRate, rfc3339 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
@@ -113,12 +113,6 @@ function statsPage(
 <section><div class="soft">Copies of each, counted once here</div><div class="figure">${replicationFactor}</div></section>
 </div>
 <section data-key="table">${sortedTable(sorted.slice(0, ROWS_MAX), { columns: COLUMNS, rowKey: ({ tenant }) => tenant, parameters })}</section>${left}`;
-}
-
-function formatRate(samplesPerSecond: number): string {
-  return samplesPerSecond < 100
-    ? String(Number(samplesPerSecond.toPrecision(3)))
-    : formatCount(samplesPerSecond);
 }
 
 const COLUMNS: readonly Column<TenantRates>[] = [

@@ -5,8 +5,10 @@ import { type ConnectHelpData, connectHelp, EXAMPLE_TENANT } from "../connect-he
 import { type Html, html } from "../html.ts";
 
 export interface ExplorePageData extends ConnectHelpData {
-  /** Pages whose JSON names tenants, with the path prefix. */
+  /** Pages whose JSON names tenants, without the path prefix. */
   readonly tenantPaths: readonly string[];
+  /** Offered besides those. */
+  readonly ownTenants: readonly string[];
 }
 
 const RANGES: readonly (readonly [value: string, text: string])[] = [
@@ -43,10 +45,10 @@ const VIEWS = [
 ] as const;
 
 export function explorePage(data: ExplorePageData): Html {
-  const { pathPrefix, prometheusPrefix, multitenancyEnabled, tenantPaths } = data;
+  const { pathPrefix, prometheusPrefix, multitenancyEnabled, tenantPaths, ownTenants } = data;
   return html`<h1 class="unseen">Explore</h1>
 <noscript><section class="notice">This page needs JavaScript. <a href="${pathPrefix}/status">Status</a> and the other pages work without.</section></noscript>
-<form id="explore" class="card" data-api="${pathPrefix}${prometheusPrefix}" data-tenants="${tenantPaths.join(" ")}"${multitenancyEnabled ? html` data-first-tenant="${EXAMPLE_TENANT}"` : undefined}>
+<form id="explore" class="card" data-root="${pathPrefix}/" data-api="${prometheusPrefix}" data-tenants="${tenantPaths.join(" ")}" data-own-tenants="${ownTenants.join(" ")}"${multitenancyEnabled ? html` data-first-tenant="${EXAMPLE_TENANT}"` : undefined}>
 <div class="ask"><div id="query"></div><button type="button" id="run" class="primary">Run</button></div>
 <div class="fields">
 <label${multitenancyEnabled ? undefined : html` hidden`}>Tenant <input id="tenant" list="tenants" autocomplete="off" spellcheck="false" placeholder="name"></label><datalist id="tenants"></datalist>

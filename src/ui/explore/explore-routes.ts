@@ -1,7 +1,8 @@
 /** The first page of a process that answers queries, and what browsers need for it. */
 
-import type { FastifyInstance, FastifyReply } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { PUBLIC } from "../../http/access.ts";
+import { ALL_TENANTS, isOperator } from "../../http/auth/credentials-file.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { Bundle } from "./bundle.ts";
 import { type ExplorePageData, explorePage } from "./explore-page.ts";
@@ -12,7 +13,7 @@ const PAGE = { config: { access: "page" } } as const;
 export function registerExplore(
   app: FastifyInstance,
   frame: PageFrame,
-  data: Omit<ExplorePageData, "origin">,
+  data: Omit<ExplorePageData, "origin" | "ownTenants">,
   bundle: Bundle | undefined,
 ): void {
   if (bundle === undefined) {
@@ -26,10 +27,26 @@ export function registerExplore(
       title: "Explore",
       isWide: true,
       styles: [style.name],
-      scripts: [script.name],
-      body: explorePage({ ...data, origin: `${request.protocol}://${request.host}` }),
+      scripts: ["address.js", script.name],
+      body: explorePage({
+        ...data,
+        ...tenantChoice(data, request),
+        origin: `${request.protocol}://${request.host}`,
+      }),
     }),
   );
+}
+
+/** A caller that may not open the status pages is offered the tenants of its credential. */
+function tenantChoice(
+  { tenantPaths }: Pick<ExplorePageData, "tenantPaths">,
+  { caller }: FastifyRequest,
+): Pick<ExplorePageData, "tenantPaths" | "ownTenants"> {
+  if (caller === undefined || isOperator(caller)) return { tenantPaths, ownTenants: [] };
+  return {
+    tenantPaths: [],
+    ownTenants: [...caller.tenants].filter((name) => name !== ALL_TENANTS),
+  };
 }
 
 function registerBundle(app: FastifyInstance, { script, style }: Bundle): void {

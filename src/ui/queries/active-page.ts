@@ -12,6 +12,7 @@ import { formatBytes, formatCount, formatElapsed, formatTime, rfc3339 } from "..
 import { type Html, html } from "../html.ts";
 import { inItsForm } from "../json-errors.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import { redirectTo } from "../links.ts";
 import type { FormPagesOptions } from "../ring/ring-page.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
 import type { QueriesPagesSource } from "./queries-source.ts";
@@ -48,7 +49,7 @@ export function registerActivePage(
     inItsForm(request, reply, () => {
       const id = kill(source, guard, request);
       if (wantsJson(request)) return reply.send({ killed: id });
-      return reply.redirect(`${frame.pathPrefix}${ACTIVE_PATH}`, 302);
+      return redirectTo(reply, frame.pathPrefix, ACTIVE_PATH);
     }),
   );
 }

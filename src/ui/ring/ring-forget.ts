@@ -1,4 +1,5 @@
 /** Taking an instance out of the ring by hand: the page that asks, and the answer to what it sends. */
+
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
@@ -8,6 +9,7 @@ import { type FormGuard, TOKEN_FIELD } from "../form-guard.ts";
 import { formatDuration, formatSome } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
+import { redirectTo } from "../links.ts";
 import { impactList, impactOf } from "./ring-impact.ts";
 import { ringKind } from "./ring-kind.ts";
 import type { RingPageSource } from "./ring-source.ts";
@@ -56,7 +58,7 @@ export function answerForget(
   }
   if (source.forget(id) === "unknown") throw unknownInstance(source, source.status(), id);
   if (wantsJson(request)) return reply.send({ forgotten: id });
-  return reply.redirect(`${context.frame.pathPrefix}${context.path}`, 302);
+  return redirectTo(reply, context.frame.pathPrefix, context.path);
 }
 
 function isBrowser(request: FastifyRequest): boolean {

@@ -17,7 +17,7 @@ function explore({
     multitenancyEnabled,
     takesPushes: true,
     hasQueries: true,
-    tenantPaths: [`${pathPrefix}/ingester/tenants`],
+    tenantPaths: ["/ingester/tenants"],
   };
   fixture.server.routes((app) =>
     registerExplore(app, frame, data, isBuilt ? exploreBundle() : undefined),
@@ -34,13 +34,16 @@ test("script and style are kept by browsers for ever, under a name of their cont
   ];
   assert.equal(links.length, 2);
   for (const [, link = ""] of links) {
-    const file = await app.inject({ url: link, headers: { "accept-encoding": "gzip" } });
+    const file = await app.inject({
+      url: new URL(link, "http://host/muninn/").pathname,
+      headers: { "accept-encoding": "gzip" },
+    });
     assert.equal(file.statusCode, 200, link);
     assert.match(String(file.headers["cache-control"]), /immutable/);
     assert.equal(file.headers["content-encoding"], "gzip");
   }
-  assert.match(page.body, /data-api="\/muninn\/prometheus"/);
-  assert.match(page.body, /data-tenants="\/muninn\/ingester\/tenants"/);
+  assert.match(page.body, /data-root="\.\/" data-api="\/prometheus"/);
+  assert.match(page.body, /data-tenants="\/ingester\/tenants"/);
 });
 
 test("without multitenancy there is no field for a tenant", async () => {

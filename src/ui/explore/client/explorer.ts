@@ -64,6 +64,12 @@ export class Explorer {
     this.#show(this.#state);
   }
 
+  /** Without credentials, which `fetch` refuses and the address of the page may hold. */
+  #urlOf(path: string): string {
+    const root = new URL(this.#form.dataset["root"] ?? "/", window.location.href);
+    return `${root.origin}${root.pathname.slice(0, -1)}${path}`;
+  }
+
   #onClick(id: string, change: (range: TimeRange) => TimeRange): void {
     part(id, HTMLButtonElement).addEventListener("click", () =>
       this.#change({ range: change(this.#state.range) }),
@@ -72,9 +78,11 @@ export class Explorer {
 
   /** That of the address; else that of the last visit, the first one that the server knows, or the one of our advice. */
   async #chooseTenant(): Promise<void> {
-    const { firstTenant, tenants = "" } = this.#form.dataset;
+    const { firstTenant, tenants = "", ownTenants = "" } = this.#form.dataset;
     if (firstTenant === undefined) return;
-    const known = await knownTenants(tenants.split(" "));
+    const words = (text: string): string[] => text.split(" ").filter((word) => word !== "");
+    const listed = await knownTenants(words(tenants).map((path) => this.#urlOf(path)));
+    const known = [...words(ownTenants), ...listed];
     this.#controls.offerTenants(known);
     const kept = keptTenant();
     const tenant =
@@ -125,7 +133,7 @@ export class Explorer {
   /** As the tenant of the state. */
   #connect(): void {
     const { tenant } = this.#state;
-    const path = this.#form.dataset["api"] ?? "";
+    const path = this.#urlOf(this.#form.dataset["api"] ?? "");
     if (this.#client.path === path && this.#client.tenant === tenant) return;
     const client = new ApiClient(path, tenant);
     this.#editor.completeFrom(client);

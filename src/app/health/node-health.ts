@@ -1,0 +1,104 @@
+/** What the status page says about this process. */
+
+import { instanceId } from "../../cluster/rings.ts";
+import type { HttpServer } from "../../http/server.ts";
+import type { Ingester } from "../../ingester/ingester.ts";
+import type { DiskView, HealthSource, HealthView } from "../../ui/views.ts";
+import type { Context } from "../module.ts";
+import type { ObjectStorage } from "../object-storage.ts";
+import { Traffic } from "./traffic.ts";
+
+/** A disk that hangs must not take the page with it. */
+const DISK_WAIT_MS = 2_000;
+
+export interface HealthParts {
+  readonly http: HttpServer;
+  readonly bucket?: ObjectStorage;
+  readonly ingester?: { readonly ingester: Ingester };
+}
+
+type DiskState = Pick<HealthView, "disks"> & { readonly walSizeBytes: number | undefined };
+
+export class NodeHealth implements HealthSource {
+  readonly node: string;
+  readonly traffic: Traffic;
+  readonly #context: Context;
+  readonly #parts: HealthParts;
+  readonly #startedMs: number;
+  #readingDisks: Promise<DiskState> | undefined;
+
+  constructor(context: Context, parts: HealthParts) {
+    const { config, machine, registry } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.#startedMs = machine.clock.monotonicMs();
+    this.node = instanceId("ingester", config, machine.hostName);
+    this.traffic = new Traffic(machine.clock, registry);
+    parts.http.onAnswer((request, answered) => this.traffic.count(request, answered));
+  }
+
+  readonly nowMs: HealthSource["nowMs"] = () => this.#context.machine.clock.nowMs();
+
+  readonly rejections: HealthSource["rejections"] = () => this.traffic.rejections.recent();
+
+  async view(): Promise<HealthView> {
+    const { config, machine } = this.#context;
+    const { http, bucket } = this.#parts;
+    const ingester = this.#parts.ingester?.ingester;
+    const disk = await this.#disksInTime();
+    return {
+      node: this.node,
+      nowMs: machine.clock.nowMs(),
+      uptimeMs: Math.round(machine.clock.monotonicMs() - this.#startedMs),
+      lastMinute: await this.traffic.window(60_000),
+      lastFiveMinutes: await this.traffic.window(5 * 60_000),
+      wal: ingester && { sizeBytes: disk?.walSizeBytes, blocked: ingester.status.blocked },
+      disks: disk?.disks,
+      bucket: bucket && {
+        backend: config.storage.backend,
+        problem: bucket.notice,
+        oldestUnshippedMs: ingester?.oldestUnshippedMs,
+      },
+      reloadFailures: http.files.failures,
+      exposure: http.exposure,
+    };
+  }
+
+  #disksInTime(): Promise<DiskState | undefined> {
+    this.#readingDisks ??= this.#readDisks().finally(() => {
+      this.#readingDisks = undefined;
+    });
+    const reading = this.#readingDisks;
+    return new Promise((resolve) => {
+      const late = this.#context.machine.clock.after(DISK_WAIT_MS, () => resolve(undefined));
+      void reading.then(resolve).finally(() => late.cancel());
+    });
+  }
+
+  /** Never rejects: a directory that this target does not use, or has not made yet, is left out. */
+  async #readDisks(): Promise<DiskState> {
+    const { config, machine } = this.#context;
+    const paths = [config.dataDir, config.tsdb.dir, config.ingester.wal.dir];
+    const disks = new Map<number, DiskView>();
+    for (const path of paths) {
+      const space = await machine.diskSpace?.(path).catch(() => undefined);
+      if (space === undefined || disks.has(space.device)) continue;
+      disks.set(space.device, { path, freeBytes: space.freeBytes, totalBytes: space.totalBytes });
+    }
+    return { disks: [...disks.values()], walSizeBytes: await this.#walSize() };
+  }
+
+  async #walSize(): Promise<number | undefined> {
+    const { fileSystem } = this.#context.machine;
+    const { dir } = this.#context.config.ingester.wal;
+    const names = await fileSystem.list(dir).catch(() => undefined);
+    if (names === undefined) return undefined;
+    let sizeBytes = 0;
+    for (const name of names) {
+      // A checkpoint may have removed the segment meanwhile.
+      const stat = await fileSystem.stat(`${dir}/${name}`).catch(() => undefined);
+      if (stat?.isDirectory === false) sizeBytes += stat.sizeBytes;
+    }
+    return sizeBytes;
+  }
+}

@@ -1,0 +1,60 @@
+/** What an operator can change about each reason for a rejection. */
+export interface Advice {
+  /** Keys under `limits`, which the runtime configuration can override for one tenant. */
+  readonly limits?: readonly string[];
+  /** A flag of the process. */
+  readonly flag?: string;
+  readonly text?: string;
+}
+
+const FIX_SENDER: Advice = {
+  text: "No setting allows this: fix or drop the series at the sender.",
+};
+const LATE: Advice = { limits: ["out_of_order_time_window"] };
+const CREDENTIALS: Advice = { flag: "auth.credentials-file" };
+const TOO_LARGE: Advice = { flag: "distributor.max-recv-msg-size" };
+const TENANT_HEADER: Advice = { text: "The sender must name one valid tenant in X-Scope-OrgID." };
+
+const ADVICE: ReadonlyMap<string, Advice> = new Map(
+  Object.entries({
+    "max-series-per-user": { limits: ["max_global_series_per_user"] },
+    "max-series-per-metric": { limits: ["max_global_series_per_metric"] },
+    "tenant-max-ingestion-rate": { limits: ["ingestion_rate", "ingestion_burst_size"] },
+    "tenant-max-request-rate": { limits: ["request_rate", "request_burst_size"] },
+    "tenant-too-many-ha-clusters": { limits: ["ha_max_clusters"] },
+    "max-label-names-per-series": { limits: ["max_label_names_per_series"] },
+    "max-label-names-per-info-series": { limits: ["max_label_names_per_info_series"] },
+    "label-name-too-long": { limits: ["max_label_name_length"] },
+    "label-value-too-long": { limits: ["max_label_value_length"] },
+    "too-far-in-future": { limits: ["creation_grace_period"], text: "Check the sender's clock." },
+    "too-far-in-past": { limits: ["past_grace_period"] },
+    "sample-out-of-order": LATE,
+    "sample-timestamp-too-old": LATE,
+    "sample-duplicate-timestamp": {
+      text: "No setting allows this: two senders or targets write the same series. Give them different labels.",
+    },
+    "metric-name-invalid": { limits: ["name_validation_scheme"] },
+    "label-invalid": { limits: ["name_validation_scheme"] },
+    "missing-metric-name": FIX_SENDER,
+    "label-value-invalid": FIX_SENDER,
+    "duplicate-label-names": FIX_SENDER,
+    "ha-label-value-too-long": FIX_SENDER,
+    "body-too-large": TOO_LARGE,
+    "distributor-max-write-message-size": TOO_LARGE,
+    "unsupported-media-type": { text: "The sender must use remote write 1.0." },
+    "no-org-id": TENANT_HEADER,
+    "invalid-tenant": TENANT_HEADER,
+    unauthenticated: CREDENTIALS,
+    forbidden: CREDENTIALS,
+    "push-failed": { text: "Look at the ingester ring and at the status of each ingester." },
+    "sender-gave-up": {
+      text: "Look for a slow disk or ingester, or raise the sender's remote_timeout.",
+    },
+  }),
+);
+
+export function adviceFor(reason: string): Advice {
+  const [, component, limit] = /^(ingester|distributor)-(max-.+)$/.exec(reason) ?? [];
+  const ofInstance = limit === undefined ? {} : { flag: `${component}.instance-limits.${limit}` };
+  return ADVICE.get(reason) ?? ofInstance;
+}

@@ -1,0 +1,75 @@
+import { formatAgo, formatCount, formatNumberOf, formatTime, rfc3339 } from "../format.ts";
+import { type Html, html } from "../html.ts";
+import type { HealthSource, RejectionView } from "../views.ts";
+import { adviceFor } from "./rejection-advice.ts";
+
+/** The page of one tenant has all of its reasons, and the JSON has everything. */
+const ROWS_MAX = 30;
+
+export interface RejectionsData {
+  readonly health: HealthSource;
+  readonly rejections: readonly RejectionView[];
+  readonly takesPushes: boolean;
+  readonly isCluster: boolean;
+  /** Limits in force, by their YAML names. */
+  limitsOf(tenant: string): Readonly<Record<string, unknown>>;
+}
+
+export function tenantLink(tenant: string): Html {
+  if (tenant === "") return html`<span class="soft">unknown</span>`;
+  return html`<a href="?${new URLSearchParams({ tenant }).toString()}">${tenant}</a>`;
+}
+
+export function rejectionsSection(data: RejectionsData): Html {
+  const { health, rejections } = data;
+  const others = data.isCluster
+    ? " Each distributor lists only the pushes that were sent to it."
+    : "";
+  const coverage = data.takesPushes
+    ? `Pushes answered by ${health.node}. A reason is listed until an hour after it last occurred.${others}`
+    : `${health.node} has no distributor. Rejections are listed on this page of each distributor.`;
+  const none = data.takesPushes ? html`<p>None.</p>` : undefined;
+  const more =
+    rejections.length > ROWS_MAX
+      ? html`<p class="soft">The ${ROWS_MAX} most recent of ${formatCount(rejections.length)}; choose a tenant for all of its own.</p>`
+      : undefined;
+  // By name, so that rows do not change places with every refresh.
+  const rows = rejections
+    .slice(0, ROWS_MAX)
+    .sort((a, b) => a.tenant.localeCompare(b.tenant) || a.reason.localeCompare(b.reason))
+    .map((rejection) => row(rejection, data));
+  return html`<section data-key="rejections"><h2>Recent rejections</h2><p class="soft">${coverage}</p>
+${
+  rows.length === 0
+    ? none
+    : html`<div class="scroll"><table class="rejections"><thead><tr><th>Tenant</th><th>Reason</th><th>Rejected</th><th>Example</th><th>What to change</th></tr></thead><tbody>${rows}</tbody></table></div>`
+}${more}</section>`;
+}
+
+function row(rejection: RejectionView, data: RejectionsData): Html {
+  const { tenant, reason, pushes, samples, firstMs, lastMs, series, message } = rejection;
+  const inPushes = formatNumberOf(pushes, "push", "pushes");
+  const amount =
+    samples === 0 ? inPushes : `${formatNumberOf(samples, "sample", "samples")} in ${inPushes}`;
+  const example =
+    series === ""
+      ? html`${message}`
+      : html`<code>${series}</code><details><summary class="soft">What the sender was told</summary>${message}</details>`;
+  return html`<tr data-key="${tenant} ${reason}"><td>${tenantLink(tenant)}</td><td>${reason}</td>
+<td>${amount}<br><span class="soft" title="Counted since ${formatTime(firstMs)}">last ${formatAgo(data.health.nowMs() - lastMs)}</span></td>
+<td class="long">${example}</td><td class="long">${advice(rejection, data)}</td></tr>`;
+}
+
+function advice({ tenant, reason }: RejectionView, data: RejectionsData): Html {
+  const { limits = [], flag, text } = adviceFor(reason);
+  const inForce = limits.length === 0 ? {} : data.limitsOf(tenant);
+  return html`${limits.map((key) => html`<div><code>${key}</code> <span class="soft">now ${String(inForce[key])}</span></div>`)}${flag && html`<code>-${flag}</code>`}${text}`;
+}
+
+export function rejectionJson(rejection: RejectionView): object {
+  const { tenant, reason, pushes, samples, firstMs, lastMs, series, message } = rejection;
+  const { limits = [], flag } = adviceFor(reason);
+  const settings = flag === undefined ? limits : [`-${flag}`];
+  const [first, last] = [rfc3339(firstMs), rfc3339(lastMs)];
+  return { tenant, reason, pushes, samples, first, last, series, message, settings };
+}

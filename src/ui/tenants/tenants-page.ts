@@ -1,0 +1,219 @@
+/** Tenants: their usage against their limits, what was rejected, and their heads in this process. */
+import type { FastifyInstance } from "fastify";
+import { OpError } from "../../base/errors.ts";
+import { wantsJson } from "../../http/accept.ts";
+import { OPERATOR } from "../../http/access.ts";
+import { requestParameters } from "../../http/parameters.ts";
+import { parseTenant } from "../../http/tenancy.ts";
+import { formatBytes, formatCount, formatRate, formatShare, formatTime } from "../format.ts";
+import { type Html, html } from "../html.ts";
+import { type PageFrame, sendPage } from "../layout.ts";
+import { type Column, sortedTable } from "../sorted-table.ts";
+import type { ClusterUsage, HealthSource, TenantView, Usage, UsageSource } from "../views.ts";
+import { rejectionJson, rejectionsSection, tenantLink } from "./rejections-table.ts";
+
+export const TENANTS_PATH = "/ingester/tenants";
+/** Of each table. Its order is applied first, so every tenant can be brought to the top. */
+const ROWS_MAX = 200;
+const NEAR_LIMIT = 0.8;
+
+export interface TenantsSources {
+  tenants(): readonly TenantView[];
+  userLimits(tenant: string): Readonly<Record<string, unknown>>;
+  readonly health?: HealthSource | undefined;
+  readonly usage?: UsageSource | undefined;
+  readonly takesPushes: boolean;
+  readonly isCluster: boolean;
+}
+
+export function registerTenantsPage(
+  app: FastifyInstance,
+  frame: PageFrame,
+  sources: TenantsSources,
+): void {
+  app.get(TENANTS_PATH, OPERATOR, async (request, reply) => {
+    const { health } = sources;
+    if (wantsJson(request)) {
+      const own = health && {
+        node: health.node,
+        rejections: health.rejections().map(rejectionJson),
+      };
+      return reply.send({ tenants: sources.tenants(), ...own });
+    }
+    const parameters = requestParameters(request);
+    const chosen = parseTenant(parameters.get("tenant") ?? undefined);
+    if (chosen.kind === "invalid") throw new OpError("invalid-tenant", chosen.message);
+    const body =
+      chosen.kind === "tenant"
+        ? await oneTenant(sources, chosen.tenant, parameters)
+        : await allTenants(sources, parameters);
+    return sendPage(reply, frame, { title: "Tenants", isLive: true, isWide: true, body });
+  });
+}
+
+async function allTenants(sources: TenantsSources, parameters: URLSearchParams): Promise<Html> {
+  const usage = await sources.usage?.cluster();
+  const heads = sources.tenants();
+  const rejected = sources.health?.rejections().map(({ tenant }) => tenant) ?? [];
+  const names = new Set([
+    ...(usage?.tenants ?? []),
+    ...heads.map(({ tenant }) => tenant),
+    ...rejected,
+  ]);
+  names.delete("");
+  const isEmpty = names.size === 0 && (usage?.warnings.length ?? 0) === 0;
+  return html`<h1>Tenants</h1>
+${warnings(usage)}
+${isEmpty ? html`<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> says how.</p></section>` : undefined}
+${rejections(sources, undefined)}
+${usage && names.size > 0 ? usageSection(usage, [...names], parameters) : undefined}
+${headsSection(sources, heads, parameters)}`;
+}
+
+async function oneTenant(
+  sources: TenantsSources,
+  tenant: string,
+  parameters: URLSearchParams,
+): Promise<Html> {
+  const [usage, details = []] = await Promise.all([
+    sources.usage?.cluster(),
+    sources.usage?.details(tenant),
+  ]);
+  const own = usage?.of(tenant);
+  const rows = own && [
+    { title: "Series in memory", setting: "max_global_series_per_user", ...own.series },
+    { title: "Samples stored a second", setting: "ingestion_rate", ...own.samplesPerSecond },
+    ...details,
+  ];
+  const heads = sources.tenants().filter((view) => view.tenant === tenant);
+  return html`<h1>Tenant ${tenant}</h1><p class="soft" data-key="back"><a href="?">All tenants</a></p>
+${warnings(usage)}
+${rejections(sources, tenant)}
+<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Over all ingesters unless a row says otherwise. Change a limit under <code>overrides</code> in the runtime configuration, or for all tenants under <code>limits</code>.</p>
+<div class="scroll"><table><thead><tr><th>What</th><th>Usage</th><th>Limit</th></tr></thead><tbody>
+${rows?.map((row) => html`<tr><td class="long">${row.title}</td><td>${meter(row)}</td><td><code>${row.setting}</code></td></tr>`)}
+</tbody></table></div></section>
+${headsSection(sources, heads, parameters)}`;
+}
+
+function warnings(usage: ClusterUsage | undefined): Html[] | undefined {
+  return usage?.warnings.map(
+    (text) => html`<section class="notice" role="status">${text}</section>`,
+  );
+}
+
+function rejections(sources: TenantsSources, tenant: string | undefined): Html | undefined {
+  const { health } = sources;
+  if (health === undefined) return undefined;
+  return rejectionsSection({
+    ...sources,
+    health,
+    rejections: health.rejections().filter((one) => tenant === undefined || one.tenant === tenant),
+    limitsOf: (name) => sources.userLimits(name),
+  });
+}
+
+function fullness({ used = 0, limit }: Usage): number {
+  return limit > 0 ? used / limit : 0;
+}
+
+function meter(usage: Usage): Html {
+  const { used, limit } = usage;
+  const usedText = used === undefined ? "unknown" : formatRate(used);
+  if (limit <= 0) return html`${usedText} <span class="soft">(no limit)</span>`;
+  if (used === undefined)
+    return html`${usedText} <span class="soft">of ${formatRate(limit)}</span>`;
+  const share = fullness(usage);
+  const tone = share >= 1 ? "bad" : share >= NEAR_LIMIT ? "warn" : "soft";
+  const width = Math.min(100, Math.round(share * 100));
+  return html`<svg class="bar ${tone}" viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true"><rect width="${width}" height="1"/></svg>${usedText} <span class="${tone}">of ${formatRate(limit)} (${formatShare(share)})</span>`;
+}
+
+function usageSection(usage: ClusterUsage, names: string[], parameters: URLSearchParams): Html {
+  const rows = names.map((tenant) => ({ tenant, ...usage.of(tenant) }));
+  type Row = (typeof rows)[number];
+  const fullest = (row: Row): number =>
+    Math.max(fullness(row.series), fullness(row.samplesPerSecond));
+  rows.sort((a, b) => fullest(b) - fullest(a) || a.tenant.localeCompare(b.tenant));
+  const column = (key: string, title: string, of: (row: Row) => Usage): Column<Row> => ({
+    key,
+    title,
+    sortBy: (row) => -(of(row).used ?? 0),
+    cell: (row) => meter(of(row)),
+  });
+  return html`<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Over all ingesters, each series counted once; nearest to a limit first. Choose a tenant for its other limits.</p>
+${table(rows, parameters, [
+  tenantColumn(),
+  column("used", "Series in memory", (row) => row.series),
+  column("rate", "Samples stored a second", (row) => row.samplesPerSecond),
+])}</section>`;
+}
+
+function headsSection(
+  { health }: TenantsSources,
+  heads: readonly TenantView[],
+  parameters: URLSearchParams,
+): Html | undefined {
+  if (heads.length === 0) return undefined;
+  const largestFirst = heads.toSorted((a, b) => b.seriesCount - a.seriesCount);
+  return html`<section data-key="table"><h2>In the ingester of ${health?.node ?? "this process"}</h2>${table(largestFirst, parameters, HEAD_COLUMNS)}</section>`;
+}
+
+function table<Row extends { readonly tenant: string }>(
+  rows: readonly Row[],
+  parameters: URLSearchParams,
+  columns: readonly Column<Row>[],
+): Html {
+  const left =
+    rows.length > ROWS_MAX
+      ? html`<p class="soft">The first ${ROWS_MAX} of ${formatCount(rows.length)}. Add <code>?tenant=NAME</code> to the address for another one.</p>`
+      : undefined;
+  return html`${sortedTable(rows, { columns, rowKey: ({ tenant }) => tenant, parameters, rowsMax: ROWS_MAX })}${left}`;
+}
+
+function tenantColumn(): Column<{ readonly tenant: string }> {
+  return {
+    key: "tenant",
+    title: "Tenant",
+    sortBy: ({ tenant }) => tenant,
+    cell: ({ tenant }) => tenantLink(tenant),
+  };
+}
+
+const HEAD_COLUMNS: readonly Column<TenantView>[] = [
+  tenantColumn(),
+  {
+    key: "series",
+    title: "Series",
+    isNumber: true,
+    sortBy: (view) => view.seriesCount,
+    cell: (view) => formatCount(view.seriesCount),
+  },
+  {
+    key: "samples",
+    title: "Samples since start",
+    isNumber: true,
+    sortBy: (view) => view.samplesCount,
+    cell: (view) => formatCount(view.samplesCount),
+  },
+  {
+    key: "oldest",
+    title: "Oldest sample in the head",
+    isDetail: true,
+    sortBy: (view) => view.minTimeMs ?? 0,
+    cell: (view) => formatTime(view.minTimeMs),
+  },
+  {
+    key: "newest",
+    title: "Newest",
+    sortBy: (view) => view.maxTimeMs ?? 0,
+    cell: (view) => formatTime(view.maxTimeMs),
+  },
+  {
+    key: "memory",
+    title: "Memory",
+    isNumber: true,
+    sortBy: (view) => view.memoryBytes,
+    cell: (view) => formatBytes(view.memoryBytes),
+  },
+];
