@@ -30,6 +30,10 @@ function findRanges(shard: RingView, id: string): number[] {
   return ranges;
 }
 
+export function hasAllKeys(ranges: readonly number[]): boolean {
+  return ranges[0] === 0 && ranges[1] === LAST_KEY;
+}
+
 export function hasKey(ranges: readonly number[], key: number): boolean {
   let [low, high] = [0, ranges.length >> 1];
   while (low < high) {

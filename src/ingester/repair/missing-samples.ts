@@ -1,19 +1,19 @@
-import { Buffer } from "node:buffer";
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import { ChunkKernel, type EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { ChunkList } from "../../tsdb/block/merge-chunks.ts";
-import type { OwnSeries } from "./own-samples.ts";
+import { chunksOf } from "./series-chunks.ts";
 
 /** Subtracts this ingester's samples from a peer's, by timestamp: where the values differ, each keeps its own. */
 export class MissingSamples {
   readonly #theirs = new ChunkKernel();
-  readonly #ours = new ChunkKernel();
+  /** Free for other uses between calls. */
+  readonly kernel = new ChunkKernel();
 
   /** The samples of `page` within `span` that are not in `own`, as XOR chunks in buffers of their own. Undefined: there are none. */
   of(
     page: EncodedSeriesSet,
-    own: readonly OwnSeries[],
+    own: readonly EncodedChunk[][],
     span: TimeSpan,
   ): EncodedSeriesSet | undefined {
     const chunks = new ChunkList();
@@ -21,11 +21,7 @@ export class MissingSamples {
     const labelOffsets = [0];
     const labels = new Uint32Array(page.labels.length);
     for (let series = 0; series < page.seriesCount; series++) {
-      const ours: EncodedChunk[] = [];
-      for (const { set, seriesOf } of own) addChunks(ours, set, seriesOf[series] as number, span);
-      const theirs: EncodedChunk[] = [];
-      addChunks(theirs, page, series, span);
-      const count = this.#subtract(theirs, ours);
+      const count = this.#subtract(chunksOf(page, series, span), own[series] ?? []);
       if (count === 0) continue;
       for (const { minTimeMs, maxTimeMs, bytes } of this.#theirs.encode(count)) {
         chunks.add(minTimeMs, maxTimeMs, CHUNK_ENCODING.xor, bytes);
@@ -57,7 +53,7 @@ export class MissingSamples {
     if (differing.length === 0) return 0;
     const { times, values } = this.#theirs.decode(differing);
     if (ours.length === 0) return times.length;
-    const known = this.#ours.decode(ours.sort((a, b) => a.minTimeMs - b.minTimeMs)).times;
+    const known = this.kernel.decode(ours.sort((a, b) => a.minTimeMs - b.minTimeMs)).times;
     // As integers, because copying a staleness marker as a number may change its bits.
     const bits = new Uint32Array(values.buffer, values.byteOffset, 2 * values.length);
     let count = 0;
@@ -74,32 +70,11 @@ export class MissingSamples {
   }
 }
 
-function addChunks(
-  chunks: EncodedChunk[],
-  set: EncodedSeriesSet,
-  series: number,
-  span: TimeSpan,
-): void {
-  if (series < 0) return;
-  const end = set.chunkOffsets[series + 1] as number;
-  for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-    const minTimeMs = Math.max(span.minTimeMs, set.chunkMinTimesMs[chunk] as number);
-    const maxTimeMs = Math.min(span.maxTimeMs, set.chunkMaxTimesMs[chunk] as number);
-    if (minTimeMs > maxTimeMs) continue;
-    chunks.push({
-      minTimeMs,
-      maxTimeMs,
-      encoding: set.chunkEncodings[chunk] as number,
-      data: set.data,
-      offset: set.chunkByteOffsets[chunk] as number,
-      length: set.chunkByteLengths[chunk] as number,
-    });
-  }
-}
-
 function isSame(a: EncodedChunk, b: EncodedChunk): boolean {
   if (a.minTimeMs !== b.minTimeMs || a.maxTimeMs !== b.maxTimeMs) return false;
   if (a.length !== b.length || a.encoding !== b.encoding) return false;
-  const bytes = a.data.subarray(a.offset, a.offset + a.length);
-  return Buffer.compare(bytes, b.data.subarray(b.offset, b.offset + b.length)) === 0;
+  if (a.data === b.data && a.offset === b.offset) return true;
+  for (let i = 0; i < a.length; i++)
+    if (a.data[a.offset + i] !== b.data[b.offset + i]) return false;
+  return true;
 }

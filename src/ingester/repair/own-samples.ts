@@ -1,109 +1,114 @@
 /** Finds what this ingester has of the series in a peer's page. */
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import type { ChunkKernel, EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { Tenant } from "../tenants.ts";
+import { BlockSummary } from "./block-summary.ts";
+import { chunksOf } from "./series-chunks.ts";
 
-/** About a millisecond of work. */
-const INDEX_SLICE_SERIES = 512;
-const ALL_TIME = { minTimeMs: -Infinity, maxTimeMs: Infinity };
+/** Series that lie closer together in an index are read at once, with what is between them. A ref counts 16 bytes. */
+const NEAR_REFS = 1024;
 
-/** Chunks from the head or from one block. */
-export interface OwnSeries {
-  readonly set: EncodedSeriesSet;
-  /** For each series of the page, its number in `set`, or -1. */
-  readonly seriesOf: Int32Array;
+interface Search {
+  readonly page: EncodedSeriesSet;
+  /** Four words for each series of the page. */
+  readonly ids: Uint32Array;
+  readonly span: TimeSpan;
+  readonly found: EncodedChunk[][];
 }
 
-/** For one block range of one tenant: it keeps 18 bytes for each series of the blocks there. */
+/** For one block range of one tenant. It keeps a summary of each block there. */
 export class OwnSamples {
+  readonly #kernel: ChunkKernel;
   readonly #pause: () => Promise<void>;
-  readonly #indexes = new Map<string, IdTable>();
+  readonly #summaries = new Map<string, BlockSummary>();
 
-  constructor(pause: () => Promise<void>) {
+  constructor(kernel: ChunkKernel, pause: () => Promise<void>) {
+    this.#kernel = kernel;
     this.#pause = pause;
   }
 
-  /** The head is read first, so a cut in between hides nothing. */
-  async of(tenant: Tenant, page: EncodedSeriesSet, span: TimeSpan): Promise<OwnSeries[]> {
+  /** By series of the page, chunks with the timestamps that are here. The head is read first, so a cut in between hides nothing. */
+  async of(tenant: Tenant, page: EncodedSeriesSet, span: TimeSpan): Promise<EncodedChunk[][]> {
     const ids = new Uint32Array(4 * page.seriesCount);
+    const found: EncodedChunk[][] = [];
     for (let series = 0; series < page.seriesCount; series++) {
       ids.set(seriesIdOf(page, series), 4 * series);
+      found.push([]);
     }
-    const found = [await ofHead(tenant, ids, span)];
+    const search = { page, ids, span, found };
+    if (page.seriesCount === 0) return found;
+    await searchHead(tenant, search);
     for (const { ulid, minTimeMs, maxTimeMs } of tenant.blocks.metas) {
       if (minTimeMs > span.maxTimeMs || maxTimeMs <= span.minTimeMs) continue;
-      const own = await tenant.blocks.readOne(ulid, (block) => this.#ofBlock(block, ids, span));
-      if (own !== undefined) found.push(own);
+      await tenant.blocks.readOne(ulid, (block) => this.#searchBlock(block, search));
     }
     return found;
   }
 
-  async #ofBlock(block: Block, ids: Uint32Array, span: TimeSpan): Promise<OwnSeries | undefined> {
-    const index = this.#indexes.get(block.meta.ulid) ?? (await this.#index(block));
-    const refOf = Array.from({ length: ids.length / 4 }, (_, series) => index.get(ids, 4 * series));
-    const wanted = Uint32Array.from(refOf.filter((ref) => ref >= 0)).sort();
-    if (wanted.length === 0) return undefined;
-    const { set, refs } = await block.selectRefs(wanted, span, "without-labels");
-    const seriesByRef = new Map(Array.from(refs, (ref, series) => [ref, series]));
-    return { set, seriesOf: Int32Array.from(refOf, (ref) => seriesByRef.get(ref) ?? -1) };
+  async #searchBlock(block: Block, search: Search): Promise<void> {
+    const { page, ids, span, found } = search;
+    const summary = await this.#summaryOf(block, span);
+    const seriesByRef = new Map<number, number>();
+    for (let series = 0; series < page.seriesCount; series++) {
+      const row = summary.rowOf(ids, 4 * series);
+      if (row < 0) continue;
+      const theirs = chunksOf(page, series, summary.spanAt(row));
+      if (theirs.length === 0) continue;
+      // With the same timestamps, the peer's chunks can stand for ours.
+      const isSame = summary.hasExactly(row, this.#kernel.decode(theirs).times);
+      if (isSame) for (const chunk of theirs) found[series]?.push(chunk);
+      else seriesByRef.set(summary.refAt(row), series);
+    }
+    for (const near of neighbours(Uint32Array.from(seriesByRef.keys()).sort())) {
+      const { refs, set } = await block.selectRefs(near, span, "without-labels");
+      refs.forEach((ref, i) => void chunksOf(set, i, span, found[seriesByRef.get(ref) ?? -1]));
+    }
   }
 
-  async #index(block: Block): Promise<IdTable> {
-    const all = await block.refs([]);
-    const index = new IdTable(all.length);
-    for (let from = 0; from < all.length; from += INDEX_SLICE_SERIES) {
-      if (from > 0) await this.#pause();
-      const slice = all.subarray(from, from + INDEX_SLICE_SERIES);
-      const { refs, labels } = await block.labelsOfRefs(slice, ALL_TIME);
-      refs.forEach((ref, series) => index.set(seriesIdOf(labels, series), ref));
+  async #summaryOf(block: Block, { minTimeMs, maxTimeMs }: TimeSpan): Promise<BlockSummary> {
+    const { meta } = block;
+    const span = {
+      minTimeMs: Math.max(minTimeMs, meta.minTimeMs),
+      maxTimeMs: Math.min(maxTimeMs, meta.maxTimeMs),
+    };
+    const known = this.#summaries.get(meta.ulid);
+    if (known?.span.minTimeMs === span.minTimeMs && known.span.maxTimeMs === span.maxTimeMs) {
+      return known;
     }
-    this.#indexes.set(block.meta.ulid, index);
-    return index;
+    const summary = await BlockSummary.of(block, span, {
+      kernel: this.#kernel,
+      pause: this.#pause,
+    });
+    this.#summaries.set(meta.ulid, summary);
+    return summary;
   }
 }
 
-async function ofHead({ head }: Tenant, ids: Uint32Array, span: TimeSpan): Promise<OwnSeries> {
+async function searchHead({ head }: Tenant, { ids, span, found }: Search): Promise<void> {
   const { scan } = head;
-  const refs = new Uint32Array(scan.reader.refsOfIds(ids).filter((ref) => ref >= 0));
+  const refOf = scan.reader.refsOfIds(ids);
+  const refs = new Uint32Array(refOf.filter((ref) => ref >= 0));
   const set = await scan.select(refs, span);
-  const table = new IdTable(set.seriesCount);
-  for (let series = 0; series < set.seriesCount; series++) {
-    table.set(seriesIdOf(set, series), series);
+  // The set has the order of the refs, less those without a chunk in the span.
+  const isWhole = set.seriesCount === refs.length;
+  let series = -1;
+  for (let i = 0; i < set.seriesCount; i++) {
+    const id = isWhole ? undefined : seriesIdOf(set, i);
+    for (series++; series < refOf.length; series++) {
+      const isIt = id === undefined || (ids[4 * series] === id[0] && ids[4 * series + 1] === id[1]);
+      if (isIt && (refOf[series] as number) >= 0) break;
+    }
+    chunksOf(set, i, span, found[series]);
   }
-  const seriesOf = Int32Array.from({ length: ids.length / 4 }, (_, i) => table.get(ids, 4 * i));
-  return { set, seriesOf };
 }
 
-/** Numbers by the first 64 bits of a SeriesId. A slot is two words of the id and the number plus one. */
-class IdTable {
-  readonly #slots: Uint32Array;
-
-  constructor(count: number) {
-    this.#slots = new Uint32Array(3 * (Math.ceil(1.5 * count) + 1));
-  }
-
-  set(id: Uint32Array, value: number): void {
-    const slot = this.#slotOf(id, 0);
-    this.#slots[slot] = id[0] as number;
-    this.#slots[slot + 1] = id[1] as number;
-    this.#slots[slot + 2] = value + 1;
-  }
-
-  /** -1 if it is not there. */
-  get(words: Uint32Array, at: number): number {
-    return (this.#slots[this.#slotOf(words, at) + 2] as number) - 1;
-  }
-
-  #slotOf(words: Uint32Array, at: number): number {
-    const slots = this.#slots;
-    const low = words[at] as number;
-    const high = words[at + 1] as number;
-    let slot = 3 * (low % (slots.length / 3));
-    while (slots[slot + 2] !== 0 && (slots[slot] !== low || slots[slot + 1] !== high)) {
-      slot = (slot + 3) % slots.length;
-    }
-    return slot;
+function* neighbours(refs: Uint32Array): Generator<Uint32Array> {
+  for (let from = 0, to = 1; from < refs.length; to++) {
+    if (to < refs.length && (refs[to] as number) - (refs[to - 1] as number) <= NEAR_REFS) continue;
+    yield refs.subarray(from, to);
+    from = to;
   }
 }

@@ -21,7 +21,7 @@ import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { oldBeforeMs } from "../late-log.ts";
 import type { Tenant } from "../tenants.ts";
-import { hasKey } from "./key-ranges.ts";
+import { hasAllKeys, hasKey } from "./key-ranges.ts";
 import type { LocalData } from "./local-data.ts";
 import type { RepairOptions } from "./options.ts";
 
@@ -184,9 +184,10 @@ export class RepairSource implements RepairPeer {
     const part = this.#headPart(scan.reader);
     const from = request.cursor?.part === part ? request.cursor.at : 0;
     const isWanted = this.#keyTest(name, request);
-    const rows = scan.reader.idsAndRefs(from, HEAD_SCAN_SERIES);
+    const scanned = hasAllKeys(request.keyRanges) ? request.seriesMax : HEAD_SCAN_SERIES;
+    const rows = scan.reader.idsAndRefs(from, scanned);
     const refs: number[] = [];
-    let at = from + HEAD_SCAN_SERIES;
+    let at = from + scanned;
     let scannedSeries = 0;
     for (let row = 0; row < rows.length; row += 5, scannedSeries++) {
       const ref = rows[row + 4] as number;
@@ -215,14 +216,24 @@ export class RepairSource implements RepairPeer {
       const all = this.#blockRefs.get(part) ?? (await block.refs([]));
       this.#blockRefs.set(part, all);
       const slice = all.subarray(from, from + request.seriesMax);
-      const { refs, labels } = await block.labelsOfRefs(slice, request);
-      const isWanted = this.#keyTest(name, request);
-      const wanted = refs.filter((_, series) => isWanted(seriesIdOf(labels, series), 0));
+      const wanted = await this.#wantedRefs(name, block, slice, request);
       const at = from + slice.length;
-      const { set } = await block.selectRefs(wanted, request, "with-labels");
+      const { set } = await block.selectRefs(wanted, request);
       return { set, scannedSeries: slice.length, next: at < all.length ? { part, at } : undefined };
     };
     return (await blocks.readOne(part, read)) ?? { set: emptySeriesSet(), scannedSeries: 0 };
+  }
+
+  async #wantedRefs(
+    tenant: string,
+    block: Block,
+    slice: Uint32Array,
+    request: RepairPageRequest,
+  ): Promise<Uint32Array> {
+    if (hasAllKeys(request.keyRanges)) return slice;
+    const { refs, labels } = await block.labelsOfRefs(slice, request);
+    const isWanted = this.#keyTest(tenant, request);
+    return refs.filter((_, series) => isWanted(seriesIdOf(labels, series), 0));
   }
 
   #keyTest(

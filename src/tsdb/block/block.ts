@@ -103,7 +103,7 @@ export class Block implements SeriesSource {
   async selectRefs(
     refs: Uint32Array,
     range: TimeRange,
-    wanted: "with-labels" | "without-labels",
+    wanted: "with-labels" | "without-labels" = "with-labels",
   ): Promise<{ readonly refs: Uint32Array; readonly set: EncodedSeriesSet }> {
     const entries = await this.#entries(refs, range);
     const labels =

@@ -1,0 +1,106 @@
+/**
+ * Which samples a local block has of each series, in 46 bytes a series. A peer's head has its series in another order than a block,
+ * so looking each of them up in the block itself would read all of the block again for every page.
+ */
+import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import type { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
+import type { Block } from "../../tsdb/block/block.ts";
+import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
+import { chunksOf } from "./series-chunks.ts";
+
+/** About a millisecond of work. */
+const SLICE_SERIES = 256;
+const SLICE_CHUNKS = 512;
+
+export class BlockSummary {
+  /** Samples outside of it are not described. */
+  readonly span: TimeSpan;
+  /** Open addressing: the first 64 bits of a SeriesId, and its row plus one. */
+  readonly #slots: Uint32Array;
+  readonly #refs: Uint32Array;
+  /** By row: first time, last time, hash of all times. */
+  readonly #times: Float64Array;
+  #count = 0;
+
+  private constructor(span: TimeSpan, seriesMax: number) {
+    this.span = span;
+    this.#slots = new Uint32Array(3 * (Math.ceil(1.5 * seriesMax) + 1));
+    this.#refs = new Uint32Array(seriesMax);
+    this.#times = new Float64Array(3 * seriesMax);
+  }
+
+  static async of(
+    block: Block,
+    span: TimeSpan,
+    { kernel, pause }: { readonly kernel: ChunkKernel; readonly pause: () => Promise<void> },
+  ): Promise<BlockSummary> {
+    const all = await block.refs([]);
+    const summary = new BlockSummary(span, all.length);
+    const { numSeries, numChunks } = block.meta.stats;
+    const size = Math.min(SLICE_SERIES, Math.ceil((SLICE_CHUNKS * numSeries) / numChunks) || 1);
+    for (let from = 0; from < all.length; from += size) {
+      if (from > 0) await pause();
+      const { refs, set } = await block.selectRefs(all.subarray(from, from + size), span);
+      for (let series = 0; series < set.seriesCount; series++) {
+        const { times } = kernel.decode(chunksOf(set, series, span));
+        if (times.length > 0) summary.#add(seriesIdOf(set, series), refs[series] as number, times);
+      }
+    }
+    return summary;
+  }
+
+  /** Of the SeriesId that begins at `at`; -1 if the block has no sample of it. */
+  rowOf(words: Uint32Array, at: number): number {
+    return (this.#slots[this.#slotOf(words, at) + 2] as number) - 1;
+  }
+
+  refAt(row: number): number {
+    return this.#refs[row] as number;
+  }
+
+  spanAt(row: number): TimeSpan {
+    const times = this.#times;
+    return { minTimeMs: times[3 * row] as number, maxTimeMs: times[3 * row + 1] as number };
+  }
+
+  hasExactly(row: number, timesMs: Float64Array): boolean {
+    return this.#times[3 * row + 2] === hashOf(timesMs);
+  }
+
+  #add(id: Uint32Array, ref: number, timesMs: Float64Array): void {
+    const row = this.#count++;
+    const slot = this.#slotOf(id, 0);
+    this.#slots[slot] = id[0] as number;
+    this.#slots[slot + 1] = id[1] as number;
+    this.#slots[slot + 2] = row + 1;
+    this.#refs[row] = ref;
+    this.#times[3 * row] = timesMs[0] as number;
+    this.#times[3 * row + 1] = timesMs[timesMs.length - 1] as number;
+    this.#times[3 * row + 2] = hashOf(timesMs);
+  }
+
+  #slotOf(words: Uint32Array, at: number): number {
+    const slots = this.#slots;
+    const low = words[at] as number;
+    const high = words[at + 1] as number;
+    let slot = 3 * ((low >>> 2) % (slots.length / 3));
+    while (slots[slot + 2] !== 0 && (slots[slot] !== low || slots[slot + 1] !== high)) {
+      slot = slot + 3 === slots.length ? 0 : slot + 3;
+    }
+    return slot;
+  }
+}
+
+/** 53 bits. The low 32 bits of a time tell it from all others of its block range. */
+function hashOf(timesMs: Float64Array): number {
+  let high = timesMs.length;
+  let low = 0x811c9dc5;
+  for (let i = 0; i < timesMs.length; i++) {
+    const time = (timesMs[i] as number) | 0;
+    high = Math.imul(high ^ time, 0x85ebca6b);
+    high ^= high >>> 15;
+    low = Math.imul((low + time) | 0, 0xc2b2ae35);
+    low ^= low >>> 13;
+  }
+  return (high >>> 11) * 2 ** 32 + (low >>> 0);
+}
