@@ -29,7 +29,7 @@ const RATIO = { id: "repair-p99-ratio", what: "the same, during ÷ before", unit
 
 const RECEIVED = "muninn_ingester_repair_received_bytes_total";
 const SAMPLES_PER_SECOND = 50_000;
-const ROUNDS = { warm: 2, before: 10, all: 90 };
+const ROUNDS = { warm: 2, before: 22, all: 90 };
 const MIB = 1024 * 1024;
 
 export const repair: BenchProgram = {
@@ -52,9 +52,11 @@ export const repair: BenchProgram = {
     emptied.restart();
     await cluster.ready();
     const beganMs = performance.now();
+    // This round creates its series anew, with or without repair, and ends before repair begins.
+    await pushes(cluster, live, ROUNDS.before, async (round) => round === ROUNDS.before);
     const isRunning = async (round: number): Promise<boolean> =>
       round < ROUNDS.all && !(await isSafe(cluster));
-    const during = await pushes(cluster, live, ROUNDS.before, isRunning);
+    const during = await pushes(cluster, live, ROUNDS.before + 1, isRunning);
     await untilSafe(cluster);
     const seconds = (performance.now() - beganMs) / 1000;
 

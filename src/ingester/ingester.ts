@@ -269,7 +269,8 @@ export class Ingester implements LocalIngester {
 
   get localData(): LocalData {
     const mustRun = (): void => this.#mustRun();
-    return { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping, mustRun };
+    const parts = { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping };
+    return { ...parts, mustRun, admit: this.#deps.admitPush };
   }
 
   /** What the gauges show at a scrape. */

@@ -2,7 +2,7 @@
 import type { RingDescriptor } from "./descriptor.ts";
 import { hashText } from "./hash-text.ts";
 import { type Instance, lossAtMs } from "./instance.ts";
-import type { Loss } from "./ring-view.ts";
+import type { Loss, RingView } from "./ring-view.ts";
 
 const STATE_FACT = "repair_state";
 const COPIED_FACT = "repair_copied";
@@ -67,6 +67,14 @@ export function isRepaired(loss: Loss, ring: RingDescriptor): boolean {
     if (versions[CLOSED_FACT]?.split(",").includes(mark)) return true;
   }
   return false;
+}
+
+/** Those that repair has yet to deal with, newest first. */
+export function openLosses({ losses }: Pick<RingView, "losses">, ring: RingDescriptor): Loss[] {
+  return losses
+    .filter((loss) => !isRepaired(loss, ring))
+    .sort((left, right) => right.lostDataAtMs - left.lostDataAtMs)
+    .slice(0, MARKS_MAX);
 }
 
 /** Repaired or not, newest first. */

@@ -2,7 +2,7 @@
 import { hasCapability } from "./capabilities.ts";
 import type { RingDescriptor } from "./descriptor.ts";
 import type { Instance } from "./instance.ts";
-import { hasCopied, MARKS_MAX, repairStateOf } from "./repair-facts.ts";
+import { hasCopied, openLosses, repairStateOf } from "./repair-facts.ts";
 import { type Member, type RingView, shownState, takesWrites } from "./ring-view.ts";
 
 export interface RestartSafety {
@@ -34,7 +34,7 @@ export function restartSafety(
   const unrepairing = members.flatMap(({ instance }) => whyNoRepair(instance));
   if (unrepairing.length > 0) return { verdict: "unknown", reasons: unrepairing };
   const waiting = members.flatMap(({ instance }) => whileIn("waiting", instance));
-  const reasons = waiting.length > 0 ? waiting : uncopiedLosses(view, members);
+  const reasons = waiting.length > 0 ? waiting : uncopiedLosses(view, descriptor, members);
   return { verdict: reasons.length > 0 ? "wait" : "safe", reasons };
 }
 
@@ -58,11 +58,12 @@ function whyNoRepair(instance: Instance): string[] {
   return phase === "off" ? [`${instance.id} has repair turned off`] : [];
 }
 
-function uncopiedLosses({ losses }: RingView, members: readonly Member[]): string[] {
-  return losses
-    .filter(({ isRepaired }) => isRepaired !== true)
-    .toSorted((left, right) => right.lostDataAtMs - left.lostDataAtMs)
-    .slice(0, MARKS_MAX)
+function uncopiedLosses(
+  view: RingView,
+  descriptor: RingDescriptor,
+  members: readonly Member[],
+): string[] {
+  return openLosses(view, descriptor)
     .filter((loss) => !members.every(({ instance }) => hasCopied(instance, loss)))
     .map(({ id }) => `the samples that ${id} held are being copied again`);
 }

@@ -100,6 +100,7 @@ export class CopyStore {
     const { ulid, minTimeMs, maxTimeMs, stats } = meta;
     local.mustRun();
     const tenant = await local.tenants.mustOpen(name);
+    await local.admit?.(name);
     const mustBeUnchanged = (): void => {
       const isSame = local.tenants.getLive(name) === tenant;
       if (isSame && deletedTenants.deletedAtMs(name) === deletedAtMs) return;

@@ -9,4 +9,6 @@ export interface LocalData {
   readonly shipping: Pick<Shipping, "isShipped"> | undefined;
   /** Throws unless the ingester is running. */
   readonly mustRun: () => void;
+  /** As for a push: resolves when the ring says that this ingester holds the tenant. */
+  readonly admit: ((tenant: string) => Promise<unknown> | undefined) | undefined;
 }

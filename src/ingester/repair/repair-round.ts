@@ -16,8 +16,8 @@ import type { RepairOptions } from "./options.ts";
 import { OwnSamples } from "./own-samples.ts";
 import type { RepairStateFile } from "./repair-state.ts";
 
-/** Pages are sized to about this, which is a few milliseconds of work on each side. */
-const PAGE_BYTES = 96 * 1024;
+/** Pages are sized to about this, which is a millisecond or two of work on each side. */
+const PAGE_BYTES = 64 * 1024;
 const FIRST_PAGE_SERIES = 32;
 /** A routine comparison leaves out samples that may still be on their way here. */
 const IN_FLIGHT_MS = 60_000;
@@ -196,14 +196,14 @@ export class RepairRound {
     return this.#sources.filter(({ id }) => !this.#failures.has(id));
   }
 
-  /** Rests for as long as the last piece of work took, so repair slows down when either machine is busy, and keeps the byte rate. */
+  /** Rests twice as long as the last piece of work took, so repair slows down when either machine is busy, and keeps the byte rate. */
   async #pause(receivedBytes = 0): Promise<void> {
     const { clock, signal } = this.#deps;
     const workedMs = clock.monotonicMs() - this.#workingSinceMs;
     const dueMs = (1000 * receivedBytes) / (this.#options.bytesPerSecondMax || Infinity);
     signal.throwIfAborted();
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = clock.after(Math.max(Math.min(workedMs, 1000), dueMs - workedMs), resolve);
+    const timer = clock.after(Math.max(Math.min(2 * workedMs, 1000), dueMs - workedMs), resolve);
     const wake = (): void => resolve();
     signal.addEventListener("abort", wake);
     await promise;

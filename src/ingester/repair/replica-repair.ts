@@ -9,6 +9,7 @@ import {
   isRepaired,
   lossMark,
   MARKS_MAX,
+  openLosses,
   type RepairState,
 } from "../../ring/repair-facts.ts";
 import { restartSafety } from "../../ring/restart-safety.ts";
@@ -141,9 +142,8 @@ export class ReplicaRepair {
   /** After a loss any sample may be short of a copy, and keys may have new owners: everything is compared again. */
   #noticeLosses(): void {
     const state = this.#state;
-    const marks = this.#deps.ring.view.losses
-      .toSorted((left, right) => right.lostDataAtMs - left.lostDataAtMs)
-      .slice(0, MARKS_MAX)
+    const { view, descriptor } = this.#deps.ring;
+    const marks = openLosses(view, descriptor)
       .map(lossMark)
       .filter((mark) => !state.closed.includes(mark));
     const isNew = marks.some((mark) => !state.losses.includes(mark));
@@ -164,10 +164,11 @@ export class ReplicaRepair {
     const { view, descriptor } = ring;
     const state = this.#state;
     const keptFromMs = clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
-    const open = view.losses.filter(({ lostDataAtMs }) => lostDataAtMs > keptFromMs);
+    const open = openLosses(view, descriptor).filter((loss) => loss.lostDataAtMs > keptFromMs);
+    const gone = open.filter(({ goneBeforeMs = Infinity }) => goneBeforeMs > keptFromMs);
     const holders = view.members.filter(({ instance }) => instance.hasData);
     const canClose =
-      view.countUnits(open.map((instance) => ({ instance }))) < view.minSuccess &&
+      view.countUnits(gone.map((instance) => ({ instance }))) < view.minSuccess &&
       view.countUnits(holders.filter(({ instance }) => !instance.readOnly)) >= view.minSuccess;
     const closing = (canClose ? open : []).filter((loss) =>
       holders.every(({ instance }) => hasCopied(descriptor.get(instance.id) ?? instance, loss)),

@@ -80,7 +80,8 @@ function labelOrder(set: EncodedSeriesSet, rankOf: Uint32Array): Uint32Array {
   const { labelOffsets } = set;
   const ranks = set.labels.map((symbol) => rankOf[symbol] as number);
   return Uint32Array.from({ length: set.seriesCount }, (_, series) => series).sort((a, b) => {
-    const [aFrom, bFrom] = [2 * (labelOffsets[a] as number), 2 * (labelOffsets[b] as number)];
+    const aFrom = 2 * (labelOffsets[a] as number);
+    const bFrom = 2 * (labelOffsets[b] as number);
     const aLength = 2 * (labelOffsets[a + 1] as number) - aFrom;
     const bLength = 2 * (labelOffsets[b + 1] as number) - bFrom;
     for (let i = 0; i < aLength && i < bLength; i++) {
