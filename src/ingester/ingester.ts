@@ -44,6 +44,7 @@ import { recoverTenants } from "./recover.ts";
 import type { LocalData } from "./repair/local-data.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping } from "./shipping.ts";
+import type { IngesterState, IngesterStatus } from "./status.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
 import { type Tenant, Tenants } from "./tenants.ts";
@@ -65,27 +66,6 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly wasmInstancesMax?: number;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
   readonly storage?: { readonly bucket: Bucket; readonly metrics: ShippingMetrics };
-}
-
-export type IngesterState = "new" | "replaying" | "running" | "stopping" | "stopped" | "failed";
-
-/** One plain snapshot for pages, tests and /ready. */
-export interface IngesterStatus {
-  readonly state: IngesterState;
-  /** While "replaying". */
-  readonly replay: ReplayProgress | undefined;
-  /** Why the disk refuses writes, while it does. */
-  readonly blocked: string | undefined;
-  readonly tenants: readonly TenantStatus[];
-}
-
-export interface TenantStatus {
-  readonly tenant: string;
-  readonly seriesCount: number;
-  readonly labelPairCount: number;
-  readonly memoryBytes: number;
-  readonly minTimeMs: number | undefined;
-  readonly maxTimeMs: number | undefined;
 }
 
 const RATE_TICK_MS = 1000;

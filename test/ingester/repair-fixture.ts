@@ -53,6 +53,8 @@ export class RepairCluster {
   /** Called before each page is served; may throw. */
   onPage: (from: string, to: string, tenant: string, request: RepairPageRequest) => unknown = () =>
     undefined;
+  /** As gossip would say. */
+  unreachable: ReadonlySet<string> = new Set();
   readonly #options: RepairClusterOptions;
   readonly #instances = new Map<string, Instance>();
   readonly #nodes = new Map<string, RepairNode>();
@@ -116,7 +118,7 @@ export class RepairCluster {
       logger: fixture.logger,
       writeCopies: cutHere(files).writeCopies,
       member: this.#member(id),
-      unreachable: () => new Set(),
+      unreachable: () => this.unreachable,
       connect: ({ instance }) => this.#connect(instance.id, id),
     });
     const source = new RepairSource(options, { local, clock, limits });

@@ -253,3 +253,47 @@ test("a damaged state file only repeats the comparison", async () => {
   await cluster.untilSafe();
   await assertSame(cluster, "a", "b");
 });
+
+test("gaps between the samples of a local block are filled, and its own values stay", async () => {
+  const cluster = await RepairCluster.start();
+  const [early, missed, late] = [NOW - 3000, NOW - 2000, NOW - 1000];
+  await cluster.push("a", "t", [
+    ...samples("m", 3000, [early, late]),
+    { labels: { __name__: "n" }, samples: [[early, 1]] },
+  ]);
+  await cluster.node("a").fixture.flush();
+  const gaps = samples("m", 3000, [early, missed, late]).filter((_, index) => index % 900 === 0);
+  await cluster.push("bc", "t", [
+    ...gaps,
+    {
+      labels: { __name__: "n" },
+      samples: [
+        [early, 2],
+        [late, Number.NaN],
+      ],
+    },
+  ]);
+  await cluster.crash("a");
+  await cluster.start("a");
+  await cluster.untilSafe();
+  assert.equal(await cluster.counted("a", "samples"), gaps.length + 1);
+  const read = await cluster.node("a").fixture.read("t", { name: "__name__", value: "n" });
+  assert.deepEqual(Object.values(read), [
+    [
+      [early, "1"],
+      [late, "NaN"],
+    ],
+  ]);
+});
+
+test("an ingester that was cut off catches up when its peers are heard again", async () => {
+  const cluster = await RepairCluster.start();
+  cluster.unreachable = new Set(["b", "c"]);
+  await cluster.clock.advance(1000);
+  await cluster.push("bc", "t", samples("m", 2, [NOW]));
+  cluster.unreachable = new Set();
+  await cluster.clock.advance(500);
+  assert.equal(cluster.safety.verdict, "wait");
+  await cluster.untilSafe();
+  await assertSame(cluster, "a", "b");
+});

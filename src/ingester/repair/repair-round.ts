@@ -145,7 +145,11 @@ export class RepairRound {
     const { local, missing, metrics, signal } = this.#deps;
     const { tenant: name, minTimeMs, maxTimeMs } = task;
     const keyRanges = this.#deps.keyRanges(name);
-    if (keyRanges.length === 0) return false;
+    if (keyRanges.length === 0) {
+      // Working out the shards of thousands of tenants takes seconds.
+      await this.#pause();
+      return false;
+    }
     let hasCopied = false;
     let seriesMax = FIRST_PAGE_SERIES;
     let cursor: RepairCursor | undefined;

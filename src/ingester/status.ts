@@ -1,0 +1,22 @@
+import type { ReplayProgress } from "../tsdb/wal/wal.ts";
+
+export type IngesterState = "new" | "replaying" | "running" | "stopping" | "stopped" | "failed";
+
+/** One plain snapshot for pages, tests and /ready. */
+export interface IngesterStatus {
+  readonly state: IngesterState;
+  /** While "replaying". */
+  readonly replay: ReplayProgress | undefined;
+  /** Why the disk refuses writes, while it does. */
+  readonly blocked: string | undefined;
+  readonly tenants: readonly TenantStatus[];
+}
+
+interface TenantStatus {
+  readonly tenant: string;
+  readonly seriesCount: number;
+  readonly labelPairCount: number;
+  readonly memoryBytes: number;
+  readonly minTimeMs: number | undefined;
+  readonly maxTimeMs: number | undefined;
+}

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Reachability } from "../../src/cluster/reachability.ts";
+import type { MemberChange } from "../../src/gossip/gossip.ts";
+import type { Member } from "../../src/gossip/membership/member.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+test("an ingester is dead until a process with its id is alive, whatever gossip calls that", () => {
+  let listener: (change: MemberChange) => void = () => undefined;
+  const gossip = {
+    members: [] as Member[],
+    onMemberChange(added: typeof listener): { cancel(): void } {
+      listener = added;
+      return { cancel: () => undefined };
+    },
+  };
+  const reachability = new Reachability(gossip, new TestClock());
+  const become = (name: string, status: Member["status"]): void => {
+    const member = { name, status, meta: Buffer.from('{"ingester":"i-1"}') } as unknown as Member;
+    gossip.members = [...gossip.members.filter((other) => other.name !== name), member];
+    if (status !== "suspect") listener({ type: "member-updated", member });
+  };
+  const failing = (): string => [...reachability.failing()].join();
+
+  become("host-aaaa", "suspect");
+  assert.equal(failing(), "i-1,suspect");
+  become("host-aaaa", "dead");
+  gossip.members = [];
+  assert.equal(failing(), "i-1,dead", "also after gossip has forgotten it");
+  become("host-bbbb", "alive");
+  become("host-cccc", "alive");
+  become("host-bbbb", "dead");
+  become("host-cccc", "left");
+  assert.equal(failing(), "");
+  assert.deepEqual(
+    reachability.events().map(({ isReachable }) => isReachable),
+    [false, true],
+  );
+});

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { ringOf } from "../../src/ring/descriptor.ts";
+import type { Instance } from "../../src/ring/instance.ts";
+import { restartSafety } from "../../src/ring/restart-safety.ts";
+import { alive, instance, viewOf } from "./fixture.ts";
+
+function saying(id: string, state: string, changes: Partial<Instance> = {}): Instance {
+  return instance(id, { versions: { ...OWN_CAPABILITIES, repair_state: state }, ...changes });
+}
+
+/** Of two ingesters that have caught up, and these. */
+function safety(others: readonly Instance[], unreachable: readonly string[] = []): string {
+  const all = [saying("a", "done 100"), saying("b", "done 100"), ...others];
+  const { verdict, reasons } = restartSafety(
+    viewOf(alive(...all)),
+    ringOf(all),
+    new Set(unreachable),
+  );
+  return [verdict, ...reasons].join(": ");
+}
+
+test("a restart is safe only when all ingesters are there and have caught up", () => {
+  assert.equal(safety([saying("c", "done 100")]), "safe");
+  assert.equal(safety([saying("c", "done 100")], ["c"]), "wait: c does not answer");
+  assert.equal(safety([saying("c", "done 100", { state: "JOINING" })]), "wait: c is JOINING");
+  assert.equal(safety([saying("c", "running 42")]), "wait: c is catching up (42%)");
+  assert.equal(safety([saying("c", "waiting 0 no disk")]), "wait: c cannot catch up yet: no disk");
+});
+
+test("where waiting would not help, it says so", () => {
+  assert.equal(safety([saying("c", "off 100")]), "unknown: c has repair turned off");
+  assert.equal(safety([instance("c")]), "unknown: c runs a release without repair");
+  assert.equal(safety([]), "never: a write needs 2 of its 2 replicas, so none can be spared");
+});
