@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
@@ -117,6 +117,51 @@ test("the S3 client and its credential providers, which are loaded on demand, ar
   assert.equal((await tool.exited).code, 0, tool.output);
   assert.match(asked[0] ?? "", /^AWS4-HMAC-SHA256 Credential=AK\//);
 });
+
+for (const [backend, flag] of [
+  ["redis", "endpoint"],
+  ["memcached", "addresses"],
+] as const) {
+  test(`the ${backend} client, which is loaded on demand, is in it`, async (t) => {
+    await using data = await temporaryFolder("binary-cache-client");
+    let received = "";
+    const server = createTcpServer((socket) =>
+      socket.on("data", (bytes) => (received += bytes.toString())).on("error", () => undefined),
+    ).listen(0, "127.0.0.1");
+    t.after(() => server.close());
+    await once(server, "listening");
+    const url = `http://127.0.0.1:${await freePort()}`;
+    const program = new Program({
+      name: "the binary",
+      command: binary,
+      arguments: [
+        `-data-dir=${data.path}`,
+        "-server.http-listen-address=127.0.0.1",
+        `-server.http-listen-port=${new URL(url).port}`,
+        "-query-frontend.results-cache-ttl-for-cardinality-query=10m",
+        `-query-frontend.results-cache.backend=${backend}`,
+        `-query-frontend.results-cache.${backend}.${flag}=127.0.0.1:${(server.address() as AddressInfo).port}`,
+      ],
+      environment: { PATH: "" },
+    });
+    try {
+      await pollUntil(
+        "a command to reach the cache",
+        120_000,
+        async () => {
+          await fetch(`${url}/prometheus/api/v1/cardinality/label_names`, {
+            headers: { "x-scope-orgid": "team-a" },
+          });
+          return program.exit ?? (received.includes("\r\n") || undefined);
+        },
+        250,
+      );
+      assert.equal(program.exit, undefined, program.output);
+    } finally {
+      await program.stop("SIGKILL");
+    }
+  });
+}
 
 test("the licenses of Node and of the bundled packages come with it", () => {
   for (const name of [/^Node\.js is licensed/m, /^fastify$/m, /^uplot$/m])

@@ -2,6 +2,7 @@
  * Builds build/muninn, a Node single executable application, from dist/ (docs/install.md). The launcher, the workers and
  * all dependencies are bundled into one flat set of modules, which tools/binary-loader.ts serves from inside the executable.
  */
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
   copyFileSync,
@@ -42,12 +43,14 @@ const bundleRequires: Plugin = {
     plugin.onLoad({ filter: /\/dist\/.*\.js$/ }, ({ path }) => {
       if (!path.startsWith(join(process.cwd(), "dist/"))) return undefined;
       const text = readFileSync(path, "utf8");
-      const name = /^const (\w+) = createRequire\(import\.meta\.url\);$/m.exec(text);
-      const contents = (
-        name === null ? text : text.replace(name[0], "").replaceAll(`${name[1]}("`, 'require("')
-      ).replaceAll('createRequire(import.meta.url)("', 'require("');
-      if (contents.includes("createRequire("))
-        throw new Error(`${path}: cannot bundle this use of createRequire`);
+      // The compile to dist/ may have renamed it.
+      const [declaration = "", name = "require"] =
+        /^const (\w+) = createRequire\(import\.meta\.url\);$/m.exec(text) ?? [];
+      const contents = text.replace(declaration, "").replaceAll(`${name}("`, 'require("');
+      assert.ok(
+        !contents.includes("createRequire("),
+        `${path}: write const require = createRequire(import.meta.url)`,
+      );
       return { contents };
     });
   },
@@ -81,8 +84,7 @@ function workerFiles(): string[] {
   const files = globSync("dist/**/*.js").flatMap((path) =>
     [...readFileSync(path, "utf8").matchAll(/new URL\("(\.[^"]+\.js)", import\.meta\.url\)/g)].map(
       ([, name = ""]) => {
-        if (dirname(name) !== ".")
-          throw new Error(`${path}: keep the worker ${name} beside the module that starts it`);
+        assert.equal(dirname(name), ".", `${path}: keep the worker ${name} beside this module`);
         return join(dirname(path), name);
       },
     ),

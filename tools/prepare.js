@@ -1,0 +1,18 @@
+/*
+ * npm's `prepare` step. `npm pack` and `npm install --global .` run it in a fresh clone without installing anything first,
+ * so the build's tools and its Node 24 may be missing. Plain JavaScript for that reason.
+ */
+import { execSync } from "node:child_process";
+import { existsSync } from "node:fs";
+
+// Standard output belongs to the npm command that runs this: `npm pack` prints the file's name there.
+const options = { stdio: ["ignore", 2, 2] };
+
+if (!existsSync("node_modules")) {
+  // The outer command's settings are inherited, and must not make this one global.
+  execSync(
+    "npm ci --global=false --location=project --prefix=. --dry-run=false --include=dev --ignore-scripts",
+    options,
+  );
+}
+execSync("npm run build", options);
