@@ -36,7 +36,11 @@ test("it serves with no Node on PATH and no temporary folder to write to", async
 test("it runs with the launcher's heap growth and compile cache", async () => {
   await using temporary = await temporaryFolder("binary-cache");
   const probe = join(temporary.path, "probe.cjs");
-  await writeFile(probe, 'require("node:v8").setFlagsFromString("--trace-gc --trace-gc-verbose");');
+  // V8 reports the growing factor at a major collection.
+  await writeFile(
+    probe,
+    `process.on("SIGTERM", () => { require("node:v8").setFlagsFromString("--trace-gc-verbose"); gc(); });`,
+  );
   const program = new Program({
     name: "the binary",
     command: binary,
@@ -49,7 +53,7 @@ test("it runs with the launcher's heap growth and compile cache", async () => {
       PATH: "",
       TMPDIR: temporary.path,
       NODE_COMPILE_CACHE: "",
-      NODE_OPTIONS: `--require=${probe}`,
+      NODE_OPTIONS: `--expose-gc --require=${probe}`,
     },
   });
   await pollUntil(

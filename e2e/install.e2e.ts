@@ -77,4 +77,15 @@ test("npm install from a git repository", async () => {
   await shell(clone, "git", ...git, "commit", "--message=test");
   const modules = await installInProject("from-git", `git+file://${clone}`);
   await assertWorks([join(modules, ".bin/muninn")], { PATH: USER_PATH });
+
+  const global = [
+    ...INSTALL,
+    "--global",
+    `--prefix=${folder.path}/from-git-global`,
+    `git+file://${clone}`,
+  ];
+  await assert.rejects(
+    shell(folder.path, "npm", ...global),
+    /clone it and run `npm install -g \.`/,
+  );
 });
