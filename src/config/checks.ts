@@ -7,6 +7,7 @@ import { formatDuration } from "../base/duration.ts";
 import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
 import type { Limits } from "../model/limits.ts";
+import { relabelProblems } from "../model/relabel.ts";
 import { clusterFaults, clusterWarnings } from "./cluster-checks.ts";
 import { inside } from "./defaults.ts";
 import type { Config } from "./schema.ts";
@@ -39,7 +40,19 @@ export function configFaults(config: Config, isSet: (yaml: string) => boolean): 
 
 /** What works, but is unlikely to be what was meant. */
 export function configWarnings(config: Config, isSet: (yaml: string) => boolean): Fault[] {
-  return [...clusterWarnings(config, isSet), ...walWarnings(config, isSet)];
+  const ofLimits = relabelFaults(config.limits).map((fault) => ({
+    ...fault,
+    key: `limits.${fault.key}`,
+  }));
+  return [...clusterWarnings(config, isSet), ...walWarnings(config, isSet), ...ofLimits];
+}
+
+/** These do not stop a start, because earlier releases started with any rule. Keys are without "limits.". */
+export function relabelFaults({ metricRelabelConfigs, nameValidationScheme }: Limits): Fault[] {
+  return relabelProblems(metricRelabelConfigs, nameValidationScheme).map((problem) => ({
+    key: "metric_relabel_configs",
+    message: `${problem}; a list with an invalid rule is not applied`,
+  }));
 }
 
 /** Mimir keeps its log in tsdb.dir, so its files put only that directory on the persistent volume. */

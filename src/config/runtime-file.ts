@@ -10,7 +10,7 @@
 import { isMap, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
-import { limitFaults } from "./checks.ts";
+import { limitFaults, relabelFaults } from "./checks.ts";
 import {
   type Classified,
   classify,
@@ -52,6 +52,8 @@ export interface NamedText {
 
 export interface RuntimeLoaded extends RuntimeConfig {
   readonly warnings: readonly string[];
+  /** Those of the warnings that are errors when a reload brings them. */
+  readonly tolerated: readonly string[];
   /** One for each file, in their order. */
   readonly versions: readonly FileVersion[];
 }
@@ -177,18 +179,30 @@ class RuntimeReader {
     const given = { settings: this.#settings, unhonoured: this.#unhonoured };
     const classified = classify(given);
     const errors = [...this.#errors, ...refusals(given)];
+    const tolerated: string[] = [];
     for (const [tenant, { values, where }] of this.#tenants) {
       const limits = limitsWith(values, defaults.limits);
       tenants.set(tenant, limits);
       for (const { key, message } of limitFaults(limits)) {
         errors.push(`${where}: overrides.${tenant}.${key}: ${message}`);
       }
+      // Inherited rules were checked with the main file.
+      const isOwn = limits.metricRelabelConfigs !== defaults.limits.metricRelabelConfigs;
+      for (const { key, message } of isOwn ? relabelFaults(limits) : []) {
+        tolerated.push(`overrides.${tenant}.${key}: ${message}`);
+      }
     }
     if (errors.length > 0) return { errors, classified };
     return {
       tenants,
       instanceLimits: instanceLimitsWith(this.#instance, defaults),
-      warnings: [...this.#warnings, ...inertWarnings(given.settings), ...unhonouredWarnings(given)],
+      tolerated,
+      warnings: [
+        ...this.#warnings,
+        ...tolerated,
+        ...inertWarnings(given.settings),
+        ...unhonouredWarnings(given),
+      ],
       versions: this.#versions,
       classified,
     };

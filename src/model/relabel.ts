@@ -25,13 +25,13 @@ const DEFAULTS: Rule = {
 const WITHOUT_TARGET = new Set(["keep", "drop", "labelmap", "labeldrop", "labelkeep"]);
 
 /**
- * Why rules cannot run, each as "metric_relabel_configs[2]: …". Unlike Prometheus, this lets a rule
+ * Why rules cannot run, each as "rule 2: …". Unlike Prometheus, this lets a rule
  * have fields that its action does not use: earlier releases accepted them.
  */
 export function relabelProblems(configs: readonly MetricRelabelConfig[], scheme: Scheme): string[] {
   return configs.flatMap((config, index) => {
     const problem = problemOf({ ...DEFAULTS, ...config }, scheme);
-    return problem === undefined ? [] : [`metric_relabel_configs[${index}]: ${problem}`];
+    return problem === undefined ? [] : [`rule ${index + 1}: ${problem}`];
   });
 }
 

@@ -162,6 +162,36 @@ test("impossible limits of one tenant are refused like a typing mistake", async 
   );
 });
 
+test("a relabel rule that cannot run is a warning at the start, and refused in a reload", async () => {
+  const file = (b: string): string =>
+    `overrides:\n  a: {metric_relabel_configs: [{action: hashmod}]}\n  b: {metric_relabel_configs: [{action: drop, regex: "${b}"}]}\n`;
+  const { overrides, logger, write } = await setUp({ "r.yaml": file("x") });
+  await overrides.start();
+  assert.match(
+    warnings(logger).join(),
+    /overrides\.a\.metric_relabel_configs: rule 1: .*target_label/,
+  );
+  const regexAfter = async (regex: string): Promise<string | undefined> => {
+    await write("r.yaml", file(regex));
+    await overrides.reload();
+    return overrides.forTenant("b").metricRelabelConfigs[0]?.regex;
+  };
+  assert.equal(await regexAfter("("), "x");
+  assert.match(
+    overrides.status().errors.join(),
+    /^overrides\.b\.metric_relabel_configs: rule 1: regex/,
+  );
+  assert.equal(await regexAfter("y"), "y");
+  await overrides.stop();
+  const readFile = async (): Promise<string> =>
+    "limits: {metric_relabel_configs: [{action: hashmod}]}";
+  const loaded = await loadConfig({ argv: ["-config.file=m.yaml"], readFile, env: {} });
+  assert.match(
+    "warnings" in loaded ? loaded.warnings.join() : "",
+    /limits\.metric_relabel_configs: rule 1/,
+  );
+});
+
 test("top-level keys are checked", async () => {
   const { overrides } = await setUp({ "r.yaml": "override: {a: {}}" });
   await assert.rejects(

@@ -100,11 +100,11 @@ test("a rule that cannot run is named; a field that its action does not use is t
     { target_label: "a.b" },
   ];
   const problems = relabelProblems(rules, "legacy");
-  assert.match(problems[0] ?? "", /^metric_relabel_configs\[1\]: regex: /);
+  assert.match(problems[0] ?? "", /^rule 2: regex: /);
   assert.deepEqual(problems.slice(1), [
-    "metric_relabel_configs[2]: the action replace needs target_label",
-    "metric_relabel_configs[3]: the action hashmod needs modulus",
-    'metric_relabel_configs[4]: target_label "a.b" is not a label name',
+    "rule 3: the action replace needs target_label",
+    "rule 4: the action hashmod needs modulus",
+    'rule 5: target_label "a.b" is not a label name',
   ]);
   assert.deepEqual(relabelProblems(rules.slice(4), "utf8"), []);
 });
