@@ -31,7 +31,7 @@ import { decodeCanonicalLabels } from "../wire/remote-write.ts";
 import { type Admission, Inflight } from "./admission.ts";
 import { HaDedup, type KeptRows } from "./ha-dedup.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
-import { intakeLimits } from "./intake-limits.ts";
+import { intakeLimits, seriesRules } from "./intake-limits.ts";
 import { isLarge, storeInPieces } from "./large-push.ts";
 import {
   ingestionRateText,
@@ -122,7 +122,6 @@ export class Distributor {
   readonly #haDedup: HaDedup;
   readonly #relabelling: Relabelling;
   readonly #ingestionRate = new EwmaRate();
-  #limitsVersion: number;
   #ticker: Timer | undefined;
   #ticks = 0;
   /** Largest request, in bytes of a buffer, since the last cleanup. */
@@ -132,7 +131,6 @@ export class Distributor {
     this.#options = options;
     this.#dependencies = dependencies;
     this.#clock = dependencies.clock;
-    this.#limitsVersion = dependencies.limits.version;
     this.#kernel = new IntakeKernel({
       knownSeriesMax: options.knownSeriesMax,
       hashSeedLow: dependencies.random.uint32(),
@@ -208,7 +206,7 @@ export class Distributor {
     const state = this.#tenants.touch(tenant, this.#clock.monotonicMs());
     state.counts.requestsIn++;
     const limits = this.#dependencies.limits.forTenant(tenant);
-    this.#forgetSeriesOnNewLimits();
+    this.#forgetSeriesOnNewRules(tenant, state, limits);
     const forKernel = intakeLimits(limits, {
       nowMs: this.#clock.nowMs(),
       decodedBytesMax: this.#options.maxRecvMsgSizeBytes,
@@ -228,7 +226,7 @@ export class Distributor {
       tenant,
       body,
       limits,
-      limitsVersion: this.#limitsVersion,
+      limitsVersion: this.#dependencies.limits.version,
       intakeLimits: forKernel,
       ...kept,
       problems,
@@ -269,11 +267,12 @@ export class Distributor {
     }
   }
 
-  #forgetSeriesOnNewLimits(): void {
-    const { version } = this.#dependencies.limits;
-    if (version === this.#limitsVersion) return;
-    this.#limitsVersion = version;
-    this.#kernel.forgetSeries();
+  /** One tenant at a time, and only if need be: relabelling every series again can take many seconds. */
+  #forgetSeriesOnNewRules(tenant: string, state: TenantState, limits: Limits): void {
+    const before = state.limits ?? limits;
+    state.limits = limits;
+    if (before !== limits && seriesRules(before) !== seriesRules(limits))
+      this.#kernel.forgetTenant(tenant);
   }
 
   /** What came in, and what fell out in the kernel. */

@@ -42,6 +42,14 @@ export function intakeLimits(
   };
 }
 
+/** The limits on which the table of known series depends, as one text to compare. */
+export function seriesRules(limits: Limits): string {
+  const request = { nowMs: 0, decodedBytesMax: 0, hasHaTracker: true, relabel: undefined };
+  const { dropLabels, metricRelabelConfigs, metricRelabelingEnabled } = limits;
+  const ofLabels = { ...intakeLimits(limits, request), minTimeMs: 0, maxTimeMs: 0 };
+  return JSON.stringify([ofLabels, dropLabels, metricRelabelConfigs, metricRelabelingEnabled]);
+}
+
 function haLabels(limits: Limits): HaLabels {
   return {
     clusterLabel: limits.haClusterLabel,

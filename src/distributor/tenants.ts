@@ -1,8 +1,11 @@
+import type { Limits } from "../model/limits.ts";
 import { newTenantCounts, type TenantCounts } from "./metrics.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
 /** What the distributor keeps of a tenant that sends. */
 export interface TenantState {
+  /** Under which its last push was decoded. */
+  limits?: Limits;
   readonly requestLimiter: RateLimiter;
   readonly ingestionLimiter: RateLimiter;
   readonly counts: TenantCounts;

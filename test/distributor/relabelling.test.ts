@@ -32,6 +32,9 @@ test("a known series, kept or dropped, is not relabelled again; a new ingester g
   assert.equal(await metric(CHECKED), 3);
   assert.equal(await metric("muninn_distributor_relabel_dropped_samples_total"), 3);
   assert.equal(await metric("cortex_distributor_received_samples_total"), 6);
+  setLimits({ ingestionRate: 20_000 });
+  await distributor.push("t", body);
+  assert.equal(await metric(CHECKED), 3, "an unrelated limit has changed");
   ingester.forget();
   assert.equal((await distributor.push("t", body)).status, 200);
   assert.deepEqual(ingester.series("t"), {

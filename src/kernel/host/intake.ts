@@ -46,7 +46,7 @@ export interface IntakeLimits {
   readonly maxTimeMs: number;
   /** Absent: HA is off for the tenant. */
   readonly ha?: HaLabels;
-  /** Runs between HA and validation. Outcomes are remembered until `forgetSeries`. */
+  /** Runs between HA and validation. Outcomes are remembered until `forgetTenant`. */
   readonly relabel?: RelabelSeries;
 }
 
@@ -209,7 +209,7 @@ export class IntakeKernel {
     this.#clearPairs();
   }
 
-  /** The tenant is idle, or has more HA pairs than it can use at once; its series go with the next sweeps. */
+  /** The tenant is idle, has new rules, or has more HA pairs than it can use at once; its series go with the next sweeps. */
   forgetTenant(tenant: string): void {
     const known = this.#tenants.get(tenant);
     if (known === undefined) return;
