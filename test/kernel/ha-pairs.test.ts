@@ -97,7 +97,7 @@ test("a series with both labels loses the replica label and names its pair; any 
         assert.deepEqual(labelsOf(again, row), Object.fromEntries(stored));
       });
       assert.ok(kernel.guardsIntact);
-      kernel.forgetSeries();
+      kernel.forgetTenant("t");
     }),
     { numRuns: 300 },
   );
@@ -180,15 +180,15 @@ test("a pair beyond what the tenant may have is refused, and its rows stay rows"
   assert.deepEqual(pairsOf(rowsOf(kernel.decode("u", body, limits))), want);
 });
 
-test("other labels, or none, apply once the table is emptied", () => {
+test("other labels, or none, apply once the tenant is forgotten", () => {
   const kernel = newKernel();
   const body = writeBody(series({ cluster: "c", __replica__: "r", pod: "p" }));
   const off = rowsOf(kernel.decode("t", body, LIMITS));
   const [raw] = idsOf(off);
-  kernel.forgetSeries();
+  kernel.forgetTenant("t");
   const on = rowsOf(kernel.decode("t", body, HA_LIMITS));
   assert.notEqual(idsOf(on)[0], raw);
-  kernel.forgetSeries();
+  kernel.forgetTenant("t");
   const ha = { clusterLabel: "pod", replicaLabel: "cluster", pairsMax: 10 };
   const rows = rowsOf(kernel.decode("t", body, { ...LIMITS, ha }));
   assert.deepEqual(pairsOf(rows), ["p/c"]);
@@ -207,7 +207,7 @@ test("a second pass by the limits of the first gives ids that are those of its l
   assert.deepEqual(labelsOf(second, 0), { __name__: "m", cluster: "c", __replica__: "r" });
   assert.equal(idsOf(second)[0], idOfLabels(second));
   // Nor does it teach the table anything.
-  kernel.forgetSeries();
+  kernel.forgetTenant("t");
   kernel.decodeWithLabels("t", body, LIMITS, Uint32Array.of(0));
   assert.deepEqual(pairsOf(rowsOf(kernel.decode("t", body, HA_LIMITS))), ["c/r"]);
 });

@@ -53,8 +53,7 @@ test("the table grows, forgets, sweeps what is idle, and stays within its limit"
   assert.equal(kernel.knownSeries, 0);
   assert.equal(unknown(first), 3_000);
 
-  kernel.forgetSeries();
-  assert.equal(kernel.knownSeries, 0);
+  kernel.forgetTenant("t");
   assert.equal(unknown(first), 3_000);
 });
 

@@ -106,8 +106,3 @@ function rebuild(count: u32, forgotten: u32): void {
 export function forgetHaPairs(tenant: u32): void {
   if (slotCount != 0) rebuild(slotCount, tenant);
 }
-
-export function clearHaPairs(): void {
-  if (slotCount != 0) memory.fill(slots, 0, <usize>slotCount * SLOT_BYTES);
-  liveCount = 0;
-}

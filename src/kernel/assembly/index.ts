@@ -36,12 +36,11 @@ export {
   unknownAddress,
   unknownLength,
 } from "./head";
-export { clearHaPairs, forgetHaPairs } from "./ha-pairs";
+export { forgetHaPairs } from "./ha-pairs";
 export { beginCollect, collect, collectLabels, columnAddress, columnLength, drainColumns, endCollect } from "./head-collect";
 export { collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
 export { exportPairs, exportSeries, replayEntries } from "./head-entries";
 export {
-  clearKnownSeries,
   knownSeriesCount,
   knownSeriesLimit,
   sweepKnownSeries,

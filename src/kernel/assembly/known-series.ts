@@ -154,16 +154,6 @@ function growSlots(): void {
   if (before != 0) releaseArea(before, (<usize>beforeCount) << 3);
 }
 
-/** Forgets all (validation rules changed). Memory is kept for reuse. */
-export function clearKnownSeries(): void {
-  if (slotCount != 0) memory.fill(slots, 0, (<usize>slotCount) << 3);
-  // Guessing reads entries below entryEnd only, and takeEntry hands them out afresh.
-  entryEnd = 0;
-  freeEntry = 0;
-  liveCount = 0;
-  nextGuess = 0;
-}
-
 /**
  * Looks at the entries of part number `part` of `parts`: one that nothing touched since it was looked at before is
  * dropped. Done in many small parts, one after the other, no call stops the writes for long. Entries that are

@@ -16,8 +16,6 @@ export interface IntakeExports {
   frameGuardsIntact(): number;
   knownSeriesLimit(max: number): void;
   knownSeriesCount(): number;
-  clearKnownSeries(): void;
-  clearHaPairs(): void;
   forgetHaPairs(tenantNumber: number): void;
   intakeLargestBuffer(): number;
   sweepKnownSeries(part: number, parts: number): number;

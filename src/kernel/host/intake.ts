@@ -202,13 +202,6 @@ export class IntakeKernel {
     return new Uint8Array(kernel.memory.buffer, kernel.frameAddress(), lengthBytes);
   }
 
-  /** Rules of validation changed: every series must be looked at again. */
-  forgetSeries(): void {
-    this.#kernel.clearKnownSeries();
-    this.#kernel.clearHaPairs();
-    this.#clearPairs();
-  }
-
   /** The tenant is idle, has new rules, or has more HA pairs than it can use at once; its series go with the next sweeps. */
   forgetTenant(tenant: string): void {
     const known = this.#tenants.get(tenant);
