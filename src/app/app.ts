@@ -33,6 +33,7 @@ export class App implements Overview {
     // With only Mimir's idle targets (-target=ruler) the process still answers probes and scrapes.
     const wanted = [
       ...config.target.flatMap((target) => TARGETS[target]),
+      ...(isOwnGateway(config) ? (["storeGateway"] as const) : []),
       "pages",
       "traffic",
     ] as const;
@@ -84,8 +85,10 @@ export class App implements Overview {
     const reasons = this.#built
       .filter(({ service }) => service.state !== "running")
       .map((module) => describe(module));
-    const { ingester, queriers } = this.parts;
-    for (const unready of [ingester?.life.unready, queriers?.unready]) {
+    const { ingester, queriers, sidecar } = this.parts;
+    // A process that also takes pushes or queries stays in service for them.
+    const refusal = (ingester ?? queriers) === undefined ? sidecar?.refusal : undefined;
+    for (const unready of [ingester?.life.unready, queriers?.unready, refusal]) {
       if (unready !== undefined) reasons.push(unready);
     }
     if (this.#stopping) reasons.unshift("the process is shutting down");
@@ -97,6 +100,7 @@ export class App implements Overview {
     const blocked = ingester?.ingester.status.blocked;
     return [
       ...this.#warnings,
+      ...(this.parts.sidecar?.notices ?? []),
       ...(http?.files.failures ?? []),
       ...(bucket?.notice === undefined ? [] : [bucket.notice]),
       ...(blocked === undefined ? [] : [`pushes are refused: ${blocked}`]),
@@ -120,6 +124,13 @@ export class App implements Overview {
     const starting = this.#built.find(({ service }) => service.state === "starting");
     return starting === undefined ? "the process is starting" : describe(starting);
   };
+}
+
+/** A querier beside a sidecar, with no cluster to join, would have nobody to read the uploaded blocks. */
+function isOwnGateway({ target, memberlist }: Config): boolean {
+  return (
+    target.includes("sidecar") && target.includes("querier") && memberlist.joinMembers.length === 0
+  );
 }
 
 /** "ingester is starting: replaying WAL: segment 3 of 7, 41 %". */

@@ -50,7 +50,7 @@ import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
 import { healthyMembers, localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
 import { Rpc } from "./rpc.ts";
-import { sidecarModule } from "./sidecar-module.ts";
+import { sidecarModules } from "./sidecar-module.ts";
 import { blockModules, bucketModules } from "./storage-modules.ts";
 import { TrafficGate } from "./traffic-gate.ts";
 
@@ -262,7 +262,7 @@ export const modules: readonly Module<Parts>[] = [
 
   ...blockModules,
 
-  sidecarModule,
+  ...sidecarModules,
 
   ...queryModules,
 

@@ -14,6 +14,7 @@ import type { IngesterLife } from "../ingester/ingester-life.ts";
 import type { WriteCopies } from "../ingester/repair/write-copies.ts";
 import type { QueryOverview } from "../querier/api/api-server.ts";
 import type { QuerierComponent } from "../querier/component.ts";
+import type { WithSidecarsDependencies } from "../querier/sidecars/with-sidecars.ts";
 import type { QueryFrontend } from "../query-frontend/frontend.ts";
 import type { Queriers } from "../query-frontend/remote/component.ts";
 import type { RingMember } from "../ring/ring-member.ts";
@@ -67,6 +68,8 @@ export interface Parts {
   readonly queryFrontend: QueryFrontend;
   readonly queryApi: undefined;
   readonly sidecar: Sidecar;
+  /** All sidecars of the ring. */
+  readonly sidecarReads: Pick<WithSidecarsDependencies, "local" | "sidecars" | "clientFor">;
   readonly pages: undefined;
   readonly traffic: undefined;
 }

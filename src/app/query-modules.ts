@@ -17,6 +17,9 @@ import { ingesterReadMetrics, queryApiMetrics } from "../querier/metrics.ts";
 import { QueryEstimates } from "../querier/query-estimates.ts";
 import { RingStatistics } from "../querier/ring-statistics.ts";
 import { registerQueryRoutes } from "../querier/routes.ts";
+import { optionalIngesters } from "../querier/sidecars/optional-ingesters.ts";
+import { withSidecarHistories } from "../querier/sidecars/sidecar-histories.ts";
+import { WithSidecars } from "../querier/sidecars/with-sidecars.ts";
 import { StoredHistories } from "../querier/stored-history.ts";
 import { withoutDeletedTenants } from "../querier/without-deleted-tenants.ts";
 import type { AnswerCache } from "../query-frontend/answer-cache.ts";
@@ -48,7 +51,12 @@ export const queryModules: readonly Module<Parts>[] = [
         metrics: ingesterReadMetrics(registry),
       });
       const isOnly = cluster.isAlone && ingester !== undefined;
-      return { part: isOnly ? ingester.ingester : withoutDeletedTenants(ring, deletedTenants) };
+      const areAbsent = (): boolean =>
+        rings.ingester.descriptor.size === 0 &&
+        cluster.knowsCluster &&
+        (rings.sidecar.view.members.length > 0 || config.target.includes("sidecar"));
+      const all = withoutDeletedTenants(optionalIngesters(ring, areAbsent), deletedTenants);
+      return { part: isOnly ? ingester.ingester : all };
     },
   ),
 
@@ -67,11 +75,11 @@ export const queryModules: readonly Module<Parts>[] = [
       "deletions",
       "ingesterReads",
       "storeGateway?",
-      "sidecar?",
+      "sidecarReads",
     ],
     ({ config, machine, registry }, parts) => {
       const { limits, cluster, rings, rpc, bucketIndexes, deletions, ingesterReads } = parts;
-      const { storeGateway, sidecar } = parts;
+      const { storeGateway, sidecarReads } = parts;
       const source = allSamples(
         { ingesterRetentionMs: config.tsdb.retentionPeriodMs, isAlone: cluster.isAlone },
         {
@@ -86,11 +94,14 @@ export const queryModules: readonly Module<Parts>[] = [
           registry,
         },
       );
+      const withSidecars = new WithSidecars({
+        ...sidecarReads,
+        others: source,
+        indexes: bucketIndexes,
+        clock: machine.clock,
+      });
       const part = new QuerierComponent(querierOptions(config), {
-        sources: [
-          new WithoutDeleted(source, deletions),
-          ...(sidecar === undefined ? [] : [sidecar.recent]),
-        ],
+        sources: [new WithoutDeleted(withSidecars, deletions)],
         limits,
         clock: machine.clock,
         registry,
@@ -127,7 +138,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "deletedTenants",
       "ingesterReads",
       "queriers",
-      "sidecar?",
+      "sidecarReads",
     ],
     ({ config, machine, registry }, parts) => {
       const { limits, queriers, bucketIndexes: indexes } = parts;
@@ -228,12 +239,11 @@ function answerCache(
     | "limits"
     | "ingesterReads"
     | "rings"
-  > &
-    Partial<Parts>,
+    | "sidecarReads"
+  >,
   { clock }: Pick<Machine, "clock">,
 ): AnswerCache | undefined {
-  // Nobody says when samples came late to a Prometheus beside us.
-  if (!queryFrontend.cacheResults || parts.sidecar !== undefined) return undefined;
+  if (!queryFrontend.cacheResults) return undefined;
   const { caches, bucketIndexes: indexes, ingesterReads: ingesters } = parts;
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
@@ -242,7 +252,11 @@ function answerCache(
   return {
     results: new ResultsCache(kept),
     lists: kept,
-    histories: new StoredHistories({ ...parts, ingesters, indexes, clock, hasOldReaders }),
+    histories: withSidecarHistories(
+      new StoredHistories({ ...parts, ingesters, indexes, clock, hasOldReaders }),
+      parts.sidecarReads.sidecars,
+      clock,
+    ),
     metrics: answerCacheMetrics(registry),
   };
 }

@@ -86,6 +86,11 @@ export class Rpc {
     pushAll(this.#routes, routes);
   }
 
+  /** Before `start`. */
+  serve(routes: readonly RpcRoute[]): void {
+    pushAll(this.#routes, routes);
+  }
+
   /** For members whose clients are not kept here. */
   readonly clientOptions = (): RpcClientOptions =>
     must(this.#options, "members are called once RPC has started");

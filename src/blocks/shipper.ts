@@ -2,7 +2,6 @@
  * Uploads the blocks of one directory, oldest first. What is in the bucket is kept in `thanos.shipper.json` beside them, in the
  * format of Thanos, so that Prometheus (`--storage.tsdb.delay-compact-file.path`) and Thanos can read it.
  */
-import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -27,6 +26,8 @@ export interface ShipperOptions {
   readonly source: string;
   /** Blocks that were compacted more often are not uploaded. */
   readonly levelMax: number;
+  /** By the time of their samples, not by when they were written: a block that Prometheus compacted is newer than later ones. */
+  readonly isInTimeOrder?: boolean;
   /** Tombstones added after the upload repeat deletions that the bucket already has. */
   readonly keepsTombstonesLocal?: boolean;
 }
@@ -37,7 +38,7 @@ export interface ShipperDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: ShipperMetrics;
-  readonly beforeUpload?: (tenant: string, ulid: string) => Promise<void>;
+  readonly beforeUpload?: (tenant: string, ulid: string, meta: BlockMeta) => Promise<void>;
 }
 
 /** What is counted under names of the component that ships. */
@@ -54,8 +55,6 @@ export class Shipper {
   #shipped: ReadonlySet<string> | undefined;
   /** When this process learned that a block is in the bucket, by the monotonic clock. */
   #knownSinceMs: ReadonlyMap<string, number> = new Map();
-  /** Blocks that this process was to upload: their beginning, and when they had arrived, by the monotonic clock. */
-  readonly #uploads = new Map<string, { readonly minTimeMs: number; arrivedAtMs: number }>();
 
   constructor(options: ShipperOptions, deps: ShipperDependencies) {
     this.#options = options;
@@ -74,15 +73,13 @@ export class Shipper {
     return nowMs - (this.#knownSinceMs.get(ulid) ?? nowMs);
   }
 
-  /**
-   * Beginning of the oldest block that readers of the bucket may not know: it waits, because an upload has failed, or has arrived
-   * less than `settlingMs` ago. Undefined: there is none.
-   */
-  unsettledSinceMs(settlingMs: number): number | undefined {
-    const beforeMs = this.#deps.clock.monotonicMs() - settlingMs;
-    const unsettled = [...this.#uploads.values()].filter((upload) => upload.arrivedAtMs > beforeMs);
-    if (unsettled.length === 0) return undefined;
-    return minOf(unsettled.map(({ minTimeMs }) => minTimeMs));
+  /** The end of the newest block in the directory that has been uploaded; 0: there is none. */
+  async shippedUntilMs(): Promise<number> {
+    let untilMs = 0;
+    for (const ulid of this.#shipped ?? (await this.#read())) {
+      untilMs = Math.max(untilMs, (await this.#readMeta(ulid))?.maxTimeMs ?? 0);
+    }
+    return untilMs;
   }
 
   /**
@@ -96,11 +93,9 @@ export class Shipper {
     const known = this.#shipped ?? (await this.#read());
     const ulids = (await files.list(directory)).filter(isUlid);
     const kept = new Set([...known].filter((ulid) => ulids.includes(ulid)));
-    for (const ulid of this.#uploads.keys()) if (!ulids.includes(ulid)) this.#uploads.delete(ulid);
     let uploaded = 0;
     try {
-      for (const ulid of ulids) {
-        if (kept.has(ulid)) continue;
+      for (const ulid of await this.#inOrder(ulids.filter((one) => !kept.has(one)))) {
         signal?.throwIfAborted();
         const meta = await this.#readMeta(ulid);
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
@@ -124,6 +119,17 @@ export class Shipper {
     return { uploaded };
   }
 
+  async #inOrder(ulids: readonly string[]): Promise<readonly string[]> {
+    if (!this.#options.isInTimeOrder) return ulids;
+    const blocks: { readonly ulid: string; readonly endMs: number }[] = [];
+    for (const ulid of ulids) {
+      // One that cannot be read fails in its turn, after the others.
+      const meta = await this.#readMeta(ulid).catch(() => undefined);
+      blocks.push({ ulid, endMs: meta?.maxTimeMs ?? Number.MAX_SAFE_INTEGER });
+    }
+    return blocks.sort((left, right) => left.endMs - right.endMs).map(({ ulid }) => ulid);
+  }
+
   /** undefined: not written to its end, or just removed. */
   async #readMeta(ulid: string): Promise<BlockMeta | undefined> {
     const file = `${this.#options.directory}/${ulid}/${META_FILE}`;
@@ -136,10 +142,8 @@ export class Shipper {
     const { tenant, directory } = this.#options;
     const { ulid } = meta;
     const startMs = clock.monotonicMs();
-    const state = { minTimeMs: meta.minTimeMs, arrivedAtMs: Number.POSITIVE_INFINITY };
-    this.#uploads.set(ulid, state);
     try {
-      await this.#deps.beforeUpload?.(tenant, ulid);
+      await this.#deps.beforeUpload?.(tenant, ulid, meta);
       const thanos = await this.#thanosSection(meta);
       const metaJson = formatBlockMeta({ ...meta, thanos });
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
@@ -148,7 +152,6 @@ export class Shipper {
       metrics.uploadFailures.inc();
       throw error;
     }
-    state.arrivedAtMs = clock.monotonicMs();
     metrics.uploads.inc();
     metrics.lastUploadSeconds.set(clock.nowMs() / 1000);
     const durationMs = Math.round(clock.monotonicMs() - startMs);

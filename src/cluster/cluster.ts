@@ -22,7 +22,7 @@ import { newGossipMetrics } from "../gossip/metrics.ts";
 import { GOSSIP_DEFAULTS, type GossipOptions } from "../gossip/options.ts";
 import { ringOf } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
-import { RingMemory } from "../ring/ring-memory.ts";
+import { RingMemory, type RingMemoryOptions } from "../ring/ring-memory.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Acquaintance, type Acquainted } from "./acquaintance.ts";
 import type { Context } from "./context.ts";
@@ -45,11 +45,11 @@ export class Cluster {
   readonly label: string;
   readonly #config: Config["memberlist"];
   readonly #context: Context;
-  /** Of ingesters: they have a disk, and are there whenever there are samples. */
-  readonly #memory: RingMemory | undefined;
+  readonly #memories: readonly RingMemory[];
   #acquaintance: Acquaintance | undefined;
   #rejoin: Timer | undefined;
   #backoffMs: number;
+  #isSettled = false;
   #isStopped = false;
 
   constructor(context: Context, types: readonly ValueType<unknown>[]) {
@@ -83,16 +83,15 @@ export class Cluster {
         })
       : undefined;
     this.reachability = this.gossip && new Reachability(this.gossip, machine.clock);
-    if (isInCluster && ingesterId(context) !== undefined) {
-      this.#memory = new RingMemory(
-        {
-          file: `${tokensFile(config)}.ring`,
-          key: RING_KEYS.ingester,
-          ageMsMax: config.memberlist.leftIngestersTimeoutMs,
-        },
-        { store: this.store, files: machine.fileSystem, clock: machine.clock, logger },
-      );
-    }
+    const deps = { store: this.store, files: machine.fileSystem, clock: machine.clock, logger };
+    this.#memories = isInCluster
+      ? keptRings(context).map((ring) => new RingMemory(ring, deps))
+      : [];
+  }
+
+  /** False while it goes on without anybody who knows the cluster: the rings may have members that it has not heard of. */
+  get knowsCluster(): boolean {
+    return this.isAlone || this.#isSettled;
   }
 
   /** This process is the whole cluster, and needs neither ports nor replicas. */
@@ -147,7 +146,7 @@ export class Cluster {
     const { gossip } = this;
     if (gossip === undefined) return;
     const { logger } = this.#context.machine;
-    await this.#memory?.start();
+    for (const memory of this.#memories) await memory.start();
     try {
       await gossip.start();
     } catch (error) {
@@ -188,6 +187,7 @@ export class Cluster {
   }
 
   #sayIsSettled(gossip: Gossip): void {
+    this.#isSettled = true;
     if (!this.#isStopped) void gossip.updateMeta(metaOf(this.#context, true), TELL_TIMEOUT_MS);
   }
 
@@ -217,7 +217,7 @@ export class Cluster {
     if (this.gossip === undefined) return;
     await this.gossip.leave(Math.min(this.#config.leaveTimeoutMs, TELL_TIMEOUT_MS));
     await this.gossip.stop();
-    await this.#memory?.stop();
+    for (const memory of this.#memories) await memory.stop();
   }
 
   /** What a start waits for. */
@@ -247,6 +247,19 @@ export class Cluster {
     await gossip.join(this.#config.joinMembers, { skips: (address) => isLiveAt(gossip, address) });
     this.#rejoinLater(gossip.liveCount < 2);
   }
+}
+
+/** Members with samples have a disk. They keep the rings of those who have samples, for when the whole cluster starts again. */
+function keptRings(context: Context): RingMemoryOptions[] {
+  const { config } = context;
+  const isIngester = ingesterId(context) !== undefined;
+  if (!isIngester && !config.target.includes("sidecar")) return [];
+  const path = isIngester ? tokensFile(config) : `${config.sidecar.tsdbPath}/muninn`;
+  const ageMsMax = config.memberlist.leftIngestersTimeoutMs;
+  return [
+    { file: `${path}.ring`, key: RING_KEYS.ingester, ageMsMax },
+    { file: `${path}.sidecar-ring`, key: RING_KEYS.sidecar, ageMsMax },
+  ];
 }
 
 function joinFailed(outcome: JoinOutcome): OpError {

@@ -7,8 +7,17 @@ type InterfaceOptions = Pick<Config["ring"], "instanceInterfaceNames" | "instanc
 
 /** A process has one RPC listener and one gossip socket, so a ring that names no interfaces follows one that does. */
 export function interfaceChoice(config: Config, own: InterfaceOptions): InterfaceChoice {
-  const { ring, distributorRing, querierRing, storeGatewayRing, compactorRing } = config;
-  const all = [own, ring, distributorRing, querierRing, storeGatewayRing, compactorRing];
+  const { ring, distributorRing, querierRing, storeGatewayRing, compactorRing, sidecarRing } =
+    config;
+  const all = [
+    own,
+    ring,
+    distributorRing,
+    querierRing,
+    storeGatewayRing,
+    compactorRing,
+    sidecarRing,
+  ];
   const lists = all.map((options) => options.instanceInterfaceNames);
   return {
     names: lists.find((names) => names.length > 0) ?? [],

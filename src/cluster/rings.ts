@@ -16,13 +16,14 @@ import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
 
-/** Mimir's keys in the key-value store. */
+/** Keys in the key-value store: Mimir's, where it has the ring. */
 export const RING_KEYS = {
   ingester: "collectors/ring",
   distributor: "collectors/distributor",
   querier: "collectors/querier",
   storeGateway: "collectors/store-gateway",
   compactor: "collectors/compactor",
+  sidecar: "collectors/sidecar",
 } as const;
 
 export type RingName = keyof typeof RING_KEYS;
@@ -34,12 +35,19 @@ const SERVICE_TOKENS = 1;
 /** Those that share out work: any of them can do all of it, so the shares need not be equal to the last percent. */
 const SHARING_TOKENS = 128;
 
+/** In place of the configured name, and beside the usual `versions`. */
+interface OwnEntry {
+  readonly id: string;
+  readonly versions: Readonly<Record<string, string>>;
+}
+
 export class Rings {
   readonly ingester: RingWatch;
   readonly distributor: RingWatch;
   readonly querier: RingWatch;
   readonly storeGateway: RingWatch;
   readonly compactor: RingWatch;
+  readonly sidecar: RingWatch;
   /** With the ring of an ingester that has answered a query. */
   readonly catchUp: RingCatchUp;
   readonly #context: Context;
@@ -96,10 +104,23 @@ export class Rings {
       ...service,
       heartbeatTimeoutMs: compactorRing.heartbeatTimeoutMs,
     });
+    this.sidecar = this.#watch("sidecar", {
+      ...service,
+      heartbeatTimeoutMs: context.config.sidecarRing.heartbeatTimeoutMs,
+      // Nobody else has its samples: without its entry, queries would leave them out silently.
+      autoForgetPeriods: 0,
+    });
   }
 
   get all(): readonly RingWatch[] {
-    return [this.ingester, this.distributor, this.querier, this.storeGateway, this.compactor];
+    return [
+      this.ingester,
+      this.distributor,
+      this.querier,
+      this.storeGateway,
+      this.compactor,
+      this.sidecar,
+    ];
   }
 
   /** Under which a push may be acknowledged now. Asked for every push. */
@@ -141,7 +162,7 @@ export class Rings {
   }
 
   /** The membership of a component without data: others count it. */
-  serviceMember(name: "distributor" | "querier"): RingMember {
+  serviceMember(name: "distributor" | "querier" | "sidecar", own?: OwnEntry): RingMember {
     const { heartbeatPeriodMs, heartbeatTimeoutMs } = this.#context.config[`${name}Ring`];
     const member = this.#member(name, {
       heartbeatPeriodMs,
@@ -150,6 +171,7 @@ export class Rings {
       tokens: { tokenCount: SERVICE_TOKENS, zoneAware: false, heartbeatTimeoutMs },
       tokensFile: undefined,
       finalSleepMs: 0,
+      ...own,
     });
     if (name === "distributor") {
       const tellQuorum = (): void =>
@@ -197,15 +219,16 @@ export class Rings {
 
   #member(
     name: RingName,
-    options: Omit<RingMemberOptions, "id" | "zone" | "versions" | "key">,
+    options: Omit<RingMemberOptions, "id" | "zone" | "versions" | "key"> & Partial<OwnEntry>,
   ): RingMember {
     const { config, machine } = this.#context;
     return new RingMember(
       {
         ...options,
-        id: instanceId(name, config, machine.hostName),
+        id: options.id ?? instanceId(name, config, machine.hostName),
         zone: zoneOf(name, config),
         versions: {
+          ...options.versions,
           ...(name === "querier" ? { [PLACES_FACT]: String(config.querier.maxConcurrent) } : {}),
           muninn: manifest.version,
           ...OWN_CAPABILITIES,
@@ -255,7 +278,7 @@ export function tokensFile({ ring, tsdb }: Config): string {
 
 /** What the operator set for this ring, or for the ingester ring, or for gossip, or the name of the machine. */
 export function instanceId(name: RingName, config: Config, hostName: string): string {
-  const own = name === "ingester" ? "" : config[`${name}Ring`].instanceId;
+  const own = name === "ingester" || name === "sidecar" ? "" : config[`${name}Ring`].instanceId;
   return own || config.ring.instanceId || config.memberlist.nodeName || hostName;
 }
 

@@ -93,6 +93,7 @@ function heartbeatsOf(config: Config): Heartbeats[] {
     ["store_gateway.sharding_ring", config.storeGatewayRing],
     ["compactor.sharding_ring", config.compactorRing],
     ["querier.ring", config.querierRing],
+    ["sidecar.ring", config.sidecarRing],
   ] as const;
   return rings.map(([yaml, { heartbeatPeriodMs: periodMs, heartbeatTimeoutMs: timeoutMs }]) => ({
     yaml,

@@ -25,6 +25,7 @@ export const sectionTitles: ReadonlyMap<string, string> = new Map([
   ["compactorRing", "Ring of compactors"],
   ["querierRing", "Ring of queriers"],
   ["sidecar", "Sidecar of a Prometheus"],
+  ["sidecarRing", "Ring of sidecars"],
   ["memberlist", "Gossip"],
   ["storage", "Bucket"],
   ["runtimeConfig", "Runtime configuration"],

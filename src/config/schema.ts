@@ -17,6 +17,7 @@ import {
   distributorRingOptions,
   querierRingOptions,
   ringOptions,
+  sidecarRingOptions,
   storeGatewayRingOptions,
 } from "./options/ring.ts";
 import { runtimeConfigOptions } from "./options/runtime-config.ts";
@@ -46,6 +47,7 @@ export const schema = {
   compactorRing: compactorRingOptions,
   querierRing: querierRingOptions,
   sidecar: sidecarOptions,
+  sidecarRing: sidecarRingOptions,
   memberlist: memberlistOptions,
   storage: storageOptions,
   runtimeConfig: runtimeConfigOptions,

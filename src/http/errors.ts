@@ -269,7 +269,17 @@ export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "prometheus-unavailable": rule(
     503,
     "unavailable",
-    "The Prometheus beside a sidecar does not tell its external labels, without which its blocks are not uploaded. The text has the address and the reason; it is asked again and again.",
+    "The Prometheus beside a sidecar does not tell its external labels, without which its blocks are not uploaded. The text has the address and the reason; it is asked again and again. A query that needs its samples fails in the same way, unless it has partial_response=true.",
+  ),
+  "sidecar-unavailable": rule(
+    503,
+    "unavailable",
+    "A sidecar whose external labels may match the query is stopped, dead or too slow; the text names it. Bring it back, query with partial_response=true, or forget it on /sidecar/ring if it is gone for good.",
+  ),
+  "sidecar-duplicate": rule(
+    503,
+    "unavailable",
+    "Another Prometheus of the tenant has the same external labels, so this sidecar uploads nothing and is not queried. Give each Prometheus its own.",
   ),
 
   // Reads from a ring.

@@ -16,6 +16,8 @@ export const CAPABILITIES = [
   "ha-failover",
   // Serves its samples to ingesters that catch up.
   "repair",
+  // Queries the sidecars of the ring.
+  "sidecars",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

@@ -28,6 +28,9 @@ export interface RingMemoryDependencies {
   readonly clock: { nowMs(): number };
 }
 
+/** The age of the file is told by its heartbeats, so they may be only this far behind. */
+const HEARTBEATS_KEPT_MS = 3_600_000;
+
 export class RingMemory {
   readonly #options: RingMemoryOptions;
   readonly #deps: RingMemoryDependencies;
@@ -82,7 +85,7 @@ export class RingMemory {
     });
   }
 
-  /** Until the disk has what the store has; heartbeats alone are not worth a write. */
+  /** Until the disk has what the store has; heartbeats alone are worth a write once an hour. */
   async #write(): Promise<void> {
     const { store, files, logger } = this.#deps;
     const { file, key } = this.#options;
@@ -109,6 +112,7 @@ function isSameRing(left: RingDescriptor, right: RingDescriptor): boolean {
   for (const instance of left.values()) {
     const other = right.get(instance.id);
     if (other === undefined || !isSameButHeartbeat(instance, other)) return false;
+    if (instance.heartbeatMs - other.heartbeatMs >= HEARTBEATS_KEPT_MS) return false;
   }
   return true;
 }

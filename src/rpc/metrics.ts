@@ -46,6 +46,13 @@ export function storeGatewayCallMetrics(registry: Registry): CallMetrics {
   });
 }
 
+export function sidecarCallMetrics(registry: Registry): CallMetrics {
+  return new CallMetrics(registry, {
+    name: "muninn_sidecar_client_request_duration_seconds",
+    help: "Time (in seconds) that calls to sidecars took, by what came of them: 2xx, 4xx, 5xx, cancel, or error when there was no answer.",
+  });
+}
+
 /** Durations of calls to one kind of member. Series are made on their first use and kept. */
 export class CallMetrics {
   readonly #duration: FastHistogram<"operation" | "status_code">;

@@ -11,6 +11,11 @@ export function sidecarMetrics(registry: Registry) {
       help: "1: Prometheus has answered the last time it was asked.",
       registers,
     }),
+    refused: new Gauge({
+      name: "muninn_sidecar_refused",
+      help: "1: another Prometheus has the same external labels, so this one is neither uploaded nor read.",
+      registers,
+    }),
     syncs: new Counter({
       name: "thanos_shipper_dir_syncs_total",
       help: "Looks for new blocks of Prometheus.",

@@ -5,9 +5,7 @@ import { z } from "zod";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { compareText } from "../base/text-order.ts";
 import type { Labels } from "../model/labels.ts";
-import type { Matcher } from "../model/matchers.ts";
-import { quoteGo } from "../promql/go-text.ts";
-import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import type { SeriesStore } from "../storage/external-labels.ts";
 import type {
   LabelsRequest,
@@ -24,13 +22,24 @@ import {
   type ReadSeries,
 } from "../wire/remote-read.ts";
 import { readSeriesSet } from "./read-series-set.ts";
+import {
+  isClassicName,
+  pathName,
+  selectorOf,
+  withNonEmptyMatcher,
+  withoutAbsent,
+} from "./selectors.ts";
 
 export interface PrometheusOptions {
   readonly url: string;
   readonly timeoutMs: number;
 }
 
-const texts = z.array(z.string());
+/** Some versions answer an empty list with null. */
+const texts = z
+  .array(z.string())
+  .nullish()
+  .transform((list) => list ?? []);
 const labelSets = z.array(z.record(z.string(), z.string()));
 const configText = z.object({ yaml: z.string() });
 
@@ -44,9 +53,6 @@ const configuration = z.object({
 
 /** What proxies commonly allow for a request line. */
 const GET_LENGTH_MAX = 8000;
-
-/** Prometheus wants a matcher that does not match everything. */
-const EVERY_SERIES: Matcher = { type: "=~", name: "__name__", value: ".+" };
 
 export class Prometheus implements SeriesStore {
   readonly #url: string;
@@ -70,7 +76,7 @@ export class Prometheus implements SeriesStore {
 
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
     const { matchers, minTimeMs, maxTimeMs, limits, shard, signal } = request;
-    const question = { minTimeMs, maxTimeMs, matchers: orEverything(matchers) };
+    const question = { minTimeMs, maxTimeMs, matchers: withNonEmptyMatcher(matchers) };
     const answer = await this.#answered("read", async (url): Promise<ReadSeries[]> => {
       const { status, contentType, body } = await this.#client.exchange({
         url,
@@ -92,23 +98,43 @@ export class Prometheus implements SeriesStore {
     return onlyShard(readSeriesSet(answer, limits), shard);
   }
 
-  labelNames(request: LabelsRequest): Promise<string[]> {
-    return this.#get(`labels?${parametersOf(request)}`, (data) => texts.parse(data));
+  async labelNames(request: LabelsRequest): Promise<string[]> {
+    const asked = await this.#askable(request);
+    if (asked === undefined) return [];
+    return await this.#get(`labels?${parametersOf(asked)}`, (data) => texts.parse(data));
   }
 
-  labelValues(name: string, request: LabelsRequest): Promise<string[]> {
-    const path = `label/${encodeURIComponent(name)}/values?${parametersOf(request)}`;
-    return this.#get(path, (data) => texts.parse(data));
+  async labelValues(name: string, request: LabelsRequest): Promise<string[]> {
+    const asked = await this.#askable(request, name);
+    if (asked === undefined) return [];
+    const path = `label/${pathName(name)}/values?${parametersOf(asked)}`;
+    return await this.#get(path, (data) => texts.parse(data));
   }
 
-  series(request: SeriesRequest): Promise<EncodedSeriesSet> {
+  async series(request: SeriesRequest): Promise<EncodedSeriesSet> {
     const { matcherSets } = request;
-    const sets = matcherSets.length === 0 ? [[EVERY_SERIES]] : matcherSets;
-    const path = `series?${parametersOf({ ...request, matcherSets: sets })}`;
-    return this.#get(path, (data) => {
+    const sets = matcherSets.length === 0 ? [[]] : matcherSets;
+    const asked = await this.#askable({ ...request, matcherSets: sets });
+    if (asked === undefined) return emptySeriesSet();
+    const path = `series?${parametersOf(asked)}`;
+    return await this.#get(path, (data) => {
       const found = labelSets.parse(data).map((labels) => ({ labels: sorted(labels), chunks: [] }));
       return readSeriesSet(found, { seriesMax: request.seriesMax, chunksMax: 0, chunkBytesMax: 0 });
     });
+  }
+
+  /**
+   * Prometheus 2 cannot parse a quoted name, and has no such labels. So these go only to a Prometheus that has them. Undefined: nothing
+   * can match. `valuesOf`: the label whose values are wanted.
+   */
+  async #askable(request: MatchRequest, valuesOf = "__name__"): Promise<MatchRequest | undefined> {
+    const names = [valuesOf, ...request.matcherSets.flat().map(({ name }) => name)];
+    if (names.every(isClassicName)) return request;
+    const present = new Set(await this.labelNames({ ...request, matcherSets: [], limit: 0 }));
+    const isAbsent = (name: string): boolean => !isClassicName(name) && !present.has(name);
+    const matcherSets = withoutAbsent(request.matcherSets, isAbsent);
+    const isNothing = matcherSets.length === 0 && request.matcherSets.length > 0;
+    return isNothing || isAbsent(valuesOf) ? undefined : { ...request, matcherSets };
   }
 
   async #get<Answer>(path: string, read: (data: unknown) => Answer): Promise<Answer> {
@@ -156,10 +182,6 @@ function refused(status: number, body: string): Error {
   return new Error(`status ${status}: ${body.slice(0, 200)}`);
 }
 
-function orEverything(matchers: readonly Matcher[]): readonly Matcher[] {
-  return matchers.length === 0 ? [EVERY_SERIES] : matchers;
-}
-
 function parametersOf({ matcherSets, minTimeMs, maxTimeMs }: MatchRequest): string {
   const parameters = new URLSearchParams();
   for (const matchers of matcherSets) parameters.append("match[]", selectorOf(matchers));
@@ -167,13 +189,6 @@ function parametersOf({ matcherSets, minTimeMs, maxTimeMs }: MatchRequest): stri
   // Later than every sample, and a time that Prometheus can read.
   parameters.set("end", String(Math.min(maxTimeMs, 8.64e15) / 1000));
   return parameters.toString();
-}
-
-function selectorOf(matchers: readonly Matcher[]): string {
-  const conditions = orEverything(matchers).map(
-    ({ type, name, value }) => `${name}${type}${quoteGo(value)}`,
-  );
-  return `{${conditions.join(",")}}`;
 }
 
 function sorted(labels: Readonly<Record<string, string>>): Labels {

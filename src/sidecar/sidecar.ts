@@ -5,7 +5,7 @@
  *     Prometheus ──── blocks ────► disk ──► Shipper ──► bucket: TENANT/ULID
  *         └─ external labels, by HTTP ────────┘          the labels stand in meta.json; whoever reads the block adds them
  *
- * What is not in a block yet is read from Prometheus itself (recent-samples.ts), by queriers of this process.
+ * Queriers read what is not in their blocks yet from Prometheus, through `reads`. They find the sidecar in its ring.
  *
  * The list of uploaded blocks is that of Thanos, in the directory of Prometheus, so a sidecar of Thanos can be replaced by this one and the
  * other way round.
@@ -13,82 +13,164 @@
 import type { Registry } from "prom-client";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
-import type { Logger } from "../base/logger.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { Queryable } from "../storage/queryable.ts";
+import {
+  type LabelRecord,
+  labelSetId,
+  type SidecarReads,
+  type SidecarSource,
+  sidecarId,
+} from "../rpc/sidecar.ts";
+import { type SeriesStore, withExternalLabels } from "../storage/external-labels.ts";
 import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
+import { claimLabels, type Standing } from "./label-claim.ts";
 import { type SidecarMetrics, sidecarMetrics } from "./metrics.ts";
 import type { SidecarOptions } from "./options.ts";
 import { Prometheus } from "./prometheus.ts";
-import { RecentSamples } from "./recent-samples.ts";
+import type { RingEntry } from "./ring-entry.ts";
+import { type SourceIdDependencies, sourceIdOf } from "./source-id.ts";
 
-export interface SidecarDependencies {
-  readonly files: FileSystem;
+export interface SidecarDependencies extends SourceIdDependencies {
   readonly bucket: Bucket;
   readonly httpClient: HttpClient & HttpByteClient;
+  readonly entry: Pick<RingEntry, "publish" | "leave">;
+  /** Names of the queriers that are too old to read sidecars. */
+  readonly oldQueriers: () => readonly string[];
   readonly clock: Clock;
-  readonly logger: Logger;
   readonly registry: Registry;
 }
 
 const PROMETHEUS_TIMEOUT_MS = 10_000;
-/** From an upload until queriers have the block in their index: it is written every 5 minutes, and read every 15. */
-const SETTLING_MS = 20 * 60_000;
+/** Until Prometheus has answered once. */
+const RETRY_MS = 1_000;
+/** Queries do not wait longer for a bucket that is slow to confirm the labels. */
+const CLAIM_WAIT_MS = 5_000;
+const LEASE_INTERVALS = 4;
+const LEASE_MS_MIN = 30_000;
 
-type LabelRecord = Readonly<Record<string, string>>;
+const NO_LABELS =
+  "Prometheus has no external labels, so its series cannot be told from those of any other source of the tenant: set global.external_labels";
+
+/** Prometheus under the labels that it last had. */
+interface Labelled {
+  readonly labels: LabelRecord;
+  readonly labelSet: string;
+  readonly sourceId: string;
+  readonly shipper: Shipper;
+  /** As the bucket last said; undefined: it has not answered yet. */
+  standing: Standing | undefined;
+  /** The request to the bucket that is under way. */
+  claiming: Promise<void> | undefined;
+}
 
 export class Sidecar {
-  /** For a querier in this process. */
-  readonly recent: Queryable;
+  readonly tenant: string;
   readonly #options: SidecarOptions;
   readonly #deps: SidecarDependencies;
   readonly #metrics: SidecarMetrics;
   readonly #prometheus: Prometheus;
   readonly #stopped = new AbortController();
-  /** Of the last time that Prometheus answered. */
-  #labels: LabelRecord | undefined;
-  #shipper: Shipper | undefined;
-  #timer: Timer | undefined;
+  readonly #timers: Timer[] = [];
+  #labelled: Labelled | undefined;
+  /** As it is in the ring. */
+  #source: SidecarSource | undefined;
+  #refreshing: Promise<Labelled> | undefined;
   #running: Promise<void> = Promise.resolve();
+  #hasEntered = false;
+  #isUploading = false;
 
   constructor(options: SidecarOptions, deps: SidecarDependencies) {
+    this.tenant = options.tenant;
     this.#options = options;
     this.#deps = deps;
     this.#metrics = sidecarMetrics(deps.registry);
     const prometheus = { url: options.prometheusUrl, timeoutMs: PROMETHEUS_TIMEOUT_MS };
     this.#prometheus = new Prometheus(prometheus, deps.httpClient);
-    this.recent = new RecentSamples(options.tenant, {
-      prometheus: this.#prometheus,
-      externalLabels: async () => this.#labels ?? (await this.#prometheus.externalLabels()),
-      unsettledSinceMs: () => this.#shipper?.unsettledSinceMs(SETTLING_MS),
-      clock: deps.clock,
-    });
   }
 
-  /** The first look is at once, and nobody waits for it: Prometheus may start later. */
-  start(): void {
+  /** In the ring; undefined until Prometheus has answered. */
+  get instanceId(): string | undefined {
+    return this.#source && sidecarId(this.#source);
+  }
+
+  /** Why its blocks are not uploaded and its samples not read. */
+  get refusal(): string | undefined {
+    const standing = this.#labelled?.standing;
+    return standing?.kind === "refused" ? `the sidecar is refused: ${standing.reason}` : undefined;
+  }
+
+  /** For the status page. */
+  get notices(): readonly string[] {
+    const isUnlabelled = this.#labelled && Object.keys(this.#labelled.labels).length === 0;
+    const old = this.#deps.oldQueriers();
+    return [
+      ...(isUnlabelled ? [NO_LABELS] : []),
+      ...(this.refusal === undefined ? [] : [this.refusal]),
+      ...(old.length === 0
+        ? []
+        : [`until upgraded, these do not read sidecars: ${old.join(", ")}`]),
+    ];
+  }
+
+  readonly reads: SidecarReads = (instanceId) => {
+    const store = (tenant: string): SeriesStore => {
+      const source = this.#source;
+      const isMeant = source?.tenant === tenant && this.instanceId === instanceId;
+      if (!isMeant || source.isRefused) {
+        throw new OpError(
+          "sidecar-unavailable",
+          "the sidecar at its address is starting, or has other labels or another Prometheus by now",
+        );
+      }
+      return withExternalLabels(this.#prometheus, source.labels);
+    };
+    return {
+      select: async (tenant, request) => await store(tenant).select(request),
+      series: async (tenant, request) => await store(tenant).series(request),
+      labelNames: async (tenant, request) => await store(tenant).labelNames(request),
+      labelValues: async (tenant, name, request) => await store(tenant).labelValues(name, request),
+    };
+  };
+
+  /** Resolves when it is in the ring; rejects if Prometheus has never answered and does not now. */
+  async entered(): Promise<void> {
+    if (!this.#hasEntered) await this.#refresh();
+  }
+
+  /** Enters the ring if Prometheus answers, which may start later. Nobody waits for uploads. */
+  async start(): Promise<void> {
+    const { clock, logger } = this.#deps;
     const ship = (): Promise<void> =>
       this.ship().catch((err: unknown) => {
         if (this.#stopped.signal.aborted) return;
-        this.#deps.logger.error({ err }, "blocks of Prometheus wait, trying again later");
+        logger.error({ err }, "blocks of Prometheus wait, trying again later");
       });
+    // The next `ship` meets the same failure, and logs it.
+    const quietly = (work: Promise<unknown>): Promise<void> => work.then(ignore, ignore);
+    const retry = every(clock, RETRY_MS, () => quietly(this.entered().then(() => retry.cancel())));
+    const renew = every(clock, this.#options.shipIntervalMs, async () => {
+      if (this.#isUploading) await quietly(this.#refresh());
+    });
+    this.#timers.push(retry, renew, every(clock, this.#options.shipIntervalMs, ship));
+    const entering = quietly(this.entered());
     void ship();
-    this.#timer = every(this.#deps.clock, this.#options.shipIntervalMs, ship);
+    await entering;
   }
 
   /** An upload under way ends; the next start goes on with it. */
   async stop(): Promise<void> {
-    this.#timer?.cancel();
+    for (const timer of this.#timers) timer.cancel();
     this.#stopped.abort(new OpError("stopping", "the sidecar is shutting down"));
+    await this.#refreshing?.catch(ignore);
+    await this.#deps.entry.leave();
     await this.#running;
   }
 
   /** Uploads what is new. Rejects with the first failure. */
   async ship(): Promise<void> {
     const done = this.#running.then(() => this.#shipNow());
-    this.#running = done.catch(() => undefined);
+    this.#running = done.catch(ignore);
     await done;
   }
 
@@ -97,40 +179,120 @@ export class Sidecar {
     signal.throwIfAborted();
     this.#metrics.syncs.inc();
     try {
-      await (await this.#currentShipper()).ship(signal);
+      const labelled = await this.#refresh();
+      this.#checkNotRefused(labelled.standing);
+      this.#isUploading = true;
+      await labelled.shipper.ship(signal);
     } catch (error) {
       this.#metrics.syncFailures.inc();
       throw error;
+    } finally {
+      this.#isUploading = false;
     }
   }
 
+  #checkNotRefused(standing: Standing | undefined): void {
+    if (standing?.kind === "refused") throw new OpError("sidecar-duplicate", standing.reason);
+  }
+
+  /** Reads the labels, renews the claim to them, and brings the ring up to date. Callers meanwhile share the work. */
+  #refresh(): Promise<Labelled> {
+    this.#refreshing ??= this.#refreshNow().finally(() => {
+      this.#refreshing = undefined;
+    });
+    return this.#refreshing;
+  }
+
+  async #refreshNow(): Promise<Labelled> {
+    const labelled = await this.#readLabels();
+    await this.#renew(labelled);
+    this.#stopped.signal.throwIfAborted();
+    const { labels, labelSet, sourceId, standing } = labelled;
+    const held = standing?.kind === "held" ? standing : undefined;
+    const source: SidecarSource = {
+      tenant: this.tenant,
+      sourceId,
+      labelSet,
+      labels,
+      claimedAtMs: held?.claimedAtMs ?? 0,
+      isRefused: standing?.kind === "refused",
+      dataSinceMs: held?.dataSinceMs ?? 0,
+    };
+    this.#metrics.refused.set(Number(source.isRefused));
+    this.#source = source;
+    await this.#deps.entry.publish(source);
+    this.#hasEntered = true;
+    return labelled;
+  }
+
+  /** Without an answer the last standing holds for queries. An upload asks again, and needs one. */
+  async #renew(labelled: Labelled): Promise<void> {
+    const { clock, logger } = this.#deps;
+    labelled.claiming ??= this.#claim(labelled, 0)
+      .then(ignore, (err: unknown) =>
+        logger.warn({ err }, "the claim to the external labels cannot be renewed"),
+      )
+      .finally(() => {
+        labelled.claiming = undefined;
+      });
+    const { promise: late, resolve } = Promise.withResolvers<void>();
+    const timer = clock.after(CLAIM_WAIT_MS, resolve);
+    await Promise.race([labelled.claiming, late]);
+    timer.cancel();
+  }
+
+  async #claim(labelled: Labelled, uploadsUntilMs: number): Promise<Standing> {
+    const { labels, sourceId, shipper } = labelled;
+    const claimant = {
+      tenant: this.tenant,
+      labels,
+      sourceId,
+      host: this.#deps.hostName,
+      leaseMs: Math.max(LEASE_MS_MIN, LEASE_INTERVALS * this.#options.shipIntervalMs),
+      shippedUntilMs: () => shipper.shippedUntilMs(),
+      hasSamplesBefore: async (timeMs: number): Promise<boolean> => {
+        const before = { matcherSets: [], minTimeMs: 0, maxTimeMs: timeMs - 1, limit: 1 };
+        return (await this.#prometheus.labelNames(before)).length > 0;
+      },
+    };
+    labelled.standing = await claimLabels(claimant, uploadsUntilMs, this.#deps);
+    return labelled.standing;
+  }
+
   /** Labels last until Prometheus says others: what it has written can be uploaded while it is down. */
-  async #currentShipper(): Promise<Shipper> {
+  async #readLabels(): Promise<Labelled> {
+    const { logger } = this.#deps;
+    const known = this.#labelled;
     let labels: LabelRecord;
     try {
       labels = await this.#prometheus.externalLabels();
       this.#metrics.prometheusUp.set(1);
     } catch (error) {
       this.#metrics.prometheusUp.set(0);
-      if (this.#shipper === undefined) throw error;
-      this.#deps.logger.warn({}, `${errorMessage(error)}; its external labels are taken as known`);
-      return this.#shipper;
+      if (known === undefined) throw error;
+      logger.warn({}, `${errorMessage(error)}; its external labels are taken as known`);
+      return known;
     }
-    if (this.#shipper !== undefined && isSame(labels, this.#labels)) return this.#shipper;
+    const labelSet = labelSetId(labels);
+    if (known?.labelSet === labelSet) return known;
     const { tenant, tsdbDirectory: directory } = this.#options;
-    this.#deps.logger.info({ tenant, directory, labels }, "uploading the blocks of a Prometheus");
-    this.#labels = labels;
-    this.#shipper = new Shipper(
-      { tenant, directory, labels, source: "sidecar", levelMax: Number.POSITIVE_INFINITY },
-      { ...this.#deps, metrics: this.#metrics },
+    const sourceId = known?.sourceId ?? (await sourceIdOf(directory, this.#deps));
+    logger.info({ tenant, directory, labels }, "uploading the blocks of a Prometheus");
+    if (Object.keys(labels).length === 0) logger.warn({ tenant }, NO_LABELS);
+    const shipper = new Shipper(
+      { tenant, directory, labels, source: "sidecar", levelMax: Infinity, isInTimeOrder: true },
+      {
+        ...this.#deps,
+        metrics: this.#metrics,
+        beforeUpload: async (_tenant, _ulid, { maxTimeMs }) =>
+          this.#checkNotRefused(await this.#claim(labelled, maxTimeMs)),
+      },
     );
-    return this.#shipper;
+    const unclaimed = { standing: undefined, claiming: undefined };
+    const labelled: Labelled = { labels, labelSet, sourceId, shipper, ...unclaimed };
+    this.#labelled = labelled;
+    return labelled;
   }
 }
 
-function isSame(left: LabelRecord, right: LabelRecord = {}): boolean {
-  const names = Object.keys(left);
-  return (
-    names.length === Object.keys(right).length && names.every((name) => left[name] === right[name])
-  );
-}
+function ignore(): void {}

@@ -9,7 +9,6 @@ import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { HttpServer } from "../../src/http/server.ts";
-import { UndiciClient } from "../../src/sys/http-client.ts";
 import type { TimeSeries } from "../../src/wire/remote-write.ts";
 import { workshopOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
@@ -59,7 +58,7 @@ export function newApp(
       lockDirectory: async () => ({ release: async () => undefined }),
       openCutThread: () => cutHere(disk),
       workshop: workshopOn(disk),
-      httpClient: new UndiciClient(),
+      httpClient: { request: refused, exchange: refused },
       openS3: () => new MemoryBucket(),
       ...options.machine,
     },
@@ -142,4 +141,9 @@ export async function get(
     headers: { accept: "application/json" },
   });
   return { status: answer.status, body: await answer.text() };
+}
+
+/** A sidecar under test must not reach a Prometheus that happens to run on this machine. */
+function refused(): Promise<never> {
+  return Promise.reject(new Error("connect ECONNREFUSED"));
 }

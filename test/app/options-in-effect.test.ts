@@ -112,7 +112,11 @@ async function runWithS3(seen: Set<string>): Promise<void> {
 
 async function runSidecar(seen: Set<string>): Promise<void> {
   const config: Config = { ...withPort(defaultConfig()), target: ["sidecar"] };
-  const { app } = newApp({ config: noting(config, [], seen) });
+  const httpClient = {
+    request: async () => ({ status: 200, body: '{"data":{"yaml":""}}' }),
+    exchange: () => assert.fail("no remote read"),
+  };
+  const { app } = newApp({ config: noting(config, [], seen), machine: { httpClient } });
   await app.start();
   await app.stop();
 }

@@ -153,26 +153,6 @@ test("what somebody takes for given up and deletes during a slow upload is sent 
   assert.deepEqual(await port.keys(), filesOf(1));
 });
 
-test("it tells since when readers of the bucket may lack samples: of blocks that wait, or have just arrived", async () => {
-  const port = new Port();
-  await port.write(1);
-  await port.write(2);
-  const shipper = port.shipper();
-  port.bucket.before = ({ operation }) => {
-    if (operation === "put") throw new Error("no answer");
-  };
-  assert.equal(shipper.unsettledSinceMs(1000), undefined);
-  await assert.rejects(shipper.ship(), /no answer/);
-  await port.clock.advance(5000);
-  assert.equal(shipper.unsettledSinceMs(1000), 0, "it waits");
-  port.bucket.before = () => undefined;
-  await shipper.ship();
-  await port.clock.advance(999);
-  assert.equal(shipper.unsettledSinceMs(1000), -1, "the second one begins earlier");
-  await port.clock.advance(1);
-  assert.equal(shipper.unsettledSinceMs(1000), undefined);
-});
-
 test("tombstones go up before meta.json and whenever they change; where they cannot, the log says so", async () => {
   const port = new Port();
   const shipper = port.shipper();

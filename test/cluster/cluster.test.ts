@@ -235,3 +235,20 @@ test("a gossip port that is taken is told with its flags", async () => {
   });
   await during(processes.clock, first.stop());
 });
+
+test("a ring of sidecars that had not changed for days is known after a crash of all processes", async () => {
+  const processes = new Processes();
+  const key = "collectors/sidecar";
+  const before = processes.at(1);
+  await processes.start(before);
+  for (const ageMs of [3 * 86_400_000, 0]) {
+    const heartbeatMs = processes.clock.nowMs() - ageMs;
+    before.store.update(key, RING_VALUE, () => ringOf([{ ...ONE, heartbeatMs }]));
+    await processes.clock.advance(10);
+  }
+  processes.network.crash("10.0.0.1");
+  const after = processes.at(1);
+  await processes.start(after);
+  assert.deepEqual([...after.store.get(key, RING_VALUE).keys()], [ONE.id]);
+  await during(processes.clock, Promise.all([before.stop(), after.stop()]));
+});

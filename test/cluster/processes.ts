@@ -28,10 +28,14 @@ export class Processes {
   }
 
   at(host: number, memberlist: Partial<Config["memberlist"]> = {}, explicit?: string[]): Cluster {
+    return new Cluster(this.contextAt(host, memberlist, explicit), [RING_VALUE]);
+  }
+
+  contextAt(host: number, memberlist: Partial<Config["memberlist"]>, explicit?: string[]): Context {
     const config = defaultConfig();
     const disk = this.disks.get(host) ?? new MemoryFileSystem();
     this.disks.set(host, disk);
-    const context: Context = {
+    return {
       config: {
         ...config,
         ring: { ...config.ring, tokensFilePath: "/tokens" },
@@ -54,7 +58,6 @@ export class Processes {
       registry: new Registry(),
       overview: undefined as unknown as Context["overview"],
     };
-    return new Cluster(context, [RING_VALUE]);
   }
 
   /** How much time it took. */

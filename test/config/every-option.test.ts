@@ -75,6 +75,7 @@ const company: readonly (readonly [yaml: RegExp, ...flags: string[]])[] = [
   [/^store_gateway\..*heartbeat_period$/, "-store-gateway.sharding-ring.heartbeat-timeout=18h"],
   [/^compactor\..*heartbeat_period$/, "-compactor.ring.heartbeat-timeout=18h"],
   [/^querier\.ring\.heartbeat_period$/, "-querier.ring.heartbeat-timeout=18h"],
+  [/^sidecar\.ring\.heartbeat_period$/, "-sidecar.ring.heartbeat-timeout=18h"],
   [/^server\.rpc_tls_config\.cert_file$/, "-server.rpc-tls-key-path=k"],
   [/^server\.rpc_tls_config\.key_file$/, "-server.rpc-tls-cert-path=c"],
   [

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../src/base/random.ts";
 import { newUlid } from "../../src/base/ulid.ts";
+import { labelSetId, type SidecarSource } from "../../src/rpc/sidecar.ts";
 import { Sidecar } from "../../src/sidecar/sidecar.ts";
 import type {
   HttpAnswer,
@@ -28,6 +30,8 @@ const DIRECTORY = "prometheus/data";
 class MemoryPrometheus implements HttpClient, HttpByteClient {
   yaml = "global:\n  scrape_interval: 15s\n  external_labels:\n    replica: 1\n    site: north\n";
   isUp = true;
+  /** Of its first sample. */
+  sinceMs = 0;
   readonly asked: string[] = [];
 
   exchange(): Promise<HttpBytes> {
@@ -37,6 +41,11 @@ class MemoryPrometheus implements HttpClient, HttpByteClient {
   async request({ url }: HttpRequest): Promise<HttpAnswer> {
     this.asked.push(url);
     if (!this.isUp) throw new Error("connect ECONNREFUSED");
+    const { pathname, searchParams } = new URL(url);
+    if (pathname.endsWith("/labels")) {
+      const data = Number(searchParams.get("end")) * 1000 >= this.sinceMs ? ["__name__"] : [];
+      return { status: 200, body: JSON.stringify({ data }) };
+    }
     return {
       status: 200,
       body: JSON.stringify({ status: "success", data: { yaml: this.yaml } }),
@@ -44,13 +53,19 @@ class MemoryPrometheus implements HttpClient, HttpByteClient {
   }
 }
 
-function newFixture() {
-  const clock = new TestClock();
+/** `beside`: another Prometheus on the same bucket. */
+function newFixture(beside?: { clock: TestClock; bucket: MemoryBucket; random: SeededRandom }) {
+  const clock = beside?.clock ?? new TestClock();
   const files = new MemoryFileSystem();
-  const bucket = new MemoryBucket(clock);
+  const bucket = beside?.bucket ?? new MemoryBucket(clock);
   const prometheus = new MemoryPrometheus();
   const logger = new MemoryLogger();
-  const random = new SeededRandom(1);
+  const random = beside?.random ?? new SeededRandom(1);
+  const published: SidecarSource[] = [];
+  const entry = {
+    publish: async (source: SidecarSource) => void published.push(source),
+    leave: async () => undefined,
+  };
   const newSidecar = (): Sidecar =>
     new Sidecar(
       {
@@ -59,10 +74,21 @@ function newFixture() {
         prometheusUrl: "http://localhost:9090/prom/",
         shipIntervalMs: 30_000,
       },
-      { files, bucket, clock, logger, httpClient: prometheus, registry: new Registry() },
+      {
+        files,
+        bucket,
+        clock,
+        logger,
+        random,
+        entry,
+        hostName: "host",
+        oldQueriers: () => [],
+        httpClient: prometheus,
+        registry: new Registry(),
+      },
     );
   /** As Prometheus writes it. */
-  const cut = async (sources: readonly string[] = []): Promise<string> => {
+  const cut = async (sources: readonly string[] = [], hours = 2): Promise<string> => {
     const ulid = newUlid(clock.nowMs(), random);
     const samples = [
       [0, 1],
@@ -76,7 +102,7 @@ function newFixture() {
     await writeBlock(files, `${DIRECTORY}/${ulid}`, seriesSource(series), {
       ulid,
       minTimeMs: 0,
-      maxTimeMs: 2 * HOUR_MS,
+      maxTimeMs: hours * HOUR_MS,
       compaction,
       thanos: { labels: {}, resolutionMs: 0, source: "" },
     });
@@ -99,14 +125,26 @@ function newFixture() {
     const bytes = await bucket.get(`team-a/${ulid}/meta.json`, 1 << 20);
     return parseBlockMeta(bytes as Uint8Array, ulid);
   };
-  return { clock, files, prometheus, newSidecar, cut, uploaded, metaOf };
+  return {
+    clock,
+    bucket,
+    random,
+    logger,
+    published,
+    files,
+    prometheus,
+    newSidecar,
+    cut,
+    uploaded,
+    metaOf,
+  };
 }
 
 test("blocks go up with the external labels, once, and the list is that of Thanos", async () => {
   const { clock, files, prometheus, newSidecar, cut, uploaded, metaOf } = newFixture();
   const first = await cut();
   const sidecar = newSidecar();
-  sidecar.start();
+  await sidecar.start();
   await clock.advance(1);
   assert.deepEqual(await uploaded(), [first]);
   const { thanos } = await metaOf(first);
@@ -149,8 +187,8 @@ test("before Prometheus has said its labels nothing goes up; after that it may b
   assert.deepEqual(await uploaded(), [first, second]);
 });
 
-test("a Prometheus without external labels is fine, and an answer that is none is not", async () => {
-  const { prometheus, newSidecar, cut, metaOf } = newFixture();
+test("a Prometheus without external labels gets a warning, and an answer that is none is not", async () => {
+  const { prometheus, logger, newSidecar, cut, metaOf } = newFixture();
   const first = await cut();
   for (const yaml of ["- a list", "global: 7", "global: {external_labels: [a]}"]) {
     prometheus.yaml = yaml;
@@ -159,4 +197,107 @@ test("a Prometheus without external labels is fine, and an answer that is none i
   prometheus.yaml = "scrape_configs: []\n";
   await newSidecar().ship();
   assert.deepEqual((await metaOf(first)).thanos?.labels, {});
+  const warnings = logger.lines.filter(({ level }) => level === "warn");
+  assert.match(warnings.map(({ message }) => message).join(), /no external labels/);
+});
+
+const LEASE_MS = 120_000;
+
+for (const yaml of ["scrape_configs: []", "global: {external_labels: {site: north}}"]) {
+  test(`a second Prometheus with the same labels is refused, also when the first is gone: ${yaml}`, async () => {
+    const first = newFixture();
+    const second = newFixture(first);
+    first.prometheus.yaml = yaml;
+    second.prometheus.yaml = yaml;
+    const ulid = await first.cut();
+    const waiting = await second.cut();
+    await first.newSidecar().ship();
+    const sidecar = second.newSidecar();
+    await assert.rejects(sidecar.ship(), { code: "sidecar-duplicate", message: /not expired/ });
+    assert.equal(second.published.at(-1)?.isRefused, true);
+    await first.clock.advance(10 * LEASE_MS);
+    await assert.rejects(sidecar.ship(), { code: "sidecar-duplicate", message: /overlap/ });
+    await first.newSidecar().ship();
+    assert.deepEqual(await first.uploaded(), [ulid]);
+
+    second.prometheus.yaml = "global: {external_labels: {site: south}}";
+    await sidecar.ship();
+    assert.deepEqual(await first.uploaded(), [ulid, waiting]);
+    assert.equal(sidecar.refusal, undefined);
+  });
+}
+
+test("of two that start at the same moment, one is refused", async () => {
+  const first = newFixture();
+  const both = [first, newFixture(first)];
+  for (const { cut } of both) await cut();
+  const ends = await Promise.allSettled(both.map(({ newSidecar }) => newSidecar().ship()));
+  assert.deepEqual(ends.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
+  assert.equal((await first.uploaded()).length, 1);
+});
+
+test("a Prometheus with a new disk takes over after the lease, and the old one is refused from then on", async () => {
+  const old = newFixture();
+  await old.cut();
+  const oldSidecar = old.newSidecar();
+  await oldSidecar.ship();
+  const next = newFixture(old);
+  next.prometheus.sinceMs = 3 * HOUR_MS;
+  await next.cut([], 6);
+  const sidecar = next.newSidecar();
+  await assert.rejects(sidecar.ship(), { code: "sidecar-duplicate" });
+  await old.clock.advance(LEASE_MS);
+  await sidecar.ship();
+  assert.ok(Number(next.published.at(-1)?.claimedAtMs) > Number(old.published.at(-1)?.claimedAtMs));
+  await old.cut([], 4);
+  await assert.rejects(oldSidecar.ship(), { code: "sidecar-duplicate" });
+  assert.equal((await old.uploaded()).length, 2);
+});
+
+test("with a claim that cannot be read, Prometheus is queried and nothing goes up", async () => {
+  const { bucket, published, newSidecar, cut, uploaded } = newFixture();
+  const key = `team-a/sidecar-${labelSetId({ replica: "1", site: "north" })}.json`;
+  await bucket.put(key, new TextEncoder().encode('{"version":2}'));
+  await cut();
+  await assert.rejects(newSidecar().ship(), /sidecar-\w+\.json in .* cannot be read/);
+  assert.deepEqual(await uploaded(), []);
+  assert.deepEqual(
+    published.map(({ isRefused, claimedAtMs }) => [isRefused, claimedAtMs]),
+    [[false, 0]],
+  );
+});
+
+test("blocks go up in the order of their samples, and new labels begin where the old ones end", async () => {
+  const { bucket, prometheus, published, newSidecar, cut, uploaded } = newFixture();
+  const later = await cut([], 8);
+  const earlier = await cut([], 6);
+  bucket.before = ({ key }) => {
+    if (key.includes(later)) throw new Error("no answer");
+  };
+  const sidecar = newSidecar();
+  await assert.rejects(sidecar.ship(), /no answer/);
+  assert.deepEqual(await uploaded(), [earlier]);
+  bucket.before = () => undefined;
+  prometheus.yaml = "global: {external_labels: {site: south}}";
+  await sidecar.ship();
+  assert.deepEqual(
+    published.map(({ dataSinceMs }) => dataSinceMs),
+    [0, 6 * HOUR_MS],
+  );
+});
+
+test("the claim and the name of a data directory of format version 1 are read", async () => {
+  const { bucket, files, published, newSidecar } = newFixture();
+  const fixture = (name: string) => readFile(new URL(`testdata/${name}`, import.meta.url));
+  await files.makeDirectory(DIRECTORY);
+  await files.writeFileAtomic(`${DIRECTORY}/muninn.sidecar.json`, await fixture("source-v1.json"));
+  await bucket.put(
+    "team-a/sidecar-a307f24b3e49c76b5714280f91a2f254.json",
+    await fixture("claim-v1.json"),
+  );
+  await newSidecar().ship();
+  assert.deepEqual(
+    published.map(({ claimedAtMs, dataSinceMs }) => [claimedAtMs, dataSinceMs]),
+    [[1_700_000_000_000, 7_200_000]],
+  );
 });

@@ -191,6 +191,13 @@ export const querierRingOptions = {
   ...heartbeatOptions("querier.ring", "querier.ring"),
 };
 
+/** Its name in the ring is made of its tenant and external labels. */
+export const sidecarRingOptions = {
+  instanceAddr: instanceAddr("sidecar.ring", "sidecar.ring"),
+  ...interfaceOptions("sidecar.ring", "sidecar.ring"),
+  ...heartbeatOptions("sidecar.ring", "sidecar.ring"),
+};
+
 function instanceId(yaml: string, flag: string): Option<string> {
   return text({
     yaml: `${yaml}.instance_id`,

@@ -118,7 +118,8 @@ export class ConditionalWrites {
     } catch (error) {
       if (!(error instanceof S3Failure) || error.kind !== "not-implemented") throw error;
     } finally {
-      await bucket.delete(key);
+      // A sidecar may have no right to delete.
+      await bucket.delete(key).catch(() => undefined);
     }
     this.#logger.warn(
       { bucket: this.#name },

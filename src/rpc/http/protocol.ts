@@ -7,6 +7,7 @@ export const PROTOCOL_VERSION = 1;
 const INGESTER = `/rpc/v${PROTOCOL_VERSION}/ingester`;
 const STORE_GATEWAY = `/rpc/v${PROTOCOL_VERSION}/store-gateway`;
 const QUERIER = `/rpc/v${PROTOCOL_VERSION}/querier`;
+const SIDECAR = `/rpc/v${PROTOCOL_VERSION}/sidecar`;
 
 export const PATHS = {
   health: `/rpc/v${PROTOCOL_VERSION}/health`,
@@ -49,6 +50,22 @@ export const STORE_GATEWAY_OPERATIONS = {
 } as const;
 
 export type StoreGatewayCall = keyof typeof STORE_GATEWAY_OPERATIONS;
+
+export const SIDECAR_PATHS = {
+  select: `${SIDECAR}/select`,
+  labelNames: `${SIDECAR}/label-names`,
+  labelValues: `${SIDECAR}/label-values`,
+  series: `${SIDECAR}/series`,
+} as const;
+
+export const SIDECAR_OPERATIONS = {
+  select: "/muninn.Sidecar/Select",
+  labelNames: "/muninn.Sidecar/LabelNames",
+  labelValues: "/muninn.Sidecar/LabelValues",
+  series: "/muninn.Sidecar/Series",
+} as const;
+
+export type SidecarCall = keyof typeof SIDECAR_OPERATIONS;
 
 export const QUERIER_PATHS = {
   query: `${QUERIER}/query`,

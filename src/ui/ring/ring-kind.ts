@@ -36,6 +36,12 @@ const KINDS: Readonly<Record<string, Omit<RingKind, "one" | "many">>> = {
     hasQuorum: false,
     purpose: "Queriers evaluate queries.",
   },
+  sidecar: {
+    title: "Sidecar ring",
+    hasQuorum: false,
+    purpose:
+      "Queriers read each Prometheus through its sidecar. Queries that need one that is away fail or warn until it is back or forgotten.",
+  },
   "query-frontend": {
     title: "Query-frontend ring",
     hasQuorum: false,

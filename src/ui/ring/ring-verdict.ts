@@ -8,6 +8,9 @@ import { ringKind } from "./ring-kind.ts";
 export function ringVerdict(name: string, status: RingStatus): Verdict {
   const kind = ringKind(name);
   const { instances } = status;
+  if (instances.length === 0 && name === "sidecar") {
+    return { tone: "good", title: "This cluster has no sidecars", facts: [], advice: [] };
+  }
   if (instances.length === 0) {
     return {
       tone: "bad",
@@ -24,7 +27,10 @@ export function ringVerdict(name: string, status: RingStatus): Verdict {
 /** Where instances only have to be there. */
 function presenceVerdict(name: string, { instances }: RingStatus): Verdict {
   const { one, many } = ringKind(name);
-  const dead = instances.filter(({ isAlive }) => !isAlive);
+  // A sidecar that stops stays in its ring, and is missed.
+  const dead = instances.filter(
+    ({ isAlive, serving }) => !isAlive || (name === "sidecar" && !serving),
+  );
   if (dead.length === 0) {
     const are = instances.length === 1 ? "is" : "are";
     return {
@@ -38,7 +44,11 @@ function presenceVerdict(name: string, { instances }: RingStatus): Verdict {
     tone: dead.length === instances.length ? "bad" : "warn",
     title: `${dead.length} of ${formatNumberOf(instances.length, one, many)} ${dead.length === 1 ? "does" : "do"} not answer`,
     facts: [silentFact(dead)],
-    advice: ["What has gone for good is forgotten by itself in a while; Forget does it now."],
+    advice: [
+      name === "sidecar"
+        ? "Queries that need them fail or warn. Bring them back, or Forget those that have gone for good."
+        : "What has gone for good is forgotten by itself in a while; Forget does it now.",
+    ],
   };
 }
 

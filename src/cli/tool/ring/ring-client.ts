@@ -11,6 +11,7 @@ export const RING_NAMES = [
   "compactor",
   "querier",
   "query-frontend",
+  "sidecar",
 ] as const;
 export type RingName = (typeof RING_NAMES)[number];
 

@@ -26,7 +26,7 @@ export const RING_HELP = `Usage: muninn tool ring <list|status|evict|verify> [fl
 For all of them:
   --url=URL            HTTP address of a member (default http://localhost:8080, or MUNINN_URL, with commas for several).
                        May be repeated: the first one that answers is asked; evict waits for all of them, verify compares them.
-  --ring-name=NAME     ingester (default), distributor, store-gateway, compactor, querier, query-frontend
+  --ring-name=NAME     ingester (default), distributor, store-gateway, compactor, querier, query-frontend, sidecar
   --json               JSON on standard output
 
 For evict:

@@ -1,0 +1,48 @@
+import { z } from "zod";
+import type { Queryable } from "../../storage/queryable.ts";
+import type { SidecarReads } from "../sidecar.ts";
+import { answerJson } from "./answer-json.ts";
+import {
+  decodeLabelsRequest,
+  decodeLabelValuesRequest,
+  decodeSelectRequest,
+  decodeSeriesRequest,
+  parsed,
+} from "./messages.ts";
+import { SIDECAR_OPERATIONS, SIDECAR_PATHS, type SidecarCall } from "./protocol.ts";
+import type { RpcAnswer, RpcCall, RpcRoute } from "./rpc-route.ts";
+
+const addressed = z.object({ sidecar: z.string() });
+
+/** A sidecar of this process, for the queriers of others. */
+export function sidecarRoutes(reads: SidecarReads): RpcRoute[] {
+  const route = (
+    name: SidecarCall,
+    answer: (sidecar: Queryable, call: RpcCall) => Promise<RpcAnswer>,
+  ): RpcRoute => ({
+    method: "POST",
+    path: SIDECAR_PATHS[name],
+    operation: SIDECAR_OPERATIONS[name],
+    forTenant: true,
+    answer: async (call) =>
+      await answer(reads(parsed("request", addressed, call.body).sidecar), call),
+  });
+  return [
+    route("select", async (sidecar, { tenant, body, signal }) => ({
+      kind: "series",
+      set: await sidecar.select(tenant, decodeSelectRequest(body, signal)),
+    })),
+    route("series", async (sidecar, { tenant, body, signal }) => ({
+      kind: "series",
+      set: await sidecar.series(tenant, decodeSeriesRequest(body, signal)),
+    })),
+    route("labelNames", async (sidecar, { tenant, body, signal }) => ({
+      kind: "json",
+      text: answerJson(await sidecar.labelNames(tenant, decodeLabelsRequest(body, signal))),
+    })),
+    route("labelValues", async (sidecar, { tenant, body, signal }) => {
+      const { name, request } = decodeLabelValuesRequest(body, signal);
+      return { kind: "json", text: answerJson(await sidecar.labelValues(tenant, name, request)) };
+    }),
+  ];
+}

@@ -1,0 +1,99 @@
+/** What sidecars and queriers agree on: a sidecar's entry in its ring (docs/formats/sidecar.md), and how it is read. */
+import { createHash } from "node:crypto";
+import { z } from "zod";
+import { compareText } from "../base/text-order.ts";
+import type { Instance } from "../ring/instance.ts";
+import type { Queryable } from "../storage/queryable.ts";
+
+export type LabelRecord = Readonly<Record<string, string>>;
+
+/** One Prometheus, as its sidecar describes it. */
+export interface SidecarSource {
+  readonly tenant: string;
+  /** Of its data directory. */
+  readonly sourceId: string;
+  /** `labelSetId` of all its external labels. */
+  readonly labelSet: string;
+  /** Its external labels; in a ring entry, as many as fit. */
+  readonly labels: LabelRecord;
+  /** When it got the right to its label set; 0: the bucket could not be asked. Of two with one set, the later one is read. */
+  readonly claimedAtMs: number;
+  /** Another source has the label set. */
+  readonly isRefused: boolean;
+  /** Older samples were uploaded before it had this label set. */
+  readonly dataSinceMs: number;
+}
+
+/**
+ * The sidecar with this id in the ring. Its calls fail with "sidecar-unavailable" if the process that gets them is another one, or
+ * has other labels by now.
+ */
+export type SidecarReads = (instanceId: string) => Queryable;
+
+export function labelSetId(labels: LabelRecord): string {
+  return shortHash(sortedEntries(labels));
+}
+
+/** Host names do not tell sidecars apart: two Kubernetes clusters both have a `prometheus-0`. */
+export function sidecarId({ tenant, labels, labelSet, sourceId }: SidecarSource): string {
+  const values = sortedEntries(labels).map(([, value]) => value);
+  const readable = [tenant, ...values].join("-").replace(/[^\w.-]/g, "_");
+  return `${readable.slice(0, 60)}-${shortHash([tenant, labelSet, sourceId]).slice(0, 10)}`;
+}
+
+/** `{cluster="eu"}`, for messages. */
+export function labelsText(labels: LabelRecord): string {
+  const pairs = sortedEntries(labels).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
+  return `{${pairs.join(", ")}}`;
+}
+
+/** Every heartbeat carries them, and should fit in a packet. */
+const LABELS_BYTES_MAX = 512;
+
+/** For `Instance.versions`. Labels that do not fit are left out: queriers use them only to skip sidecars that cannot match. */
+export function sidecarFacts(source: SidecarSource): Record<string, string> {
+  const fitting: [string, string][] = [];
+  for (const label of sortedEntries(source.labels)) {
+    const sizeBytes = Buffer.byteLength(JSON.stringify([...fitting, label]));
+    if (sizeBytes <= LABELS_BYTES_MAX) fitting.push(label);
+  }
+  return {
+    tenant_id: source.tenant,
+    source_id: source.sourceId,
+    label_set: source.labelSet,
+    external_labels: JSON.stringify(Object.fromEntries(fitting)),
+    claimed_at: source.isRefused ? "refused" : String(source.claimedAtMs),
+    data_since: String(source.dataSinceMs),
+  };
+}
+
+const labelRecord = z.record(z.string(), z.string());
+
+/** What cannot be read makes the sidecar be asked more often, never less. */
+export function sourceOf({ id, versions }: Pick<Instance, "id" | "versions">): SidecarSource {
+  return {
+    tenant: versions["tenant_id"] ?? "",
+    sourceId: versions["source_id"] ?? id,
+    labelSet: versions["label_set"] ?? id,
+    labels: labelsIn(versions["external_labels"] ?? "{}"),
+    claimedAtMs: Number(versions["claimed_at"]) || 0,
+    isRefused: versions["claimed_at"] === "refused",
+    dataSinceMs: Number(versions["data_since"]) || 0,
+  };
+}
+
+function labelsIn(json: string): LabelRecord {
+  try {
+    return labelRecord.parse(JSON.parse(json));
+  } catch {
+    return {};
+  }
+}
+
+function sortedEntries(labels: LabelRecord): [string, string][] {
+  return Object.entries(labels).sort(([left], [right]) => compareText(left, right));
+}
+
+export function shortHash(value: unknown): string {
+  return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 32);
+}

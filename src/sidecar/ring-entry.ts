@@ -1,0 +1,73 @@
+/** A sidecar's entry in its ring. It stays when the sidecar stops, so that queriers know what they lack. */
+import type { Clock } from "../base/clock.ts";
+import type { RingMember } from "../ring/ring-member.ts";
+import type { RingWatch } from "../ring/ring-watch.ts";
+import { type SidecarSource, sidecarFacts, sidecarId, sourceOf } from "../rpc/sidecar.ts";
+
+/** So long queries warn of a source that was replaced. */
+const REPLACED_KEPT_MS = 24 * 3_600_000;
+
+export interface RingEntryDependencies {
+  readonly ring: Pick<RingWatch, "view" | "descriptor" | "forget">;
+  readonly newMember: (id: string, facts: Readonly<Record<string, string>>) => RingMember;
+  readonly address: () => string;
+  readonly clock: Clock;
+}
+
+interface Entered {
+  readonly id: string;
+  readonly source: SidecarSource;
+  readonly member: RingMember;
+}
+
+export class RingEntry {
+  readonly #deps: RingEntryDependencies;
+  #entered: Entered | undefined;
+
+  constructor(deps: RingEntryDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Resolves when the other members have been told. One call at a time. */
+  async publish(source: SidecarSource): Promise<void> {
+    const { newMember, address } = this.#deps;
+    const before = this.#entered;
+    const id = sidecarId(source);
+    if (before?.id === id) {
+      this.#entered = { ...before, source };
+      await before.member.tellFacts(sidecarFacts(source));
+    } else {
+      const member = newMember(id, sidecarFacts(source));
+      await member.enter(address());
+      this.#entered = { id, source, member };
+      await member.ready();
+      // Last, so that there is an entry at every moment: queries in between fail, and do not miss the source.
+      await before?.member.leave({ unregister: true });
+    }
+    this.#forgetObsolete(source);
+  }
+
+  /** Nobody will miss one that was refused. */
+  async leave(): Promise<void> {
+    await this.#entered?.member.leave({ unregister: this.#entered.source.isRefused });
+  }
+
+  /** Entries of this Prometheus under earlier labels, and of those that had or wanted its labels and are long gone. */
+  #forgetObsolete(own: SidecarSource): void {
+    const { ring, clock } = this.#deps;
+    for (const { instance, isAlive } of ring.view.members) {
+      const other = sourceOf(instance);
+      if (instance.id === this.#entered?.id) continue;
+      const heardAtMs = ring.descriptor.get(instance.id)?.heartbeatMs ?? 0;
+      const isReplaced =
+        other.tenant === own.tenant &&
+        other.labelSet === own.labelSet &&
+        own.claimedAtMs > other.claimedAtMs;
+      const isObsolete =
+        other.sourceId === own.sourceId
+          ? !(isAlive && instance.serving) || instance.address === this.#deps.address()
+          : isReplaced && heardAtMs < clock.nowMs() - REPLACED_KEPT_MS;
+      if (isObsolete) ring.forget(instance.id);
+    }
+  }
+}

@@ -1,0 +1,199 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { OpError } from "../../../src/base/errors.ts";
+import type { IndexedBlock } from "../../../src/blocks/bucket-index.ts";
+import { withSidecarHistories } from "../../../src/querier/sidecars/sidecar-histories.ts";
+import type { KnownSidecar } from "../../../src/querier/sidecars/sidecar-plan.ts";
+import { WithSidecars } from "../../../src/querier/sidecars/with-sidecars.ts";
+import {
+  labelSetId,
+  type SidecarSource,
+  sidecarFacts,
+  sourceOf,
+} from "../../../src/rpc/sidecar.ts";
+import type { Queryable, SelectRequest } from "../../../src/storage/queryable.ts";
+import { grow } from "../../ring/fixture.ts";
+import { decodeSeries, MemoryQueryable, testSeries } from "../../testkit/memory-queryable.ts";
+import { TestClock } from "../../testkit/test-clock.ts";
+
+const HOUR_MS = 3_600_000;
+const INSTANCE = must(grow({ count: 1 })[0], "one was asked for");
+const EU = [{ type: "=", name: "cluster", value: "eu" }] as const;
+
+class Fixture {
+  readonly clock = new TestClock();
+  readonly nowMs = this.clock.nowMs();
+  readonly sidecars: KnownSidecar[] = [];
+  readonly blocks: IndexedBlock[] = [];
+  /** By id, how many hours back it was last asked. */
+  readonly asked = new Map<string, number>();
+  readonly faults = new Map<string, (signal: AbortSignal | undefined) => Promise<never>>();
+  readonly ring = { of: (tenant: string) => (tenant === "t" ? this.sidecars : []) };
+  readonly queryable = new WithSidecars({
+    others: new MemoryQueryable({}),
+    sidecars: this.ring,
+    clientFor: ({ instance }) => this.#client(instance.id),
+    indexes: { get: async () => ({ blocks: [...this.blocks], deletionMarks: [], updatedAtMs: 0 }) },
+    local: undefined,
+    clock: this.clock,
+  });
+
+  ago(hours: number): number {
+    return this.nowMs - hours * HOUR_MS;
+  }
+
+  add(id: string, cluster: string, more: Partial<SidecarSource> & { deadForHours?: number } = {}) {
+    const labels = { cluster };
+    const { deadForHours, ...changes } = more;
+    const source = { tenant: "t", sourceId: id, labelSet: labelSetId(labels), labels };
+    this.sidecars.push({
+      member: {
+        instance: { ...INSTANCE, id, serving: true },
+        isAlive: deadForHours === undefined,
+      },
+      source: { ...source, claimedAtMs: 1, isRefused: false, dataSinceMs: 0, ...changes },
+      heardAtMs: this.ago(deadForHours ?? 0),
+    });
+  }
+
+  addBlock(cluster: string, endsHoursAgo: number, source = "sidecar"): void {
+    const block = { labels: { cluster }, source, maxTimeMs: this.ago(endsHoursAgo) };
+    this.blocks.push(block as unknown as IndexedBlock);
+  }
+
+  async select(changes: Partial<SelectRequest> = {}, tenant = "t") {
+    this.asked.clear();
+    const limits = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
+    const request = { matchers: [], minTimeMs: this.ago(1), maxTimeMs: this.nowMs, limits };
+    const set = await this.queryable.select(tenant, { ...request, ...changes });
+    const from = decodeSeries(set).map(({ labels }) => labels.at(-1)?.value);
+    return { from, warnings: set.warnings?.join() };
+  }
+
+  #client(id: string): Queryable {
+    const client = new MemoryQueryable({
+      t: [testSeries({ __name__: "up", from: id }, this.nowMs, 1, [1])],
+    });
+    const select = client.select.bind(client);
+    client.select = (tenant, request) => {
+      this.asked.set(id, (this.nowMs - request.minTimeMs) / HOUR_MS);
+      return this.faults.get(id)?.(request.signal) ?? select(tenant, { ...request, matchers: [] });
+    };
+    return client;
+  }
+}
+
+test("all sidecars of the tenant that may match are read, and their series count together", async () => {
+  const fixture = new Fixture();
+  fixture.add("eu", "eu");
+  fixture.add("us", "us");
+  assert.deepEqual(await fixture.select(), { from: ["eu", "us"], warnings: undefined });
+  assert.deepEqual((await fixture.select({ matchers: EU })).from, ["eu"]);
+  assert.deepEqual((await fixture.select({}, "other")).from, []);
+  const limits = { seriesMax: 1, chunksMax: 0, chunkBytesMax: 0 };
+  await assert.rejects(fixture.select({ limits }), { code: "max-series-per-query" });
+});
+
+test("Prometheus is asked for all that follows the blocks that this querier knows, and for four hours at least", async () => {
+  const fixture = new Fixture();
+  for (const id of ["new", "late", "current"]) fixture.add(id, id);
+  fixture.add("relabelled", "relabelled", { dataSinceMs: fixture.ago(6) });
+  fixture.addBlock("late", 9);
+  fixture.addBlock("late", 11);
+  fixture.addBlock("current", 1);
+  fixture.addBlock("new", 1, "receive");
+  await fixture.select({ minTimeMs: fixture.ago(100) });
+  assert.deepEqual(Object.fromEntries(fixture.asked), {
+    new: 100,
+    late: 9,
+    current: 4,
+    relabelled: 6,
+  });
+  await fixture.select({ minTimeMs: fixture.ago(100), maxTimeMs: fixture.ago(7) });
+  assert.deepEqual([...fixture.asked.keys()], ["new", "late"]);
+});
+
+test("a dead sidecar fails, or warns, exactly where its samples would be missing", async () => {
+  const fixture = new Fixture();
+  fixture.add("eu", "eu");
+  fixture.add("us", "us", { deadForHours: 48 });
+  fixture.addBlock("us", 50);
+  const message = /sidecar us .*\{cluster="us"\}.*UNHEALTHY.*partial_response=true/;
+  await assert.rejects(fixture.select(), { code: "sidecar-unavailable", message });
+  const range = { minTimeMs: fixture.ago(60), maxTimeMs: fixture.ago(49) };
+  await assert.rejects(fixture.select(range), { code: "sidecar-unavailable" });
+  assert.equal(
+    (await fixture.select({ ...range, maxTimeMs: fixture.ago(51) })).warnings,
+    undefined,
+  );
+  assert.deepEqual(await fixture.select({ matchers: EU }), { from: ["eu"], warnings: undefined });
+  const partial = await fixture.select({ partial: "accepted" });
+  assert.deepEqual(partial.from, ["eu"]);
+  assert.match(partial.warnings ?? "", /may be missing: sidecar us/);
+});
+
+test("a Prometheus that is away and a sidecar that hangs are errors or warnings; a limit is always an error", async () => {
+  const fixture = new Fixture();
+  fixture.add("eu", "eu");
+  fixture.add("us", "us");
+  fixture.faults.set("us", () => Promise.reject(new OpError("prometheus-unavailable", "refused")));
+  await assert.rejects(fixture.select(), { code: "prometheus-unavailable" });
+  assert.match((await fixture.select({ partial: "accepted" })).warnings ?? "", /refused/);
+
+  fixture.faults.set("us", () => Promise.reject(new OpError("max-chunks-per-query", "too many")));
+  await assert.rejects(fixture.select({ partial: "accepted" }), { code: "max-chunks-per-query" });
+
+  fixture.faults.set(
+    "us",
+    (signal) =>
+      new Promise((_, reject) =>
+        signal?.addEventListener("abort", () => reject(signal.reason as OpError)),
+      ),
+  );
+  const answer = fixture.select({ partial: "accepted" });
+  await fixture.clock.advance(16_000);
+  assert.deepEqual((await answer).from, ["eu"]);
+  assert.match((await answer).warnings ?? "", /no answer within/);
+  assert.equal(fixture.clock.timersWaiting, 0);
+});
+
+test("of sidecars with one label set the latest owner is read, and the others are named", async () => {
+  const fixture = new Fixture();
+  fixture.add("old", "eu", { deadForHours: 2 });
+  fixture.add("new", "eu", { claimedAtMs: 2 });
+  assert.deepEqual(await fixture.select(), { from: ["new"], warnings: undefined });
+  const longer = await fixture.select({ minTimeMs: fixture.ago(3) });
+  assert.match(longer.warnings ?? "", /sidecar old .* was replaced/);
+  fixture.add("twin", "eu", { isRefused: true, claimedAtMs: 0 });
+  const withTwin = await fixture.select();
+  assert.deepEqual(withTwin.from, ["new"]);
+  assert.match(withTwin.warnings ?? "", /sidecar twin .* is refused/);
+});
+
+test("cached answers are used for old times only, and not after a sidecar has come", async () => {
+  const fixture = new Fixture();
+  const stored = { late: { knownSinceMs: 0, hours: [] }, deletedAtMs: 0, blocksMark: () => "b" };
+  const histories = withSidecarHistories({ of: async () => stored }, fixture.ring, fixture.clock);
+  const mark = async (endsHoursAgo: number) =>
+    (await histories.of("other|t", new AbortController().signal))?.blocksMark(
+      { minTimeMs: 0, maxTimeMs: fixture.ago(endsHoursAgo) },
+      0,
+    );
+  assert.equal(await mark(1), "b");
+  fixture.add("eu", "eu");
+  assert.notEqual(await mark(1), await mark(1));
+  const old = await mark(5);
+  assert.equal(await mark(5), old);
+  fixture.add("us", "us");
+  assert.notEqual(await mark(5), old);
+});
+
+test("labels too long for a ring entry are left out of it, and still tell sources apart", () => {
+  const labels = { cluster: "eu", note: "é".repeat(2_000) };
+  const own = { tenant: "t", sourceId: "s", claimedAtMs: 5, isRefused: false, dataSinceMs: 7 };
+  const source = { ...own, labels, labelSet: labelSetId(labels) };
+  const read = sourceOf({ id: "x", versions: sidecarFacts(source) });
+  assert.deepEqual(read, { ...source, labels: { cluster: "eu" } });
+  assert.notEqual(read.labelSet, labelSetId(read.labels));
+});

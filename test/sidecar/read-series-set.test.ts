@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readSeriesSet } from "../../src/sidecar/read-series-set.ts";
+
+const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
+
+test("a series that goes on in the next frame is one; limits hold; chunks keep their encoding", () => {
+  const chunk = (minTimeMs: number, encoding = 1) => ({
+    minTimeMs,
+    maxTimeMs: minTimeMs + 1,
+    encoding,
+    data: Uint8Array.of(0, 1, minTimeMs),
+  });
+  const a = [{ name: "job", value: "a" }];
+  const b = [{ name: "job", value: "b" }];
+  const answer = [
+    { labels: a, chunks: [chunk(1), chunk(2)] },
+    { labels: a, chunks: [chunk(3)] },
+    { labels: b, chunks: [chunk(4, 2), chunk(5)] },
+  ];
+  const set = readSeriesSet(answer, NO_LIMITS);
+  assert.deepEqual([set.seriesCount, [...set.chunkOffsets]], [2, [0, 3, 5]]);
+  assert.deepEqual([...set.data], [0, 1, 1, 0, 1, 2, 0, 1, 3, 0, 1, 4, 0, 1, 5]);
+  assert.deepEqual([...set.chunkEncodings], [1, 1, 1, 2, 1]);
+  assert.throws(() => readSeriesSet(answer, { ...NO_LIMITS, seriesMax: 1 }), {
+    code: "max-series-per-query",
+  });
+  assert.throws(() => readSeriesSet(answer, { ...NO_LIMITS, chunksMax: 3 }), {
+    code: "max-chunks-per-query",
+  });
+  assert.equal(readSeriesSet([], NO_LIMITS).seriesCount, 0);
+});

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Rings } from "../../src/cluster/rings.ts";
+import { labelSetId, type SidecarSource, sourceOf } from "../../src/rpc/sidecar.ts";
+import { RingEntry } from "../../src/sidecar/ring-entry.ts";
+import { Processes } from "../cluster/processes.ts";
+
+function source(cluster: string, changes: Partial<SidecarSource> = {}): SidecarSource {
+  const labels = { cluster };
+  const standing = { claimedAtMs: 1, isRefused: false, dataSinceMs: 0 };
+  return {
+    tenant: "t",
+    sourceId: "a",
+    labels,
+    labelSet: labelSetId(labels),
+    ...standing,
+    ...changes,
+  };
+}
+
+function newFixture() {
+  const processes = new Processes();
+  const { clock } = processes;
+  const context = processes.contextAt(1, {}, []);
+  const rings = new Rings(context, processes.at(1, {}, []));
+  rings.start();
+  const newEntry = (address: string): RingEntry =>
+    new RingEntry({
+      ring: rings.sidecar,
+      newMember: (id, versions) => rings.serviceMember("sidecar", { id, versions }),
+      address: () => address,
+      clock,
+    });
+  const entries = (): string[] =>
+    rings.sidecar.view.members
+      .map(({ instance }) => {
+        const { sourceId, labels, isRefused } = sourceOf(instance);
+        return `${sourceId} ${labels["cluster"]} ${isRefused ? "refused" : instance.state}`;
+      })
+      .sort();
+  return { clock, newEntry, entries };
+}
+
+test("new labels replace a sidecar's entry, also across a restart at another address", async () => {
+  const { newEntry, entries } = newFixture();
+  const entry = newEntry("10.0.0.1:9095");
+  await entry.publish(source("eu"));
+  await entry.publish(source("us"));
+  assert.deepEqual(entries(), ["a us ACTIVE"]);
+  await entry.leave();
+  await newEntry("10.0.0.2:9095").publish(source("asia"));
+  assert.deepEqual(entries(), ["a asia ACTIVE"]);
+});
+
+test("a stopped sidecar stays in the ring, beside the one that takes over its labels", async () => {
+  const { clock, newEntry, entries } = newFixture();
+  const [old, next] = [newEntry("10.0.0.1:9095"), newEntry("10.0.0.2:9095")];
+  await old.publish(source("eu"));
+  await next.publish(source("eu", { sourceId: "b", isRefused: true, claimedAtMs: 0 }));
+  await old.leave();
+  await clock.advance(11 * 60_000);
+  assert.deepEqual(entries(), ["a eu LEAVING", "b eu refused"]);
+  await next.publish(source("eu", { sourceId: "b", claimedAtMs: 2 }));
+  assert.deepEqual(entries(), ["a eu LEAVING", "b eu ACTIVE"]);
+});
