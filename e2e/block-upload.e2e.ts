@@ -6,6 +6,7 @@ import { backfill } from "./harness/backfill.ts";
 import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
+import { pollUntil } from "./harness/poll.ts";
 import { boundsFrom, HOUR_S, HOURS, INSTANCES, writeBlocks } from "./harness/promtool-blocks.ts";
 import { Api } from "./harness/query.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
@@ -37,8 +38,11 @@ test("promtool's blocks are uploaded, replace a cached answer, and survive compa
     api(muninn, tenant).samples("temperature[1d]", (startS + HOURS * HOUR_S) * 1000);
 
   await using first = await start();
-  assert.deepEqual([await counts(first), await counts(first)], [[], []]);
-  assert.ok((await first.metric("thanos_cache_hits_total")) > 0);
+  // An answer is not cached until the tenant's bucket index has been read.
+  await pollUntil("an empty answer to come from the cache", 60_000, async () => {
+    assert.deepEqual(await counts(first), []);
+    return (await first.metric("thanos_cache_hits_total")) > 0 || undefined;
+  });
 
   const chunkFile = join(blocks[0] ?? "", "chunks/000001");
   const intact = await readFile(chunkFile);
