@@ -3,7 +3,9 @@ import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { RepairStateFile } from "../../src/ingester/repair/repair-state.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
 const NOW = 1_700_000_000_000;
@@ -296,4 +298,17 @@ test("an ingester that was cut off catches up when its peers are heard again", a
   assert.equal(cluster.safety.verdict, "wait");
   await cluster.untilSafe();
   await assertSame(cluster, "a", "b");
+});
+
+test("a state file of version 1 is read, and written again the same", async () => {
+  const text =
+    '{"version":1,"peers":[["b",1700000001000]],"losses":["1x2y3z"],"closed":[],"resume":{"tenant":"t","start_ms":1699999200000,"peers":[["b",1700000009000]]}}';
+  const files = new MemoryFileSystem();
+  await files.makeDirectory("/r");
+  await files.writeFileAtomic("/r/state.json", Buffer.from(text));
+  const state = new RepairStateFile("/r", files, new MemoryLogger());
+  await state.load();
+  assert.equal(state.comparedUntilMs.get("b"), 1_700_000_001_000);
+  await state.save();
+  assert.equal(Buffer.from(await files.readFile("/r/state.json")).toString(), text);
 });
