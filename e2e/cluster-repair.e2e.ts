@@ -105,6 +105,9 @@ test("A is down, B loses its disk, after repair C loses its disk: nothing is los
   await untilSafe(cluster);
   assert.ok((await a.metric("muninn_ingester_repair_samples_total")) >= 2 * SERIES);
   assert.equal(await b.metric("muninn_ingester_repair_samples_total"), 4 * SERIES);
+  assert.ok(
+    (await ringAt(c)).events.some(({ text }) => text === "all-2 came back without its samples"),
+  );
   assert.deepEqual(
     (await ringAt(c)).shards.map(({ repair }) => repair?.state),
     ["done", "done", "done"],

@@ -23,6 +23,9 @@ function changesOf(before: Member, after: Member): string[] {
   const texts: string[] = [];
   const [from, to] = [shownState(before), shownState(after)];
   if (from !== to) texts.push(`${id}: ${from} → ${to}`);
+  if (after.instance.lostDataAtMs > before.instance.lostDataAtMs) {
+    texts.push(`${id} came back without its samples`);
+  }
   if (before.instance.address !== after.instance.address) {
     texts.push(`${id} moved from ${before.instance.address} to ${after.instance.address}`);
   }

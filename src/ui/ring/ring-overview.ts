@@ -82,7 +82,7 @@ function changes(source: RingPageSource): Html {
   const events = source.events().slice(0, EVENTS_SHOWN);
   if (events.length === 0)
     return html`<h2>Changes</h2><p class="soft">None since this process started.</p>`;
-  return html`<h2>Changes</h2><ul class="events">${events.map(
+  return html`<h2>Changes</h2><ul class="events" tabindex="0">${events.map(
     ({ atMs, text }) => html`<li><span class="soft">${formatTime(atMs)}</span> ${text}</li>`,
   )}</ul>`;
 }
