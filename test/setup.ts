@@ -8,3 +8,6 @@ enableCompileCache();
 const { default: fc } = await import("fast-check");
 const { SEED } = await import("./testkit/seed.ts");
 fc.configureGlobal({ seed: SEED });
+
+// For tests that call the PromQL engine without its worker.
+await (await import("../src/promql/xxhash64.ts")).xxhashLoaded;

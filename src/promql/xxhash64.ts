@@ -1,11 +1,17 @@
-import xxhash from "xxhash-wasm";
+import xxhash, { type XXHashAPI } from "xxhash-wasm";
+import { must } from "../base/assert.ts";
 import type { Labels } from "../model/labels.ts";
 
-const hashes = await xxhash();
+let hashes: XXHashAPI | undefined;
+
+/** Await before the first query. Not a top-level await: V8 aborts the process if a thread is terminated while such a module's importers run. */
+export const xxhashLoaded: Promise<void> = xxhash().then((loaded) => {
+  hashes = loaded;
+});
 
 /** Seed 0. For limit_ratio, whose choice of series has to be Prometheus'. */
 export function xxhash64(bytes: Uint8Array): bigint {
-  return hashes.h64Raw(bytes);
+  return must(hashes, "xxhash is loaded").h64Raw(bytes);
 }
 
 /**

@@ -5,6 +5,7 @@
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { freeBytes } from "../base/free-bytes.ts";
 import runQuery, { type QueryJob } from "../promql/worker.ts";
+import { xxhashLoaded } from "../promql/xxhash64.ts";
 import { collectLargeGarbage } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { threadCpuMs } from "../sys/thread-cpu.ts";
@@ -19,7 +20,8 @@ saveCompiledModules();
 
 type Job = QueryJob | ReadJob | SeriesJob;
 
-export default function run(job: Job): unknown {
+export default async function run(job: Job): Promise<unknown> {
+  await xxhashLoaded;
   const answer = answered(job);
   collectLargeGarbage();
   return answer;
