@@ -322,6 +322,32 @@ tests:
           - labels: '{job="muninn", instance="a"}'
             value: 1
 
+  - name: MuninnSidecarNotUploading
+    interval: 1m
+    input_series:
+      - series: muninn_sidecar_refused{job="muninn", instance="a"}
+        values: 1x40
+      - series: muninn_sidecar_refused{job="muninn", instance="b"}
+        values: 0x40
+      - series: thanos_sidecar_prometheus_up{job="muninn", instance="c"}
+        values: 0x40
+      - series: thanos_sidecar_prometheus_up{job="muninn", instance="b"}
+        values: 1x40
+      - series: thanos_shipper_dir_sync_failures_total{job="muninn", instance="d"}
+        values: 0+1x40
+      - series: thanos_shipper_dir_sync_failures_total{job="muninn", instance="b"}
+        values: 0 1x39
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnSidecarNotUploading", alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - labels: '{job="muninn", instance="a"}'
+            value: 1
+          - labels: '{job="muninn", instance="c"}'
+            value: 1
+          - labels: '{job="muninn", instance="d"}'
+            value: 1
+
   - name: MuninnHeadCompactionFailing
     interval: 1m
     input_series:

@@ -194,6 +194,18 @@ groups:
 
   - name: muninn-blocks
     rules:
+      - alert: MuninnSidecarNotUploading
+        expr: |
+          muninn_sidecar_refused{job=~".*muninn.*"} == 1
+            or thanos_sidecar_prometheus_up{job=~".*muninn.*"} == 0
+            or increase(thanos_shipper_dir_sync_failures_total{job=~".*muninn.*"}[10m]) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The sidecar {{ $labels.instance }} does not upload the blocks of its Prometheus."
+          runbook: docs/runbook.md#muninnsidecarnotuploading
+
       - alert: MuninnHeadCompactionFailing
         expr: |
           increase(cortex_ingester_tsdb_compactions_failed_total{job=~".*muninn.*"}[15m]) > 0

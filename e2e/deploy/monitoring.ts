@@ -9,8 +9,14 @@ import { encodeBody, WRITE_HEADERS } from "../harness/remote-write.ts";
 
 const WAIT_MS = 120_000;
 const HOUR_MS = 3_600_000;
-/** Without a failure, or without credentials and certificates, these have no series. */
-const EMPTY_HERE = ["cortex_compactor_runs_failed_total", "muninn_file_last_reload_successful"];
+/** Without a failure, credentials or a sidecar, these have no series. */
+const EMPTY_HERE = [
+  "cortex_compactor_runs_failed_total",
+  "muninn_file_last_reload_successful",
+  "muninn_sidecar_refused",
+  "thanos_sidecar_prometheus_up",
+  "thanos_shipper_dir_sync_failures_total",
+];
 /** One slow call on a loaded machine makes these pending for minutes. */
 const AFTER_A_TIMEOUT = /Errors$|RepairFailing|BlocksUnreadable/;
 
