@@ -8,7 +8,7 @@ import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
 import type { Limits } from "../model/limits.ts";
 import { relabelProblems } from "../model/relabel.ts";
-import { clusterFaults, clusterWarnings } from "./cluster-checks.ts";
+import { clusterFaults } from "./cluster-checks.ts";
 import { inside } from "./defaults.ts";
 import type { Config } from "./schema.ts";
 
@@ -38,30 +38,12 @@ export function configFaults(config: Config, isSet: (yaml: string) => boolean): 
   ];
 }
 
-/** What works, but is unlikely to be what was meant. */
-export function configWarnings(config: Config, isSet: (yaml: string) => boolean): Fault[] {
-  const ofLimits = relabelFaults(config.limits).map((fault) => ({
-    ...fault,
-    key: `limits.${fault.key}`,
-  }));
-  return [...clusterWarnings(config, isSet), ...walWarnings(config, isSet), ...ofLimits];
-}
-
 /** These do not stop a start, because earlier releases started with any rule. Keys are without "limits.". */
 export function relabelFaults({ metricRelabelConfigs, nameValidationScheme }: Limits): Fault[] {
   return relabelProblems(metricRelabelConfigs, nameValidationScheme).map((problem) => ({
     key: "metric_relabel_configs",
     message: `${problem}; a list with an invalid rule is not applied`,
   }));
-}
-
-/** Mimir keeps its log in tsdb.dir, so its files put only that directory on the persistent volume. */
-function walWarnings({ target, ingester }: Config, isSet: (yaml: string) => boolean): Fault[] {
-  const key = "blocks_storage.tsdb.dir";
-  const isIngester = target.includes("all") || target.includes("ingester");
-  if (!isIngester || !isSet(key) || isSet("data_dir") || isSet("ingester.wal.dir")) return [];
-  const message = `does not hold the write-ahead log, unlike in Mimir. The log is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: set data_dir to a persistent directory (and move an existing log there)`;
-  return [{ key, message }];
 }
 
 function timeFaults({ tsdb, querier, server }: Config): Fault[] {

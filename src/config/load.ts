@@ -3,7 +3,7 @@
  * the file comes through `readFile`.
  */
 import { errorMessage } from "../base/errors.ts";
-import { configFaults, configWarnings, type Fault } from "./checks.ts";
+import { configFaults, type Fault } from "./checks.ts";
 import {
   type Classified,
   classify,
@@ -19,6 +19,7 @@ import { reconcile } from "./mimir/reconcile.ts";
 import { readMapping } from "./read-yaml.ts";
 import { type Config, placedOptions } from "./schema.ts";
 import { type Setting, type Settings, settle } from "./setting.ts";
+import { configWarnings } from "./warnings.ts";
 import { YamlFile } from "./yaml-file.ts";
 
 export interface LoadInput {

@@ -32,7 +32,7 @@ import type { Config } from "./schema.ts";
 
 export type OverridesOptions = Pick<
   Config,
-  "limits" | "tsdb" | "runtimeConfig" | "distributor" | "ingester"
+  "limits" | "target" | "runtimeConfig" | "distributor" | "ingester"
 >;
 
 export interface OverridesCollaborators {

@@ -26,6 +26,7 @@ import { limitOptions } from "./print.ts";
 import { readMapping } from "./read-yaml.ts";
 import { type Config, placedOptions } from "./schema.ts";
 import { ranks, type Setting, type Unhonoured } from "./setting.ts";
+import { lacksHaTracker, NO_HA_TRACKER } from "./warnings.ts";
 import { isEmpty, YamlFile } from "./yaml-file.ts";
 
 export interface InstanceLimits {
@@ -42,7 +43,7 @@ export interface RuntimeConfig {
 /** What holds where the files say nothing. */
 export interface RuntimeDefaults extends InstanceLimits {
   readonly limits: Limits;
-  readonly tsdb: Config["tsdb"];
+  readonly lacksHaTracker: boolean;
 }
 
 export interface NamedText {
@@ -62,17 +63,14 @@ export type RuntimeReading = (RuntimeLoaded | { readonly errors: readonly string
   readonly classified: readonly Classified[];
 };
 
-export function runtimeDefaults({
-  limits,
-  tsdb,
-  distributor,
-  ingester,
-}: Pick<Config, "limits" | "tsdb" | "distributor" | "ingester">): RuntimeDefaults {
+export function runtimeDefaults(
+  config: Pick<Config, "limits" | "target" | "distributor" | "ingester">,
+): RuntimeDefaults {
   return {
-    limits,
-    tsdb,
-    distributor: distributor.instanceLimits,
-    ingester: ingester.instanceLimits,
+    limits: config.limits,
+    lacksHaTracker: lacksHaTracker(config),
+    distributor: config.distributor.instanceLimits,
+    ingester: config.ingester.instanceLimits,
   };
 }
 
@@ -193,6 +191,12 @@ class RuntimeReader {
       }
     }
     if (errors.length > 0) return { errors, classified };
+    const ha = this.#settings.find(
+      ({ key, value }) => key === "limits.accept_ha_samples" && value === true,
+    );
+    if (ha !== undefined && defaults.lacksHaTracker) {
+      this.#warnings.push(`${ha.where}: ${ha.name}: ${NO_HA_TRACKER}`);
+    }
     return {
       tenants,
       instanceLimits: instanceLimitsWith(this.#instance, defaults),

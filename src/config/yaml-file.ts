@@ -34,6 +34,8 @@ export class YamlFile {
   readonly #lines = new LineCounter();
   /** Invisible characters, which are the likely cause of any other problem. */
   readonly #oddities: string[];
+  /** With ordinary spaces there would be no syntax errors, so listing them would only distract. */
+  readonly #isOnlyOdd: boolean;
 
   constructor(name: string, rawText: string) {
     this.#name = name;
@@ -56,10 +58,15 @@ export class YamlFile {
     this.#oddities = [tab, this.#firstOddSpace(text)]
       .filter((oddity) => oddity !== undefined)
       .map(({ offset, message }) => `${this.#at(offset)}: ${message}`);
+    this.#isOnlyOdd =
+      errors.length > 0 &&
+      this.#oddities.length > 0 &&
+      parseDocument(text.replaceAll(/[\t\p{Zs}]/gu, " ")).errors.length === 0;
   }
 
   get problems(): readonly string[] {
-    return this.#problems.length === 0 ? [] : [...this.#oddities, ...this.#problems];
+    if (this.#problems.length === 0) return [];
+    return this.#isOnlyOdd ? this.#oddities : [...this.#oddities, ...this.#problems];
   }
 
   get warnings(): readonly string[] {

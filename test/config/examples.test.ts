@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Loaded, loadConfig } from "../../src/config/load.ts";
-import { readRuntimeFiles } from "../../src/config/runtime-file.ts";
+import { readRuntimeFiles, runtimeDefaults } from "../../src/config/runtime-file.ts";
 
 const example = (path: string) =>
   readFileSync(join(import.meta.dirname, "../../config", path), "utf8");
@@ -27,14 +27,9 @@ test("single-tenant.yaml needs no tenant header", async () => {
 });
 
 test("runtime-overrides.yaml gives three tenants limits of their own", async () => {
-  const { limits, tsdb, distributor, ingester } = (await load()).config;
+  const defaults = runtimeDefaults((await load()).config);
   const path = "runtime-overrides.yaml";
-  const read = readRuntimeFiles([{ path, text: example(path) }], {
-    limits,
-    tsdb,
-    distributor: distributor.instanceLimits,
-    ingester: ingester.instanceLimits,
-  });
+  const read = readRuntimeFiles([{ path, text: example(path) }], defaults);
   assert.ok("tenants" in read, "errors" in read ? read.errors.join("\n") : "");
   assert.deepEqual([...read.tenants.keys()], ["team-a", "team-b", "untrusted"]);
 });

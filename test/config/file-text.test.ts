@@ -37,6 +37,16 @@ test("a tab in the indentation is named", async () => {
   assert.match(await firstError(plain.replace("  log", " \tlog")), /^m\.yaml:4:2: .* with a tab/);
 });
 
+test("syntax errors that only follow from such a character are left out; others are not", async () => {
+  const errors = async (text: string): Promise<readonly string[]> => {
+    const loaded = await load(text);
+    return "errors" in loaded ? loaded.errors : [];
+  };
+  assert.equal((await errors(plain.replaceAll("  ", "\t"))).length, 1);
+  assert.equal((await errors(plain.replace(": 9009", ":\u00a09009"))).length, 1);
+  assert.match((await errors("# a\u00a0b\nserver: [")).join(), /not valid YAML/);
+});
+
 test("a no-break space is named, wherever it breaks the file", async () => {
   for (const [from, to, place] of [
     ["  http", "\u00a0\u00a0http", "3:1"],

@@ -233,6 +233,28 @@ test("with a storage prefix the bucket's directory may hold the others", async (
   assert.match((await errorsOf(file, "-blocks-storage.storage-prefix=wal")).join(), /overlaps/);
 });
 
+test("an option that another one switches off warns", async () => {
+  for (const [argv, needed] of [
+    [["-distributor.ha-tracker.enable-for-all-users"], "-distributor.ha-tracker.enable"],
+    [
+      ["-common.storage.s3.bucket-name=b", "-common.storage.s3.endpoint=e"],
+      "-blocks-storage.backend=s3",
+    ],
+    [
+      ["-query-frontend.results-cache.redis.endpoint=r:1"],
+      "-query-frontend.results-cache.backend=redis",
+    ],
+    [["-memberlist.join=a", "-ingester.ring.store=inmemory"], "-ingester.ring.store=memberlist"],
+  ] as const) {
+    const warned = async (...more: string[]): Promise<string[]> =>
+      (await good("", ...argv, ...more)).warnings
+        .filter((warning) => warning.includes("has no effect unless"))
+        .map((warning) => warning.split(": ")[1] ?? "");
+    assert.deepEqual(await warned(), [argv[0].split("=")[0]]);
+    assert.deepEqual(await warned(needed), []);
+  }
+});
+
 test("options without effect are marked wherever they are shown", () => {
   const inert = placedOptions
     .filter(({ option }) => whyInert(option) !== undefined)

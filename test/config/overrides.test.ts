@@ -367,3 +367,16 @@ test("an override that is unsafe to ignore is refused", async () => {
   });
   await assert.rejects(overrides.start(), /overrides\.a\.blocked_requests: .*use blocked_queries/);
 });
+
+test("accept_ha_samples in an override warns where a distributor has no HA tracker", async () => {
+  const warned = async (...argv: string[]): Promise<string> => {
+    const files = { "r.yaml": "overrides: {a: {accept_ha_samples: true}}" };
+    const { overrides, logger } = await setUp(files, argv);
+    await overrides.start();
+    await overrides.stop();
+    return warnings(logger).join();
+  };
+  assert.match(await warned(), /overrides\.a\.accept_ha_samples: has no effect unless/);
+  assert.equal(await warned("-distributor.ha-tracker.enable"), "");
+  assert.equal(await warned("-target=ingester"), "");
+});

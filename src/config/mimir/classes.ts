@@ -151,10 +151,7 @@ export const CLASS_ROWS: readonly ClassRow[] = [
     "series with a label value over max_label_value_length are rejected, not shortened",
     oneOf("truncate", "drop"),
   ),
-  warned(
-    "api.skip_label_* ingester.ignore_series_limit_for_metric_names",
-    "validation and series limits have no exceptions; raise the tenant's limits",
-  ),
+  warned("api.skip_label_*", "requests cannot skip validation; raise the tenant's limits"),
   warned(
     "querier.promql_experimental_functions_enabled frontend.block_promql_experimental_functions",
     "experimental functions are enabled by limits.enabled_promql_experimental_functions alone",

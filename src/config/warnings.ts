@@ -1,0 +1,67 @@
+/** Configurations that work, but are unlikely to do what was meant. */
+import { type Fault, relabelFaults } from "./checks.ts";
+import { clusterWarnings } from "./cluster-checks.ts";
+import type { Config } from "./schema.ts";
+
+type IsSet = (yaml: string) => boolean;
+
+export function configWarnings(config: Config, isSet: IsSet): Fault[] {
+  return [
+    ...clusterWarnings(config, isSet),
+    ...walWarnings(config, isSet),
+    ...switchedOff(config),
+    ...relabelFaults(config.limits).map((fault) => ({ ...fault, key: `limits.${fault.key}` })),
+  ];
+}
+
+/** Mimir keeps its log in tsdb.dir, so its files put only that directory on the persistent volume. */
+function walWarnings({ target, ingester }: Config, isSet: IsSet): Fault[] {
+  const key = "blocks_storage.tsdb.dir";
+  const isIngester = target.includes("all") || target.includes("ingester");
+  if (!isIngester || !isSet(key) || isSet("data_dir") || isSet("ingester.wal.dir")) return [];
+  const message = `does not hold the write-ahead log, unlike in Mimir. The log is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: set data_dir to a persistent directory (and move an existing log there)`;
+  return [{ key, message }];
+}
+
+export const NO_HA_TRACKER: string =
+  "has no effect unless distributor.ha_tracker.enable_ha_tracker is true";
+
+/** This process takes pushes and does not deduplicate them, whatever a tenant's limits say. */
+export function lacksHaTracker({
+  target,
+  distributor,
+}: Pick<Config, "target" | "distributor">): boolean {
+  return (
+    !distributor.haTracker.enable && (target.includes("all") || target.includes("distributor"))
+  );
+}
+
+/** Options that do nothing because of another one. */
+function switchedOff(config: Config): Fault[] {
+  const { limits, storage, ring, memberlist, storeGateway, queryFrontend } = config;
+  const faults: Fault[] = [];
+  const add = (key: string, needed: string): void =>
+    void faults.push({ key, message: `has no effect unless ${needed}` });
+  if (limits.acceptHaSamples && lacksHaTracker(config)) {
+    faults.push({ key: "limits.accept_ha_samples", message: NO_HA_TRACKER });
+  }
+  if (storage.backend !== "s3" && storage.s3.bucketName !== "") {
+    add("blocks_storage.s3.bucket_name", "blocks_storage.backend is s3");
+  }
+  if (ring.store === "inmemory" && memberlist.joinMembers.length > 0) {
+    add("memberlist.join_members", "ingester.ring.kvstore.store is memberlist");
+  }
+  for (const [yaml, { backend, redis, memcached }] of [
+    ["blocks_storage.bucket_store.index_cache", storeGateway.indexCache],
+    ["blocks_storage.bucket_store.chunks_cache", storeGateway.chunksCache],
+    ["frontend.results_cache", queryFrontend.resultsCache],
+  ] as const) {
+    if (backend !== "redis" && redis.endpoint !== "") {
+      add(`${yaml}.redis.endpoint`, `${yaml}.backend is redis`);
+    }
+    if (backend !== "memcached" && memcached.addresses.length > 0) {
+      add(`${yaml}.memcached.addresses`, `${yaml}.backend is memcached`);
+    }
+  }
+  return faults;
+}
