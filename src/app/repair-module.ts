@@ -40,7 +40,7 @@ export const repairModule = moduleOf<Parts>()(
   },
 );
 
-function repairOptions({ config: { ingester, tsdb, distributor } }: Context): RepairOptions {
+export function repairOptions({ config: { ingester, tsdb, distributor } }: Context): RepairOptions {
   return {
     enabled: ingester.repair.enabled,
     // No tenant's name begins with "~".

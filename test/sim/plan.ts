@@ -12,6 +12,8 @@ export interface RunPlan extends Partial<Changes> {
   /** Of the one tenant; 0: all ingesters. */
   readonly shardSize: number;
   readonly walSync: "interval" | "commit";
+  /** Replica repair is on. It would hide a query that counts on too few copies, so half of the runs do without. */
+  readonly repairs?: boolean;
   readonly network: SimNetworkOptions;
   /** Wall clocks, by the number of the node. */
   readonly skewsMs: readonly number[];
@@ -53,7 +55,7 @@ export type FaultKind =
 
 /** Faults and, for three seeds of four, planned changes. */
 export function planRun(seed: number): RunPlan {
-  const plan = planFaults(seed);
+  const plan = { ...planFaults(seed), repairs: seed % 2 === 0 };
   const dice = new Dice(seed ^ 0x0c4a_0000);
   if (dice.chance(0.25)) return plan;
   return {

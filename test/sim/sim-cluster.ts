@@ -65,7 +65,7 @@ export class SimCluster {
       ...Array.from({ length: plan.distributors }, () => "distributor" as const),
       "querier",
       ...Array.from(
-        { length: plan.operations === undefined ? 0 : 2 },
+        { length: plan.operations === undefined ? 0 : plan.distributors },
         () => "store-gateway" as const,
       ),
     ];
@@ -199,6 +199,8 @@ export class SimCluster {
 function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boolean): Config {
   const defaults = defaultConfig();
   const heartbeats = { heartbeatPeriodMs: 1_000, heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS };
+  // Gossip about heartbeats is most of the CPU of a run, and little depends on those of the other rings.
+  const rareHeartbeats = { heartbeatPeriodMs: 10_000, heartbeatTimeoutMs: 60_000 };
   return {
     ...defaults,
     target: [isAlone ? "all" : node.role],
@@ -215,6 +217,7 @@ function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boo
     tsdb: { ...defaults.tsdb, dir: "data/tsdb" },
     ingester: {
       ...defaults.ingester,
+      repair: { ...defaults.ingester.repair, enabled: plan.repairs === true },
       wal: { ...defaults.ingester.wal, dir: "data/wal", sync: plan.walSync },
     },
     ring: {
@@ -229,11 +232,11 @@ function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boo
       observePeriodMs: 1_000,
       autoForgetUnhealthyPeriods: AUTO_FORGET_PERIODS,
     },
-    distributorRing: { ...defaults.distributorRing, ...heartbeats, instanceId: node.name },
-    querierRing: { ...defaults.querierRing, ...heartbeats, instanceId: node.name },
+    distributorRing: { ...defaults.distributorRing, ...rareHeartbeats, instanceId: node.name },
+    querierRing: { ...defaults.querierRing, ...rareHeartbeats, instanceId: node.name },
     storeGatewayRing: {
       ...defaults.storeGatewayRing,
-      ...heartbeats,
+      ...rareHeartbeats,
       tokensFilePath: "data/gateway-tokens",
       waitStabilityMinDurationMs: 500,
     },
@@ -246,6 +249,7 @@ function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boo
       clusterLabel: "sim",
       compressionEnabled: false,
       gossipIntervalMs: 400,
+      retransmitFactor: 2,
       messageHistoryBufferBytes: 0,
       pullPushIntervalMs: 5_000,
       rejoinIntervalMs: 5_000,

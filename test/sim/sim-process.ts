@@ -52,6 +52,7 @@ import type { SimNetwork } from "../testkit/sim-network.ts";
 import type { Retirement } from "./operation-plan.ts";
 import { ProcessNetwork } from "./process-network.ts";
 import { ProcessClock, type SimClock } from "./sim-clock.ts";
+import { type SimRepair, simRepair } from "./sim-repair.ts";
 import type { ServingEndpoint, SimRpc } from "./sim-rpc.ts";
 
 export type Role = "ingester" | "distributor" | "querier" | "store-gateway";
@@ -96,6 +97,7 @@ export class SimProcess {
   readonly #gateway: StoreGatewayComponent | undefined;
   #tenantLimits: Config["limits"];
   readonly #ingester: Ingester | undefined;
+  readonly #repair: SimRepair | undefined;
   readonly #life: IngesterLife | undefined;
   readonly #member: RingMember | undefined;
   readonly #machine: SimMachine;
@@ -111,11 +113,16 @@ export class SimProcess {
     this.cluster = new Cluster(context, [RING_VALUE, REPLICA_VALUE]);
     this.rings = new Rings(context, this.cluster);
     switch (options.role) {
-      case "ingester":
+      case "ingester": {
+        const member = this.rings.ingesterMember();
         this.#ingester = this.#newIngester(context);
-        this.#life = this.#newLife(context, this.#ingester);
+        this.#life = this.#newLife(context, this.#ingester, member);
         if (options.isAlone) this.distributor = this.#newDistributor(context);
+        else if (options.config.ingester.repair.enabled) {
+          this.#repair = this.#newRepair(context, this.#ingester, member);
+        }
         break;
+      }
       case "distributor":
         this.#member = this.rings.serviceMember("distributor");
         this.distributor = this.#newDistributor(context);
@@ -146,6 +153,7 @@ export class SimProcess {
       ...this.endpoint,
       ingester: this.#ingester,
       gateway: this.#gateway?.gateway,
+      repair: this.#repair?.source,
       lifeMs: () => this.#life?.beganAtMs,
       ringDigest: () => ringDigest(this.rings.ingester.view),
     };
@@ -154,6 +162,7 @@ export class SimProcess {
     if (this.#ingester !== undefined && this.#life !== undefined) {
       await this.#life.enter(this.address);
       await this.#ingester.start();
+      await this.#repair?.repair.start();
       await this.#life.ready();
     }
     await this.#member?.enter(this.address);
@@ -189,6 +198,7 @@ export class SimProcess {
     await this.#gateway?.stop();
     await this.#member?.leave({ unregister: true });
     await this.#life?.leave();
+    await this.#repair?.repair.stop();
     await this.#ingester?.stop();
     this.rings.stop();
     await this.cluster.stop();
@@ -260,9 +270,8 @@ export class SimProcess {
     return ingester;
   }
 
-  #newLife(context: Context, ingester: Ingester): IngesterLife {
+  #newLife(context: Context, ingester: Ingester, member: RingMember): IngesterLife {
     const { rings, options } = this;
-    const member = rings.ingesterMember();
     const holdings = ingesterHoldings(context, {
       rings,
       member,
@@ -273,6 +282,21 @@ export class SimProcess {
       { ...ingesterLifeOptions(context.config), sharesBucket: sharesBucket(context) },
       { ...context.machine, ingester, member, holdings, files: options.disk },
     );
+  }
+
+  #newRepair(context: Context, ingester: Ingester, member: RingMember): SimRepair {
+    const { rpc, bucket } = this.#machine;
+    return simRepair(context, ingester, {
+      limits: this.#limits,
+      bucket,
+      ring: this.rings.ingester,
+      member,
+      unreachable: () => new Set(this.cluster.reachability?.failing().keys()),
+      connect: ({ instance }) => ({
+        ...rpc.repair(this.endpoint, instance),
+        close: async () => {},
+      }),
+    });
   }
 
   #newIndexes({ config, machine, registry }: Context): BucketIndexes {

@@ -8,6 +8,7 @@ import type { Instance } from "../../src/ring/instance.ts";
 import { remoteError } from "../../src/rpc/http/peer-error.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
 import { otherLife } from "../../src/rpc/other-life.ts";
+import type { RepairPeer } from "../../src/rpc/repair.ts";
 import type { StoreGatewayClient } from "../../src/rpc/store-gateway.ts";
 import type { SimNetwork } from "../testkit/sim-network.ts";
 import type { ProcessClock, SimClock } from "./sim-clock.ts";
@@ -21,13 +22,14 @@ export interface Endpoint {
 export interface ServingEndpoint extends Endpoint {
   readonly ingester: IngesterClient | undefined;
   readonly gateway: StoreGatewayClient | undefined;
+  readonly repair: RepairPeer | undefined;
   readonly lifeMs: () => number | undefined;
   readonly ringDigest: () => string;
 }
 
 /** How often a stalled message tries again. */
 const RETRY_MS = 100;
-const GATEWAY_TIMEOUT_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 export class SimRpc {
   readonly #network: SimNetwork;
@@ -58,12 +60,10 @@ export class SimRpc {
       work: (ingester: IngesterClient) => Promise<T>,
       signal?: AbortSignal,
     ): Promise<T> =>
-      this.#call(from, instance, signal, async ({ ingester, lifeMs, ringDigest }) => {
-        const refusal = otherLife(instance.registeredAtMs, lifeMs());
-        const peer = { instanceId: instance.id, address: instance.address };
-        if (refusal !== undefined) throw remoteError(peer, refusal);
-        const digest = ringDigest();
-        const value = await work(must(ingester, "what has a life is an ingester"));
+      this.#call(from, instance, signal, async (endpoint) => {
+        mustBeLifeOf(instance, endpoint);
+        const digest = endpoint.ringDigest();
+        const value = await work(must(endpoint.ingester, "what has a life is an ingester"));
         return () => {
           onRingDigest(digest);
           return value;
@@ -91,16 +91,10 @@ export class SimRpc {
   }
 
   gateway(from: Endpoint, instance: Instance): StoreGatewayClient {
-    const call = <T>(work: (gateway: StoreGatewayClient) => Promise<T>): Promise<T> => {
-      const timeout = new AbortController();
-      const timer = from.clock.after(GATEWAY_TIMEOUT_MS, () =>
-        timeout.abort(new OpError("ingester-timeout", `no answer from ${instance.address}`)),
+    const call = <T>(work: (gateway: StoreGatewayClient) => Promise<T>): Promise<T> =>
+      this.#timed(from, instance, undefined, ({ gateway }) =>
+        work(must(gateway, "addresses are not used twice")),
       );
-      return this.#call(from, instance, timeout.signal, async ({ gateway }) => {
-        const value = await work(must(gateway, "addresses are not used twice"));
-        return () => value;
-      }).finally(() => timer.cancel());
-    };
     return {
       select: (tenant, request) => call((gateway) => gateway.select(tenant, request)),
       labelNames: (tenant, request) => call((gateway) => gateway.labelNames(tenant, request)),
@@ -108,6 +102,35 @@ export class SimRpc {
         call((gateway) => gateway.labelValues(tenant, name, request)),
       series: (tenant, request) => call((gateway) => gateway.series(tenant, request)),
     };
+  }
+
+  repair(from: Endpoint, instance: Instance): RepairPeer {
+    const call = <T>(work: (peer: RepairPeer) => Promise<T>, signal?: AbortSignal): Promise<T> =>
+      this.#timed(from, instance, signal, async (endpoint) => {
+        mustBeLifeOf(instance, endpoint);
+        return await work(must(endpoint.repair, "all ingesters of a run repair, or none"));
+      });
+    return {
+      plan: (request, signal) => call((peer) => peer.plan(request), signal),
+      page: (tenant, request, signal) => call((peer) => peer.page(tenant, request), signal),
+    };
+  }
+
+  #timed<T>(
+    from: Endpoint,
+    instance: Instance,
+    signal: AbortSignal | undefined,
+    work: (endpoint: ServingEndpoint) => Promise<T>,
+  ): Promise<T> {
+    const timeout = new AbortController();
+    const timer = from.clock.after(TIMEOUT_MS, () =>
+      timeout.abort(new OpError("ingester-timeout", `no answer from ${instance.address}`)),
+    );
+    const ending = AbortSignal.any([timeout.signal, ...(signal === undefined ? [] : [signal])]);
+    return this.#call(from, instance, ending, async (endpoint) => {
+      const value = await work(endpoint);
+      return () => value;
+    }).finally(() => timer.cancel());
   }
 
   /** `work` runs at the other end; the function that it returns runs when the answer arrives. */
@@ -170,4 +193,12 @@ export class SimRpc {
     };
     go(this.#network.delayMs() + slowMs);
   }
+}
+
+function mustBeLifeOf(
+  { id, address, registeredAtMs }: Instance,
+  { lifeMs }: ServingEndpoint,
+): void {
+  const refusal = otherLife(registeredAtMs, lifeMs());
+  if (refusal !== undefined) throw remoteError({ instanceId: id, address }, refusal);
 }

@@ -1,0 +1,36 @@
+/** Replica repair in a simulated ingester, wired as in src/app/repair-module.ts. */
+import type { Context } from "../../src/app/module.ts";
+import { repairOptions } from "../../src/app/repair-module.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import type { Ingester } from "../../src/ingester/ingester.ts";
+import { repairMetrics } from "../../src/ingester/repair/metrics.ts";
+import { RepairSource } from "../../src/ingester/repair/repair-source.ts";
+import {
+  ReplicaRepair,
+  type ReplicaRepairDependencies,
+} from "../../src/ingester/repair/replica-repair.ts";
+
+type Parts = Pick<
+  ReplicaRepairDependencies,
+  "limits" | "bucket" | "ring" | "member" | "unreachable" | "connect"
+>;
+
+export interface SimRepair {
+  readonly source: RepairSource;
+  readonly repair: ReplicaRepair;
+}
+
+export function simRepair(context: Context, ingester: Ingester, parts: Parts): SimRepair {
+  const { machine, registry } = context;
+  const options = repairOptions(context);
+  const deps = { ...machine, ...parts, local: ingester.localData, files: machine.fileSystem };
+  return {
+    source: new RepairSource(options, deps),
+    repair: new ReplicaRepair(options, {
+      ...deps,
+      deletedTenants: new DeletedTenants(deps),
+      metrics: repairMetrics(registry),
+      writeCopies: machine.openCutThread().writeCopies,
+    }),
+  };
+}
