@@ -70,7 +70,8 @@ export class Lifecycle {
     const { tokens, heartbeatMs: stamp } = own;
     this.#own = own;
     this.#publishedAtMs = nowMs;
-    const mended = mendTokens(ring, own, this.#options.tokens);
+    const others = new Map([...ring].filter(([id]) => id !== arrival.predecessor?.id));
+    const mended = mendTokens(others, own, this.#options.tokens);
     if (tokens.length > 0 && mended !== tokens) this.#take(mended, stamp);
     if (tokens.length === 0) this.#observedAtMs = nowMs + this.#options.observePeriodMs;
     return this.#entered;

@@ -8,7 +8,26 @@ export interface Job {
   end(): void;
 }
 
+/** Killed processes never close what they opened, and about 10 MB of each run stay in memory. */
+const RUNS_PER_PROCESS = 50;
+
 export function startJob(): Job {
+  let job = startProcess();
+  let runs = 0;
+  return {
+    run: (seed) => {
+      if (runs > 0 && runs % RUNS_PER_PROCESS === 0) {
+        job.end();
+        job = startProcess();
+      }
+      runs++;
+      return job.run(seed);
+    },
+    end: () => job.end(),
+  };
+}
+
+function startProcess(): Job {
   const child = fork(new URL("child.ts", import.meta.url));
   const ended = once(child, "exit").then(([code]): never => {
     throw new Error(`a process of the simulator ended with code ${code}`);

@@ -47,7 +47,7 @@ function isPositive(value: number): boolean {
 
 /** What is to be seen as it happens runs here, and so does a single seed. */
 function newJobs(): Job[] {
-  const isHere = values.verbose || Math.min(jobCount, count) === 1;
+  const isHere = values.verbose || count === 1;
   if (!isHere) return Array.from({ length: Math.min(jobCount, count) }, startJob);
   const logger = values.verbose ? new LineLogger(printLine) : SILENT;
   return [{ run: (seed) => run(seed, logger), end: () => {} }];

@@ -198,7 +198,7 @@ export class SimCluster {
 
 function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boolean): Config {
   const defaults = defaultConfig();
-  const heartbeats = { heartbeatPeriodMs: 1_000, heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS };
+  const heartbeats = { heartbeatPeriodMs: 1_500, heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS };
   // Gossip about heartbeats is most of the CPU of a run, and little depends on those of the other rings.
   const rareHeartbeats = { heartbeatPeriodMs: 10_000, heartbeatTimeoutMs: 60_000 };
   return {

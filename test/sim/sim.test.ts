@@ -7,7 +7,7 @@ import { run, runPlan } from "./run.ts";
 
 for (const seed of [8, 23, 40]) {
   test(`seed ${seed}: nothing acknowledged is lost, the cluster finds itself again`, async () => {
-    const { faults, acknowledged } = await run(seed, SILENT);
+    const { faults, acknowledged } = await runPlan(planFaults(seed), SILENT);
     assert.deepEqual(faults, []);
     assert.ok(acknowledged > 0);
   });
@@ -83,6 +83,31 @@ test("two lost disks of three are noticed: the simulator can fail", async () => 
   const report = await runPlan({ ...PEACE, faults: [cut, ...faults] }, SILENT);
   assert.match(report.faults.join("\n"), /was acknowledged and is missing/);
 });
+
+const CHANGES: Readonly<Record<string, Partial<RunPlan>>> = {
+  "a single process joins two new members": {
+    single: { isFlushed: false, isOldRelease: true, joinsLast: true },
+  },
+  "every ingester is replaced": {
+    operations: [{ kind: "replace-all", how: "prepare-shutdown", pauseMs: 1_000 }],
+  },
+  "three ingesters become seven while the querier is cut off": {
+    operations: [{ kind: "scale-up", zones: [0, 0, 0, 0], pauseMs: 1_000, cutsQuerier: true }],
+  },
+  "a shard of all becomes one of three": {
+    ingesters: 6,
+    operations: [{ kind: "shard-size", to: 3, first: 0, lagMs: 0, pauseMs: 2_000 }],
+  },
+};
+
+for (const [name, changes] of Object.entries(CHANGES)) {
+  test(`${name}: every query has every sample, without a warning`, async () => {
+    const report = await runPlan({ ...PEACE, chaosMs: 6_000, ...changes }, SILENT);
+    assert.deepEqual(report.faults, []);
+    assert.deepEqual([report.failedReads, report.warnedReads], [0, 0]);
+    assert.ok(report.reads > 0);
+  });
+}
 
 test("plans of a seed are the same, and of other seeds others", () => {
   assert.deepEqual(planRun(5), planRun(5));
