@@ -11,7 +11,11 @@ interface Scene {
   readonly witness: RingNode;
   readonly original: RingNode;
   /** Starts a process on the disk, and says how long it took to enter the ring. */
-  start(id: string, disk: MemoryFileSystem, address: string): Promise<[RingNode, number]>;
+  readonly start: (
+    id: string,
+    disk: MemoryFileSystem,
+    address: string,
+  ) => Promise<[RingNode, number]>;
 }
 
 async function scene(): Promise<Scene> {

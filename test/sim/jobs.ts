@@ -8,7 +8,7 @@ export interface Job {
   end(): void;
 }
 
-/** Killed processes never close what they opened, and about 10 MB of each run stay in memory. */
+/** About 10 MB of each run stay in memory, so a process is replaced after so many. */
 const RUNS_PER_PROCESS = 50;
 
 export function startJob(): Job {
