@@ -1,4 +1,5 @@
 /** The entry with which an instance enters the ring: what it takes over from its disk, its earlier entry and its predecessor. */
+import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "./descriptor.ts";
 import {
   type Facts,
@@ -104,13 +105,13 @@ function inheritedLoss(
         : entry,
     );
   if (entries.length === 0) return { lostDataAtMs: 0 };
-  const lostDataAtMs = Math.max(...entries.map(lossAtMs));
+  const lostDataAtMs = maxOf(entries.map(lossAtMs));
   const isTold = entries.some(
     (entry) => entry.versions[isMember(entry) ? GONE_FACT : LEFT_GONE_FACT] !== undefined,
   );
   // A new life under a name that had data looks like a loss (`lossAtMs`) unless the entry says otherwise.
   if (!isTold) return { lostDataAtMs };
-  return { lostDataAtMs, goneBeforeMs: Math.max(...entries.map(goneBeforeMs)) };
+  return { lostDataAtMs, goneBeforeMs: maxOf(entries.map(goneBeforeMs)) };
 }
 
 function inheritedFacts(

@@ -57,6 +57,8 @@ export interface Changes {
   /** At the start. */
   readonly zones: number;
   readonly replicationFactor: number;
+  /** The first ingesters joined days ago. In a young ring queries ask all ingesters and the bucket anyway. */
+  readonly isAged: boolean;
   readonly single?: SingleStart | undefined;
   readonly operations: readonly Operation[];
 }
@@ -77,6 +79,7 @@ export function planChanges(dice: Dice, plannedZones: number): Changes {
   return {
     zones,
     replicationFactor,
+    isAged: dice.chance(0.7),
     single: dice.chance(0.15) ? single : undefined,
     operations: kinds.map((kind) => ({
       ...kind,

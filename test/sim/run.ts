@@ -16,7 +16,7 @@ import {
   type RunPlan,
 } from "./plan.ts";
 import { Acknowledged } from "./record.ts";
-import { HEARTBEAT_TIMEOUT_MS, SimCluster, type SimNode } from "./sim-cluster.ts";
+import { HEARTBEAT_TIMEOUT_MS, SimCluster, type SimNode, TOKENS_FILE } from "./sim-cluster.ts";
 import { type Push, pushOf, TENANT } from "./workload.ts";
 
 export interface RunReport {
@@ -74,6 +74,7 @@ class Simulation {
     const { clock, nodes } = this.#cluster;
     const { single, operations = [] } = this.#plan;
     if (single !== undefined) await clock.during(this.#runAlone(single));
+    else if (this.#plan.isAged === true) await clock.during(this.#cluster.age());
     await clock.during(Promise.all(nodes.map((node) => this.#cluster.start(node))));
     for (const fault of this.#plan.faults) {
       clock.after(fault.atMs, () => {
@@ -138,9 +139,9 @@ class Simulation {
       await cluster.sleep(PUSH_EVERY_MS);
     }
     await cluster.stop(node);
-    const kept = await readTokenFile(node.disk, "data/tokens");
+    const kept = await readTokenFile(node.disk, TOKENS_FILE);
     if (isOldRelease && kept !== undefined) {
-      await writeTokenFile(node.disk, "data/tokens", { ...kept, quorums: undefined });
+      await writeTokenFile(node.disk, TOKENS_FILE, { ...kept, quorums: undefined });
     }
     if (joinsLast) await Promise.all(cluster.nodes.slice(1).map((other) => cluster.start(other)));
   }

@@ -3,6 +3,7 @@ import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { writeTokenFile } from "../../src/ring/token-file.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
@@ -31,6 +32,8 @@ export interface Settings {
   shardSize: number;
 }
 
+export const TOKENS_FILE = "data/tokens";
+const TOKENS = 32;
 /** Resolves to two of the ingesters. */
 const SEEDS_NAME = "seeds.sim";
 
@@ -89,6 +92,16 @@ export class SimCluster {
     };
     this.nodes.push(node);
     return node;
+  }
+
+  /** Gives the ingesters the token files of a life that began two days ago. */
+  async age(): Promise<void> {
+    for (const { disk, number } of this.ingesters) {
+      const tokens = Uint32Array.from({ length: TOKENS }, () => this.#chance.uint32()).sort();
+      const registeredAtMs = this.clock.nowMs() - 2 * 86_400_000 + 60_000 * number;
+      await disk.makeDirectory("data");
+      await writeTokenFile(disk, TOKENS_FILE, { tokens, registeredAtMs, quorums: "" });
+    }
   }
 
   newName(role: Role): string {
@@ -227,8 +240,8 @@ function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boo
       instanceAvailabilityZone: settings.zoneAware ? `zone-${node.zone}` : "",
       zoneAwarenessEnabled: settings.zoneAware,
       replicationFactor: settings.replicationFactor,
-      numTokens: 32,
-      tokensFilePath: "data/tokens",
+      numTokens: TOKENS,
+      tokensFilePath: TOKENS_FILE,
       observePeriodMs: 1_000,
       autoForgetUnhealthyPeriods: AUTO_FORGET_PERIODS,
     },

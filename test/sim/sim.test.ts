@@ -102,7 +102,7 @@ const CHANGES: Readonly<Record<string, Partial<RunPlan>>> = {
 
 for (const [name, changes] of Object.entries(CHANGES)) {
   test(`${name}: every query has every sample, without a warning`, async () => {
-    const report = await runPlan({ ...PEACE, chaosMs: 6_000, ...changes }, SILENT);
+    const report = await runPlan({ ...PEACE, isAged: true, chaosMs: 6_000, ...changes }, SILENT);
     assert.deepEqual(report.faults, []);
     assert.deepEqual([report.failedReads, report.warnedReads], [0, 0]);
     assert.ok(report.reads > 0);
