@@ -17,6 +17,7 @@ import {
 } from "./plan.ts";
 import { Acknowledged } from "./record.ts";
 import { HEARTBEAT_TIMEOUT_MS, SimCluster, type SimNode, TOKENS_FILE } from "./sim-cluster.ts";
+import { hasJoinedUnheard } from "./unknowable.ts";
 import { type Push, pushOf, TENANT } from "./workload.ts";
 
 export interface RunReport {
@@ -212,7 +213,7 @@ class Simulation {
     for (const node of this.#cluster.up("querier")) {
       const { clock } = this.#cluster;
       const beganMs = clock.monotonicMs();
-      const mayMiss = this.#mayMiss;
+      const mayMiss = this.#mayMiss || hasJoinedUnheard(this.#cluster, node);
       const answer = await this.#select(node);
       if (answer === undefined) continue;
       this.#reads++;
