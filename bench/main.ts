@@ -16,6 +16,7 @@ import { parseArgs } from "node:util";
 import { FigureTable, format } from "./figure.ts";
 import { updatePage } from "./performance-page.ts";
 import { machineCpuSeconds, ownCpuSeconds } from "./process-usage.ts";
+import { auth } from "./programs/auth.ts";
 import { blocks } from "./programs/blocks.ts";
 import { compaction } from "./programs/compaction.ts";
 import { cut } from "./programs/cut.ts";
@@ -42,6 +43,7 @@ import { Server } from "./servers/server.ts";
 const PROGRAMS = [
   ingest,
   paced,
+  auth,
   newSeries,
   cut,
   restart,

@@ -17,6 +17,7 @@ function run(...args: readonly string[]): { status: number | null; output: strin
 
 const ROWS: Readonly<Record<string, readonly string[]>> = {
   ingest: ["ingest-cpu", "ingest-rate", "wal-bytes"],
+  auth: ["auth-flood"],
   paced: ["paced-cpu", "paced-p99"],
   "new-series": ["new-series-cpu", "memory-per-series"],
   restart: ["restart"],

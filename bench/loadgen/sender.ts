@@ -18,6 +18,8 @@ const HEADERS = {
 export interface SendOptions {
   readonly url: string;
   readonly tenant: string | undefined;
+  /** Sent as a bearer token. */
+  readonly token?: string;
   /** 0 = as fast as it goes. */
   readonly samplesPerSecond?: number;
   /**
@@ -56,7 +58,7 @@ export async function send(load: Load, options: SendOptions): Promise<SendResult
         for (let b = connection; b < requests.length; b += CONNECTIONS) {
           const request = requests[b] as LoadRequest;
           await pace.wait(request.sampleCount);
-          latenciesMs.push(await post(client, url.pathname, request, options.tenant));
+          latenciesMs.push(await post(client, url.pathname, request, options));
           sampleCount += request.sampleCount;
         }
       }
@@ -80,14 +82,14 @@ async function post(
   client: Client,
   path: string,
   { body }: LoadRequest,
-  tenant: string | undefined,
+  { tenant, token }: SendOptions,
 ): Promise<number> {
   const began = performance.now();
   const answer = await client.request({
     method: "POST",
     path,
     body,
-    headers: tenant === undefined ? HEADERS : { ...HEADERS, "x-scope-orgid": tenant },
+    headers: { ...HEADERS, "x-scope-orgid": tenant, authorization: token && `Bearer ${token}` },
   });
   if (answer.statusCode >= 300) {
     throw new Error(`push refused with ${answer.statusCode}: ${await answer.body.text()}`);
