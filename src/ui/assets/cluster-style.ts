@@ -91,6 +91,7 @@ svg.bar rect { fill: var(--accent); }
 svg.bar.warn rect { fill: var(--warn); } svg.bar.bad rect { fill: var(--bad); }
 .checks { grid-template-columns: repeat(auto-fit, minmax(16rem, 1fr)); overflow-wrap: anywhere; }
 .rejections td { vertical-align: top; }
+.advice-cell { white-space: normal; min-width: 14rem; } .advice-cell code { white-space: nowrap; }
 .rejections summary { font-size: .87rem; cursor: pointer; }
 .bounded { max-height: 20.9rem; overflow: auto; }
 .bounded > .scroll { overflow: visible; }

@@ -56,8 +56,8 @@ function row(rejection: RejectionView, data: RejectionsData): Html {
       ? html`${message}`
       : html`<code>${series}</code><details><summary class="soft">What the sender was told</summary>${message}</details>`;
   return html`<tr data-key="${tenant} ${reason}"><td>${tenantLink(tenant)}</td><td>${reason}</td>
-<td>${amount}<br><span class="soft" title="Counted since ${formatTime(firstMs)}">last ${formatAgo(data.health.nowMs() - lastMs)}</span></td>
-<td class="long">${example}</td><td class="long">${advice(rejection, data)}</td></tr>`;
+<td>${amount}<br><span class="soft" title="Counted since ${formatTime(firstMs)}">${formatAgo(data.health.nowMs() - lastMs)}</span></td>
+<td class="long">${example}</td><td class="advice-cell">${advice(rejection, data)}</td></tr>`;
 }
 
 function advice({ tenant, reason }: RejectionView, data: RejectionsData): Html {

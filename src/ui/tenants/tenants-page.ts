@@ -191,7 +191,7 @@ const HEAD_COLUMNS: readonly Column<TenantView>[] = [
   },
   {
     key: "samples",
-    title: "Samples since start",
+    title: "Samples received here",
     isNumber: true,
     sortBy: (view) => view.samplesCount,
     cell: (view) => formatCount(view.samplesCount),
