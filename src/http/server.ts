@@ -2,7 +2,7 @@
  * The HTTP server of a process: Fastify with our rules on it. Others register their routes through `routes`;
  * see docs/decisions/0007-http-on-fastify.md for what Fastify does and what we do ourselves.
  *
- *   life of a request   head arrives → site, credential, tenant (onRequest) → body, up to the route's `bodyLimit` →
+ *   life of a request   head arrives → credential, site, tenant (onRequest) → body, up to the route's `bodyLimit` →
  *                       handler → answer or `answerFor(error)` → metrics and one log line when the response has closed
  *
  * A handler throws OpErrors (or returns a promise that rejects); everything about status, format, log level is here.
@@ -252,9 +252,12 @@ export class HttpServer {
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
       this.#onRequest(request, reply);
-      const refusal = changesState(request) ? crossSiteRefusal(request.headers) : undefined;
-      if (refusal !== undefined || this.#guard === undefined) done(refusal);
+      if (this.#guard === undefined) done();
       else this.#guard.admit(request, reply, done);
+    });
+    // After the credential, so that the audit log can name whose browser was misled.
+    app.addHook("onRequest", (request, _reply, done) => {
+      done(changesState(request) ? crossSiteRefusal(request.headers) : undefined);
     });
     app.setErrorHandler((error, request, reply) => this.#answerError(error, request, reply));
     app.setNotFoundHandler((request, reply) => this.#knownPaths.refuse(request, reply));

@@ -153,3 +153,18 @@ test("without credentials too, another site can change nothing, and can still se
   }
   await stop();
 });
+
+test("the routes that only other targets have declare their access too", async () => {
+  for (const target of ["sidecar", "distributor"] as const) {
+    const { app, server } = newApp({ config: { target: [target] } });
+    const declared = new Map<string, Access | undefined>();
+    server.app.addHook("onRoute", ({ url, config }) => void declared.set(url, config?.access));
+    await server.app.ready();
+    assert.equal(declared.get("/"), "operator", target);
+    assert.deepEqual(
+      [...declared].filter(([, access]) => access === undefined),
+      [],
+    );
+    await app.stop();
+  }
+});

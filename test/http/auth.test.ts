@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { request } from "node:http";
 import { type TestContext, test } from "node:test";
 import { OPERATOR } from "../../src/http/access.ts";
 import { Authenticator } from "../../src/http/auth/authenticator.ts";
@@ -28,19 +30,22 @@ async function start(t: TestContext, options: Partial<HttpOptions> = {}) {
   const write = (credentials: readonly TestCredential[]): Promise<void> =>
     fileSystem.writeFileAtomic(FILE, credentialsFile(credentials));
   await write([WRITER, ROOT, PERSON]);
+  const reached: string[] = [];
   server.routes((app) => {
     const config = { access: "write" } as const;
     app.post("/push", { config, onRequest: app.requireTenant }, ({ tenant }) => tenant);
     app.route({ ...OPERATOR, method: ["GET", "POST"], url: "/ring", handler: () => "done" });
+    const onRequest = async (): Promise<void> => void reached.push("hook");
+    app.post("/reserving", { config, onRequest }, () => "done");
     app.get("/undeclared", () => "secret");
   });
-  await server.listen();
+  const { port } = await server.listen();
   t.after(() => server.shutdown());
   const push = async (headers: Record<string, string>): Promise<string> => {
     const { statusCode, body } = await server.app.inject({ method: "POST", url: "/push", headers });
     return `${statusCode} ${body.trim()}`;
   };
-  return { ...fixture, write, push };
+  return { ...fixture, write, push, port, reached };
 }
 
 test("a route that declares no scope is denied to everybody", async (t) => {
@@ -137,6 +142,8 @@ test("the audit log names who changed what, and who tried", async (t) => {
     const payload = "forget=ingester-1&form_token=x";
     await server.app.inject({ method: "POST", url: "/ring", headers, payload });
   }
+  const misled = { ...bearer("root"), "sec-fetch-site": "cross-site" };
+  await server.app.inject({ method: "POST", url: "/ring", headers: misled });
   await server.app.inject({ url: "/ring", headers: bearer("root") });
   await push(bearer("writer"));
   const lines = logger.lines.filter(({ message }) => message === "audit");
@@ -151,6 +158,7 @@ test("the audit log names who changed what, and who tried", async (t) => {
     [
       ["root", "127.0.0.1", "/ring", "forget=ingester-1", 200],
       ["writer", "127.0.0.1", "/ring", undefined, 403],
+      ["root", "127.0.0.1", "/ring", undefined, 403],
     ],
   );
   assert.doesNotMatch(JSON.stringify(logger.lines), /token-of-/);
@@ -184,6 +192,21 @@ test("wrong passwords get few slow checks, and delay neither tokens nor known pa
   assert.equal(await guesses[1], "wrong");
   await clock.advance(1_000);
   assert.equal(((await right) as { name: string }).name, "person");
+});
+
+test("a client that hangs up while its password waits reserves nothing afterwards", async (t) => {
+  const { server, push, port, clock, reached } = await start(t);
+  assert.match(await push(basic("person", "wrong")), /^401 /);
+  const headers = basic("person", "pass:wörd");
+  const arrived = once(server.app.server, "request");
+  const client = request({ host: "127.0.0.1", port, method: "POST", path: "/reserving", headers });
+  client.on("error", () => undefined).end();
+  const [, response] = await arrived;
+  client.destroy();
+  await once(response, "close");
+  await clock.advance(1_000);
+  assert.equal(await push(headers), "200 a");
+  assert.deepEqual(reached, []);
 });
 
 test("a fault in the file is named with its line, and no secret is repeated", () => {
