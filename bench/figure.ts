@@ -1,4 +1,4 @@
-/** One number of one server, with the budget of design.md section 12 that it is measured against. */
+/** One number of one server, with the budget that it is measured against. */
 export interface Row {
   /** Stable: rows of docs/performance.md are found by it. */
   readonly id: string;

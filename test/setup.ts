@@ -10,4 +10,4 @@ const { SEED } = await import("./testkit/seed.ts");
 fc.configureGlobal({ seed: SEED });
 
 // For tests that call the PromQL engine without its worker.
-await (await import("../src/promql/xxhash64.ts")).xxhashLoaded;
+await (await import("../src/promql/engine/xxhash64.ts")).xxhashLoaded;

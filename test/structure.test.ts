@@ -13,6 +13,7 @@ import {
   listedNames,
   metricNames,
 } from "./structure/catalogues.ts";
+import { cycleFaults } from "./structure/cycles.ts";
 import { determinismFaults } from "./structure/determinism.ts";
 import { lengthFaults, linkFaults, noteFaults } from "./structure/housekeeping.ts";
 import { layerFaults } from "./structure/layers.ts";
@@ -40,6 +41,8 @@ function none(faults: readonly string[]): void {
 }
 
 test("imports go down only", () => none(layerFaults(files)));
+
+test("imports have no cycles", () => none(cycleFaults(files)));
 
 test("clock, chance, disk and sockets are used in src/sys only", () => {
   none(determinismFaults(files));

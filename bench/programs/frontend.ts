@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { findProgram } from "../../e2e/harness/requirements.ts";
-import { allSamples, onlyGateway } from "../../src/querier/all-samples.ts";
-import type { QueryService } from "../../src/querier/query-service.ts";
+import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.ts";
+import type { QueryService } from "../../src/query/service.ts";
 import type { IngesterReads } from "../../src/rpc/ingester.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../../test/compactor/fixture.ts";
 import {

@@ -1,7 +1,7 @@
 /** An aggregation over very many series of an ingester, whole and in shards; all in this process, with two threads that evaluate. */
 import assert from "node:assert/strict";
-import type { QueryService } from "../../src/querier/query-service.ts";
-import { newQueryStats } from "../../src/querier/query-stats.ts";
+import type { QueryService } from "../../src/query/service.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
 import { IngesterFixture } from "../../test/ingester/ingester-fixture.ts";
 import {
   type FrontendFixture,

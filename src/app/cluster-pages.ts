@@ -11,7 +11,7 @@ import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { Member as GossipMember } from "../gossip/membership/member.ts";
 import type { LimitsSource } from "../model/limits.ts";
-import { allUserStats } from "../querier/user-stats.ts";
+import { allUserStats } from "../querier/sources/ingesters/user-stats.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import type { ClusterSources } from "../ui/cluster/cluster-pages.ts";
 import type { HaTrackerPageSource } from "../ui/cluster/ha-tracker-page.ts";

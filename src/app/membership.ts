@@ -1,4 +1,5 @@
-import { instanceAddress, type RingName } from "../cluster/rings.ts";
+import type { RingName } from "../cluster/ring-names.ts";
+import { instanceAddress } from "../cluster/rings.ts";
 import type { RingMember } from "../ring/ring-member.ts";
 import type { Context } from "./module.ts";
 import type { Rpc } from "./rpc.ts";

@@ -7,7 +7,8 @@
 
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { instanceAddress, instanceId, Rings } from "../cluster/rings.ts";
+import { instanceId } from "../cluster/ring-names.ts";
+import { instanceAddress, Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
 import { flagTexts, printConfig, userLimits } from "../config/print.ts";
@@ -24,8 +25,8 @@ import { Ingester } from "../ingester/ingester.ts";
 import { IngesterLife } from "../ingester/ingester-life.ts";
 import { registerIngesterLifeRoutes } from "../ingester/life-routes.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
-import { ServedQueries } from "../query-frontend/remote/served-queries.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
+import { ServedQueries } from "../rpc/querier/server.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";

@@ -7,8 +7,8 @@ import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../distributor/op
 import { HTTP_DEFAULTS, type HttpOptions } from "../http/options.ts";
 import type { IngesterLifeOptions } from "../ingester/ingester-life.ts";
 import { DEFAULT_INGESTER_OPTIONS, type IngesterOptions } from "../ingester/options.ts";
-import type { IngesterQueryableOptions } from "../querier/ingester-queryable.ts";
-import { QUERIER_DEFAULTS, type QuerierOptions } from "../querier/options.ts";
+import type { IngesterQueryableOptions } from "../querier/sources/ingesters/ingester-queryable.ts";
+import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
 import type { StoreGatewayComponentOptions } from "../store-gateway/component.ts";
 import { DEFAULT_WAL_OPTIONS } from "../tsdb/wal/options.ts";
 

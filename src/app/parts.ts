@@ -1,4 +1,6 @@
 /** What the program is made of: a name for each module (modules.ts) and what it gives to those that need it. */
+
+import type { QueryOverview } from "../api/api-server.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../blocks/deletions/known-deletions.ts";
@@ -12,11 +14,10 @@ import type { HttpServer } from "../http/server.ts";
 import type { Ingester } from "../ingester/ingester.ts";
 import type { IngesterLife } from "../ingester/ingester-life.ts";
 import type { WriteCopies } from "../ingester/repair/write-copies.ts";
-import type { QueryOverview } from "../querier/api/api-server.ts";
 import type { QuerierComponent } from "../querier/component.ts";
-import type { WithSidecarsDependencies } from "../querier/sidecars/with-sidecars.ts";
+import type { WithSidecarsDependencies } from "../querier/sources/sidecars/with-sidecars.ts";
 import type { QueryFrontend } from "../query-frontend/frontend.ts";
-import type { Queriers } from "../query-frontend/remote/component.ts";
+import type { Queriers } from "../query-frontend/scheduler/component.ts";
 import type { RingMember } from "../ring/ring-member.ts";
 import type { IngesterReads } from "../rpc/ingester.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";

@@ -2,7 +2,7 @@
 import { BlockOwners } from "../blocks/block-owners.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
-import { instanceId } from "../cluster/rings.ts";
+import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";

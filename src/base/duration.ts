@@ -1,4 +1,4 @@
-/** Durations as Go writes them, plus days, weeks and years. PromQL has a stricter syntax (src/promql/number-literal.ts). */
+/** Durations as Go writes them, plus days, weeks and years. PromQL has a stricter syntax (src/promql/syntax/number-literal.ts). */
 
 const unitMs: ReadonlyMap<string, number> = new Map([
   ["ns", 1e-6],

@@ -29,7 +29,7 @@ import type { Context } from "./context.ts";
 import { interfaceChoice } from "./interfaces.ts";
 import { addressesOf, isLiveAt, metaTexts, others } from "./members.ts";
 import { Reachability } from "./reachability.ts";
-import { instanceId, RING_KEYS, tokensFile } from "./rings.ts";
+import { instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
 
 /** How long a change that others must know of is given to reach them. */
 const TELL_TIMEOUT_MS = 3_000;

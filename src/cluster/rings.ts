@@ -1,10 +1,11 @@
 /** The rings that a process follows, and those of which it is a member. */
+
 import manifest from "../../package.json" with { type: "json" };
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
-import { RETENTION_FACT } from "../querier/complete-since.ts";
-import { PLACES_FACT } from "../query-frontend/remote/querier-pool.ts";
+import { RETENTION_FACT } from "../querier/sources/ingesters/complete-since.ts";
+import { PLACES_FACT } from "../query-frontend/scheduler/querier-pool.ts";
 import { OWN_CAPABILITIES } from "../ring/capabilities.ts";
 import { DISTRIBUTOR_QUORUM_FACT } from "../ring/facts.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
@@ -15,18 +16,7 @@ import { type Quorum, quorumOf, quorumText, weakestQuorum } from "../ring/write-
 import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
-
-/** Keys in the key-value store: Mimir's, where it has the ring. */
-export const RING_KEYS = {
-  ingester: "collectors/ring",
-  distributor: "collectors/distributor",
-  querier: "collectors/querier",
-  storeGateway: "collectors/store-gateway",
-  compactor: "collectors/compactor",
-  sidecar: "collectors/sidecar",
-} as const;
-
-export type RingName = keyof typeof RING_KEYS;
+import { instanceId, RING_KEYS, type RingName, tokensFile } from "./ring-names.ts";
 
 /** A tenant's shard takes some kilobytes for each instance in it. */
 const SHARDS_MAX = 2_000;
@@ -270,16 +260,6 @@ function zoneOf(name: RingName, { ring, storeGatewayRing }: Config): string {
 /** On pages, in metrics and in the log. */
 function shownName(name: RingName): string {
   return name === "storeGateway" ? "store-gateway" : name;
-}
-
-export function tokensFile({ ring, tsdb }: Config): string {
-  return ring.tokensFilePath === "" ? `${tsdb.dir}/tokens` : ring.tokensFilePath;
-}
-
-/** What the operator set for this ring, or for the ingester ring, or for gossip, or the name of the machine. */
-export function instanceId(name: RingName, config: Config, hostName: string): string {
-  const own = name === "ingester" || name === "sidecar" ? "" : config[`${name}Ring`].instanceId;
-  return own || config.ring.instanceId || config.memberlist.nodeName || hostName;
 }
 
 /** host:port where others reach this process: as the operator says, or as far as we can see. */

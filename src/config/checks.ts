@@ -10,15 +10,8 @@ import type { Limits } from "../model/limits.ts";
 import { relabelProblems } from "../model/relabel.ts";
 import { clusterFaults } from "./cluster-checks.ts";
 import { inside } from "./defaults.ts";
+import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
-
-export interface Fault {
-  /** The YAML path that is best changed. */
-  readonly key: string;
-  readonly message: string;
-  /** The other YAML path, whose place is told when `key` itself was not set. */
-  readonly other?: string;
-}
 
 /** `isSet`: the operator gave this YAML path a value (in the file or by flag). */
 export function configFaults(config: Config, isSet: (yaml: string) => boolean): Fault[] {

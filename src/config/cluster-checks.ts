@@ -1,7 +1,7 @@
 /** What members of a cluster can get wrong together: ports, heartbeats, zones, TLS. For checks.ts. */
 
 import { formatDuration } from "../base/duration.ts";
-import type { Fault } from "./checks.ts";
+import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
 
 type IsSet = (yaml: string) => boolean;

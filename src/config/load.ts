@@ -3,7 +3,7 @@
  * the file comes through `readFile`.
  */
 import { errorMessage } from "../base/errors.ts";
-import { configFaults, type Fault } from "./checks.ts";
+import { configFaults } from "./checks.ts";
 import {
   type Classified,
   classify,
@@ -13,6 +13,7 @@ import {
 } from "./classify.ts";
 import { buildConfig, defaultConfig } from "./defaults.ts";
 import { type Environment, expandEnv, refersToEnv } from "./expand-env.ts";
+import type { Fault } from "./fault.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
 import { configKeys } from "./key-table.ts";
 import { reconcile } from "./mimir/reconcile.ts";

@@ -1,5 +1,4 @@
-import type { Timer } from "../base/clock.ts";
-import { every } from "../base/clock.ts";
+import { every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -10,18 +9,13 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type {
-  LocalIngester,
-  PushAnswer,
-  RejectedSamples,
-  SeriesBatch,
-  UserStats,
-} from "../rpc/ingester.ts";
+import type { LocalIngester, PushAnswer, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import {
   type LabelStatistics,
   type LabelStatisticsRequest,
   NO_STATISTICS,
+  type UserStats,
 } from "../storage/label-statistics.ts";
 import type { LateSamples } from "../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";

@@ -11,7 +11,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { parseSeriesSelector } from "../promql/series-selector.ts";
+import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
 import type { IngesterOptions } from "./options.ts";
 import type { Tenant } from "./tenants.ts";
 

@@ -3,16 +3,17 @@ import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import { QueryGate } from "../base/query-gate.ts";
 import type { LimitsSource } from "../model/limits.ts";
+import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
+import { QueryQueue } from "../query/queue.ts";
+import { federatedLimits } from "../query/tenants.ts";
 import type { Queryable } from "../storage/queryable.ts";
 import { defaultQueryThreads } from "../sys/worker-pool.ts";
-import { FederatedQueryable, federatedLimits } from "./federation.ts";
-import { mergedQueryable } from "./merged-queryable.ts";
 import { type QuerierMetrics, querierMetrics } from "./metrics.ts";
-import { QUERIER_DEFAULTS, type QuerierOptions } from "./options.ts";
 import { Querier } from "./querier.ts";
-import { QueryQueue } from "./query-queue.ts";
 import { QueryThreads } from "./query-threads.ts";
 import { RemoteReader } from "./remote-read/remote-reader.ts";
+import { FederatedQueryable } from "./sources/federation.ts";
+import { mergedQueryable } from "./sources/merged-queryable.ts";
 
 export interface QuerierComponentOptions extends Partial<QuerierOptions> {
   /** Threads that evaluate; absent: by the number of cores. */

@@ -1,6 +1,6 @@
 /**
  * Answers queries of one process. The main thread only parses, plans and fetches encoded chunks; a worker thread
- * decodes and evaluates (design.md section 8). Whatever ends a query early (its time, its client) also ends its
+ * decodes and evaluates. Whatever ends a query early (its time, its client) also ends its
  * work: a queue place is given back, and a worker that still runs stops, or is killed and replaced.
  *
  *     parse, limits ──► gate ──► select each selector ──► worker ──► JSON of the result
@@ -11,8 +11,32 @@ import { maxOf } from "../base/arrays.ts";
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
-import { toldNotes } from "../promql/annotations.ts";
-import type { QueryAnswer as WorkerAnswer } from "../promql/worker.ts";
+import { toldNotes } from "../promql/engine/annotations.ts";
+import type { QueryAnswer as WorkerAnswer } from "../promql/engine/worker.ts";
+import { QueryDeadline } from "../query/deadline.ts";
+import { checkFetched, countFetched, selectLimits } from "../query/fetched.ts";
+import type { QuerierOptions } from "../query/options.ts";
+import {
+  finerWork,
+  nothingInReach,
+  type QueryWork,
+  queriedMs,
+  queryWork,
+} from "../query/planned-query.ts";
+import { explained } from "../query/planning.ts";
+import type { QueryQueue } from "../query/queue.ts";
+import type {
+  Explanation,
+  LabelsQuery,
+  Listed,
+  ListNotes,
+  QueryAnswer,
+  QueryRequest,
+  QueryService,
+  SeriesAnswer,
+} from "../query/service.ts";
+import { addSourceRead, newQueryStats, type QueryStats } from "../query/stats.ts";
+import { checkPieceLength, labelsWindow } from "../query/window.ts";
 import { type EncodedSeriesSet, emptySeriesSet, transferList } from "../storage/encoded-series.ts";
 import type {
   LabelsRequest,
@@ -21,25 +45,9 @@ import type {
   Queryable,
   SourceRead,
 } from "../storage/queryable.ts";
-import { type Explanation, explained, jobFor, readAnswer, withReplicas } from "./evaluation.ts";
-import { checkFetched, countFetched, selectLimits } from "./fetched.ts";
+import { jobFor, readAnswer, withReplicas } from "./evaluation.ts";
 import type { QuerierMetrics } from "./metrics.ts";
-import type { QuerierOptions } from "./options.ts";
-import { QueryDeadline } from "./query-deadline.ts";
-import type { QueryQueue } from "./query-queue.ts";
-import type {
-  LabelsQuery,
-  Listed,
-  ListNotes,
-  QueryAnswer,
-  QueryRequest,
-  QueryService,
-  SeriesAnswer,
-} from "./query-service.ts";
-import { addSourceRead, newQueryStats, type QueryStats } from "./query-stats.ts";
 import type { QueryThreads } from "./query-threads.ts";
-import { checkPieceLength, labelsWindow } from "./query-window.ts";
-import { finerWork, nothingInReach, type QueryWork, queriedMs, queryWork } from "./query-work.ts";
 import type { SeriesJob } from "./series-job.ts";
 
 export interface QuerierDependencies {

@@ -4,8 +4,8 @@
  */
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { freeBytes } from "../base/free-bytes.ts";
-import runQuery, { type QueryJob } from "../promql/worker.ts";
-import { xxhashLoaded } from "../promql/xxhash64.ts";
+import runQuery, { type QueryJob } from "../promql/engine/worker.ts";
+import { xxhashLoaded } from "../promql/engine/xxhash64.ts";
 import { collectLargeGarbage } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { threadCpuMs } from "../sys/thread-cpu.ts";

@@ -1,9 +1,8 @@
 /** The query frontend. Its result is the one that a querier gives for the unsplit query, byte for byte. */
 import { Buffer } from "node:buffer";
-import type { Explanation } from "../querier/evaluation.ts";
-import type { QueryAnswer, QueryRequest, QueryService } from "../querier/query-service.ts";
-import { newQueryStats, type QueryStats } from "../querier/query-stats.ts";
-import { alignWindow, checkExpressionSize } from "../querier/query-window.ts";
+import type { Explanation, QueryAnswer, QueryRequest, QueryService } from "../query/service.ts";
+import { newQueryStats, type QueryStats } from "../query/stats.ts";
+import { alignWindow, checkExpressionSize } from "../query/window.ts";
 import { CachedLists, type CachedListsDependencies } from "./cache/cached-lists.ts";
 import { cacheStage } from "./cache/stage.ts";
 import { type ShardDependencies, type ShardOptions, shardStage } from "./shard/stage.ts";

@@ -1,9 +1,9 @@
 /** What passes through the frontend's stages (frontend.ts has the list). */
 import type { Limits } from "../model/limits.ts";
-import type { QueryAnswer, QueryRequest } from "../querier/query-service.ts";
-import type { QueryStats } from "../querier/query-stats.ts";
-import type { QueryWork } from "../querier/query-work.ts";
-import type { Piece } from "./split.ts";
+import type { QueryWork } from "../query/planned-query.ts";
+import type { QueryAnswer, QueryRequest } from "../query/service.ts";
+import type { QueryStats } from "../query/stats.ts";
+import type { Piece } from "./split/intervals.ts";
 
 export interface FrontendQuery {
   readonly tenant: string;

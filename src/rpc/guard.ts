@@ -8,7 +8,11 @@ import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { answerFor } from "../http/errors.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
-import type { LabelStatistics, LabelStatisticsRequest } from "../storage/label-statistics.ts";
+import type {
+  LabelStatistics,
+  LabelStatisticsRequest,
+  UserStats,
+} from "../storage/label-statistics.ts";
 import type { LateSamples } from "../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import {
@@ -17,7 +21,7 @@ import {
   type CircuitBreakerOptions,
   type Outcome,
 } from "./circuit-breaker.ts";
-import type { IngesterClient, PushAnswer, UserStats } from "./ingester.ts";
+import type { IngesterClient, PushAnswer } from "./ingester.ts";
 import type { GuardCounts, RequestType } from "./metrics.ts";
 
 export interface GuardOptions {

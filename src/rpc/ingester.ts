@@ -1,4 +1,8 @@
-import type { LabelStatistics, LabelStatisticsRequest } from "../storage/label-statistics.ts";
+import type {
+  LabelStatistics,
+  LabelStatisticsRequest,
+  UserStats,
+} from "../storage/label-statistics.ts";
 import type { LateSamples } from "../storage/late-samples.ts";
 import type { Queryable } from "../storage/queryable.ts";
 
@@ -10,7 +14,7 @@ export interface IngesterReads extends Queryable {
 
 /**
  * What a distributor and a querier see of an ingester: in-process with -target=all, over HTTP otherwise.
- * design.md section 4: known series travel without labels, as their 128-bit SeriesId.
+ * Known series travel without labels, as their 128-bit SeriesId.
  */
 export interface IngesterClient extends IngesterReads {
   /**
@@ -28,13 +32,6 @@ export interface IngesterClient extends IngesterReads {
   labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics>;
   /** Of each tenant that has a head there. */
   allUserStats(signal?: AbortSignal): Promise<readonly UserStats[]>;
-}
-
-export interface UserStats {
-  readonly tenant: string;
-  readonly seriesCount: number;
-  /** Samples a second that this ingester takes from the tenant (moving average). */
-  readonly samplesPerSecond: number;
 }
 
 /** An ingester in the same process takes rows as they lie in memory too. */

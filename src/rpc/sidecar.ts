@@ -1,8 +1,10 @@
 /** What sidecars and queriers agree on: a sidecar's entry in its ring (docs/formats/sidecar.md), and how it is read. */
+
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { compareText } from "../base/text-order.ts";
 import type { Instance } from "../ring/instance.ts";
+import type { Member } from "../ring/ring-view.ts";
 import type { Queryable } from "../storage/queryable.ts";
 
 export type LabelRecord = Readonly<Record<string, string>>;
@@ -97,3 +99,16 @@ function sortedEntries(labels: LabelRecord): [string, string][] {
 export function shortHash(value: unknown): string {
   return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 32);
 }
+
+export interface KnownSidecar {
+  readonly member: Member;
+  readonly source: SidecarSource;
+  /** Its last heartbeat. */
+  readonly heardAtMs: number;
+}
+
+/**
+ * Always asked of Prometheus, also where blocks have it: it may have taken samples out of order since. A day is not downsampled
+ * earlier than four hours after its end, so what both have is raw, and counts once.
+ */
+export const RECENT_MS = 4 * 3_600_000;

@@ -1,7 +1,7 @@
 /** Matchers and label names as the HTTP API of Prometheus 2 and 3 takes them. */
 import { compileMatcher } from "../model/compiled-matcher.ts";
 import type { Matcher } from "../model/matchers.ts";
-import { quoteGo } from "../promql/go-text.ts";
+import { quoteGo } from "../promql/syntax/go-text.ts";
 
 type MatcherSets = readonly (readonly Matcher[])[];
 

@@ -134,3 +134,10 @@ function shared<Part>(
 function once(total: number, copies: number): number {
   return Math.max(Math.ceil(total / Math.ceil(copies)), Math.round(total / copies));
 }
+
+export interface UserStats {
+  readonly tenant: string;
+  readonly seriesCount: number;
+  /** Samples a second that this ingester takes from the tenant (moving average). */
+  readonly samplesPerSecond: number;
+}

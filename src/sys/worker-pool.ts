@@ -1,5 +1,5 @@
 /**
- * Worker threads for work that takes milliseconds (design.md section 2), on piscina.
+ * Worker threads for work that takes milliseconds, on piscina.
  *
  * As a rule all threads are started at once and stay: the first query after a quiet night is as fast as the next, and a
  * thread that had to be killed is replaced before its work is missed.

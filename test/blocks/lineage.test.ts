@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { withLineage } from "../../src/blocks/lineage.ts";
-import { planBlocks } from "../../src/querier/blocks/plan-blocks.ts";
+import { planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
 
 const DAY = { minTimeMs: 0, maxTimeMs: 86_400_000 };
 const RESOLUTIONS: Record<string, number> = { R: 0, M: 300_000, H: 3_600_000 };

@@ -13,7 +13,7 @@ import { compactorMetrics } from "../../src/compactor/metrics.ts";
 import { COMPACTOR_DEFAULTS, type CompactorOptions } from "../../src/compactor/options.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
-import { allSamples, onlyGateway } from "../../src/querier/all-samples.ts";
+import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { Block } from "../../src/tsdb/block/block.ts";
 import type { BlockMeta } from "../../src/tsdb/block/block-meta.ts";

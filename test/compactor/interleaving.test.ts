@@ -4,7 +4,7 @@ import test from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { SeededRandom } from "../../src/base/random.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
-import { planBlocks, RAW } from "../../src/querier/blocks/plan-blocks.ts";
+import { planBlocks, RAW } from "../../src/querier/sources/blocks/plan-blocks.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";

@@ -17,7 +17,7 @@ const GROUPS = {
   browser: ["ui-browser"],
   frontend: ["query-frontend", "cache"],
   ingest: ["distributor", "ingester", "kernel", "tsdb", "wire"],
-  query: ["promql", "querier", "storage"],
+  query: ["api", "promql", "querier", "query", "storage"],
   ring: ["gossip", "ring", "rpc", "sim"],
 };
 

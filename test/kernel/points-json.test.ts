@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { PointsJson } from "../../src/kernel/host/points-json.ts";
-import { formatSample } from "../../src/promql/result-json.ts";
+import { formatSample } from "../../src/promql/engine/result-json.ts";
 
 const points = new PointsJson();
 

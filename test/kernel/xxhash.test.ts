@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
 import { Xxhash } from "../../src/kernel/host/xxhash.ts";
-import { xxhash64 } from "../../src/promql/xxhash64.ts";
+import { xxhash64 } from "../../src/promql/engine/xxhash64.ts";
 
 test("property: the same as the plain one, whatever the pieces", () => {
   const hash = new Xxhash();

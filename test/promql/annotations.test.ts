@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { toldNotes } from "../../src/promql/annotations.ts";
+import { toldNotes } from "../../src/promql/engine/annotations.ts";
 
 test("a message is told once, of its last place, in the order of places; other texts come first", () => {
   const note = (message: string, place: string): string => `PromQL info: ${message} (${place})`;

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { Aggregate } from "../../src/promql/ast.ts";
-import { QueryBudget } from "../../src/promql/budget.ts";
-import { candidatesOf, isDecided } from "../../src/promql/candidates.ts";
-import { byLabels } from "../../src/promql/grouping.ts";
-import { parseExpr } from "../../src/promql/parser.ts";
-import type { Series } from "../../src/promql/series.ts";
-import { bestK } from "../../src/promql/top-k.ts";
+import { QueryBudget } from "../../src/promql/engine/budget.ts";
+import { byLabels } from "../../src/promql/engine/grouping.ts";
+import type { Series } from "../../src/promql/engine/series.ts";
+import { bestK } from "../../src/promql/engine/top-k.ts";
+import { candidatesOf, isDecided } from "../../src/promql/partial/candidates.ts";
+import type { Aggregate } from "../../src/promql/syntax/ast.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 
 const SHARDS = 4;
 

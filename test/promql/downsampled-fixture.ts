@@ -10,12 +10,12 @@ import {
   type GridSeries,
   type QueryResult,
   type RestResult,
-} from "../../src/promql/engine.ts";
-import { parseExpr } from "../../src/promql/parser.ts";
-import { encodePartAnswer } from "../../src/promql/part-answer.ts";
+} from "../../src/promql/engine/engine.ts";
+import { NeedsFinerData } from "../../src/promql/functions/spans/accuracy.ts";
+import { encodePartAnswer } from "../../src/promql/partial/partial-result.ts";
+import { planQuery, type QueryOptions, type QueryPlan } from "../../src/promql/plan/plan.ts";
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
-import { planQuery, type QueryOptions, type QueryPlan } from "../../src/promql/plan.ts";
-import { NeedsFinerData } from "../../src/promql/spans/accuracy.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { queryWindows } from "../../src/tsdb/downsample/query-windows.ts";
 import { encodedSeries } from "../testkit/encoded-series.ts";

@@ -1,7 +1,7 @@
 /** Queries over downsampled data against the same queries over the samples that it was made of. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { QueryOptions } from "../../src/promql/plan.ts";
+import type { QueryOptions } from "../../src/promql/plan/plan.ts";
 import type { Sample } from "../tsdb/downsample/fixtures.ts";
 import {
   DAY,

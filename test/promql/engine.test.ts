@@ -4,10 +4,10 @@ import test from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
-import { evaluate, type QueryResult } from "../../src/promql/engine.ts";
-import { parseExpr } from "../../src/promql/parser.ts";
-import { planQuery, type QueryOptions } from "../../src/promql/plan.ts";
-import { resultJson } from "../../src/promql/result-json.ts";
+import { evaluate, type QueryResult } from "../../src/promql/engine/engine.ts";
+import { resultJson } from "../../src/promql/engine/result-json.ts";
+import { planQuery, type QueryOptions } from "../../src/promql/plan/plan.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import { cutChunks, type SeriesFixture, seriesSet } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { Aggregate } from "../../src/promql/ast.ts";
 import {
   addToGroup,
   FOLDS,
@@ -9,9 +8,10 @@ import {
   type Group,
   type GroupOp,
   newGroup,
-} from "../../src/promql/group.ts";
-import { decodePartAnswer, encodePartAnswer } from "../../src/promql/part-answer.ts";
+} from "../../src/promql/engine/group.ts";
+import { decodePartAnswer, encodePartAnswer } from "../../src/promql/partial/partial-result.ts";
 import type { QueryPart } from "../../src/promql/plan/shardable.ts";
+import type { Aggregate } from "../../src/promql/syntax/ast.ts";
 
 const STEPS = 3;
 const NAMES = { labels: [{ name: "job", value: "ä" }], dropName: false };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_PARSE_OPTIONS, parseExpr } from "../../src/promql/parser.ts";
-import { planQuery } from "../../src/promql/plan.ts";
+import { planQuery } from "../../src/promql/plan/plan.ts";
+import { DEFAULT_PARSE_OPTIONS, parseExpr } from "../../src/promql/syntax/parser.ts";
 
 test("a query is parsed once, however long it is", () => {
   for (const query of ["sum(rate(m[5m]))", `m{pod=~"${"a|".repeat(100_000)}b"}`]) {

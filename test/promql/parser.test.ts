@@ -2,8 +2,12 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
-import type { Expr } from "../../src/promql/ast.ts";
-import { DEFAULT_PARSE_OPTIONS, type ParseOptions, parseExpr } from "../../src/promql/parser.ts";
+import type { Expr } from "../../src/promql/syntax/ast.ts";
+import {
+  DEFAULT_PARSE_OPTIONS,
+  type ParseOptions,
+  parseExpr,
+} from "../../src/promql/syntax/parser.ts";
 
 const ALL: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
 

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { QueryOptions } from "../../src/promql/plan.ts";
+import type { QueryOptions } from "../../src/promql/plan/plan.ts";
 import type { Sample } from "../tsdb/downsample/fixtures.ts";
 import { DAY, DownsampledStore, HOUR, MINUTE, rowsOf } from "./downsampled-fixture.ts";
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { OpError } from "../../src/base/errors.ts";
-import { parseExpr } from "../../src/promql/parser.ts";
+import { planQuery, type QueryOptions } from "../../src/promql/plan/plan.ts";
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
-import { planQuery, type QueryOptions } from "../../src/promql/plan.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 
 const RANGE: QueryOptions = {
   startMs: 1_000_000,

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
-import { AGGREGATE_OPS, type Expr } from "../../src/promql/ast.ts";
-import { type ParseOptions, parseExpr } from "../../src/promql/parser.ts";
-import { printLine, printPretty, signedNumber } from "../../src/promql/printer.ts";
+import { AGGREGATE_OPS, type Expr } from "../../src/promql/syntax/ast.ts";
+import { type ParseOptions, parseExpr } from "../../src/promql/syntax/parser.ts";
+import { printLine, printPretty, signedNumber } from "../../src/promql/syntax/printer.ts";
 
 const ALL: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
 

@@ -1,9 +1,9 @@
 /** Which parts of a query are evaluated elsewhere; none: it stays whole. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseExpr } from "../../src/promql/parser.ts";
+import { planQuery, type QueryPlan, queryParts } from "../../src/promql/plan/plan.ts";
 import type { TimeSlice } from "../../src/promql/plan/sliceable.ts";
-import { planQuery, type QueryPlan, queryParts } from "../../src/promql/plan.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 
 const HOUR_MS = 3_600_000;
 

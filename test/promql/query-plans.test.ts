@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { explainPlan } from "../../src/promql/explain.ts";
-import { explainText } from "../../src/promql/explain-text.ts";
-import { parseExpr } from "../../src/promql/parser.ts";
-import { planQuery } from "../../src/promql/plan.ts";
+import { explainPlan } from "../../src/promql/plan/explain.ts";
+import { explainText } from "../../src/promql/plan/explain-text.ts";
+import { planQuery } from "../../src/promql/plan/plan.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import { PLAN_SECTIONS, type PlanCase } from "./plan-cases.ts";
 
 const PAGE = join(import.meta.dirname, "../../docs/query-plans.md");

@@ -1,5 +1,5 @@
 import { OpError } from "../../src/base/errors.ts";
-import { parseExpr } from "../../src/promql/parser.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 
 /** What the parser says of a wrong query; undefined: it is right. */
 export function refusal(query: string): string | undefined {

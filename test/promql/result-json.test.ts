@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import { formatFloat } from "../../src/promql/go-text.ts";
-import { formatSample, formatTimestamp, resultJson } from "../../src/promql/result-json.ts";
+import { formatSample, formatTimestamp, resultJson } from "../../src/promql/engine/result-json.ts";
+import { formatFloat } from "../../src/promql/syntax/go-text.ts";
 
 function text(data: Parameters<typeof resultJson>[0]): string {
   return Buffer.from(resultJson(data)).toString("utf8");

@@ -1,10 +1,10 @@
 /** Runs script commands against the engine in this process: parse, plan, select from memory, evaluate. */
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import { compileMatcher } from "../../src/model/compiled-matcher.ts";
-import { evaluate, type QueryResult, type ResultData } from "../../src/promql/engine.ts";
-import { parseExpr } from "../../src/promql/parser.ts";
+import { evaluate, type QueryResult, type ResultData } from "../../src/promql/engine/engine.ts";
+import { planQuery, type QueryPlan } from "../../src/promql/plan/plan.ts";
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
-import { planQuery, type QueryPlan } from "../../src/promql/plan.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { cutChunks, type SeriesFixture, seriesSet } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";

@@ -11,7 +11,7 @@
  *
  * Native histograms ({{...}}) are read past: the engine does not have them, and no sample is loaded in their place.
  */
-import { parseFloatGo, unquote } from "../../src/promql/go-text.ts";
+import { parseFloatGo, unquote } from "../../src/promql/syntax/go-text.ts";
 
 export type LabelMap = Readonly<Record<string, string>>;
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import type { Series } from "../../src/promql/series.ts";
-import { bestK, isClear, isClearInOrder } from "../../src/promql/top-k.ts";
+import type { Series } from "../../src/promql/engine/series.ts";
+import { bestK, isClear, isClearInOrder } from "../../src/promql/engine/top-k.ts";
 
 function seriesOf(value: number): Series {
   const [values, present] = [Float64Array.of(value), Uint8Array.of(1)];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { newStopFlag, raiseStop } from "../../src/base/stop-flag.ts";
-import runQuery, { type QueryJob } from "../../src/promql/worker.ts";
+import runQuery, { type QueryJob } from "../../src/promql/engine/worker.ts";
 import { transferList } from "../../src/storage/encoded-series.ts";
 import { cutChunks, seriesSet } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";

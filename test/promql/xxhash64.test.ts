@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { labelsHash, xxhash64 } from "../../src/promql/xxhash64.ts";
+import { labelsHash, xxhash64 } from "../../src/promql/engine/xxhash64.ts";
 
 test("published vectors", () => {
   const check = (text: string, wanted: bigint) =>

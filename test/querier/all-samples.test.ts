@@ -8,7 +8,7 @@ import {
   allSamples,
   gatewaysOfRing,
   onlyGateway,
-} from "../../src/querier/all-samples.ts";
+} from "../../src/querier/sources/all-samples.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { grow, ids, instance } from "../ring/fixture.ts";

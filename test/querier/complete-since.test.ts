@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { completeSinceMs, RETENTION_FACT } from "../../src/querier/complete-since.ts";
+import {
+  completeSinceMs,
+  RETENTION_FACT,
+} from "../../src/querier/sources/ingesters/complete-since.ts";
 import { alive, instance, NOW_MS } from "../ring/fixture.ts";
 
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import type { Columns } from "../../src/kernel/host/chunk-kernel.ts";
-import { allSamples, onlyGateway } from "../../src/querier/all-samples.ts";
+import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
 import { instance } from "../ring/fixture.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { parseExpr } from "../../src/promql/parser.ts";
-import { planQuery } from "../../src/promql/plan.ts";
+import { planQuery } from "../../src/promql/plan/plan.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import { withReplicas } from "../../src/querier/evaluation.ts";
 
 test("which replica to take is seen from more than its newest sample", () => {

@@ -5,7 +5,8 @@ import fc from "fast-check";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
 import type { Limits } from "../../src/model/limits.ts";
-import { FederatedQueryable, federatedLimits } from "../../src/querier/federation.ts";
+import { FederatedQueryable } from "../../src/querier/sources/federation.ts";
+import { federatedLimits } from "../../src/query/tenants.ts";
 import {
   decodeSeries,
   labelSetsOf,

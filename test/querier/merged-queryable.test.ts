@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mergedQueryable } from "../../src/querier/merged-queryable.ts";
+import { mergedQueryable } from "../../src/querier/sources/merged-queryable.ts";
 import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { MemoryQueryable } from "../testkit/memory-queryable.ts";

@@ -2,16 +2,16 @@ import { Registry } from "prom-client";
 import { OpError } from "../../src/base/errors.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
 import {
   IngesterQueryable,
   type IngesterQueryableOptions,
-} from "../../src/querier/ingester-queryable.ts";
-import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
+} from "../../src/querier/sources/ingesters/ingester-queryable.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { type Member, RingView, type RingViewOptions } from "../../src/ring/ring-view.ts";
 import type { ShardRequest } from "../../src/ring/shuffle-shard.ts";
-import type { UserStats } from "../../src/rpc/ingester.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
+import type { UserStats } from "../../src/storage/label-statistics.ts";
 import type { LateSamples } from "../../src/storage/late-samples.ts";
 import type {
   LabelsRequest,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { blockFile } from "../../src/blocks/layout.ts";
-import { allSamples, onlyGateway } from "../../src/querier/all-samples.ts";
+import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.ts";
 import type { Queryable, SourceRead } from "../../src/storage/queryable.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { instance } from "../ring/fixture.ts";

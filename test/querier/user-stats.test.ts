@@ -2,9 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { OpError } from "../../src/base/errors.ts";
-import { allUserStats, type RingUserStats } from "../../src/querier/user-stats.ts";
+import {
+  allUserStats,
+  type RingUserStats,
+} from "../../src/querier/sources/ingesters/user-stats.ts";
 import type { RingView } from "../../src/ring/ring-view.ts";
-import type { UserStats } from "../../src/rpc/ingester.ts";
+import type { UserStats } from "../../src/storage/label-statistics.ts";
 import { type RingFixture, ringFixture, type TestMember } from "./ring-fixture.ts";
 
 function stats(tenant: string, seriesCount: number, samplesPerSecond: number): UserStats {

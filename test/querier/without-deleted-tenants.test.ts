@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withoutDeletedTenants } from "../../src/querier/without-deleted-tenants.ts";
+import { withoutDeletedTenants } from "../../src/querier/sources/ingesters/without-deleted-tenants.ts";
 import { FOREVER, IngesterFixture } from "../ingester/ingester-fixture.ts";
 
 test("an ingester that has not heard of a deletion yet gives nothing of that tenant", async () => {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newQueryStats } from "../../src/querier/query-stats.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { testSeries } from "../testkit/memory-queryable.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { ask, frontendFixture } from "./frontend-fixture.ts";
-import { question } from "./remote/querier-fixture.ts";
+import { question } from "./scheduler/querier-fixture.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

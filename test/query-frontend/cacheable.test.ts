@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseExpr } from "../../src/promql/parser.ts";
-import { planQuery } from "../../src/promql/plan.ts";
-import { readRange, steadyWindow } from "../../src/query-frontend/cacheable.ts";
+import { planQuery } from "../../src/promql/plan/plan.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
+import { readRange, steadyWindow } from "../../src/query-frontend/cache/cacheable.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

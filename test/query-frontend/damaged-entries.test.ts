@@ -4,7 +4,7 @@ import { after, test } from "node:test";
 import { Registry } from "prom-client";
 import { newCacheMetrics } from "../../src/cache/metrics.ts";
 import { REMOTE_CACHE_DEFAULTS, RemoteCache } from "../../src/cache/remote-cache.ts";
-import { newQueryStats } from "../../src/querier/query-stats.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
 import { HOUR_MS } from "../../src/storage/late-samples.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { QUERIER_DEFAULTS } from "../../src/querier/options.ts";
-import { queryWork } from "../../src/querier/query-work.ts";
-import { entryKeys } from "../../src/query-frontend/results-cache.ts";
+import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
+import { queryWork } from "../../src/query/planned-query.ts";
+import { entryKeys } from "../../src/query-frontend/cache/results-cache.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { coverPiece, neighbours } from "../../src/query-frontend/extents.ts";
+import { coverPiece, neighbours } from "../../src/query-frontend/cache/extents.ts";
 
 const STEP = 60_000;
 const steps = (from: number, to: number) => ({

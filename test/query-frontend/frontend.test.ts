@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { newUlid } from "../../src/base/ulid.ts";
 import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
-import { newQueryStats } from "../../src/querier/query-stats.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { testSeries } from "../testkit/memory-queryable.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";

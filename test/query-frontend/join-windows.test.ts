@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { joinWindows, typicalWindow } from "../../src/query-frontend/join-windows.ts";
-import { splitWindow } from "../../src/query-frontend/split.ts";
+import { splitWindow } from "../../src/query-frontend/split/intervals.ts";
+import { joinWindows, typicalWindow } from "../../src/query-frontend/split/join-windows.ts";
 
 const DAY_MS = 86_400_000;
 const stepMs = 3_600_000;

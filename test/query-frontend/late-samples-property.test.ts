@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { newQueryStats } from "../../src/querier/query-stats.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { ask, frontendFixture } from "./frontend-fixture.ts";

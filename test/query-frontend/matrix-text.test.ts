@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { compareLabels } from "../../src/model/labels.ts";
-import { resultJson } from "../../src/promql/result-json.ts";
+import { resultJson } from "../../src/promql/engine/result-json.ts";
 import {
   clipMatrix,
   joinMatrices,
   readMatrix,
   writeMatrix,
-} from "../../src/query-frontend/matrix-text.ts";
+} from "../../src/query-frontend/split/matrix-text.ts";
 import { labelsOf } from "../testkit/memory-queryable.ts";
 
 const COUNT = 12;

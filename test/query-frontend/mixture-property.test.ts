@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import fc from "fast-check";
-import { parseExpr } from "../../src/promql/parser.ts";
-import { printPretty } from "../../src/promql/printer.ts";
-import { newQueryStats } from "../../src/querier/query-stats.ts";
+import { parseExpr } from "../../src/promql/syntax/parser.ts";
+import { printPretty } from "../../src/promql/syntax/printer.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { DATA_END_MS, DATA_SET, DATA_START_MS } from "../promql/generator/data-set.ts";
 import { GENERATED } from "../promql/generator/grammar.ts";

@@ -5,7 +5,7 @@ import {
   decodeExtents,
   decompressMatrix,
   encodeExtents,
-} from "../../src/query-frontend/results-entry.ts";
+} from "../../src/query-frontend/cache/results-entry.ts";
 
 const EXTENTS = [
   {

@@ -6,7 +6,7 @@ import {
   joinSeriesLists,
   readSeriesList,
   writeSeriesList,
-} from "../../src/query-frontend/series-list.ts";
+} from "../../src/query-frontend/cache/series-list.ts";
 import { encodeSeries, testSeries } from "../testkit/memory-queryable.ts";
 
 /** Names and values that look like the text around them, and names that objects put first. */

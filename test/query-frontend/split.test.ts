@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { intervalFor, splitWindow } from "../../src/query-frontend/split.ts";
+import { intervalFor, splitWindow } from "../../src/query-frontend/split/intervals.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

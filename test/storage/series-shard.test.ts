@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { Labels } from "../../src/model/labels.ts";
-import { xxhash64 } from "../../src/promql/xxhash64.ts";
+import { xxhash64 } from "../../src/promql/engine/xxhash64.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { haveCommonSeries, onlyShard, type SeriesShard } from "../../src/storage/series-shard.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";

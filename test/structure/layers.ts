@@ -1,4 +1,4 @@
-/** Who may import whom: the table of design.md section 11 and docs/architecture.md. */
+/** Who may import whom: the table of docs/architecture.md. */
 import { posix } from "node:path";
 import { importsOf, type SourceFile } from "./source-text.ts";
 
@@ -18,7 +18,8 @@ export const LAYERS: Readonly<Record<string, number>> = {
   tsdb: 3,
   promql: 3,
   ring: 3,
-  blocks: 4,
+  blocks: 3.3,
+  query: 3.6,
   rpc: 4,
   distributor: 5,
   ingester: 5,
@@ -26,8 +27,8 @@ export const LAYERS: Readonly<Record<string, number>> = {
   compactor: 5,
   querier: 5,
   sidecar: 5,
-  // A component like those, but it asks queriers in their own words.
-  "query-frontend": 5.5,
+  "query-frontend": 5,
+  api: 5,
   ui: 6,
   config: 6,
   cluster: 6.5,

@@ -1,10 +1,11 @@
 import type { OpError } from "../../src/base/errors.ts";
-import type { IngesterClient, PushAnswer, UserStats } from "../../src/rpc/ingester.ts";
+import type { IngesterClient, PushAnswer } from "../../src/rpc/ingester.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import {
   type LabelStatistics,
   type LabelStatisticsRequest,
   NO_STATISTICS,
+  type UserStats,
 } from "../../src/storage/label-statistics.ts";
 import type { LateSamples } from "../../src/storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../src/storage/queryable.ts";

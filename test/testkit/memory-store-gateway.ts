@@ -1,4 +1,4 @@
-import { mergedQueryable } from "../../src/querier/merged-queryable.ts";
+import { mergedQueryable } from "../../src/querier/sources/merged-queryable.ts";
 import type {
   BlockFailure,
   BlocksAnswer,

@@ -1,5 +1,5 @@
 /**
- * A stand-in for src/promql/worker.ts in tests of the querier: it answers with what it was given, and the metric name in
+ * A stand-in for src/promql/engine/worker.ts in tests of the querier: it answers with what it was given, and the metric name in
  * the query says how it behaves ("spin" never ends, "fails", "throws").
  */
 import { setTimeout } from "node:timers/promises";

@@ -1,9 +1,10 @@
 /** Pages about queries, with queries that nobody has asked. */
+
+import { ActiveQueries } from "../../src/api/active-queries.ts";
+import type { Call } from "../../src/api/api-route.ts";
+import { QueryHistory } from "../../src/api/query-history.ts";
 import { SeededRandom } from "../../src/base/random.ts";
-import { ActiveQueries } from "../../src/querier/api/active-queries.ts";
-import type { Call } from "../../src/querier/api/api-route.ts";
-import { QueryHistory } from "../../src/querier/api/query-history.ts";
-import { newQueryStats } from "../../src/querier/query-stats.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
 import type { QueriesPagesSource } from "../../src/ui/queries/queries-source.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 

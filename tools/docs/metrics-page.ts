@@ -7,7 +7,7 @@ import { newHaTrackerMetrics } from "../../src/distributor/ha-tracker/metrics.ts
 import { newGossipMetrics } from "../../src/gossip/metrics.ts";
 import { openCutThread } from "../../src/ingester/cut-thread.ts";
 import { repairMetrics } from "../../src/ingester/repair/metrics.ts";
-import { querierCallMetrics, querierRetries } from "../../src/query-frontend/remote/metrics.ts";
+import { querierCallMetrics, querierRetries } from "../../src/query-frontend/scheduler/metrics.ts";
 import {
   ingesterCallMetrics,
   newGuardCounts,

@@ -1,6 +1,6 @@
 /** What the status page says about this process. */
 
-import { instanceId } from "../../cluster/rings.ts";
+import { instanceId } from "../../cluster/ring-names.ts";
 import type { HttpServer } from "../../http/server.ts";
 import type { Ingester } from "../../ingester/ingester.ts";
 import type { DiskView, HealthSource, HealthView } from "../../ui/views.ts";

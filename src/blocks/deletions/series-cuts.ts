@@ -1,5 +1,5 @@
 import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
-import { parseSeriesSelector } from "../../promql/series-selector.ts";
+import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
 import { SeriesMatcher } from "./series-matcher.ts";

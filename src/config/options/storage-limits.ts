@@ -3,7 +3,7 @@ import { z } from "zod";
 import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { SeriesRetention } from "../../model/limits.ts";
-import { parseSeriesSelector } from "../../promql/series-selector.ts";
+import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import { parseDuration } from "../duration.ts";
 import { bool, choice, duration, int, size, structure, text } from "../option.ts";
 

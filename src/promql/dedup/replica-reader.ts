@@ -3,11 +3,11 @@ import { compareText } from "../../base/text-order.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import { dropLabels } from "../label-ops.ts";
-import type { LoadRange, SeriesReader, SetReader } from "../set-reader.ts";
+import { dropLabels } from "../engine/label-ops.ts";
+import type { LoadRange, SeriesReader, SetReader } from "../engine/set-reader.ts";
 import { type CountedSamples, takeFullerWindows } from "./fuller-windows.ts";
+import { withSurroundings } from "./margin.ts";
 import { mergeReplicas } from "./merge-replicas.ts";
-import { withSurroundings } from "./surroundings.ts";
 import type { ReplicaSamples } from "./track.ts";
 
 export class ReplicaReader implements SeriesReader {

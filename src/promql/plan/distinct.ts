@@ -5,8 +5,8 @@ import {
   isSetOp,
   stringValue,
   unwrapParens,
-} from "../ast.ts";
-import { valueType } from "../functions.ts";
+} from "../syntax/ast.ts";
+import { valueType } from "../syntax/signatures.ts";
 
 /** False where series of the expression may differ in their metric names alone. */
 export function isDistinctWithoutNames(expr: Expr): boolean {

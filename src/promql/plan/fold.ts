@@ -1,5 +1,5 @@
-import type { Expr } from "../ast.ts";
-import { scalarBinary } from "../operators.ts";
+import type { Expr } from "../syntax/ast.ts";
+import { scalarBinary } from "./operators.ts";
 import { rewrite } from "./tree.ts";
 
 /** Scalars that are known before the query runs become numbers: `-(2 * 50)`, but not `2 * time()`. */

@@ -1,6 +1,6 @@
 /** When things are evaluated: the steps of the query, those inside of subqueries, and the windows that selectors look at. */
 import { assert } from "../../base/assert.ts";
-import type { AtModifier, Subquery } from "../ast.ts";
+import type { AtModifier, Subquery } from "../syntax/ast.ts";
 
 /** Evaluation times: startMs + i * stepMs for i < count. */
 export interface Grid {

@@ -1,9 +1,9 @@
 import { maxOf } from "../../base/arrays.ts";
-import { type Expr, inputsOf } from "../ast.ts";
-import type { EvaluateLimits } from "../budget.ts";
-import { tooManySamples, tooMuchMemory } from "../budget.ts";
-import type { QueryPlan } from "../plan.ts";
+import type { EvaluateLimits } from "../engine/budget.ts";
+import { tooManySamples, tooMuchMemory } from "../engine/budget.ts";
+import { type Expr, inputsOf } from "../syntax/ast.ts";
 import { type Grid, subqueryGrid } from "./grid.ts";
+import type { QueryPlan } from "./plan.ts";
 import { gridOf } from "./step-invariant.ts";
 
 /**

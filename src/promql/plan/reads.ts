@@ -7,7 +7,7 @@ import { assert, must } from "../../base/assert.ts";
 import { compareText } from "../../base/text-order.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import { AGGREGATES, type Aggregate, type SelectHints } from "../../storage/queryable.ts";
-import type { VectorSelector } from "../ast.ts";
+import type { VectorSelector } from "../syntax/ast.ts";
 
 /** What a storage has to select before the query can be evaluated; one set per entry of a plan, in its order. */
 export interface SelectorPlan {

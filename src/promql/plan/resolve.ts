@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
-import { type AtModifier, type Call, type Expr, inputsOf, unwrapParens } from "../ast.ts";
+import { type AtModifier, type Call, type Expr, inputsOf, unwrapParens } from "../syntax/ast.ts";
 import { rewrite } from "./tree.ts";
 
 export interface ResolveOptions {

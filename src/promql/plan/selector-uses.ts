@@ -12,9 +12,9 @@ import {
   isComparison,
   unwrapParens,
   type VectorSelector,
-} from "../ast.ts";
-import { askedHints, autoHints, selectorUse, type WindowUse, windowUse } from "../downsampled.ts";
-import { valueType } from "../functions.ts";
+} from "../syntax/ast.ts";
+import { valueType } from "../syntax/signatures.ts";
+import { askedHints, autoHints, selectorUse, type WindowUse, windowUse } from "./downsampled.ts";
 import { type Grid, subqueryGrid, windowEnds } from "./grid.ts";
 import type { SelectorUse } from "./reads.ts";
 

@@ -6,10 +6,10 @@
  *                             ╰─ gathered for each shard ─────────╯
  */
 import { pushAll } from "../../base/arrays.ts";
-import { type Aggregate, type AggregateOp, type Call, type Expr, inputsOf } from "../ast.ts";
-import { candidateCount } from "../candidates.ts";
-import { valueType } from "../functions.ts";
-import type { GroupOp } from "../group.ts";
+import type { GroupOp } from "../engine/group.ts";
+import { candidateCount } from "../partial/candidates.ts";
+import { type Aggregate, type AggregateOp, type Call, type Expr, inputsOf } from "../syntax/ast.ts";
+import { valueType } from "../syntax/signatures.ts";
 import { isDistinctWithoutNames } from "./distinct.ts";
 import { type Grid, subqueryGrid } from "./grid.ts";
 import { gridOf } from "./step-invariant.ts";

@@ -1,9 +1,9 @@
 /**
- * Common sub-expressions: what stands in a query more than once is evaluated once (src/promql/kept-results.ts). Two are the same if
+ * Common sub-expressions: what stands in a query more than once is evaluated once (src/promql/engine/memoized-results.ts). Two are the same if
  * they are written the same, read the same samples and are evaluated at the same times.
  */
-import { type Expr, inputsOf, unwrapParens, type VectorSelector } from "../ast.ts";
-import { valueType } from "../functions.ts";
+import { type Expr, inputsOf, unwrapParens, type VectorSelector } from "../syntax/ast.ts";
+import { valueType } from "../syntax/signatures.ts";
 import { type Grid, subqueryGrid } from "./grid.ts";
 import type { ReadPart } from "./reads.ts";
 import { gridOf } from "./step-invariant.ts";

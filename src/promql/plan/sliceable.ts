@@ -4,6 +4,7 @@
  *     sum_over_time(m[30d])  ──►  sum_over_time(m[1d] offset 29d) … sum_over_time(m[1d])
  */
 import { maxOf } from "../../base/arrays.ts";
+import type { GroupOp } from "../engine/group.ts";
 import {
   type Call,
   type Expr,
@@ -11,8 +12,7 @@ import {
   inputsOf,
   type MatrixSelector,
   unwrapParens,
-} from "../ast.ts";
-import type { GroupOp } from "../group.ts";
+} from "../syntax/ast.ts";
 import type { Grid } from "./grid.ts";
 import type { QueryPart } from "./shardable.ts";
 import { rewrite } from "./tree.ts";

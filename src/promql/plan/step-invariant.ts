@@ -1,5 +1,5 @@
-import type { Expr } from "../ast.ts";
-import { TIME_DEPENDENT_FUNCTIONS, valueType } from "../functions.ts";
+import type { Expr } from "../syntax/ast.ts";
+import { TIME_DEPENDENT_FUNCTIONS, valueType } from "../syntax/signatures.ts";
 import type { Grid } from "./grid.ts";
 
 /** The same value at every evaluation time: evaluated once. */

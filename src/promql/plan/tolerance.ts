@@ -4,8 +4,8 @@
  * differences, comparisons, rankings or quantiles of histograms.
  */
 import { maxOf } from "../../base/arrays.ts";
-import { type Aggregate, type Call, type Expr, inputsOf, unwrapParens } from "../ast.ts";
-import { windowUse } from "../downsampled.ts";
+import { type Aggregate, type Call, type Expr, inputsOf, unwrapParens } from "../syntax/ast.ts";
+import { windowUse } from "./downsampled.ts";
 
 export interface Tolerance {
   /** The relative error allowed for each range function. */

@@ -1,4 +1,4 @@
-import type { Expr } from "../ast.ts";
+import type { Expr } from "../syntax/ast.ts";
 
 /** Replaces nodes from the leaves up. Where `change` gives back what it got, the tree stays as it is. */
 export function rewrite(expr: Expr, change: (expr: Expr) => Expr): Expr {

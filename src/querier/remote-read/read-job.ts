@@ -7,7 +7,7 @@ import snappy from "snappyjs";
 import { concatBytes } from "../../base/concat-bytes.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
-import { SetReader } from "../../promql/set-reader.ts";
+import { SetReader } from "../../promql/engine/set-reader.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, findOpaqueChunk } from "../../storage/opaque-chunks.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";

@@ -2,26 +2,23 @@
  * Answers remote read: Prometheus asks for the samples of some series, to evaluate queries over them itself. The same gate, limits, time and
  * threads as for queries (querier.ts).
  */
+
 import { OpError } from "../../base/errors.ts";
 import type { Limits } from "../../model/limits.ts";
+import type { QueryDeadline } from "../../query/deadline.ts";
+import { badData } from "../../query/errors.ts";
+import { checkFetched, countFetched, selectLimits } from "../../query/fetched.ts";
+import type { QuerierOptions } from "../../query/options.ts";
+import type { ReadAnswer } from "../../query/service.ts";
+import { addSourceRead, type QueryStats } from "../../query/stats.ts";
+import { checkQueryLength, earliestMs } from "../../query/window.ts";
 import { emptySeriesSet, transferList } from "../../storage/encoded-series.ts";
 import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/remote-read.ts";
-import { checkFetched, countFetched, selectLimits } from "../fetched.ts";
-import type { QuerierOptions } from "../options.ts";
-import { badData } from "../parameters.ts";
 import type { QuerierDependencies } from "../querier.ts";
-import type { QueryDeadline } from "../query-deadline.ts";
-import { addSourceRead, type QueryStats } from "../query-stats.ts";
-import { checkQueryLength, earliestMs } from "../query-window.ts";
 import type { ReadJob, ReadJobAnswer, ReadPart } from "./read-job.ts";
 
 /** A sample takes some 20 bytes here, not the one or two of a chunk. */
 const SAMPLES_MAX = 10_000_000;
-
-export interface ReadAnswer {
-  readonly format: ReadJob["format"];
-  readonly bytes: Uint8Array;
-}
 
 export class RemoteReader {
   readonly #options: QuerierOptions;

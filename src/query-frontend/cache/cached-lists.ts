@@ -1,17 +1,12 @@
 /** Label names, label values and series: through the cache, within the query timeout. */
 import type { Clock } from "../../base/clock.ts";
 import type { LimitsSource } from "../../model/limits.ts";
-import { QueryDeadline } from "../../querier/query-deadline.ts";
-import type {
-  LabelsQuery,
-  Listed,
-  QueryService,
-  SeriesAnswer,
-} from "../../querier/query-service.ts";
+import { QueryDeadline } from "../../query/deadline.ts";
+import type { LabelsQuery, Listed, QueryService, SeriesAnswer } from "../../query/service.ts";
 import { mergeTexts } from "../../storage/merge-answers.ts";
-import type { AnswerCache } from "../answer-cache.ts";
-import { KeptLists, type ListQuestion } from "../kept-lists.ts";
-import { KeptSeries, type SeriesQuestion } from "../kept-series.ts";
+import type { AnswerCache } from "./frontend-cache.ts";
+import { KeptLists, type ListQuestion } from "./labels-cache.ts";
+import { KeptSeries, type SeriesQuestion } from "./series-cache.ts";
 
 type Lists = Pick<QueryService, "labelNames" | "labelValues" | "series">;
 

@@ -1,12 +1,12 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
-import { NotePlaces } from "../../promql/note-places.ts";
-import type { AnswerCache } from "../answer-cache.ts";
-import type { Extent, Found, Gap } from "../extents.ts";
-import { KeptAnswers } from "../kept-answers.ts";
-import type { MatrixText } from "../matrix-text.ts";
-import { clippedExtent, type KnownExtent, newExtent } from "../results-cache.ts";
+import { NotePlaces } from "../../promql/engine/annotation-positions.ts";
+import type { MatrixText } from "../split/matrix-text.ts";
 import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
 import type { Stage } from "../stage.ts";
+import { KeptAnswers } from "./cached-extents.ts";
+import type { Extent, Found, Gap } from "./extents.ts";
+import type { AnswerCache } from "./frontend-cache.ts";
+import { clippedExtent, type KnownExtent, newExtent } from "./results-cache.ts";
 
 interface CachedResult extends Omit<SplitResult, "matrix"> {
   /** undefined: corrupt. */

@@ -3,14 +3,16 @@
  * the query on their partial results. Other queries pass through.
  */
 import { SharedWork } from "../../base/shared-work.ts";
-import type { QuerierOptions } from "../../querier/options.ts";
-import type { QueryEstimates } from "../../querier/query-estimates.ts";
-import type { QueryQueue } from "../../querier/query-queue.ts";
-import type { QueryAnswer } from "../../querier/query-service.ts";
-import { addPiece, newQueryStats } from "../../querier/query-stats.ts";
-import { type QueryWork, queryWork } from "../../querier/query-work.ts";
+import type { QueryEstimates } from "../../query/estimates.ts";
+import type { QuerierOptions } from "../../query/options.ts";
+import { type QueryWork, queryWork } from "../../query/planned-query.ts";
+import type { QueryQueue } from "../../query/queue.ts";
+import type { QueryAnswer } from "../../query/service.ts";
+import { addPiece, newQueryStats } from "../../query/stats.ts";
 import type { ShardingMetrics } from "../metrics.ts";
-import { isShardable, shardCountFor, sliceCountFor } from "../part-count.ts";
+import type { FrontendQuery, Handler, Stage } from "../stage.ts";
+import { SeenSeries, STAYS_WHOLE } from "./cardinality-estimates.ts";
+import { isShardable, shardCountFor, sliceCountFor } from "./shard-count.ts";
 import {
   type AnswerOfParts,
   askInParts,
@@ -18,9 +20,7 @@ import {
   type QuestionInParts,
   shardsOf,
   slicesOf,
-} from "../query-in-parts.ts";
-import { SeenSeries, STAYS_WHOLE } from "../seen-series.ts";
-import type { FrontendQuery, Handler, Stage } from "../stage.ts";
+} from "./shard-runner.ts";
 
 /** In flight at once. No queue has admitted their queries yet. */
 const ESTIMATES_MAX = 16;

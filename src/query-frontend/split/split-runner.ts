@@ -1,14 +1,14 @@
 /** Runs windows of one range query as queries of their own, and merges their results. */
 import { mapConcurrently } from "../../base/map-concurrently.ts";
-import { toldNotes } from "../../promql/annotations.ts";
-import { tooMuchMemory } from "../../promql/budget.ts";
-import type { QueryAnswer } from "../../querier/query-service.ts";
-import { addPiece, newQueryStats } from "../../querier/query-stats.ts";
-import type { QueryWindow } from "../../querier/query-window.ts";
-import type { QueryWork } from "../../querier/query-work.ts";
-import { joinWindows, typicalWindow } from "../join-windows.ts";
-import { joinMatrices, type MatrixText, readMatrix, writeMatrix } from "../matrix-text.ts";
+import { toldNotes } from "../../promql/engine/annotations.ts";
+import { tooMuchMemory } from "../../promql/engine/budget.ts";
+import type { QueryWork } from "../../query/planned-query.ts";
+import type { QueryAnswer } from "../../query/service.ts";
+import { addPiece, newQueryStats } from "../../query/stats.ts";
+import type { QueryWindow } from "../../query/window.ts";
 import type { FrontendQuery, Handler } from "../stage.ts";
+import { joinWindows, typicalWindow } from "./join-windows.ts";
+import { joinMatrices, type MatrixText, readMatrix, writeMatrix } from "./matrix-text.ts";
 
 /** Fewer windows than this run at once, without a probe. */
 const PROBED_WINDOWS_MIN = 4;

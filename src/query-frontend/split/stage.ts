@@ -1,11 +1,11 @@
 /** Decides whether a range query is split by interval, and admits it with all its splits. */
-import type { QuerierOptions } from "../../querier/options.ts";
-import type { QueryQueue } from "../../querier/query-queue.ts";
-import { type QueryWork, queryWork } from "../../querier/query-work.ts";
-import { readRange } from "../cacheable.ts";
+import type { QuerierOptions } from "../../query/options.ts";
+import { type QueryWork, queryWork } from "../../query/planned-query.ts";
+import type { QueryQueue } from "../../query/queue.ts";
+import { readRange } from "../cache/cacheable.ts";
 import type { AnswerCacheMetrics } from "../metrics.ts";
-import { bypassesCache, intervalFor, isSplittable, splitWindow } from "../split.ts";
 import type { Splits, Stage } from "../stage.ts";
+import { bypassesCache, intervalFor, isSplittable, splitWindow } from "./intervals.ts";
 
 export interface SplitOptions extends QuerierOptions {
   /** 0: queries are neither split nor cached. */

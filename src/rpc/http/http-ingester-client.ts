@@ -1,9 +1,13 @@
 import type { Clock } from "../../base/clock.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import type { LabelStatistics, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
+import type {
+  LabelStatistics,
+  LabelStatisticsRequest,
+  UserStats,
+} from "../../storage/label-statistics.ts";
 import type { LateSamples } from "../../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/queryable.ts";
-import type { IngesterClient, PushAnswer, UserStats } from "../ingester.ts";
+import type { IngesterClient, PushAnswer } from "../ingester.ts";
 import type { CallMetrics } from "../metrics.ts";
 import { bodyOf, JSON_MAX_BYTES, seriesOf } from "./answers.ts";
 import {

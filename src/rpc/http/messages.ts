@@ -5,7 +5,11 @@
 import { z } from "zod";
 import { OpError } from "../../base/errors.ts";
 import type { Matcher } from "../../model/matchers.ts";
-import type { LabelStatistics, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
+import type {
+  LabelStatistics,
+  LabelStatisticsRequest,
+  UserStats,
+} from "../../storage/label-statistics.ts";
 import type { LateSamples } from "../../storage/late-samples.ts";
 import {
   AGGREGATES,
@@ -15,7 +19,7 @@ import {
   type SeriesRequest,
 } from "../../storage/queryable.ts";
 import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
-import type { PushAnswer, UserStats } from "../ingester.ts";
+import type { PushAnswer } from "../ingester.ts";
 
 const count = z.int().nonnegative();
 

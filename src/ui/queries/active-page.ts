@@ -1,12 +1,12 @@
 /** The queries that this process has under way, each with a button that ends it. */
 
 import type { FastifyInstance, FastifyRequest } from "fastify";
+import type { ActiveQuery } from "../../api/active-queries.ts";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
 import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import type { ActiveQuery } from "../../querier/api/active-queries.ts";
-import type { QueryStats } from "../../querier/query-stats.ts";
+import type { QueryStats } from "../../query/stats.ts";
 import { FormGuard, TOKEN_FIELD } from "../form-guard.ts";
 import { formatBytes, formatCount, formatElapsed, formatTime, rfc3339 } from "../format.ts";
 import { type Html, html } from "../html.ts";

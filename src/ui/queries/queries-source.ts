@@ -1,4 +1,4 @@
-import type { QueryOverview } from "../../querier/api/api-server.ts";
+import type { QueryOverview } from "../../api/api-server.ts";
 
 /** Where the pages about queries get what they show. */
 export interface QueriesPagesSource extends QueryOverview {

@@ -1,6 +1,6 @@
 /** Queries as both pages show them. */
-import { durationText } from "../../promql/printer.ts";
-import type { Question } from "../../querier/query-window.ts";
+import { durationText } from "../../promql/syntax/printer.ts";
+import type { Question } from "../../query/window.ts";
 import { formatDuration, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 

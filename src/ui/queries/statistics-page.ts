@@ -1,10 +1,10 @@
 /** What queries have cost, as far back as this process remembers: by text, by tenant, and one by one. */
 
 import type { FastifyInstance } from "fastify";
+import type { KnownQuery, QueryCost, QueryShape } from "../../api/query-history.ts";
 import { wantsJson } from "../../http/accept.ts";
 import { OPERATOR } from "../../http/access.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import type { KnownQuery, QueryCost, QueryShape } from "../../querier/api/query-history.ts";
 import {
   formatAgo,
   formatBytes,

@@ -6,7 +6,7 @@ import { expectedDigests } from "../../../src/compactor/merge/expected-digests.t
 import { mergeBlocks } from "../../../src/compactor/merge/merge-blocks.ts";
 import { SeriesEdits } from "../../../src/compactor/merge/series-edits.ts";
 import type { BlockEdits } from "../../../src/compactor/plan/edits.ts";
-import { xxhash64 } from "../../../src/promql/xxhash64.ts";
+import { xxhash64 } from "../../../src/promql/engine/xxhash64.ts";
 import { verifyWrittenBlock } from "../../../src/tsdb/block/block-digest.ts";
 import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";

@@ -1,7 +1,7 @@
 /** The replicas of a pair where both are downsampled: each of them was summed up on its own. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { QueryOptions } from "../../../src/promql/plan.ts";
+import type { QueryOptions } from "../../../src/promql/plan/plan.ts";
 import type { Sample } from "../../tsdb/downsample/fixtures.ts";
 import { DAY, DownsampledStore, HOUR, MINUTE, worstDifference } from "../downsampled-fixture.ts";
 

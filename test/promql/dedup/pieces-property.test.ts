@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { withSurroundings } from "../../../src/promql/dedup/margin.ts";
 import { mergeReplicas } from "../../../src/promql/dedup/merge-replicas.ts";
-import { withSurroundings } from "../../../src/promql/dedup/surroundings.ts";
 import { type ReplicaSamples, writeMarker } from "../../../src/promql/dedup/track.ts";
 import { growth } from "./thanos-twin.ts";
 

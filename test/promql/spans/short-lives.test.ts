@@ -1,7 +1,7 @@
 /** Series that begin and end inside a window, with raw data and after it has expired. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import type { QueryOptions } from "../../../src/promql/plan.ts";
+import type { QueryOptions } from "../../../src/promql/plan/plan.ts";
 import type { Sample } from "../../tsdb/downsample/fixtures.ts";
 import {
   DAY,

@@ -1,9 +1,9 @@
 import { Registry } from "prom-client";
 import type { BucketIndex, IndexedBlock } from "../../../src/blocks/bucket-index.ts";
-import { BlocksReader } from "../../../src/querier/blocks/blocks-reader.ts";
-import { blocksReadMetrics } from "../../../src/querier/blocks/metrics.ts";
-import { mergedQueryable } from "../../../src/querier/merged-queryable.ts";
-import { TieredQueryable } from "../../../src/querier/tiered-queryable.ts";
+import { BlocksReader } from "../../../src/querier/sources/blocks/blocks-reader.ts";
+import { blocksReadMetrics } from "../../../src/querier/sources/blocks/metrics.ts";
+import { mergedQueryable } from "../../../src/querier/sources/merged-queryable.ts";
+import { TieredQueryable } from "../../../src/querier/sources/tiered-queryable.ts";
 import type { EncodedSeriesSet } from "../../../src/storage/encoded-series.ts";
 import type { Queryable } from "../../../src/storage/queryable.ts";
 import { decodeSeries, type TestSeries } from "../../testkit/memory-queryable.ts";

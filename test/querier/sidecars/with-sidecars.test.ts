@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { OpError } from "../../../src/base/errors.ts";
 import type { IndexedBlock } from "../../../src/blocks/bucket-index.ts";
-import { withSidecarHistories } from "../../../src/querier/sidecars/sidecar-histories.ts";
-import type { KnownSidecar } from "../../../src/querier/sidecars/sidecar-plan.ts";
-import { WithSidecars } from "../../../src/querier/sidecars/with-sidecars.ts";
+import { WithSidecars } from "../../../src/querier/sources/sidecars/with-sidecars.ts";
+import { withSidecarHistories } from "../../../src/query-frontend/cache/sidecar-invalidation.ts";
 import {
+  type KnownSidecar,
   labelSetId,
   type SidecarSource,
   sidecarFacts,

@@ -1,9 +1,9 @@
 /** `muninn tool block dump`: the text of `promtool tsdb dump`, so that the two can be compared. */
 import { OpError } from "../../../base/errors.ts";
 import { ChunkKernel, type EncodedChunk } from "../../../kernel/host/chunk-kernel.ts";
-import { formatFloat, quoteGo } from "../../../promql/go-text.ts";
-import { parseMatcherSets } from "../../../querier/evaluation.ts";
-import { badData } from "../../../querier/parameters.ts";
+import { formatFloat, quoteGo } from "../../../promql/syntax/go-text.ts";
+import { badData } from "../../../query/errors.ts";
+import { parseMatcherSets } from "../../../query/planning.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";

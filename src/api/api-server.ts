@@ -1,0 +1,156 @@
+/** What all endpoints of the query API have in common: metrics, `Server-Timing`, the log, the lists of queries, and a signal that ends them. */
+import { Buffer } from "node:buffer";
+import type { Readable } from "node:stream";
+import type { FastifyReply, FastifyRequest } from "fastify";
+import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { bodyOf, lengthOf } from "../http/long-body.ts";
+import { requestParameters } from "../http/parameters.ts";
+import { routeName } from "../http/route-names.ts";
+import type { QuerierOptions } from "../query/options.ts";
+import { newQueryStats } from "../query/stats.ts";
+import { isFederated } from "../query/tenants.ts";
+import type { ActiveQueries, Asker } from "./active-queries.ts";
+import type { ApiRoute, Call, OtherAnswer } from "./api-route.ts";
+import type { JsonParts } from "./json.ts";
+import type { QueryApiMetrics } from "./metrics.ts";
+import type { QueryHistory } from "./query-history.ts";
+import { finishedQuery, type Outcome, serverTiming, statsFields } from "./query-log.ts";
+
+const JSON_HEADERS = { "content-type": "application/json; charset=utf-8" };
+
+const NO_BODY = Buffer.alloc(0);
+const GONE = new OpError("canceled", "the client has gone");
+
+/** What is under way, and what was. */
+export interface QueryOverview {
+  readonly active: ActiveQueries;
+  readonly history: QueryHistory;
+}
+
+export interface ApiServerDependencies {
+  readonly overview: QueryOverview;
+  readonly metrics: QueryApiMetrics;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class ApiServer {
+  readonly #options: Pick<QuerierOptions, "logLongerThanMs">;
+  readonly #deps: ApiServerDependencies;
+
+  constructor(
+    options: Pick<QuerierOptions, "logLongerThanMs">,
+    dependencies: ApiServerDependencies,
+  ) {
+    this.#options = options;
+    this.#deps = dependencies;
+  }
+
+  /** `url`: the whole pattern of the route. */
+  async serve(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    route: ApiRoute,
+    url: string,
+  ): Promise<Buffer | Readable> {
+    const { clock, metrics, overview } = this.#deps;
+    const startMs = clock.monotonicMs();
+    const { tenant } = request;
+    metrics.queries.inc({ op: route.op, user: tenant });
+    const end = endedWith(reply);
+    const call: Call = {
+      tenant,
+      parameters: requestParameters(request),
+      body: Buffer.isBuffer(request.body) ? request.body : NO_BODY,
+      labelName: (request.params as { name?: string }).name ?? "",
+      noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
+      client: end.signal,
+      stats: newQueryStats(),
+      question: undefined,
+    };
+    const isQuery = route.op.startsWith("query");
+    const leave = isQuery ? overview.active.add(call, askerOf(request, route), end) : undefined;
+    const outcome: Outcome = { responseBytes: 0, error: undefined, wallMs: 0 };
+    try {
+      if (route.isForOneTenant && isFederated(tenant)) {
+        const message = `multiple org IDs present: ${JSON.stringify(tenant)}, one is expected`;
+        throw new OpError("invalid-tenant", message);
+      }
+      const answer = await route.handle(call);
+      const { parts, headers } = taken(answer);
+      outcome.responseBytes = lengthOf(parts);
+      void reply.headers({ ...headers, "content-length": outcome.responseBytes });
+      return bodyOf(parts);
+    } catch (error) {
+      outcome.error = error;
+      this.#countRefusal(tenant, error);
+      throw error;
+    } finally {
+      outcome.wallMs = clock.monotonicMs() - startMs;
+      void reply.header("server-timing", serverTiming(call.stats, outcome.wallMs));
+      leave?.();
+      // The client does not wait for these. And the status of a failure is decided by the server's error table, after this.
+      whenClosed(reply, () => {
+        this.#observe(request, reply, url, outcome.wallMs);
+        if (isQuery) this.#note(request, call, url, outcome);
+      });
+    }
+  }
+
+  #countRefusal(tenant: string, error: unknown): void {
+    if (!(error instanceof OpError)) return;
+    const { rejected, blocked } = this.#deps.metrics;
+    if (error.code === "query-blocked") blocked.inc({ user: tenant, reason: "blocked" });
+    if (error.code.startsWith("max-")) rejected.inc({ reason: error.code });
+  }
+
+  #observe(request: FastifyRequest, reply: FastifyReply, url: string, wallMs: number): void {
+    const labels = { method: request.method, route: routeName(url), ws: "false" };
+    const { requestDuration } = this.#deps.metrics;
+    const statusCode = reply.raw.writableEnded ? reply.raw.statusCode : 499;
+    requestDuration.observe({ ...labels, status_code: String(statusCode) }, wallMs / 1000);
+  }
+
+  #note(request: FastifyRequest, call: Call, url: string, outcome: Outcome): void {
+    const { clock, logger, overview } = this.#deps;
+    const { logLongerThanMs } = this.#options;
+    const nowMs = clock.nowMs();
+    const finished = finishedQuery(call, outcome, nowMs);
+    if (finished !== undefined) overview.history.add(finished);
+    const slow = logLongerThanMs !== 0 && outcome.wallMs > logLongerThanMs;
+    const fields = statsFields(request, call, url, outcome, nowMs);
+    if (slow) logger.info(fields, "query stats");
+    else logger.debug(fields, "query stats");
+  }
+}
+
+function taken(answer: JsonParts | Buffer | OtherAnswer): {
+  parts: readonly Uint8Array[];
+  headers: Readonly<Record<string, string>>;
+} {
+  if (Buffer.isBuffer(answer)) return { parts: [answer], headers: JSON_HEADERS };
+  if ("body" in answer) return { parts: [answer.body], headers: answer.headers };
+  return { parts: answer, headers: JSON_HEADERS };
+}
+
+function askerOf({ ip, headers }: FastifyRequest, { op }: ApiRoute): Asker {
+  const clientAddress = ip.replace(/^::ffff:/, "");
+  return { op, clientAddress, userAgent: headers["user-agent"] ?? "" };
+}
+
+/** When the answer is out, or at once if the client has gone. */
+function whenClosed({ raw }: FastifyReply, run: () => void): void {
+  if (raw.closed) run();
+  else raw.once("close", run);
+}
+
+/** Aborts when the connection closes before the answer is out. */
+function endedWith(reply: FastifyReply): AbortController {
+  const controller = new AbortController();
+  reply.raw.once("close", () => {
+    if (!reply.raw.writableEnded) controller.abort(GONE);
+  });
+  return controller;
+}

@@ -1,0 +1,80 @@
+/** Refuses what an operator has blocked (`blocked_queries`), before anything is read. */
+import { OpError } from "../base/errors.ts";
+import { compileMatcher } from "../model/compiled-matcher.ts";
+import type { BlockedQuery } from "../model/limits.ts";
+import { type ParseOptions, parseExpr } from "../promql/syntax/parser.ts";
+import { printLine } from "../promql/syntax/printer.ts";
+import type { Question } from "../query/window.ts";
+
+type TextTest = (text: string) => boolean;
+
+export class BlockedQueries {
+  readonly #tests = new WeakMap<BlockedQuery, TextTest>();
+
+  /** Throws OpError "query-blocked". */
+  check(question: Question, blocked: readonly BlockedQuery[], syntax = EVERYTHING): void {
+    const asked = blocked.filter((rule) => isOfSuchTime(question, rule));
+    if (asked.length === 0) return;
+    const text = normalised(question.query, syntax);
+    const rule = asked.find((one) => this.#testOf(one)(text));
+    if (rule === undefined) return;
+    const reason = rule.reason === undefined ? "" : `: ${rule.reason}`;
+    throw new OpError(
+      "query-blocked",
+      `the query is blocked by the administrator${reason} (err-mimir-query-blocked)`,
+    );
+  }
+
+  #testOf(rule: BlockedQuery): TextTest {
+    const known = this.#tests.get(rule);
+    if (known !== undefined) return known;
+    const test = textTest(rule);
+    this.#tests.set(rule, test);
+    return test;
+  }
+}
+
+function isOfSuchTime(
+  { startMs, endMs, stepMs }: Question,
+  { timeRangeLongerThanMs, stepSizeShorterThanMs }: BlockedQuery,
+): boolean {
+  const isLong = timeRangeLongerThanMs === undefined || endMs - startMs > timeRangeLongerThanMs;
+  const isFine = stepSizeShorterThanMs === undefined || stepMs < stepSizeShorterThanMs;
+  const isAboutRanges = timeRangeLongerThanMs !== undefined || stepSizeShorterThanMs !== undefined;
+  return isLong && isFine && (stepMs > 0 || !isAboutRanges);
+}
+
+function textTest({ pattern, regex }: BlockedQuery): TextTest {
+  if (pattern === "") return () => true;
+  if (regex !== true) {
+    const wanted = normalised(pattern);
+    return (text) => text === wanted;
+  }
+  const wanted = compileMatcher({ type: "=~", name: "", value: pattern });
+  const { charactersMax = Infinity } = wanted;
+  return (text) => {
+    if (text.length > charactersMax) throw tooLong(text.length, charactersMax);
+    return wanted.matches(text);
+  };
+}
+
+/** Padding gets nobody past a rule, and the thread is everybody's. */
+function tooLong(characters: number, charactersMax: number): OpError {
+  return new OpError(
+    "query-blocked",
+    `the query has ${characters} characters, and a regular expression in the tenant's blocked_queries can be tried on ${charactersMax} at most: shorten the query, or make the expression simpler (err-mimir-query-blocked)`,
+  );
+}
+
+const EVERYTHING: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
+
+/** As the printer writes it, so that spaces and line breaks do not matter; what is no query stays as it is. */
+function normalised(query: string, syntax = EVERYTHING): string {
+  try {
+    return printLine(parseExpr(query, syntax));
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    // The tenant's own syntax is tried first, because that tree is cached for the query itself.
+    return syntax === EVERYTHING ? query.trim() : normalised(query);
+  }
+}

@@ -1,0 +1,186 @@
+/** Which labels a tenant's series have, and how many series each value: Mimir's `cardinality/…`, without the envelope of Prometheus. */
+import { Buffer } from "node:buffer";
+import { OpError } from "../base/errors.ts";
+import { firstOf } from "../base/first-of.ts";
+import { compareText } from "../base/text-order.ts";
+import { lengthOf } from "../http/long-body.ts";
+import { TIME_MAX_MS } from "../http/time-parameter.ts";
+import type { Limits } from "../model/limits.ts";
+import type { Matcher } from "../model/matchers.ts";
+import { badData } from "../query/errors.ts";
+import { parseMatcherSets } from "../query/planning.ts";
+import type { Counted } from "../query/tenant-statistics.ts";
+import {
+  ACTIVE_SERIES_IDLE_MS,
+  type LabelStatistics,
+  type ValueCount,
+  valueCounts,
+} from "../storage/label-statistics.ts";
+import type { ApiRoute, Call } from "./api-route.ts";
+import { type RecentAnswer, RecentAnswers } from "./cardinality-cache.ts";
+import type { ApiDependencies } from "./dependencies.ts";
+import { estimateMark } from "./json.ts";
+
+const LIMIT_DEFAULT = 20;
+const LIMIT_MAX = 500;
+
+export function cardinalityRoutes(deps: ApiDependencies): readonly ApiRoute[] {
+  const recent = new RecentAnswers(deps.recent);
+  const route = (
+    name: string,
+    answer: (call: Call, limits: Limits) => Promise<RecentAnswer>,
+  ): ApiRoute => ({
+    methods: ["GET", "POST"],
+    path: `cardinality/${name}`,
+    op: "cardinality",
+    isForOneTenant: true,
+    handle: async (call) => {
+      const limits = deps.limits.forTenant(call.tenant);
+      checkEnabled(call.tenant, limits);
+      const ttlMs = limits.resultsCacheTtlForCardinalityQueryMs;
+      return await recent.get(call, name, ttlMs, (shared) => answer(shared, limits));
+    },
+  });
+  return [
+    route("label_names", async (call, limits) => {
+      const limit = limitOf(call.parameters);
+      return labelNamesJson(await statisticsOf(call, deps, limits, []), limit);
+    }),
+    route("label_values", async (call, limits) => {
+      const names = labelNamesOf(call.parameters, limits);
+      const limit = limitOf(call.parameters);
+      return labelValuesJson(await statisticsOf(call, deps, limits, names), limit);
+    }),
+    route("active_series", (call, limits) => activeSeries(call, deps, limits)),
+  ];
+}
+
+function checkEnabled(tenant: string, limits: Limits): void {
+  if (limits.cardinalityAnalysisEnabled) return;
+  throw badData(
+    `cardinality analysis is disabled for the tenant: ${tenant}; -querier.cardinality-analysis-enabled (limit cardinality_analysis_enabled) turns it on`,
+  );
+}
+
+/** `names` empty: all labels. */
+async function statisticsOf(
+  { tenant, parameters, client }: Call,
+  { statistics, clock }: ApiDependencies,
+  limits: Limits,
+  names: readonly string[],
+): Promise<Counted<LabelStatistics>> {
+  const activeSinceMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
+  return await statistics.labelStatistics(tenant, {
+    matchers: selectorOf(parameters) ?? [],
+    names,
+    activeSinceMs: isActiveOnly(parameters) ? activeSinceMs : undefined,
+    valuesMax: 0,
+    sizeMaxBytes: limits.labelNamesAndValuesResultsMaxSizeBytes,
+    signal: client,
+  });
+}
+
+async function activeSeries(
+  { tenant, parameters, client }: Call,
+  { querier, clock }: ApiDependencies,
+  limits: Limits,
+): Promise<RecentAnswer> {
+  const matchers = selectorOf(parameters);
+  if (matchers === undefined) throw badData("missing 'selector' parameter");
+  const startMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
+  const query = { startMs, endMs: TIME_MAX_MS, matcherSets: [matchers], limit: 0 };
+  const { json, warnings } = await querier.series(tenant, query, client);
+  const answer = [Buffer.from('{"data":'), json, Buffer.from("}")];
+  const limitBytes = limits.activeSeriesResultsMaxSizeBytes;
+  if (limitBytes === 0 || lengthOf(answer) <= limitBytes) return { json: answer, warnings };
+  throw new OpError(
+    "execution",
+    `the active series have more than ${limitBytes} bytes: narrow the selector, or raise -querier.active-series-results-max-size-bytes`,
+  );
+}
+
+/** Undefined when absent. */
+function selectorOf(parameters: URLSearchParams): readonly Matcher[] | undefined {
+  const selector = parameters.get("selector") ?? "";
+  if (selector === "") return undefined;
+  const refuse = (reason: string): OpError => badData(`error parsing selector: ${reason}`);
+  return parseMatcherSets([selector], refuse)[0];
+}
+
+function isActiveOnly(parameters: URLSearchParams): boolean {
+  const method = parameters.get("count_method") ?? "";
+  if (method === "" || method === "inmemory") return false;
+  if (method === "active") return true;
+  throw badData(`invalid 'count_method' param '${method}'. valid options are: [inmemory, active]`);
+}
+
+function limitOf(parameters: URLSearchParams): number {
+  const text = parameters.get("limit") ?? "";
+  if (text === "") return LIMIT_DEFAULT;
+  if (!/^[+-]?[0-9]+$/.test(text)) throw badData("'limit' param is not a number");
+  const limit = Number(text);
+  if (limit < 0) throw badData("'limit' param cannot be less than '0'");
+  if (limit > LIMIT_MAX) throw badData(`'limit' param cannot be greater than '${LIMIT_MAX}'`);
+  return limit;
+}
+
+function labelNamesOf(parameters: URLSearchParams, limits: Limits): readonly string[] {
+  const names = [...new Set(parameters.getAll("label_names[]"))];
+  if (names.length === 0) throw badData("'label_names[]' param is required");
+  if (names.includes("")) throw badData("invalid 'label_names' param ''");
+  const limit = limits.labelValuesMaxCardinalityLabelNamesPerRequest;
+  if (limit > 0 && names.length > limit) {
+    throw badData(
+      `label values cardinality request label names limit (limit: ${limit} actual: ${names.length}) exceeded; ask for fewer at a time, or raise -querier.label-values-max-cardinality-label-names-per-request`,
+    );
+  }
+  return names;
+}
+
+function labelNamesJson(
+  { labels, warnings }: Counted<LabelStatistics>,
+  limit: number,
+): RecentAnswer {
+  const cardinality = firstOf(
+    labels,
+    limit,
+    (left, right) => right.valueCount - left.valueCount || compareText(left.name, right.name),
+  );
+  return counted(warnings, {
+    label_values_count_total: labels.reduce((sum, { valueCount }) => sum + valueCount, 0),
+    label_names_count: labels.length,
+    cardinality: cardinality.map(({ name, valueCount }) => ({
+      label_name: name,
+      label_values_count: valueCount,
+    })),
+  });
+}
+
+function labelValuesJson(
+  { seriesCount, labels, warnings }: Counted<LabelStatistics>,
+  limit: number,
+): RecentAnswer {
+  const bySeries = labels.toSorted(
+    (left, right) => right.seriesCount - left.seriesCount || compareText(left.name, right.name),
+  );
+  return counted(warnings, {
+    series_count_total: seriesCount,
+    labels: bySeries.map((label) => ({
+      label_name: label.name,
+      label_values_count: label.valueCount,
+      series_count: label.seriesCount,
+      cardinality: firstOf(valueCounts(label), limit, bySeriesCount).map((one) => ({
+        label_value: one.value,
+        series_count: one.seriesCount,
+      })),
+    })),
+  });
+}
+
+function bySeriesCount(left: ValueCount, right: ValueCount): number {
+  return right.seriesCount - left.seriesCount || compareText(left.value, right.value);
+}
+
+function counted(warnings: readonly string[], value: object): RecentAnswer {
+  return { json: [Buffer.from(JSON.stringify({ ...value, ...estimateMark(warnings) }))], warnings };
+}

@@ -1,0 +1,19 @@
+import type { Clock } from "../base/clock.ts";
+import type { LimitsSource } from "../model/limits.ts";
+import type { QueryEstimates } from "../query/estimates.ts";
+import type { QueryService } from "../query/service.ts";
+import type { TenantStatistics } from "../query/tenant-statistics.ts";
+import type { AnswerStore } from "./cardinality-cache.ts";
+import type { QueryAdmission } from "./query-admission.ts";
+
+/** What endpoints are made of. */
+export interface ApiDependencies {
+  readonly querier: QueryService;
+  readonly statistics: TenantStatistics;
+  readonly limits: LimitsSource;
+  readonly clock: Clock;
+  readonly estimates: QueryEstimates;
+  readonly admission: QueryAdmission;
+  /** Absent: each answer is that of now. */
+  readonly recent?: AnswerStore | undefined;
+}

@@ -1,0 +1,33 @@
+/** `format_query` and `parse_query`: what a query is, without asking it. */
+import { Buffer } from "node:buffer";
+import { astJson } from "../promql/syntax/ast-json.ts";
+import { printPretty } from "../promql/syntax/printer.ts";
+import { parsedQuery } from "../query/planning.ts";
+import { checkExpressionSize } from "../query/window.ts";
+import type { ApiRoute, Call } from "./api-route.ts";
+import type { ApiDependencies } from "./dependencies.ts";
+import { NO_NOTES, success } from "./json.ts";
+
+export function expressionRoutes({ limits }: ApiDependencies): readonly ApiRoute[] {
+  const parse = ({ tenant, parameters }: Call) => {
+    const query = parameters.get("query") ?? "";
+    const own = limits.forTenant(tenant);
+    checkExpressionSize(Buffer.byteLength(query), own);
+    return parsedQuery(query, own);
+  };
+  const methods = ["GET", "POST"] as const;
+  return [
+    {
+      methods,
+      path: "format_query",
+      op: "format_query",
+      handle: async (call) => success(JSON.stringify(printPretty(parse(call))), NO_NOTES),
+    },
+    {
+      methods,
+      path: "parse_query",
+      op: "parse_query",
+      handle: async (call) => success(JSON.stringify(astJson(parse(call))), NO_NOTES),
+    },
+  ];
+}

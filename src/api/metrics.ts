@@ -1,0 +1,36 @@
+import { Counter, Histogram, type Registry } from "prom-client";
+import { DURATION_BUCKETS } from "../query/metrics.ts";
+
+/** Of the API, whoever answers. */
+export type QueryApiMetrics = ReturnType<typeof queryApiMetrics>;
+
+export function queryApiMetrics(registry: Registry) {
+  const registers = [registry];
+  return {
+    requestDuration: new Histogram({
+      name: "cortex_querier_request_duration_seconds",
+      help: "Time (in seconds) spent serving query API requests.",
+      labelNames: ["method", "route", "status_code", "ws"],
+      buckets: DURATION_BUCKETS,
+      registers,
+    }),
+    queries: new Counter({
+      name: "cortex_query_frontend_queries_total",
+      help: "Requests to the query API, by kind and tenant.",
+      labelNames: ["op", "user"],
+      registers,
+    }),
+    rejected: new Counter({
+      name: "cortex_querier_queries_rejected_total",
+      help: "Queries refused by a limit.",
+      labelNames: ["reason"],
+      registers,
+    }),
+    blocked: new Counter({
+      name: "cortex_query_frontend_rejected_queries_total",
+      help: "Queries refused because an operator has blocked them.",
+      labelNames: ["user", "reason"],
+      registers,
+    }),
+  };
+}

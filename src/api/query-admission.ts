@@ -1,0 +1,77 @@
+/** Whether a query may be asked at all: what is looked at before anything is read. */
+import { Buffer } from "node:buffer";
+import { OpError } from "../base/errors.ts";
+import type { Limits, LimitsSource } from "../model/limits.ts";
+import type { QueryEstimates, ReadEstimate } from "../query/estimates.ts";
+import { parseOptions } from "../query/planning.ts";
+import type { QueryRequest, QueryService } from "../query/service.ts";
+import { checkExpressionSize, type Question } from "../query/window.ts";
+import type { Call } from "./api-route.ts";
+import { BlockedQueries } from "./blocked-queries.ts";
+
+export interface QueryAdmissionDependencies {
+  readonly querier: QueryService;
+  readonly limits: LimitsSource;
+  readonly estimates: QueryEstimates;
+}
+
+export class QueryAdmission {
+  readonly #deps: QueryAdmissionDependencies;
+  readonly #blocked = new BlockedQueries();
+
+  constructor(dependencies: QueryAdmissionDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Throws an OpError that says why not. */
+  async admit(call: Call, request: QueryRequest): Promise<void> {
+    const limits = this.checkBlocked(call.tenant, request);
+    const chunksMax = estimatedChunksMax(limits);
+    if (chunksMax > 0) await this.#checkCost(call, request, chunksMax);
+  }
+
+  checkBlocked(tenant: string, question: Question): Limits {
+    const limits = this.#deps.limits.forTenant(tenant);
+    checkExpressionSize(Buffer.byteLength(question.query), limits);
+    this.#blocked.check(question, limits.blockedQueries, parseOptions(limits));
+    return limits;
+  }
+
+  async #checkCost(
+    { tenant, client, stats }: Call,
+    request: QueryRequest,
+    chunksMax: number,
+  ): Promise<void> {
+    const { querier, estimates } = this.#deps;
+    const { plan, selectors } = querier.explain(tenant, request);
+    const reads = await estimates.of(tenant, selectors, client);
+    if (reads === undefined) return;
+    const total = sumOf(reads);
+    stats.estimatedSeries = total.series;
+    if (total.chunks <= chunksMax) return;
+    const greatest = reads.reduce(
+      (most, { chunks }, i) => (chunks > (reads[most]?.chunks ?? 0) ? i : most),
+      0,
+    );
+    const selector = plan.reads[greatest]?.selector ?? "";
+    throw new OpError(
+      "max-estimated-chunks-per-query",
+      `the query would read about ${total.chunks} chunks of ${total.series} series, more than the ${chunksMax} chunks that the tenant may ask for; ${reads[greatest]?.chunks} of them for ${selector}: narrow its matchers or its time range, or raise -querier.max-estimated-fetched-chunks-per-query-multiplier (err-mimir-max-estimated-chunks-per-query)`,
+    );
+  }
+}
+
+/** 0: any number. */
+function estimatedChunksMax({
+  maxFetchedChunksPerQuery,
+  maxEstimatedFetchedChunksPerQueryMultiplier,
+}: Limits): number {
+  return Math.floor(maxFetchedChunksPerQuery * maxEstimatedFetchedChunksPerQueryMultiplier);
+}
+
+function sumOf(reads: readonly ReadEstimate[]): ReadEstimate {
+  return {
+    series: reads.reduce((sum, { series }) => sum + series, 0),
+    chunks: reads.reduce((sum, { chunks }) => sum + chunks, 0),
+  };
+}

@@ -1,0 +1,140 @@
+/**
+ * What queries have cost, as far back as some megabytes reach: each of the last ones, and sums over those with the same text, whatever time
+ * they were about.
+ */
+import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
+import { LRUCache } from "lru-cache";
+import type { Question } from "../query/window.ts";
+
+export interface QueryCost {
+  readonly wallMs: number;
+  /** Of the threads that evaluated. */
+  readonly cpuMs: number;
+  readonly samples: number;
+  readonly chunkBytes: number;
+  /** Steps of range queries that the results cache had, and those that it had not. */
+  readonly cachedSteps: number;
+  readonly askedSteps: number;
+}
+
+export interface FinishedQuery extends QueryCost {
+  readonly tenant: string;
+  readonly question: Question;
+  readonly endedAtMs: number;
+  /** Undefined: it was answered. */
+  readonly error: string | undefined;
+}
+
+export interface KnownQuery extends FinishedQuery {
+  /** Only the beginning of the text is known. */
+  readonly isShortened: boolean;
+}
+
+/** All queries of a tenant with the same text. */
+export interface QueryShape extends QueryCost {
+  readonly id: string;
+  readonly count: number;
+  readonly failedCount: number;
+  readonly slowestMs: number;
+  readonly last: KnownQuery;
+}
+
+export interface QueryHistoryOptions {
+  readonly recentMax: number;
+  readonly shapesMax: number;
+  /** Longer texts are shortened. */
+  readonly textMaxCharacters: number;
+  /** Of the texts, for each of the two lists. */
+  readonly textsMaxBytes: number;
+}
+
+export const QUERY_HISTORY_DEFAULTS: QueryHistoryOptions = {
+  recentMax: 1000,
+  shapesMax: 1000,
+  textMaxCharacters: 4096,
+  textsMaxBytes: 2 * 1024 * 1024,
+};
+
+const ERROR_MAX_CHARACTERS = 500;
+
+const COSTS = [
+  "wallMs",
+  "cpuMs",
+  "samples",
+  "chunkBytes",
+  "cachedSteps",
+  "askedSteps",
+] as const satisfies readonly (keyof QueryCost)[];
+
+export class QueryHistory {
+  readonly #options: QueryHistoryOptions;
+  readonly #recent: LRUCache<number, KnownQuery>;
+  readonly #shapes: LRUCache<string, QueryShape>;
+  #count = 0;
+
+  constructor(options: Partial<QueryHistoryOptions> = {}) {
+    this.#options = { ...QUERY_HISTORY_DEFAULTS, ...options };
+    const { recentMax, shapesMax, textsMaxBytes: maxSize } = this.#options;
+    this.#recent = new LRUCache({ max: recentMax, maxSize, sizeCalculation: sizeOf });
+    this.#shapes = new LRUCache({
+      max: shapesMax,
+      maxSize,
+      sizeCalculation: ({ last }) => sizeOf(last),
+    });
+  }
+
+  add(query: FinishedQuery): void {
+    const { question } = query;
+    const text = shortened(question.query, this.#options.textMaxCharacters);
+    const { startMs, endMs, stepMs } = question;
+    const error = query.error && shortened(query.error, ERROR_MAX_CHARACTERS);
+    const isShortened = text !== question.query;
+    const kept = {
+      ...query,
+      isShortened,
+      error,
+      question: { query: text, startMs, endMs, stepMs },
+    };
+    this.#recent.set(this.#count++, kept);
+    const id = shapeId(query);
+    this.#shapes.set(id, addedTo(this.#shapes.get(id), id, kept));
+  }
+
+  /** The newest first. */
+  recent(): KnownQuery[] {
+    return [...this.#recent.values()];
+  }
+
+  /** The one that was asked last first. */
+  shapes(): QueryShape[] {
+    return [...this.#shapes.values()];
+  }
+}
+
+function addedTo(known: QueryShape | undefined, id: string, last: KnownQuery): QueryShape {
+  const sums = Object.fromEntries(COSTS.map((name) => [name, (known?.[name] ?? 0) + last[name]]));
+  return {
+    id,
+    last,
+    ...(sums as Record<(typeof COSTS)[number], number>),
+    count: (known?.count ?? 0) + 1,
+    failedCount: (known?.failedCount ?? 0) + (last.error === undefined ? 0 : 1),
+    slowestMs: Math.max(known?.slowestMs ?? 0, last.wallMs),
+  };
+}
+
+function shapeId({ tenant, question }: FinishedQuery): string {
+  return hash("sha256", `${tenant}\n${question.query}`, "base64url").slice(0, 16);
+}
+
+/** A copy: a part of a string keeps the whole of it in memory. */
+function shortened(text: string, charactersMax: number): string {
+  const start = text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
+  return Buffer.from(start).toString();
+}
+
+/** With some room for what is beside the texts. */
+function sizeOf({ question, tenant, error = "" }: KnownQuery): number {
+  return 2 * (question.query.length + tenant.length + error.length) + 256;
+}

@@ -1,0 +1,118 @@
+/** What a request to the query API cost, for its client (`Server-Timing`) and for the log. */
+import type { FastifyRequest } from "fastify";
+import { errorMessage, OpError } from "../base/errors.ts";
+import { routeName } from "../http/route-names.ts";
+import { type QueryStats, resolutionTexts } from "../query/stats.ts";
+import type { QueryWindow } from "../query/window.ts";
+import type { Call } from "./api-route.ts";
+import type { FinishedQuery } from "./query-history.ts";
+
+export interface Outcome {
+  responseBytes: number;
+  error: unknown;
+  wallMs: number;
+}
+
+export function serverTiming(stats: QueryStats, wallMs: number): string {
+  const duration = (name: string, ms: number): string => `${name};dur=${ms.toFixed(3)}`;
+  const value = (name: string, count: number): string => `${name};val=${count}`;
+  return [
+    duration("response_time", wallMs),
+    duration("querier_wall_time", stats.fetchMs + stats.evaluationMs),
+    duration("queue_time", stats.queueMs),
+    value("bytes_processed", stats.fetchedChunkBytes),
+    value("samples_processed", stats.decodedSamples),
+    value("split_queries", stats.pieces),
+    value("results_cache_hit_steps", stats.cachedSteps),
+    value("results_cache_miss_steps", stats.askedSteps),
+  ].join(", ");
+}
+
+const OUTCOMES: Readonly<Record<string, string>> = {
+  canceled: "canceled",
+  "query-killed": "canceled",
+  timeout: "timeout",
+};
+
+/** Mimir's keys (reference: its "query stats" line), and some of ours. */
+export function statsFields(
+  request: FastifyRequest,
+  { tenant, parameters, stats, question }: Call,
+  url: string,
+  { responseBytes, error, wallMs }: Outcome,
+  nowMs: number,
+): Record<string, unknown> {
+  const fields: Record<string, unknown> = {
+    component: "query-frontend",
+    user: tenant,
+    method: request.method,
+    path: url,
+    route_name: routeName(url),
+    user_agent: request.headers["user-agent"] ?? "",
+    status: outcomeOf(error),
+    response_time: `${wallMs.toFixed(3)}ms`,
+    response_size_bytes: responseBytes,
+    query_wall_time_seconds: (stats.fetchMs + stats.evaluationMs) / 1000,
+    query_cpu_seconds: stats.cpuMs / 1000,
+    queue_time_seconds: stats.queueMs / 1000,
+    estimated_series_count: stats.estimatedSeries,
+    fetched_series_count: stats.fetchedSeries,
+    fetched_chunks_count: stats.fetchedChunks,
+    fetched_chunk_bytes: stats.fetchedChunkBytes,
+    split_queries: stats.pieces,
+    sharded_queries: stats.shards,
+    results_cache_hit_steps: stats.cachedSteps,
+    results_cache_miss_steps: stats.askedSteps,
+    results_cache_hit_bytes: stats.cachedBytes,
+    results_cache_miss_bytes: stats.askedBytes,
+    header_cache_control: request.headers["cache-control"] ?? "",
+    samples_processed: stats.decodedSamples,
+    blocks_queried: stats.blocks.size,
+    block_resolutions: resolutionTexts(stats).join(),
+    bucket_requests: stats.bucketRequests,
+    bucket_bytes: stats.bucketBytes,
+    ...timeFields(question, nowMs),
+  };
+  for (const name of ["query", "time", "start", "end", "step"]) {
+    const value = parameters.get(name);
+    if (value !== null) fields[`param_${name}`] = value;
+  }
+  if (error !== undefined) fields["err"] = errorMessage(error);
+  return fields;
+}
+
+function timeFields(window: QueryWindow | undefined, nowMs: number): Record<string, string> {
+  if (window === undefined) return {};
+  const seconds = (ms: number): string => `${ms / 1000}s`;
+  return {
+    length: seconds(window.endMs - window.startMs),
+    time_since_min_time: seconds(nowMs - window.startMs),
+    time_since_max_time: seconds(nowMs - window.endMs),
+  };
+}
+
+function outcomeOf(error: unknown): string {
+  if (error === undefined) return "success";
+  return error instanceof OpError ? (OUTCOMES[error.code] ?? "failed") : "failed";
+}
+
+/** Undefined: its parameters were wrong, so there was no query. */
+export function finishedQuery(
+  { tenant, question, stats }: Call,
+  { error, wallMs }: Outcome,
+  endedAtMs: number,
+): FinishedQuery | undefined {
+  if (question === undefined) return undefined;
+  return {
+    tenant,
+    question,
+    endedAtMs,
+    wallMs,
+    cpuMs: stats.cpuMs,
+    samples: stats.decodedSamples,
+    chunkBytes: stats.fetchedChunkBytes,
+    cachedSteps: stats.cachedSteps,
+    askedSteps: stats.askedSteps,
+    error: error === undefined ? undefined : errorMessage(error),
+  };
+}

@@ -1,0 +1,134 @@
+/** `query`, `query_range`, `explain` and `query_exemplars`. */
+import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
+import { badData } from "../query/errors.ts";
+import { parsedQuery } from "../query/planning.ts";
+import type { QueryRequest } from "../query/service.ts";
+import { cacheStats, type QueryStats, storageStats } from "../query/stats.ts";
+import type { QueryWindow } from "../query/window.ts";
+import type { ApiRoute, Call } from "./api-route.ts";
+import type { ApiDependencies } from "./dependencies.ts";
+import { explainQuery } from "./explain.ts";
+import { firstSeries, type JsonParts, NO_NOTES, success, TRUNCATED, withMember } from "./json.ts";
+import {
+  limitOf,
+  optionalBoolean,
+  optionalLookbackMs,
+  optionalResolutionMs,
+  optionalTimeMs,
+  optionalTimeoutMs,
+  rangeOf,
+} from "./parameters.ts";
+
+export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
+  const { querier, clock, limits, estimates, admission } = deps;
+  const evaluate = async (call: Call, request: QueryRequest): Promise<JsonParts> => {
+    const { tenant, client, stats, noStore } = call;
+    call.question = request;
+    await admission.admit(call, request);
+    const answer = await querier.query(tenant, { ...request, noStore }, client, stats);
+    let data: JsonParts = [answer.json];
+    let { warnings } = answer;
+    const cut = request.limit > 0 ? firstSeries(answer.json, request.limit) : undefined;
+    if (cut !== undefined) {
+      data = cut;
+      warnings = [...warnings, TRUNCATED];
+    }
+    const withStats = (call.parameters.get("stats") ?? "") !== "";
+    if (withStats) data = withMember(data, "stats", prometheusStats(stats));
+    return success(data, { warnings, infos: answer.infos });
+  };
+  return [
+    {
+      methods: ["GET", "POST"],
+      path: "query",
+      op: "query",
+      handle: async (call) => {
+        const { parameters } = call;
+        const limit = limitOf(parameters);
+        const timeMs = optionalTimeMs(parameters, "time", clock.nowMs());
+        const window = { startMs: timeMs, endMs: timeMs, stepMs: 0 };
+        return evaluate(call, { ...window, limit, ...queryOptions(parameters) });
+      },
+    },
+    {
+      methods: ["GET", "POST"],
+      path: "query_range",
+      op: "query_range",
+      handle: async (call) => {
+        const { parameters } = call;
+        const limit = limitOf(parameters);
+        const range = rangeOf(parameters);
+        return evaluate(call, { ...range, limit, ...queryOptions(parameters) });
+      },
+    },
+    {
+      methods: ["GET", "POST"],
+      path: "explain",
+      op: "explain",
+      handle: async (call) =>
+        explainQuery({ querier, estimates }, call, queryOptions(call.parameters), clock.nowMs()),
+    },
+    {
+      methods: ["GET", "POST"],
+      path: "query_exemplars",
+      op: "exemplars",
+      // Nothing is kept of exemplars: an empty answer, as for a tenant that has none. A wrong question is told so all the same.
+      handle: async ({ tenant, parameters }) => {
+        const startMs = optionalTimeMs(parameters, "start", TIME_MIN_MS);
+        const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
+        if (endMs < startMs) throw badData("end timestamp must not be before start timestamp");
+        parsedQuery(parameters.get("query") ?? "", limits.forTenant(tenant));
+        return success("[]", NO_NOTES);
+      },
+    },
+  ];
+}
+
+function queryOptions(
+  parameters: URLSearchParams,
+): Omit<QueryRequest, keyof QueryWindow | "limit"> {
+  return {
+    replicaLabels: replicaLabelsOf(parameters),
+    partialResponse: optionalBoolean(parameters, "partial_response"),
+    resolutionMaxMs: optionalResolutionMs(parameters),
+    timeoutMs: optionalTimeoutMs(parameters),
+    lookbackMs: optionalLookbackMs(parameters),
+    query: parameters.get("query") ?? "",
+  };
+}
+
+/** Each label of each series is compared with all of them. */
+const REPLICA_LABELS_MAX = 100;
+
+/** Thanos' parameters; undefined: as the tenant has it. */
+function replicaLabelsOf(parameters: URLSearchParams): readonly string[] | undefined {
+  if (optionalBoolean(parameters, "dedup") === false) return [];
+  const names = parameters.getAll("replicaLabels[]").filter((name) => name !== "");
+  if (names.length > REPLICA_LABELS_MAX) {
+    throw badData(`${names.length} replicaLabels[] are more than ${REPLICA_LABELS_MAX}`);
+  }
+  return names.length === 0 ? undefined : names;
+}
+
+/** `stats=all`, in Prometheus' form (seconds). */
+function prometheusStats(stats: QueryStats): unknown {
+  const { queueMs, fetchMs, evaluationMs, cpuMs } = stats;
+  return {
+    timings: {
+      evalTotalTime: evaluationMs / 1000,
+      cpuTime: cpuMs / 1000,
+      resultSortTime: 0,
+      queryPreparationTime: fetchMs / 1000,
+      innerEvalTime: evaluationMs / 1000,
+      execQueueTime: queueMs / 1000,
+      execTotalTime: (queueMs + fetchMs + evaluationMs) / 1000,
+    },
+    samples: {
+      totalQueryableSamples: stats.decodedSamples,
+      peakSamples: stats.peakSamples,
+    },
+    storage: storageStats(stats),
+    pieces: stats.pieces,
+    resultsCache: cacheStats(stats),
+  };
+}

@@ -1,0 +1,84 @@
+/** `read`: remote read, by which a Prometheus evaluates its own queries over samples that are here. */
+
+import { Buffer } from "node:buffer";
+import snappy from "snappyjs";
+import { METRIC_NAME } from "../model/labels.ts";
+import type { Matcher } from "../model/matchers.ts";
+import { selectorText } from "../promql/syntax/printer.ts";
+import { badData } from "../query/errors.ts";
+import type { RemoteReadService } from "../query/service.ts";
+import type { Question } from "../query/window.ts";
+import {
+  decodeReadRequest,
+  READ_CONTENT_TYPE,
+  type ReadQuestion,
+  type ReadRequest,
+} from "../wire/remote-read.ts";
+import type { ApiRoute } from "./api-route.ts";
+import type { ApiDependencies } from "./dependencies.ts";
+
+/** Matchers, and not more. */
+const REQUEST_MAX_BYTES = 4 * 1024 * 1024;
+
+/** Prometheus sends one. */
+const QUESTIONS_MAX = 16;
+
+/** Of metrics that can stand before the braces. */
+const PLAIN_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
+
+const HEADERS = {
+  samples: { "content-type": "application/x-protobuf", "content-encoding": "snappy" },
+  chunks: { "content-type": `${READ_CONTENT_TYPE}; proto=prometheus.ChunkedReadResponse` },
+} as const;
+
+export interface ReadRouteDependencies extends Pick<ApiDependencies, "admission"> {
+  readonly reader: RemoteReadService;
+}
+
+export function readRoutes({ reader, admission }: ReadRouteDependencies): readonly ApiRoute[] {
+  return [
+    {
+      methods: ["POST"],
+      path: "read",
+      op: "query_remote_read",
+      handle: async (call) => {
+        const { tenant, client, stats } = call;
+        const request = requestOf(call.body);
+        for (const question of request.questions.map(asQuery)) {
+          call.question ??= question;
+          admission.checkBlocked(tenant, question);
+        }
+        const { format, bytes } = await reader.read(tenant, request, client, stats);
+        const answer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+        return { body: answer, headers: HEADERS[format] };
+      },
+    },
+  ];
+}
+
+/** The selector of the series, which is all that is known of the query. */
+function asQuery({ matchers, minTimeMs, maxTimeMs }: ReadQuestion): Question {
+  const isMetric = ({ type, name, value }: Matcher): boolean =>
+    name === METRIC_NAME && type === "=" && PLAIN_NAME.test(value);
+  const metric = matchers.find(isMetric);
+  const others = matchers.filter((matcher) => matcher !== metric);
+  const query = selectorText(
+    metric === undefined
+      ? { metric: "", matchers }
+      : { metric: metric.value, matchers: [...others, metric] },
+  );
+  return { query, startMs: minTimeMs, endMs: maxTimeMs, stepMs: 0 };
+}
+
+function requestOf(body: Buffer): ReadRequest {
+  let bytes: Uint8Array;
+  try {
+    bytes = snappy.uncompress(body, REQUEST_MAX_BYTES);
+  } catch {
+    throw badData("the body of a remote read is a snappy block with a prometheus.ReadRequest");
+  }
+  const request = decodeReadRequest(bytes);
+  const { length } = request.questions;
+  if (length <= QUESTIONS_MAX) return request;
+  throw badData(`a remote read may have ${QUESTIONS_MAX} queries, not ${length}`);
+}

@@ -1,0 +1,66 @@
+/**
+ * The Prometheus HTTP API for queries (docs/http-api.md), below the Prometheus prefix. Parameters are read in the order in
+ * which Prometheus reads them, so that a request with two faults is told of the same one.
+ */
+
+import type { FastifyInstance, onRequestHookHandler } from "fastify";
+import { QueryEstimates, type QueryEstimatesDependencies } from "../query/estimates.ts";
+import type { QuerierOptions } from "../query/options.ts";
+import type { RemoteReadService } from "../query/service.ts";
+import { ApiServer, type ApiServerDependencies } from "./api-server.ts";
+import { cardinalityRoutes } from "./cardinality-routes.ts";
+import type { ApiDependencies } from "./dependencies.ts";
+import { emptyRoutes } from "./empty-routes.ts";
+import { expressionRoutes } from "./expression-routes.ts";
+import { QueryAdmission } from "./query-admission.ts";
+import { queryRoutes } from "./query-routes.ts";
+import { readRoutes } from "./read-routes.ts";
+import { seriesRoutes } from "./series-routes.ts";
+import { statisticsRoutes } from "./statistics-routes.ts";
+
+export interface QueryRouteDependencies
+  extends ApiServerDependencies,
+    QueryEstimatesDependencies,
+    Omit<ApiDependencies, "estimates" | "admission"> {
+  readonly reader: RemoteReadService;
+  /** Before anything is read: who asks, and whether queries are let in yet. */
+  readonly onRequest: readonly onRequestHookHandler[];
+}
+
+export interface QueryRouteOptions extends Pick<QuerierOptions, "logLongerThanMs"> {
+  /** "/prometheus" */
+  readonly prometheusPrefix: string;
+}
+
+export function registerQueryRoutes(
+  app: FastifyInstance,
+  options: QueryRouteOptions,
+  dependencies: QueryRouteDependencies,
+): void {
+  const server = new ApiServer(options, dependencies);
+  const estimates = new QueryEstimates(dependencies);
+  const admission = new QueryAdmission({ ...dependencies, estimates });
+  const parts = { ...dependencies, estimates, admission };
+  const routes = [
+    ...queryRoutes(parts),
+    ...seriesRoutes(parts),
+    ...expressionRoutes(parts),
+    ...readRoutes(parts),
+    ...cardinalityRoutes(parts),
+    ...statisticsRoutes(parts),
+    ...emptyRoutes(),
+  ];
+  for (const route of routes) {
+    const prefixes = new Set([options.prometheusPrefix, ...(route.isAlsoAtRoot ? [""] : [])]);
+    for (const prefix of prefixes) {
+      const url = `${prefix}/api/v1/${route.path}`;
+      app.route({
+        method: [...route.methods],
+        url,
+        config: { access: "read" },
+        onRequest: [...dependencies.onRequest],
+        handler: (request, reply) => server.serve(request, reply, route, url),
+      });
+    }
+  }
+}

@@ -1,0 +1,74 @@
+/** Which series there are: `labels`, `label/…/values` and `series`. */
+import type { OpError } from "../base/errors.ts";
+import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
+import { quoteGo } from "../promql/syntax/go-text.ts";
+import { badData, invalidParameter } from "../query/errors.ts";
+import { listJson } from "../query/list-json.ts";
+import { parseMatcherSets } from "../query/planning.ts";
+import type { LabelsQuery, Listed, ListNotes } from "../query/service.ts";
+import type { ApiRoute, Call } from "./api-route.ts";
+import type { ApiDependencies } from "./dependencies.ts";
+import { type JsonParts, type Notes, success, TRUNCATED } from "./json.ts";
+import { labelNameOfPath } from "./label-name.ts";
+import { limitOf, optionalBoolean, optionalTimeMs } from "./parameters.ts";
+
+export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] {
+  const op = "label_names_and_values";
+  return [
+    {
+      methods: ["GET", "POST"],
+      path: "labels",
+      op,
+      handle: async (call) => {
+        const { tenant, client } = call;
+        return listed(await querier.labelNames(tenant, labelsQuery(call), client));
+      },
+    },
+    {
+      methods: ["GET"],
+      path: "label/:name/values",
+      op,
+      handle: async (call) => {
+        const { tenant, client, labelName } = call;
+        const name = labelNameOfPath(labelName);
+        if (name === undefined) throw badData(`invalid label name: ${quoteGo(labelName)}`);
+        return listed(await querier.labelValues(tenant, name, labelsQuery(call), client));
+      },
+    },
+    {
+      methods: ["GET", "POST"],
+      path: "series",
+      op: "series",
+      handle: async (call) => {
+        const { tenant, parameters, client } = call;
+        if (parameters.getAll("match[]").length === 0) {
+          throw badData("no match[] parameter provided");
+        }
+        const query = labelsQuery(call, (reason) => invalidParameter("match[]", reason));
+        const found = await querier.series(tenant, query, client);
+        return success([found.json], notesOf(found));
+      },
+    },
+  ];
+}
+
+/** Without `start` and `end`: all of time. */
+function labelsQuery(
+  { parameters, noStore }: Call,
+  refuseMatchers: (reason: string) => OpError = badData,
+): LabelsQuery {
+  const limit = limitOf(parameters);
+  const startMs = optionalTimeMs(parameters, "start", TIME_MIN_MS);
+  const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
+  const matcherSets = parseMatcherSets(parameters.getAll("match[]"), refuseMatchers);
+  const partialResponse = optionalBoolean(parameters, "partial_response");
+  return { limit, startMs, endMs, matcherSets, partialResponse, noStore };
+}
+
+function listed(found: Listed<string>): JsonParts {
+  return success(listJson(found.items), notesOf(found));
+}
+
+function notesOf({ truncated, warnings }: ListNotes): Notes {
+  return { warnings: truncated ? [...warnings, TRUNCATED] : warnings, infos: [] };
+}

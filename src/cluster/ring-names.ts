@@ -1,0 +1,24 @@
+/** The keys of the rings in gossip, and the name and token file of this instance. */
+import type { Config } from "../config/config.ts";
+
+/** Keys in the key-value store: Mimir's, where it has the ring. */
+export const RING_KEYS = {
+  ingester: "collectors/ring",
+  distributor: "collectors/distributor",
+  querier: "collectors/querier",
+  storeGateway: "collectors/store-gateway",
+  compactor: "collectors/compactor",
+  sidecar: "collectors/sidecar",
+} as const;
+
+export type RingName = keyof typeof RING_KEYS;
+
+export function tokensFile({ ring, tsdb }: Config): string {
+  return ring.tokensFilePath === "" ? `${tsdb.dir}/tokens` : ring.tokensFilePath;
+}
+
+/** What the operator set for this ring, or for the ingester ring, or for gossip, or the name of the machine. */
+export function instanceId(name: RingName, config: Config, hostName: string): string {
+  const own = name === "ingester" || name === "sidecar" ? "" : config[`${name}Ring`].instanceId;
+  return own || config.ring.instanceId || config.memberlist.nodeName || hostName;
+}

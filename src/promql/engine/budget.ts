@@ -1,0 +1,130 @@
+import { OpError } from "../../base/errors.ts";
+import { isStopRaised, type StopFlag } from "../../base/stop-flag.ts";
+
+export interface EvaluateLimits {
+  /** Samples that may be held in memory at a time; 0 = unlimited. Series that only stream through are not held. */
+  readonly samplesMax: number;
+  /** Of chunks and samples together, by estimate; 0 or absent = unlimited. */
+  readonly memoryBytesMax?: number;
+  /** Raised when nobody waits for the answer any more. */
+  readonly stop?: StopFlag;
+  /** Throws if the thread has no memory left, whatever was estimated. */
+  readonly checkHeap?: () => void;
+}
+
+/** A number, and whether it is there. */
+const BYTES_PER_SAMPLE = 9;
+
+/** Of a series that is held, beside its samples: labels, their key, and the objects around them. */
+const ROW_BYTES = 1000;
+
+/** Between two of them a heap grows by little. */
+const STOP_CHECKS_PER_HEAP_CHECK = 256;
+
+/** A row of steps longer than this is refused whatever the limit: 100 million values are 0.8 GB. */
+const STEPS_MAX = 100_000_000;
+
+/** Results that are kept for a second use may take this part of what is allowed. */
+const KEPT_SHARE = 1 / 4;
+
+/** What a query may use: it counts what operators hold in memory, and ends those that are not needed any more. */
+export class QueryBudget {
+  readonly #limits: EvaluateLimits;
+  readonly #samplesMax: number;
+  readonly #samplesByMemory: number;
+  #held = 0;
+  #rowBytes = 0;
+  #peak = 0;
+  #stopChecks = 0;
+
+  /** `chunkBytes`: what the query has fetched, which stays until it is over. */
+  constructor(limits: EvaluateLimits, chunkBytes: number) {
+    const { samplesMax, memoryBytesMax = 0 } = limits;
+    this.#limits = limits;
+    this.#samplesMax = samplesMax === 0 ? Number.POSITIVE_INFINITY : samplesMax;
+    this.#samplesByMemory =
+      memoryBytesMax === 0
+        ? Number.POSITIVE_INFINITY
+        : (memoryBytesMax - chunkBytes) / BYTES_PER_SAMPLE;
+  }
+
+  /** Most samples that were held at once. */
+  get peak(): number {
+    return this.#peak;
+  }
+
+  /** To be called in loops that can take long, every millisecond or so. Throws OpError "canceled", or what `checkHeap` throws. */
+  checkStop(): void {
+    const { stop, checkHeap } = this.#limits;
+    if (stop !== undefined && isStopRaised(stop))
+      throw new OpError("canceled", "the query is over");
+    if (++this.#stopChecks % STOP_CHECKS_PER_HEAP_CHECK === 0) checkHeap?.();
+  }
+
+  hold(samples: number): void {
+    this.checkStop();
+    this.#held += samples;
+    if (this.#held > this.#peak) this.#peak = this.#held;
+    if (this.#held > this.#samplesMax) throw tooManySamples();
+    this.#checkMemory(0);
+  }
+
+  /** A series with a row of steps. Its labels can take more than its samples. */
+  holdRow(steps: number): void {
+    this.#rowBytes += ROW_BYTES;
+    this.hold(steps);
+  }
+
+  releaseRow(steps: number): void {
+    this.#rowBytes -= ROW_BYTES;
+    this.release(steps);
+  }
+
+  /** For as long as the query runs. */
+  holdText(characters: number): void {
+    this.hold(Math.ceil(characters / BYTES_PER_SAMPLE));
+  }
+
+  /** Of the answer as text, which is made while its samples are still there. */
+  checkAnswer(bytes: number): void {
+    this.checkStop();
+    this.#checkMemory(bytes);
+  }
+
+  #checkMemory(moreBytes: number): void {
+    const samples = this.#held + (this.#rowBytes + moreBytes) / BYTES_PER_SAMPLE;
+    if (samples > this.#samplesByMemory) throw tooMuchMemory(this.#limits.memoryBytesMax ?? 0);
+  }
+
+  release(samples: number): void {
+    this.#held -= samples;
+  }
+
+  /** Like `hold`, for what can be done without: gives false where it would take room that the query may need. */
+  tryHold(samples: number): boolean {
+    const most = Math.min(this.#samplesMax, this.#samplesByMemory, STEPS_MAX) * KEPT_SHARE;
+    if (this.#held + samples > most) return false;
+    this.hold(samples);
+    return true;
+  }
+
+  /** Before arrays of `steps` are made. */
+  checkSteps(steps: number): void {
+    if (steps > this.#samplesMax || steps > STEPS_MAX) throw tooManySamples();
+  }
+}
+
+export function tooManySamples(): OpError<"execution"> {
+  return new OpError(
+    "execution",
+    "query processing would load too many samples into memory in query execution",
+  );
+}
+
+export function tooMuchMemory(limitBytes: number): OpError {
+  return new OpError(
+    "max-estimated-memory-consumption-per-query",
+    `the query needs more than ${limitBytes} bytes of memory: narrow its matchers, its time range or its subqueries, or raise -querier.max-estimated-memory-consumption-per-query (err-mimir-max-estimated-memory-consumption-per-query)`,
+    { limitBytes },
+  );
+}

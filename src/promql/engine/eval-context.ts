@@ -1,0 +1,97 @@
+import { OpError } from "../../base/errors.ts";
+import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
+import type { SelectHints } from "../../storage/queryable.ts";
+import { isDistinctWithoutNames } from "../plan/distinct.ts";
+import type { Grid } from "../plan/grid.ts";
+import type { QueryPlan } from "../plan/plan.ts";
+import type { Aggregate, Call, Expr, VectorSelector } from "../syntax/ast.ts";
+import type { Annotations } from "./annotations.ts";
+import type { QueryBudget } from "./budget.ts";
+import type { Group } from "./group.ts";
+import { dropMetadata } from "./label-ops.ts";
+import { copySeries, type Emit, type Series, SeriesMerger } from "./series.ts";
+import type { SeriesReader } from "./set-reader.ts";
+
+/** What operators see of the evaluation that they are a part of. */
+export interface EvalContext {
+  readonly plan: QueryPlan;
+  readonly kernel: QueryKernel;
+  readonly annotations: Annotations;
+  readonly budget: QueryBudget;
+  readerOf(selector: VectorSelector): SeriesReader;
+  hintsOf(selector: VectorSelector): SelectHints;
+  /** Call with each result of a range function, to detect values that downsampled data cannot bound. */
+  checkSigns(result: QueryKernel): void;
+  /** Pushes the series of an instant vector expression. */
+  vector(expr: Expr, grid: Grid, emit: Emit): void;
+  /** The times, in seconds, of the samples that a selector finds. */
+  sampleTimes(selector: VectorSelector, grid: Grid, emit: Emit): void;
+  /** Values of a scalar expression, one per step. */
+  scalar(expr: Expr, grid: Grid): Float64Array;
+  /** As `gather` finds them, unless they were gathered elsewhere. */
+  groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[];
+  /** Of which topk and the like choose: as `gather` finds them, unless they were looked for elsewhere. */
+  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[];
+}
+
+export function executionError(message: string): OpError<"execution"> {
+  return new OpError("execution", message);
+}
+
+export function notImplemented(name: string): OpError<"not-implemented"> {
+  return new OpError("not-implemented", `not implemented: ${name}`);
+}
+
+/** Runs `use` on all series of an expression, held in memory for that long. */
+export function withMaterialized<Result>(
+  context: EvalContext,
+  expr: Expr,
+  grid: Grid,
+  use: (series: Series[]) => Result,
+): Result {
+  const all = materialized(context, expr, grid);
+  const result = use(all);
+  releaseAll(context, all);
+  return result;
+}
+
+/** All series of an expression, for the caller to release. */
+export function materialized(context: EvalContext, expr: Expr, grid: Grid): Series[] {
+  const all: Series[] = [];
+  context.vector(expr, grid, (series) => {
+    // Rows are held whole, whatever is present in them.
+    context.budget.holdRow(grid.count);
+    all.push(copySeries(series));
+  });
+  return all;
+}
+
+export function releaseAll({ budget }: Pick<EvalContext, "budget">, all: readonly Series[]): void {
+  for (const { values } of all) budget.releaseRow(values.length);
+}
+
+export function stepTimesMs(grid: Grid): Float64Array {
+  return Float64Array.from({ length: grid.count }, (_, step) => grid.startMs + step * grid.stepMs);
+}
+
+/**
+ * Passes series on without their metric names. Without delayed name removal two series may become equal by that:
+ * then they are gathered and merged, which is where Prometheus finds duplicate label sets.
+ */
+export function droppingNames(
+  context: EvalContext,
+  input: Expr,
+  emit: Emit,
+): { emit: Emit; finish: () => void } {
+  if (context.plan.options.delayedNameRemoval) {
+    return { emit: (series) => emit({ ...series, dropName: true }), finish: () => {} };
+  }
+  const drop = (series: Series): Series => ({ ...series, labels: dropMetadata(series.labels) });
+  if (isDistinctWithoutNames(input))
+    return { emit: (series) => emit(drop(series)), finish: () => {} };
+  const merger = new SeriesMerger(context.budget);
+  return {
+    emit: (series) => merger.add(copySeries(drop(series))),
+    finish: () => merger.emitTo(emit),
+  };
+}

@@ -1,0 +1,313 @@
+import { must } from "../../base/assert.ts";
+import type { QueryKernel, Windows } from "../../kernel/host/query-kernel.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type { SelectHints } from "../../storage/queryable.ts";
+import { nearbyMs, withSurroundings } from "../dedup/margin.ts";
+import { ReplicaReader } from "../dedup/replica-reader.ts";
+import { averageGroups, evaluateRangeFunction } from "../functions/range-functions.ts";
+import { NeedsFinerData } from "../functions/spans/accuracy.ts";
+import { evaluateVectorFunction } from "../functions/vector-functions.ts";
+import { GATHERED_HERE, type GroupSource } from "../partial/partial-groups.ts";
+import { selectorUse, selectorView } from "../plan/downsampled.ts";
+import { type Grid, windowEnds } from "../plan/grid.ts";
+import { scalarBinary } from "../plan/operators.ts";
+import type { QueryPlan } from "../plan/plan.ts";
+import type { ReadPart } from "../plan/reads.ts";
+import { isStepInvariant } from "../plan/step-invariant.ts";
+import {
+  type Aggregate,
+  type Call,
+  type Expr,
+  unwrapParens,
+  type VectorSelector,
+} from "../syntax/ast.ts";
+import { valueType } from "../syntax/signatures.ts";
+import { evaluateAggregate } from "./aggregate.ts";
+import { Annotations } from "./annotations.ts";
+import { evaluateBinary } from "./binary.ts";
+import { type EvaluateLimits, QueryBudget } from "./budget.ts";
+import { droppingNames, type EvalContext, notImplemented, stepTimesMs } from "./eval-context.ts";
+import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
+import { KeptResults } from "./memoized-results.ts";
+import type { Emit, Series } from "./series.ts";
+import { type SeriesReader, SetReader } from "./set-reader.ts";
+
+const COARSER =
+  "this is approximate, finer data is no longer stored for some of the time: downsampled data is used";
+
+const HISTOGRAMS = "native histograms are not evaluated yet, their samples are left out";
+
+/**
+ * Walks the tree of one query. Vectors are pushed series by series, each with all of its steps; scalars are rows of
+ * steps. Selectors decode one series at a time in the kernel, so what is held is what operators gather.
+ */
+export class Evaluator implements EvalContext {
+  readonly plan: QueryPlan;
+  readonly kernel: QueryKernel;
+  readonly annotations: Annotations;
+  readonly budget: QueryBudget;
+  groups: GroupSource = GATHERED_HERE;
+  /** A range function gave a negative value, for which the plan's tolerance does not hold. */
+  hasNegative = false;
+  readonly #sets: readonly EncodedSeriesSet[];
+  readonly #readers = new Map<string, SeriesReader>();
+  readonly #kept: KeptResults;
+
+  constructor(
+    query: string,
+    plan: QueryPlan,
+    sets: readonly EncodedSeriesSet[],
+    kernel: QueryKernel,
+    limits: EvaluateLimits,
+  ) {
+    this.plan = plan;
+    this.kernel = kernel;
+    this.annotations = new Annotations(query);
+    this.budget = new QueryBudget(
+      limits,
+      sets.reduce((sum, { data }) => sum + data.length, 0),
+    );
+    this.#sets = sets;
+    this.#kept = new KeptResults(this.annotations, this.budget);
+  }
+
+  readerOf(selector: VectorSelector): SeriesReader {
+    const part = must(this.plan.parts.get(selector), "the selector was planned");
+    const reader = this.#readerOf(part);
+    const wantedMs =
+      this.plan.options.lacksRaw === true ? 0 : this.hintsOf(selector).resolutionMaxMs;
+    if (reader.resolutionMs > wantedMs) this.annotations.inform(COARSER, selector);
+    if (reader.hasHistograms) this.annotations.warn(HISTOGRAMS, selector);
+    return reader;
+  }
+
+  hintsOf(selector: VectorSelector): SelectHints {
+    const { index } = must(this.plan.parts.get(selector), "the selector was planned");
+    return must(this.plan.selectors[index], "the read was planned").hints;
+  }
+
+  /** Call with each result of a range function: negative values could cancel in a sum, and so magnify the error of the others. */
+  checkSigns({ values, presence }: QueryKernel): void {
+    if (this.plan.tolerance === undefined || this.hasNegative) return;
+    for (let s = 0; s < values.length; s++)
+      this.hasNegative ||= values[s]! < 0 && presence[s] === 1;
+    if (!this.hasNegative) return;
+    const isDownsampled = this.plan.selectors.some(
+      ({ hints }, i) =>
+        hints.isBounded === true && this.#sets[i]?.chunkEncodings.includes(CHUNK_ENCODING.windows),
+    );
+    if (isDownsampled) throw new NeedsFinerData("a value is negative");
+  }
+
+  /** Selectors that look at the same samples have one together, which knows the labels already. */
+  #readerOf(part: ReadPart): SeriesReader {
+    const key = `${part.index} ${part.minTimeMs} ${part.maxTimeMs}`;
+    let reader = this.#readers.get(key);
+    if (reader === undefined) {
+      const { labelsWanted, hints } = must(this.plan.selectors[part.index], "the read was planned");
+      const { replicaLabels = [] } = this.plan.options;
+      const set = must(this.#sets[part.index], "one set per read");
+      const hasReplicas = replicaLabels.length > 0;
+      const nearMs = nearbyMs(hints);
+      const times = hasReplicas ? withSurroundings(part, nearMs) : part;
+      const plain = new SetReader(set, labelsWanted, times);
+      // Where finer data has expired, windows are longer than the plan asked for.
+      const foundNearMs = nearbyMs({ ...hints, resolutionMaxMs: plain.resolutionMs });
+      reader = hasReplicas
+        ? new ReplicaReader(plain, replicaLabels, Math.max(nearMs, foundNearMs))
+        : plain;
+      this.#readers.set(key, reader);
+    }
+    return reader;
+  }
+
+  vector(expr: Expr, grid: Grid, emit: Emit): void {
+    if (grid.count === 0) return;
+    this.budget.checkSteps(grid.count);
+    if (grid.count > 1 && isStepInvariant(expr)) {
+      this.#onceForAll(expr, grid, emit);
+      return;
+    }
+    const shared = this.plan.shared.get(expr);
+    if (shared === undefined) this.#evaluate(expr, grid, emit);
+    else this.#kept.vector(shared, expr, emit, (each) => this.#evaluate(expr, grid, each));
+  }
+
+  #evaluate(expr: Expr, grid: Grid, emit: Emit): void {
+    switch (expr.kind) {
+      case "paren":
+        this.vector(expr.expr, grid, emit);
+        return;
+      case "vector-selector":
+        this.#selector(expr, grid, emit, false);
+        return;
+      case "unary":
+        this.#negate(expr.expr, grid, emit, expr.op === "-");
+        return;
+      case "binary":
+        evaluateBinary(this, expr, grid, emit);
+        return;
+      case "aggregate":
+        evaluateAggregate(this, expr, grid, emit);
+        return;
+      case "call": {
+        const op = this.groups.opOf(expr);
+        if (op === undefined) this.#call(expr, grid, emit);
+        else this.#slicedCall(expr, op, grid, emit);
+        return;
+      }
+      default:
+        throw notImplemented(`${expr.kind} as an instant vector`);
+    }
+  }
+
+  scalar(expr: Expr, grid: Grid): Float64Array {
+    this.budget.checkSteps(grid.count);
+    switch (expr.kind) {
+      case "number":
+        return new Float64Array(grid.count).fill(expr.value);
+      case "paren":
+        return this.scalar(expr.expr, grid);
+      case "unary": {
+        const values = this.scalar(expr.expr, grid);
+        return expr.op === "-" ? values.map((value) => -value) : values;
+      }
+      case "binary":
+        return scalarBinary(expr.op, this.scalar(expr.left, grid), this.scalar(expr.right, grid));
+      case "call":
+        if (expr.name === "pi") return new Float64Array(grid.count).fill(Math.PI);
+        if (expr.name === "time") return stepTimesMs(grid).map((timeMs) => timeMs / 1000);
+        if (expr.name === "scalar")
+          return this.#scalarOf(must(expr.args[0], "scalar has a vector"), grid);
+        break;
+      default:
+        break;
+    }
+    throw notImplemented(`${expr.kind} as a scalar`);
+  }
+
+  /** A row of the value of the only series at each step, NaN where there is none or more than one. */
+  #scalarOf(expr: Expr, grid: Grid): Float64Array {
+    const values = new Float64Array(grid.count);
+    const counts = new Uint32Array(grid.count);
+    this.vector(expr, grid, (series) => {
+      for (let s = 0; s < grid.count; s++) {
+        if (series.present[s] === 0) continue;
+        counts[s]! += 1;
+        values[s] = series.values[s]!;
+      }
+    });
+    return values.map((value, step) => (counts[step] === 1 ? value : Number.NaN));
+  }
+
+  /** A step-invariant expression: evaluated at the first step, repeated at the others. */
+  #onceForAll(expr: Expr, grid: Grid, emit: Emit): void {
+    this.vector(expr, { ...grid, count: 1 }, (series) => {
+      if (series.present[0] === 0) return;
+      emit({
+        ...series,
+        values: new Float64Array(grid.count).fill(series.values[0]!),
+        present: new Uint8Array(grid.count).fill(1),
+      });
+    });
+  }
+
+  #selector(selector: VectorSelector, grid: Grid, emit: Emit, wantTimes: boolean): void {
+    const { kernel } = this;
+    const reader = this.readerOf(selector);
+    const rangeMs = this.plan.options.lookbackMs;
+    const ends = windowEnds(selector, grid);
+    const windows: Windows = {
+      firstEndMs: ends.firstEndMs,
+      endStepMs: ends.endStepMs,
+      rangeMs,
+      evalStartMs: grid.startMs,
+      evalStepMs: grid.stepMs,
+    };
+    const minTimeMs = ends.firstEndMs - rangeMs + 1;
+    const view = selectorView(selectorUse(false), rangeMs);
+    const range = {
+      minTimeMs,
+      maxTimeMs: ends.lastEndMs,
+      keepStale: true,
+      lookbackMs: rangeMs,
+      ...view,
+    };
+    kernel.prepare(grid.count);
+    for (let i = 0; i < reader.seriesCount; i++) {
+      this.budget.checkStop();
+      if (reader.load(kernel, i, range) === 0) continue;
+      if (kernel.run(wantTimes ? "instant_time" : "instant", windows) === 0) continue;
+      emit({
+        labels: reader.labels(i),
+        dropName: false,
+        values: kernel.values,
+        present: kernel.presence,
+      });
+    }
+  }
+
+  groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[] {
+    return this.groups.groupsOf(expr, gather);
+  }
+
+  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[] {
+    return this.groups.candidatesOf(expr, gather);
+  }
+
+  sampleTimes(selector: VectorSelector, grid: Grid, emit: Emit): void {
+    this.#selector(selector, grid, emit, true);
+  }
+
+  #negate(input: Expr, grid: Grid, emit: Emit, negative: boolean): void {
+    if (!negative) {
+      this.vector(input, grid, emit);
+      return;
+    }
+    const dropping = droppingNames(this, input, emit);
+    this.vector(input, grid, (series) => {
+      const { values } = series;
+      for (let s = 0; s < values.length; s++) values[s] = -values[s]!;
+      dropping.emit(series);
+    });
+    dropping.finish();
+  }
+
+  /** A series of the call is a group, to which other slices of the time add theirs. */
+  #slicedCall(call: Call, op: GroupOp, grid: Grid, emit: Emit): void {
+    const groups = this.groupsOf(call, () => {
+      if (op === "avg") return averageGroups(this, call, grid);
+      const gathered: Group[] = [];
+      this.#call(call, grid, (series) => {
+        this.budget.holdRow(grid.count);
+        const group = newGroup(op, grid.count, series);
+        group.values.set(series.values);
+        group.present.set(series.present);
+        gathered.push(group);
+      });
+      return gathered;
+    });
+    for (const group of groups) {
+      finishGroup(op, group);
+      emit(group);
+    }
+  }
+
+  #call(call: Call, grid: Grid, emit: Emit): void {
+    if (call.args.some((arg) => valueType(arg) === "matrix")) {
+      evaluateRangeFunction(this, call, grid, emit);
+      return;
+    }
+    const [input] = call.args;
+    if (call.name === "timestamp" && input !== undefined) {
+      const inner = unwrapParens(input);
+      if (inner.kind === "vector-selector") {
+        const dropping = droppingNames(this, inner, emit);
+        this.#selector(inner, grid, dropping.emit, true);
+        dropping.finish();
+        return;
+      }
+    }
+    evaluateVectorFunction(this, call, grid, emit);
+  }
+}

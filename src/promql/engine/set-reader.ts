@@ -1,0 +1,146 @@
+import type { QueryKernel, WindowView } from "../../kernel/host/query-kernel.ts";
+import { compareLabels, type Label, type Labels } from "../../model/labels.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { refuseUnknownEncodings } from "../../storage/opaque-chunks.ts";
+import { trimToLifetimes } from "../functions/spans/lifetimes.ts";
+import { hasWindows, readSpans } from "../functions/spans/read-spans.ts";
+
+const NO_LABELS: Labels = [];
+
+/** What of a series is loaded into the columns of the kernel. */
+export interface LoadRange extends WindowView {
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+  readonly keepStale: boolean;
+  /** For functions of counters: only growth and resets matter, not the values themselves. */
+  readonly isCounter?: boolean;
+  /** Of an instant selector. */
+  readonly lookbackMs?: number;
+}
+
+/** The series that a selector has found. */
+export interface SeriesReader {
+  readonly set: EncodedSeriesSet;
+  readonly seriesCount: number;
+  /** Of the coarsest downsampled data; 0: there are raw samples only. */
+  readonly resolutionMs: number;
+  /** Some samples are native histograms, which are not loaded. */
+  readonly hasHistograms: boolean;
+  labels(series: number): Labels;
+  /** The series of the set that make up this one: its replicas, in order of preference. */
+  members(series: number): readonly number[];
+  /** Gives the number of samples. Some may lie outside of the range. */
+  load(kernel: QueryKernel, series: number, range: LoadRange): number;
+}
+
+/** Reads the labels of an EncodedSeriesSet; each symbol becomes a string at most once. */
+export class SetReader implements SeriesReader {
+  readonly set: EncodedSeriesSet;
+  readonly resolutionMs: number;
+  readonly #symbols: (string | undefined)[];
+  readonly #wanted: ReadonlySet<string> | undefined;
+  readonly #text: Buffer;
+
+  /** With `labelsWanted`, other labels are left out even if the set has them. Only samples in `times` will be loaded. */
+  constructor(
+    set: EncodedSeriesSet,
+    labelsWanted: readonly string[] | undefined,
+    times: TimeBounds,
+  ) {
+    refuseUnknownEncodings(set, times);
+    this.set = set;
+    this.resolutionMs = coarsestOf(set, times);
+    this.#symbols = Array.from<string | undefined>({ length: set.symbolOffsets.length - 1 });
+    this.#wanted = labelsWanted === undefined ? undefined : new Set(labelsWanted);
+    const { buffer, byteOffset, length } = set.symbolBytes;
+    this.#text = Buffer.from(buffer, byteOffset, length);
+  }
+
+  get hasHistograms(): boolean {
+    const { chunkEncodings } = this.set;
+    const { histogram, floatHistogram } = CHUNK_ENCODING;
+    return chunkEncodings.includes(histogram) || chunkEncodings.includes(floatHistogram);
+  }
+
+  get seriesCount(): number {
+    return this.set.seriesCount;
+  }
+
+  load(kernel: QueryKernel, series: number, range: LoadRange): number {
+    const { lookbackMs } = range;
+    if (lookbackMs === undefined || this.resolutionMs === 0 || !hasWindows(this.set, series)) {
+      return this.#load(kernel, series, range);
+    }
+    const spans = readSpans(kernel, this.set, series, {
+      ...range,
+      needsGrowth: false,
+      endOf: () => Infinity,
+    });
+    const count = this.#load(kernel, series, range);
+    if (spans === undefined) return count;
+    const { times, values } = trimToLifetimes(kernel.columns(), spans, lookbackMs);
+    kernel.loadColumns(times, values, times.length);
+    return times.length;
+  }
+
+  members(series: number): readonly number[] {
+    return [series];
+  }
+
+  #load(kernel: QueryKernel, series: number, range: LoadRange): number {
+    const { chunkOffsets } = this.set;
+    const fromChunk = chunkOffsets[series]!;
+    return kernel.load(this.set, { ...range, fromChunk, toChunk: chunkOffsets[series + 1]! });
+  }
+
+  labels(series: number): Labels {
+    if (this.#wanted?.size === 0) return NO_LABELS;
+    const { labelOffsets, labels } = this.set;
+    const out: Label[] = [];
+    for (let i = labelOffsets[series]!; i < labelOffsets[series + 1]!; i++) {
+      const name = this.symbol(labels[2 * i]!);
+      if (this.#wanted?.has(name) === false) continue;
+      out.push({ name, value: this.symbol(labels[2 * i + 1]!) });
+    }
+    return out;
+  }
+
+  /** Series indexes in the order of their labels, so that ties are broken the same way on every run. */
+  sorted(): number[] {
+    const all = Array.from({ length: this.set.seriesCount }, (_, i) => ({
+      i,
+      labels: this.labels(i),
+    }));
+    return all.sort((a, b) => compareLabels(a.labels, b.labels)).map(({ i }) => i);
+  }
+
+  symbol(index: number): string {
+    const known = this.#symbols[index];
+    if (known !== undefined) return known;
+    const { symbolOffsets } = this.set;
+    const text = this.#text.toString("utf8", symbolOffsets[index], symbolOffsets[index + 1]);
+    this.#symbols[index] = text;
+    return text;
+  }
+}
+
+interface TimeBounds {
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+}
+
+/** Chunks of windows begin with their resolution. */
+function coarsestOf(set: EncodedSeriesSet, { minTimeMs, maxTimeMs }: TimeBounds): number {
+  const { chunkEncodings, chunkByteOffsets, chunkMinTimesMs, chunkMaxTimesMs, data } = set;
+  let coarsest = 0;
+  let chunk = chunkEncodings.indexOf(CHUNK_ENCODING.windows);
+  if (chunk < 0) return 0;
+  const view = new DataView(data.buffer, data.byteOffset, data.length);
+  for (; chunk < chunkEncodings.length; chunk++) {
+    const at = chunkByteOffsets[chunk]!;
+    if (chunkEncodings[chunk] !== CHUNK_ENCODING.windows || at + 4 > data.length) continue;
+    if (chunkMinTimesMs[chunk]! > maxTimeMs || chunkMaxTimesMs[chunk]! < minTimeMs) continue;
+    coarsest = Math.max(coarsest, view.getUint32(at, true));
+  }
+  return coarsest;
+}

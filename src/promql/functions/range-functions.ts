@@ -1,0 +1,418 @@
+import { assert, must } from "../../base/assert.ts";
+import {
+  isWindowFunction,
+  type ShownAggregate,
+  type WindowFunction,
+  type Windows,
+} from "../../kernel/host/query-kernel.ts";
+import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { NOWHERE } from "../engine/annotations.ts";
+import {
+  type EvalContext,
+  executionError,
+  notImplemented,
+  stepTimesMs,
+} from "../engine/eval-context.ts";
+import { type Group, newGroup } from "../engine/group.ts";
+import { dropMetadata } from "../engine/label-ops.ts";
+import {
+  copySeries,
+  countPresent,
+  DuplicateGuard,
+  type Emit,
+  type Series,
+} from "../engine/series.ts";
+import type { LoadRange } from "../engine/set-reader.ts";
+import { isDistinctWithoutNames } from "../plan/distinct.ts";
+import { rangeView, selectorUse, type WindowUse, windowUse } from "../plan/downsampled.ts";
+import { type Grid, subqueryGrid, type WindowEnds, windowEnds } from "../plan/grid.ts";
+import {
+  type Call,
+  type Expr,
+  type MatrixSelector,
+  type Subquery,
+  unwrapParens,
+} from "../syntax/ast.ts";
+import { formatShort, quoteGo } from "../syntax/go-text.ts";
+import { valueType } from "../syntax/signatures.ts";
+import { checkWholeWindows, ErrorBudget } from "./spans/accuracy.ts";
+import { SpanRate } from "./spans/span-rate.ts";
+import { absentLabels } from "./vector-functions.ts";
+
+/** They look at growth and resets, not at values. */
+const COUNTER_FUNCTIONS = new Set(["rate", "increase", "irate", "resets"]);
+
+/** Functions of range vectors: the kernel slides their windows over the columns of one series after the other. */
+export function evaluateRangeFunction(
+  evaluator: EvalContext,
+  call: Call,
+  grid: Grid,
+  emit: Emit,
+): void {
+  const input = unwrapParens(
+    must(
+      call.args.find((arg) => valueType(arg) === "matrix"),
+      "a range vector",
+    ),
+  );
+  assert(input.kind === "matrix-selector" || input.kind === "subquery", "a range vector");
+  if (call.name === "absent_over_time") {
+    absentOverTime(evaluator, input, grid, emit);
+    return;
+  }
+  const use = windowUse(call.name);
+  const isDownsampled =
+    input.kind === "matrix-selector" && evaluator.readerOf(input.selector).resolutionMs > 0;
+  const run = runnerFor(evaluator, call, input, grid, isDownsampled ? use.run : undefined);
+  const keepsName = call.name === "last_over_time" || call.name === "first_over_time";
+  const delayed = evaluator.plan.options.delayedNameRemoval;
+  const guard =
+    delayed || keepsName || isDistinctWithoutNames(input) ? undefined : new DuplicateGuard();
+  const isCounterFunction = call.name === "rate" || call.name === "increase";
+  const informOfGauge = isCounterFunction ? gaugeNotice(evaluator, input) : undefined;
+  const isWeighted = isDownsampled && call.name === "avg_over_time";
+  const emitResult = (full: Labels): void => {
+    evaluator.checkSigns(evaluator.kernel);
+    const labels = keepsName || delayed ? full : dropMetadata(full);
+    guard?.check(labels);
+    informOfGauge?.(full);
+    emit({
+      labels,
+      // Also of the results of a subquery whose names were to go.
+      dropName: !keepsName,
+      values: evaluator.kernel.values,
+      present: evaluator.kernel.presence,
+    });
+  };
+  if (isDownsampled && use.check === "rate") {
+    overSpans(evaluator, { call, input, grid }, run, emitResult);
+    return;
+  }
+  const each: UseColumns = (full, _dropName, reload) => {
+    if (run() === 0) return;
+    if (isWeighted) divideByCounts(evaluator, run, reload);
+    emitResult(full);
+  };
+  const isCounter = COUNTER_FUNCTIONS.has(call.name);
+  overColumns(evaluator, input, grid, each, { isCounter, windowUse: use });
+}
+
+/** `rate` or `increase` where some data is downsampled. Calls `use` with each series' result in the kernel. */
+function overSpans(
+  evaluator: EvalContext,
+  { call, input, grid }: { call: Call; input: MatrixSelector; grid: Grid },
+  run: () => number,
+  use: (labels: Labels) => void,
+): void {
+  const { kernel, plan } = evaluator;
+  const reader = evaluator.readerOf(input.selector);
+  const tolerance = evaluator.hintsOf(input.selector).isBounded && plan.tolerance;
+  // A shared result is also used outside of this sum.
+  const allowed =
+    tolerance &&
+    new ErrorBudget(tolerance.share, plan.shared.has(call) ? undefined : tolerance.sums.get(call));
+  const rate = new SpanRate(kernel, reader, {
+    windows: windowsOf(input, grid),
+    steps: grid.count,
+    isPerSecond: call.name === "rate",
+    isBounded: tolerance !== undefined,
+    lacksRaw: plan.options.lacksRaw === true,
+  });
+  const range = loadRange(input, grid, { isCounter: true, windowUse: windowUse(call.name) });
+  kernel.prepare(grid.count);
+  for (let i = 0; i < reader.seriesCount; i++) {
+    evaluator.budget.checkStop();
+    rate.run(i, () => {
+      if (reader.load(kernel, i, range) === 0 || run() === 0) kernel.presence.fill(0);
+    });
+    if (!kernel.presence.includes(1)) continue;
+    const labels = reader.labels(i);
+    allowed?.add(labels, kernel, rate.errors);
+    use(labels);
+  }
+  allowed?.check();
+}
+
+/** The mean of windows with more and fewer samples: sums by counts. */
+function divideByCounts(
+  { kernel }: EvalContext,
+  run: () => number,
+  reload: (shown: ShownAggregate) => void,
+): void {
+  const sums = kernel.values.slice();
+  reload("count");
+  run();
+  const { values } = kernel;
+  for (let s = 0; s < sums.length; s++) values[s] = sums[s]! / values[s]!;
+}
+
+/** avg_over_time of a slice of its range: sums and counts, and means where a sum is no number that could be added. */
+export function averageGroups(evaluator: EvalContext, call: Call, grid: Grid): Group[] {
+  const { kernel, budget } = evaluator;
+  const input = unwrapParens(must(call.args[0], "a range vector"));
+  assert(input.kind === "matrix-selector", "a range of samples");
+  const isDownsampled = evaluator.readerOf(input.selector).resolutionMs > 0;
+  const windows = windowsOf(input, grid);
+  const groups: Group[] = [];
+  const gather: UseColumns = (labels, dropName, reload) => {
+    if (kernel.run("sum_over_time", windows) === 0) return;
+    budget.holdRow(grid.count);
+    const group = newGroup("avg", grid.count, { labels: dropMetadata(labels), dropName });
+    group.values.set(kernel.values);
+    group.present.set(kernel.presence);
+    if (!isDownsampled && !group.values.every(Number.isFinite)) {
+      kernel.run("avg_over_time", windows);
+      group.values.set(kernel.values);
+      group.incremental.fill(1);
+    }
+    if (isDownsampled) reload("count");
+    kernel.run(isDownsampled ? "sum_over_time" : "count_over_time", windows);
+    group.counts.set(kernel.values);
+    groups.push(group);
+  };
+  overColumns(evaluator, input, grid, gather, { windowUse: windowUse(call.name) });
+  return groups;
+}
+
+/** What runs the function over the columns that are loaded, giving the number of steps with a value. */
+function runnerFor(
+  evaluator: EvalContext,
+  call: Call,
+  input: Expr,
+  grid: Grid,
+  inPlace: WindowFunction | undefined,
+): () => number {
+  const { kernel } = evaluator;
+  const windows = windowsOf(input, grid);
+  const scalars = call.args
+    .filter((arg) => valueType(arg) === "scalar")
+    .map((arg) => evaluator.scalar(arg, grid));
+  const [first, second] = scalars;
+  if (call.name === "double_exponential_smoothing") {
+    const smoothing = must(first, "a smoothing factor");
+    const trend = must(second, "a trend factor");
+    return () => smoothe(evaluator, windows, smoothing, trend);
+  }
+  const { name } = call;
+  if (!isWindowFunction(name)) throw notImplemented(name);
+  const fn: WindowFunction = inPlace ?? name;
+  const isOdd = name === "quantile_over_time" && first?.some((q) => !(q >= 0 && q <= 1)) === true;
+  return () => {
+    if (first !== undefined) kernel.setParameters(first);
+    const count = kernel.run(fn, windows);
+    if (isOdd) warnOfQuantiles(evaluator, call, must(first, "a quantile"));
+    return count;
+  };
+}
+
+function windowsOf(input: Expr, grid: Grid): Windows {
+  const { ends, rangeMs } = endsOf(input, grid);
+  return {
+    firstEndMs: ends.firstEndMs,
+    endStepMs: ends.endStepMs,
+    rangeMs,
+    evalStartMs: grid.startMs,
+    evalStepMs: grid.stepMs,
+  };
+}
+
+function endsOf(input: Expr, grid: Grid): { ends: WindowEnds; rangeMs: number } {
+  if (input.kind === "matrix-selector") {
+    return { ends: windowEnds(input.selector, grid), rangeMs: input.rangeMs };
+  }
+  assert(input.kind === "subquery", "a range vector");
+  return { ends: windowEnds(input, grid), rangeMs: input.rangeMs };
+}
+
+/** `reload`: the same series once more, with another aggregate where it is downsampled. */
+type UseColumns = (
+  labels: Labels,
+  dropName: boolean,
+  reload: (shown: ShownAggregate) => void,
+) => void;
+
+interface LoadOptions {
+  readonly isCounter?: boolean;
+  readonly windowUse?: WindowUse;
+}
+
+function loadRange(input: MatrixSelector, grid: Grid, options: LoadOptions): LoadRange {
+  const ends = windowEnds(input.selector, grid);
+  return {
+    minTimeMs: ends.firstEndMs - input.rangeMs + 1,
+    maxTimeMs: ends.lastEndMs,
+    keepStale: false,
+    isCounter: options.isCounter === true,
+    ...rangeView(options.windowUse ?? selectorUse(true), windowsOf(input, grid)),
+  };
+}
+
+/** Loads the samples of one series after the other into the columns and calls `use` for each. */
+export function overColumns(
+  evaluator: EvalContext,
+  input: MatrixSelector | Subquery,
+  grid: Grid,
+  use: UseColumns,
+  options: LoadOptions = {},
+): void {
+  if (input.kind === "subquery") {
+    overSubquery(evaluator, input, grid, use);
+    return;
+  }
+  const { kernel } = evaluator;
+  const reader = evaluator.readerOf(input.selector);
+  const range = loadRange(input, grid, options);
+  const isChecked = reader.resolutionMs > 0 && evaluator.hintsOf(input.selector).isBounded === true;
+  kernel.prepare(grid.count);
+  for (let i = 0; i < reader.seriesCount; i++) {
+    evaluator.budget.checkStop();
+    if (isChecked) checkWholeWindows(kernel, reader, i, windowsOf(input, grid), grid.count);
+    if (reader.load(kernel, i, range) === 0) continue;
+    use(reader.labels(i), false, (shown) => reader.load(kernel, i, { ...range, shown }));
+  }
+}
+
+function overSubquery(evaluator: EvalContext, input: Subquery, grid: Grid, use: UseColumns): void {
+  const { kernel, budget } = evaluator;
+  const inner = subqueryGrid(input, grid);
+  const rows: Series[] = [];
+  // The inner evaluation uses the kernel itself, so all of its series are made before the first window runs.
+  evaluator.vector(input.expr, inner, (series) => {
+    budget.holdRow(inner.count);
+    rows.push(copySeries(series));
+  });
+  const times = stepTimesMs(inner);
+  const pointTimes = new Float64Array(inner.count);
+  const pointValues = new Float64Array(inner.count);
+  kernel.prepare(grid.count);
+  for (const { labels, dropName, values, present } of rows) {
+    budget.checkStop();
+    let points = 0;
+    for (let s = 0; s < inner.count; s++) {
+      if (present[s] === 0) continue;
+      pointTimes[points] = times[s]!;
+      pointValues[points++] = values[s]!;
+    }
+    kernel.loadColumns(pointTimes, pointValues, points);
+    use(labels, dropName, () => assert(false, "points of a subquery are not downsampled"));
+  }
+  for (const { values } of rows) budget.releaseRow(values.length);
+}
+
+function absentOverTime(
+  evaluator: EvalContext,
+  input: MatrixSelector | Subquery,
+  grid: Grid,
+  emit: Emit,
+): void {
+  const { kernel } = evaluator;
+  const windows = windowsOf(input, grid);
+  const present = new Uint8Array(grid.count).fill(1);
+  overColumns(
+    evaluator,
+    input,
+    grid,
+    () => {
+      kernel.run("present_over_time", windows);
+      const { presence } = kernel;
+      for (let s = 0; s < present.length; s++) if (presence[s] === 1) present[s] = 0;
+    },
+    { windowUse: windowUse("absent_over_time") },
+  );
+  if (countPresent(present) === 0) return;
+  emit({
+    labels: absentLabels(input),
+    dropName: true,
+    values: new Float64Array(grid.count).fill(1),
+    present,
+  });
+}
+
+/** Of those that were asked of a window with samples. */
+function warnOfQuantiles(evaluator: EvalContext, call: Call, quantiles: Float64Array): void {
+  const { presence } = evaluator.kernel;
+  for (const q of new Set(quantiles.filter((_, step) => presence[step] === 1))) {
+    if (q >= 0 && q <= 1) continue;
+    evaluator.annotations.warn(
+      `quantile value should be between 0 and 1, got ${formatShort(q)}`,
+      unwrapParens(must(call.args[0], "a quantile")),
+    );
+  }
+}
+
+const COUNTER_SUFFIXES = ["_total", "_sum", "_count", "_bucket"];
+
+/** To be told of each series. Neighbours mostly are of one metric, about which nothing has to be said twice. */
+function gaugeNotice(
+  evaluator: EvalContext,
+  input: MatrixSelector | Subquery,
+): (labels: Labels) => void {
+  // The label may have been left out of the set; then the selector names the metric.
+  const fixed =
+    input.kind === "matrix-selector"
+      ? input.selector.matchers.find(({ name, type }) => name === METRIC_NAME && type === "=")
+          ?.value
+      : undefined;
+  const at = input.kind === "subquery" ? { from: NOWHERE } : input;
+  let known = "";
+  return (labels) => {
+    const metric = labelValue(labels, METRIC_NAME) || (fixed ?? "");
+    if (metric === known) return;
+    known = metric;
+    if (COUNTER_SUFFIXES.some((suffix) => metric.endsWith(suffix))) return;
+    evaluator.annotations.inform(
+      `metric might not be a counter, name does not end in _total/_sum/_count/_bucket: ${quoteGo(metric)}`,
+      at,
+    );
+  };
+}
+
+/** double_exponential_smoothing, over the columns. */
+function smoothe(
+  evaluator: EvalContext,
+  windows: Windows,
+  smoothing: Float64Array,
+  trend: Float64Array,
+): number {
+  const { kernel } = evaluator;
+  const { times, values } = kernel.columns();
+  const { values: out, presence } = kernel;
+  let low = 0;
+  let high = 0;
+  let count = 0;
+  for (let s = 0; s < out.length; s++) {
+    const end = windows.firstEndMs + s * windows.endStepMs;
+    while (high < times.length && times[high]! <= end) high++;
+    while (low < high && times[low]! <= end - windows.rangeMs) low++;
+    presence[s] = 0;
+    if (low === high) continue;
+    checkFactor("smoothing", smoothing[s]!);
+    checkFactor("trend", trend[s]!);
+    if (high - low < 2) continue;
+    out[s] = smoothed(values.subarray(low, high), smoothing[s]!, trend[s]!);
+    presence[s] = 1;
+    count++;
+  }
+  return count;
+}
+
+function checkFactor(what: string, factor: number): void {
+  if (!(factor <= 0 || factor >= 1)) return;
+  const letter = what === "smoothing" ? "sf" : "tf";
+  throw executionError(
+    `invalid ${what} factor. Expected: 0 < ${letter} < 1, got: ${factor.toFixed(6)}`,
+  );
+}
+
+function smoothed(values: Float64Array, smoothing: number, trend: number): number {
+  let before = 0;
+  let level = values[0]!;
+  let slope = values[1]! - values[0]!;
+  for (let i = 1; i < values.length; i++) {
+    if (i > 1) slope = trend * (level - before) + (1 - trend) * slope;
+    const next = smoothing * values[i]! + (1 - smoothing) * (level + slope);
+    before = level;
+    level = next;
+  }
+  return level;
+}

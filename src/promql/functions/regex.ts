@@ -1,0 +1,41 @@
+import { LRUCache } from "lru-cache";
+import { RE2JS } from "re2js";
+import { isRegexNeeded, REGEX_SIZE_MAX } from "../../model/compiled-matcher.ts";
+import { patternSize } from "../../model/pattern-size.ts";
+
+/** Regular expressions of label_replace: Go's syntax, linear time, anchored at both ends, and `.` matches newlines, as in Prometheus 3. */
+export function compileAnchored(pattern: string): RE2JS {
+  return RE2JS.compile(`^(?s:${pattern})$`);
+}
+
+/** What the regular expressions of one query cost: those that need the engine, in the measure of `patternSize`. */
+export class RegexBudget {
+  #left = REGEX_SIZE_MAX;
+
+  /** undefined if the pattern is right and there is room for it, else what is wrong with it, in Go's words. */
+  problem(pattern: string): string | undefined {
+    if (!isRegexNeeded(pattern)) return undefined;
+    this.#left -= patternSize(pattern) + PATTERN_COST;
+    return this.#left < 0 ? "regular expressions are too large or too many" : regexProblem(pattern);
+  }
+}
+
+/** Of any pattern, so that there are at most some hundreds. */
+const PATTERN_COST = 40;
+
+/** Patterns that are right. Dashboards ask the same again and again, and trying one takes longer than all else that a parser does. */
+const right = new LRUCache<string, true>({ max: 500 });
+const KEPT_CHARACTERS_MAX = 500;
+
+function regexProblem(pattern: string): string | undefined {
+  if (right.has(pattern)) return undefined;
+  try {
+    // By itself: `a)(b` would be right between the brackets of the anchored one.
+    RE2JS.compile(pattern);
+    if (pattern.length <= KEPT_CHARACTERS_MAX) right.set(pattern, true);
+    return undefined;
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
+    return text.startsWith("error parsing regexp") ? text : `error parsing regexp: ${text}`;
+  }
+}

@@ -1,0 +1,143 @@
+/** `rate` and `increase` of series that have downsampled chunks. Results go where the kernel puts its own. */
+import { maxOf, minOf } from "../../../base/arrays.ts";
+import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
+import type { Span } from "../../../storage/spans.ts";
+import { nearbyMs, withSurroundings } from "../../dedup/margin.ts";
+import { HOLE_INTERVALS } from "../../dedup/merge-replicas.ts";
+import type { SeriesReader } from "../../engine/set-reader.ts";
+import { NeedsFinerData } from "./accuracy.ts";
+import {
+  hasWindows,
+  rangeSpans,
+  readSpans,
+  type SeriesSpans,
+  type SpanRequest,
+} from "./read-spans.ts";
+import { SpanIncrease } from "./span-increase.ts";
+
+export interface SpanRateOptions {
+  readonly windows: Windows;
+  readonly steps: number;
+  readonly isPerSecond: boolean;
+  /** Throw NeedsFinerData where the error is unknown. */
+  readonly isBounded: boolean;
+  /** The result is annotated as approximate, so estimated spans will do. */
+  readonly lacksRaw: boolean;
+}
+
+const RAW_NEAR_MS = nearbyMs({ resolutionMaxMs: 0 });
+
+export class SpanRate {
+  readonly #kernel: QueryKernel;
+  readonly #reader: SeriesReader;
+  readonly #options: SpanRateOptions;
+  readonly #request: SpanRequest;
+  readonly #divisor: number;
+  /** How far each value of the last series may be from the raw one. */
+  readonly errors: Float64Array;
+
+  constructor(kernel: QueryKernel, reader: SeriesReader, options: SpanRateOptions) {
+    this.#kernel = kernel;
+    this.#reader = reader;
+    this.#options = options;
+    this.#request = rangeSpans(options.windows, options.steps);
+    this.#divisor = options.isPerSecond ? options.windows.rangeMs / 1000 : 1;
+    this.errors = new Float64Array(options.steps);
+  }
+
+  /** `runKernel` evaluates the series as samples, which is exact for raw chunks and a rough fallback for others. */
+  run(series: number, runKernel: () => void): void {
+    const { set } = this.#reader;
+    const members = this.#reader.members(series);
+    this.errors.fill(0);
+    if (!members.some((member) => hasWindows(set, member))) {
+      runKernel();
+      return;
+    }
+    const request =
+      members.length === 1 ? this.#request : withSurroundings(this.#request, RAW_NEAR_MS);
+    const replicas = members.flatMap(
+      (member) => readSpans(this.#kernel, set, member, request) ?? [],
+    );
+    const isKnown = replicas.length === members.length;
+    if (isKnown && (members.length === 1 || isFirstComplete(replicas, this.#request))) {
+      this.#evaluate(replicas[0]!);
+      return;
+    }
+    if (this.#options.isBounded) throw new NeedsFinerData("spans do not describe the series");
+    runKernel();
+    if (isKnown) this.#preferFullest(replicas);
+  }
+
+  #evaluate({ spans, isEstimated }: SeriesSpans): void {
+    const { windows, steps, isBounded, lacksRaw } = this.#options;
+    if (isBounded && isEstimated && !lacksRaw) throw new NeedsFinerData("there are no spans");
+    const { values, presence } = this.#kernel;
+    const increases = new SpanIncrease(spans);
+    for (let s = 0; s < steps; s++) {
+      const endMs = windows.firstEndMs + s * windows.endStepMs;
+      const increase = increases.over(endMs - windows.rangeMs, endMs);
+      presence[s] = increase !== undefined && increase.count.best >= 2 ? 1 : 0;
+      if (increase === undefined) continue;
+      const { low, best, high } = increase;
+      values[s] = best / this.#divisor;
+      if (!isBounded || isEstimated) continue;
+      this.errors[s] = Math.max(Math.abs(high - best), Math.abs(best - low)) / this.#divisor;
+      if (!Number.isFinite(this.errors[s])) throw new NeedsFinerData("the error is unknown");
+    }
+  }
+
+  /** Merging the windows of replicas misjudges the scrape interval. A replica that saw all of a range is more accurate. */
+  #preferFullest(replicas: readonly SeriesSpans[]): void {
+    const { windows, steps } = this.#options;
+    const { values, presence } = this.#kernel;
+    const increases = replicas.map(({ spans }) => new SpanIncrease(spans));
+    const untilMs = maxOf(
+      replicas.map(
+        ({ spans, raw }) => spans.findLast((span) => !raw.has(span))?.lastMs ?? -Infinity,
+      ),
+    );
+    for (let s = 0; s < steps; s++) {
+      const endMs = windows.firstEndMs + s * windows.endStepMs;
+      if (endMs - windows.rangeMs >= untilMs) return;
+      const all = increases.flatMap((one) => one.over(endMs - windows.rangeMs, endMs) ?? []);
+      const [fullest] = all.sort((left, right) => right.count.best - left.count.best);
+      if (fullest === undefined || fullest.count.best < 2) continue;
+      const seenMs =
+        maxOf(all.map(({ lastMs }) => lastMs)) - minOf(all.map(({ firstMs }) => firstMs));
+      if (seenMs - (fullest.lastMs - fullest.firstMs) > RAW_NEAR_MS) continue;
+      values[s] = fullest.best / this.#divisor;
+      presence[s] = 1;
+    }
+  }
+}
+
+/** The preferred replica has no hole, so deduplicating the raw samples would take nothing from the others. */
+function isFirstComplete(
+  replicas: readonly SeriesSpans[],
+  { minTimeMs, maxTimeMs }: SpanRequest,
+): boolean {
+  const { spans } = replicas[0]!;
+  const [first, last] = [spans[0], spans.at(-1)];
+  if (first === undefined || last === undefined || replicas.some((one) => one.isEstimated))
+    return false;
+  const shortestMs = minOf(replicas.map((one) => minOf(intervalsOf(one.spans))));
+  const longestMs = maxOf(intervalsOf(spans));
+  if (longestMs >= RAW_NEAR_MS || longestMs > HOLE_INTERVALS * shortestMs) return false;
+  const earliestMs = minOf(replicas.map((one) => one.spans[0]?.firstMs ?? Infinity));
+  const latestMs = maxOf(replicas.map((one) => one.spans.at(-1)?.lastMs ?? -Infinity));
+  return (
+    first.firstMs <= Math.max(earliestMs, minTimeMs - 2 * RAW_NEAR_MS) &&
+    last.lastMs >= Math.min(latestMs - longestMs, maxTimeMs)
+  );
+}
+
+/** Includes the shortest and the longest interval between samples. */
+function intervalsOf(spans: readonly Span[]): number[] {
+  const intervalsMs: number[] = [];
+  for (const [i, span] of spans.entries()) {
+    if (i > 0) intervalsMs.push(span.firstMs - spans[i - 1]!.lastMs);
+    if (span.count > 1) intervalsMs.push(span.intervalMinMs, span.intervalMaxMs);
+  }
+  return intervalsMs;
+}

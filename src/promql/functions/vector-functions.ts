@@ -1,0 +1,321 @@
+import { must } from "../../base/assert.ts";
+import type { OpError } from "../../base/errors.ts";
+import { compareLabels, type Labels, labelValue } from "../../model/labels.ts";
+import { expandTemplate } from "../../model/regex-template.ts";
+import {
+  droppingNames,
+  type EvalContext,
+  executionError,
+  notImplemented,
+  stepTimesMs,
+  withMaterialized,
+} from "../engine/eval-context.ts";
+import { setLabel } from "../engine/label-ops.ts";
+import { countPresent, DuplicateGuard, type Emit, type Series } from "../engine/series.ts";
+import type { Grid } from "../plan/grid.ts";
+import type { Call, Expr } from "../syntax/ast.ts";
+import { rangeSelector, stringValue, unwrapParens } from "../syntax/ast.ts";
+import { DATE_FUNCTIONS } from "./dates.ts";
+import { coshGo, maxGo, minGo, sinhGo } from "./go-math.ts";
+import { sortGo } from "./go-sort.ts";
+import { evaluateHistogramFunction } from "./histogram.ts";
+import { evaluateInfo } from "./info.ts";
+import { comesBefore } from "./natural-order.ts";
+import { compileAnchored } from "./regex.ts";
+
+/** Functions of instant vectors (range functions are in range-functions.ts). */
+export function evaluateVectorFunction(
+  context: EvalContext,
+  call: Call,
+  grid: Grid,
+  emit: Emit,
+): void {
+  const { name, args } = call;
+  const math = MATH_FUNCTIONS[name];
+  if (math !== undefined) {
+    mapValues(context, must(args[0], "one argument"), grid, emit, (value) => math(value));
+    return;
+  }
+  const date = DATE_FUNCTIONS[name];
+  if (date !== undefined) {
+    dateFunction(context, call, grid, emit, date);
+    return;
+  }
+  switch (name) {
+    case "round":
+      return round(context, call, grid, emit);
+    case "clamp":
+    case "clamp_min":
+    case "clamp_max":
+      return clamp(context, call, grid, emit);
+    case "vector":
+      return emit({
+        labels: [],
+        dropName: false,
+        values: context.scalar(args[0]!, grid).slice(),
+        present: new Uint8Array(grid.count).fill(1),
+      });
+    case "timestamp":
+      return timestamp(context, args[0]!, grid, emit);
+    case "absent":
+      return absent(context, args[0]!, grid, emit);
+    case "sort":
+    case "sort_desc":
+      return sortByValue(context, call, grid, emit);
+    case "sort_by_label":
+    case "sort_by_label_desc":
+      return sortByLabel(context, call, grid, emit);
+    case "info":
+      return evaluateInfo(context, call, grid, emit);
+    case "label_replace":
+      return labelReplace(context, call, grid, emit);
+    case "label_join":
+      return labelJoin(context, call, grid, emit);
+    case "histogram_quantile":
+    case "histogram_fraction":
+      return evaluateHistogramFunction(context, call, grid, emit);
+    case "histogram_avg":
+    case "histogram_count":
+    case "histogram_sum":
+    case "histogram_stddev":
+    case "histogram_stdvar":
+      // They pass over floats, and there are no native histograms yet.
+      return context.vector(args[0]!, grid, () => {});
+    default:
+      throw notImplemented(name);
+  }
+}
+
+const MATH_FUNCTIONS: Readonly<Record<string, ((value: number) => number) | undefined>> = {
+  abs: Math.abs,
+  ceil: Math.ceil,
+  floor: Math.floor,
+  exp: Math.exp,
+  sqrt: Math.sqrt,
+  ln: Math.log,
+  log2: Math.log2,
+  log10: Math.log10,
+  sin: Math.sin,
+  cos: Math.cos,
+  tan: Math.tan,
+  asin: Math.asin,
+  acos: Math.acos,
+  atan: Math.atan,
+  sinh: sinhGo,
+  cosh: coshGo,
+  tanh: Math.tanh,
+  asinh: Math.asinh,
+  acosh: Math.acosh,
+  atanh: Math.atanh,
+  rad: (value) => (value * Math.PI) / 180,
+  deg: (value) => (value * 180) / Math.PI,
+  sgn: (value) => (value < 0 ? -1 : value > 0 ? 1 : value),
+};
+
+function mapValues(
+  context: EvalContext,
+  input: Expr,
+  grid: Grid,
+  emit: Emit,
+  map: (value: number, step: number) => number,
+): void {
+  const dropping = droppingNames(context, input, emit);
+  context.vector(input, grid, (series) => {
+    const { values, present } = series;
+    for (let s = 0; s < present.length; s++) if (present[s] === 1) values[s] = map(values[s]!, s);
+    dropping.emit(series);
+  });
+  dropping.finish();
+}
+
+/** Without an argument: of the evaluation time. */
+function dateFunction(
+  context: EvalContext,
+  call: Call,
+  grid: Grid,
+  emit: Emit,
+  of: (seconds: number) => number,
+): void {
+  const [input] = call.args;
+  if (input !== undefined) {
+    mapValues(context, input, grid, emit, of);
+    return;
+  }
+  const values = stepTimesMs(grid).map((timeMs) => of(timeMs / 1000));
+  emit({ labels: [], dropName: false, values, present: new Uint8Array(grid.count).fill(1) });
+}
+
+function round(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
+  const [input, nearestArg] = call.args;
+  const nearest = nearestArg === undefined ? undefined : context.scalar(nearestArg, grid);
+  mapValues(context, must(input, "round has an argument"), grid, emit, (value, step) => {
+    // The inverse has fewer rounding errors, says Prometheus.
+    const inverse = 1 / (nearest === undefined ? 1 : nearest[step]!);
+    return Math.floor(value * inverse + 0.5) / inverse;
+  });
+}
+
+function clamp(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
+  const [input, first, second] = call.args;
+  const bound = context.scalar(must(first, "clamp has a bound"), grid);
+  const infinite = (value: number) => new Float64Array(grid.count).fill(value);
+  const least = call.name === "clamp_max" ? infinite(Number.NEGATIVE_INFINITY) : bound;
+  let greatest = bound;
+  if (call.name === "clamp_min") greatest = infinite(Number.POSITIVE_INFINITY);
+  if (call.name === "clamp") greatest = context.scalar(must(second, "clamp has two bounds"), grid);
+  const vector = must(input, "clamp has a vector");
+  const dropping = droppingNames(context, vector, emit);
+  context.vector(vector, grid, (series) => {
+    const { values, present } = series;
+    for (let s = 0; s < present.length; s++) {
+      if (present[s] === 0) continue;
+      // Bounds the wrong way round leave nothing; NaN bounds give NaN.
+      if (greatest[s]! < least[s]!) present[s] = 0;
+      else values[s] = maxGo(least[s]!, minGo(greatest[s]!, values[s]!));
+    }
+    if (countPresent(present) > 0) dropping.emit(series);
+  });
+  dropping.finish();
+}
+
+/** The time of the sample for a plain selector (see evaluator.ts), the evaluation time for everything else. */
+function timestamp(context: EvalContext, input: Expr, grid: Grid, emit: Emit): void {
+  mapValues(context, input, grid, emit, (_, step) => (grid.startMs + step * grid.stepMs) / 1000);
+}
+
+function absent(context: EvalContext, input: Expr, grid: Grid, emit: Emit): void {
+  const present = new Uint8Array(grid.count).fill(1);
+  context.vector(input, grid, (series) => {
+    for (let s = 0; s < present.length; s++) if (series.present[s] === 1) present[s] = 0;
+  });
+  if (countPresent(present) === 0) return;
+  emit({
+    labels: absentLabels(input),
+    dropName: false,
+    values: new Float64Array(grid.count).fill(1),
+    present,
+  });
+}
+
+/** Labels that the absent series would have had: those that the selector fixes, once. */
+export function absentLabels(input: Expr): Labels {
+  const inner = unwrapParens(input);
+  const selector = inner.kind === "vector-selector" ? inner : rangeSelector(inner);
+  let labels: Labels = [];
+  const seen = new Set<string>();
+  for (const { type, name, value } of selector?.matchers ?? []) {
+    if (name === "__name__") continue;
+    const first = type === "=" && !seen.has(name);
+    labels = setLabel(labels, name, first ? value : "");
+    if (first) seen.add(name);
+  }
+  return labels;
+}
+
+/** Order matters in instant queries only. */
+function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
+  const input = must(call.args[0], "sort has an argument");
+  if (!context.plan.isInstant || grid.count !== 1) {
+    context.vector(input, grid, emit);
+    return;
+  }
+  const sign = call.name === "sort_desc" ? -1 : 1;
+  withMaterialized(context, input, grid, (all) => {
+    all.sort((a, b) => compareLabels(a.labels, b.labels));
+    // NaN comes last in both directions, and before itself.
+    const isBefore = (a: Series, b: Series): boolean =>
+      Number.isNaN(b.values[0]!) || a.values[0]! * sign < b.values[0]! * sign;
+    for (const series of sortGo(all, isBefore)) emit(series);
+  });
+}
+
+function sortByLabel(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
+  const [input, ...names] = call.args;
+  const keys = names.map((name) => stringValue(name) ?? "");
+  const isDescending = call.name === "sort_by_label_desc";
+  withMaterialized(context, must(input, "sort has an argument"), grid, (all) => {
+    all.sort((a, b) => compareLabels(a.labels, b.labels));
+    const isBefore = (a: Series, b: Series): boolean => {
+      for (const key of keys) {
+        const [left, right] = [labelValue(a.labels, key), labelValue(b.labels, key)];
+        if (left !== right) return comesBefore(left, right) !== isDescending;
+      }
+      return compareLabels(a.labels, b.labels) < 0 !== isDescending;
+    };
+    for (const series of sortGo(all, isBefore)) emit(series);
+  });
+}
+
+function labelReplace(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
+  const [input, ...rest] = call.args;
+  const [target = "", replacement = "", source = "", pattern = ""] = rest.map(
+    (arg) => stringValue(arg) ?? "",
+  );
+  let regex: ReturnType<typeof compileAnchored>;
+  try {
+    regex = compileAnchored(pattern);
+  } catch {
+    throw executionError(`invalid regular expression in label_replace(): ${pattern}`);
+  }
+  if (target === "" || !target.isWellFormed()) {
+    throw invalidLabelName("destination", "label_replace", target);
+  }
+  relabel(context, must(input, "label_replace has a vector"), grid, emit, target, (labels) => {
+    const matcher = regex.matcher(labelValue(labels, source));
+    return matcher.find() ? expandTemplate(replacement, matcher, checkValueLength) : undefined;
+  });
+}
+
+/** Of a label value that a query makes. Calls within each other can double it each time. */
+const VALUE_LENGTH_MAX = 1 << 16;
+/** Stored ones are not longer, unless the tenant may write such. Longer ones count as memory. */
+const USUAL_LENGTH_MAX = 2048;
+
+function checkValueLength(length: number): void {
+  if (length <= VALUE_LENGTH_MAX) return;
+  throw executionError(`a label value would have more than ${VALUE_LENGTH_MAX} characters`);
+}
+
+function labelJoin(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
+  const [input, ...rest] = call.args;
+  const [target = "", separator = "", ...sources] = rest.map((arg) => stringValue(arg) ?? "");
+  if (target === "" || !target.isWellFormed()) {
+    throw invalidLabelName("destination", "label_join", target);
+  }
+  for (const source of sources) {
+    if (source === "" || !source.isWellFormed()) {
+      throw invalidLabelName("source", "label_join", source);
+    }
+  }
+  relabel(context, must(input, "label_join has a vector"), grid, emit, target, (labels) => {
+    const values = sources.map((source) => labelValue(labels, source));
+    checkValueLength(values.reduce((sum, { length }) => sum + length + separator.length, 0));
+    return values.join(separator);
+  });
+}
+
+/** Sets `target` to what `valueFor` gives (undefined: leave it), and refuses label sets that become equal. */
+function relabel(
+  context: EvalContext,
+  input: Expr,
+  grid: Grid,
+  emit: Emit,
+  target: string,
+  valueFor: (labels: Labels) => string | undefined,
+): void {
+  const guard = new DuplicateGuard();
+  context.vector(input, grid, (series: Series) => {
+    const value = valueFor(series.labels);
+    if (value !== undefined && value.length > USUAL_LENGTH_MAX) {
+      context.budget.holdText(value.length);
+    }
+    const labels = value === undefined ? series.labels : setLabel(series.labels, target, value);
+    const dropName = series.dropName && !(value !== undefined && target === "__name__");
+    guard.check(labels);
+    emit({ ...series, labels, dropName });
+  });
+}
+
+function invalidLabelName(role: string, name: string, label: string): OpError {
+  return executionError(`invalid ${role} label name in ${name}(): ${label.toWellFormed()}`);
+}

@@ -1,0 +1,130 @@
+/**
+ * Where the groups of a query come from, or go to, when it is evaluated in parts. Each time the plan is that of the whole query, so that
+ * places in messages are right:
+ *
+ *     for each shard of the series, or slice of the time    samples ──► groups
+ *     once                                                  groups of all ──► the rest of the query
+ */
+
+import type { QueryBudget } from "../engine/budget.ts";
+import { addToGroup, type Group, type GroupOp, newGroup } from "../engine/group.ts";
+import { labelKey } from "../engine/label-ops.ts";
+import type { Series } from "../engine/series.ts";
+import { type QueryPlan, queryParts } from "../plan/plan.ts";
+import type { QueryPart } from "../plan/shardable.ts";
+import type { SharedExpr } from "../plan/shared.ts";
+import type { Aggregate, Call, Expr } from "../syntax/ast.ts";
+import { candidatesOf, isDecided } from "./candidates.ts";
+import { decodePartAnswer } from "./partial-result.ts";
+
+export interface GroupSource {
+  /** What puts the series of the call together, if it is such a part. */
+  opOf(call: Call): GroupOp | undefined;
+  /** As EvalContext has it. */
+  groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[];
+  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[];
+}
+
+export const GATHERED_HERE: GroupSource = {
+  opOf: () => undefined,
+  groupsOf: (_expr, gather) => gather(),
+  candidatesOf: (_expr, gather) => gather(),
+};
+
+/** Keeps the groups, and tells the query that there are none. */
+export class KeptGroups implements GroupSource {
+  readonly #shared: ReadonlyMap<Expr, SharedExpr>;
+  readonly #groups = new Map<Expr, readonly Group[]>();
+  readonly #parts: readonly QueryPart[];
+  readonly #isInstant: boolean;
+  readonly #budget: QueryBudget;
+
+  constructor(plan: QueryPlan, budget: QueryBudget) {
+    this.#shared = plan.shared;
+    this.#parts = queryParts(plan);
+    this.#isInstant = plan.isInstant;
+    this.#budget = budget;
+  }
+
+  opOf(call: Call): GroupOp | undefined {
+    return this.#parts.find(({ expr }) => expr === call)?.op;
+  }
+
+  groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[] {
+    this.#groups.set(expr, gather());
+    return [];
+  }
+
+  /** A candidate is a group of its own. */
+  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[] {
+    const all = gather();
+    const candidates = candidatesOf(expr, all, this.#isInstant, this.#budget);
+    for (const { values } of all) this.#budget.releaseRow(values.length);
+    for (const { values } of candidates) this.#budget.holdRow(values.length);
+    const groups = candidates.map((series) => ({ ...newGroup(expr.op, 0, series), ...series }));
+    this.#groups.set(expr, groups);
+    return [];
+  }
+
+  /** After it was evaluated, here or where it stands in the query again. None, if it has no steps. */
+  keptOf(expr: Aggregate | Call): readonly Group[] {
+    const places = [expr, ...(this.#shared.get(expr) ?? [])];
+    const place = places.find((one) => this.#groups.has(one));
+    return (place && this.#groups.get(place)) ?? [];
+  }
+}
+
+interface GivenPart {
+  readonly op: GroupOp;
+  readonly groups: readonly Group[];
+}
+
+/** Puts together what was gathered elsewhere; slices of the time come in its order. */
+export class GivenGroups implements GroupSource {
+  /** Candidates of which one cannot choose without the other series. */
+  hasTies = false;
+  readonly #given = new Map<Expr, GivenPart>();
+  readonly #isInstant: boolean;
+  readonly #budget: QueryBudget;
+
+  constructor(plan: QueryPlan, answers: readonly Uint8Array[], budget: QueryBudget) {
+    const parts = queryParts(plan);
+    const decoded = answers.map((answer) => decodePartAnswer(answer, parts));
+    for (const [i, { expr, op }] of parts.entries()) {
+      this.#given.set(expr, { op, groups: decoded.flatMap((answer) => answer[i] ?? []) });
+    }
+    this.#isInstant = plan.isInstant;
+    this.#budget = budget;
+  }
+
+  opOf(call: Call): GroupOp | undefined {
+    return this.#given.get(call)?.op;
+  }
+
+  groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[] {
+    const given = this.#given.get(expr);
+    // An aggregation of such aggregations.
+    if (given === undefined) return gather();
+    const groups = new Map<string, Group>();
+    for (const part of given.groups) {
+      const key = labelKey(part.labels);
+      let group = groups.get(key);
+      if (group === undefined) {
+        this.#budget.hold(part.values.length);
+        group = newGroup(given.op, part.values.length, part);
+        groups.set(key, group);
+      }
+      addToGroup(given.op, group, part);
+    }
+    return [...groups.values()];
+  }
+
+  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[] {
+    const given = this.#given.get(expr);
+    if (given === undefined) return gather();
+    const candidates = [...given.groups];
+    for (const { values } of candidates) this.#budget.holdRow(values.length);
+    if (!isDecided(expr, candidates, this.#isInstant, this.#budget)) this.hasTies = true;
+    return candidates;
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * What one part of the samples comes to: groups of each part of the query (plan/shardable.ts), before they are finished.
+ * docs/formats/part-answer.md is the page about it. Little-endian.
+ *
+ *     0  4  magic "MGR1"
+ *     4  4  length of the list
+ *     8     labels of the groups of each part of the query, JSON
+ *           rows of each group, as Group has them: values, second, counts (f64), present, incremental (u8)
+ */
+import { Buffer } from "node:buffer";
+import { joinBytes } from "../../base/concat-bytes.ts";
+import { OpError } from "../../base/errors.ts";
+import type { Label } from "../../model/labels.ts";
+import { type Group, newGroup } from "../engine/group.ts";
+import type { QueryPart } from "../plan/shardable.ts";
+
+type Named = Pick<Group, "labels" | "dropName">;
+
+const MAGIC = Buffer.from("MGR1");
+const HEADER_BYTES = 8;
+const LABEL_JSON_BYTES = '{"name":"","value":""}'.length;
+
+/** With more, the groups of all parts are too many to be put together in one place. */
+export const PART_ANSWERS_MAX_BYTES = 64 * 2 ** 20;
+
+/** Empty if that is too much already. */
+export function encodePartAnswer(aggregations: readonly (readonly Group[])[]): Uint8Array {
+  const rows = aggregations.flat().flatMap(rowBytesOf);
+  let sizeBytes = sizeOf(rows);
+  for (const { labels } of aggregations.flat()) {
+    for (const { name, value } of labels)
+      sizeBytes += name.length + value.length + LABEL_JSON_BYTES;
+  }
+  if (sizeBytes > PART_ANSWERS_MAX_BYTES) return new Uint8Array(0);
+  const named = aggregations.map((groups) =>
+    groups.map(({ labels, dropName }): Named => ({ labels, dropName })),
+  );
+  const list = Buffer.from(JSON.stringify(named));
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.set(MAGIC);
+  header.writeUInt32LE(list.length, MAGIC.length);
+  return joinBytes([header, list, ...rows]);
+}
+
+/** The groups of each of `parts`. Throws OpError "corruption" if the answer is not one for these. */
+export function decodePartAnswer(
+  answer: Uint8Array,
+  parts: readonly QueryPart[],
+): readonly (readonly Group[])[] {
+  const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
+  const isOurs = bytes.length >= HEADER_BYTES && MAGIC.equals(bytes.subarray(0, MAGIC.length));
+  if (!isOurs) throw malformed();
+  let at = HEADER_BYTES + bytes.readUInt32LE(MAGIC.length);
+  const named = parsedList(bytes.subarray(HEADER_BYTES, at));
+  const sizes = parts.map(({ op, grid }, i) => {
+    const groupBytes = sizeOf(rowBytesOf(newGroup(op, 1, NAMELESS))) * grid.count;
+    return groupBytes * (named[i]?.length ?? 0);
+  });
+  const expected = sizes.reduce((sum, size) => sum + size, at);
+  if (named.length !== parts.length || expected !== bytes.length) throw malformed();
+  return parts.map(({ op, grid }, i) =>
+    (named[i] as readonly Named[]).map((names) => {
+      const group = newGroup(op, grid.count, names);
+      for (const row of rowBytesOf(group)) {
+        row.set(bytes.subarray(at, at + row.length));
+        at += row.length;
+      }
+      return group;
+    }),
+  );
+}
+
+const NAMELESS: Named = { labels: [], dropName: false };
+
+function rowBytesOf({ values, second, counts, present, incremental }: Group): Uint8Array[] {
+  return [values, second, counts, present, incremental].map(
+    ({ buffer, byteOffset, byteLength }) => new Uint8Array(buffer, byteOffset, byteLength),
+  );
+}
+
+function sizeOf(rows: readonly Uint8Array[]): number {
+  return rows.reduce((sum, { length }) => sum + length, 0);
+}
+
+function parsedList(text: Buffer): readonly (readonly Named[])[] {
+  let list: unknown;
+  try {
+    list = JSON.parse(text.toString());
+  } catch {
+    throw malformed();
+  }
+  if (!isListOf(list, (groups) => isListOf(groups, isNamed))) throw malformed();
+  return list as readonly (readonly Named[])[];
+}
+
+function isListOf(value: unknown, isItem: (item: unknown) => boolean): boolean {
+  return Array.isArray(value) && value.every(isItem);
+}
+
+function isNamed(group: unknown): boolean {
+  return isListOf((group as Partial<Named> | null)?.labels, (label) => {
+    const { name, value } = (label ?? {}) as Partial<Label>;
+    return typeof name === "string" && typeof value === "string";
+  });
+}
+
+function malformed(): OpError<"corruption"> {
+  return new OpError("corruption", "the answer for a part of the query is malformed");
+}

@@ -1,0 +1,115 @@
+/**
+ * How functions read downsampled data, and how coarse it may be. docs/downsampling.md has the table for people.
+ *
+ * The kernel shows windows as samples (src/kernel/assembly/aggregates.ts), so a function needs no second form. It needs the right aggregate;
+ * two functions are calculated from others. `rate` and `increase` are calculated from spans (spans/span-rate.ts).
+ */
+import type {
+  ShownAggregate,
+  WindowFunction,
+  Windows,
+  WindowView,
+} from "../../kernel/host/query-kernel.ts";
+import type { Aggregate, SelectHints } from "../../storage/queryable.ts";
+
+export interface WindowUse {
+  /** What has to be selected. */
+  readonly aggregates: readonly Aggregate[];
+  readonly shown: ShownAggregate;
+  /** Runs over what is shown in place of the function. */
+  readonly run?: WindowFunction;
+  /** Calculated from raw samples, as long as there are any. */
+  readonly needsRaw?: boolean;
+  /** How its accuracy is checked. Absent: it cannot be, and `auto` reads raw data. */
+  readonly check?: "whole-windows" | "rate";
+}
+
+const MEAN: WindowUse = { aggregates: ["count", "sum"], shown: "mean" };
+const COUNTER: WindowUse = { aggregates: ["counter"], shown: "counter" };
+const RATE: WindowUse = { ...COUNTER, check: "rate" };
+const WHOLE = { check: "whole-windows" } as const;
+const PRESENCE: WindowUse = { ...WHOLE, aggregates: ["count"], shown: "count" };
+
+const WINDOW_USES: ReadonlyMap<string, WindowUse> = new Map([
+  ["count_over_time", { ...WHOLE, aggregates: ["count"], shown: "count", run: "sum_over_time" }],
+  ["sum_over_time", { ...WHOLE, aggregates: ["sum"], shown: "sum" }],
+  // Divided by the same of the counts.
+  ["avg_over_time", { ...WHOLE, aggregates: ["count", "sum"], shown: "sum", run: "sum_over_time" }],
+  ["min_over_time", { ...WHOLE, aggregates: ["min"], shown: "min" }],
+  ["max_over_time", { ...WHOLE, aggregates: ["max"], shown: "max" }],
+  ["present_over_time", PRESENCE],
+  ["absent_over_time", PRESENCE],
+  ["rate", RATE],
+  ["increase", RATE],
+  ["irate", COUNTER],
+  ["first_over_time", MEAN],
+  ["last_over_time", MEAN],
+  ["delta", MEAN],
+  ["deriv", MEAN],
+  ["predict_linear", MEAN],
+]);
+
+const APPROXIMATE: WindowUse = { ...MEAN, needsRaw: true };
+
+/** Of a function of range vectors. */
+export function windowUse(name: string): WindowUse {
+  return WINDOW_USES.get(name) ?? APPROXIMATE;
+}
+
+/** Of an instant vector selector. `needsRaw`: a mean that is near the value is not good enough. */
+export function selectorUse(needsRaw: boolean): WindowUse {
+  return needsRaw ? APPROXIMATE : MEAN;
+}
+
+/** 5 minutes and an hour, as blocks have them. */
+const RESOLUTIONS_MS = [3_600_000, 300_000];
+/** Chosen without being asked, a resolution has at least so many windows in each step and each range. */
+const WINDOWS_MIN = 5;
+/** From so many windows in a range on, steps may be shorter. */
+const WINDOWS_PLENTY = 100;
+/** Asked for a resolution, a range still has so many. */
+const WINDOWS_MIN_ASKED = 2;
+
+export interface Reading {
+  readonly use: WindowUse;
+  /** 0: an instant vector selector. */
+  readonly rangeMs: number;
+  /** Between windows of the selector; 0: there is one window. */
+  readonly stepMs: number;
+  readonly firstEndMs: number;
+}
+
+/** For a request that names the coarsest resolution it accepts. */
+export function askedHints({ use, rangeMs }: Reading, askedMs: number): SelectHints {
+  const limitMs = rangeMs === 0 ? askedMs : Math.min(askedMs, rangeMs / WINDOWS_MIN_ASKED);
+  const found = RESOLUTIONS_MS.find((resolutionMs) => !use.needsRaw && resolutionMs <= limitMs);
+  return { resolutionMaxMs: found ?? 0, aggregates: use.aggregates };
+}
+
+/** The coarsest resolution, up to `maxMs`, that has a chance to pass the function's check. */
+export function autoHints(
+  { use, rangeMs, stepMs, firstEndMs }: Reading,
+  maxMs: number,
+): SelectHints {
+  const { aggregates, check } = use;
+  const limitMs = Math.max(Math.min(stepMs, rangeMs) / WINDOWS_MIN, rangeMs / WINDOWS_PLENTY);
+  const resolutionMaxMs = RESOLUTIONS_MS.find(
+    (resolutionMs) =>
+      resolutionMs <= Math.min(limitMs, maxMs) &&
+      (check === "rate" || [rangeMs, stepMs, firstEndMs].every((ms) => ms % resolutionMs === 0)),
+  );
+  if (resolutionMaxMs === undefined) return { resolutionMaxMs: 0, aggregates };
+  return { resolutionMaxMs, aggregates, isBounded: true };
+}
+
+/** In a range, the part of a window that lies outside is known to so much of the range. */
+const SAMPLES_PER_RANGE = 24;
+
+/** Of an instant vector selector: wherever it looks back from, there is a sample. */
+export function selectorView(use: WindowUse, lookbackMs: number): WindowView {
+  return { shown: use.shown, spacingMs: lookbackMs };
+}
+
+export function rangeView(use: WindowUse, windows: Windows): WindowView {
+  return { shown: use.shown, spacingMs: windows.rangeMs / SAMPLES_PER_RANGE, windows };
+}

@@ -1,0 +1,82 @@
+/** An expression as `parse_query` answers it: Prometheus 3.5's JSON of its tree, which its page draws. Members are in Go's order, the alphabet's. */
+import type { AtModifier, Expr, SelectorMatcher, VectorMatching, VectorSelector } from "./ast.ts";
+import { formatFloat } from "./go-text.ts";
+import { signedNumber } from "./printer.ts";
+import { functionSignature } from "./signatures.ts";
+
+export function astJson(expr: Expr): object {
+  const literal = signedNumber(expr);
+  if (literal !== undefined) return { type: "numberLiteral", val: formatFloat(literal.value) };
+  switch (expr.kind) {
+    case "string":
+      return { type: "stringLiteral", val: expr.value };
+    case "vector-selector":
+      return { ...selectorJson(expr), type: "vectorSelector" };
+    case "matrix-selector":
+      return { ...selectorJson(expr.selector), range: expr.rangeMs, type: "matrixSelector" };
+    case "subquery":
+      return {
+        expr: astJson(expr.expr),
+        offset: expr.offsetMs,
+        range: expr.rangeMs,
+        ...atJson(expr.at),
+        step: expr.stepMs,
+        type: "subquery",
+      };
+    case "paren":
+      return { expr: astJson(expr.expr), type: "parenExpr" };
+    case "unary":
+      return { expr: astJson(expr.expr), op: expr.op, type: "unaryExpr" };
+    case "binary":
+      return {
+        bool: expr.returnBool,
+        lhs: astJson(expr.left),
+        matching: expr.matching === undefined ? null : matchingJson(expr.matching),
+        op: expr.op,
+        rhs: astJson(expr.right),
+        type: "binaryExpr",
+      };
+    case "aggregate":
+      return {
+        expr: astJson(expr.expr),
+        grouping: expr.writtenGrouping,
+        op: expr.op,
+        param: expr.param === undefined ? null : astJson(expr.param),
+        type: "aggregation",
+        without: expr.without,
+      };
+    case "call":
+      return { args: expr.args.map(astJson), func: functionJson(expr.name), type: "call" };
+    default:
+      return expr satisfies { kind: "number" };
+  }
+}
+
+function selectorJson({ at, matchers, metric, offsetMs }: VectorSelector): object {
+  return { matchers: matchers.map(matcherJson), name: metric, offset: offsetMs, ...atJson(at) };
+}
+
+function matcherJson({ name, type, value }: SelectorMatcher): object {
+  return { name, type, value };
+}
+
+function atJson(at: AtModifier | undefined): object {
+  return {
+    startOrEnd: at === undefined || at.kind === "time" ? null : at.kind,
+    timestamp: at?.kind === "time" ? at.timeMs : null,
+  };
+}
+
+function matchingJson({ card, include, labels, on }: VectorMatching): object {
+  return { card, include, labels, on };
+}
+
+function functionJson(name: string): object {
+  const signature = functionSignature(name);
+  return {
+    argTypes: signature?.args,
+    name,
+    returnType: signature?.returns,
+    variadic: signature?.variadic,
+  };
+}

@@ -1,0 +1,74 @@
+/**
+ * Reads of ingesters and bucket together while samples move from one to the other. An ingester that leaves during a query may
+ * be asked no more, and its last blocks not yet: such a query is read again. Also warns of blocks that no query reaches.
+ */
+import { localBlocksWarning } from "../../ring/local-blocks.ts";
+import { departuresOf } from "../../ring/losses.ts";
+import type { RingView } from "../../ring/ring-view.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type {
+  LabelsRequest,
+  MatchRequest,
+  Queryable,
+  SelectRequest,
+  SeriesRequest,
+} from "../../storage/queryable.ts";
+import { RING_KEEPS_CHANGING } from "./ingesters/ingester-queryable.ts";
+
+const ATTEMPTS_MAX = 3;
+
+export interface AcrossDeparturesDependencies {
+  readonly samples: Queryable;
+  readonly ring: { readonly view: Pick<RingView, "members" | "losses"> };
+  /** Ingesters keep samples that are not older than this. */
+  readonly keptSinceMs: () => number;
+}
+
+export class AcrossDepartures implements Queryable {
+  readonly #deps: AcrossDeparturesDependencies;
+
+  constructor(deps: AcrossDeparturesDependencies) {
+    this.#deps = deps;
+  }
+
+  async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
+    const warnings: string[] = [];
+    const warn = (text: string): void => void warnings.push(text);
+    const set = await this.#read(tenant, { minTimeMs: request.minTimeMs, warn }, (samples) =>
+      samples.select(tenant, request),
+    );
+    if (warnings.length === 0) return set;
+    return { ...set, warnings: [...(set.warnings ?? []), ...warnings] };
+  }
+
+  labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
+    return this.#read(tenant, request, (samples) => samples.labelNames(tenant, request));
+  }
+
+  labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
+    return this.#read(tenant, request, (samples) => samples.labelValues(tenant, name, request));
+  }
+
+  series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
+    return this.#read(tenant, request, (samples) => samples.series(tenant, request));
+  }
+
+  async #read<Answer>(
+    tenant: string,
+    { minTimeMs, warn }: Pick<MatchRequest, "minTimeMs" | "warn">,
+    ask: (samples: Queryable) => Promise<Answer>,
+  ): Promise<Answer> {
+    const { samples, ring, keptSinceMs } = this.#deps;
+    for (let attempt = 1; ; attempt++) {
+      const before = departuresOf(ring.view.losses);
+      const answer = await ask(samples);
+      const isSteady = departuresOf(ring.view.losses) === before;
+      if (!isSteady && attempt < ATTEMPTS_MAX) continue;
+      if (!isSteady) warn?.(RING_KEEPS_CHANGING);
+      if (minTimeMs >= keptSinceMs()) return answer;
+      const warning = localBlocksWarning(ring.view.members, tenant, minTimeMs);
+      if (warning !== undefined) warn?.(warning);
+      return answer;
+    }
+  }
+}

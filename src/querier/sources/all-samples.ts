@@ -1,0 +1,74 @@
+/** What a querier reads: ingesters and the bucket as one Queryable, for the composition root to build. */
+import type { Registry } from "prom-client";
+import type { Clock } from "../../base/clock.ts";
+import type { BlockOwners } from "../../blocks/block-owners.ts";
+import type { Member, RingView } from "../../ring/ring-view.ts";
+import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
+import type { Queryable } from "../../storage/queryable.ts";
+import { AcrossDepartures } from "./across-departures.ts";
+import type { StoreGateway } from "./blocks/blocks-read.ts";
+import { BlocksReader, type BlocksReaderDependencies } from "./blocks/blocks-reader.ts";
+import { blocksReadMetrics } from "./blocks/metrics.ts";
+import { RecentUploads } from "./blocks/recent-uploads.ts";
+import { completeSinceMs, keptMs } from "./ingesters/complete-since.ts";
+import { TieredQueryable } from "./tiered-queryable.ts";
+
+export interface AllSamplesDependencies
+  extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor"> {
+  readonly ingesters: Queryable;
+  readonly ingesterRing: { readonly view: Pick<RingView, "members" | "losses"> };
+  readonly clock: Clock;
+  readonly registry: Registry;
+}
+
+/** `ingesterRetentionMs`: how long ingesters keep samples, where they do not say so themselves. 0: for ever. */
+export function allSamples(
+  {
+    ingesterRetentionMs,
+    isAlone = false,
+  }: { readonly ingesterRetentionMs: number; readonly isAlone?: boolean },
+  deps: AllSamplesDependencies,
+): Queryable {
+  const { ingesters, ingesterRing, clock, registry } = deps;
+  const sinceMs = (): number =>
+    completeSinceMs(ingesterRing.view, ingesterRetentionMs, clock.nowMs());
+  const keptSinceMs = (): number =>
+    clock.nowMs() - keptMs(ingesterRing.view.members, ingesterRetentionMs);
+  const blocks = new BlocksReader({ ...deps, metrics: blocksReadMetrics(registry) });
+  const others = new TieredQueryable({
+    ingesters,
+    completeSinceMs: sinceMs,
+    keptSinceMs,
+    isAlone,
+    blocks,
+  });
+  const samples = new RecentUploads({ others, completeSinceMs: sinceMs, blocks });
+  return new AcrossDepartures({ samples, ring: ingesterRing, keptSinceMs });
+}
+
+/** The gateway of this process, which has all blocks. */
+export function onlyGateway(client: StoreGatewayClient): AllSamplesDependencies["gatewaysFor"] {
+  const gateways = [{ id: "store-gateway", client }];
+  return () => gateways;
+}
+
+export interface GatewayClients {
+  clientFor(member: Member): StoreGatewayClient;
+  /** It could not be reached a moment ago. */
+  isAvoided(instanceId: string): boolean;
+}
+
+/** Those of a ring that look after the block; who does not answer comes last. */
+export function gatewaysOfRing(
+  owners: BlockOwners,
+  clients: GatewayClients,
+): AllSamplesDependencies["gatewaysFor"] {
+  return (tenant, ulid) => {
+    const gateways = owners.of(tenant, ulid).map((member): StoreGateway => {
+      const { id } = member.instance;
+      return { id, client: clients.clientFor(member) };
+    });
+    const avoided = gateways.filter(({ id }) => clients.isAvoided(id));
+    return [...gateways.filter((gateway) => !avoided.includes(gateway)), ...avoided];
+  };
+}

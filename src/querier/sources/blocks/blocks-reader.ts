@@ -1,0 +1,217 @@
+/**
+ * What a tenant has in the bucket, read through store-gateways:
+ *
+ *     bucket index ──► plan: blocks, resolution ──► gateways by their ring ──► every block read? ──► one answer
+ *                                                       ▲                        │ no: the index may be old
+ *                                                       └──── what is new in it ─┘ still no: error or warning
+ */
+import type { BucketIndex } from "../../../blocks/bucket-index.ts";
+import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
+import type { BlocksAnswer, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
+import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import {
+  mergeSelected,
+  mergeSeries,
+  mergeTexts,
+  withEveryLabel,
+} from "../../../storage/merge-answers.ts";
+import type {
+  LabelsRequest,
+  MatchRequest,
+  PartialAnswers,
+  SelectRequest,
+  SeriesRequest,
+} from "../../../storage/queryable.ts";
+import type { SeriesShard } from "../../../storage/series-shard.ts";
+import { sourceRead } from "../source-read.ts";
+import {
+  type BlocksQuestion,
+  BlocksRead,
+  type MissingBlock,
+  type StoreGateway,
+} from "./blocks-read.ts";
+import { clipSeriesSet } from "./clip.ts";
+import type { BlocksReadMetrics } from "./metrics.ts";
+import { missingBlocksError, missingBlocksWarning } from "./missing-blocks.ts";
+import {
+  areAtOdds,
+  type BlocksPlan,
+  onlyBlocksOf,
+  planBlocks,
+  RAW,
+  type ResolutionChoice,
+  uploadsOf,
+} from "./plan-blocks.ts";
+
+export interface BlocksReaderDependencies {
+  readonly indexes: {
+    get(tenant: string): Promise<BucketIndex>;
+    /** Undefined: the bucket does not answer, and nothing is known. */
+    getSoon(tenant: string): Promise<BucketIndex | undefined>;
+    /** As the bucket has it now. */
+    reload(tenant: string): Promise<BucketIndex>;
+  };
+  /** The store-gateways that have a block, best first. */
+  readonly gatewaysFor: (tenant: string, ulid: string) => readonly StoreGateway[];
+  readonly metrics: BlocksReadMetrics;
+}
+
+/** Of one tenant, for one request. */
+export interface BlocksScope {
+  readonly tenant: string;
+  readonly range: ChosenRange;
+  readonly choice: ResolutionChoice;
+  /** Blocks of which ingesters have had the samples are left out. */
+  readonly isUploads: boolean;
+  /** As in a SelectRequest. */
+  readonly shard?: SeriesShard | undefined;
+  readonly plan: BlocksPlan;
+}
+
+interface Read<Answer> {
+  readonly done: BlocksRead<Answer>;
+  readonly warnings: readonly string[];
+}
+
+type Ask<Answer> = (
+  client: StoreGatewayClient,
+  question: BlocksQuestion,
+) => Promise<BlocksAnswer<Answer>>;
+
+export class BlocksReader {
+  readonly #deps: BlocksReaderDependencies;
+
+  constructor(dependencies: BlocksReaderDependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** Rejects if it is not known what the bucket has. */
+  async plan(
+    tenant: string,
+    range: ChosenRange,
+    choice: ResolutionChoice,
+    shard?: SeriesShard,
+  ): Promise<BlocksScope> {
+    const plan = planBlocks(await this.#deps.indexes.get(tenant), range, choice);
+    const ofShard = onlyBlocksOf(plan, shard);
+    return { tenant, range, choice, isUploads: false, shard, plan: ofShard };
+  }
+
+  /** What others than ingesters have uploaded. Does not wait for long; undefined: that is not known. */
+  async planUploads(tenant: string, range: ChosenRange): Promise<BlocksScope | undefined> {
+    const index = await this.#deps.indexes.getSoon(tenant);
+    if (index === undefined) return undefined;
+    const plan = planBlocks(uploadsOf(index), range, RAW);
+    return { tenant, range, choice: RAW, isUploads: true, plan };
+  }
+
+  /** With all labels, whatever the request says. */
+  async select(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {
+    const everyLabel = withEveryLabel(request);
+    const { done, warnings } = await this.#read(
+      scope,
+      request.partial,
+      async (client, question) => {
+        const found = await client.select(scope.tenant, { ...everyLabel, ...question });
+        return question.isCut ? { ...found, answer: clipSeriesSet(found.answer, question) } : found;
+      },
+    );
+    const merged = mergeSelected(done.answers, request.limits);
+    const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
+    request.observe?.({
+      ...sourceRead("blocks", merged),
+      blocks: [...done.blocks.keys()],
+      resolutionsMs: [...new Set(resolutionsMs)].sort((left, right) => left - right),
+      ...(scope.plan.lacksRawUntilMs !== undefined && { lacksRaw: true }),
+      bucketRequests: done.bucketRequests,
+      bucketBytes: done.bucketBytes,
+    });
+    if (warnings.length === 0) return merged;
+    return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+  }
+
+  async labelNames(scope: BlocksScope, request: LabelsRequest): Promise<string[]> {
+    const lists = await this.#list(scope, request, (client, question) =>
+      client.labelNames(scope.tenant, { ...request, ...question }),
+    );
+    return mergeTexts(lists, request);
+  }
+
+  async labelValues(scope: BlocksScope, name: string, request: LabelsRequest): Promise<string[]> {
+    const lists = await this.#list(scope, request, (client, question) =>
+      client.labelValues(scope.tenant, name, { ...request, ...question }),
+    );
+    return mergeTexts(lists, request);
+  }
+
+  async series(scope: BlocksScope, request: SeriesRequest): Promise<EncodedSeriesSet> {
+    const sets = await this.#list(scope, request, (client, question) =>
+      client.series(scope.tenant, { ...request, ...question }),
+    );
+    return mergeSeries(sets, request);
+  }
+
+  async #list<Answer>(
+    scope: BlocksScope,
+    { partial, warn }: MatchRequest,
+    ask: Ask<Answer>,
+  ): Promise<readonly Answer[]> {
+    const { done, warnings } = await this.#read(scope, partial, ask);
+    for (const warning of warnings) warn?.(warning);
+    return done.answers;
+  }
+
+  async #read<Answer>(
+    scope: BlocksScope,
+    partial: PartialAnswers | undefined,
+    ask: Ask<Answer>,
+  ): Promise<Read<Answer>> {
+    const { tenant, range, plan } = scope;
+    const { metrics, gatewaysFor } = this.#deps;
+    const newRead = (): BlocksRead<Answer> =>
+      new BlocksRead<Answer>({
+        range,
+        gatewaysFor: (ulid) => gatewaysFor(tenant, ulid),
+        ask: ({ client }, question) => ask(client, question),
+      });
+    let done = newRead();
+    await done.run(plan.blocks);
+    let missing: readonly MissingBlock[] = [];
+    if (done.missing.length > 0) {
+      const renewed = await this.#renewedPlan(scope);
+      if (areAtOdds(plan, renewed)) done = newRead();
+      missing = await readSuccessors(renewed, done);
+    }
+    metrics.checks.inc();
+    metrics.found.inc(plan.blocks.length);
+    metrics.queried.inc(done.blocks.size);
+    metrics.gateways.observe(done.gateways.size);
+    metrics.refetches.observe(done.refetches);
+    if (missing.length === 0) return { done, warnings: [] };
+    metrics.checksFailed.inc();
+    if (partial !== "accepted") throw missingBlocksError(missing);
+    return { done, warnings: [missingBlocksWarning(missing)] };
+  }
+
+  async #renewedPlan(scope: BlocksScope): Promise<BlocksPlan> {
+    const { tenant, range, choice, isUploads, shard } = scope;
+    const index = await this.#deps.indexes.reload(tenant);
+    const plan = planBlocks(isUploads ? uploadsOf(index) : index, range, choice);
+    return onlyBlocksOf(plan, shard);
+  }
+}
+
+/**
+ * A block that nobody has may have been compacted and deleted since the index was read: then others have its samples. Gives the blocks
+ * that are missing after all.
+ */
+async function readSuccessors(
+  plan: BlocksPlan,
+  done: BlocksRead<unknown>,
+): Promise<readonly MissingBlock[]> {
+  const gone = new Set(done.missing.map(({ ulid }) => ulid));
+  const isNew = (ulid: string): boolean => !done.blocks.has(ulid) && !gone.has(ulid);
+  await done.run(plan.blocks.filter(({ block }) => isNew(block.ulid)));
+  const current = new Set(plan.blocks.map(({ block }) => block.ulid));
+  return done.missing.filter(({ ulid }) => current.has(ulid) && !plan.leaving.has(ulid));
+}

@@ -1,0 +1,103 @@
+/**
+ * `X-Scope-OrgID: a|b`: reads over several tenants at once. Their series come together with the label `__tenant_id__`, by which a query can
+ * choose and group. Storage never hears of such a name: each tenant is asked by itself, within its own limits of time.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import { isFederated, tenantsOf } from "../../query/tenants.ts";
+import { earliestMs } from "../../query/window.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { type SeriesStore, withExternalLabels } from "../../storage/external-labels.ts";
+import { mergeSelected, mergeSeries, mergeTexts } from "../../storage/merge-answers.ts";
+import type {
+  LabelsRequest,
+  Queryable,
+  SelectRequest,
+  SeriesRequest,
+} from "../../storage/queryable.ts";
+import type { SeriesShard } from "../../storage/series-shard.ts";
+
+const TENANT_LABEL = "__tenant_id__";
+
+/** Tenants that are asked at a time for one request. */
+const CONCURRENT_MAX = 16;
+
+export interface FederationDependencies {
+  readonly source: Queryable;
+  /** Of single tenants. */
+  readonly limits: LimitsSource;
+  readonly clock: Clock;
+}
+
+export class FederatedQueryable implements Queryable {
+  readonly #deps: FederationDependencies;
+
+  constructor(dependencies: FederationDependencies) {
+    this.#deps = dependencies;
+  }
+
+  async select(name: string, request: SelectRequest): Promise<EncodedSeriesSet> {
+    if (!isFederated(name)) return await this.#deps.source.select(name, request);
+    const { shard, ...allShards } = request;
+    const sets = await this.#ask(name, allShards, (store, own) => store.select(own), shard);
+    return mergeSelected(sets, request.limits);
+  }
+
+  async labelNames(name: string, request: LabelsRequest): Promise<string[]> {
+    if (!isFederated(name)) return await this.#deps.source.labelNames(name, request);
+    return mergeTexts(
+      await this.#ask(name, request, (store, own) => store.labelNames(own)),
+      request,
+    );
+  }
+
+  async labelValues(name: string, label: string, request: LabelsRequest): Promise<string[]> {
+    if (!isFederated(name)) return await this.#deps.source.labelValues(name, label, request);
+    const lists = await this.#ask(name, request, (store, own) => store.labelValues(label, own));
+    return mergeTexts(lists, request);
+  }
+
+  async series(name: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
+    if (!isFederated(name)) return await this.#deps.source.series(name, request);
+    return mergeSeries(await this.#ask(name, request, (store, own) => store.series(own)), request);
+  }
+
+  /** Answers of those tenants whose max_query_lookback reaches into the time that is asked for. */
+  async #ask<Request extends { readonly minTimeMs: number; readonly maxTimeMs: number }, Answer>(
+    name: string,
+    request: Request,
+    question: (store: SeriesStore, request: Request) => Promise<Answer>,
+    shard?: SeriesShard,
+  ): Promise<Answer[]> {
+    const { limits, clock } = this.#deps;
+    const left = tenantsOf(name)
+      .map((tenant) => {
+        const earliest = earliestMs(limits.forTenant(tenant), clock.nowMs());
+        return { tenant, minTimeMs: Math.max(request.minTimeMs, earliest) };
+      })
+      .filter(({ minTimeMs }) => minTimeMs <= request.maxTimeMs)
+      .values();
+    const answers: Answer[] = [];
+    // All take from the same iterator.
+    const ask = async (): Promise<void> => {
+      for (const { tenant, minTimeMs } of left) {
+        answers.push(await question(this.#storeOf(tenant, shard), { ...request, minTimeMs }));
+      }
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_MAX }, ask));
+    return answers;
+  }
+
+  /** No two tenants have a series together, so each can choose by the labels that it has itself. */
+  #storeOf(tenant: string, shard: SeriesShard | undefined): SeriesStore {
+    const { source } = this.#deps;
+    const store: SeriesStore = {
+      select: (request) => source.select(tenant, { ...request, shard }),
+      labelNames: (request) => source.labelNames(tenant, request),
+      labelValues: (label, request) => source.labelValues(tenant, label, request),
+      series: (request) => source.series(tenant, request),
+    };
+    return withExternalLabels(store, { [TENANT_LABEL]: tenant });
+  }
+}

@@ -1,0 +1,104 @@
+/** Questions to all ingesters of a ring. People ask them, so they are not hedged and not cached. */
+import type { Clock, Timer } from "../../../base/clock.ts";
+import { errorMessage, OpError } from "../../../base/errors.ts";
+import { planReads } from "../../../ring/reads.ts";
+import {
+  answersReads,
+  describeMembers,
+  type Member,
+  type RingView,
+} from "../../../ring/ring-view.ts";
+import { isAboutRequest } from "../request-faults.ts";
+
+/** Once enough have answered, the rest get this long, or as long again as those took. A dead host never refuses. */
+const STRAGGLER_WAIT_MS = 3000;
+
+export interface IngesterRing {
+  /** The whole ring, or the shard that a tenant is written to. */
+  readonly view: (tenant?: string) => RingView;
+  readonly clock: Clock;
+}
+
+export interface EveryAnswer<Answer> {
+  readonly answers: readonly Answer[];
+  /** In how many of the answers a series is, on average. Without a tenant, one that is spread over the whole ring. */
+  readonly copies: (tenant?: string) => number;
+  /** Names the ingesters that did not answer, which makes sums estimates. Empty if all did. */
+  readonly warnings: readonly string[];
+}
+
+/**
+ * As many ingesters may be missing as in a query. With more, some series would be in no answer: that is an OpError
+ * "too-many-unhealthy-instances" that names them.
+ */
+export async function askEveryIngester<Answer>(
+  ring: IngesterRing,
+  question: (member: Member, signal: AbortSignal) => Promise<Answer>,
+  signal?: AbortSignal,
+): Promise<EveryAnswer<Answer>> {
+  signal?.throwIfAborted();
+  const view = ring.view();
+  const { ask, missing, tolerated } = planReads(view);
+  const faults = new Map(missing.map((member) => [member, "not asked"]));
+  const answers = new Map<Member, Answer>();
+  const isEnough = (absent: readonly Member[]): boolean =>
+    view.countUnits(absent) <= tolerated && absent.length < ask.length + missing.length;
+  if (missing.length > 0 && !isEnough(missing)) throw incomplete(faults);
+
+  const stragglers = new AbortController();
+  const either = signal ? AbortSignal.any([signal, stragglers.signal]) : stragglers.signal;
+  const startMs = ring.clock.monotonicMs();
+  let timer: Timer | undefined;
+  let refusal: Error | undefined;
+  const askOne = async (member: Member): Promise<void> => {
+    try {
+      answers.set(member, await question(member, either));
+    } catch (error) {
+      // What is wrong with the question, each of them would say.
+      if (isAboutRequest(error)) refusal ??= error as OpError;
+      faults.set(member, error instanceof OpError ? errorMessage(error) : "internal error");
+    }
+    if (timer !== undefined || !isEnough([...missing, ...ask.filter((one) => !answers.has(one))]))
+      return;
+    const waitMs = Math.max(STRAGGLER_WAIT_MS, ring.clock.monotonicMs() - startMs);
+    timer = ring.clock.after(waitMs, () =>
+      stragglers.abort(new OpError("ingester-timeout", "no answer in time")),
+    );
+  };
+  await Promise.all(ask.map(askOne));
+  timer?.cancel();
+  signal?.throwIfAborted();
+  if (refusal !== undefined) throw refusal;
+
+  const inOrder = ask.flatMap((member) => (answers.has(member) ? [answers.get(member)!] : []));
+  if (faults.size === 0) {
+    const copies = Math.max(1, Math.min(view.options.replicationFactor, ask.length));
+    return { answers: inOrder, copies: () => copies, warnings: [] };
+  }
+  if (!isEnough([...faults.keys()])) throw incomplete(faults);
+  const answered = new Set(answers.keys().map(({ instance }) => instance.id));
+  return {
+    answers: inOrder,
+    copies: (tenant) => copiesAmong(ring.view(tenant), answered),
+    warnings: [`these figures are estimates, not every ingester answered - ${faultsText(faults)}`],
+  };
+}
+
+/** Series of a member that the ring knows to be away have spilled over to the others. Those of one that only failed have not. */
+function copiesAmong(shard: RingView, answered: ReadonlySet<string>): number {
+  const live = shard.members.filter(answersReads);
+  const heard = live.filter(({ instance }) => answered.has(instance.id));
+  const copies = Math.min(shard.options.replicationFactor, shard.countUnits(live));
+  return Math.max(1, (copies * heard.length) / Math.max(1, live.length));
+}
+
+function faultsText(faults: ReadonlyMap<Member, string>): string {
+  return Array.from(faults, ([member, text]) => `${describeMembers([member])}: ${text}`).join("; ");
+}
+
+function incomplete(faults: ReadonlyMap<Member, string>): OpError {
+  return new OpError(
+    "too-many-unhealthy-instances",
+    `too many unhealthy instances in the ring: statistics need an answer from a replica of every series - ${faultsText(faults)}`,
+  );
+}

@@ -1,0 +1,244 @@
+/**
+ * The ingesters of a ring behind one Queryable. A request goes to as many of the tenant's shard as an answer needs, and what
+ * they answer is merged, so that every sample that was acknowledged at quorum is in it (quorum-read.ts).
+ */
+import { maxOf } from "../../../base/arrays.ts";
+import type { Clock } from "../../../base/clock.ts";
+import { answerFor } from "../../../http/errors.ts";
+import type { LimitsSource } from "../../../model/limits.ts";
+import { flushedLosses } from "../../../ring/losses.ts";
+import { planReads, type ReadPlan } from "../../../ring/reads.ts";
+import type { Member, RingView } from "../../../ring/ring-view.ts";
+import type { ShardRequest } from "../../../ring/shuffle-shard.ts";
+import type { IngesterReads } from "../../../rpc/ingester.ts";
+import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import { type LateSamples, mergeLateSamples } from "../../../storage/late-samples.ts";
+import {
+  mergeSelected,
+  mergeSeries,
+  mergeTexts,
+  withEveryLabel,
+} from "../../../storage/merge-answers.ts";
+import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../../storage/queryable.ts";
+import type { IngesterReadMetrics } from "../../metrics.ts";
+import { AnswerTimes } from "./latency-tracker.ts";
+import { QuorumRead, type QuorumReadOptions } from "./quorum-read.ts";
+import { readUnits } from "./read-units.ts";
+
+export interface IngesterQueryableOptions extends QuorumReadOptions {
+  /** False: all ingesters are asked, not those of the tenant's shard. */
+  readonly shuffleShardingEnabled: boolean;
+  /**
+   * How long ingesters keep samples that are nowhere else: who was in the tenant's shard since then is asked. A tenant's
+   * query_ingesters_within can only lengthen it.
+   */
+  readonly lookBackMs: number;
+  /** An ingester in this process, and the zone of this process: preferred. "": none. */
+  readonly localInstanceId: string;
+  readonly localZone: string;
+}
+
+export const INGESTER_QUERYABLE_DEFAULTS: IngesterQueryableOptions = {
+  shuffleShardingEnabled: true,
+  lookBackMs: 13 * 3600_000,
+  // Mimir waits 3 s, which whoever looks at a dashboard takes for a failure. A select takes an ingester milliseconds; only a
+  // sick or a frozen one, or a very heavy query, needs half a second, and what a hedge costs is one more of these.
+  hedgingDelayMs: 500,
+  minimizeRequests: true,
+  localInstanceId: "",
+  localZone: "",
+};
+
+export interface IngesterQueryableDependencies {
+  readonly ring: { shard(request: ShardRequest): RingView };
+  /** Called for each request; throwing counts as a failure of the member. */
+  readonly clientFor: (member: Member) => IngesterReads;
+  /** After an answer of the instance: true when our ring is at least as new as its own (ring-digest.ts). Absent: it always is. */
+  readonly catchUpWith?: (instanceId: string) => Promise<boolean>;
+  readonly limits: LimitsSource;
+  readonly clock: Clock;
+  readonly metrics: IngesterReadMetrics;
+}
+
+export const RING_KEEPS_CHANGING =
+  "samples may be missing: the ring of ingesters kept changing during the query";
+const RING_OUTDATED =
+  "samples may be missing: an ingester knows of changes to the ring that have not reached this querier; check that gossip works between them";
+/** A read is repeated if the ring has changed under it. */
+const ATTEMPTS_MAX = 3;
+
+interface Read {
+  readonly tenant: string;
+  /** As Mimir calls it, for the metric. */
+  readonly method: string;
+  readonly signal: AbortSignal | undefined;
+  readonly minTimeMs?: number;
+}
+
+interface Answers<Answer> {
+  readonly answers: readonly Answer[];
+  /** There is one ingester, so nothing has a replica. */
+  readonly isAlone: boolean;
+  /** Why the answer may be incomplete. */
+  readonly doubt: string | undefined;
+}
+
+/** `isAlone`: no other ingester will be asked the same. */
+type Question<Answer> = (
+  source: IngesterReads,
+  signal: AbortSignal,
+  isAlone: boolean,
+) => Promise<Answer>;
+
+export class IngesterQueryable implements IngesterReads {
+  readonly #options: IngesterQueryableOptions;
+  readonly #deps: IngesterQueryableDependencies;
+  readonly #answerTimes: AnswerTimes;
+
+  constructor(
+    options: Partial<IngesterQueryableOptions>,
+    dependencies: IngesterQueryableDependencies,
+  ) {
+    this.#options = { ...INGESTER_QUERYABLE_DEFAULTS, ...options };
+    this.#deps = dependencies;
+    this.#answerTimes = new AnswerTimes(dependencies.clock);
+  }
+
+  async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
+    const everyLabel = withEveryLabel(request);
+    const read = { tenant, method: "Distributor.QueryStream", ...boundsOf(request) };
+    const { answers, isAlone, doubt } = await this.#read(read, (source, signal, alone) =>
+      source.select(tenant, { ...(alone ? request : everyLabel), signal }),
+    );
+    const [only] = answers;
+    const set = isAlone && only !== undefined ? only : mergeSelected(answers, request.limits);
+    return doubt === undefined ? set : { ...set, warnings: [doubt] };
+  }
+
+  async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
+    const read = { tenant, method: "Distributor.LabelNames", ...boundsOf(request) };
+    const { answers, doubt } = await this.#read(read, (source, signal) =>
+      source.labelNames(tenant, { ...request, signal }),
+    );
+    if (doubt !== undefined) request.warn?.(doubt);
+    return mergeTexts(answers, request);
+  }
+
+  async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
+    const read = { tenant, method: "Distributor.LabelValues", ...boundsOf(request) };
+    const { answers, doubt } = await this.#read(read, (source, signal) =>
+      source.labelValues(tenant, name, { ...request, signal }),
+    );
+    if (doubt !== undefined) request.warn?.(doubt);
+    return mergeTexts(answers, request);
+  }
+
+  async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
+    const read = { tenant, method: "Distributor.MetricsForLabelMatchers", ...boundsOf(request) };
+    const { answers, doubt } = await this.#read(read, (source, signal) =>
+      source.series(tenant, { ...request, signal }),
+    );
+    if (doubt !== undefined) request.warn?.(doubt);
+    return mergeSeries(answers, request);
+  }
+
+  async lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {
+    const read = { tenant, method: "Distributor.LateSamples", signal };
+    const { answers, doubt } = await this.#read(read, (source, ending) =>
+      source.lateSamples(tenant, ending),
+    );
+    const merged = mergeLateSamples(answers);
+    // Whoever did not answer, or has left, may know more.
+    if (doubt !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
+    const { losses } = this.#deps.ring.shard({ tenant, size: 0 });
+    const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
+    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs]) };
+  }
+
+  async #read<Answer>(read: Read, question: Question<Answer>): Promise<Answers<Answer>> {
+    const { clock, metrics, catchUpWith } = this.#deps;
+    const { method } = read;
+    const startMs = clock.monotonicMs();
+    let status = 200;
+    try {
+      for (let attempt = 1; ; attempt++) {
+        const plan = this.#planOf(read);
+        const { heard, ...answers } = await this.#ask(plan, read, question);
+        if (catchUpWith === undefined) return answers;
+        const isCurrent = (await Promise.all(heard.map((id) => catchUpWith(id)))).every(Boolean);
+        const holds = premisesOf(this.#planOf(read)).isSubsetOf(premisesOf(plan));
+        if (!holds && attempt < ATTEMPTS_MAX) continue;
+        if (holds && isCurrent) return answers;
+        return { ...answers, doubt: holds ? RING_OUTDATED : RING_KEEPS_CHANGING };
+      }
+    } catch (error) {
+      ({ status } = answerFor(error));
+      throw error;
+    } finally {
+      const seconds = (clock.monotonicMs() - startMs) / 1000;
+      metrics.readDuration.observe({ method, status_code: String(status) }, seconds);
+    }
+  }
+
+  async #ask<Answer>(
+    plan: ReadPlan,
+    { signal }: Read,
+    question: Question<Answer>,
+  ): Promise<Answers<Answer> & { readonly heard: readonly string[] }> {
+    const { clock, clientFor, metrics } = this.#deps;
+    const units = readUnits(plan, {
+      isLocal: (member) => this.#isLocal(member),
+      expectedMs: (instanceId) => this.#answerTimes.expectedMs(instanceId),
+      // Who hung or failed is at this for one half-life of the averages: about a minute.
+      slowMs: this.#options.hedgingDelayMs / 2,
+    });
+    const isAlone = units.length === 1 && units[0]?.members.length === 1;
+    const ask = (member: Member, ending: AbortSignal): Promise<Answer> =>
+      question(clientFor(member), ending, isAlone);
+    const read = new QuorumRead({ plan, units, question: ask }, this.#options, {
+      clock,
+      answerTimes: this.#answerTimes,
+      asked: (reason) => metrics.requests.inc({ reason }),
+    });
+    const answers = await read.run(signal);
+    return { answers, isAlone, doubt: read.doubt, heard: read.heard };
+  }
+
+  #planOf({ tenant, minTimeMs }: Read): ReadPlan {
+    const { shuffleShardingEnabled, lookBackMs: keptMs } = this.#options;
+    const { ingestionTenantShardSize, queryIngestersWithinMs } =
+      this.#deps.limits.forTenant(tenant);
+    const nowMs = this.#deps.clock.nowMs();
+    const lookBackMs = Math.max(keptMs, queryIngestersWithinMs);
+    const view = this.#deps.ring.shard({
+      tenant,
+      size: shuffleShardingEnabled ? ingestionTenantShardSize : 0,
+      lookBack: { nowMs, lookBackMs },
+    });
+    return planReads(view, nowMs - lookBackMs, minTimeMs);
+  }
+
+  #isLocal({ instance }: Member): boolean {
+    const { localInstanceId, localZone } = this.#options;
+    if (localInstanceId !== "" && instance.id === localInstanceId) return true;
+    return localZone !== "" && instance.zone === localZone;
+  }
+}
+
+function boundsOf({ signal, minTimeMs }: Pick<SelectRequest, "signal" | "minTimeMs">): Pick<
+  Read,
+  "signal"
+> & {
+  readonly minTimeMs: number;
+} {
+  return { signal, minTimeMs };
+}
+
+/** What a plan takes for granted about where samples are. */
+function premisesOf({ ask, missing, lost, thin }: ReadPlan): Set<string> {
+  return new Set([
+    ...[...ask, ...missing].map(({ instance }) => `${instance.id} ${instance.registeredAtMs}`),
+    ...lost.map(({ id, lostDataAtMs }) => `lost ${id} ${lostDataAtMs}`),
+    ...thin.map(({ id, copies, zones }) => `thin ${id} ${copies} ${zones}`),
+  ]);
+}

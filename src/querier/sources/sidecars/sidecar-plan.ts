@@ -1,0 +1,92 @@
+/** Which sidecars a request has to hear, and from what time on. */
+
+import { isUpload } from "../../../blocks/block-source.ts";
+import type { BucketIndex } from "../../../blocks/bucket-index.ts";
+import { compileMatcher } from "../../../model/compiled-matcher.ts";
+import type { Member } from "../../../ring/ring-view.ts";
+import {
+  type KnownSidecar,
+  labelSetId,
+  labelsText,
+  RECENT_MS,
+  type SidecarSource,
+} from "../../../rpc/sidecar.ts";
+import type { MatchRequest } from "../../../storage/queryable.ts";
+
+export interface SidecarPlan {
+  readonly reads: readonly { readonly sidecar: KnownSidecar; readonly minTimeMs: number }[];
+  readonly warnings: readonly string[];
+}
+
+export function isServing({ isAlive, instance }: Member): boolean {
+  return isAlive && instance.serving;
+}
+
+export function describeSidecar({ member, source }: KnownSidecar): string {
+  const { id, address } = member.instance;
+  return `sidecar ${id} (${address}) with external labels ${labelsText(source.labels)}`;
+}
+
+/**
+ * `index`: the blocks that the same request reads; undefined: none are known. A sidecar uploads in order of time, so its Prometheus
+ * is asked for all that follows its last block there, however late uploads or the index are.
+ */
+export function planSidecars(
+  sidecars: readonly KnownSidecar[],
+  request: Pick<MatchRequest, "matcherSets" | "minTimeMs" | "maxTimeMs">,
+  { index, nowMs }: { readonly index: BucketIndex | undefined; readonly nowMs: number },
+): SidecarPlan {
+  const reads: SidecarPlan["reads"][number][] = [];
+  const warnings: string[] = [];
+  const matching = sidecars.filter(({ source }) => mayMatch(source, request.matcherSets));
+  for (const [labelSet, twins] of Map.groupBy(matching, ({ source }) => source.labelSet)) {
+    const [owner] = twins
+      .filter(({ source }) => !source.isRefused)
+      .sort((left, right) => right.source.claimedAtMs - left.source.claimedAtMs);
+    const uploadedUntilMs = index === undefined ? 0 : (blockEnds(index).get(labelSet) ?? 0);
+    for (const sidecar of twins) {
+      const { source, member, heardAtMs } = sidecar;
+      const storedUntilMs = Math.max(source.dataSinceMs, source.isRefused ? 0 : uploadedUntilMs);
+      const minTimeMs = Math.max(request.minTimeMs, Math.min(nowMs - RECENT_MS, storedUntilMs));
+      if (minTimeMs > request.maxTimeMs) continue;
+      if (sidecar === owner) reads.push({ sidecar, minTimeMs });
+      else if (isServing(member) || minTimeMs <= heardAtMs) warnings.push(leftOut(sidecar));
+    }
+  }
+  return { reads, warnings };
+}
+
+function leftOut(sidecar: KnownSidecar): string {
+  const why = sidecar.source.isRefused
+    ? "is refused, because another Prometheus has the same labels"
+    : "was replaced by another Prometheus with the same labels, and what it had not uploaded is not read";
+  return `samples may be missing: ${describeSidecar(sidecar)} ${why}`;
+}
+
+function mayMatch({ labels }: SidecarSource, matcherSets: MatchRequest["matcherSets"]): boolean {
+  if (matcherSets.length === 0) return true;
+  return matcherSets.some((matchers) =>
+    matchers.every((matcher) => {
+      const value = Object.hasOwn(labels, matcher.name) ? labels[matcher.name] : undefined;
+      return value === undefined || compileMatcher(matcher).matches(value);
+    }),
+  );
+}
+
+const BLOCK_ENDS = new WeakMap<BucketIndex, ReadonlyMap<string, number>>();
+
+/** The end of the last uploaded block, by label set. */
+function blockEnds(index: BucketIndex): ReadonlyMap<string, number> {
+  const known = BLOCK_ENDS.get(index);
+  if (known !== undefined) return known;
+  const ends = new Map<string, number>();
+  const uploads = index.blocks.filter(({ source }) => isUpload(source));
+  for (const blocks of Map.groupBy(uploads, ({ labels }) => JSON.stringify(labels)).values()) {
+    const labelSet = labelSetId(blocks[0]?.labels ?? {});
+    for (const { maxTimeMs } of blocks) {
+      ends.set(labelSet, Math.max(maxTimeMs, ends.get(labelSet) ?? 0));
+    }
+  }
+  BLOCK_ENDS.set(index, ends);
+  return ends;
+}

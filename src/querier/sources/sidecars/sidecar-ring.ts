@@ -1,0 +1,31 @@
+/** The sidecars of each tenant, by the ring. */
+import type { RingWatch } from "../../../ring/ring-watch.ts";
+import { type KnownSidecar, sourceOf } from "../../../rpc/sidecar.ts";
+
+type Entry = Omit<KnownSidecar, "heardAtMs">;
+type Ring = Pick<RingWatch, "view" | "descriptor">;
+
+export class SidecarRing {
+  readonly #ring: Ring;
+  #view: Ring["view"] | undefined;
+  #byTenant: ReadonlyMap<string, readonly Entry[]> = new Map();
+
+  constructor(ring: Ring) {
+    this.#ring = ring;
+  }
+
+  /** Stopped and dead ones too, until they are forgotten. */
+  of(tenant: string): readonly KnownSidecar[] {
+    const { view, descriptor } = this.#ring;
+    if (view !== this.#view) {
+      const entries = view.members.map((member) => ({ member, source: sourceOf(member.instance) }));
+      this.#byTenant = Map.groupBy(entries, ({ source }) => source.tenant);
+      this.#view = view;
+    }
+    return (this.#byTenant.get(tenant) ?? []).map((entry) => {
+      // A view is not made again for a heartbeat.
+      const { heartbeatMs } = descriptor.get(entry.member.instance.id) ?? entry.member.instance;
+      return { ...entry, heardAtMs: heartbeatMs };
+    });
+  }
+}

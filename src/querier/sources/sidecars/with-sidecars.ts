@@ -1,0 +1,166 @@
+/**
+ * A source of series, plus every Prometheus behind a sidecar of the tenant. A sidecar has no replica: if one that may match does not
+ * answer, the request fails, or warns if it accepts a partial answer.
+ */
+import type { Clock } from "../../../base/clock.ts";
+import { errorMessage, OpError } from "../../../base/errors.ts";
+import type { BucketIndex } from "../../../blocks/bucket-index.ts";
+import { type Member, shownState } from "../../../ring/ring-view.ts";
+import { type KnownSidecar, labelsText, RECENT_MS } from "../../../rpc/sidecar.ts";
+import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import {
+  mergeSelected,
+  mergeSeries,
+  mergeTexts,
+  withEveryLabel,
+} from "../../../storage/merge-answers.ts";
+import type {
+  LabelsRequest,
+  MatchRequest,
+  Queryable,
+  SelectRequest,
+  SeriesRequest,
+} from "../../../storage/queryable.ts";
+import { isAboutRequest } from "../request-faults.ts";
+import { describeSidecar, isServing, planSidecars, type SidecarPlan } from "./sidecar-plan.ts";
+
+export interface WithSidecarsDependencies {
+  readonly others: Queryable;
+  readonly sidecars: { of(tenant: string): readonly KnownSidecar[] };
+  readonly clientFor: (member: Member) => Queryable;
+  readonly indexes: { get(tenant: string): Promise<BucketIndex> };
+  /** The sidecar of this process. It is in the ring only once its Prometheus has answered; `entered` rejects until then. */
+  readonly local: { readonly tenant: string; entered(): Promise<void> } | undefined;
+  readonly clock: Clock;
+}
+
+/** More than a sidecar gives its Prometheus, and well below the query's timeout, so that a partial answer is still possible. */
+const SIDECAR_TIMEOUT_MS = 15_000;
+
+type Reads = SidecarPlan["reads"];
+type Narrowed = Pick<MatchRequest, "minTimeMs" | "signal">;
+
+export class WithSidecars implements Queryable {
+  readonly #deps: WithSidecarsDependencies;
+
+  constructor(dependencies: WithSidecarsDependencies) {
+    this.#deps = dependencies;
+  }
+
+  async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
+    const warnings: string[] = [];
+    const warn = (text: string): void => void warnings.push(text);
+    const match = { ...request, matcherSets: [request.matchers], warn };
+    const reads = await this.#plan(tenant, match);
+    const asked = reads.length === 0 ? request : withEveryLabel(request);
+    const set = await this.#gather(
+      reads,
+      match,
+      (source, narrowed) => source.select(tenant, { ...asked, ...narrowed }),
+      (sets) => mergeSelected(sets, request.limits),
+    );
+    if (warnings.length === 0) return set;
+    return { ...set, warnings: [...(set.warnings ?? []), ...warnings] };
+  }
+
+  async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
+    return await this.#gather(
+      await this.#plan(tenant, request),
+      request,
+      (source, narrowed) => source.labelNames(tenant, { ...request, ...narrowed }),
+      (lists) => mergeTexts(lists, request),
+    );
+  }
+
+  async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
+    return await this.#gather(
+      await this.#plan(tenant, request),
+      request,
+      (source, narrowed) => source.labelValues(tenant, name, { ...request, ...narrowed }),
+      (lists) => mergeTexts(lists, request),
+    );
+  }
+
+  async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
+    return await this.#gather(
+      await this.#plan(tenant, request),
+      request,
+      (source, narrowed) => source.series(tenant, { ...request, ...narrowed }),
+      (sets) => mergeSeries(sets, request),
+    );
+  }
+
+  async #plan(tenant: string, request: MatchRequest): Promise<Reads> {
+    const { local, sidecars, indexes, clock } = this.#deps;
+    const nowMs = clock.nowMs();
+    if (local?.tenant === tenant && request.maxTimeMs >= nowMs - RECENT_MS) {
+      await local.entered().catch((error: unknown) => lacks("the local sidecar", error, request));
+    }
+    const known = sidecars.of(tenant);
+    if (known.length === 0) return [];
+    // Blocks are planned after this, so with the same index or a later one. If there is none, that read says so.
+    const index =
+      request.minTimeMs < nowMs - RECENT_MS
+        ? await indexes.get(tenant).catch(() => undefined)
+        : undefined;
+    const { reads, warnings } = planSidecars(known, request, { index, nowMs });
+    for (const warning of warnings) request.warn?.(warning);
+    return reads;
+  }
+
+  async #gather<Answer>(
+    reads: Reads,
+    request: MatchRequest,
+    ask: (source: Queryable, narrowed?: Narrowed) => Promise<Answer>,
+    merge: (answers: readonly Answer[]) => Answer,
+  ): Promise<Answer> {
+    const { others, clock } = this.#deps;
+    if (reads.length === 0) return await ask(others);
+    const ended = new AbortController();
+    const timer = clock.after(SIDECAR_TIMEOUT_MS, () =>
+      ended.abort(new OpError("sidecar-unavailable", `no answer within ${SIDECAR_TIMEOUT_MS} ms`)),
+    );
+    const askOne = async ({ sidecar, minTimeMs }: Reads[number]): Promise<Answer[]> => {
+      // One each, because Node warns of many listeners on a signal.
+      const signal = AbortSignal.any([ended.signal, ...(request.signal ? [request.signal] : [])]);
+      try {
+        return [await ask(this.#clientFor(sidecar.member), { minTimeMs, signal })];
+      } catch (error) {
+        const isNamed = errorMessage(error).includes(sidecar.member.instance.address);
+        const who = isNamed ? labelsText(sidecar.source.labels) : describeSidecar(sidecar);
+        lacks(who, error, request);
+        return [];
+      }
+    };
+    try {
+      const [own, theirs] = await Promise.all([ask(others), Promise.all(reads.map(askOne))]);
+      return merge([own, ...theirs.flat()]);
+    } finally {
+      timer.cancel();
+      ended.abort(NOT_WAITED_FOR);
+    }
+  }
+
+  #clientFor(member: Member): Queryable {
+    if (isServing(member)) return this.#deps.clientFor(member);
+    throw new OpError(
+      "sidecar-unavailable",
+      `it is ${shownState(member)} (if it is gone for good, forget it on /sidecar/ring)`,
+    );
+  }
+}
+
+const NOT_WAITED_FOR = new OpError("canceled", "the read has ended without this sidecar");
+
+/** Warns, or throws. */
+function lacks(who: string, error: unknown, { signal, partial, warn }: MatchRequest): void {
+  signal?.throwIfAborted();
+  if (!(error instanceof OpError) || isAboutRequest(error)) throw error;
+  const why = `${who}: ${errorMessage(error)}`;
+  if (partial === "accepted") return warn?.(`samples of the last hours may be missing: ${why}`);
+  const message = `samples of the last hours would be missing: ${why}; partial_response=true answers without them`;
+  if (error.code === "prometheus-unavailable") {
+    throw new OpError("prometheus-unavailable", message, {}, { cause: error });
+  }
+  throw new OpError("sidecar-unavailable", message, {}, { cause: error });
+}

@@ -1,0 +1,251 @@
+/**
+ * All of a tenant's samples behind one Queryable: the newest are on ingesters, all others in the bucket. Who is asked for what follows from
+ * what they have, not from settings:
+ *
+ *     ──────────── blocks of the bucket ────────────┐
+ *      1 h          5 m             raw             │ complete on ingesters
+ *                   ┌───────────────────────────────┴───────────────────────► now
+ *                   └ ingesters, for what they could not upload yet
+ *
+ * Raw samples that both have count once (merge.ts). Downsampled ones cannot be told from the samples that they are made of, so where they are
+ * read ingesters are not asked. With `auto` it is the other way round: where ingesters have samples that the bucket may lack, raw blocks are read.
+ */
+import { minOf } from "../../base/arrays.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
+import type { ChosenRange } from "../../blocks/choose-blocks.ts";
+import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
+import {
+  mergeSelected,
+  mergeSeries,
+  mergeTexts,
+  withEveryLabel,
+} from "../../storage/merge-answers.ts";
+import type {
+  LabelsRequest,
+  MatchRequest,
+  Queryable,
+  SelectRequest,
+  SeriesRequest,
+} from "../../storage/queryable.ts";
+import type { BlocksReader, BlocksScope } from "./blocks/blocks-reader.ts";
+import { clipSeriesSet } from "./blocks/clip.ts";
+import { describeTimes } from "./blocks/missing-blocks.ts";
+import { aggregatesUntilMs, RAW, type ResolutionChoice } from "./blocks/plan-blocks.ts";
+import { isAboutRequest, isGivenUp } from "./request-faults.ts";
+import { sourceRead } from "./source-read.ts";
+
+export interface TieredDependencies {
+  readonly ingesters: Queryable;
+  /**
+   * Ingesters have every acknowledged sample that is not older than this. A multiple of the coarsest resolution, so that no window of
+   * downsampled data is split.
+   */
+  readonly completeSinceMs: () => number;
+  /** Ingesters keep samples that are not older than this, if they were there to take them. */
+  readonly keptSinceMs: () => number;
+  /** Ingester and compactor run in this process, so their clocks agree. */
+  readonly isAlone?: boolean;
+  readonly blocks: Pick<BlocksReader, "plan" | "select" | "labelNames" | "labelValues" | "series">;
+}
+
+/** Clocks of members may differ by this. */
+const CLOCK_MARGIN_MS = 60_000;
+
+const noTexts = (): string[] => [];
+
+/** Who is asked for what. */
+interface Split {
+  readonly scope: BlocksScope | undefined;
+  /** Of the ingesters; undefined: all of the time is read from downsampled blocks. */
+  readonly recent: ChosenRange | undefined;
+  /** The bucket has all that was uploaded of the time that ingesters are asked for. */
+  readonly isOld: boolean;
+  readonly warnings: readonly string[];
+}
+
+export class TieredQueryable implements Queryable {
+  readonly #deps: TieredDependencies;
+
+  constructor(dependencies: TieredDependencies) {
+    this.#deps = dependencies;
+  }
+
+  async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
+    const resolutionMaxMs = request.hints?.resolutionMaxMs ?? 0;
+    const choice = request.hints?.isBounded
+      ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs() }
+      : { resolutionMaxMs };
+    const split = await this.#split(tenant, request, choice);
+    const { scope, recent } = split;
+    if (scope === undefined && split.warnings.length === 0) {
+      // Nobody else is asked, so labels may be left out.
+      const set = await this.#deps.ingesters.select(tenant, request);
+      request.observe?.(sourceRead("ingesters", set));
+      return set;
+    }
+    const warnings = [...split.warnings];
+    const warn = (text: string): void => void warnings.push(text);
+    const ingested = this.#recent(split, emptySeriesSet, warn, async () => {
+      const wanted = { ...withEveryLabel(this.#withoutShipped(request, scope)), ...recent };
+      const set = await this.#deps.ingesters.select(tenant, wanted);
+      request.observe?.(sourceRead("ingesters", set));
+      const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
+      return isCut ? clipSeriesSet(set, recent) : set;
+    });
+    const [fromBlocks, fromIngesters] = await Promise.all([
+      scope === undefined ? emptySeriesSet() : this.#stored(scope, request, ingested),
+      ingested,
+    ]);
+    const merged = mergeSelected([fromBlocks, fromIngesters], request.limits);
+    if (warnings.length === 0) return merged;
+    return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
+  }
+
+  /** After an import, ingesters keep blocks for hours that are downsampled already. Their samples would force a raw read. */
+  #withoutShipped(request: SelectRequest, scope: BlocksScope | undefined): SelectRequest {
+    const { hints } = request;
+    if (scope === undefined || hints?.isBounded !== true) return request;
+    const untilMs = aggregatesUntilMs(scope.plan);
+    if (untilMs === undefined) return request;
+    const shippedBeforeMs = scope.plan.listedAtMs - (this.#deps.isAlone ? 0 : CLOCK_MARGIN_MS);
+    return { ...request, hints: { ...hints, inBucket: { shippedBeforeMs, maxTimeMs: untilMs } } };
+  }
+
+  async #stored(
+    scope: BlocksScope,
+    request: SelectRequest,
+    ingested: Promise<EncodedSeriesSet>,
+  ): Promise<EncodedSeriesSet> {
+    const { tenant, range, choice, shard, plan } = scope;
+    if (choice.copiesUntilMs === undefined || aggregatesUntilMs(plan) === undefined) {
+      return await this.#old(scope, request);
+    }
+    const replan = (copiesUntilMs: number): Promise<BlocksScope> =>
+      this.#deps.blocks.plan(tenant, range, { ...choice, copiesUntilMs }, shard);
+    const ingestedFromMs = minOf((await ingested).chunkMinTimesMs);
+    const withCopies = ingestedFromMs < choice.copiesUntilMs ? await replan(ingestedFromMs) : scope;
+    try {
+      return await this.#old(withCopies, { ...request, partial: "refused" });
+    } catch (error) {
+      if (!(error instanceof OpError) || isGivenUp(error)) throw error;
+      // A copy that cannot be read must not fail a query that the raw blocks can answer.
+      return await this.#old(await replan(-Infinity), request);
+    }
+  }
+
+  async #old(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {
+    const set = await this.#deps.blocks.select(scope, request);
+    // Ingesters go on where downsampled data reaches beyond.
+    const isCut = aggregatesUntilMs(scope.plan) === scope.range.maxTimeMs;
+    return isCut ? clipSeriesSet(set, scope.range) : set;
+  }
+
+  async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
+    const { ingesters, blocks } = this.#deps;
+    const lists = await this.#list(tenant, request, noTexts, {
+      recent: () => ingesters.labelNames(tenant, request),
+      old: (scope) => blocks.labelNames(scope, request),
+    });
+    return mergeTexts(lists, request);
+  }
+
+  async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
+    const { ingesters, blocks } = this.#deps;
+    const lists = await this.#list(tenant, request, noTexts, {
+      recent: () => ingesters.labelValues(tenant, name, request),
+      old: (scope) => blocks.labelValues(scope, name, request),
+    });
+    return mergeTexts(lists, request);
+  }
+
+  async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
+    const { ingesters, blocks } = this.#deps;
+    const sets = await this.#list(tenant, request, emptySeriesSet, {
+      recent: () => ingesters.series(tenant, request),
+      old: (scope) => blocks.series(scope, request),
+    });
+    return mergeSeries(sets, request);
+  }
+
+  async #list<Answer>(
+    tenant: string,
+    request: MatchRequest,
+    nothing: () => Answer,
+    ask: {
+      readonly recent: () => Promise<Answer>;
+      readonly old: (scope: BlocksScope) => Promise<Answer>;
+    },
+  ): Promise<Answer[]> {
+    const split = await this.#split(tenant, request, RAW);
+    const warn = (text: string): void => request.warn?.(text);
+    for (const warning of split.warnings) warn(warning);
+    return Promise.all([
+      // Labels do not count twice, whatever they were read from.
+      this.#recent({ ...split, recent: request }, nothing, warn, ask.recent),
+      split.scope === undefined ? nothing() : ask.old(split.scope),
+    ]);
+  }
+
+  async #split(
+    tenant: string,
+    request: ChosenRange & Pick<SelectRequest, "partial" | "shard">,
+    choice: ResolutionChoice,
+  ): Promise<Split> {
+    const { minTimeMs, maxTimeMs } = request;
+    const whole = { minTimeMs, maxTimeMs };
+    const completeSinceMs = this.#deps.completeSinceMs();
+    const isOld = maxTimeMs < completeSinceMs;
+    if (minTimeMs >= completeSinceMs) {
+      return { scope: undefined, recent: whole, isOld, warnings: [] };
+    }
+    const range = { minTimeMs, maxTimeMs: Math.min(maxTimeMs, completeSinceMs - 1) };
+    let scope: BlocksScope;
+    try {
+      scope = await this.#deps.blocks.plan(tenant, range, choice, request.shard);
+    } catch (error) {
+      // Whoever asks for the last hours must not depend on a bucket that may have nothing of them: a doubt, and no failure.
+      const isKept = minTimeMs >= this.#deps.keptSinceMs();
+      const isAccepted = request.partial === "accepted" || isKept;
+      if (!isAccepted || !(error instanceof OpError)) throw error;
+      const warning = `samples ${describeTimes([range])} may be missing: ${errorMessage(error)}`;
+      return { scope: undefined, recent: whole, isOld: false, warnings: [warning] };
+    }
+    // Answers must not depend on a block of which nobody knows whether it matters.
+    const warnings = scope.plan.damaged.map(
+      ({ ulid, message }) => `samples of block ${ulid} may be missing: ${message}`,
+    );
+    if (scope.plan.blocks.length === 0) {
+      return { scope: undefined, recent: whole, isOld, warnings };
+    }
+    const untilMs =
+      choice.copiesUntilMs === undefined
+        ? aggregatesUntilMs(scope.plan)
+        : scope.plan.lacksRawUntilMs;
+    const fromMs = (untilMs ?? minTimeMs - 1) + 1;
+    const recent = fromMs > maxTimeMs ? undefined : { minTimeMs: fromMs, maxTimeMs };
+    return { scope, recent, isOld, warnings };
+  }
+
+  /**
+   * For times at which the bucket has all but what was never uploaded, ingesters that do not answer are a doubt and no failure: years of
+   * data must not depend on them.
+   */
+  async #recent<Answer>(
+    { recent, isOld }: Split,
+    nothing: () => Answer,
+    warn: (text: string) => void,
+    ask: () => Promise<Answer>,
+  ): Promise<Answer> {
+    if (recent === undefined) return nothing();
+    try {
+      return await ask();
+    } catch (error) {
+      if (!isOld || !(error instanceof OpError)) throw error;
+      if (isAboutRequest(error) || isGivenUp(error)) throw error;
+      warn(
+        `samples ${describeTimes([recent])} that were not uploaded yet may be missing: ${errorMessage(error)}`,
+      );
+      return nothing();
+    }
+  }
+}

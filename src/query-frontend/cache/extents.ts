@@ -1,0 +1,91 @@
+/** Which steps of an interval are known already, and which have to be asked for. Pure functions. */
+import type { QueryWindow } from "../../query/window.ts";
+
+/** Steps that were answered; both ends are steps. */
+export interface Extent {
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+interface Coverage<Known extends Extent> {
+  readonly found: readonly Found<Known>[];
+  readonly gaps: readonly QueryWindow[];
+}
+
+export interface Found<Known extends Extent> {
+  readonly extent: Known;
+  /** What is wanted of it. */
+  readonly window: QueryWindow;
+}
+
+/** Steps that have to be asked for. */
+export interface Gap {
+  readonly window: QueryWindow;
+  /** The answer will still be right later. */
+  readonly isSteady: boolean;
+}
+
+/** Fewer steady steps before others are not worth a question of their own, nor an entry that is written again. */
+const STEADY_MIN_MS = 10 * 60_000;
+
+/** `steady`: the steps of the piece whose answers may be kept; `extents` in the order of time, apart from each other. */
+export function coverPiece<Known extends Extent>(
+  extents: readonly Known[],
+  piece: QueryWindow,
+  steady: QueryWindow | undefined,
+): { readonly found: readonly Found<Known>[]; readonly gaps: readonly Gap[] } {
+  if (steady === undefined) return { found: [], gaps: [{ window: piece, isSteady: false }] };
+  const { stepMs } = piece;
+  const { found, gaps } = coverage(extents, steady);
+  const before = { startMs: piece.startMs, endMs: steady.startMs - stepMs, stepMs };
+  const after = { startMs: steady.endMs + stepMs, endMs: piece.endMs, stepMs };
+  const last = gaps.at(-1);
+  const isJoined =
+    last?.endMs === steady.endMs &&
+    after.startMs <= after.endMs &&
+    last.endMs - last.startMs < STEADY_MIN_MS;
+  const fresh = [before, isJoined ? { ...after, startMs: last.startMs } : after];
+  return {
+    found,
+    gaps: [
+      ...(isJoined ? gaps.slice(0, -1) : gaps).map((window) => ({ window, isSteady: true })),
+      ...fresh
+        .filter(({ startMs, endMs }) => startMs <= endMs)
+        .map((window) => ({ window, isSteady: false })),
+    ],
+  };
+}
+
+function coverage<Known extends Extent>(
+  extents: readonly Known[],
+  { startMs, endMs, stepMs }: QueryWindow,
+): Coverage<Known> {
+  const found: Found<Known>[] = [];
+  const gaps: QueryWindow[] = [];
+  let nextMs = startMs;
+  for (const extent of extents) {
+    if (extent.endMs < nextMs || extent.startMs > endMs) continue;
+    const fromMs = Math.max(nextMs, extent.startMs);
+    if (fromMs > nextMs) gaps.push({ startMs: nextMs, endMs: fromMs - stepMs, stepMs });
+    const toMs = Math.min(endMs, extent.endMs);
+    found.push({ extent, window: { startMs: fromMs, endMs: toMs, stepMs } });
+    nextMs = toMs + stepMs;
+  }
+  if (nextMs <= endMs) gaps.push({ startMs: nextMs, endMs, stepMs });
+  return { found, gaps };
+}
+
+/** Extents in the order of time, those that follow each other without a gap in one group. */
+export function neighbours<Known extends Extent>(
+  extents: readonly Known[],
+  stepMs: number,
+): Known[][] {
+  const groups: Known[][] = [];
+  let endMs = Number.NaN;
+  for (const extent of extents.toSorted((left, right) => left.startMs - right.startMs)) {
+    if (extent.startMs === endMs + stepMs) groups.at(-1)?.push(extent);
+    else groups.push([extent]);
+    endMs = extent.endMs;
+  }
+  return groups;
+}

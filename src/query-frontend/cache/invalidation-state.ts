@@ -1,0 +1,141 @@
+/**
+ * What makes answers about the past wrong that were right when they were given: samples that came late, deletions, and blocks that were uploaded,
+ * downsampled, written again or deleted. Whoever keeps answers asks here before he gives one.
+ */
+import { createHash } from "node:crypto";
+import { maxOf, minOf } from "../../base/arrays.ts";
+import type { Clock } from "../../base/clock.ts";
+import { SharedRounds } from "../../base/shared-rounds.ts";
+import { ulidTimeMs } from "../../base/ulid.ts";
+import { isUpload } from "../../blocks/block-source.ts";
+import type { BucketIndex, IndexedBlock } from "../../blocks/bucket-index.ts";
+import { tombstonesId } from "../../blocks/bucket-tombstones.ts";
+import { type ChosenRange, chooseBlocks } from "../../blocks/choose-blocks.ts";
+import type { Limits } from "../../model/limits.ts";
+import { tenantsOf } from "../../query/tenants.ts";
+import { type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
+
+/** As it is now. */
+export interface StoredHistory {
+  readonly late: LateSamples;
+  /** When somebody asked for a deletion last; 0: never. */
+  readonly deletedAtMs: number;
+  /** Changes whenever other blocks make another answer about the range. `resolutionMaxMs`: the coarsest data that may be read. */
+  blocksMark(range: ChosenRange, resolutionMaxMs: number): string;
+}
+
+export interface StoredHistoriesDependencies {
+  readonly ingesters: { lateSamples(tenant: string, signal: AbortSignal): Promise<LateSamples> };
+  readonly indexes: { getSoon(tenant: string): Promise<BucketIndex | undefined> };
+  readonly deletions: { lastRequestedAtMs(tenant: string): Promise<number> };
+  readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
+  /** Members of an earlier release may have a part in answers, which must not be used after the upgrade. */
+  readonly hasOldReaders?: () => boolean;
+  readonly limits?: { forTenant(tenant: string): Limits };
+  readonly clock: Clock;
+}
+
+export class StoredHistories {
+  readonly #deps: StoredHistoriesDependencies;
+  /** A dashboard has many queries at once, and each would ask all ingesters. */
+  readonly #rounds: SharedRounds<StoredHistory | undefined>;
+
+  constructor(dependencies: StoredHistoriesDependencies) {
+    this.#deps = dependencies;
+    this.#rounds = new SharedRounds(dependencies.clock);
+  }
+
+  /** Undefined: the bucket does not answer. Rejects if too few ingesters do. `name` may be that of several tenants. */
+  of(name: string, signal: AbortSignal): Promise<StoredHistory | undefined> {
+    return this.#rounds.get(name, signal, (shared) => this.#ask(name, shared));
+  }
+
+  async #ask(name: string, signal: AbortSignal): Promise<StoredHistory | undefined> {
+    const { ingesters, indexes, deletions, deletedTenants, limits, clock } = this.#deps;
+    const tenants = tenantsOf(name);
+    const [late, known, deletedAtMs] = await Promise.all([
+      Promise.all(tenants.map((tenant) => ingesters.lateSamples(tenant, signal))),
+      Promise.all(tenants.map((tenant) => indexes.getSoon(tenant))),
+      Promise.all(tenants.map((tenant) => deletions.lastRequestedAtMs(tenant))),
+    ]);
+    const all = known.filter((index) => index !== undefined);
+    if (all.length < known.length) return undefined;
+    const tenantsDeletedAtMs = tenants.map((tenant) => deletedTenants?.deletedAtMs(tenant) ?? 0);
+    const nowMs = clock.nowMs();
+    const periodsMs = tenants.flatMap((tenant) =>
+      limits ? retentionPeriodsMs(limits.forTenant(tenant)) : [],
+    );
+    const times = { nowMs, settledBeforeMs: nowMs - minOf([SETTLED_MS, ...periodsMs]) };
+    const mixed = this.#deps.hasOldReaders?.() ? "|mixed" : "";
+    return {
+      late: mergeLateSamples(late),
+      deletedAtMs: maxOf([...deletedAtMs, ...tenantsDeletedAtMs]),
+      blocksMark: (range, resolutionMaxMs) =>
+        all.map((index) => blocksMark(index, range, resolutionMaxMs, times)).join("|") + mixed,
+    };
+  }
+}
+
+/** By then compaction is through with a block: whoever writes it again changes what is in it. */
+const SETTLED_MS = 2 * 86_400_000;
+
+/** Store-gateways learn of tombstones within this time, and an answer from before they do must not last. */
+const TOMBSTONES_SPREAD_MS = 3_600_000;
+
+function retentionPeriodsMs(limits: Limits): number[] {
+  return [
+    limits.compactorBlocksRetentionPeriodMs,
+    limits.compactorRetentionRawMs,
+    limits.compactorRetention5mMs,
+    limits.compactorRetention1hMs,
+    ...limits.compactorSeriesRetention.map(({ periodMs }) => periodMs),
+  ].filter((periodMs) => periodMs > 0);
+}
+
+/**
+ * In a recent range, ingesters' blocks and those compacted from them come and go without changing an answer. In a range that
+ * begins before `settledBeforeMs` any block may have expired or been deleted, so all that can be read count.
+ */
+function blocksMark(
+  { blocks, hiddenBlocks = [] }: BucketIndex,
+  range: ChosenRange,
+  resolutionMaxMs: number,
+  { nowMs, settledBeforeMs }: { readonly nowMs: number; readonly settledBeforeMs: number },
+): string {
+  const isInRange = ({ minTimeMs, maxTimeMs }: IndexedBlock): boolean =>
+    minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
+  const inRange = blocks.filter(isInRange);
+  const isSettled = range.minTimeMs < settledBeforeMs;
+  const parts = [`settled ${isSettled}`];
+  const read = new Set(isSettled ? chooseBlocks(inRange, range, 0).map(({ block }) => block) : []);
+  for (const block of inRange) {
+    const { ulid, tombstones } = block;
+    if (tombstones !== undefined) {
+      parts.push(
+        `${ulid} ${tombstonesId(tombstones)} ${nowMs - tombstones.modifiedMs < TOMBSTONES_SPREAD_MS}`,
+      );
+    } else if (read.has(block) || changesAnswers(block, resolutionMaxMs)) parts.push(ulid);
+  }
+  for (const block of isSettled ? [] : hiddenBlocks.filter(isInRange)) {
+    if (!inRange.some((other) => isCompactedFrom(other, block))) parts.push(`no ${block.ulid}`);
+  }
+  for (const [resolutionMs, all] of Map.groupBy(blocks, (block) => block.resolutionMs)) {
+    const beginsAtMs = minOf(all.map((block) => block.minTimeMs));
+    if (beginsAtMs > range.minTimeMs) parts.push(`${resolutionMs}@${beginsAtMs}`);
+  }
+  return createHash("sha256").update(parts.sort().join()).digest("base64url");
+}
+
+function isCompactedFrom(other: IndexedBlock, block: IndexedBlock): boolean {
+  return (
+    other.compactionLevel > block.compactionLevel &&
+    other.minTimeMs <= block.minTimeMs &&
+    other.maxTimeMs >= block.maxTimeMs
+  );
+}
+
+function changesAnswers(block: IndexedBlock, resolutionMaxMs: number): boolean {
+  const { ulid, source, resolutionMs, maxTimeMs } = block;
+  if (resolutionMs > 0) return resolutionMs <= resolutionMaxMs;
+  return isUpload(source) || ulidTimeMs(ulid) > maxTimeMs + SETTLED_MS;
+}

@@ -1,0 +1,92 @@
+/**
+ * What a cache holds under one key: answers of one query for some steps of one interval. docs/formats/results-entry.md is the page about it.
+ *
+ *     0  2  magic "MR"        2  1  version (2)        3  1  zero
+ *     4  4  length of the list, little-endian
+ *     8     list of extents, JSON        then their matrices, each compressed with Zstandard, in the order of the list
+ *
+ * A cache that others can write to has a checksum around it (src/cache/entry-frame.ts).
+ */
+import { Buffer } from "node:buffer";
+import { promisify } from "node:util";
+import { constants, zstdCompress, zstdDecompress } from "node:zlib";
+import { type MatrixText, readMatrix, writeMatrix } from "../split/matrix-text.ts";
+import type { Extent } from "./extents.ts";
+import type { CheckedAnswer } from "./validity.ts";
+
+export interface StoredExtent extends Extent, CheckedAnswer {
+  readonly infos: readonly string[];
+  /** As KnownExtent has it. */
+  readonly infosOf: Extent;
+  /** As KnownExtent has it. */
+  readonly provisionalSinceMs?: number | undefined;
+  readonly body: CompressedMatrix;
+}
+
+export interface CompressedMatrix {
+  readonly bytes: Uint8Array;
+  /** Of the text. */
+  readonly textBytes: number;
+}
+
+/** An extent in the list: it says how long its body is. */
+interface Listed extends Omit<StoredExtent, "body"> {
+  readonly bytes: number;
+  readonly textBytes: number;
+}
+
+const compress = promisify(zstdCompress);
+const decompress = promisify(zstdDecompress);
+
+const MAGIC = [0x4d, 0x52] as const;
+const VERSION = 2;
+const HEADER_BYTES = 8;
+
+export function encodeExtents(extents: readonly StoredExtent[]): Uint8Array {
+  const list = extents.map(({ body: { bytes, textBytes }, ...extent }): Listed => {
+    return { ...extent, bytes: bytes.length, textBytes };
+  });
+  const listBytes = Buffer.from(JSON.stringify(list));
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.set([...MAGIC, VERSION]);
+  header.writeUInt32LE(listBytes.length, 4);
+  return Buffer.concat([header, listBytes, ...extents.map(({ body }) => body.bytes)]);
+}
+
+/** None, if it is of another version. Throws if it is damaged. */
+export function decodeExtents(entry: Uint8Array): StoredExtent[] {
+  const bytes = Buffer.from(entry.buffer, entry.byteOffset, entry.byteLength);
+  const isKnown = bytes[0] === MAGIC[0] && bytes[1] === MAGIC[1] && bytes[2] === VERSION;
+  if (!isKnown || bytes.length < HEADER_BYTES) return [];
+  let at = HEADER_BYTES + bytes.readUInt32LE(4);
+  const list = JSON.parse(bytes.toString("utf8", HEADER_BYTES, at)) as readonly Listed[];
+  return list.map(({ bytes: length, textBytes, ...extent }) => {
+    const body = { bytes: bytes.subarray(at, at + length), textBytes };
+    at += length;
+    return { ...extent, body };
+  });
+}
+
+export async function compressMatrix(matrix: MatrixText): Promise<CompressedMatrix> {
+  const text = writeMatrix(matrix);
+  const options = { ...inOneGo(text.length), params: QUICKLY };
+  const bytes = await compress(text, options);
+  return { bytes, textBytes: text.length };
+}
+
+/** Rejects if it is damaged. */
+export async function decompressMatrix({
+  bytes,
+  textBytes,
+}: CompressedMatrix): Promise<MatrixText> {
+  const options = { ...inOneGo(textBytes), maxOutputLength: Math.max(1, textBytes) };
+  return readMatrix(await decompress(bytes, options));
+}
+
+/** Node would go back and forth between threads for every 16 KiB. */
+function inOneGo(sizeBytes: number): { readonly chunkSize: number } {
+  return { chunkSize: Math.max(CHUNK_MIN_BYTES, sizeBytes + 1) };
+}
+
+const CHUNK_MIN_BYTES = 1024;
+const QUICKLY = { [constants.ZSTD_c_compressionLevel]: 1 };

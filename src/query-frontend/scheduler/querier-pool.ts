@@ -1,0 +1,228 @@
+/**
+ * The queriers of the ring, as a frontend of another process sees them: who may be asked for a tenant, who of them is asked next,
+ * and who instead when that fails.
+ */
+import type { Clock } from "../../base/clock.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
+import { QueryGate, type QueryGateOptions } from "../../base/query-gate.ts";
+import type { Watch } from "../../gossip/kv/watchers.ts";
+import { answerFor } from "../../http/errors.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import { type Member, type RingView, takesWrites } from "../../ring/ring-view.ts";
+import type { RingWatch } from "../../ring/ring-watch.ts";
+import { shuffleShard } from "../../ring/shuffle-shard.ts";
+import type { Peer } from "../../rpc/http/peer-error.ts";
+import { isUnreachable, PeerHealth } from "../../rpc/peer-health.ts";
+import type { QuerierClient } from "../../rpc/querier/client.ts";
+
+/** Entry of `Instance.versions`: queries that the querier evaluates at once. */
+export const PLACES_FACT = "query_places";
+/** Of a querier that does not say. */
+const PLACES_DEFAULT = 20;
+
+const TRIES_MAX = 3;
+
+export interface QuerierPoolDependencies {
+  readonly ring: Pick<RingWatch, "view" | "onChange">;
+  readonly clientFor: (peer: Peer) => QuerierClient;
+  readonly limits: LimitsSource;
+  readonly clock: Clock;
+}
+
+interface Querier {
+  readonly id: string;
+  readonly address: string;
+  readonly client: QuerierClient;
+  calls: number;
+  readonly health: PeerHealth;
+  /** When it was chosen last, as a number that grows. */
+  turn: number;
+}
+
+export type Question<Answer> = (querier: QuerierClient, signal: AbortSignal) => Promise<Answer>;
+
+export class QuerierPool {
+  readonly #deps: QuerierPoolDependencies;
+  readonly #queriers = new Map<string, Querier>();
+  readonly #closing = new Set<Promise<void>>();
+  readonly #gates: QueryGate[] = [];
+  /** Those that take work. */
+  #takers: RingView;
+  #watch: Watch | undefined;
+  #turns = 0;
+
+  constructor(dependencies: QuerierPoolDependencies) {
+    this.#deps = dependencies;
+    this.#takers = dependencies.ring.view.subset([]);
+  }
+
+  start(): void {
+    this.#watch = this.#deps.ring.onChange(() => this.#follow());
+    this.#follow();
+  }
+
+  /** With as many places as the queriers have at the time, and for a tenant as many as its own have. */
+  newGate(options: Omit<QueryGateOptions, "concurrentMax">): QueryGate {
+    const gate = new QueryGate({
+      ...options,
+      concurrentMax: this.places,
+      guestPlaces: 1,
+      // A tenant has one also when all have gone: whoever waits is told so.
+      placesFor: (tenant) => placesOf(this.#shard(tenant)),
+    });
+    this.#gates.push(gate);
+    return gate;
+  }
+
+  /** Resolves when no call is under way any more. */
+  async close(): Promise<void> {
+    this.#watch?.cancel();
+    for (const querier of this.#queriers.values()) this.#close(querier);
+    await Promise.all(this.#closing);
+  }
+
+  get size(): number {
+    return this.#takers.members.length;
+  }
+
+  /** Whether the last calls to all of them found nobody. */
+  get isOutOfReach(): boolean {
+    return this.#takers.members.every(({ instance }) => {
+      const querier = this.#queriers.get(instance.id);
+      return querier?.health.isAvoided === true;
+    });
+  }
+
+  /** Queries that all of them evaluate at once. */
+  get places(): number {
+    return placesOf(this.#takers.members);
+  }
+
+  /**
+   * The answer of the querier with the fewest calls under way for its size; if it fails for a reason that is not the request's, that of
+   * another one.
+   */
+  async ask<Answer>(
+    tenant: string,
+    signal: AbortSignal,
+    question: Question<Answer>,
+  ): Promise<{ readonly answer: Answer; readonly retries: number }> {
+    const tried = new Set<Querier>();
+    for (let retries = 0; ; retries++) {
+      const querier = this.#choose(tenant, tried);
+      tried.add(querier);
+      querier.calls++;
+      try {
+        const answer = await question(querier.client, signal);
+        querier.health.responded();
+        return { answer, retries };
+      } catch (error) {
+        const isAway = isUnreached(error, querier);
+        if (isAway) querier.health.failed();
+        if (signal.aborted || !isOfQuerier(error)) throw error;
+        if (retries + 1 === TRIES_MAX) throw isAway ? noneReached(error) : error;
+      } finally {
+        querier.calls--;
+      }
+    }
+  }
+
+  #choose(tenant: string, tried: ReadonlySet<Querier>): Querier {
+    let best: { readonly querier: Querier; readonly rank: readonly number[] } | undefined;
+    for (const member of this.#shard(tenant)) {
+      const querier = this.#queriers.get(member.instance.id);
+      if (querier === undefined) continue;
+      const load = querier.calls / placesOf([member]);
+      const rank = [
+        Number(tried.has(querier)),
+        Number(querier.health.isAvoided),
+        load,
+        querier.turn,
+      ];
+      if (best === undefined || compareInOrder(rank, best.rank) < 0) best = { querier, rank };
+    }
+    if (best === undefined) throw noQuerier();
+    best.querier.turn = ++this.#turns;
+    return best.querier;
+  }
+
+  #shard(tenant: string): readonly Member[] {
+    const view = this.#takers;
+    const size = this.#deps.limits.forTenant(tenant).maxQueriersPerTenant;
+    return size <= 0 ? view.members : shuffleShard(view, { tenant, size }).members;
+  }
+
+  /** Whoever leaves may finish its calls. Those of one that has died are given up. */
+  #follow(): void {
+    const { view } = this.#deps.ring;
+    const members = new Map(view.members.map((member) => [member.instance.id, member]));
+    for (const querier of this.#queriers.values()) {
+      const member = members.get(querier.id);
+      if (member?.isAlive === false) querier.client.abandon(silent(querier));
+      else if (member?.instance.address === querier.address) continue;
+      this.#close(querier);
+    }
+    this.#takers = view.subset(view.members.filter(takesWrites));
+    for (const { instance } of this.#takers.members) {
+      if (!this.#queriers.has(instance.id)) this.#open(instance);
+    }
+    for (const gate of this.#gates) gate.resize(this.places);
+  }
+
+  #open({ id, address }: Member["instance"]): void {
+    this.#queriers.set(id, {
+      id,
+      address,
+      client: this.#deps.clientFor({ instanceId: id, address }),
+      calls: 0,
+      health: new PeerHealth(this.#deps.clock),
+      turn: 0,
+    });
+  }
+
+  #close({ id, client }: Querier): void {
+    this.#queriers.delete(id);
+    const closed = client.close().finally(() => this.#closing.delete(closed));
+    this.#closing.add(closed);
+  }
+}
+
+export function noQuerier(): OpError {
+  return new OpError(
+    "no-querier",
+    "no querier is there to answer: start one (-target=querier) with the same -memberlist.join, and see /querier/ring",
+  );
+}
+
+/** The ring does not know yet that they are gone. */
+function noneReached(cause: unknown): OpError {
+  const message = `no querier can be reached; the last one tried: ${errorMessage(cause)}`;
+  return new OpError("no-querier", message, {}, { cause });
+}
+
+function placesOf(members: readonly Member[]): number {
+  const each = members.map(({ instance }) => Number(instance.versions[PLACES_FACT]));
+  return each.reduce((sum, places) => sum + (places > 0 ? places : PLACES_DEFAULT), 0);
+}
+
+function compareInOrder(left: readonly number[], right: readonly number[]): number {
+  const at = left.findIndex((value, index) => value !== right[index]);
+  return at < 0 ? 0 : (left[at] ?? 0) - (right[at] ?? 0);
+}
+
+function silent({ id, address }: Querier): OpError {
+  return new OpError("ingester-unreachable", `querier ${id} (${address}) has fallen silent`, {
+    instance: id,
+  });
+}
+
+/** The querier itself, and not an ingester that it asked. */
+function isUnreached(error: unknown, { id }: Querier): boolean {
+  return isUnreachable(error) && error.data["instance"] === id;
+}
+
+/** Another querier may answer the same request. */
+function isOfQuerier(error: unknown): boolean {
+  if (!(error instanceof OpError) || error.code === "timeout") return false;
+  return error.code === "too-many-requests" || answerFor(error).status >= 500;
+}

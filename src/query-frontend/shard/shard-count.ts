@@ -1,0 +1,56 @@
+/** Into how many parts a query is cut by series or, if it is an instant one, by time. Pure functions. */
+import type { Limits } from "../../model/limits.ts";
+import { shardableParts } from "../../promql/plan/shardable.ts";
+import { sliceableParts, sliceableRangeMs } from "../../promql/plan/sliceable.ts";
+import type { QueryWork } from "../../query/planned-query.ts";
+import type { QueryRequest } from "../../query/service.ts";
+import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
+
+const SLICES_MAX = 128;
+
+export interface SeriesPerShard {
+  /** How many the query reads. */
+  readonly series: number;
+  /** 0: they do not matter. */
+  readonly perShard: number;
+}
+
+/** A power of two; 1: the query stays whole. */
+export function shardCountFor(
+  { whole }: Pick<QueryRequest, "whole">,
+  { series, perShard }: SeriesPerShard,
+  { queryShardingTotalShards, queryShardingMaxShardedQueries: partsMax }: Limits,
+): number {
+  const most = Math.min(
+    QUERY_SHARDS_MAX,
+    queryShardingTotalShards,
+    perShard === 0 ? Infinity : series / perShard,
+    partsMax === 0 ? Infinity : partsMax / (whole?.pieces ?? 1),
+  );
+  return most < 2 ? 1 : 2 ** Math.floor(Math.log2(most));
+}
+
+/** With delayed name removal no two series of the whole query may become equal, and replicas of a series lie in different shards. */
+function isDivisible({ isInReach, plan }: QueryWork): boolean {
+  const { delayedNameRemoval, replicaLabels = [] } = plan.options;
+  return isInReach && !delayedNameRemoval && replicaLabels.length === 0;
+}
+
+export function isShardable(work: QueryWork): boolean {
+  const { plan, limits } = work;
+  const { queryShardingMaxRegexpSizeBytes: regexpBytesMax } = limits;
+  const hasLongRegexp = plan.selectors.some(({ matchers }) =>
+    matchers.some(({ type, value }) => type.endsWith("~") && value.length > regexpBytesMax),
+  );
+  if (!isDivisible(work) || (regexpBytesMax > 0 && hasLongRegexp)) return false;
+  return shardableParts(plan.expr, plan.grid).length > 0;
+}
+
+/** 1: the query stays whole. */
+export function sliceCountFor(work: QueryWork): number {
+  const { window, plan, limits } = work;
+  const { splitInstantQueriesByIntervalMs: intervalMs } = limits;
+  if (window.stepMs > 0 || intervalMs <= 0 || !isDivisible(work)) return 1;
+  if (sliceableParts(plan.expr, plan.grid).length === 0) return 1;
+  return Math.min(SLICES_MAX, Math.ceil(sliceableRangeMs(plan.expr) / intervalMs));
+}

@@ -1,0 +1,43 @@
+import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import type { QueryGate } from "../base/query-gate.ts";
+
+/** Of the queue in which queries wait for a place: here or, where queriers are other processes, before them. */
+export type QueryQueueMetrics = ReturnType<typeof queryQueueMetrics>;
+
+export function queryQueueMetrics(registry: Registry) {
+  const registers = [registry];
+  const gates = new Set<QueryGate>();
+  new Gauge({
+    name: "cortex_query_frontend_queue_length",
+    help: "Queries that wait for a place.",
+    labelNames: ["user"],
+    registers,
+    collect() {
+      this.reset();
+      for (const gate of gates) {
+        for (const [user, waiting] of gate.waitingByTenant()) this.inc({ user }, waiting);
+      }
+    },
+  });
+  return {
+    /** Before which queries wait: for queries that are asked in parts there is one more. */
+    gates,
+    queueDuration: new Histogram({
+      name: "cortex_query_frontend_queue_duration_seconds",
+      help: "Time (in seconds) that queries waited for a place.",
+      labelNames: ["user"],
+      buckets: DURATION_BUCKETS,
+      registers,
+    }),
+    discarded: new Counter({
+      name: "cortex_query_frontend_discarded_requests_total",
+      help: "Queries refused because the queue was full.",
+      labelNames: ["user"],
+      registers,
+    }),
+  };
+}
+
+export const DURATION_BUCKETS = [
+  0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100,
+];

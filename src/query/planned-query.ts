@@ -1,0 +1,77 @@
+/** What a request comes to under the limits of its tenant: the part of it that may be asked, and how. Nothing is read. */
+import { Buffer } from "node:buffer";
+import { maxOf } from "../base/arrays.ts";
+import type { Limits } from "../model/limits.ts";
+import type { QueryPlan } from "../promql/plan/plan.ts";
+import type { QuerierOptions } from "./options.ts";
+import { type EvaluationOptions, planned, resolutionMaxMs } from "./planning.ts";
+import type { QueryAnswer, QueryRequest } from "./service.ts";
+import {
+  alignWindow,
+  checkExpressionSize,
+  checkQueryLength,
+  clampWindow,
+  earliestMs,
+  type QueryWindow,
+} from "./window.ts";
+
+export interface QueryWork {
+  readonly request: QueryRequest;
+  /** What is left of the request's. */
+  readonly window: QueryWindow;
+  /** false: everything asked for lies before max_query_lookback. */
+  readonly isInReach: boolean;
+  readonly plan: QueryPlan;
+  readonly limits: Limits;
+  /** No sample before this is read. */
+  readonly earliestMs: number;
+  readonly options: EvaluationOptions;
+}
+
+/** Throws OpError "bad-data" or "not-implemented" for a query that cannot be asked. */
+export function queryWork(
+  asked: QueryRequest,
+  limits: Limits,
+  configured: QuerierOptions,
+  nowMs: number,
+): QueryWork {
+  const request = alignWindow(asked, limits);
+  checkExpressionSize(Buffer.byteLength(request.query), limits);
+  const earliest = earliestMs(limits, request.whole?.nowMs ?? nowMs);
+  const options = {
+    ...configured,
+    lookbackMs: request.lookbackMs ?? configured.lookbackMs,
+    replicaLabels: request.replicaLabels ?? limits.queryReplicaLabels,
+    resolutionMaxMs: resolutionMaxMs(request.resolutionMaxMs, limits),
+    whole: request.whole,
+    slice: request.slice,
+  };
+  const reachable = clampWindow(request, earliest);
+  // Out of reach or not, a wrong query is told that it is wrong.
+  const window = reachable ?? request;
+  const plan = planned(request.query, window, limits, options);
+  const isInReach = reachable !== undefined;
+  if (isInReach) checkQueryLength(queriedMs({ window, plan }), limits);
+  return { request, window, isInReach, plan, limits, earliestMs: earliest, options };
+}
+
+/** The same query with `auto` limited to resolutions below this one. */
+export function finerWork(work: QueryWork, resolutionMs: number): QueryWork {
+  const options = { ...work.options, autoResolutionMaxMs: resolutionMs - 1 };
+  return { ...work, options, plan: planned(work.request.query, work.window, work.limits, options) };
+}
+
+export function nothingInReach({ request }: QueryWork): QueryAnswer {
+  const resultType = request.stepMs === 0 ? "vector" : "matrix";
+  const json = Buffer.from(`{"resultType":"${resultType}","result":[]}`);
+  return { json, warnings: [], infos: [] };
+}
+
+/** The range of a range query; of an instant query the longest that its selectors look at. */
+export function queriedMs({ window, plan }: Pick<QueryWork, "window" | "plan">): number {
+  if (window.stepMs > 0) return window.endMs - window.startMs;
+  return Math.max(
+    0,
+    maxOf([...plan.parts.values()].map(({ minTimeMs, maxTimeMs }) => maxTimeMs - minTimeMs)),
+  );
+}

@@ -1,0 +1,128 @@
+/** From the text of a query to its plan, with the options and errors of the API. */
+
+import { OpError } from "../base/errors.ts";
+import type { Limits } from "../model/limits.ts";
+import type { Matcher } from "../model/matchers.ts";
+import type { EvaluateLimits } from "../promql/engine/budget.ts";
+import { explainPlan } from "../promql/plan/explain.ts";
+import { explainText } from "../promql/plan/explain-text.ts";
+import { checkSubqueries } from "../promql/plan/memory.ts";
+import {
+  planQuery,
+  type QueryOptions,
+  type QueryPlan,
+  type WholeRange,
+} from "../promql/plan/plan.ts";
+import type { TimeSlice } from "../promql/plan/sliceable.ts";
+import type { Expr } from "../promql/syntax/ast.ts";
+import { type ParseOptions, parseExpr } from "../promql/syntax/parser.ts";
+import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
+import { invalidParameter } from "./errors.ts";
+import type { Explanation } from "./service.ts";
+import type { QueryWindow } from "./window.ts";
+
+export interface EvaluationOptions extends Pick<QueryOptions, "autoResolutionMaxMs" | "lacksRaw"> {
+  readonly lookbackMs: number;
+  readonly samplesMax: number;
+  readonly defaultSubqueryStepMs: number;
+  readonly delayedNameRemoval: boolean;
+  /** Series that differ in these alone are one. */
+  readonly replicaLabels: readonly string[];
+  /** Of downsampled data; undefined: `auto`. */
+  readonly resolutionMaxMs: number | undefined;
+  /** Of a piece of a query. */
+  readonly whole?: WholeRange | undefined;
+  readonly slice?: TimeSlice | undefined;
+}
+
+/** Throws OpError "bad-data" with Prometheus' text and the position, or "not-implemented". */
+export function planned(
+  query: string,
+  window: QueryWindow,
+  limits: Limits,
+  options: EvaluationOptions,
+): QueryPlan {
+  return refusing(
+    (reason) => invalidParameter("query", reason),
+    () => {
+      const { startMs, endMs, stepMs } = window;
+      const expr = parseExpr(query, parseOptions(limits));
+      const plan = planQuery(expr, { startMs, endMs, stepMs, ...engineOptions(options) });
+      checkSubqueries(plan, evaluateLimits(limits, options));
+      return plan;
+    },
+  );
+}
+
+export function explained(query: QueryPlan): Explanation {
+  const plan = explainPlan(query);
+  return { plan, text: explainText(plan), selectors: query.selectors };
+}
+
+const LIMIT_RESOLUTIONS_MS = { auto: undefined, "0s": 0, "5m": 300_000, "1h": 3_600_000 } as const;
+
+/** The coarsest data that a query reads: as the request has it, or else the tenant. */
+export function resolutionMaxMs(
+  asked: number | "auto" | undefined,
+  limits: Limits,
+): number | undefined {
+  if (asked === undefined) return LIMIT_RESOLUTIONS_MS[limits.queryMaxSourceResolution];
+  return asked === "auto" ? undefined : asked;
+}
+
+/** The tree of a query that is not going to be asked. Throws as `planned` does. */
+export function parsedQuery(query: string, limits: Limits): Expr {
+  return refusing(
+    (reason) => invalidParameter("query", reason),
+    () => parseExpr(query, parseOptions(limits)),
+  );
+}
+
+/** The selectors of `match[]` parameters. `refuse` makes the error of the endpoint out of what is wrong with one. */
+export function parseMatcherSets(
+  selectors: readonly string[],
+  refuse: (reason: string) => OpError,
+): Matcher[][] {
+  return selectors.map((selector) => parseSeriesSelector(selector, refuse));
+}
+
+function refusing<Result>(refuse: (reason: string) => OpError, run: () => Result): Result {
+  try {
+    return run();
+  } catch (error) {
+    if (error instanceof OpError && error.code === "bad-data") throw refuse(error.message);
+    throw error;
+  }
+}
+
+export function evaluateLimits(limits: Limits, { samplesMax }: EvaluationOptions): EvaluateLimits {
+  return { samplesMax, memoryBytesMax: limits.maxEstimatedMemoryConsumptionPerQueryBytes };
+}
+
+/** Prometheus' name for arithmetic in durations, which stands in the same list as experimental functions. */
+const DURATION_EXPRESSIONS = "promql-duration-expr";
+
+export function parseOptions({
+  enabledPromqlExperimentalFunctions: enabled,
+}: Limits): ParseOptions {
+  return {
+    experimentalFunctions: enabled,
+    durationExpressions: enabled.includes("all") || enabled.includes(DURATION_EXPRESSIONS),
+  };
+}
+
+export function engineOptions(
+  options: EvaluationOptions,
+): Omit<QueryOptions, "startMs" | "endMs" | "stepMs"> {
+  return {
+    lookbackMs: options.lookbackMs,
+    subqueryStepMs: options.defaultSubqueryStepMs,
+    delayedNameRemoval: options.delayedNameRemoval,
+    replicaLabels: options.replicaLabels,
+    resolutionMaxMs: options.resolutionMaxMs,
+    autoResolutionMaxMs: options.autoResolutionMaxMs,
+    lacksRaw: options.lacksRaw,
+    whole: options.whole,
+    slice: options.slice,
+  };
+}

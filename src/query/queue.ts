@@ -1,0 +1,78 @@
+/** Where queries wait for a place. Each has its time, waiting included, and is over with it or with its client. */
+import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
+import type { QueryGate } from "../base/query-gate.ts";
+import { QueryDeadline } from "./deadline.ts";
+import type { QueryQueueMetrics } from "./metrics.ts";
+import type { QuerierOptions } from "./options.ts";
+import type { QueryStats } from "./stats.ts";
+
+export interface QueryTurn {
+  readonly tenant: string;
+  readonly client: AbortSignal;
+  /** Can only shorten the configured one. */
+  readonly timeoutMs?: number | undefined;
+  readonly stats: QueryStats;
+  /** A part of a query that was let in before: it waits, but is not refused. */
+  readonly isAdmitted?: boolean;
+  /** Nothing of the work can be under way once it has ended, so nobody is told of that. */
+  readonly isOneCall?: boolean;
+}
+
+export interface QueryQueueDependencies {
+  readonly gate: QueryGate;
+  readonly clock: Clock;
+  readonly metrics: QueryQueueMetrics;
+}
+
+export class QueryQueue {
+  readonly #options: Pick<QuerierOptions, "timeoutMs">;
+  readonly #deps: QueryQueueDependencies;
+
+  constructor(options: Pick<QuerierOptions, "timeoutMs">, dependencies: QueryQueueDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+    dependencies.metrics.gates.add(dependencies.gate);
+  }
+
+  /** Does the work when its turn has come. */
+  async run<Answer>(
+    turn: QueryTurn,
+    work: (deadline: QueryDeadline) => Promise<Answer>,
+  ): Promise<Answer> {
+    const { tenant, client, stats, timeoutMs = Infinity } = turn;
+    const { gate, clock, metrics } = this.#deps;
+    const deadline = new QueryDeadline(Math.min(timeoutMs, this.#options.timeoutMs), client, clock);
+    const atOnce = deadline.signal.aborted ? undefined : gate.tryEnter(tenant);
+    let leave = atOnce;
+    try {
+      leave ??= await this.#enter(turn, deadline.signal);
+      deadline.stage = stats.stage = "query execution";
+      const answer = work(deadline);
+      // Only now: meanwhile the question is on its way.
+      if (atOnce !== undefined) metrics.queueDuration.observe({ user: tenant }, 0);
+      return await answer;
+    } finally {
+      leave?.();
+      if (turn.isOneCall === true) deadline.release();
+      else deadline.close();
+    }
+  }
+
+  async #enter({ tenant, stats, isAdmitted }: QueryTurn, signal: AbortSignal): Promise<() => void> {
+    const { gate, clock, metrics } = this.#deps;
+    const startMs = clock.monotonicMs();
+    try {
+      return await gate.enter(tenant, signal, isAdmitted);
+    } catch (error) {
+      if (error instanceof OpError && error.code === "too-many-requests") {
+        metrics.discarded.inc({ user: tenant });
+      }
+      throw error;
+    } finally {
+      const queueMs = clock.monotonicMs() - startMs;
+      stats.queueMs += queueMs;
+      metrics.queueDuration.observe({ user: tenant }, queueMs / 1000);
+    }
+  }
+}

@@ -1,0 +1,160 @@
+import type { SourceRead } from "../storage/queryable.ts";
+import type { QueryStage } from "./deadline.ts";
+
+/** What one query cost; filled in as it goes, so that a failed query is told too. */
+export interface QueryStats {
+  /** What it is at. */
+  stage: QueryStage;
+  queueMs: number;
+  fetchMs: number;
+  evaluationMs: number;
+  /** Of the threads that evaluated. */
+  cpuMs: number;
+  fetchedSeries: number;
+  fetchedChunks: number;
+  fetchedChunkBytes: number;
+  readonly fromIngesters: FetchedPart;
+  readonly fromBlocks: FetchedPart;
+  /** ULIDs of the blocks that were read. */
+  readonly blocks: Set<string>;
+  /** Of these blocks; 0: raw samples. */
+  readonly resolutionsMs: Set<number>;
+  /** Requests to object storage and bytes from it, without what caches had. */
+  bucketRequests: number;
+  bucketBytes: number;
+  /** Samples in the chunks that the evaluation decoded, also those outside of the time asked. */
+  decodedSamples: number;
+  /** Most samples that the evaluation held at once. */
+  peakSamples: number;
+  /** Pieces of a range query that were asked for one by one (slices of an instant query), and those that are or will be. */
+  pieces: number;
+  piecesWanted: number;
+  /** Shards of the query and of its pieces. */
+  shards: number;
+  /** Steps of a range query that the results cache had, and those that it had not. */
+  cachedSteps: number;
+  askedSteps: number;
+  /** Text of their answers. */
+  cachedBytes: number;
+  askedBytes: number;
+  /** By the index, if it was asked before anything was read. */
+  estimatedSeries: number;
+}
+
+/** Before answers of different sources are merged, where what both have counts once. */
+export interface FetchedPart {
+  series: number;
+  chunks: number;
+  chunkBytes: number;
+}
+
+export function addSourceRead(stats: QueryStats, read: SourceRead): void {
+  const part = read.source === "blocks" ? stats.fromBlocks : stats.fromIngesters;
+  part.series += read.series;
+  part.chunks += read.chunks;
+  part.chunkBytes += read.chunkBytes;
+  for (const ulid of read.blocks) stats.blocks.add(ulid);
+  for (const resolutionMs of read.resolutionsMs) stats.resolutionsMs.add(resolutionMs);
+  stats.bucketRequests += read.bucketRequests;
+  stats.bucketBytes += read.bucketBytes;
+}
+
+/** Those statistics of a piece that count for its query. */
+export interface PieceCost
+  extends Pick<
+    QueryStats,
+    (typeof SUMMED)[number] | "fromIngesters" | "fromBlocks" | "peakSamples"
+  > {
+  readonly pieces?: number;
+  readonly blocks: Iterable<string>;
+  readonly resolutionsMs: Iterable<number>;
+}
+
+/** Adds what a piece of the query cost. */
+export function addPiece(stats: QueryStats, piece: PieceCost): void {
+  stats.pieces += piece.pieces ?? 0;
+  for (const name of SUMMED) stats[name] += piece[name];
+  for (const part of ["fromIngesters", "fromBlocks"] as const) {
+    stats[part].series += piece[part].series;
+    stats[part].chunks += piece[part].chunks;
+    stats[part].chunkBytes += piece[part].chunkBytes;
+  }
+  for (const ulid of piece.blocks) stats.blocks.add(ulid);
+  for (const resolutionMs of piece.resolutionsMs) stats.resolutionsMs.add(resolutionMs);
+  stats.peakSamples = Math.max(stats.peakSamples, piece.peakSamples);
+}
+
+const SUMMED = [
+  "queueMs",
+  "fetchMs",
+  "evaluationMs",
+  "cpuMs",
+  "fetchedSeries",
+  "fetchedChunks",
+  "fetchedChunkBytes",
+  "bucketRequests",
+  "bucketBytes",
+  "decodedSamples",
+  "shards",
+] as const satisfies readonly (keyof QueryStats)[];
+
+export function newQueryStats(): QueryStats {
+  return {
+    stage: "query queue",
+    queueMs: 0,
+    fetchMs: 0,
+    evaluationMs: 0,
+    cpuMs: 0,
+    fetchedSeries: 0,
+    fetchedChunks: 0,
+    fetchedChunkBytes: 0,
+    fromIngesters: { series: 0, chunks: 0, chunkBytes: 0 },
+    fromBlocks: { series: 0, chunks: 0, chunkBytes: 0 },
+    blocks: new Set(),
+    resolutionsMs: new Set(),
+    bucketRequests: 0,
+    bucketBytes: 0,
+    decodedSamples: 0,
+    peakSamples: 0,
+    pieces: 0,
+    piecesWanted: 0,
+    shards: 0,
+    cachedSteps: 0,
+    askedSteps: 0,
+    cachedBytes: 0,
+    askedBytes: 0,
+    estimatedSeries: 0,
+  };
+}
+
+/** For `stats=all`: what a range query was made of. */
+export function cacheStats(stats: QueryStats): unknown {
+  const { cachedSteps, askedSteps, cachedBytes, askedBytes } = stats;
+  return {
+    hitSteps: cachedSteps,
+    missSteps: askedSteps,
+    hitBytes: cachedBytes,
+    missBytes: askedBytes,
+  };
+}
+
+/** For `stats=all`: what came from where, and at which resolution. */
+export function storageStats(stats: QueryStats): unknown {
+  const { fromIngesters, fromBlocks, bucketRequests, bucketBytes } = stats;
+  return {
+    ingesters: fromIngesters,
+    blocks: { ...fromBlocks, count: stats.blocks.size, resolutions: resolutionTexts(stats) },
+    bucket: { requests: bucketRequests, bytes: bucketBytes },
+  };
+}
+
+/** "raw", "5m", "1h", finest first; empty where no block was read. */
+export function resolutionTexts({ resolutionsMs }: QueryStats): string[] {
+  return [...resolutionsMs]
+    .sort((left, right) => left - right)
+    .map((resolutionMs) => {
+      if (resolutionMs === 0) return "raw";
+      const minutes = resolutionMs / 60_000;
+      return minutes % 60 === 0 ? `${minutes / 60}h` : `${minutes}m`;
+    });
+}

@@ -1,0 +1,80 @@
+/** Federated tenant names (`a|b`) and their limits. */
+import { maxOf, minOf } from "../base/arrays.ts";
+import type { Limits, LimitsSource, QueryLimits } from "../model/limits.ts";
+
+const SEPARATOR = "|";
+
+export function tenantsOf(name: string): readonly string[] {
+  return name.split(SEPARATOR);
+}
+
+export function isFederated(name: string): boolean {
+  return name.includes(SEPARATOR);
+}
+
+/** Of these the smallest that is not 0 (unlimited) counts. */
+const SMALLEST = [
+  "maxFetchedSeriesPerQuery",
+  "maxFetchedChunksPerQuery",
+  "maxFetchedChunkBytesPerQuery",
+  "maxEstimatedMemoryConsumptionPerQueryBytes",
+  "maxTotalQueryLengthMs",
+  "maxPartialQueryLengthMs",
+  "maxQueryExpressionSizeBytes",
+  "maxLabelsQueryLengthMs",
+  "maxQueriersPerTenant",
+] as const satisfies readonly (keyof QueryLimits)[];
+
+/** Limits for several tenants are such that no tenant's query may do more than it could alone. */
+export function federatedLimits(source: LimitsSource): LimitsSource {
+  return {
+    forTenant: (name) => {
+      if (!isFederated(name)) return source.forTenant(name);
+      return combined(tenantsOf(name).map((tenant) => source.forTenant(tenant)));
+    },
+    get version() {
+      return source.version;
+    },
+  };
+}
+
+function combined(all: readonly Limits[]): Limits {
+  const [first] = all as [Limits, ...Limits[]];
+  const smallest = (values: readonly number[]): number => {
+    const limited = values.filter((value) => value > 0);
+    return limited.length === 0 ? 0 : minOf(limited);
+  };
+  const lookbacks = all.map((limits) => limits.maxQueryLookbackMs);
+  // As time passes, samples of one tenant after the other go out of reach.
+  const isSteady = new Set(lookbacks).size === 1;
+  const keptMs = (ttlOf: (limits: Limits) => number): number =>
+    isSteady ? minOf(all.map(ttlOf)) : 0;
+  const resolutions = new Set(all.map((limits) => limits.queryMaxSourceResolution));
+  return {
+    ...first,
+    ...Object.fromEntries(SMALLEST.map((key) => [key, smallest(all.map((one) => one[key]))])),
+    // FederatedQueryable keeps to that of each tenant.
+    maxQueryLookbackMs: lookbacks.includes(0) ? 0 : maxOf(lookbacks),
+    maxCacheFreshnessMs: maxOf(all.map((limits) => limits.maxCacheFreshnessMs)),
+    outOfOrderTimeWindowMs: maxOf(all.map((limits) => limits.outOfOrderTimeWindowMs)),
+    resultsCacheTtlMs: keptMs((limits) => limits.resultsCacheTtlMs),
+    resultsCacheTtlForLabelsQueryMs: keptMs((limits) => limits.resultsCacheTtlForLabelsQueryMs),
+    blockedQueries: all.flatMap((limits) => limits.blockedQueries),
+    alignQueriesWithStep: all.every((limits) => limits.alignQueriesWithStep),
+    queryPartialResponse: all.every((limits) => limits.queryPartialResponse),
+    queryMaxSourceResolution: resolutions.size === 1 ? first.queryMaxSourceResolution : "auto",
+    queryReplicaLabels: common(all.map((limits) => limits.queryReplicaLabels)),
+    enabledPromqlExperimentalFunctions: allowedFunctions(all),
+  };
+}
+
+function allowedFunctions(all: readonly Limits[]): readonly string[] {
+  const lists = all.map((limits) => limits.enabledPromqlExperimentalFunctions);
+  const restricted = lists.filter((names) => !names.includes("all"));
+  return restricted.length === 0 ? ["all"] : common(restricted);
+}
+
+function common(lists: readonly (readonly string[])[]): readonly string[] {
+  const [first = [], ...others] = lists;
+  return first.filter((name) => others.every((names) => names.includes(name)));
+}

@@ -1,0 +1,178 @@
+import type { Clock } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
+import type {
+  LabelsQuery,
+  Listed,
+  QueryAnswer,
+  QueryRequest,
+  QueryService,
+  ReadAnswer,
+  RemoteReadService,
+  SeriesAnswer,
+} from "../../query/service.ts";
+import { addPiece, type QueryStats } from "../../query/stats.ts";
+import type { ReadRequest } from "../../wire/remote-read.ts";
+import { bodyOf, JSON_MAX_BYTES, preambleOf } from "../http/answers.ts";
+import { type CallObserver, observedCall } from "../http/observed-call.ts";
+import type { RpcClientOptions } from "../http/options.ts";
+import { OutgoingStreams } from "../http/outgoing-stream.ts";
+import type { Peer } from "../http/peer-error.ts";
+import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../http/protocol.ts";
+import { type OutgoingCall, RpcConnection, type RpcResponse } from "../http/rpc-connection.ts";
+import type { CallMetrics } from "../metrics.ts";
+import {
+  decodeListed,
+  decodeListNotes,
+  decodeQueryPreamble,
+  decodeReadPreamble,
+  encodeLabelsQuery,
+  encodeLabelValuesQuery,
+  encodeQueryRequest,
+  encodeReadRequest,
+  statsOfFailure,
+} from "./messages.ts";
+
+/** The deadline of a query is as long as the limit of a call, and must come first: a slow query is no fault of its querier. */
+const DEADLINE_GRACE_MS = 1000;
+
+/** A querier, wherever it runs. */
+export interface QuerierClient extends Omit<QueryService, "explain" | "query">, RemoteReadService {
+  query: (
+    tenant: string,
+    asked: QueryRequest,
+    signal: AbortSignal,
+    stats: QueryStats,
+  ) => Promise<QueryAnswer>;
+  /** Calls under way may finish; later ones are refused. */
+  close(): Promise<void>;
+  /** Calls under way fail with the error. Only `close` may follow. */
+  abandon(error: OpError): void;
+}
+
+export interface HttpQuerierClientDependencies {
+  readonly clock: Clock;
+  readonly metrics: CallMetrics;
+}
+
+/** A querier in another process. Its errors come back as they were; those of the way there name the querier. */
+export class HttpQuerierClient implements QuerierClient {
+  readonly #options: RpcClientOptions;
+  readonly #observer: CallObserver;
+  readonly #queries: OutgoingStreams;
+  readonly #connection: RpcConnection;
+
+  constructor(peer: Peer, options: RpcClientOptions, deps: HttpQuerierClientDependencies) {
+    this.#options = options;
+    const querier: Peer = { ...peer, component: "querier" };
+    this.#observer = { ...deps, peer: querier };
+    const streams = {
+      path: QUERIER_PATHS.query,
+      timeoutMs: options.readTimeoutMs + DEADLINE_GRACE_MS,
+      answerMaxBytes: options.responseSizeMaxBytes,
+      isExclusive: true,
+    };
+    this.#queries = new OutgoingStreams(querier, { ...options, ...streams }, deps.clock);
+    this.#connection = new RpcConnection(querier, options, deps.clock);
+  }
+
+  query(
+    tenant: string,
+    asked: QueryRequest,
+    signal: AbortSignal,
+    stats: QueryStats,
+  ): Promise<QueryAnswer> {
+    const call = (): Promise<RpcResponse> =>
+      this.#queries.call(tenant, encodeQueryRequest(asked), signal);
+    return addingStats(stats, () =>
+      observedCall(this.#observer, QUERIER_OPERATIONS.query, call, (response) => {
+        const { stats: spent, warnings, infos } = decodeQueryPreamble(preambleOf(response));
+        addPiece(stats, spent);
+        return { warnings, infos, json: bodyOf(response) };
+      }),
+    );
+  }
+
+  read(
+    tenant: string,
+    asked: ReadRequest,
+    signal: AbortSignal,
+    stats: QueryStats,
+  ): Promise<ReadAnswer> {
+    return addingStats(stats, () =>
+      this.#call("read", { tenant, body: encodeReadRequest(asked), signal }, (response) => {
+        const { stats: spent, format } = decodeReadPreamble(preambleOf(response));
+        addPiece(stats, spent);
+        return { format, bytes: bodyOf(response) };
+      }),
+    );
+  }
+
+  labelNames(tenant: string, asked: LabelsQuery, signal: AbortSignal): Promise<Listed<string>> {
+    const body = encodeLabelsQuery(asked);
+    return this.#call("labelNames", { tenant, body, signal }, (response) =>
+      decodeListed(bodyOf(response)),
+    );
+  }
+
+  labelValues(
+    tenant: string,
+    name: string,
+    asked: LabelsQuery,
+    signal: AbortSignal,
+  ): Promise<Listed<string>> {
+    const body = encodeLabelValuesQuery(name, asked);
+    return this.#call("labelValues", { tenant, body, signal }, (response) =>
+      decodeListed(bodyOf(response)),
+    );
+  }
+
+  series(tenant: string, asked: LabelsQuery, signal: AbortSignal): Promise<SeriesAnswer> {
+    const body = encodeLabelsQuery(asked);
+    return this.#call("series", { tenant, body, signal }, (response) => ({
+      ...decodeListNotes(preambleOf(response)),
+      json: bodyOf(response),
+    }));
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#queries.close(), this.#connection.close()]);
+  }
+
+  abandon(error: OpError): void {
+    this.#queries.abandon(error);
+    this.#connection.abandon(error);
+  }
+
+  #call<Answer>(
+    name: QuerierCall,
+    asked: Pick<OutgoingCall, "tenant" | "body" | "signal">,
+    decode: (response: RpcResponse) => Answer,
+  ): Promise<Answer> {
+    const { readTimeoutMs: timeoutMs, responseSizeMaxBytes } = this.#options;
+    const isText = name === "labelNames" || name === "labelValues";
+    const call = {
+      ...asked,
+      path: QUERIER_PATHS[name],
+      timeoutMs,
+      answerMaxBytes: isText
+        ? Math.min(responseSizeMaxBytes, JSON_MAX_BYTES)
+        : responseSizeMaxBytes,
+    };
+    return observedCall(
+      this.#observer,
+      QUERIER_OPERATIONS[name],
+      () => this.#connection.call(call),
+      decode,
+    );
+  }
+}
+
+async function addingStats<Answer>(stats: QueryStats, ask: () => Promise<Answer>): Promise<Answer> {
+  try {
+    return await ask();
+  } catch (error) {
+    const spent = error instanceof OpError ? statsOfFailure(error) : undefined;
+    if (spent !== undefined) addPiece(stats, spent);
+    throw error;
+  }
+}

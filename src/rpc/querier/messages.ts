@@ -1,0 +1,260 @@
+/**
+ * What frontends ask queriers of other processes, and what comes back (docs/rpc.md). A new field of a request or of its statistics
+ * does not compile until it has a check here.
+ */
+
+import { z } from "zod";
+import { OpError } from "../../base/errors.ts";
+import { listJson } from "../../query/list-json.ts";
+import type {
+  LabelsQuery,
+  Listed,
+  ListNotes,
+  QueryAnswer,
+  QueryRequest,
+  ReadAnswer,
+  WholeQuery,
+} from "../../query/service.ts";
+import type { PieceCost, QueryStats } from "../../query/stats.ts";
+import type { ReadRequest } from "../../wire/remote-read.ts";
+import { matcher, parsed, queryShard, stringsOf } from "../http/messages.ts";
+
+const texts = z.array(z.string());
+const count = z.int().nonnegative();
+
+const timeSlice = z.object({ index: count, count }).refine((slice) => slice.index < slice.count);
+
+/** More than clients may ask for, also after their step was rounded. Each costs memory before anything is read. */
+const STEPS_MAX = 25_000;
+
+/**
+ * Unknown fields are ignored here, and refused by 06bb0de. So a new field goes only to queriers that have a capability for it
+ * (ring/capabilities.ts); one that changes the answer must not be left out for the others either.
+ */
+const queryFields = z.object({
+  startMs: z.number(),
+  endMs: z.number(),
+  stepMs: z.number().nonnegative(),
+  query: z.string(),
+  lookbackMs: z.number().optional(),
+  timeoutMs: z.number().optional(),
+  limit: count,
+  replicaLabels: texts.optional(),
+  partialResponse: z.boolean().optional(),
+  resolutionMaxMs: z.union([z.number(), z.literal("auto")]).optional(),
+  noStore: z.boolean().exactOptional(),
+  whole: z
+    .object({
+      startMs: z.number(),
+      endMs: z.number(),
+      nowMs: z.number(),
+      pieces: count.exactOptional(),
+    } satisfies Record<keyof WholeQuery, z.ZodType>)
+    .exactOptional(),
+  shard: queryShard.optional(),
+  slice: timeSlice.optional(),
+  /** Their sizes. */
+  given: z.array(count).optional(),
+} satisfies Record<keyof QueryRequest, z.ZodType>);
+
+/** Compiled, as its answer is: every query waits for these two checks. */
+const queryRequest = z.compile(
+  queryFields.refine(
+    ({ startMs, endMs, stepMs }) => stepMs === 0 || (endMs - startMs) / stepMs <= STEPS_MAX,
+    { path: ["stepMs"], error: `more than ${STEPS_MAX} steps` },
+  ),
+  { strict: true },
+);
+
+const labelsQuery = z.object({
+  matcherSets: z.array(z.array(matcher)),
+  startMs: z.number(),
+  endMs: z.number(),
+  limit: count,
+  partialResponse: z.boolean().optional(),
+  noStore: z.boolean().exactOptional(),
+} satisfies Record<keyof LabelsQuery, z.ZodType>);
+
+const labelValuesQuery = labelsQuery.extend({ name: z.string() });
+
+const readRequest = z.object({
+  questions: z.array(
+    z.object({ minTimeMs: z.number(), maxTimeMs: z.number(), matchers: z.array(matcher) }),
+  ),
+  acceptedTypes: z.array(z.number()),
+} satisfies Record<keyof ReadRequest, z.ZodType>);
+
+/** Of another version of the program: what it does not count is 0. */
+const amount = z.number().nonnegative().default(0);
+const fetchedPart = z
+  .object({ series: amount, chunks: amount, chunkBytes: amount })
+  .default({ series: 0, chunks: 0, chunkBytes: 0 });
+
+/** What the frontend knows itself. */
+type OfWhole =
+  | "stage"
+  | "pieces"
+  | "piecesWanted"
+  | "cachedSteps"
+  | "askedSteps"
+  | "cachedBytes"
+  | "askedBytes"
+  | "estimatedSeries";
+
+const queryStats = z.object({
+  queueMs: amount,
+  fetchMs: amount,
+  evaluationMs: amount,
+  cpuMs: amount,
+  fetchedSeries: amount,
+  fetchedChunks: amount,
+  fetchedChunkBytes: amount,
+  fromIngesters: fetchedPart,
+  fromBlocks: fetchedPart,
+  blocks: texts.default([]),
+  resolutionsMs: z.array(z.number()).default([]),
+  shards: amount,
+  bucketRequests: amount,
+  bucketBytes: amount,
+  decodedSamples: amount,
+  peakSamples: amount,
+} satisfies Record<Exclude<keyof QueryStats, OfWhole>, z.ZodType>);
+
+const TOLD_STATS = queryStats.keyof().options;
+
+const queryPreamble = z.compile(z.object({ warnings: texts, infos: texts, stats: queryStats }), {
+  strict: true,
+});
+const readPreamble = z.object({ format: z.enum(["samples", "chunks"]), stats: queryStats });
+const listNotes = z.object({ truncated: z.boolean(), warnings: texts });
+const listed = listNotes.extend({ items: z.unknown() });
+
+/** JSON; after it, on a line of their own, the bytes of `given`, of which the JSON has the sizes. */
+export function encodeQueryRequest(asked: QueryRequest): Uint8Array {
+  const { given } = asked;
+  const json = only(queryFields, asked);
+  if (given === undefined) return Buffer.from(JSON.stringify(json));
+  const sizes = given.map(({ length }) => length);
+  return Buffer.concat([Buffer.from(`${JSON.stringify({ ...json, given: sizes })}\n`), ...given]);
+}
+
+export function encodeLabelsQuery(asked: LabelsQuery): string {
+  return JSON.stringify(only(labelsQuery, asked));
+}
+
+export function encodeLabelValuesQuery(name: string, asked: LabelsQuery): string {
+  return JSON.stringify({ ...only(labelsQuery, asked), name });
+}
+
+export function encodeReadRequest(asked: ReadRequest): string {
+  return JSON.stringify(only(readRequest, asked));
+}
+
+/** What the other side expects, whatever else the object has in it. */
+function only({ shape }: z.ZodObject, asked: object): object {
+  const known: Record<string, unknown> = {};
+  for (const key in asked) {
+    const value: unknown = asked[key as keyof object];
+    if (value !== undefined && Object.hasOwn(shape, key)) known[key] = value;
+  }
+  return known;
+}
+
+export function decodeQueryRequest(body: Buffer): QueryRequest {
+  const lineEnd = body.indexOf("\n");
+  const line = lineEnd < 0 ? body : body.subarray(0, lineEnd);
+  const { given: sizes, ...asked } = parsed("request", queryRequest, line);
+  const request = { lookbackMs: undefined, timeoutMs: undefined, ...asked };
+  return sizes === undefined
+    ? request
+    : { ...request, given: cut(body.subarray(line.length + 1), sizes) };
+}
+
+function cut(bytes: Buffer, sizes: readonly number[]): Uint8Array[] {
+  let at = 0;
+  const parts = sizes.map((size) => {
+    at += size;
+    return bytes.subarray(at - size, at);
+  });
+  if (at === bytes.length) return parts;
+  throw new OpError("rpc-malformed-request", `${at} bytes are announced, and ${bytes.length} came`);
+}
+
+export function decodeLabelsQuery(body: Buffer): LabelsQuery {
+  return parsed("request", labelsQuery, body);
+}
+
+export function decodeLabelValuesQuery(body: Buffer): {
+  readonly name: string;
+  readonly query: LabelsQuery;
+} {
+  const { name, ...query } = parsed("request", labelValuesQuery, body);
+  return { name, query };
+}
+
+export function decodeReadRequest(body: Buffer): ReadRequest {
+  return parsed("request", readRequest, body);
+}
+
+/** What goes before the JSON of the answer, which nobody reads on the way. */
+export function encodeQueryPreamble(
+  { warnings, infos }: Omit<QueryAnswer, "json">,
+  stats: QueryStats,
+): string {
+  return JSON.stringify({ warnings, infos, stats: plain(stats) });
+}
+
+export function decodeQueryPreamble(preamble: Buffer): WithStats<Omit<QueryAnswer, "json">> {
+  return parsed("answer", queryPreamble, preamble);
+}
+
+export function encodeReadPreamble(
+  { format }: Pick<ReadAnswer, "format">,
+  stats: QueryStats,
+): string {
+  return JSON.stringify({ format, stats: plain(stats) });
+}
+
+export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadAnswer, "format">> {
+  return parsed("answer", readPreamble, preamble);
+}
+
+export type WithStats<Answer> = Answer & { readonly stats: PieceCost };
+
+export function encodeListed(answer: Listed<string>): string {
+  return listJson(answer);
+}
+
+export function decodeListed(body: Buffer): Listed<string> {
+  const { items, ...rest } = parsed("answer", listed, body);
+  return { ...rest, items: stringsOf(items) };
+}
+
+export function encodeListNotes({ truncated, warnings }: ListNotes): string {
+  return JSON.stringify({ truncated, warnings });
+}
+
+export function decodeListNotes(preamble: Buffer): ListNotes {
+  return parsed("answer", listNotes, preamble);
+}
+
+/** Among the data of an error: what the query had cost until then. */
+export function statsForFailure(stats: QueryStats): Readonly<Record<string, unknown>> {
+  return { stats: plain(stats) };
+}
+
+export function statsOfFailure({ data }: OpError): PieceCost | undefined {
+  return queryStats.safeParse(data["stats"]).data;
+}
+
+/** Without what is 0 or empty: of a small query that is most of it. */
+function plain(stats: QueryStats): object {
+  const told: Record<string, unknown> = {};
+  for (const name of TOLD_STATS) {
+    const value = stats[name];
+    if (value instanceof Set) {
+      if (value.size > 0) told[name] = [...value];
+    } else if (value !== 0) told[name] = value;
+  }
+  return told;
+}

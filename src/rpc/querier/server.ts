@@ -1,0 +1,121 @@
+/** The querier's side of remote queries: what frontends of other processes ask for, answered by the querier of this one. */
+
+import type { Clock } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
+import type { QueryService, RemoteReadService } from "../../query/service.ts";
+import { newQueryStats, type QueryStats } from "../../query/stats.ts";
+import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../http/protocol.ts";
+import type { RpcAnswer, RpcRoute } from "../http/rpc-route.ts";
+import {
+  decodeLabelsQuery,
+  decodeLabelValuesQuery,
+  decodeQueryRequest,
+  decodeReadRequest,
+  encodeListed,
+  encodeListNotes,
+  encodeQueryPreamble,
+  encodeReadPreamble,
+  statsForFailure,
+} from "./messages.ts";
+
+export interface ServedQueriesDependencies {
+  readonly querier: QueryService;
+  readonly reader: RemoteReadService;
+  readonly clock: Clock;
+}
+
+export class ServedQueries {
+  readonly #deps: ServedQueriesDependencies;
+  #underWay = 0;
+  #isFinishing = false;
+  #onIdle = (): void => {};
+
+  constructor(dependencies: ServedQueriesDependencies) {
+    this.#deps = dependencies;
+  }
+
+  get underWay(): number {
+    return this.#underWay;
+  }
+
+  get routes(): readonly RpcRoute[] {
+    const { querier, reader } = this.#deps;
+    return [
+      this.#route("query", async ({ tenant, body, signal }) => {
+        const asked = decodeQueryRequest(body);
+        return await withStats(async (stats) => {
+          const { json, ...notes } = await querier.query(tenant, asked, signal, stats);
+          return { kind: "bytes", bytes: json, preamble: encodeQueryPreamble(notes, stats) };
+        });
+      }),
+      this.#route("read", async ({ tenant, body, signal }) => {
+        const asked = decodeReadRequest(body);
+        return await withStats(async (stats) => {
+          const answer = await reader.read(tenant, asked, signal, stats);
+          return {
+            kind: "bytes",
+            bytes: answer.bytes,
+            preamble: encodeReadPreamble(answer, stats),
+          };
+        });
+      }),
+      this.#route("labelNames", async ({ tenant, body, signal }) => {
+        const found = await querier.labelNames(tenant, decodeLabelsQuery(body), signal);
+        return { kind: "json", text: encodeListed(found) };
+      }),
+      this.#route("labelValues", async ({ tenant, body, signal }) => {
+        const { name, query } = decodeLabelValuesQuery(body);
+        const found = await querier.labelValues(tenant, name, query, signal);
+        return { kind: "json", text: encodeListed(found) };
+      }),
+      this.#route("series", async ({ tenant, body, signal }) => {
+        const { json, ...notes } = await querier.series(tenant, decodeLabelsQuery(body), signal);
+        return { kind: "bytes", bytes: json, preamble: encodeListNotes(notes) };
+      }),
+    ];
+  }
+
+  /** Refuses new calls, which frontends then send elsewhere. Resolves when those under way are answered, or their time is up. */
+  async finish(timeoutMs: number): Promise<void> {
+    this.#isFinishing = true;
+    if (this.#underWay === 0) return;
+    const idle = new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+    });
+    const timer = this.#deps.clock.after(timeoutMs, this.#onIdle);
+    await idle;
+    timer.cancel();
+  }
+
+  #route(call: QuerierCall, answer: RpcRoute["answer"]): RpcRoute {
+    return {
+      method: "POST",
+      path: QUERIER_PATHS[call],
+      operation: QUERIER_OPERATIONS[call],
+      forTenant: "several",
+      isStreamed: call === "query",
+      answer: async (asked) => {
+        if (this.#isFinishing) throw new OpError("stopping", "the querier is shutting down");
+        this.#underWay++;
+        try {
+          return await answer(asked);
+        } finally {
+          this.#underWay--;
+          if (this.#underWay === 0) this.#onIdle();
+        }
+      },
+    };
+  }
+}
+
+/** A query that failed says what it cost, too. */
+async function withStats(answer: (stats: QueryStats) => Promise<RpcAnswer>): Promise<RpcAnswer> {
+  const stats = newQueryStats();
+  try {
+    return await answer(stats);
+  } catch (error) {
+    if (!(error instanceof OpError)) throw error;
+    const data = { ...error.data, ...statsForFailure(stats) };
+    throw new OpError(error.code, error.message, data, { cause: error });
+  }
+}

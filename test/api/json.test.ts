@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { firstSeries, type JsonParts, success, withMember } from "../../src/api/json.ts";
+
+const text = (parts: JsonParts): string => Buffer.concat(parts).toString();
+
+test("cutting a list of series equals slicing the parsed list", () => {
+  const series = fc.record({
+    metric: fc.dictionary(
+      fc.string(),
+      fc.string({ unit: fc.constantFrom("a", "{", "}", "[", "]", ",", "\\", '"', "é", "😀") }),
+    ),
+    values: fc.array(fc.tuple(fc.integer(), fc.string())),
+  });
+  fc.assert(
+    fc.property(fc.array(series), fc.integer({ min: 1, max: 6 }), (result, limit) => {
+      const json = Buffer.from(JSON.stringify({ resultType: "matrix", result }));
+      const want = result.length > limit ? result.slice(0, limit) : undefined;
+      const cut = firstSeries(json, limit);
+      const got = cut && (JSON.parse(text(cut)) as { result: unknown });
+      assert.deepEqual(
+        got?.result,
+        want === undefined ? undefined : JSON.parse(JSON.stringify(want)),
+      );
+    }),
+  );
+});
+
+test("what is no list of series is not cut", () => {
+  for (const json of [
+    '{"resultType":"scalar","result":[1,"2"]}',
+    '{"resultType":"string","result":[1,"\\"result\\":[{"]}',
+    '{"resultType":"vector","result":[]}',
+  ]) {
+    assert.equal(firstSeries(Buffer.from(json), 1), undefined);
+  }
+});
+
+test("the envelope keeps the bytes and leaves empty notes out", () => {
+  const data = Buffer.from('{"a":1}');
+  assert.equal(
+    text(success([data], { warnings: [], infos: [] })),
+    '{"status":"success","data":{"a":1}}',
+  );
+  assert.equal(
+    text(success(withMember([data], "b", [2]), { warnings: ['w"'], infos: ["i"] })),
+    '{"status":"success","data":{"a":1,"b":[2]},"warnings":["w\\""],"infos":["i"]}',
+  );
+});
