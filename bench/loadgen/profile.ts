@@ -27,7 +27,7 @@ export function* seriesOf(profile: string, seed: number): Generator<LoadSeries> 
   }
 }
 
-/** Instances spread over 20 jobs: what the queries of reference/peers.md aggregate over. */
+/** Instances spread over 20 jobs: what the benchmark queries aggregate over. */
 function querySeries(
   metric: string,
   instance: number,
