@@ -14,121 +14,123 @@ export interface PlanCase {
 
 export const PLAN_SECTIONS: readonly PlanSection[] = [
   {
-    title: "Series pass through",
-    text: "Operators hand on one series at a time. Memory is needed only by those that must see several: they say what they hold.",
+    title: "Streaming evaluation",
+    text: "Operators pass on one series at a time. The plan shows which ones buffer several, and what.",
     cases: [
       {
-        shows: "One row for each job, however many series there are.",
+        shows: "One row is buffered per job, regardless of the number of series.",
         query: "sum by (job) (rate(http_requests_total[5m]))",
       },
-      { shows: "Nothing is held but the answer.", query: "ceil(abs(m) * 8) > 5" },
+      { shows: "Only the result is buffered.", query: "ceil(abs(m) * 8) > 5" },
       {
-        shows: "The best three of a step are known when all series are.",
+        shows: "`topk` must see all series before it can choose the top three of a step.",
         query: "topk(3, rate(m[5m]))",
       },
       {
-        shows: "Buckets are held by `histogram_quantile`, after the sum has made them few.",
+        shows: "`histogram_quantile` buffers the buckets, after the sum has reduced them.",
         query: "histogram_quantile(0.9, sum by (le) (rate(latency_bucket[5m])))",
       },
       {
-        shows: "Vectors are matched when both sides are there.",
+        shows: "Vector matching buffers both sides.",
         query: "errors / on (job) group_left (team) owners",
       },
       {
-        shows: "`and` and `unless` need to know only where the right side has values.",
+        shows: "`and` and `unless` record only at which steps the right side has values.",
         query: "m unless on (job) maintenance",
       },
       {
-        shows: "A quantile over series holds them, an average does not.",
+        shows: "`quantile` buffers its input series, and `avg` does not.",
         query: "quantile by (job) (0.5, m) - avg by (job) (n)",
       },
       {
-        shows:
-          "So does the count of equal values, for which means of downsampled data would not do.",
+        shows: "`count_values` buffers too, and needs raw samples rather than downsampled means.",
         query: 'count_values("version", build_info)',
       },
     ],
   },
   {
-    title: "Only what can change the answer is read",
-    text: "Times reach back by range, offset and lookback. Labels that no operator looks at stay in the storage.",
+    title: "Time range and label pruning",
+    text: "Reads extend back by the range, offset and lookback. Labels that no operator uses are not fetched.",
     cases: [
       { shows: "An instant vector looks back 5 minutes.", query: "m", over: "instant" },
-      { shows: "No label is needed to count.", query: 'count({job="api"})', over: "instant" },
+      { shows: "`count` needs no labels.", query: 'count({job="api"})', over: "instant" },
       {
         shows:
-          "Without a fixed name, series may become equal when `rate` drops it. That is an error that has to be seen, so all labels are read.",
+          "Without a fixed metric name, series may collide when `rate` drops it. All labels are read to detect\nthat error.",
         query: 'sum by (job) (rate({job=~"a.*"}[5m]))',
       },
       {
-        shows: "A label is made of another one.",
+        shows: "Under `label_replace`, all labels are read.",
         query: 'sum by (dc) (label_replace(m, "dc", "$1", "zone", "(.)-.*"))',
       },
-      { shows: "`without` needs to know what is left.", query: "sum without (instance) (m)" },
-      { shows: "An offset moves what is read.", query: "m offset 1w" },
-      { shows: "A negative one too.", query: "m offset -1h" },
-      { shows: "Whether there is anything at all.", query: 'absent(up{job="api"})' },
+      { shows: "`without` needs all remaining labels.", query: "sum without (instance) (m)" },
+      { shows: "An offset shifts the time range that is read.", query: "m offset 1w" },
+      { shows: "So does a negative offset.", query: "m offset -1h" },
+      { shows: "`absent` checks only whether any series exists.", query: 'absent(up{job="api"})' },
     ],
   },
   {
-    title: "The same series are read once",
-    text: "Selectors with the same matchers share a read where their times meet.",
+    title: "Shared reads",
+    text: "Selectors with the same matchers share a read if their time ranges meet.",
     cases: [
-      { shows: "Two ranges that end together.", query: "rate(m[5m]) / rate(m[1h])" },
-      { shows: "Growth within ten minutes.", query: "m - m offset 10m" },
-      { shows: "A week lies between: two reads are less than one.", query: "m / m offset 1w" },
+      { shows: "Two ranges with the same end.", query: "rate(m[5m]) / rate(m[1h])" },
+      { shows: "A short offset.", query: "m - m offset 10m" },
       {
-        shows: "Both groupings have their labels.",
+        shows: "With a week between them, two reads fetch less than one.",
+        query: "m / m offset 1w",
+      },
+      {
+        shows: "A shared read fetches the labels of both groupings.",
         query: "sum by (a) (m) / on () group_left () sum by (b) (rate(m[5m]))",
       },
-      { shows: "Other matchers are other series.", query: 'sum(m{code="500"}) / sum(m)' },
+      { shows: "Different matchers need separate reads.", query: 'sum(m{code="500"}) / sum(m)' },
     ],
   },
   {
-    title: "The same expression is evaluated once",
-    text: "Its result is kept for the other places, unless it is so large that evaluating again is better. Warnings appear at each place.",
+    title: "Common subexpressions",
+    text: "A repeated expression is evaluated once and memoised, unless its result is so large that evaluating\nit again is cheaper. Warnings are reported for each occurrence.",
     cases: [
       {
-        shows: "A share of all errors.",
+        shows: "A share of the total.",
         query:
           "sum by (job) (rate(errors_total[5m])) / (sum by (job) (rate(errors_total[5m])) + sum by (job) (rate(ok_total[5m])))",
       },
       {
-        shows: "The average by hand decodes the samples once.",
+        shows: "An average written as sum and count decodes the samples once.",
         query: "sum(rate(m[5m])) / count(rate(m[5m]))",
       },
       { shows: "Parentheses make no difference.", query: "(m) * m" },
-      { shows: "The right side of `and` comes first.", query: "m > 5 and (m > 5) * 2 < 20" },
+      { shows: "The right side of `and` is evaluated first.", query: "m > 5 and (m > 5) * 2 < 20" },
       {
-        shows: "Other steps are another expression.",
+        shows: "An expression evaluated at different steps is not shared.",
         query: "max_over_time(rate(m[1m])[10m:30s]) / rate(m[1m])",
       },
     ],
   },
   {
-    title: "What does not change is calculated once",
-    text: "Constants are folded. `@` makes an expression the same for all steps.",
+    title: "Constants and step-invariant expressions",
+    text: "Constants are folded. An expression fixed with `@` is evaluated once for all steps.",
     cases: [
       { shows: "A constant.", query: "m > bool (2 ^ 10 - 24) * 1e3" },
-      { shows: "The time is no constant.", query: "(time() - start_time) / (60 * 60)" },
+      { shows: "`time()` is not a constant.", query: "(time() - start_time) / (60 * 60)" },
       {
-        shows: "The busiest now, over all steps.",
+        shows: "The series that are busiest at the end, graphed over all steps.",
         query: "rate(m[5m]) and topk(5, rate(m[1h] @ end()))",
       },
-      { shows: "Compared with the beginning.", query: "m - m @ start()" },
+      { shows: "The change since the start of the query.", query: "m - m @ start()" },
       { shows: "A fixed time.", query: "sum(m @ 1767225600)" },
     ],
   },
   {
     title: "Subqueries",
-    text: "They are evaluated on steps of their own: multiples of their resolution, those of all windows together.",
+    text: "A subquery is evaluated at multiples of its resolution, once for all its windows.",
     cases: [
       {
-        shows: "A step that is not written is a minute.",
+        shows: "The default resolution is one minute.",
         query: "max_over_time(rate(m[5m])[1h:])",
       },
       {
-        shows: "One in another.",
+        shows: "Nested subqueries.",
         query: "avg_over_time(max_over_time(m[10m:30s])[1h:5m])",
         over: "instant",
       },
@@ -136,12 +138,12 @@ export const PLAN_SECTIONS: readonly PlanSection[] = [
     ],
   },
   {
-    title: "Long ranges read downsampled data",
-    text: "The plan shows the resolution that is tried first; finer data is read if it is not accurate enough ([downsampling.md](downsampling.md)).",
+    title: "Downsampled data",
+    text: "The plan shows the resolution that is tried first. Finer data is read if it is not accurate enough\n([downsampling.md](downsampling.md)).",
     cases: [
       { shows: "A month in steps of 6 hours.", query: "sum by (job) (rate(m[6h]))", over: "month" },
       {
-        shows: "Equality is asked of samples, not of means.",
+        shows: "Equality needs raw samples, not means.",
         query: "count(m == 3)",
         over: "month",
       },

@@ -13,8 +13,9 @@ const PAGE = join(import.meta.dirname, "../../docs/query-plans.md");
 
 const HEAD = `# How queries are evaluated
 
-\`GET /prometheus/api/v1/explain\` ([http-api.md](http-api.md)) and the Explore page show the plan of a query without running it: the operators as a
-tree, with what each holds in memory, then what is read from the storage. The plans on this page are made by a test (\`UPDATE=1 node --test test/promql/query-plans.test.ts\`).
+\`GET /prometheus/api/v1/explain\` ([http-api.md](http-api.md)) and the Explore page show a
+query's plan without running it: the operator tree with what each operator buffers, then the storage
+reads. \`UPDATE=1 node --test test/promql/query-plans.test.ts\` generates this page.
 `;
 
 const HOUR = 3_600_000;
