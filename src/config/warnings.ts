@@ -1,7 +1,8 @@
 /** Configurations that work, but are unlikely to do what was meant. */
 
+import { relabelFaults } from "./checks.ts";
 import { clusterWarnings } from "./cluster-checks.ts";
-import { type Fault, relabelFaults } from "./fault.ts";
+import type { Fault } from "./fault.ts";
 import type { Config } from "./schema.ts";
 
 type IsSet = (yaml: string) => boolean;
