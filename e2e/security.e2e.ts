@@ -17,6 +17,12 @@ const TLS = join(import.meta.dirname, "../test/testkit/tls");
 const CA = join(TLS, "ca.pem");
 const WAIT_MS = 120_000;
 
+interface Sent {
+  readonly method?: "POST";
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+}
+
 describe("with TLS and credentials", () => {
   let folder: TemporaryFolder;
   let muninn: Muninn;
@@ -33,7 +39,7 @@ describe("with TLS and credentials", () => {
     return token;
   }
 
-  async function ask(token: string, path: string, options: Parameters<typeof request>[1] = {}) {
+  async function ask(token: string, path: string, options: Sent = {}) {
     const headers = { ...options.headers, authorization: `Bearer ${token}` };
     const { statusCode, body } = await request(url + path, {
       ...options,

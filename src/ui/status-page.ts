@@ -101,9 +101,13 @@ function judge(data: StatusPageData): { tone: Tone; checks: HealthCheck[]; probl
   const findings: Pick<HealthCheck, "tone" | "problem">[] = [
     { tone: readiness.isReady ? "good" : "bad" },
     ...checks,
-    ...(cluster?.rings ?? []).map((ring) => {
-      const { tone, title } = ringVerdict(ring.name, ring.status());
-      return { tone, problem: `${ringKind(ring.name).title}: ${title}` };
+    ...(cluster?.rings ?? []).flatMap((ring) => {
+      const status = ring.status();
+      // A sidecar or a compactor may run where no other component does.
+      const isNeeded = ring.name === "ingester" && data.takesPushes;
+      if (status.instances.length === 0 && !isNeeded) return [];
+      const { tone, title } = ringVerdict(ring.name, status);
+      return [{ tone, problem: `${ringKind(ring.name).title}: ${title}` }];
     }),
     ...(health?.reloadFailures ?? []).map((problem) => ({ tone: "warn" as const, problem })),
   ];

@@ -78,6 +78,12 @@ test("pushes that never reach the distributor count too; losing a part is a warn
   await fixture.app.stop();
 });
 
+test("a process is not failing for empty rings that it does not need", async () => {
+  const sidecar = await started({}, { config: { target: ["sidecar"] } });
+  assert.deepEqual((await json(sidecar, "/status")).problems, []);
+  await sidecar.app.stop();
+});
+
 test("a disk that fills and a bucket that fails are named", async () => {
   let freeBytes = 50 * GIBIBYTE;
   const bucket = new MemoryBucket();
@@ -118,7 +124,7 @@ test("each reason of a push has its own example and setting, and usage stands ag
   const { node, rejections } = await json(fixture, "/ingester/tenants");
   assert.equal(node, "muninn-1");
   const found = rejections.map(
-    (one: Record<string, unknown>) =>
+    (one: Record<string, string>) =>
       `${one["tenant"]} ${one["reason"]} ${one["samples"]} ${one["series"]} ${one["settings"]}`,
   );
   assert.deepEqual(found.sort(), [
