@@ -35,6 +35,8 @@ export class MissedDeletions {
   readonly #pendingFile: string;
   readonly #deps: Dependencies;
   #lastWriteMs: number | undefined;
+  #lastAwakeMs = Number.POSITIVE_INFINITY;
+  #cutHead: ((tenant: string) => Promise<void>) | undefined;
 
   constructor({ wal }: Pick<IngesterOptions, "wal">, deps: Dependencies) {
     this.#walDirectory = wal.directory;
@@ -72,9 +74,25 @@ export class MissedDeletions {
     tenants: readonly Tenant[],
     cutHead: (tenant: string) => Promise<void>,
   ): Promise<void> {
+    this.#cutHead = cutHead;
     await this.#loadPending(tenants);
+    await this.applyAfterPause(tenants);
+  }
+
+  /** Call about every minute. A process that was suspended has missed deletions as one that was down has. */
+  noteAwake(): void {
+    const nowMs = this.#deps.clock.nowMs();
+    if (nowMs - this.#lastAwakeMs >= DELAY_MIN_MS) this.#lastWriteMs ??= this.#lastAwakeMs;
+    this.#lastAwakeMs = nowMs;
+  }
+
+  /** Call before each round of uploads. */
+  async applyAfterPause(tenants: readonly Tenant[]): Promise<void> {
+    this.noteAwake();
     const lastWriteMs = this.#lastWriteMs;
-    if (lastWriteMs === undefined) return;
+    const cutHead = this.#cutHead;
+    if (lastWriteMs === undefined || cutHead === undefined) return;
+    this.#lastWriteMs = undefined;
     const { bucket, files, logger } = this.#deps;
     const report = (err: unknown, user?: string): void =>
       logger.error(

@@ -15,6 +15,7 @@ import { MissedDeletions } from "./missed-deletions.ts";
 import type { IngesterOptions } from "./options.ts";
 import type { Tenants } from "./tenants.ts";
 
+const AWAKE_CHECK_MS = 60_000;
 const BACK_OFF_MAX_MS = 10 * 60_000;
 /** More than `bucket_index.max_stale_period` and `sync_interval` together. */
 const FOUND_AFTER_MS = 2 * 3_600_000;
@@ -30,7 +31,7 @@ export interface ShippingDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: ShippingMetrics;
-  readonly tenants: Pick<Tenants, "all" | "getLive">;
+  readonly tenants: Pick<Tenants, "all" | "allLive" | "getLive">;
   readonly deletedTenants?: Pick<DeletedTenants, "refresh">;
 }
 
@@ -41,6 +42,7 @@ export class Shipping {
   readonly #shippers = new Map<string, Shipper>();
   readonly #stopped = new AbortController();
   #timer: Timer | undefined;
+  #awakeTimer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
   #failures = 0;
   #notBeforeMs = 0;
@@ -54,6 +56,7 @@ export class Shipping {
   start(): void {
     const { clock } = this.#deps;
     const { shipIntervalMs } = this.#options;
+    this.#awakeTimer = every(clock, AWAKE_CHECK_MS, () => this.missedDeletions.noteAwake());
     if (shipIntervalMs === 0) return;
     this.#timer = every(clock, shipIntervalMs, async () => {
       if (clock.monotonicMs() < this.#notBeforeMs) return;
@@ -66,6 +69,7 @@ export class Shipping {
   /** An upload under way ends; the next start goes on with it. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
+    this.#awakeTimer?.cancel();
     this.#stopped.abort(new OpError("stopping", "the ingester is shutting down"));
     await this.#running;
   }
@@ -101,6 +105,7 @@ export class Shipping {
     const isLive = (name: string): boolean => this.#deps.tenants.getLive(name) !== undefined;
     // After an outage of the bucket, a deletion must be known before the backlog is uploaded.
     await deletedTenants?.refresh();
+    await this.missedDeletions.applyAfterPause(this.#deps.tenants.allLive());
     const tenants = Array.from(this.#deps.tenants.all(), ({ name }) => name);
     for (const name of this.#shippers.keys()) {
       if (!isLive(name)) this.#shippers.delete(name);

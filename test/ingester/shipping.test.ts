@@ -192,6 +192,21 @@ test("a missed deletion is applied when the bucket is back, even after another r
   await fixture.ingester.stop();
 });
 
+test("an ingester that was suspended throughout a deletion applies it before it uploads", async () => {
+  const bucket = new MemoryBucket();
+  const clock = new TestClock(START + 4 * HOUR);
+  const fixture = await IngesterFixture.start({ clock, bucket });
+  await fixture.push("a", [...hours("gone"), ...hours("kept")]);
+  // Wall time passes, and no timer fires.
+  const nowMs = clock.nowMs.bind(clock);
+  await deleteAndFinish(bucket, nowMs() + 72 * HOUR);
+  clock.nowMs = () => nowMs() + 73 * HOUR;
+  await fixture.flush();
+  assert.deepEqual(await sampleCounts(fixture), { gone: 4, kept: 16 });
+  assert.equal(await uploadedTombstones(bucket), 2);
+  await fixture.ingester.stop();
+});
+
 test("blocks that could not be uploaded until a deletion had finished get tombstones", async () => {
   const bucket = new MemoryBucket();
   bucket.before = ({ key }) => {
