@@ -171,9 +171,9 @@ function readsOf({ bucket, clock }: TestTenant): IngesterReads {
 async function timed(service: QueryService, question: Question): Promise<number> {
   const request = { ...question, lookbackMs: undefined, timeoutMs: undefined, limit: 0 };
   const startMs = performance.now();
-  const { json } = await service.query("t", request, new AbortController().signal);
+  const { body } = await service.query("t", request, new AbortController().signal);
   const tookMs = performance.now() - startMs;
-  assert.ok(json.length > 1000);
+  assert.ok(body.length > 1000);
   return tookMs;
 }
 

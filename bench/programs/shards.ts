@@ -70,8 +70,8 @@ async function ask(service: Pick<QueryService, "query">): Promise<number> {
   };
   const request = { ...question, lookbackMs: undefined, timeoutMs: undefined, limit: 0 };
   const stats = newQueryStats();
-  const { json } = await service.query("t", request, new AbortController().signal, stats);
-  assert.ok(json.length > 1000);
+  const { body } = await service.query("t", request, new AbortController().signal, stats);
+  assert.ok(body.length > 1000);
   return stats.shards;
 }
 

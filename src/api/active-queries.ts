@@ -5,7 +5,7 @@ import type { Random } from "../base/random.ts";
 import { newUlid } from "../base/ulid.ts";
 import type { Call } from "./api-route.ts";
 
-export interface ActiveQuery extends Asker {
+export interface ActiveQuery extends Caller {
   /** Also unlike those of other processes: whoever ends a query must not end another one there. */
   readonly id: string;
   readonly startedAtMs: number;
@@ -13,7 +13,7 @@ export interface ActiveQuery extends Asker {
   readonly call: Call;
 }
 
-export interface Asker {
+export interface Caller {
   readonly op: string;
   readonly clientAddress: string;
   readonly userAgent: string;
@@ -33,10 +33,10 @@ export class ActiveQueries {
   }
 
   /** `end` ends the query. Call the returned function when it is over. */
-  add(call: Call, asker: Asker, end: AbortController): () => void {
+  add(call: Call, caller: Caller, end: AbortController): () => void {
     const startedAtMs = this.#clock.nowMs();
     const id = newUlid(startedAtMs, this.#random);
-    this.#queries.set(id, { query: { ...asker, id, startedAtMs, call }, end });
+    this.#queries.set(id, { query: { ...caller, id, startedAtMs, call }, end });
     return () => this.#queries.delete(id);
   }
 

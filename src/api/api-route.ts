@@ -1,7 +1,7 @@
 /** What an endpoint of the query API is: its place, and a function from a call to an answer. */
 import type { Buffer } from "node:buffer";
 import type { QueryStats } from "../query/stats.ts";
-import type { Question } from "../query/window.ts";
+import type { WindowedQuery } from "../query/window.ts";
 import type { JsonParts } from "./json.ts";
 
 export interface ApiRoute {
@@ -15,11 +15,11 @@ export interface ApiRoute {
   /** At `/api/v1/…` too, where Mimir has it. */
   readonly isAlsoAtRoot?: boolean;
   /** Rejects with an OpError for whatever the client or the operator can do something about. */
-  readonly handle: (call: Call) => Promise<JsonParts | Buffer | OtherAnswer>;
+  readonly handle: (call: Call) => Promise<JsonParts | Buffer | RawResponse>;
 }
 
 /** Not JSON. */
-export interface OtherAnswer {
+export interface RawResponse {
   readonly body: Buffer;
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -35,8 +35,8 @@ export interface Call {
   /** `Cache-Control: no-store`: the client wants neither an answer that was kept, nor this one kept. */
   readonly noStore: boolean;
   /** Aborts when the client goes away, or an operator ends the query. */
-  readonly client: AbortSignal;
+  readonly signal: AbortSignal;
   readonly stats: QueryStats;
   /** Of a query, once its parameters are read. */
-  question: Question | undefined;
+  request: WindowedQuery | undefined;
 }

@@ -11,8 +11,8 @@ import { routeName } from "../http/route-names.ts";
 import type { QuerierOptions } from "../query/options.ts";
 import { newQueryStats } from "../query/stats.ts";
 import { isFederated } from "../query/tenants.ts";
-import type { ActiveQueries, Asker } from "./active-queries.ts";
-import type { ApiRoute, Call, OtherAnswer } from "./api-route.ts";
+import type { ActiveQueries, Caller } from "./active-queries.ts";
+import type { ApiRoute, Call, RawResponse } from "./api-route.ts";
 import type { JsonParts } from "./json.ts";
 import type { QueryApiMetrics } from "./metrics.ts";
 import type { QueryHistory } from "./query-history.ts";
@@ -66,20 +66,20 @@ export class ApiServer {
       body: Buffer.isBuffer(request.body) ? request.body : NO_BODY,
       labelName: (request.params as { name?: string }).name ?? "",
       noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
-      client: end.signal,
+      signal: end.signal,
       stats: newQueryStats(),
-      question: undefined,
+      request: undefined,
     };
     const isQuery = route.op.startsWith("query");
-    const leave = isQuery ? overview.active.add(call, askerOf(request, route), end) : undefined;
+    const leave = isQuery ? overview.active.add(call, callerOf(request, route), end) : undefined;
     const outcome: Outcome = { responseBytes: 0, error: undefined, wallMs: 0 };
     try {
       if (route.isForOneTenant && isFederated(tenant)) {
         const message = `multiple org IDs present: ${JSON.stringify(tenant)}, one is expected`;
         throw new OpError("invalid-tenant", message);
       }
-      const answer = await route.handle(call);
-      const { parts, headers } = taken(answer);
+      const result = await route.handle(call);
+      const { parts, headers } = toResponse(result);
       outcome.responseBytes = lengthOf(parts);
       void reply.headers({ ...headers, "content-length": outcome.responseBytes });
       return bodyOf(parts);
@@ -94,7 +94,7 @@ export class ApiServer {
       // The client does not wait for these. And the status of a failure is decided by the server's error table, after this.
       whenClosed(reply, () => {
         this.#observe(request, reply, url, outcome.wallMs);
-        if (isQuery) this.#note(request, call, url, outcome);
+        if (isQuery) this.#record(request, call, url, outcome);
       });
     }
   }
@@ -113,7 +113,7 @@ export class ApiServer {
     requestDuration.observe({ ...labels, status_code: String(statusCode) }, wallMs / 1000);
   }
 
-  #note(request: FastifyRequest, call: Call, url: string, outcome: Outcome): void {
+  #record(request: FastifyRequest, call: Call, url: string, outcome: Outcome): void {
     const { clock, logger, overview } = this.#deps;
     const { logLongerThanMs } = this.#options;
     const nowMs = clock.nowMs();
@@ -126,16 +126,16 @@ export class ApiServer {
   }
 }
 
-function taken(answer: JsonParts | Buffer | OtherAnswer): {
+function toResponse(result: JsonParts | Buffer | RawResponse): {
   parts: readonly Uint8Array[];
   headers: Readonly<Record<string, string>>;
 } {
-  if (Buffer.isBuffer(answer)) return { parts: [answer], headers: JSON_HEADERS };
-  if ("body" in answer) return { parts: [answer.body], headers: answer.headers };
-  return { parts: answer, headers: JSON_HEADERS };
+  if (Buffer.isBuffer(result)) return { parts: [result], headers: JSON_HEADERS };
+  if ("body" in result) return { parts: [result.body], headers: result.headers };
+  return { parts: result, headers: JSON_HEADERS };
 }
 
-function askerOf({ ip, headers }: FastifyRequest, { op }: ApiRoute): Asker {
+function callerOf({ ip, headers }: FastifyRequest, { op }: ApiRoute): Caller {
   const clientAddress = ip.replace(/^::ffff:/, "");
   return { op, clientAddress, userAgent: headers["user-agent"] ?? "" };
 }

@@ -4,7 +4,7 @@ import { compileMatcher } from "../model/compiled-matcher.ts";
 import type { BlockedQuery } from "../model/limits.ts";
 import { type ParseOptions, parseExpr } from "../promql/syntax/parser.ts";
 import { printLine } from "../promql/syntax/printer.ts";
-import type { Question } from "../query/window.ts";
+import type { WindowedQuery } from "../query/window.ts";
 
 type TextTest = (text: string) => boolean;
 
@@ -12,11 +12,11 @@ export class BlockedQueries {
   readonly #tests = new WeakMap<BlockedQuery, TextTest>();
 
   /** Throws OpError "query-blocked". */
-  check(question: Question, blocked: readonly BlockedQuery[], syntax = EVERYTHING): void {
-    const asked = blocked.filter((rule) => isOfSuchTime(question, rule));
-    if (asked.length === 0) return;
-    const text = normalised(question.query, syntax);
-    const rule = asked.find((one) => this.#testOf(one)(text));
+  check(request: WindowedQuery, blocked: readonly BlockedQuery[], syntax = EVERYTHING): void {
+    const applicable = blocked.filter((rule) => matchesTimeRange(request, rule));
+    if (applicable.length === 0) return;
+    const text = normalised(request.query, syntax);
+    const rule = applicable.find((one) => this.#testOf(one)(text));
     if (rule === undefined) return;
     const reason = rule.reason === undefined ? "" : `: ${rule.reason}`;
     throw new OpError(
@@ -34,8 +34,8 @@ export class BlockedQueries {
   }
 }
 
-function isOfSuchTime(
-  { startMs, endMs, stepMs }: Question,
+function matchesTimeRange(
+  { startMs, endMs, stepMs }: WindowedQuery,
   { timeRangeLongerThanMs, stepSizeShorterThanMs }: BlockedQuery,
 ): boolean {
   const isLong = timeRangeLongerThanMs === undefined || endMs - startMs > timeRangeLongerThanMs;

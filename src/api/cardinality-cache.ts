@@ -9,7 +9,7 @@ import type { Call } from "./api-route.ts";
 import type { JsonParts } from "./json.ts";
 
 /** Where they are kept. */
-export interface AnswerStore {
+export interface CardinalityStore {
   readonly cache: Cache;
   readonly metrics: {
     readonly requests: Counter<"request_type">;
@@ -17,22 +17,22 @@ export interface AnswerStore {
   };
 }
 
-export interface RecentAnswer {
-  readonly json: JsonParts;
+export interface CardinalityResult {
+  readonly body: JsonParts;
   /** What may be missing. */
   readonly warnings: readonly string[];
 }
 
 /** Longer ones are not worth their place. */
-const ANSWER_MAX_BYTES = 2 ** 19;
+const RESULT_MAX_BYTES = 2 ** 19;
 const REQUEST = { request_type: "cardinality" } as const;
 
-export class RecentAnswers {
+export class CardinalityCache {
   /** undefined: nothing is kept. */
-  readonly #store: AnswerStore | undefined;
-  readonly #underWay = new SharedWork<RecentAnswer>();
+  readonly #store: CardinalityStore | undefined;
+  readonly #inFlight = new SharedWork<CardinalityResult>();
 
-  constructor(store: AnswerStore | undefined) {
+  constructor(store: CardinalityStore | undefined) {
     this.#store = store;
   }
 
@@ -41,30 +41,30 @@ export class RecentAnswers {
     call: Call,
     about: string,
     ttlMs: number,
-    find: (call: Call) => Promise<RecentAnswer>,
+    compute: (call: Call) => Promise<CardinalityResult>,
   ): Promise<JsonParts> {
-    if (call.noStore) return (await find(call)).json;
+    if (call.noStore) return (await compute(call)).body;
     const store = ttlMs > 0 ? this.#store : undefined;
     const key = keyOf(call, about);
     store?.metrics.requests.inc(REQUEST);
-    const [kept] = (await store?.cache.get([key])) ?? [];
-    if (kept !== undefined) {
+    const [cached] = (await store?.cache.get([key])) ?? [];
+    if (cached !== undefined) {
       store?.metrics.hits.inc(REQUEST);
-      return [kept];
+      return [cached];
     }
-    const { json } = await this.#underWay.get(key, call.client, async (client) => {
-      const answer = await find({ ...call, client });
-      const isKept = answer.warnings.length === 0 && lengthOf(answer.json) <= ANSWER_MAX_BYTES;
-      if (isKept) store?.cache.set(key, Buffer.concat(answer.json), ttlMs);
-      return answer;
+    const { body } = await this.#inFlight.get(key, call.signal, async (signal) => {
+      const result = await compute({ ...call, signal });
+      const isCacheable = result.warnings.length === 0 && lengthOf(result.body) <= RESULT_MAX_BYTES;
+      if (isCacheable) store?.cache.set(key, Buffer.concat(result.body), ttlMs);
+      return result;
     });
-    return json;
+    return body;
   }
 }
 
 function keyOf(call: Call, about: string): string {
   const parameters = new URLSearchParams(call.parameters);
   parameters.sort();
-  const question = JSON.stringify([about, parameters.toString()]);
-  return `cardinality:${call.tenant}:${createHash("sha256").update(question).digest("base64url")}`;
+  const request = JSON.stringify([about, parameters.toString()]);
+  return `cardinality:${call.tenant}:${createHash("sha256").update(request).digest("base64url")}`;
 }

@@ -9,7 +9,7 @@ import type { Limits } from "../model/limits.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { badData } from "../query/errors.ts";
 import { parseMatcherSets } from "../query/planning.ts";
-import type { Counted } from "../query/tenant-statistics.ts";
+import type { WithWarnings } from "../query/tenant-statistics.ts";
 import {
   ACTIVE_SERIES_IDLE_MS,
   type LabelStatistics,
@@ -17,7 +17,7 @@ import {
   valueCounts,
 } from "../storage/label-statistics.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
-import { type RecentAnswer, RecentAnswers } from "./cardinality-cache.ts";
+import { CardinalityCache, type CardinalityResult } from "./cardinality-cache.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 import { estimateMark } from "./json.ts";
 
@@ -25,10 +25,10 @@ const LIMIT_DEFAULT = 20;
 const LIMIT_MAX = 500;
 
 export function cardinalityRoutes(deps: ApiDependencies): readonly ApiRoute[] {
-  const recent = new RecentAnswers(deps.recent);
+  const cache = new CardinalityCache(deps.recent);
   const route = (
     name: string,
-    answer: (call: Call, limits: Limits) => Promise<RecentAnswer>,
+    compute: (call: Call, limits: Limits) => Promise<CardinalityResult>,
   ): ApiRoute => ({
     methods: ["GET", "POST"],
     path: `cardinality/${name}`,
@@ -38,7 +38,7 @@ export function cardinalityRoutes(deps: ApiDependencies): readonly ApiRoute[] {
       const limits = deps.limits.forTenant(call.tenant);
       checkEnabled(call.tenant, limits);
       const ttlMs = limits.resultsCacheTtlForCardinalityQueryMs;
-      return await recent.get(call, name, ttlMs, (shared) => answer(shared, limits));
+      return await cache.get(call, name, ttlMs, (shared) => compute(shared, limits));
     },
   });
   return [
@@ -64,11 +64,11 @@ function checkEnabled(tenant: string, limits: Limits): void {
 
 /** `names` empty: all labels. */
 async function statisticsOf(
-  { tenant, parameters, client }: Call,
+  { tenant, parameters, signal }: Call,
   { statistics, clock }: ApiDependencies,
   limits: Limits,
   names: readonly string[],
-): Promise<Counted<LabelStatistics>> {
+): Promise<WithWarnings<LabelStatistics>> {
   const activeSinceMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
   return await statistics.labelStatistics(tenant, {
     matchers: selectorOf(parameters) ?? [],
@@ -76,23 +76,23 @@ async function statisticsOf(
     activeSinceMs: isActiveOnly(parameters) ? activeSinceMs : undefined,
     valuesMax: 0,
     sizeMaxBytes: limits.labelNamesAndValuesResultsMaxSizeBytes,
-    signal: client,
+    signal: signal,
   });
 }
 
 async function activeSeries(
-  { tenant, parameters, client }: Call,
+  { tenant, parameters, signal }: Call,
   { querier, clock }: ApiDependencies,
   limits: Limits,
-): Promise<RecentAnswer> {
+): Promise<CardinalityResult> {
   const matchers = selectorOf(parameters);
   if (matchers === undefined) throw badData("missing 'selector' parameter");
   const startMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
   const query = { startMs, endMs: TIME_MAX_MS, matcherSets: [matchers], limit: 0 };
-  const { json, warnings } = await querier.series(tenant, query, client);
-  const answer = [Buffer.from('{"data":'), json, Buffer.from("}")];
+  const { body, warnings } = await querier.series(tenant, query, signal);
+  const compute = [Buffer.from('{"data":'), body, Buffer.from("}")];
   const limitBytes = limits.activeSeriesResultsMaxSizeBytes;
-  if (limitBytes === 0 || lengthOf(answer) <= limitBytes) return { json: answer, warnings };
+  if (limitBytes === 0 || lengthOf(compute) <= limitBytes) return { body: compute, warnings };
   throw new OpError(
     "execution",
     `the active series have more than ${limitBytes} bytes: narrow the selector, or raise -querier.active-series-results-max-size-bytes`,
@@ -138,9 +138,9 @@ function labelNamesOf(parameters: URLSearchParams, limits: Limits): readonly str
 }
 
 function labelNamesJson(
-  { labels, warnings }: Counted<LabelStatistics>,
+  { labels, warnings }: WithWarnings<LabelStatistics>,
   limit: number,
-): RecentAnswer {
+): CardinalityResult {
   const cardinality = firstOf(
     labels,
     limit,
@@ -157,9 +157,9 @@ function labelNamesJson(
 }
 
 function labelValuesJson(
-  { seriesCount, labels, warnings }: Counted<LabelStatistics>,
+  { seriesCount, labels, warnings }: WithWarnings<LabelStatistics>,
   limit: number,
-): RecentAnswer {
+): CardinalityResult {
   const bySeries = labels.toSorted(
     (left, right) => right.seriesCount - left.seriesCount || compareText(left.name, right.name),
   );
@@ -181,6 +181,6 @@ function bySeriesCount(left: ValueCount, right: ValueCount): number {
   return right.seriesCount - left.seriesCount || compareText(left.value, right.value);
 }
 
-function counted(warnings: readonly string[], value: object): RecentAnswer {
-  return { json: [Buffer.from(JSON.stringify({ ...value, ...estimateMark(warnings) }))], warnings };
+function counted(warnings: readonly string[], value: object): CardinalityResult {
+  return { body: [Buffer.from(JSON.stringify({ ...value, ...estimateMark(warnings) }))], warnings };
 }

@@ -3,7 +3,7 @@ import type { LimitsSource } from "../model/limits.ts";
 import type { QueryEstimates } from "../query/estimates.ts";
 import type { QueryService } from "../query/service.ts";
 import type { TenantStatistics } from "../query/tenant-statistics.ts";
-import type { AnswerStore } from "./cardinality-cache.ts";
+import type { CardinalityStore } from "./cardinality-cache.ts";
 import type { QueryAdmission } from "./query-admission.ts";
 
 /** What endpoints are made of. */
@@ -15,5 +15,5 @@ export interface ApiDependencies {
   readonly estimates: QueryEstimates;
   readonly admission: QueryAdmission;
   /** Absent: each answer is that of now. */
-  readonly recent?: AnswerStore | undefined;
+  readonly recent?: CardinalityStore | undefined;
 }

@@ -6,7 +6,7 @@ import { quoteGo } from "../promql/syntax/go-text.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
 import { parseMatcherSets } from "../query/planning.ts";
 import type { ApiRoute } from "./api-route.ts";
-import { NO_NOTES, success } from "./json.ts";
+import { NO_ANNOTATIONS, success } from "./json.ts";
 import { optionalBoolean, optionalInteger } from "./parameters.ts";
 
 export function emptyRoutes(): readonly ApiRoute[] {
@@ -42,7 +42,7 @@ function empty(
     op: path,
     handle: async ({ parameters }) => {
       check(parameters);
-      return success(text, NO_NOTES);
+      return success(text, NO_ANNOTATIONS);
     },
   };
 }

@@ -5,13 +5,13 @@ import type { QueryRequest } from "../query/service.ts";
 import type { QueryWindow } from "../query/window.ts";
 import type { Call } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
-import { type JsonParts, NO_NOTES, success } from "./json.ts";
+import { type JsonParts, NO_ANNOTATIONS, success } from "./json.ts";
 import { limitOf, optionalTimeMs, rangeOf } from "./parameters.ts";
 
 /** The parameters are those of `query_range`, or those of `query` where there is no `step`. */
 export async function explainQuery(
   { querier, estimates }: Pick<ApiDependencies, "querier" | "estimates">,
-  { tenant, parameters, client }: Call,
+  { tenant, parameters, signal }: Call,
   options: Omit<QueryRequest, keyof QueryWindow | "limit">,
   nowMs: number,
 ): Promise<JsonParts> {
@@ -19,11 +19,11 @@ export async function explainQuery(
   const isRange = (parameters.get("step") ?? "") !== "";
   const window = isRange ? rangeOf(parameters) : instantOf(parameters, nowMs);
   const { plan, text, selectors } = querier.explain(tenant, { ...window, limit, ...options });
-  const reads = (await estimates.of(tenant, selectors, client)) ?? [];
+  const reads = (await estimates.of(tenant, selectors, signal)) ?? [];
   const lines = [text, "", ...reads.map(estimateText)];
   return success(
     JSON.stringify({ plan, estimates: reads, text: lines.join("\n").trimEnd() }),
-    NO_NOTES,
+    NO_ANNOTATIONS,
   );
 }
 

@@ -6,7 +6,7 @@ import { parsedQuery } from "../query/planning.ts";
 import { checkExpressionSize } from "../query/window.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
-import { NO_NOTES, success } from "./json.ts";
+import { NO_ANNOTATIONS, success } from "./json.ts";
 
 export function expressionRoutes({ limits }: ApiDependencies): readonly ApiRoute[] {
   const parse = ({ tenant, parameters }: Call) => {
@@ -21,13 +21,13 @@ export function expressionRoutes({ limits }: ApiDependencies): readonly ApiRoute
       methods,
       path: "format_query",
       op: "format_query",
-      handle: async (call) => success(JSON.stringify(printPretty(parse(call))), NO_NOTES),
+      handle: async (call) => success(JSON.stringify(printPretty(parse(call))), NO_ANNOTATIONS),
     },
     {
       methods,
       path: "parse_query",
       op: "parse_query",
-      handle: async (call) => success(JSON.stringify(astJson(parse(call))), NO_NOTES),
+      handle: async (call) => success(JSON.stringify(astJson(parse(call))), NO_ANNOTATIONS),
     },
   ];
 }

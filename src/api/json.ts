@@ -4,18 +4,21 @@ import { Buffer } from "node:buffer";
 const HEAD = Buffer.from('{"status":"success","data":');
 const TAIL = Buffer.from("}");
 
-export interface Notes {
+export interface ResponseAnnotations {
   readonly warnings: readonly string[];
   readonly infos: readonly string[];
 }
 
-export const NO_NOTES: Notes = { warnings: [], infos: [] };
+export const NO_ANNOTATIONS: ResponseAnnotations = { warnings: [], infos: [] };
 export const TRUNCATED = "results truncated due to limit";
 
 /** JSON in parts that follow each other: an answer can have hundreds of megabytes, which are not copied to put something around them. */
 export type JsonParts = readonly Uint8Array[];
 
-export function success(data: JsonParts | string, { warnings, infos }: Notes): JsonParts {
+export function success(
+  data: JsonParts | string,
+  { warnings, infos }: ResponseAnnotations,
+): JsonParts {
   const parts = [HEAD, ...(typeof data === "string" ? [Buffer.from(data)] : data)];
   if (warnings.length > 0) parts.push(Buffer.from(`,"warnings":${JSON.stringify(warnings)}`));
   if (infos.length > 0) parts.push(Buffer.from(`,"infos":${JSON.stringify(infos)}`));

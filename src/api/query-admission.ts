@@ -5,7 +5,7 @@ import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { QueryEstimates, ReadEstimate } from "../query/estimates.ts";
 import { parseOptions } from "../query/planning.ts";
 import type { QueryRequest, QueryService } from "../query/service.ts";
-import { checkExpressionSize, type Question } from "../query/window.ts";
+import { checkExpressionSize, type WindowedQuery } from "../query/window.ts";
 import type { Call } from "./api-route.ts";
 import { BlockedQueries } from "./blocked-queries.ts";
 
@@ -30,21 +30,21 @@ export class QueryAdmission {
     if (chunksMax > 0) await this.#checkCost(call, request, chunksMax);
   }
 
-  checkBlocked(tenant: string, question: Question): Limits {
+  checkBlocked(tenant: string, request: WindowedQuery): Limits {
     const limits = this.#deps.limits.forTenant(tenant);
-    checkExpressionSize(Buffer.byteLength(question.query), limits);
-    this.#blocked.check(question, limits.blockedQueries, parseOptions(limits));
+    checkExpressionSize(Buffer.byteLength(request.query), limits);
+    this.#blocked.check(request, limits.blockedQueries, parseOptions(limits));
     return limits;
   }
 
   async #checkCost(
-    { tenant, client, stats }: Call,
+    { tenant, signal, stats }: Call,
     request: QueryRequest,
     chunksMax: number,
   ): Promise<void> {
     const { querier, estimates } = this.#deps;
     const { plan, selectors } = querier.explain(tenant, request);
-    const reads = await estimates.of(tenant, selectors, client);
+    const reads = await estimates.of(tenant, selectors, signal);
     if (reads === undefined) return;
     const total = sumOf(reads);
     stats.estimatedSeries = total.series;

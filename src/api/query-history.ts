@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
-import type { Question } from "../query/window.ts";
+import type { WindowedQuery } from "../query/window.ts";
 
 export interface QueryCost {
   readonly wallMs: number;
@@ -20,7 +20,7 @@ export interface QueryCost {
 
 export interface FinishedQuery extends QueryCost {
   readonly tenant: string;
-  readonly question: Question;
+  readonly request: WindowedQuery;
   readonly endedAtMs: number;
   /** Undefined: it was answered. */
   readonly error: string | undefined;
@@ -85,20 +85,20 @@ export class QueryHistory {
   }
 
   add(query: FinishedQuery): void {
-    const { question } = query;
-    const text = shortened(question.query, this.#options.textMaxCharacters);
-    const { startMs, endMs, stepMs } = question;
+    const { request } = query;
+    const text = shortened(request.query, this.#options.textMaxCharacters);
+    const { startMs, endMs, stepMs } = request;
     const error = query.error && shortened(query.error, ERROR_MAX_CHARACTERS);
-    const isShortened = text !== question.query;
-    const kept = {
+    const isShortened = text !== request.query;
+    const entry = {
       ...query,
       isShortened,
       error,
-      question: { query: text, startMs, endMs, stepMs },
+      request: { query: text, startMs, endMs, stepMs },
     };
-    this.#recent.set(this.#count++, kept);
+    this.#recent.set(this.#count++, entry);
     const id = shapeId(query);
-    this.#shapes.set(id, addedTo(this.#shapes.get(id), id, kept));
+    this.#shapes.set(id, addedTo(this.#shapes.get(id), id, entry));
   }
 
   /** The newest first. */
@@ -124,8 +124,8 @@ function addedTo(known: QueryShape | undefined, id: string, last: KnownQuery): Q
   };
 }
 
-function shapeId({ tenant, question }: FinishedQuery): string {
-  return hash("sha256", `${tenant}\n${question.query}`, "base64url").slice(0, 16);
+function shapeId({ tenant, request }: FinishedQuery): string {
+  return hash("sha256", `${tenant}\n${request.query}`, "base64url").slice(0, 16);
 }
 
 /** A copy: a part of a string keeps the whole of it in memory. */
@@ -135,6 +135,6 @@ function shortened(text: string, charactersMax: number): string {
 }
 
 /** With some room for what is beside the texts. */
-function sizeOf({ question, tenant, error = "" }: KnownQuery): number {
-  return 2 * (question.query.length + tenant.length + error.length) + 256;
+function sizeOf({ request, tenant, error = "" }: KnownQuery): number {
+  return 2 * (request.query.length + tenant.length + error.length) + 256;
 }

@@ -36,8 +36,8 @@ const OUTCOMES: Readonly<Record<string, string>> = {
 
 /** Mimir's keys (reference: its "query stats" line), and some of ours. */
 export function statsFields(
-  request: FastifyRequest,
-  { tenant, parameters, stats, question }: Call,
+  http: FastifyRequest,
+  { tenant, parameters, stats, request }: Call,
   url: string,
   { responseBytes, error, wallMs }: Outcome,
   nowMs: number,
@@ -45,10 +45,10 @@ export function statsFields(
   const fields: Record<string, unknown> = {
     component: "query-frontend",
     user: tenant,
-    method: request.method,
+    method: http.method,
     path: url,
     route_name: routeName(url),
-    user_agent: request.headers["user-agent"] ?? "",
+    user_agent: http.headers["user-agent"] ?? "",
     status: outcomeOf(error),
     response_time: `${wallMs.toFixed(3)}ms`,
     response_size_bytes: responseBytes,
@@ -65,13 +65,13 @@ export function statsFields(
     results_cache_miss_steps: stats.askedSteps,
     results_cache_hit_bytes: stats.cachedBytes,
     results_cache_miss_bytes: stats.askedBytes,
-    header_cache_control: request.headers["cache-control"] ?? "",
+    header_cache_control: http.headers["cache-control"] ?? "",
     samples_processed: stats.decodedSamples,
     blocks_queried: stats.blocks.size,
     block_resolutions: resolutionTexts(stats).join(),
     bucket_requests: stats.bucketRequests,
     bucket_bytes: stats.bucketBytes,
-    ...timeFields(question, nowMs),
+    ...timeFields(request, nowMs),
   };
   for (const name of ["query", "time", "start", "end", "step"]) {
     const value = parameters.get(name);
@@ -98,14 +98,14 @@ function outcomeOf(error: unknown): string {
 
 /** Undefined: its parameters were wrong, so there was no query. */
 export function finishedQuery(
-  { tenant, question, stats }: Call,
+  { tenant, request, stats }: Call,
   { error, wallMs }: Outcome,
   endedAtMs: number,
 ): FinishedQuery | undefined {
-  if (question === undefined) return undefined;
+  if (request === undefined) return undefined;
   return {
     tenant,
-    question,
+    request,
     endedAtMs,
     wallMs,
     cpuMs: stats.cpuMs,

@@ -8,7 +8,14 @@ import type { QueryWindow } from "../query/window.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 import { explainQuery } from "./explain.ts";
-import { firstSeries, type JsonParts, NO_NOTES, success, TRUNCATED, withMember } from "./json.ts";
+import {
+  firstSeries,
+  type JsonParts,
+  NO_ANNOTATIONS,
+  success,
+  TRUNCATED,
+  withMember,
+} from "./json.ts";
 import {
   limitOf,
   optionalBoolean,
@@ -22,20 +29,20 @@ import {
 export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
   const { querier, clock, limits, estimates, admission } = deps;
   const evaluate = async (call: Call, request: QueryRequest): Promise<JsonParts> => {
-    const { tenant, client, stats, noStore } = call;
-    call.question = request;
+    const { tenant, signal, stats, noStore } = call;
+    call.request = request;
     await admission.admit(call, request);
-    const answer = await querier.query(tenant, { ...request, noStore }, client, stats);
-    let data: JsonParts = [answer.json];
-    let { warnings } = answer;
-    const cut = request.limit > 0 ? firstSeries(answer.json, request.limit) : undefined;
+    const result = await querier.query(tenant, { ...request, noStore }, signal, stats);
+    let data: JsonParts = [result.body];
+    let { warnings } = result;
+    const cut = request.limit > 0 ? firstSeries(result.body, request.limit) : undefined;
     if (cut !== undefined) {
       data = cut;
       warnings = [...warnings, TRUNCATED];
     }
     const withStats = (call.parameters.get("stats") ?? "") !== "";
     if (withStats) data = withMember(data, "stats", prometheusStats(stats));
-    return success(data, { warnings, infos: answer.infos });
+    return success(data, { warnings, infos: result.infos });
   };
   return [
     {
@@ -78,7 +85,7 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
         const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
         if (endMs < startMs) throw badData("end timestamp must not be before start timestamp");
         parsedQuery(parameters.get("query") ?? "", limits.forTenant(tenant));
-        return success("[]", NO_NOTES);
+        return success("[]", NO_ANNOTATIONS);
       },
     },
   ];

@@ -7,7 +7,7 @@ import type { Matcher } from "../model/matchers.ts";
 import { selectorText } from "../promql/syntax/printer.ts";
 import { badData } from "../query/errors.ts";
 import type { RemoteReadService } from "../query/service.ts";
-import type { Question } from "../query/window.ts";
+import type { WindowedQuery } from "../query/window.ts";
 import {
   decodeReadRequest,
   READ_CONTENT_TYPE,
@@ -21,7 +21,7 @@ import type { ApiDependencies } from "./dependencies.ts";
 const REQUEST_MAX_BYTES = 4 * 1024 * 1024;
 
 /** Prometheus sends one. */
-const QUESTIONS_MAX = 16;
+const QUERIES_MAX = 16;
 
 /** Of metrics that can stand before the braces. */
 const PLAIN_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
@@ -42,22 +42,22 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
       path: "read",
       op: "query_remote_read",
       handle: async (call) => {
-        const { tenant, client, stats } = call;
+        const { tenant, signal, stats } = call;
         const request = requestOf(call.body);
-        for (const question of request.questions.map(asQuery)) {
-          call.question ??= question;
-          admission.checkBlocked(tenant, question);
+        for (const query of request.questions.map(asQuery)) {
+          call.request ??= query;
+          admission.checkBlocked(tenant, query);
         }
-        const { format, bytes } = await reader.read(tenant, request, client, stats);
-        const answer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-        return { body: answer, headers: HEADERS[format] };
+        const { format, bytes } = await reader.read(tenant, request, signal, stats);
+        const result = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+        return { body: result, headers: HEADERS[format] };
       },
     },
   ];
 }
 
 /** The selector of the series, which is all that is known of the query. */
-function asQuery({ matchers, minTimeMs, maxTimeMs }: ReadQuestion): Question {
+function asQuery({ matchers, minTimeMs, maxTimeMs }: ReadQuestion): WindowedQuery {
   const isMetric = ({ type, name, value }: Matcher): boolean =>
     name === METRIC_NAME && type === "=" && PLAIN_NAME.test(value);
   const metric = matchers.find(isMetric);
@@ -79,6 +79,6 @@ function requestOf(body: Buffer): ReadRequest {
   }
   const request = decodeReadRequest(bytes);
   const { length } = request.questions;
-  if (length <= QUESTIONS_MAX) return request;
-  throw badData(`a remote read may have ${QUESTIONS_MAX} queries, not ${length}`);
+  if (length <= QUERIES_MAX) return request;
+  throw badData(`a remote read may have ${QUERIES_MAX} queries, not ${length}`);
 }

@@ -5,10 +5,10 @@ import { quoteGo } from "../promql/syntax/go-text.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
 import { listJson } from "../query/list-json.ts";
 import { parseMatcherSets } from "../query/planning.ts";
-import type { LabelsQuery, Listed, ListNotes } from "../query/service.ts";
+import type { LabelsQuery, ListResult, ListStatus } from "../query/service.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
-import { type JsonParts, type Notes, success, TRUNCATED } from "./json.ts";
+import { type JsonParts, type ResponseAnnotations, success, TRUNCATED } from "./json.ts";
 import { labelNameOfPath } from "./label-name.ts";
 import { limitOf, optionalBoolean, optionalTimeMs } from "./parameters.ts";
 
@@ -20,8 +20,8 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       path: "labels",
       op,
       handle: async (call) => {
-        const { tenant, client } = call;
-        return listed(await querier.labelNames(tenant, labelsQuery(call), client));
+        const { tenant, signal } = call;
+        return listed(await querier.labelNames(tenant, labelsQuery(call), signal));
       },
     },
     {
@@ -29,10 +29,10 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       path: "label/:name/values",
       op,
       handle: async (call) => {
-        const { tenant, client, labelName } = call;
+        const { tenant, signal, labelName } = call;
         const name = labelNameOfPath(labelName);
         if (name === undefined) throw badData(`invalid label name: ${quoteGo(labelName)}`);
-        return listed(await querier.labelValues(tenant, name, labelsQuery(call), client));
+        return listed(await querier.labelValues(tenant, name, labelsQuery(call), signal));
       },
     },
     {
@@ -40,13 +40,13 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       path: "series",
       op: "series",
       handle: async (call) => {
-        const { tenant, parameters, client } = call;
+        const { tenant, parameters, signal } = call;
         if (parameters.getAll("match[]").length === 0) {
           throw badData("no match[] parameter provided");
         }
         const query = labelsQuery(call, (reason) => invalidParameter("match[]", reason));
-        const found = await querier.series(tenant, query, client);
-        return success([found.json], notesOf(found));
+        const found = await querier.series(tenant, query, signal);
+        return success([found.body], annotationsOf(found));
       },
     },
   ];
@@ -65,10 +65,10 @@ function labelsQuery(
   return { limit, startMs, endMs, matcherSets, partialResponse, noStore };
 }
 
-function listed(found: Listed<string>): JsonParts {
-  return success(listJson(found.items), notesOf(found));
+function listed(found: ListResult<string>): JsonParts {
+  return success(listJson(found.items), annotationsOf(found));
 }
 
-function notesOf({ truncated, warnings }: ListNotes): Notes {
+function annotationsOf({ truncated, warnings }: ListStatus): ResponseAnnotations {
   return { warnings: truncated ? [...warnings, TRUNCATED] : warnings, infos: [] };
 }

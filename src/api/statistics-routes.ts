@@ -31,7 +31,7 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
       path: "status/tsdb",
       op: "tsdb_status",
       isForOneTenant: true,
-      handle: async ({ tenant, parameters, client }) => {
+      handle: async ({ tenant, parameters, signal }) => {
         const limit = optionalInteger(parameters, "limit") ?? LIMIT_DEFAULT;
         if (limit < 1) throw badData("limit must be a positive number");
         if (limit > LIMIT_MAX) throw badData(`limit must not exceed ${LIMIT_MAX}`);
@@ -40,7 +40,7 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
           names: [],
           valuesMax: Math.max(limit, VALUES_MIN),
           sizeMaxBytes: limits.forTenant(tenant).labelNamesAndValuesResultsMaxSizeBytes,
-          signal: client,
+          signal: signal,
         });
         return success(JSON.stringify(tsdbStatus(found, limit)), {
           warnings: found.warnings,
@@ -54,12 +54,12 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
       op: "user_stats",
       isForOneTenant: true,
       isAlsoAtRoot: true,
-      handle: async ({ tenant, client }) => {
+      handle: async ({ tenant, signal }) => {
         const { seriesCount, samplesPerSecond, warnings } = await statistics.userStats(
           tenant,
-          client,
+          signal,
         );
-        const answer = {
+        const result = {
           ingestionRate: samplesPerSecond,
           numSeries: seriesCount,
           APIIngestionRate: samplesPerSecond,
@@ -67,7 +67,7 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
           RuleIngestionRate: 0,
           ...estimateMark(warnings),
         };
-        return Buffer.from(JSON.stringify(answer));
+        return Buffer.from(JSON.stringify(result));
       },
     },
   ];

@@ -26,7 +26,7 @@ import { IngesterLife } from "../ingester/ingester-life.ts";
 import { registerIngesterLifeRoutes } from "../ingester/life-routes.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { ServedQueries } from "../rpc/querier/server.ts";
+import { QuerierServer } from "../rpc/querier/server.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";
@@ -273,7 +273,7 @@ export const modules: readonly Module<Parts>[] = [
     ["rings", "rpc", "querier"],
     (context, { rings, rpc, querier: { querier, reader } }) => {
       const { config, machine } = context;
-      const served = new ServedQueries({ querier, reader, clock: machine.clock });
+      const served = new QuerierServer({ querier, reader, clock: machine.clock });
       rpc.serveQueries(served);
       const ring = membership("querier", rings.serviceMember("querier"), context, rpc);
       return {

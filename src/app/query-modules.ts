@@ -21,13 +21,13 @@ import { optionalIngesters } from "../querier/sources/sidecars/optional-ingester
 import { WithSidecars } from "../querier/sources/sidecars/with-sidecars.ts";
 import { QueryEstimates } from "../query/estimates.ts";
 import { federatedLimits } from "../query/tenants.ts";
-import type { AnswerCache } from "../query-frontend/cache/frontend-cache.ts";
-import { StoredHistories } from "../query-frontend/cache/invalidation-state.ts";
+import type { FrontendCache } from "../query-frontend/cache/frontend-cache.ts";
+import { InvalidationSource } from "../query-frontend/cache/invalidation-state.ts";
 import { ResultsCache } from "../query-frontend/cache/results-cache.ts";
-import { withSidecarHistories } from "../query-frontend/cache/sidecar-invalidation.ts";
+import { withSidecarInvalidation } from "../query-frontend/cache/sidecar-invalidation.ts";
 import { QueryFrontend } from "../query-frontend/frontend.ts";
-import { answerCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
-import { RemoteQuerierComponent } from "../query-frontend/scheduler/component.ts";
+import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
+import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
 import { membersLacking } from "../ring/capabilities.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -116,7 +116,7 @@ export const queryModules: readonly Module<Parts>[] = [
     ["limits", "rings", "rpc", "querier?"],
     ({ config, machine, registry }, { limits, rings, rpc, querier }) => {
       if (querier !== undefined) return { part: querier };
-      const part = new RemoteQuerierComponent(querierOptions(config), {
+      const part = new SchedulerComponent(querierOptions(config), {
         ring: rings.querier,
         clientOptions: rpc.clientOptions,
         limits,
@@ -243,7 +243,7 @@ function answerCache(
     | "sidecarReads"
   >,
   { clock }: Pick<Machine, "clock">,
-): AnswerCache | undefined {
+): FrontendCache | undefined {
   if (!queryFrontend.cacheResults) return undefined;
   const { caches, bucketIndexes: indexes, ingesterReads: ingesters } = parts;
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
@@ -253,11 +253,11 @@ function answerCache(
   return {
     results: new ResultsCache(kept),
     lists: kept,
-    histories: withSidecarHistories(
-      new StoredHistories({ ...parts, ingesters, indexes, clock, hasOldReaders }),
+    invalidation: withSidecarInvalidation(
+      new InvalidationSource({ ...parts, ingesters, indexes, clock, hasOldReaders }),
       parts.sidecarReads.sidecars,
       clock,
     ),
-    metrics: answerCacheMetrics(registry),
+    metrics: frontendCacheMetrics(registry),
   };
 }

@@ -30,7 +30,7 @@ import { RpcServer } from "../rpc/http/rpc-server.ts";
 import { StoreGatewayPool } from "../rpc/http/store-gateway-pool.ts";
 import { storeGatewayRoutes } from "../rpc/http/store-gateway-routes.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";
-import type { ServedQueries } from "../rpc/querier/server.ts";
+import type { QuerierServer } from "../rpc/querier/server.ts";
 import type { RepairPeer } from "../rpc/repair.ts";
 import type { StoreGatewayClient } from "../rpc/store-gateway.ts";
 import type { Context } from "./module.ts";
@@ -83,7 +83,7 @@ export class Rpc {
   }
 
   /** Before `start`. */
-  serveQueries({ routes }: ServedQueries): void {
+  serveQueries({ routes }: QuerierServer): void {
     pushAll(this.#routes, routes);
   }
 

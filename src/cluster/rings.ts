@@ -4,8 +4,8 @@ import manifest from "../../package.json" with { type: "json" };
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
-import { RETENTION_FACT } from "../querier/sources/ingesters/complete-since.ts";
-import { PLACES_FACT } from "../query-frontend/scheduler/querier-pool.ts";
+import { RETENTION_METADATA_KEY } from "../querier/sources/ingesters/complete-since.ts";
+import { CONCURRENCY_METADATA_KEY } from "../query-frontend/scheduler/querier-pool.ts";
 import { OWN_CAPABILITIES } from "../ring/capabilities.ts";
 import { DISTRIBUTOR_QUORUM_FACT } from "../ring/facts.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
@@ -219,12 +219,14 @@ export class Rings {
         zone: zoneOf(name, config),
         versions: {
           ...options.versions,
-          ...(name === "querier" ? { [PLACES_FACT]: String(config.querier.maxConcurrent) } : {}),
+          ...(name === "querier"
+            ? { [CONCURRENCY_METADATA_KEY]: String(config.querier.maxConcurrent) }
+            : {}),
           muninn: manifest.version,
           ...OWN_CAPABILITIES,
           replication_factor: String(this[name].view.options.replicationFactor),
           // Queriers plan by it.
-          [RETENTION_FACT]: String(Math.floor(config.tsdb.retentionPeriodMs / 1000)),
+          [RETENTION_METADATA_KEY]: String(Math.floor(config.tsdb.retentionPeriodMs / 1000)),
         },
         key: RING_KEYS[name],
       },

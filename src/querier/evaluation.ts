@@ -6,7 +6,7 @@
 import { OpError } from "../base/errors.ts";
 import { newStopFlag } from "../base/stop-flag.ts";
 import type { Limits } from "../model/limits.ts";
-import { nearbyMs, withSurroundings } from "../promql/dedup/margin.ts";
+import { dedupMarginMs, withDedupMargin } from "../promql/dedup/margin.ts";
 import type { QueryAnswer, QueryJob, QuerySuccess } from "../promql/engine/worker.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import {
@@ -28,7 +28,7 @@ export function withReplicas({
 }: SelectorPlan): SelectorPlan {
   return {
     matchers,
-    ...withSurroundings({ minTimeMs, maxTimeMs }, nearbyMs(hints)),
+    ...withDedupMargin({ minTimeMs, maxTimeMs }, dedupMarginMs(hints)),
     hints: { ...hints, newestOnly: undefined },
   };
 }
@@ -57,10 +57,10 @@ export function jobFor(
 }
 
 /** Takes the answer of src/promql/engine/worker.ts apart: a failure there is a value. Undefined: the query needs finer data. */
-export function readAnswer(answer: QueryAnswer): QuerySuccess | undefined {
-  if (answer.ok) return answer;
-  if (answer.kind === "needs-finer-data") return undefined;
+export function unwrapResult(result: QueryAnswer): QuerySuccess | undefined {
+  if (result.ok) return result;
+  if (result.kind === "needs-finer-data") return undefined;
   // A bug or corrupt data: not for the eyes of the client, and logged as an error where it is answered.
-  if (answer.kind === "internal") throw new Error(answer.message);
-  throw new OpError(answer.kind, answer.message);
+  if (result.kind === "internal") throw new Error(result.message);
+  throw new OpError(result.kind, result.message);
 }

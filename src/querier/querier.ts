@@ -12,31 +12,31 @@ import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
-import type { QueryAnswer as WorkerAnswer } from "../promql/engine/worker.ts";
+import type { QueryAnswer as WorkerResult } from "../promql/engine/worker.ts";
 import { QueryDeadline } from "../query/deadline.ts";
 import { checkFetched, countFetched, selectLimits } from "../query/fetched.ts";
 import type { QuerierOptions } from "../query/options.ts";
 import {
-  finerWork,
-  nothingInReach,
-  type QueryWork,
+  emptyResult,
+  type PlannedQuery,
+  planRequest,
   queriedMs,
-  queryWork,
+  withFinerResolution,
 } from "../query/planned-query.ts";
 import { explained } from "../query/planning.ts";
 import type { QueryQueue } from "../query/queue.ts";
 import type {
   Explanation,
   LabelsQuery,
-  Listed,
-  ListNotes,
-  QueryAnswer,
+  ListResult,
+  ListStatus,
   QueryRequest,
+  QueryResult,
   QueryService,
-  SeriesAnswer,
+  SeriesResult,
 } from "../query/service.ts";
 import { addSourceRead, newQueryStats, type QueryStats } from "../query/stats.ts";
-import { checkPieceLength, labelsWindow } from "../query/window.ts";
+import { checkPartialQueryLength, labelsWindow } from "../query/window.ts";
 import { type EncodedSeriesSet, emptySeriesSet, transferList } from "../storage/encoded-series.ts";
 import type {
   LabelsRequest,
@@ -45,7 +45,7 @@ import type {
   Queryable,
   SourceRead,
 } from "../storage/queryable.ts";
-import { jobFor, readAnswer, withReplicas } from "./evaluation.ts";
+import { jobFor, unwrapResult, withReplicas } from "./evaluation.ts";
 import type { QuerierMetrics } from "./metrics.ts";
 import type { QueryThreads } from "./query-threads.ts";
 import type { SeriesJob } from "./series-job.ts";
@@ -59,7 +59,7 @@ export interface QuerierDependencies {
   readonly metrics: QuerierMetrics;
 }
 
-const NO_SERIES = { json: Buffer.from("[]"), truncated: false };
+const NO_SERIES = { body: Buffer.from("[]"), truncated: false };
 
 export class Querier implements QueryService {
   readonly #options: QuerierOptions;
@@ -72,19 +72,19 @@ export class Querier implements QueryService {
 
   async query(
     tenant: string,
-    asked: QueryRequest,
-    client: AbortSignal,
+    original: QueryRequest,
+    signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
-  ): Promise<QueryAnswer> {
-    const work = this.#plan(tenant, asked);
-    const { request } = work;
-    if (!work.isInReach) return nothingInReach(work);
-    checkPieceLength(queriedMs(work), work.limits);
+  ): Promise<QueryResult> {
+    const planned = this.#plan(tenant, original);
+    const { request } = planned;
+    if (!planned.isWithinLookback) return emptyResult(planned);
+    checkPartialQueryLength(queriedMs(planned), planned.limits);
     const isAdmitted = request.whole !== undefined;
-    const turn = { tenant, client, timeoutMs: request.timeoutMs, stats, isAdmitted };
+    const queued = { tenant, signal, timeoutMs: request.timeoutMs, stats, isAdmitted };
     try {
-      return await this.#deps.queue.run(turn, (deadline) =>
-        this.#answer(tenant, work, deadline, stats),
+      return await this.#deps.queue.run(queued, (deadline) =>
+        this.#execute(tenant, planned, deadline, stats),
       );
     } finally {
       this.#count(tenant, stats, (request.shard ?? request.given) !== undefined);
@@ -92,43 +92,43 @@ export class Querier implements QueryService {
   }
 
   /** With `auto`, tries the planned resolution and then finer ones, until the result is known to be accurate. */
-  async #answer(
+  async #execute(
     tenant: string,
-    work: QueryWork,
+    planned: PlannedQuery,
     deadline: QueryDeadline,
     stats: QueryStats,
-  ): Promise<QueryAnswer> {
-    const bounded = work.plan.selectors.filter(({ hints }) => hints.isBounded);
+  ): Promise<QueryResult> {
+    const bounded = planned.plan.selectors.filter(({ hints }) => hints.isBounded);
     // max_query_lookback cuts reads at chunk boundaries, which differ between resolutions.
-    if (bounded.some(({ minTimeMs }) => minTimeMs < work.earliestMs)) {
-      return await this.#answer(tenant, finerWork(work, 1), deadline, stats);
+    if (bounded.some(({ minTimeMs }) => minTimeMs < planned.earliestMs)) {
+      return await this.#execute(tenant, withFinerResolution(planned, 1), deadline, stats);
     }
     const { stage } = deadline;
-    const { sets, lacksRaw } = await this.#fetch(tenant, work, deadline, stats);
+    const { sets, lacksRaw } = await this.#fetch(tenant, planned, deadline, stats);
     deadline.stage = stats.stage = "expression evaluation";
-    const options = { ...work.options, lacksRaw };
-    const answer = await this.#evaluate(tenant, { ...work, options }, sets, deadline, stats);
-    if (answer !== undefined) return answer;
+    const options = { ...planned.options, lacksRaw };
+    const result = await this.#evaluate(tenant, { ...planned, options }, sets, deadline, stats);
+    if (result !== undefined) return result;
     assert(bounded.length > 0, "only checked reads ask for finer data");
     deadline.stage = stats.stage = stage;
     // Limits apply to the data that answers the query: a discarded attempt must not make it fail.
     stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
     stats.resolutionsMs.clear();
     const triedMs = maxOf(bounded.map(({ hints }) => hints.resolutionMaxMs));
-    return await this.#answer(tenant, finerWork(work, triedMs), deadline, stats);
+    return await this.#execute(tenant, withFinerResolution(planned, triedMs), deadline, stats);
   }
 
-  explain(tenant: string, asked: QueryRequest): Explanation {
-    return explained(this.#plan(tenant, asked).plan);
+  explain(tenant: string, original: QueryRequest): Explanation {
+    return explained(this.#plan(tenant, original).plan);
   }
 
-  #plan(tenant: string, asked: QueryRequest): QueryWork {
+  #plan(tenant: string, original: QueryRequest): PlannedQuery {
     const { limits, clock } = this.#deps;
-    return queryWork(asked, limits.forTenant(tenant), this.#options, clock.nowMs());
+    return planRequest(original, limits.forTenant(tenant), this.#options, clock.nowMs());
   }
 
-  labelNames(tenant: string, query: LabelsQuery, client: AbortSignal): Promise<Listed<string>> {
-    return this.#list(tenant, query, client, (request) =>
+  labelNames(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<ListResult<string>> {
+    return this.#list(tenant, query, signal, (request) =>
       this.#deps.queryable.labelNames(tenant, request),
     );
   }
@@ -137,45 +137,45 @@ export class Querier implements QueryService {
     tenant: string,
     name: string,
     query: LabelsQuery,
-    client: AbortSignal,
-  ): Promise<Listed<string>> {
-    return this.#list(tenant, query, client, (request) =>
+    signal: AbortSignal,
+  ): Promise<ListResult<string>> {
+    return this.#list(tenant, query, signal, (request) =>
       this.#deps.queryable.labelValues(tenant, name, request),
     );
   }
 
-  series(tenant: string, query: LabelsQuery, client: AbortSignal): Promise<SeriesAnswer> {
+  series(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<SeriesResult> {
     const seriesMax = this.#deps.limits.forTenant(tenant).maxFetchedSeriesPerQuery;
     const { limit } = query;
-    return this.#ask(tenant, query, client, NO_SERIES, async (request, deadline) => {
+    return this.#runLabelsQuery(tenant, query, signal, NO_SERIES, async (request, deadline) => {
       const set = await this.#deps.queryable.series(tenant, { ...request, seriesMax });
       deadline.stage = "expression evaluation";
       const job: SeriesJob = { kind: "series", set, limit };
       const run = this.#deps.threads.run(tenant, job, transferList(set), deadline.signal);
-      return { json: (await run) as Uint8Array, truncated: limit > 0 && set.seriesCount > limit };
+      return { body: (await run) as Uint8Array, truncated: limit > 0 && set.seriesCount > limit };
     });
   }
 
   /** One set per selector, in their order. */
   async #fetch(
     tenant: string,
-    { request, plan, limits, earliestMs, options }: QueryWork,
+    { request, plan, limits, earliestMs, options }: PlannedQuery,
     deadline: QueryDeadline,
     stats: QueryStats,
   ): Promise<{ sets: EncodedSeriesSet[]; lacksRaw: boolean }> {
     const { clock, queryable } = this.#deps;
     const startMs = clock.monotonicMs();
-    const partial = partialAnswers(request.partialResponse, limits);
+    const partial = partialMode(request.partialResponse, limits);
     let lacksRaw = false;
     const observe = (read: SourceRead): void => {
       lacksRaw ||= read.lacksRaw === true;
       addSourceRead(stats, read);
     };
-    const enough = new AbortController();
-    const signal = AbortSignal.any([deadline.signal, enough.signal]);
+    const failure = new AbortController();
+    const signal = AbortSignal.any([deadline.signal, failure.signal]);
     const selectors = request.given === undefined ? plan.selectors : [];
-    const answers = selectors.map(async (planned) => {
-      const selector = options.replicaLabels.length === 0 ? planned : withReplicas(planned);
+    const results = selectors.map(async (plain) => {
+      const selector = options.replicaLabels.length === 0 ? plain : withReplicas(plain);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);
       if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
       const bounded = { ...selector, minTimeMs, limits: selectLimits(limits), signal };
@@ -186,11 +186,11 @@ export class Querier implements QueryService {
       return set;
     });
     try {
-      const sets = await deadline.race(Promise.all(answers));
+      const sets = await deadline.race(Promise.all(results));
       return { sets, lacksRaw };
     } catch (error) {
       // The others are not needed.
-      enough.abort(error);
+      failure.abort(error);
       throw error;
     } finally {
       stats.fetchMs += clock.monotonicMs() - startMs;
@@ -199,28 +199,29 @@ export class Querier implements QueryService {
 
   async #evaluate(
     tenant: string,
-    { request, window, limits, options }: QueryWork,
+    { request, window, limits, options }: PlannedQuery,
     sets: readonly EncodedSeriesSet[],
     deadline: QueryDeadline,
     stats: QueryStats,
-  ): Promise<QueryAnswer | undefined> {
+  ): Promise<QueryResult | undefined> {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = jobFor(request, window, sets, limits, options);
     const transfer = sets.flatMap((set) => transferList(set));
     const { stop } = job.limits;
     try {
-      const work = threads.run(tenant, job, transfer, deadline.signal, stop);
-      const answer = readAnswer((await work) as WorkerAnswer);
-      if (answer === undefined) return undefined;
-      stats.peakSamples = answer.stats.peakSamples;
-      stats.decodedSamples = answer.stats.decodedSamples;
-      stats.cpuMs = answer.stats.cpuMs ?? 0;
+      const run = threads.run(tenant, job, transfer, deadline.signal, stop);
+      const result = unwrapResult((await run) as WorkerResult);
+      if (result === undefined) return undefined;
+      stats.peakSamples = result.stats.peakSamples;
+      stats.decodedSamples = result.stats.decodedSamples;
+      stats.cpuMs = result.stats.cpuMs ?? 0;
       const ofSources = new Set(sets.flatMap(({ warnings = [] }) => warnings));
-      const warnings = [...ofSources, ...answer.warnings];
+      const warnings = [...ofSources, ...result.warnings];
       // Of a piece everything is told: whoever puts pieces together says it once.
-      if (request.whole !== undefined) return { ...answer, warnings };
-      return { ...answer, warnings: toldNotes(warnings), infos: toldNotes(answer.infos) };
+      const { json: body, infos } = result;
+      if (request.whole !== undefined) return { body, warnings, infos };
+      return { body, warnings: toldNotes(warnings), infos: toldNotes(infos) };
     } finally {
       stats.evaluationMs += clock.monotonicMs() - startMs;
     }
@@ -229,39 +230,45 @@ export class Querier implements QueryService {
   #list<Item>(
     tenant: string,
     query: LabelsQuery,
-    client: AbortSignal,
+    signal: AbortSignal,
     list: (request: LabelsRequest) => Promise<Item[]>,
-  ): Promise<Listed<Item>> {
-    return this.#ask(tenant, query, client, { items: [], truncated: false }, async (request) => {
-      // One more than wanted tells whether there is more.
-      const limit = query.limit > 0 ? query.limit + 1 : 0;
-      const items = await list({ ...request, limit });
-      const truncated = query.limit > 0 && items.length > query.limit;
-      return { items: truncated ? items.slice(0, query.limit) : items, truncated };
-    });
+  ): Promise<ListResult<Item>> {
+    return this.#runLabelsQuery(
+      tenant,
+      query,
+      signal,
+      { items: [], truncated: false },
+      async (request) => {
+        // One more than wanted tells whether there is more.
+        const limit = query.limit > 0 ? query.limit + 1 : 0;
+        const items = await list({ ...request, limit });
+        const truncated = query.limit > 0 && items.length > query.limit;
+        return { items: truncated ? items.slice(0, query.limit) : items, truncated };
+      },
+    );
   }
 
-  async #ask<Answer>(
+  async #runLabelsQuery<Result>(
     tenant: string,
     query: LabelsQuery,
-    client: AbortSignal,
-    nothing: Answer,
-    ask: (request: MatchRequest, deadline: QueryDeadline) => Promise<Answer>,
-  ): Promise<Answer & Pick<ListNotes, "warnings">> {
+    signal: AbortSignal,
+    empty: Result,
+    read: (request: MatchRequest, deadline: QueryDeadline) => Promise<Result>,
+  ): Promise<Result & Pick<ListStatus, "warnings">> {
     const { clock } = this.#deps;
     const limits = this.#deps.limits.forTenant(tenant);
     const window = labelsWindow(query, limits, clock.nowMs());
     const warnings: string[] = [];
-    if (window === undefined) return { ...nothing, warnings };
-    const deadline = new QueryDeadline(this.#options.timeoutMs, client, clock);
+    if (window === undefined) return { ...empty, warnings };
+    const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
     deadline.stage = "query execution";
     try {
       const { matcherSets } = query;
       const { signal } = deadline;
       const warn = (text: string): void => void warnings.push(text);
-      const partial = partialAnswers(query.partialResponse, limits);
+      const partial = partialMode(query.partialResponse, limits);
       const request = { matcherSets, ...window, signal, partial, warn };
-      return { ...(await deadline.race(ask(request, deadline))), warnings };
+      return { ...(await deadline.race(read(request, deadline))), warnings };
     } finally {
       deadline.close();
     }
@@ -282,6 +289,6 @@ export class Querier implements QueryService {
   }
 }
 
-function partialAnswers(asked: boolean | undefined, limits: Limits): PartialAnswers {
-  return (asked ?? limits.queryPartialResponse) ? "accepted" : "refused";
+function partialMode(requested: boolean | undefined, limits: Limits): PartialAnswers {
+  return (requested ?? limits.queryPartialResponse) ? "accepted" : "refused";
 }

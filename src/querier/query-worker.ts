@@ -22,28 +22,28 @@ type Job = QueryJob | ReadJob | SeriesJob;
 
 export default async function run(job: Job): Promise<unknown> {
   await xxhashLoaded;
-  const answer = answered(job);
+  const result = runJob(job);
   collectLargeGarbage();
-  return answer;
+  return result;
 }
 
-function answered(job: Job): unknown {
+function runJob(job: Job): unknown {
   if ("kind" in job) {
     if (job.kind === "series") {
       const json = runSeriesJob(job);
       return moved(json, json);
     }
-    const answer = runReadJob(job);
-    return answer.ok ? moved(answer, answer.bytes) : answer;
+    const result = runReadJob(job);
+    return result.ok ? moved(result, result.bytes) : result;
   }
   const startedMs = threadCpuMs();
-  const answer = runQuery({ ...job, limits: { ...job.limits, checkHeap } });
+  const result = runQuery({ ...job, limits: { ...job.limits, checkHeap } });
   freeBytes(job.sets.map(({ data }) => data));
-  if (!answer.ok) return answer;
-  const stats = { ...answer.stats, cpuMs: threadCpuMs() - startedMs };
-  return moved({ ...answer, stats }, answer.json);
+  if (!result.ok) return result;
+  const stats = { ...result.stats, cpuMs: threadCpuMs() - startedMs };
+  return moved({ ...result, stats }, result.json);
 }
 
-function moved(answer: object, { buffer }: Uint8Array): unknown {
-  return move({ [transferableSymbol]: [buffer], [valueSymbol]: answer });
+function moved(result: object, { buffer }: Uint8Array): unknown {
+  return move({ [transferableSymbol]: [buffer], [valueSymbol]: result });
 }

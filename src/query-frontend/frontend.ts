@@ -1,6 +1,6 @@
 /** The query frontend. Its result is the one that a querier gives for the unsplit query, byte for byte. */
 import { Buffer } from "node:buffer";
-import type { Explanation, QueryAnswer, QueryRequest, QueryService } from "../query/service.ts";
+import type { Explanation, QueryRequest, QueryResult, QueryService } from "../query/service.ts";
 import { newQueryStats, type QueryStats } from "../query/stats.ts";
 import { alignWindow, checkExpressionSize } from "../query/window.ts";
 import { CachedLists, type CachedListsDependencies } from "./cache/cached-lists.ts";
@@ -49,7 +49,7 @@ export class QueryFrontend extends CachedLists implements QueryService {
     request: QueryRequest,
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
-  ): Promise<QueryAnswer> {
+  ): Promise<QueryResult> {
     const limits = this.#deps.limits.forTenant(tenant);
     const nowMs = this.#deps.clock.nowMs();
     return await this.#pipeline({ tenant, request, limits, nowMs, signal, stats });

@@ -1,13 +1,13 @@
 import { Counter, Histogram, type Registry } from "prom-client";
 
-export interface AnswerCacheMetrics {
+export interface FrontendCacheMetrics {
   readonly requests: Counter<"request_type">;
   readonly hits: Counter<"request_type">;
   readonly attempted: Counter;
   readonly skipped: Counter<"reason">;
 }
 
-export function answerCacheMetrics(registry: Registry): AnswerCacheMetrics {
+export function frontendCacheMetrics(registry: Registry): FrontendCacheMetrics {
   const registers = [registry];
   return {
     requests: new Counter({

@@ -1,9 +1,9 @@
 /** What passes through the frontend's stages (frontend.ts has the list). */
 import type { Limits } from "../model/limits.ts";
-import type { QueryWork } from "../query/planned-query.ts";
-import type { QueryAnswer, QueryRequest } from "../query/service.ts";
+import type { PlannedQuery } from "../query/planned-query.ts";
+import type { QueryRequest, QueryResult } from "../query/service.ts";
 import type { QueryStats } from "../query/stats.ts";
-import type { Piece } from "./split/intervals.ts";
+import type { Split } from "./split/intervals.ts";
 
 export interface FrontendQuery {
   readonly tenant: string;
@@ -18,15 +18,15 @@ export interface FrontendQuery {
 }
 
 export interface Splits {
-  readonly work: QueryWork;
+  readonly planned: PlannedQuery;
   readonly intervalMs: number;
-  readonly windows: readonly Piece[];
+  readonly windows: readonly Split[];
 }
 
-export type Handler = (query: FrontendQuery) => Promise<QueryAnswer>;
+export type Handler = (query: FrontendQuery) => Promise<QueryResult>;
 
 /** Calls `next` any number of times, with the query or with parts of it. */
-export type Stage = (query: FrontendQuery, next: Handler) => Promise<QueryAnswer>;
+export type Stage = (query: FrontendQuery, next: Handler) => Promise<QueryResult>;
 
 export function chain(stages: readonly Stage[], last: Handler): Handler {
   return stages.reduceRight<Handler>((next, stage) => (query) => stage(query, next), last);

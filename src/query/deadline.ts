@@ -17,24 +17,24 @@ export class QueryDeadline {
   /** As `close`, but the signal does not abort. */
   readonly release: () => void;
 
-  constructor(timeoutMs: number, client: AbortSignal, clock: Clock) {
+  constructor(timeoutMs: number, signal: AbortSignal, clock: Clock) {
     const gone = (): void => {
-      const reason: unknown = client.reason;
-      const isToldWhy = reason instanceof OpError && reason.code !== "canceled";
+      const reason: unknown = signal.reason;
+      const hasReason = reason instanceof OpError && reason.code !== "canceled";
       const message = `query was canceled in ${this.stage}`;
-      this.#controller.abort(isToldWhy ? reason : new OpError("canceled", message));
+      this.#controller.abort(hasReason ? reason : new OpError("canceled", message));
     };
     const late = (): void => {
       const message = `query timed out in ${this.stage}`;
       this.#controller.abort(new OpError("timeout", message, { timeoutMs }));
     };
-    client.addEventListener("abort", gone, { once: true });
+    signal.addEventListener("abort", gone, { once: true });
     const timer = timeoutMs > 0 ? clock.after(timeoutMs, late) : undefined;
     this.release = () => {
-      client.removeEventListener("abort", gone);
+      signal.removeEventListener("abort", gone);
       timer?.cancel();
     };
-    if (client.aborted) gone();
+    if (signal.aborted) gone();
     else if (timeoutMs <= 0) late();
   }
 

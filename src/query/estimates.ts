@@ -25,7 +25,7 @@ export interface QueryEstimatesDependencies {
 }
 
 /** A query does not wait longer for its estimate. */
-const PATIENCE_MS = 1000;
+const TIMEOUT_MS = 1000;
 
 /** As many samples has a chunk that is full. */
 const CHUNK_SAMPLES = 120;
@@ -41,20 +41,19 @@ export class QueryEstimates {
   async of(
     tenant: string,
     selectors: readonly SelectorPlan[],
-    client: AbortSignal,
+    signal: AbortSignal,
   ): Promise<readonly ReadEstimate[] | undefined> {
     if (isFederated(tenant)) return undefined;
-    const deadline = new QueryDeadline(PATIENCE_MS, client, this.#deps.clock);
-    const { signal } = deadline;
+    const deadline = new QueryDeadline(TIMEOUT_MS, signal, this.#deps.clock);
     try {
       const beginning = this.#deps.indexes.getSoon(tenant).then(beginningOf);
       const all = selectors.map(async (selector) => {
-        const statistics = await this.#statisticsOf(tenant, selector, signal);
+        const statistics = await this.#statisticsOf(tenant, selector, deadline.signal);
         return estimateOf(selector, statistics, await beginning);
       });
       return await deadline.race(Promise.all(all));
     } catch (error) {
-      if (client.aborted || !(error instanceof OpError)) throw error;
+      if (signal.aborted || !(error instanceof OpError)) throw error;
       return undefined;
     } finally {
       deadline.close();

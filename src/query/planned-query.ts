@@ -5,7 +5,7 @@ import type { Limits } from "../model/limits.ts";
 import type { QueryPlan } from "../promql/plan/plan.ts";
 import type { QuerierOptions } from "./options.ts";
 import { type EvaluationOptions, planned, resolutionMaxMs } from "./planning.ts";
-import type { QueryAnswer, QueryRequest } from "./service.ts";
+import type { QueryRequest, QueryResult } from "./service.ts";
 import {
   alignWindow,
   checkExpressionSize,
@@ -15,12 +15,12 @@ import {
   type QueryWindow,
 } from "./window.ts";
 
-export interface QueryWork {
+export interface PlannedQuery {
   readonly request: QueryRequest;
   /** What is left of the request's. */
   readonly window: QueryWindow;
   /** false: everything asked for lies before max_query_lookback. */
-  readonly isInReach: boolean;
+  readonly isWithinLookback: boolean;
   readonly plan: QueryPlan;
   readonly limits: Limits;
   /** No sample before this is read. */
@@ -29,13 +29,13 @@ export interface QueryWork {
 }
 
 /** Throws OpError "bad-data" or "not-implemented" for a query that cannot be asked. */
-export function queryWork(
-  asked: QueryRequest,
+export function planRequest(
+  original: QueryRequest,
   limits: Limits,
   configured: QuerierOptions,
   nowMs: number,
-): QueryWork {
-  const request = alignWindow(asked, limits);
+): PlannedQuery {
+  const request = alignWindow(original, limits);
   checkExpressionSize(Buffer.byteLength(request.query), limits);
   const earliest = earliestMs(limits, request.whole?.nowMs ?? nowMs);
   const options = {
@@ -50,25 +50,29 @@ export function queryWork(
   // Out of reach or not, a wrong query is told that it is wrong.
   const window = reachable ?? request;
   const plan = planned(request.query, window, limits, options);
-  const isInReach = reachable !== undefined;
-  if (isInReach) checkQueryLength(queriedMs({ window, plan }), limits);
-  return { request, window, isInReach, plan, limits, earliestMs: earliest, options };
+  const isWithinLookback = reachable !== undefined;
+  if (isWithinLookback) checkQueryLength(queriedMs({ window, plan }), limits);
+  return { request, window, isWithinLookback, plan, limits, earliestMs: earliest, options };
 }
 
 /** The same query with `auto` limited to resolutions below this one. */
-export function finerWork(work: QueryWork, resolutionMs: number): QueryWork {
-  const options = { ...work.options, autoResolutionMaxMs: resolutionMs - 1 };
-  return { ...work, options, plan: planned(work.request.query, work.window, work.limits, options) };
+export function withFinerResolution(query: PlannedQuery, resolutionMs: number): PlannedQuery {
+  const options = { ...query.options, autoResolutionMaxMs: resolutionMs - 1 };
+  return {
+    ...query,
+    options,
+    plan: planned(query.request.query, query.window, query.limits, options),
+  };
 }
 
-export function nothingInReach({ request }: QueryWork): QueryAnswer {
+export function emptyResult({ request }: PlannedQuery): QueryResult {
   const resultType = request.stepMs === 0 ? "vector" : "matrix";
-  const json = Buffer.from(`{"resultType":"${resultType}","result":[]}`);
-  return { json, warnings: [], infos: [] };
+  const body = Buffer.from(`{"resultType":"${resultType}","result":[]}`);
+  return { body, warnings: [], infos: [] };
 }
 
 /** The range of a range query; of an instant query the longest that its selectors look at. */
-export function queriedMs({ window, plan }: Pick<QueryWork, "window" | "plan">): number {
+export function queriedMs({ window, plan }: Pick<PlannedQuery, "window" | "plan">): number {
   if (window.stepMs > 0) return window.endMs - window.startMs;
   return Math.max(
     0,

@@ -63,11 +63,11 @@ const LIMIT_RESOLUTIONS_MS = { auto: undefined, "0s": 0, "5m": 300_000, "1h": 3_
 
 /** The coarsest data that a query reads: as the request has it, or else the tenant. */
 export function resolutionMaxMs(
-  asked: number | "auto" | undefined,
+  requested: number | "auto" | undefined,
   limits: Limits,
 ): number | undefined {
-  if (asked === undefined) return LIMIT_RESOLUTIONS_MS[limits.queryMaxSourceResolution];
-  return asked === "auto" ? undefined : asked;
+  if (requested === undefined) return LIMIT_RESOLUTIONS_MS[limits.queryMaxSourceResolution];
+  return requested === "auto" ? undefined : requested;
 }
 
 /** The tree of a query that is not going to be asked. Throws as `planned` does. */

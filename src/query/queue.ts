@@ -7,9 +7,9 @@ import type { QueryQueueMetrics } from "./metrics.ts";
 import type { QuerierOptions } from "./options.ts";
 import type { QueryStats } from "./stats.ts";
 
-export interface QueryTurn {
+export interface QueuedRequest {
   readonly tenant: string;
-  readonly client: AbortSignal;
+  readonly signal: AbortSignal;
   /** Can only shorten the configured one. */
   readonly timeoutMs?: number | undefined;
   readonly stats: QueryStats;
@@ -36,30 +36,33 @@ export class QueryQueue {
   }
 
   /** Does the work when its turn has come. */
-  async run<Answer>(
-    turn: QueryTurn,
-    work: (deadline: QueryDeadline) => Promise<Answer>,
-  ): Promise<Answer> {
-    const { tenant, client, stats, timeoutMs = Infinity } = turn;
+  async run<Result>(
+    request: QueuedRequest,
+    work: (deadline: QueryDeadline) => Promise<Result>,
+  ): Promise<Result> {
+    const { tenant, signal, stats, timeoutMs = Infinity } = request;
     const { gate, clock, metrics } = this.#deps;
-    const deadline = new QueryDeadline(Math.min(timeoutMs, this.#options.timeoutMs), client, clock);
+    const deadline = new QueryDeadline(Math.min(timeoutMs, this.#options.timeoutMs), signal, clock);
     const atOnce = deadline.signal.aborted ? undefined : gate.tryEnter(tenant);
     let leave = atOnce;
     try {
-      leave ??= await this.#enter(turn, deadline.signal);
+      leave ??= await this.#enter(request, deadline.signal);
       deadline.stage = stats.stage = "query execution";
-      const answer = work(deadline);
+      const result = work(deadline);
       // Only now: meanwhile the question is on its way.
       if (atOnce !== undefined) metrics.queueDuration.observe({ user: tenant }, 0);
-      return await answer;
+      return await result;
     } finally {
       leave?.();
-      if (turn.isOneCall === true) deadline.release();
+      if (request.isOneCall === true) deadline.release();
       else deadline.close();
     }
   }
 
-  async #enter({ tenant, stats, isAdmitted }: QueryTurn, signal: AbortSignal): Promise<() => void> {
+  async #enter(
+    { tenant, stats, isAdmitted }: QueuedRequest,
+    signal: AbortSignal,
+  ): Promise<() => void> {
     const { gate, clock, metrics } = this.#deps;
     const startMs = clock.monotonicMs();
     try {

@@ -13,20 +13,20 @@ export interface QueryService {
   /** `stats` is filled in while the query runs. Rejects with an OpError for whatever the client or the operator can do something about. */
   query(
     tenant: string,
-    asked: QueryRequest,
-    client: AbortSignal,
+    request: QueryRequest,
+    signal: AbortSignal,
     stats?: QueryStats,
-  ): Promise<QueryAnswer>;
+  ): Promise<QueryResult>;
   /** How the query would be answered; nothing is read. */
-  explain(tenant: string, asked: QueryRequest): Explanation;
-  labelNames(tenant: string, query: LabelsQuery, client: AbortSignal): Promise<Listed<string>>;
+  explain(tenant: string, request: QueryRequest): Explanation;
+  labelNames(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<ListResult<string>>;
   labelValues(
     tenant: string,
     name: string,
     query: LabelsQuery,
-    client: AbortSignal,
-  ): Promise<Listed<string>>;
-  series(tenant: string, query: LabelsQuery, client: AbortSignal): Promise<SeriesAnswer>;
+    signal: AbortSignal,
+  ): Promise<ListResult<string>>;
+  series(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<SeriesResult>;
 }
 
 export interface QueryRequest extends QueryWindow {
@@ -46,7 +46,7 @@ export interface QueryRequest extends QueryWindow {
   /** Neither an answer from a cache, nor this one in a cache. */
   readonly noStore?: boolean;
   /** Absent: this is no piece of another query. */
-  readonly whole?: WholeQuery;
+  readonly whole?: ParentQuery;
   /**
    * Only these series, or only this slice of the ranges of an instant query: the answer has what the parts of the query come to there
    * (src/promql/plan/shardable.ts, sliceable.ts), and no result yet.
@@ -58,7 +58,7 @@ export interface QueryRequest extends QueryWindow {
 }
 
 /** The range query that a piece belongs to. Whatever a query does by its own times, a piece does by these, so that pieces together are the whole. */
-export interface WholeQuery {
+export interface ParentQuery {
   readonly startMs: number;
   readonly endMs: number;
   /** When it was asked. */
@@ -67,9 +67,9 @@ export interface WholeQuery {
   readonly pieces?: number;
 }
 
-export interface QueryAnswer {
+export interface QueryResult {
   /** `{"resultType":…,"result":…}`; for a shard or slice the bytes of src/promql/partial/partial-result.ts. Empty: those that were given leave it open. */
-  readonly json: Uint8Array;
+  readonly body: Uint8Array;
   readonly warnings: readonly string[];
   readonly infos: readonly string[];
 }
@@ -85,16 +85,16 @@ export interface LabelsQuery {
   readonly noStore?: boolean;
 }
 
-export interface Listed<Item> extends ListNotes {
+export interface ListResult<Item> extends ListStatus {
   readonly items: readonly Item[];
 }
 
-export interface SeriesAnswer extends ListNotes {
+export interface SeriesResult extends ListStatus {
   /** A list of objects, one for the labels of each series: there can be a million. */
-  readonly json: Uint8Array;
+  readonly body: Uint8Array;
 }
 
-export interface ListNotes {
+export interface ListStatus {
   /** There was more than the limit. */
   readonly truncated: boolean;
   /** What may be missing. */
@@ -109,7 +109,7 @@ export interface Explanation {
   readonly selectors: readonly SelectorPlan[];
 }
 
-export interface ReadAnswer {
+export interface ReadResult {
   readonly format: "samples" | "chunks";
   readonly bytes: Uint8Array;
 }
@@ -120,5 +120,5 @@ export interface RemoteReadService {
     request: ReadRequest,
     signal: AbortSignal,
     stats: QueryStats,
-  ): Promise<ReadAnswer>;
+  ): Promise<ReadResult>;
 }

@@ -60,7 +60,7 @@ export function addSourceRead(stats: QueryStats, read: SourceRead): void {
 }
 
 /** Those statistics of a piece that count for its query. */
-export interface PieceCost
+export interface ChildStats
   extends Pick<
     QueryStats,
     (typeof SUMMED)[number] | "fromIngesters" | "fromBlocks" | "peakSamples"
@@ -71,17 +71,17 @@ export interface PieceCost
 }
 
 /** Adds what a piece of the query cost. */
-export function addPiece(stats: QueryStats, piece: PieceCost): void {
-  stats.pieces += piece.pieces ?? 0;
-  for (const name of SUMMED) stats[name] += piece[name];
+export function addChildStats(stats: QueryStats, child: ChildStats): void {
+  stats.pieces += child.pieces ?? 0;
+  for (const name of SUMMED) stats[name] += child[name];
   for (const part of ["fromIngesters", "fromBlocks"] as const) {
-    stats[part].series += piece[part].series;
-    stats[part].chunks += piece[part].chunks;
-    stats[part].chunkBytes += piece[part].chunkBytes;
+    stats[part].series += child[part].series;
+    stats[part].chunks += child[part].chunks;
+    stats[part].chunkBytes += child[part].chunkBytes;
   }
-  for (const ulid of piece.blocks) stats.blocks.add(ulid);
-  for (const resolutionMs of piece.resolutionsMs) stats.resolutionsMs.add(resolutionMs);
-  stats.peakSamples = Math.max(stats.peakSamples, piece.peakSamples);
+  for (const ulid of child.blocks) stats.blocks.add(ulid);
+  for (const resolutionMs of child.resolutionsMs) stats.resolutionsMs.add(resolutionMs);
+  stats.peakSamples = Math.max(stats.peakSamples, child.peakSamples);
 }
 
 const SUMMED = [

@@ -47,7 +47,7 @@ function combined(all: readonly Limits[]): Limits {
   const lookbacks = all.map((limits) => limits.maxQueryLookbackMs);
   // As time passes, samples of one tenant after the other go out of reach.
   const isSteady = new Set(lookbacks).size === 1;
-  const keptMs = (ttlOf: (limits: Limits) => number): number =>
+  const ttlMs = (ttlOf: (limits: Limits) => number): number =>
     isSteady ? minOf(all.map(ttlOf)) : 0;
   const resolutions = new Set(all.map((limits) => limits.queryMaxSourceResolution));
   return {
@@ -57,8 +57,8 @@ function combined(all: readonly Limits[]): Limits {
     maxQueryLookbackMs: lookbacks.includes(0) ? 0 : maxOf(lookbacks),
     maxCacheFreshnessMs: maxOf(all.map((limits) => limits.maxCacheFreshnessMs)),
     outOfOrderTimeWindowMs: maxOf(all.map((limits) => limits.outOfOrderTimeWindowMs)),
-    resultsCacheTtlMs: keptMs((limits) => limits.resultsCacheTtlMs),
-    resultsCacheTtlForLabelsQueryMs: keptMs((limits) => limits.resultsCacheTtlForLabelsQueryMs),
+    resultsCacheTtlMs: ttlMs((limits) => limits.resultsCacheTtlMs),
+    resultsCacheTtlForLabelsQueryMs: ttlMs((limits) => limits.resultsCacheTtlForLabelsQueryMs),
     blockedQueries: all.flatMap((limits) => limits.blockedQueries),
     alignQueriesWithStep: all.every((limits) => limits.alignQueriesWithStep),
     queryPartialResponse: all.every((limits) => limits.queryPartialResponse),

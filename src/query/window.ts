@@ -13,7 +13,7 @@ export interface QueryWindow {
   readonly stepMs: number;
 }
 
-export interface Question extends QueryWindow {
+export interface WindowedQuery extends QueryWindow {
   readonly query: string;
 }
 
@@ -52,7 +52,7 @@ export function checkQueryLength(queriedMs: number, limits: Limits): void {
 }
 
 /** The same for a piece of a query, or a query that is in one piece. */
-export function checkPieceLength(queriedMs: number, limits: Limits): void {
+export function checkPartialQueryLength(queriedMs: number, limits: Limits): void {
   const limitMs = limits.maxPartialQueryLengthMs;
   if (limitMs <= 0 || queriedMs <= limitMs) return;
   throw new OpError(
@@ -71,14 +71,14 @@ export function checkExpressionSize(sizeBytes: number, limits: Limits): void {
 
 /** Of a labels or series request; undefined if nothing is left. */
 export function labelsWindow(
-  asked: { readonly startMs: number; readonly endMs: number },
+  request: { readonly startMs: number; readonly endMs: number },
   limits: Limits,
   nowMs: number,
 ): { minTimeMs: number; maxTimeMs: number } | undefined {
-  let minTimeMs = Math.max(asked.startMs, earliestMs(limits, nowMs));
+  let minTimeMs = Math.max(request.startMs, earliestMs(limits, nowMs));
   if (limits.maxLabelsQueryLengthMs > 0) {
-    const end = asked.endMs === TIME_MAX_MS ? nowMs : asked.endMs;
+    const end = request.endMs === TIME_MAX_MS ? nowMs : request.endMs;
     minTimeMs = Math.max(minTimeMs, end - limits.maxLabelsQueryLengthMs);
   }
-  return minTimeMs > asked.endMs ? undefined : { minTimeMs, maxTimeMs: asked.endMs };
+  return minTimeMs > request.endMs ? undefined : { minTimeMs, maxTimeMs: request.endMs };
 }

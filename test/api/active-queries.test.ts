@@ -30,11 +30,11 @@ test("a query is listed from its first moment to its last, and ends when an oper
   const { active } = api.overview;
   const [first, second] = active.all();
   assert.deepEqual(
-    [first?.op, first?.call.tenant, first?.call.question?.query, first?.call.stats.fetchedSeries],
+    [first?.op, first?.call.tenant, first?.call.request?.query, first?.call.stats.fetchedSeries],
     ["query", "t", "spin", 1],
   );
   assert.deepEqual(
-    [second?.op, second?.call.stats.stage, second?.call.question?.endMs],
+    [second?.op, second?.call.stats.stage, second?.call.request?.endMs],
     ["query_range", "query queue", 61_000],
   );
   assert.equal(second?.clientAddress, "127.0.0.1");
@@ -55,7 +55,7 @@ test("a query is listed from its first moment to its last, and ends when an oper
   // The only thread, which would never have ended by itself, is free.
   assert.equal((await api.get("query?query=up")).status, 200);
   assert.deepEqual(
-    api.overview.history.recent().map(({ question, error }) => [question.query, error]),
+    api.overview.history.recent().map(({ request, error }) => [request.query, error]),
     [
       ["up", undefined],
       ["spin", "an operator has ended the query"],

@@ -6,7 +6,7 @@ import { type FinishedQuery, QueryHistory } from "../../src/api/query-history.ts
 function finished(query: string, change: Partial<FinishedQuery> = {}): FinishedQuery {
   return {
     tenant: "t",
-    question: { query, startMs: 0, endMs: 60_000, stepMs: 1000 },
+    request: { query, startMs: 0, endMs: 60_000, stepMs: 1000 },
     endedAtMs: 0,
     wallMs: 10,
     cpuMs: 5,
@@ -28,7 +28,7 @@ test("queries with the same text and tenant are summed up", () => {
   const [first, ...others] = history.shapes();
   const { last, count, failedCount, wallMs, slowestMs, samples, cachedSteps } = first ?? {};
   assert.deepEqual(
-    { tenant: last?.tenant, query: last?.question.query, error: last?.error },
+    { tenant: last?.tenant, query: last?.request.query, error: last?.error },
     { tenant: "t", query: "up", error: "too much" },
   );
   assert.deepEqual(
@@ -37,7 +37,7 @@ test("queries with the same text and tenant are summed up", () => {
   );
   assert.equal(others.length, 2);
   assert.deepEqual(
-    history.recent().map(({ question }) => question.query),
+    history.recent().map(({ request }) => request.query),
     ["up", "up", "down", "up"],
   );
 });
@@ -46,7 +46,7 @@ test("long texts are shortened, and still told apart", () => {
   const history = new QueryHistory({ textMaxCharacters: 10 });
   history.add(finished(`${"x".repeat(9)}😀 and more`, { error: "e".repeat(10_000) }));
   history.add(finished(`${"x".repeat(9)}😀 and other`));
-  const texts = history.shapes().map(({ last }) => last.question.query);
+  const texts = history.shapes().map(({ last }) => last.request.query);
   assert.deepEqual(texts, ["xxxxxxxxx\ufffd…", "xxxxxxxxx\ufffd…"]);
   assert.ok(history.shapes().every(({ last }) => last.isShortened));
   assert.ok((history.recent()[1]?.error?.length ?? 0) < 1000);
@@ -62,7 +62,7 @@ test("whatever is asked, the lists keep to their numbers and to their bytes", ()
       const recent = history.recent();
       const shapes = history.shapes();
       const bytes = (all: readonly FinishedQuery[]): number =>
-        all.reduce((sum, { question }) => sum + 2 * question.query.length, 0);
+        all.reduce((sum, { request }) => sum + 2 * request.query.length, 0);
       assert.ok(recent.length <= options.recentMax && shapes.length <= options.shapesMax);
       assert.ok(bytes(recent) <= options.textsMaxBytes);
       assert.ok(bytes(shapes.map(({ last }) => last)) <= options.textsMaxBytes);

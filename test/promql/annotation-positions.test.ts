@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { NotePlaces } from "../../src/promql/engine/annotation-positions.ts";
+import { AnnotationPositions } from "../../src/promql/engine/annotation-positions.ts";
 import { inputsOf } from "../../src/promql/syntax/ast.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import { printLine, printPretty, signedNumber } from "../../src/promql/syntax/printer.ts";
@@ -13,7 +13,7 @@ const ALL = { experimentalFunctions: ["all"], durationExpressions: true };
 
 function placesOf(query: string): {
   readonly notes: readonly string[];
-  readonly places: NotePlaces;
+  readonly places: AnnotationPositions;
 } {
   const expr = parseExpr(query, ALL);
   const nodes = [expr];
@@ -22,7 +22,7 @@ function placesOf(query: string): {
   }
   return {
     notes: nodes.map(({ from }) => `PromQL info: ä (${position(query, from)})`),
-    places: new NotePlaces(query, expr),
+    places: new AnnotationPositions(query, expr),
   };
 }
 
@@ -38,12 +38,12 @@ test("what is said about a part is said about it in another text, too", () => {
       const other = placesOf(`${pretty} or {"ä"="ö"} or m`.replaceAll("  ", " "));
       const same = placesOf(`${text} or {"ä"="ö"} or m`);
       for (const note of one.notes) {
-        const part = one.places.toPart(note);
+        const part = one.places.toNode(note);
         assert.ok(part !== undefined && part !== note);
-        assert.equal(one.places.toPlace(part), note);
+        assert.equal(one.places.toPosition(part), note);
       }
       for (const [i, note] of same.notes.entries()) {
-        assert.equal(other.places.toPlace(same.places.toPart(note) ?? ""), other.notes[i]);
+        assert.equal(other.places.toPosition(same.places.toNode(note) ?? ""), other.notes[i]);
       }
     }),
   );
@@ -51,6 +51,6 @@ test("what is said about a part is said about it in another text, too", () => {
 
 test("other notes stay, and no part is invented", () => {
   const { places } = placesOf("sum(m)");
-  assert.equal(places.toPart("3 more info annotations omitted"), "3 more info annotations omitted");
-  assert.equal(places.toPart("PromQL info: x (1:3)"), undefined);
+  assert.equal(places.toNode("3 more info annotations omitted"), "3 more info annotations omitted");
+  assert.equal(places.toNode("PromQL info: x (1:3)"), undefined);
 });

@@ -12,7 +12,7 @@ import {
   type RestResult,
 } from "../../src/promql/engine/engine.ts";
 import { NeedsFinerData } from "../../src/promql/functions/spans/accuracy.ts";
-import { encodePartAnswer } from "../../src/promql/partial/partial-result.ts";
+import { encodePartialResult } from "../../src/promql/partial/partial-result.ts";
 import { planQuery, type QueryOptions, type QueryPlan } from "../../src/promql/plan/plan.ts";
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
@@ -132,7 +132,7 @@ export class DownsampledStore {
     const answers: Uint8Array[] = [];
     for (const plan of slices) {
       const sets = await this.#setsFor(plan);
-      answers.push(encodePartAnswer(evaluatePart(query, plan, sets, kernel, NO_LIMITS).groups));
+      answers.push(encodePartialResult(evaluatePart(query, plan, sets, kernel, NO_LIMITS).groups));
     }
     return evaluateRest(query, must(slices[0], "a slice"), answers, kernel, NO_LIMITS);
   }

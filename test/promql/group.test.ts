@@ -9,7 +9,10 @@ import {
   type GroupOp,
   newGroup,
 } from "../../src/promql/engine/group.ts";
-import { decodePartAnswer, encodePartAnswer } from "../../src/promql/partial/partial-result.ts";
+import {
+  decodePartialResult,
+  encodePartialResult,
+} from "../../src/promql/partial/partial-result.ts";
 import type { QueryPart } from "../../src/promql/plan/shardable.ts";
 import type { Aggregate } from "../../src/promql/syntax/ast.ts";
 
@@ -113,17 +116,17 @@ test("groups travel as they are, and bytes that are none are refused", () => {
       (all, place, byte) => {
         const parts = all.map(([op]) => partOf(op));
         const groups = all.map(([op, list]) => list.map((rows) => gathered(op, rows)));
-        const bytes = encodePartAnswer(groups);
-        assert.deepEqual(decodePartAnswer(bytes, parts), groups);
+        const bytes = encodePartialResult(groups);
+        assert.deepEqual(decodePartialResult(bytes, parts), groups);
         const refused = { code: "corruption" };
         assert.throws(
-          () => decodePartAnswer(bytes.subarray(0, place % bytes.length), parts),
+          () => decodePartialResult(bytes.subarray(0, place % bytes.length), parts),
           refused,
         );
-        assert.throws(() => decodePartAnswer(bytes, [...parts, partOf("sum")]), refused);
+        assert.throws(() => decodePartialResult(bytes, [...parts, partOf("sum")]), refused);
         bytes[place % bytes.length] = byte;
         try {
-          decodePartAnswer(bytes, parts);
+          decodePartialResult(bytes, parts);
         } catch (error) {
           assert.equal((error as { readonly code?: string }).code, "corruption");
         }

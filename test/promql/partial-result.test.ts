@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { newGroup } from "../../src/promql/engine/group.ts";
-import { decodePartAnswer, encodePartAnswer } from "../../src/promql/partial/partial-result.ts";
+import {
+  decodePartialResult,
+  encodePartialResult,
+} from "../../src/promql/partial/partial-result.ts";
 import { shardableParts } from "../../src/promql/plan/shardable.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 
@@ -12,9 +15,12 @@ function groups(count: number, value: string) {
 
 test("a shard can have more rows than a call can have arguments", () => {
   const parts = shardableParts(parseExpr("sum by (id) (m)"), { startMs: 0, stepMs: 0, count: 1 });
-  assert.equal(decodePartAnswer(encodePartAnswer([groups(50_000, "a")]), parts)[0]?.length, 50_000);
+  assert.equal(
+    decodePartialResult(encodePartialResult([groups(50_000, "a")]), parts)[0]?.length,
+    50_000,
+  );
 });
 
 test("a shard whose labels would not fit in a string asks for the whole query", () => {
-  assert.equal(encodePartAnswer([groups(600, "a".repeat(2 ** 20))]).length, 0);
+  assert.equal(encodePartialResult([groups(600, "a".repeat(2 ** 20))]).length, 0);
 });

@@ -14,7 +14,7 @@ import { RingStatistics } from "../../src/querier/sources/ingesters/ring-statist
 import { QUERIER_DEFAULTS, type QuerierOptions } from "../../src/query/options.ts";
 import type { TenantStatistics } from "../../src/query/tenant-statistics.ts";
 import { federatedLimits } from "../../src/query/tenants.ts";
-import { answerCacheMetrics } from "../../src/query-frontend/metrics.ts";
+import { frontendCacheMetrics } from "../../src/query-frontend/metrics.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { type HttpFixture, newHttpFixture } from "../http/http-fixture.ts";
 import { viewOf } from "../ring/fixture.ts";
@@ -102,7 +102,7 @@ export function queryFixture(
   const { querier, reader } = component;
   const recent = {
     cache: new MemoryCache({ sizeMaxBytes: 2 ** 24 }, http.clock),
-    metrics: answerCacheMetrics(http.registry),
+    metrics: frontendCacheMetrics(http.registry),
   };
   const parts = { querier, reader, limits: federatedLimits(source), overview, statistics, recent };
   serveQueryApi(http, parts, options);

@@ -49,7 +49,7 @@ test("what ingesters have is not asked of the bucket", async () => {
 test("without a bucket the last hours are answered with a warning, and what is older is not", async () => {
   const { store } = fixture();
   store.indexFailure = new OpError("object-storage-unavailable", "down");
-  store.keptSinceMs = 100;
+  store.retainedSinceMs = 100;
   const { warnings } = await store.queryable.select("t", range(100, 1000));
   assert.match(warnings?.join() ?? "", /^samples .* may be missing: down$/);
   await assert.rejects(store.queryable.select("t", range(99, 1000)), { message: "down" });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planQuery } from "../../src/promql/plan/plan.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
-import { readRange, steadyWindow } from "../../src/query-frontend/cache/cacheable.ts";
+import { cacheableWindow, readRange } from "../../src/query-frontend/cache/cacheable.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -22,7 +22,7 @@ function planned(query: string) {
 
 /** Minutes from now of the first and last steady step. */
 function steady(query: string, minTimeMs = 0): number[] | undefined {
-  const found = steadyWindow(planned(query), WINDOW, { minTimeMs, maxTimeMs: NOW_MS });
+  const found = cacheableWindow(planned(query), WINDOW, { minTimeMs, maxTimeMs: NOW_MS });
   return found && [found.startMs, found.endMs].map((timeMs) => (timeMs - NOW_MS) / MINUTE_MS);
 }
 
@@ -44,7 +44,7 @@ test("nor may they look at what is out of reach", () => {
 
 test("subqueries move in leaps, so some steps more may be left out", () => {
   const plan = planned("max_over_time(m[1h:7m])");
-  const found = steadyWindow(plan, WINDOW, { minTimeMs: 0, maxTimeMs: NOW_MS });
+  const found = cacheableWindow(plan, WINDOW, { minTimeMs: 0, maxTimeMs: NOW_MS });
   assert.ok(found !== undefined && found.endMs > NOW_MS - 10 * MINUTE_MS);
   assert.ok((readRange(plan, found)?.maxTimeMs ?? Infinity) <= NOW_MS);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
-import { queryWork } from "../../src/query/planned-query.ts";
+import { planRequest } from "../../src/query/planned-query.ts";
 import { entryKeys } from "../../src/query-frontend/cache/results-cache.ts";
 
 const DAY_MS = 86_400_000;
@@ -19,7 +19,7 @@ test("results cached before auto was checked are not looked up", () => {
     timeoutMs: undefined,
     limit: 0,
   };
-  const work = queryWork(request, defaultConfig().limits, QUERIER_DEFAULTS, DAY_MS);
+  const work = planRequest(request, defaultConfig().limits, QUERIER_DEFAULTS, DAY_MS);
   const [key] = entryKeys("t", work, [{ ...window, interval: 0 }], DAY_MS);
   assert.notEqual(key, EARLIER_KEY);
 });

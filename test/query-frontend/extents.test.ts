@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { coverPiece, neighbours } from "../../src/query-frontend/cache/extents.ts";
+import { coverSplit, neighbours } from "../../src/query-frontend/cache/extents.ts";
 
 const STEP = 60_000;
 const steps = (from: number, to: number) => ({
@@ -12,23 +12,23 @@ const steps = (from: number, to: number) => ({
 
 test("what is there is taken, what is missing is asked for, and what may change is asked for apart", () => {
   const extents = [steps(0, 10), steps(20, 30)];
-  const { found, gaps } = coverPiece(extents, steps(5, 60), steps(5, 50));
+  const { found, gaps } = coverSplit(extents, steps(5, 60), steps(5, 50));
   assert.deepEqual(
     found.map(({ window }) => window),
     [steps(5, 10), steps(20, 30)],
   );
   assert.deepEqual(gaps, [
-    { window: steps(11, 19), isSteady: true },
-    { window: steps(31, 50), isSteady: true },
-    { window: steps(51, 60), isSteady: false },
+    { window: steps(11, 19), isCacheable: true },
+    { window: steps(31, 50), isCacheable: true },
+    { window: steps(51, 60), isCacheable: false },
   ]);
 });
 
 test("a few steady steps are asked for together with the fresh ones behind them", () => {
-  const { gaps } = coverPiece([steps(0, 45)], steps(0, 60), steps(0, 50));
-  assert.deepEqual(gaps, [{ window: steps(46, 60), isSteady: false }]);
-  const old = coverPiece([steps(0, 45)], steps(0, 50), steps(0, 50));
-  assert.deepEqual(old.gaps, [{ window: steps(46, 50), isSteady: true }]);
+  const { gaps } = coverSplit([steps(0, 45)], steps(0, 60), steps(0, 50));
+  assert.deepEqual(gaps, [{ window: steps(46, 60), isCacheable: false }]);
+  const old = coverSplit([steps(0, 45)], steps(0, 50), steps(0, 50));
+  assert.deepEqual(old.gaps, [{ window: steps(46, 50), isCacheable: true }]);
 });
 
 test("each step of a piece is found or asked for, once", () => {
@@ -43,9 +43,9 @@ test("each step of a piece is found or asked for, once", () => {
     fc.property(runs, window, fc.option(fc.tuple(fc.nat(50), fc.nat(50))), (all, ends, trim) => {
       const [from, to] = ends as [number, number];
       const [early, late] = trim ?? [0, 0];
-      const isSteady = trim !== null && from + early <= to - late;
-      const steady = isSteady ? steps(from + early, to - late) : undefined;
-      const { found, gaps } = coverPiece(all, steps(from, to), steady);
+      const isCacheable = trim !== null && from + early <= to - late;
+      const steady = isCacheable ? steps(from + early, to - late) : undefined;
+      const { found, gaps } = coverSplit(all, steps(from, to), steady);
       const covered = [...found, ...gaps]
         .flatMap(({ window: { startMs, endMs } }) =>
           Array.from({ length: (endMs - startMs) / STEP + 1 }, (_, i) => startMs / STEP + i),

@@ -10,12 +10,12 @@ import type { RemoteReader } from "../../src/querier/remote-read/remote-reader.t
 import { RingStatistics } from "../../src/querier/sources/ingesters/ring-statistics.ts";
 import { QueryEstimates } from "../../src/query/estimates.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
-import type { QueryAnswer, QueryRequest, QueryService } from "../../src/query/service.ts";
+import type { QueryRequest, QueryResult, QueryService } from "../../src/query/service.ts";
 import { newQueryStats, type QueryStats } from "../../src/query/stats.ts";
-import { StoredHistories } from "../../src/query-frontend/cache/invalidation-state.ts";
+import { InvalidationSource } from "../../src/query-frontend/cache/invalidation-state.ts";
 import { ResultsCache } from "../../src/query-frontend/cache/results-cache.ts";
 import { QueryFrontend } from "../../src/query-frontend/frontend.ts";
-import { answerCacheMetrics, shardingMetrics } from "../../src/query-frontend/metrics.ts";
+import { frontendCacheMetrics, shardingMetrics } from "../../src/query-frontend/metrics.ts";
 import type { IngesterClient, IngesterReads } from "../../src/rpc/ingester.ts";
 import { alive, instance, viewOf } from "../ring/fixture.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
@@ -73,7 +73,7 @@ export function frontendFixture(
     deletedAtMs: 0,
   };
   const indexes = { getSoon: () => Promise.resolve(bucket.index) };
-  const histories = new StoredHistories({
+  const invalidation = new InvalidationSource({
     ingesters,
     indexes,
     deletions: { lastRequestedAtMs: () => Promise.resolve(bucket.deletedAtMs) },
@@ -92,7 +92,7 @@ export function frontendFixture(
     estimates: new QueryEstimates({ statistics, indexes, clock }),
     limits,
     clock,
-    cache: { results, lists: cache, histories, metrics: answerCacheMetrics(registry) },
+    cache: { results, lists: cache, invalidation, metrics: frontendCacheMetrics(registry) },
   };
   const frontendWith: FrontendFixture["frontendWith"] = ({ splitIntervalMs, seriesPerShard }) =>
     new QueryFrontend(
@@ -125,7 +125,7 @@ export function frontendFixture(
 export type Question = Pick<QueryRequest, "query" | "startMs" | "endMs" | "stepMs">;
 
 export interface Outcome {
-  readonly answer?: Omit<QueryAnswer, "json"> & { readonly json: string };
+  readonly answer?: Omit<QueryResult, "body"> & { readonly json: string };
   /** The code of what it failed with. */
   readonly failure?: string;
 }
@@ -139,9 +139,9 @@ export async function ask(
   const request = { lookbackMs: undefined, timeoutMs: undefined, limit: 0, ...question };
   try {
     const answer = await service.query("t", request, new AbortController().signal, stats);
-    const { json, infos } = answer;
+    const { body, infos } = answer;
     const warnings = [...new Set(answer.warnings.map(withoutValue))];
-    return { answer: { json: new TextDecoder().decode(json), warnings, infos } };
+    return { answer: { json: new TextDecoder().decode(body), warnings, infos } };
   } catch (error) {
     const { code } = error as { readonly code?: string };
     if (code === undefined) throw error;

@@ -3,7 +3,7 @@ import test from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { StoredHistories } from "../../src/query-frontend/cache/invalidation-state.ts";
+import { InvalidationSource } from "../../src/query-frontend/cache/invalidation-state.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
@@ -29,7 +29,7 @@ async function historyAt(
   retentionMs = 0,
   isMixed = false,
 ) {
-  const histories = new StoredHistories({
+  const histories = new InvalidationSource({
     hasOldReaders: () => isMixed,
     ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
     indexes: { getSoon: async () => ({ blocks: [], deletionMarks: [], updatedAtMs: 0, ...index }) },

@@ -68,8 +68,8 @@ async function answered(service: QueryService, kind: string, query: LabelsQuery)
   if (kind === "names") return await service.labelNames("t", query, client);
   if (kind === "values") return await pods(service, query);
   try {
-    const { json, ...notes } = await service.series("t", query, client);
-    return { ...notes, json: new TextDecoder().decode(json) };
+    const { body, ...notes } = await service.series("t", query, client);
+    return { ...notes, json: new TextDecoder().decode(body) };
   } catch (error) {
     assert(error instanceof OpError);
     return { code: error.code, message: error.message };
@@ -162,8 +162,8 @@ test("the same question at the same time is asked once, whoever gives up", async
 });
 
 async function seriesCount(service: QueryService, query: Partial<LabelsQuery> = {}) {
-  const { json } = await service.series("t", { ...WEEK, ...query }, client);
-  return (JSON.parse(new TextDecoder().decode(json)) as unknown[]).length;
+  const { body } = await service.series("t", { ...WEEK, ...query }, client);
+  return (JSON.parse(new TextDecoder().decode(body)) as unknown[]).length;
 }
 
 test("series are kept when they are asked for again, whatever the limit", async () => {

@@ -5,13 +5,13 @@ import fc from "fast-check";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { queryParts } from "../../src/promql/plan/plan.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
-import { type QueryWork, queryWork } from "../../src/query/planned-query.ts";
+import { type PlannedQuery, planRequest } from "../../src/query/planned-query.ts";
 import type { QueryRequest, QueryService } from "../../src/query/service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
 import { isShardable, sliceCountFor } from "../../src/query-frontend/shard/shard-count.ts";
 import {
-  askInParts,
   type QueryPart,
+  runPartitioned,
   shardsOf,
   slicesOf,
 } from "../../src/query-frontend/shard/shard-runner.ts";
@@ -53,22 +53,22 @@ const answered = { choices: 0, others: 0 };
 
 /** As it would be asked if `partsOf` were to decide; undefined or one part: as a whole. */
 function inParts(
-  partsOf: (work: QueryWork) => readonly QueryPart[],
+  partsOf: (planned: PlannedQuery) => readonly QueryPart[],
   splitInstantQueriesByIntervalMs = 0,
 ): Pick<QueryService, "query"> {
   const own = { ...limits, splitInstantQueriesByIntervalMs };
   return {
     query: async (tenant, request: QueryRequest, signal, stats = newQueryStats()) => {
-      const work = queryWork(request, own, QUERIER_DEFAULTS, DATA_END_MS);
-      const parts = partsOf(work);
+      const planned = planRequest(request, own, QUERIER_DEFAULTS, DATA_END_MS);
+      const parts = partsOf(planned);
       if (parts.length > 0) {
         const query = { tenant, request, limits: own, nowMs: DATA_END_MS, signal, stats };
-        const { answer } = await askInParts(query, { work, parts }, (part) =>
+        const { result } = await runPartitioned(query, { planned, parts }, (part) =>
           fixture.querier.query(tenant, part.request, signal, part.stats),
         );
-        if (answer !== undefined) {
-          answered[choosesSeries(work) ? "choices" : "others"]++;
-          return answer;
+        if (result !== undefined) {
+          answered[choosesSeries(planned) ? "choices" : "others"]++;
+          return result;
         }
       }
       return await fixture.querier.query(tenant, request, signal, stats);
@@ -76,7 +76,7 @@ function inParts(
   };
 }
 
-function choosesSeries({ plan }: QueryWork): boolean {
+function choosesSeries({ plan }: PlannedQuery): boolean {
   return queryParts(plan).some(({ op }) => op === "topk" || op === "bottomk");
 }
 
@@ -146,7 +146,7 @@ test("generated queries in shards", async () => {
         const stepMs = lengthMs === 0 ? 0 : MINUTE_MS;
         const question = { query, startMs, endMs: startMs + lengthMs, stepMs };
         const expected = await ask(fixture.querier, question);
-        const service = inParts((work) => (isShardable(work) ? shardsOf(shardCount) : []));
+        const service = inParts((planned) => (isShardable(planned) ? shardsOf(shardCount) : []));
         const found = await ask(service, question);
         const digits = hasInexactSums(query) ? 12 : 17;
         assert.deepEqual(rounded(found, digits), rounded(expected, digits));
@@ -183,7 +183,7 @@ test("instant queries over long times in slices", async () => {
         const timeMs = DATA_START_MS + minutes * MINUTE_MS + 500;
         const question = { query, startMs: timeMs, endMs: timeMs, stepMs: 0 };
         const expected = await ask(fixture.querier, question);
-        const service = inParts((work) => slicesOf(sliceCountFor(work)), intervalMs);
+        const service = inParts((planned) => slicesOf(sliceCountFor(planned)), intervalMs);
         const found = await ask(service, question);
         const digits = query.includes("huge") ? 14 : 17;
         assert.deepEqual(rounded(found, digits), rounded(expected, digits));

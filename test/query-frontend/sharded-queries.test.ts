@@ -4,11 +4,11 @@ import { OpError } from "../../src/base/errors.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
-import { queryWork } from "../../src/query/planned-query.ts";
+import { planRequest } from "../../src/query/planned-query.ts";
 import type { QueryService } from "../../src/query/service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
 import { shardCountFor } from "../../src/query-frontend/shard/shard-count.ts";
-import { askInParts, shardsOf } from "../../src/query-frontend/shard/shard-runner.ts";
+import { runPartitioned, shardsOf } from "../../src/query-frontend/shard/shard-runner.ts";
 import { NO_STATISTICS } from "../../src/storage/label-statistics.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { testSeries } from "../testkit/memory-queryable.ts";
@@ -129,7 +129,7 @@ test("groups that would fill the memory of whoever puts them together are left w
   const querier: Pick<QueryService, "query"> = {
     query: async (...asked) => {
       const answer = await fixture.querier.query(...asked);
-      answers.push(answer.json.length);
+      answers.push(answer.body.length);
       return answer;
     },
   };
@@ -139,13 +139,13 @@ test("groups that would fill the memory of whoever puts them together are left w
     ...{ lookbackMs: undefined, timeoutMs: undefined, limit: 0 },
   };
   const limits = defaultConfig().limits;
-  const work = queryWork(request, limits, QUERIER_DEFAULTS, NOW_MS);
+  const planned = planRequest(request, limits, QUERIER_DEFAULTS, NOW_MS);
   const { signal } = new AbortController();
   const query = { tenant: "t", request, limits, nowMs: NOW_MS, signal, stats: newQueryStats() };
-  const { answer } = await askInParts(query, { work, parts: shardsOf(1) }, (part) =>
+  const { result } = await runPartitioned(query, { planned, parts: shardsOf(1) }, (part) =>
     querier.query("t", part.request, signal, part.stats),
   );
-  assert.equal(answer, undefined);
+  assert.equal(result, undefined);
   assert.deepEqual(answers, [0]);
 });
 

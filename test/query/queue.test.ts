@@ -15,7 +15,7 @@ test("whoever waits is counted, in whichever of the queues of a process", async 
   const newQueue = (): QueryQueue =>
     new QueryQueue({ timeoutMs: 1000 }, { gate: new QueryGate(limits), clock, metrics });
   const done = Promise.withResolvers<void>();
-  const turn = { tenant: "a", client: new AbortController().signal };
+  const turn = { tenant: "a", signal: new AbortController().signal };
   const queries = [newQueue(), newQueue()].flatMap((queue) =>
     [1, 2, 3].map(() => queue.run({ ...turn, stats: newQueryStats() }, () => done.promise)),
   );
@@ -35,7 +35,7 @@ test("a query that finds a place begins at once, is counted as one that waited i
     { timeoutMs: 1000 },
     { gate, clock, metrics: queryQueueMetrics(registry) },
   );
-  const turn = { tenant: "a", client: new AbortController().signal, stats: newQueryStats() };
+  const turn = { tenant: "a", signal: new AbortController().signal, stats: newQueryStats() };
   const signals: AbortSignal[] = [];
   const both = [false, true].map((isOneCall) =>
     queue.run({ ...turn, isOneCall }, async ({ signal }) => signals.push(signal)),
@@ -50,7 +50,7 @@ test("a query that finds a place begins at once, is counted as one that waited i
 
   const fail = (): never => assert.fail("it has begun");
   await assert.rejects(queue.run(turn, fail), /it has begun/);
-  await assert.rejects(queue.run({ ...turn, client: AbortSignal.abort() }, fail), {
+  await assert.rejects(queue.run({ ...turn, signal: AbortSignal.abort() }, fail), {
     code: "canceled",
   });
   assert.deepEqual([gate.runningCount, clock.timersWaiting], [0, 0]);

@@ -41,9 +41,9 @@ export function fakeQueries(): FakeQueries {
         body: Buffer.alloc(0),
         labelName: "",
         noStore: false,
-        client: end.signal,
+        signal: end.signal,
         stats: { ...newQueryStats(), stage: "query execution", pieces: 3, piecesWanted: 30 },
-        question: questionOf(query),
+        request: questionOf(query),
       };
       const asker = { op: "query_range", clientAddress: "192.0.2.7", userAgent: "Grafana/12" };
       const leave = active.add(call, asker, end);
@@ -53,7 +53,7 @@ export function fakeQueries(): FakeQueries {
     remember: (tenant, query, cpuMs, error) =>
       history.add({
         tenant,
-        question: questionOf(query),
+        request: questionOf(query),
         endedAtMs: nowMs,
         wallMs: 2 * cpuMs,
         cpuMs,

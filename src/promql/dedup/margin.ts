@@ -5,19 +5,19 @@
 import type { SelectHints } from "../../storage/queryable.ts";
 
 /** Prometheus looks back so far. */
-const NEARBY_MIN_MS = 5 * 60_000;
+const MARGIN_MIN_MS = 5 * 60_000;
 
 /** Of downsampled data. */
-const NEARBY_WINDOWS = 3;
+const MARGIN_WINDOWS = 3;
 
 /** How far away a sample may be that has a say. */
-export function nearbyMs({
+export function dedupMarginMs({
   resolutionMaxMs,
   isBounded,
 }: Pick<SelectHints, "resolutionMaxMs" | "isBounded">): number {
   // Such a query merges raw samples only.
-  if (isBounded === true) return NEARBY_MIN_MS;
-  return Math.max(NEARBY_MIN_MS, NEARBY_WINDOWS * resolutionMaxMs);
+  if (isBounded === true) return MARGIN_MIN_MS;
+  return Math.max(MARGIN_MIN_MS, MARGIN_WINDOWS * resolutionMaxMs);
 }
 
 interface Times {
@@ -26,7 +26,7 @@ interface Times {
 }
 
 /** What has to be read beside the samples that are wanted: how often they are scraped shows in up to two times as long before. */
-export function withSurroundings<Read extends Times>(read: Read, nearMs: number): Read {
+export function withDedupMargin<Read extends Times>(read: Read, marginMs: number): Read {
   const { minTimeMs, maxTimeMs } = read;
-  return { ...read, minTimeMs: minTimeMs - 3 * nearMs, maxTimeMs: maxTimeMs + nearMs };
+  return { ...read, minTimeMs: minTimeMs - 3 * marginMs, maxTimeMs: maxTimeMs + marginMs };
 }

@@ -6,7 +6,7 @@ import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { dropLabels } from "../engine/label-ops.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../engine/set-reader.ts";
 import { type CountedSamples, takeFullerWindows } from "./fuller-windows.ts";
-import { withSurroundings } from "./margin.ts";
+import { withDedupMargin } from "./margin.ts";
 import { mergeReplicas } from "./merge-replicas.ts";
 import type { ReplicaSamples } from "./track.ts";
 
@@ -17,7 +17,7 @@ export class ReplicaReader implements SeriesReader {
   /** Of the set, those of a group in the order of their replica labels. */
   readonly #groups: readonly (readonly number[])[];
 
-  /** `nearMs`: as `nearbyMs` says. */
+  /** `nearMs`: as `dedupMarginMs` says. */
   constructor(reader: SetReader, replicaLabels: readonly string[], nearMs: number) {
     this.#reader = reader;
     this.#replicaLabels = replicaLabels;
@@ -53,7 +53,7 @@ export class ReplicaReader implements SeriesReader {
     const group = this.#groups[series]!;
     if (group.length === 1) return this.#reader.load(kernel, group[0]!, range);
     const nearMs = this.#nearMs;
-    const wide = withSurroundings(range, nearMs);
+    const wide = withDedupMargin(range, nearMs);
     const replicas = this.#columnsOf(kernel, group, wide);
     const [only] = replicas;
     if (only === undefined) return 0;

@@ -8,7 +8,7 @@ import { offsetOf, position } from "../syntax/syntax-error.ts";
  *
  * Parts are counted by where they begin; 0 is the beginning of the text.
  */
-export class NotePlaces {
+export class AnnotationPositions {
   readonly #query: string;
   readonly #expr: Expr;
   #beginnings: readonly number[] | undefined;
@@ -20,17 +20,17 @@ export class NotePlaces {
   }
 
   /** undefined: no part of the query begins there. */
-  toPart(note: string): string | undefined {
-    const found = /^(PromQL .*) \((\d+:\d+)\)$/s.exec(note);
-    if (found === null) return note;
-    const part = this.#offsets.indexOf(offsetOf(this.#query, found[2] as string));
-    return part < 0 ? undefined : `${found[1]} (#${part})`;
+  toNode(annotation: string): string | undefined {
+    const found = /^(PromQL .*) \((\d+:\d+)\)$/s.exec(annotation);
+    if (found === null) return annotation;
+    const node = this.#offsets.indexOf(offsetOf(this.#query, found[2] as string));
+    return node < 0 ? undefined : `${found[1]} (#${node})`;
   }
 
-  toPlace(note: string): string {
-    return note.replace(
+  toPosition(annotation: string): string {
+    return annotation.replace(
       /\(#(\d+)\)$/,
-      (_, part) => `(${position(this.#query, this.#offsets[Number(part)] ?? 0)})`,
+      (_, node) => `(${position(this.#query, this.#offsets[Number(node)] ?? 0)})`,
     );
   }
 

@@ -3,7 +3,7 @@ import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import { compareLabels, type Labels } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { overColumns } from "../functions/range-functions.ts";
-import { GivenGroups, KeptGroups } from "../partial/partial-groups.ts";
+import { MergedGroups, PartialGroups } from "../partial/partial-groups.ts";
 import { type Grid, windowEnds } from "../plan/grid.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
 import type { Call, Expr, MatrixSelector, Subquery } from "../syntax/ast.ts";
@@ -91,7 +91,7 @@ export function evaluatePart(
   limits: EvaluateLimits,
 ): PartResult {
   const evaluator = new Evaluator(query, plan, sets, kernel, limits);
-  const kept = new KeptGroups(plan, evaluator.budget);
+  const kept = new PartialGroups(plan, evaluator.budget);
   evaluator.groups = kept;
   const parts = queryParts(plan);
   for (const { expr, grid } of parts) evaluator.vector(expr, grid, () => {});
@@ -114,7 +114,7 @@ export function evaluateRest(
   limits: EvaluateLimits,
 ): RestResult {
   const evaluator = new Evaluator(query, plan, [], kernel, limits);
-  const given = new GivenGroups(plan, answers, evaluator.budget);
+  const given = new MergedGroups(plan, answers, evaluator.budget);
   evaluator.groups = given;
   const data = evaluateData(evaluator);
   return { data: given.hasTies ? undefined : data, ...outcomeOf(evaluator) };

@@ -2,12 +2,12 @@ import { must } from "../../base/assert.ts";
 import type { QueryKernel, Windows } from "../../kernel/host/query-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { SelectHints } from "../../storage/queryable.ts";
-import { nearbyMs, withSurroundings } from "../dedup/margin.ts";
+import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
 import { ReplicaReader } from "../dedup/replica-reader.ts";
 import { averageGroups, evaluateRangeFunction } from "../functions/range-functions.ts";
 import { NeedsFinerData } from "../functions/spans/accuracy.ts";
 import { evaluateVectorFunction } from "../functions/vector-functions.ts";
-import { GATHERED_HERE, type GroupSource } from "../partial/partial-groups.ts";
+import { type GroupSource, LOCAL_GROUPS } from "../partial/partial-groups.ts";
 import { selectorUse, selectorView } from "../plan/downsampled.ts";
 import { type Grid, windowEnds } from "../plan/grid.ts";
 import { scalarBinary } from "../plan/operators.ts";
@@ -28,7 +28,7 @@ import { evaluateBinary } from "./binary.ts";
 import { type EvaluateLimits, QueryBudget } from "./budget.ts";
 import { droppingNames, type EvalContext, notImplemented, stepTimesMs } from "./eval-context.ts";
 import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
-import { KeptResults } from "./memoized-results.ts";
+import { MemoizedResults } from "./memoized-results.ts";
 import type { Emit, Series } from "./series.ts";
 import { type SeriesReader, SetReader } from "./set-reader.ts";
 
@@ -46,12 +46,12 @@ export class Evaluator implements EvalContext {
   readonly kernel: QueryKernel;
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
-  groups: GroupSource = GATHERED_HERE;
+  groups: GroupSource = LOCAL_GROUPS;
   /** A range function gave a negative value, for which the plan's tolerance does not hold. */
   hasNegative = false;
   readonly #sets: readonly EncodedSeriesSet[];
   readonly #readers = new Map<string, SeriesReader>();
-  readonly #kept: KeptResults;
+  readonly #kept: MemoizedResults;
 
   constructor(
     query: string,
@@ -68,7 +68,7 @@ export class Evaluator implements EvalContext {
       sets.reduce((sum, { data }) => sum + data.length, 0),
     );
     this.#sets = sets;
-    this.#kept = new KeptResults(this.annotations, this.budget);
+    this.#kept = new MemoizedResults(this.annotations, this.budget);
   }
 
   readerOf(selector: VectorSelector): SeriesReader {
@@ -108,11 +108,11 @@ export class Evaluator implements EvalContext {
       const { replicaLabels = [] } = this.plan.options;
       const set = must(this.#sets[part.index], "one set per read");
       const hasReplicas = replicaLabels.length > 0;
-      const nearMs = nearbyMs(hints);
-      const times = hasReplicas ? withSurroundings(part, nearMs) : part;
+      const nearMs = dedupMarginMs(hints);
+      const times = hasReplicas ? withDedupMargin(part, nearMs) : part;
       const plain = new SetReader(set, labelsWanted, times);
       // Where finer data has expired, windows are longer than the plan asked for.
-      const foundNearMs = nearbyMs({ ...hints, resolutionMaxMs: plain.resolutionMs });
+      const foundNearMs = dedupMarginMs({ ...hints, resolutionMaxMs: plain.resolutionMs });
       reader = hasReplicas
         ? new ReplicaReader(plain, replicaLabels, Math.max(nearMs, foundNearMs))
         : plain;

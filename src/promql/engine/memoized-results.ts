@@ -5,23 +5,23 @@ import type { QueryBudget } from "./budget.ts";
 import { copySeries, type Emit, type Series } from "./series.ts";
 
 /** The result of an expression that the query has more than once. */
-interface Kept {
+interface Memo {
   /** Where it was evaluated. */
-  readonly place: Expr;
+  readonly occurrence: Expr;
   readonly notes: readonly Note[];
   /** undefined: there were too many samples, so it is evaluated each time. */
   series: Series[] | undefined;
-  placesLeft: number;
+  usesLeft: number;
 }
 
 /**
  * Evaluates common sub-expressions at their first place and repeats the result at the others, with the annotations that belong there.
  * Keeping a result must not be what makes a query fail: one that is too large is evaluated again.
  */
-export class KeptResults {
+export class MemoizedResults {
   readonly #annotations: Annotations;
   readonly #budget: QueryBudget;
-  readonly #kept = new Map<SharedExpr, Kept>();
+  readonly #memos = new Map<SharedExpr, Memo>();
 
   constructor(annotations: Annotations, budget: QueryBudget) {
     this.#annotations = annotations;
@@ -29,14 +29,14 @@ export class KeptResults {
   }
 
   /** `evaluate` gives the series of the expression at `place`. */
-  vector(shared: SharedExpr, place: Expr, emit: Emit, evaluate: (emit: Emit) => void): void {
-    const kept = this.#kept.get(shared);
-    if (kept === undefined) this.#record(shared, place, emit, evaluate);
-    else if (kept.series === undefined) evaluate(emit);
-    else this.#repeat(kept, place, emit);
+  vector(shared: SharedExpr, occurrence: Expr, emit: Emit, evaluate: (emit: Emit) => void): void {
+    const memo = this.#memos.get(shared);
+    if (memo === undefined) this.#record(shared, occurrence, emit, evaluate);
+    else if (memo.series === undefined) evaluate(emit);
+    else this.#repeat(memo, occurrence, emit);
   }
 
-  #record(shared: SharedExpr, place: Expr, emit: Emit, evaluate: (emit: Emit) => void): void {
+  #record(shared: SharedExpr, occurrence: Expr, emit: Emit, evaluate: (emit: Emit) => void): void {
     let series: Series[] | undefined = [];
     const notes = this.#annotations.overhear(() =>
       evaluate((one) => {
@@ -47,21 +47,21 @@ export class KeptResults {
         emit(one);
       }),
     );
-    this.#kept.set(shared, { place, notes, series, placesLeft: shared.length - 1 });
+    this.#memos.set(shared, { occurrence, notes, series, usesLeft: shared.length - 1 });
   }
 
   #drop(series: readonly Series[]): undefined {
     for (const { values } of series) this.#budget.release(values.length);
   }
 
-  #repeat(kept: Kept, place: Expr, emit: Emit): void {
-    const placeOf = samePlaces(kept.place, place);
-    for (const note of kept.notes) {
-      this.#annotations.add({ ...note, from: placeOf.get(note.from) ?? place.from });
+  #repeat(memo: Memo, occurrence: Expr, emit: Emit): void {
+    const positionOf = matchingPositions(memo.occurrence, occurrence);
+    for (const note of memo.notes) {
+      this.#annotations.add({ ...note, from: positionOf.get(note.from) ?? occurrence.from });
     }
-    const isLast = --kept.placesLeft === 0;
-    const { series = [] } = kept;
-    if (isLast) kept.series = undefined;
+    const isLast = --memo.usesLeft === 0;
+    const { series = [] } = memo;
+    if (isLast) memo.series = undefined;
     for (const one of series) {
       if (isLast) this.#budget.release(one.values.length);
       emit(isLast ? one : copySeries(one));
@@ -70,13 +70,13 @@ export class KeptResults {
 }
 
 /** Where the parts of one expression stand in another that is written the same. */
-function samePlaces(
+function matchingPositions(
   known: Expr,
   other: Expr,
-  places = new Map([[NOWHERE, NOWHERE]]),
+  positions = new Map([[NOWHERE, NOWHERE]]),
 ): Map<number, number> {
-  places.set(known.from, other.from);
+  positions.set(known.from, other.from);
   const inputs = inputsOf(other);
-  inputsOf(known).forEach((input, i) => samePlaces(input, inputs[i]!, places));
-  return places;
+  inputsOf(known).forEach((input, i) => matchingPositions(input, inputs[i]!, positions));
+  return positions;
 }

@@ -2,7 +2,7 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { NeedsFinerData } from "../functions/spans/accuracy.ts";
-import { encodePartAnswer } from "../partial/partial-result.ts";
+import { encodePartialResult } from "../partial/partial-result.ts";
 import { planQuery, type QueryOptions, type QueryPlan } from "../plan/plan.ts";
 import { type ParseOptions, parseExpr } from "../syntax/parser.ts";
 import type { EvaluateLimits } from "./budget.ts";
@@ -93,7 +93,7 @@ function answered(
 ): Pick<QueryResult, "warnings" | "infos" | "budget"> & { readonly json: Uint8Array } {
   if (isPart === true) {
     const { groups, needsWhole, ...outcome } = evaluatePart(query, plan, sets, queryKernel, limits);
-    return { json: needsWhole ? new Uint8Array(0) : encodePartAnswer(groups), ...outcome };
+    return { json: needsWhole ? new Uint8Array(0) : encodePartialResult(groups), ...outcome };
   }
   const { data, ...outcome } =
     given === undefined

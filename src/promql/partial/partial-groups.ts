@@ -15,7 +15,7 @@ import type { QueryPart } from "../plan/shardable.ts";
 import type { SharedExpr } from "../plan/shared.ts";
 import type { Aggregate, Call, Expr } from "../syntax/ast.ts";
 import { candidatesOf, isDecided } from "./candidates.ts";
-import { decodePartAnswer } from "./partial-result.ts";
+import { decodePartialResult } from "./partial-result.ts";
 
 export interface GroupSource {
   /** What puts the series of the call together, if it is such a part. */
@@ -25,14 +25,14 @@ export interface GroupSource {
   candidatesOf(expr: Aggregate, gather: () => Series[]): Series[];
 }
 
-export const GATHERED_HERE: GroupSource = {
+export const LOCAL_GROUPS: GroupSource = {
   opOf: () => undefined,
   groupsOf: (_expr, gather) => gather(),
   candidatesOf: (_expr, gather) => gather(),
 };
 
 /** Keeps the groups, and tells the query that there are none. */
-export class KeptGroups implements GroupSource {
+export class PartialGroups implements GroupSource {
   readonly #shared: ReadonlyMap<Expr, SharedExpr>;
   readonly #groups = new Map<Expr, readonly Group[]>();
   readonly #parts: readonly QueryPart[];
@@ -80,18 +80,18 @@ interface GivenPart {
 }
 
 /** Puts together what was gathered elsewhere; slices of the time come in its order. */
-export class GivenGroups implements GroupSource {
+export class MergedGroups implements GroupSource {
   /** Candidates of which one cannot choose without the other series. */
   hasTies = false;
   readonly #given = new Map<Expr, GivenPart>();
   readonly #isInstant: boolean;
   readonly #budget: QueryBudget;
 
-  constructor(plan: QueryPlan, answers: readonly Uint8Array[], budget: QueryBudget) {
+  constructor(plan: QueryPlan, results: readonly Uint8Array[], budget: QueryBudget) {
     const parts = queryParts(plan);
-    const decoded = answers.map((answer) => decodePartAnswer(answer, parts));
+    const decoded = results.map((result) => decodePartialResult(result, parts));
     for (const [i, { expr, op }] of parts.entries()) {
-      this.#given.set(expr, { op, groups: decoded.flatMap((answer) => answer[i] ?? []) });
+      this.#given.set(expr, { op, groups: decoded.flatMap((result) => result[i] ?? []) });
     }
     this.#isInstant = plan.isInstant;
     this.#budget = budget;

@@ -21,17 +21,17 @@ const HEADER_BYTES = 8;
 const LABEL_JSON_BYTES = '{"name":"","value":""}'.length;
 
 /** With more, the groups of all parts are too many to be put together in one place. */
-export const PART_ANSWERS_MAX_BYTES = 64 * 2 ** 20;
+export const PARTIAL_RESULTS_MAX_BYTES = 64 * 2 ** 20;
 
 /** Empty if that is too much already. */
-export function encodePartAnswer(aggregations: readonly (readonly Group[])[]): Uint8Array {
+export function encodePartialResult(aggregations: readonly (readonly Group[])[]): Uint8Array {
   const rows = aggregations.flat().flatMap(rowBytesOf);
   let sizeBytes = sizeOf(rows);
   for (const { labels } of aggregations.flat()) {
     for (const { name, value } of labels)
       sizeBytes += name.length + value.length + LABEL_JSON_BYTES;
   }
-  if (sizeBytes > PART_ANSWERS_MAX_BYTES) return new Uint8Array(0);
+  if (sizeBytes > PARTIAL_RESULTS_MAX_BYTES) return new Uint8Array(0);
   const named = aggregations.map((groups) =>
     groups.map(({ labels, dropName }): Named => ({ labels, dropName })),
   );
@@ -43,11 +43,11 @@ export function encodePartAnswer(aggregations: readonly (readonly Group[])[]): U
 }
 
 /** The groups of each of `parts`. Throws OpError "corruption" if the answer is not one for these. */
-export function decodePartAnswer(
-  answer: Uint8Array,
+export function decodePartialResult(
+  result: Uint8Array,
   parts: readonly QueryPart[],
 ): readonly (readonly Group[])[] {
-  const bytes = Buffer.from(answer.buffer, answer.byteOffset, answer.length);
+  const bytes = Buffer.from(result.buffer, result.byteOffset, result.length);
   const isOurs = bytes.length >= HEADER_BYTES && MAGIC.equals(bytes.subarray(0, MAGIC.length));
   if (!isOurs) throw malformed();
   let at = HEADER_BYTES + bytes.readUInt32LE(MAGIC.length);

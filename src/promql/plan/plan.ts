@@ -1,7 +1,7 @@
 import { maxOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
-import { nearbyMs, withSurroundings } from "../dedup/margin.ts";
+import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
 import type { Expr, VectorSelector } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { folded } from "./fold.ts";
@@ -33,7 +33,7 @@ export interface QueryOptions {
   readonly delayedNameRemoval: boolean;
   /**
    * Series that differ in these labels only are what the replicas of a Prometheus pair saw of one series, and count as one. Whoever
-   * selects leaves out no labels then, and has the samples around them too (`withSurroundings`).
+   * selects leaves out no labels then, and has the samples around them too (`withDedupMargin`).
    */
   readonly replicaLabels?: readonly string[];
   /** The coarsest downsampled data that may be read, as the request wants it. Absent: `auto`. */
@@ -130,8 +130,8 @@ export function readTimes(
 ): readonly Pick<SelectorPlan, "minTimeMs" | "maxTimeMs">[] {
   const uses = selectorUses(expr, queryGrid(startMs, endMs, options.stepMs), options);
   if ((options.replicaLabels ?? []).length === 0) return uses;
-  const nearMs = maxOf(selectors.map(({ hints }) => nearbyMs(hints)));
-  return uses.map((use) => withSurroundings(use, nearMs));
+  const nearMs = maxOf(selectors.map(({ hints }) => dedupMarginMs(hints)));
+  return uses.map((use) => withDedupMargin(use, nearMs));
 }
 
 /** By which a series of one slice is found in the others. */

@@ -33,14 +33,14 @@ export interface ReadPart {
   readonly maxTimeMs: number;
 }
 
-export type ReadJobAnswer =
+export type ReadJobResult =
   | { readonly ok: true; readonly bytes: Uint8Array<ArrayBuffer>; readonly samples: number }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
 /** As Prometheus: a series with more goes on in the next frame. */
 const FRAME_BYTES = 1024 * 1024;
 
-export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobAnswer {
+export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobResult {
   try {
     for (const part of parts) refuseOpaqueChunks(part);
     if (format === "chunks") {
@@ -49,8 +49,8 @@ export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobAnswe
       return { ok: true, bytes: concatBytes(Buffer.concat(frames.all)), samples: frames.samples };
     }
     const results = new ResultList(samplesMax);
-    const answer = encodeList(parts.map((part) => results.encode(part)));
-    return { ok: true, bytes: concatBytes(snappy.compress(answer)), samples: results.samples };
+    const result = encodeList(parts.map((part) => results.encode(part)));
+    return { ok: true, bytes: concatBytes(snappy.compress(result)), samples: results.samples };
   } catch (error) {
     const code = error instanceof OpError ? error.code : "internal";
     return { ok: false, code, message: errorMessage(error) };
@@ -73,7 +73,7 @@ class FrameList {
   samples = 0;
   readonly #merger = new ChunkMerger();
 
-  add({ set, minTimeMs, maxTimeMs }: ReadPart, questionIndex: number): void {
+  add({ set, minTimeMs, maxTimeMs }: ReadPart, queryIndex: number): void {
     // A chunk may hold samples that another source answers for (encoded-series.ts), and nothing says which one does.
     const clipped = new Uint8Array(set.chunkByteLengths.length).fill(1);
     const merged = this.#merger.merge(set, { minTimeMs, maxTimeMs, clipped });
@@ -94,7 +94,7 @@ class FrameList {
         });
         sizeBytes += data.length;
         if (sizeBytes < FRAME_BYTES && chunk + 1 < end) continue;
-        this.all.push(encodeReadFrame({ labels, chunks }, questionIndex));
+        this.all.push(encodeReadFrame({ labels, chunks }, queryIndex));
         chunks = [];
         sizeBytes = 0;
       }

@@ -9,13 +9,13 @@ import type { QueryDeadline } from "../../query/deadline.ts";
 import { badData } from "../../query/errors.ts";
 import { checkFetched, countFetched, selectLimits } from "../../query/fetched.ts";
 import type { QuerierOptions } from "../../query/options.ts";
-import type { ReadAnswer } from "../../query/service.ts";
+import type { ReadResult } from "../../query/service.ts";
 import { addSourceRead, type QueryStats } from "../../query/stats.ts";
 import { checkQueryLength, earliestMs } from "../../query/window.ts";
 import { emptySeriesSet, transferList } from "../../storage/encoded-series.ts";
 import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/remote-read.ts";
 import type { QuerierDependencies } from "../querier.ts";
-import type { ReadJob, ReadJobAnswer, ReadPart } from "./read-job.ts";
+import type { ReadJob, ReadJobResult, ReadPart } from "./read-job.ts";
 
 /** A sample takes some 20 bytes here, not the one or two of a chunk. */
 const SAMPLES_MAX = 10_000_000;
@@ -32,9 +32,9 @@ export class RemoteReader {
   async read(
     tenant: string,
     request: ReadRequest,
-    client: AbortSignal,
+    signal: AbortSignal,
     stats: QueryStats,
-  ): Promise<ReadAnswer> {
+  ): Promise<ReadResult> {
     const format = formatOf(request.acceptedTypes);
     const { questions } = request;
     const { clock, queue, limits: source } = this.#deps;
@@ -42,7 +42,7 @@ export class RemoteReader {
     for (const { minTimeMs, maxTimeMs } of questions) {
       checkQueryLength(maxTimeMs - Math.max(minTimeMs, earliestMs(limits, clock.nowMs())), limits);
     }
-    return await queue.run({ tenant, client, stats }, async (deadline) => {
+    return await queue.run({ tenant, signal, stats }, async (deadline) => {
       const parts = await this.#fetch(tenant, questions, limits, deadline, stats);
       return { format, bytes: await this.#encode(tenant, format, parts, deadline, stats) };
     });
@@ -58,8 +58,8 @@ export class RemoteReader {
     const { clock, queryable } = this.#deps;
     const startMs = clock.monotonicMs();
     const earliest = earliestMs(limits, clock.nowMs());
-    const answers = questions.map(async ({ matchers, ...asked }) => {
-      const range = { ...asked, minTimeMs: Math.max(asked.minTimeMs, earliest) };
+    const results = questions.map(async ({ matchers, ...requested }) => {
+      const range = { ...requested, minTimeMs: Math.max(requested.minTimeMs, earliest) };
       if (range.minTimeMs > range.maxTimeMs) return { ...range, set: emptySeriesSet() };
       const set = await queryable.select(tenant, {
         ...range,
@@ -72,7 +72,7 @@ export class RemoteReader {
       });
       return { ...range, set };
     });
-    const parts = await deadline.race(Promise.all(answers));
+    const parts = await deadline.race(Promise.all(results));
     countFetched(
       parts.map(({ set }) => set),
       stats,
@@ -94,15 +94,15 @@ export class RemoteReader {
     const samplesMax = Math.min(SAMPLES_MAX, this.#options.samplesMax);
     const job: ReadJob = { kind: "remote-read", format, parts, samplesMax };
     const transfer = parts.flatMap(({ set }) => transferList(set));
-    const answer = (await threads.run(tenant, job, transfer, deadline.signal)) as ReadJobAnswer;
+    const result = (await threads.run(tenant, job, transfer, deadline.signal)) as ReadJobResult;
     stats.evaluationMs = clock.monotonicMs() - startMs;
-    if (answer.ok) {
-      stats.decodedSamples = answer.samples;
-      return answer.bytes;
+    if (result.ok) {
+      stats.decodedSamples = result.samples;
+      return result.bytes;
     }
     // A bug or corrupt data: not for the eyes of the client, and logged as an error where it is answered.
-    if (answer.code !== "execution") throw new Error(answer.message);
-    throw new OpError("execution", answer.message);
+    if (result.code !== "execution") throw new Error(result.message);
+    throw new OpError("execution", result.message);
   }
 }
 

@@ -21,7 +21,7 @@ export interface AcrossDeparturesDependencies {
   readonly samples: Queryable;
   readonly ring: { readonly view: Pick<RingView, "members" | "losses"> };
   /** Ingesters keep samples that are not older than this. */
-  readonly keptSinceMs: () => number;
+  readonly retainedSinceMs: () => number;
 }
 
 export class AcrossDepartures implements Queryable {
@@ -53,22 +53,22 @@ export class AcrossDepartures implements Queryable {
     return this.#read(tenant, request, (samples) => samples.series(tenant, request));
   }
 
-  async #read<Answer>(
+  async #read<Result>(
     tenant: string,
     { minTimeMs, warn }: Pick<MatchRequest, "minTimeMs" | "warn">,
-    ask: (samples: Queryable) => Promise<Answer>,
-  ): Promise<Answer> {
-    const { samples, ring, keptSinceMs } = this.#deps;
+    read: (samples: Queryable) => Promise<Result>,
+  ): Promise<Result> {
+    const { samples, ring, retainedSinceMs } = this.#deps;
     for (let attempt = 1; ; attempt++) {
       const before = departuresOf(ring.view.losses);
-      const answer = await ask(samples);
+      const result = await read(samples);
       const isSteady = departuresOf(ring.view.losses) === before;
       if (!isSteady && attempt < ATTEMPTS_MAX) continue;
       if (!isSteady) warn?.(RING_KEEPS_CHANGING);
-      if (minTimeMs >= keptSinceMs()) return answer;
+      if (minTimeMs >= retainedSinceMs()) return result;
       const warning = localBlocksWarning(ring.view.members, tenant, minTimeMs);
       if (warning !== undefined) warn?.(warning);
-      return answer;
+      return result;
     }
   }
 }

@@ -10,7 +10,7 @@ import type { StoreGateway } from "./blocks/blocks-read.ts";
 import { BlocksReader, type BlocksReaderDependencies } from "./blocks/blocks-reader.ts";
 import { blocksReadMetrics } from "./blocks/metrics.ts";
 import { RecentUploads } from "./blocks/recent-uploads.ts";
-import { completeSinceMs, keptMs } from "./ingesters/complete-since.ts";
+import { completeSinceMs, shortestRetentionMs } from "./ingesters/complete-since.ts";
 import { TieredQueryable } from "./tiered-queryable.ts";
 
 export interface AllSamplesDependencies
@@ -32,18 +32,18 @@ export function allSamples(
   const { ingesters, ingesterRing, clock, registry } = deps;
   const sinceMs = (): number =>
     completeSinceMs(ingesterRing.view, ingesterRetentionMs, clock.nowMs());
-  const keptSinceMs = (): number =>
-    clock.nowMs() - keptMs(ingesterRing.view.members, ingesterRetentionMs);
+  const retainedSinceMs = (): number =>
+    clock.nowMs() - shortestRetentionMs(ingesterRing.view.members, ingesterRetentionMs);
   const blocks = new BlocksReader({ ...deps, metrics: blocksReadMetrics(registry) });
   const others = new TieredQueryable({
     ingesters,
     completeSinceMs: sinceMs,
-    keptSinceMs,
+    retainedSinceMs,
     isAlone,
     blocks,
   });
   const samples = new RecentUploads({ others, completeSinceMs: sinceMs, blocks });
-  return new AcrossDepartures({ samples, ring: ingesterRing, keptSinceMs });
+  return new AcrossDepartures({ samples, ring: ingesterRing, retainedSinceMs });
 }
 
 /** The gateway of this process, which has all blocks. */

@@ -40,36 +40,39 @@ export class FederatedQueryable implements Queryable {
   async select(name: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     if (!isFederated(name)) return await this.#deps.source.select(name, request);
     const { shard, ...allShards } = request;
-    const sets = await this.#ask(name, allShards, (store, own) => store.select(own), shard);
+    const sets = await this.#fetch(name, allShards, (store, own) => store.select(own), shard);
     return mergeSelected(sets, request.limits);
   }
 
   async labelNames(name: string, request: LabelsRequest): Promise<string[]> {
     if (!isFederated(name)) return await this.#deps.source.labelNames(name, request);
     return mergeTexts(
-      await this.#ask(name, request, (store, own) => store.labelNames(own)),
+      await this.#fetch(name, request, (store, own) => store.labelNames(own)),
       request,
     );
   }
 
   async labelValues(name: string, label: string, request: LabelsRequest): Promise<string[]> {
     if (!isFederated(name)) return await this.#deps.source.labelValues(name, label, request);
-    const lists = await this.#ask(name, request, (store, own) => store.labelValues(label, own));
+    const lists = await this.#fetch(name, request, (store, own) => store.labelValues(label, own));
     return mergeTexts(lists, request);
   }
 
   async series(name: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
     if (!isFederated(name)) return await this.#deps.source.series(name, request);
-    return mergeSeries(await this.#ask(name, request, (store, own) => store.series(own)), request);
+    return mergeSeries(
+      await this.#fetch(name, request, (store, own) => store.series(own)),
+      request,
+    );
   }
 
   /** Answers of those tenants whose max_query_lookback reaches into the time that is asked for. */
-  async #ask<Request extends { readonly minTimeMs: number; readonly maxTimeMs: number }, Answer>(
+  async #fetch<Request extends { readonly minTimeMs: number; readonly maxTimeMs: number }, Result>(
     name: string,
     request: Request,
-    question: (store: SeriesStore, request: Request) => Promise<Answer>,
+    read: (store: SeriesStore, request: Request) => Promise<Result>,
     shard?: SeriesShard,
-  ): Promise<Answer[]> {
+  ): Promise<Result[]> {
     const { limits, clock } = this.#deps;
     const left = tenantsOf(name)
       .map((tenant) => {
@@ -78,15 +81,15 @@ export class FederatedQueryable implements Queryable {
       })
       .filter(({ minTimeMs }) => minTimeMs <= request.maxTimeMs)
       .values();
-    const answers: Answer[] = [];
+    const results: Result[] = [];
     // All take from the same iterator.
-    const ask = async (): Promise<void> => {
+    const worker = async (): Promise<void> => {
       for (const { tenant, minTimeMs } of left) {
-        answers.push(await question(this.#storeOf(tenant, shard), { ...request, minTimeMs }));
+        results.push(await read(this.#storeOf(tenant, shard), { ...request, minTimeMs }));
       }
     };
-    await Promise.all(Array.from({ length: CONCURRENT_MAX }, ask));
-    return answers;
+    await Promise.all(Array.from({ length: CONCURRENT_MAX }, worker));
+    return results;
   }
 
   /** No two tenants have a series together, so each can choose by the labels that it has itself. */

@@ -25,25 +25,25 @@ class MergedQueryable implements Queryable {
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const everyLabel = withEveryLabel(request);
-    const sets = await this.#ask((source) => source.select(tenant, everyLabel));
+    const sets = await this.#fetch((source) => source.select(tenant, everyLabel));
     return mergeSelected(sets, request.limits);
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
-    return mergeTexts(await this.#ask((source) => source.labelNames(tenant, request)), request);
+    return mergeTexts(await this.#fetch((source) => source.labelNames(tenant, request)), request);
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
-    const lists = await this.#ask((source) => source.labelValues(tenant, name, request));
+    const lists = await this.#fetch((source) => source.labelValues(tenant, name, request));
     return mergeTexts(lists, request);
   }
 
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    return mergeSeries(await this.#ask((source) => source.series(tenant, request)), request);
+    return mergeSeries(await this.#fetch((source) => source.series(tenant, request)), request);
   }
 
-  #ask<Answer>(question: (source: Queryable) => Promise<Answer>): Promise<Answer[]> {
-    return Promise.all(this.#sources.map(question));
+  #fetch<Result>(read: (source: Queryable) => Promise<Result>): Promise<Result[]> {
+    return Promise.all(this.#sources.map(read));
   }
 }
 

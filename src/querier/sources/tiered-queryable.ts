@@ -31,7 +31,7 @@ import type { BlocksReader, BlocksScope } from "./blocks/blocks-reader.ts";
 import { clipSeriesSet } from "./blocks/clip.ts";
 import { describeTimes } from "./blocks/missing-blocks.ts";
 import { aggregatesUntilMs, RAW, type ResolutionChoice } from "./blocks/plan-blocks.ts";
-import { isAboutRequest, isGivenUp } from "./request-faults.ts";
+import { isAborted, isClientError } from "./request-faults.ts";
 import { sourceRead } from "./source-read.ts";
 
 export interface TieredDependencies {
@@ -42,7 +42,7 @@ export interface TieredDependencies {
    */
   readonly completeSinceMs: () => number;
   /** Ingesters keep samples that are not older than this, if they were there to take them. */
-  readonly keptSinceMs: () => number;
+  readonly retainedSinceMs: () => number;
   /** Ingester and compactor run in this process, so their clocks agree. */
   readonly isAlone?: boolean;
   readonly blocks: Pick<BlocksReader, "plan" | "select" | "labelNames" | "labelValues" | "series">;
@@ -54,7 +54,7 @@ const CLOCK_MARGIN_MS = 60_000;
 const noTexts = (): string[] => [];
 
 /** Who is asked for what. */
-interface Split {
+interface TierPlan {
   readonly scope: BlocksScope | undefined;
   /** Of the ingesters; undefined: all of the time is read from downsampled blocks. */
   readonly recent: ChosenRange | undefined;
@@ -75,17 +75,17 @@ export class TieredQueryable implements Queryable {
     const choice = request.hints?.isBounded
       ? { resolutionMaxMs, copiesUntilMs: this.#deps.completeSinceMs() }
       : { resolutionMaxMs };
-    const split = await this.#split(tenant, request, choice);
-    const { scope, recent } = split;
-    if (scope === undefined && split.warnings.length === 0) {
+    const tiers = await this.#planTiers(tenant, request, choice);
+    const { scope, recent } = tiers;
+    if (scope === undefined && tiers.warnings.length === 0) {
       // Nobody else is asked, so labels may be left out.
       const set = await this.#deps.ingesters.select(tenant, request);
       request.observe?.(sourceRead("ingesters", set));
       return set;
     }
-    const warnings = [...split.warnings];
+    const warnings = [...tiers.warnings];
     const warn = (text: string): void => void warnings.push(text);
-    const ingested = this.#recent(split, emptySeriesSet, warn, async () => {
+    const ingested = this.#recent(tiers, emptySeriesSet, warn, async () => {
       const wanted = { ...withEveryLabel(this.#withoutShipped(request, scope)), ...recent };
       const set = await this.#deps.ingesters.select(tenant, wanted);
       request.observe?.(sourceRead("ingesters", set));
@@ -127,7 +127,7 @@ export class TieredQueryable implements Queryable {
     try {
       return await this.#old(withCopies, { ...request, partial: "refused" });
     } catch (error) {
-      if (!(error instanceof OpError) || isGivenUp(error)) throw error;
+      if (!(error instanceof OpError) || isAborted(error)) throw error;
       // A copy that cannot be read must not fail a query that the raw blocks can answer.
       return await this.#old(await replan(-Infinity), request);
     }
@@ -167,30 +167,30 @@ export class TieredQueryable implements Queryable {
     return mergeSeries(sets, request);
   }
 
-  async #list<Answer>(
+  async #list<Result>(
     tenant: string,
     request: MatchRequest,
-    nothing: () => Answer,
-    ask: {
-      readonly recent: () => Promise<Answer>;
-      readonly old: (scope: BlocksScope) => Promise<Answer>;
+    empty: () => Result,
+    read: {
+      readonly recent: () => Promise<Result>;
+      readonly old: (scope: BlocksScope) => Promise<Result>;
     },
-  ): Promise<Answer[]> {
-    const split = await this.#split(tenant, request, RAW);
+  ): Promise<Result[]> {
+    const tiers = await this.#planTiers(tenant, request, RAW);
     const warn = (text: string): void => request.warn?.(text);
-    for (const warning of split.warnings) warn(warning);
+    for (const warning of tiers.warnings) warn(warning);
     return Promise.all([
       // Labels do not count twice, whatever they were read from.
-      this.#recent({ ...split, recent: request }, nothing, warn, ask.recent),
-      split.scope === undefined ? nothing() : ask.old(split.scope),
+      this.#recent({ ...tiers, recent: request }, empty, warn, read.recent),
+      tiers.scope === undefined ? empty() : read.old(tiers.scope),
     ]);
   }
 
-  async #split(
+  async #planTiers(
     tenant: string,
     request: ChosenRange & Pick<SelectRequest, "partial" | "shard">,
     choice: ResolutionChoice,
-  ): Promise<Split> {
+  ): Promise<TierPlan> {
     const { minTimeMs, maxTimeMs } = request;
     const whole = { minTimeMs, maxTimeMs };
     const completeSinceMs = this.#deps.completeSinceMs();
@@ -204,8 +204,8 @@ export class TieredQueryable implements Queryable {
       scope = await this.#deps.blocks.plan(tenant, range, choice, request.shard);
     } catch (error) {
       // Whoever asks for the last hours must not depend on a bucket that may have nothing of them: a doubt, and no failure.
-      const isKept = minTimeMs >= this.#deps.keptSinceMs();
-      const isAccepted = request.partial === "accepted" || isKept;
+      const isRetained = minTimeMs >= this.#deps.retainedSinceMs();
+      const isAccepted = request.partial === "accepted" || isRetained;
       if (!isAccepted || !(error instanceof OpError)) throw error;
       const warning = `samples ${describeTimes([range])} may be missing: ${errorMessage(error)}`;
       return { scope: undefined, recent: whole, isOld: false, warnings: [warning] };
@@ -230,22 +230,22 @@ export class TieredQueryable implements Queryable {
    * For times at which the bucket has all but what was never uploaded, ingesters that do not answer are a doubt and no failure: years of
    * data must not depend on them.
    */
-  async #recent<Answer>(
-    { recent, isOld }: Split,
-    nothing: () => Answer,
+  async #recent<Result>(
+    { recent, isOld }: TierPlan,
+    empty: () => Result,
     warn: (text: string) => void,
-    ask: () => Promise<Answer>,
-  ): Promise<Answer> {
-    if (recent === undefined) return nothing();
+    read: () => Promise<Result>,
+  ): Promise<Result> {
+    if (recent === undefined) return empty();
     try {
-      return await ask();
+      return await read();
     } catch (error) {
       if (!isOld || !(error instanceof OpError)) throw error;
-      if (isAboutRequest(error) || isGivenUp(error)) throw error;
+      if (isClientError(error) || isAborted(error)) throw error;
       warn(
         `samples ${describeTimes([recent])} that were not uploaded yet may be missing: ${errorMessage(error)}`,
       );
-      return nothing();
+      return empty();
     }
   }
 }

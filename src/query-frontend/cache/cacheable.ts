@@ -23,7 +23,7 @@ export function readRange(plan: QueryPlan, window: QueryWindow): TimeRange | und
  * The steps of the window that look at samples of the range only; undefined if there are none. Ranges, offsets, subqueries and `@` count as
  * what they read. May leave out a few steps more.
  */
-export function steadyWindow(
+export function cacheableWindow(
   plan: QueryPlan,
   window: QueryWindow,
   range: TimeRange,

@@ -1,25 +1,19 @@
 /** What the results cache has of a query, and what is put there after it. */
 import { maxOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
-import type { QueryWork } from "../../query/planned-query.ts";
+import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryWindow } from "../../query/window.ts";
-import type { Piece } from "../split/intervals.ts";
-import { readRange, steadyWindow, type TimeRange } from "./cacheable.ts";
-import { coverPiece, type Extent, type Found, type Gap } from "./extents.ts";
-import { type AnswerCache, historyOf } from "./frontend-cache.ts";
-import type { StoredHistory } from "./invalidation-state.ts";
+import type { Split } from "../split/intervals.ts";
+import { cacheableWindow, readRange, type TimeRange } from "./cacheable.ts";
+import { coverSplit, type Extent, type Found, type Gap } from "./extents.ts";
+import { type FrontendCache, invalidationStateOf } from "./frontend-cache.ts";
+import type { InvalidationState } from "./invalidation-state.ts";
 import { clippedExtent, entryKeys, type KnownExtent, provisionalExtent } from "./results-cache.ts";
-import {
-  type CheckedAnswer,
-  changedFromMs,
-  isSettled,
-  isStillRight,
-  lateMaxMs,
-} from "./validity.ts";
+import { changedFromMs, isSettled, isValid, lateMaxMs, type Validation } from "./validity.ts";
 
-export interface CachedQuestion {
+export interface CachedQuery {
   readonly tenant: string;
-  readonly work: QueryWork;
+  readonly planned: PlannedQuery;
   readonly nowMs: number;
   readonly signal: AbortSignal;
 }
@@ -34,38 +28,38 @@ export interface Lookup {
 }
 
 /** Of one query. */
-export class KeptAnswers {
-  readonly #question: CachedQuestion;
+export class CachedExtents {
+  readonly #query: CachedQuery;
   /** undefined: nothing is kept. */
-  readonly #cache: AnswerCache | undefined;
+  readonly #cache: FrontendCache | undefined;
   /** Before anything was asked for; undefined: nothing is kept of this query. */
-  #storedHistory: StoredHistory | undefined;
+  #state: InvalidationState | undefined;
 
-  constructor(question: CachedQuestion, cache: AnswerCache | undefined) {
-    this.#question = question;
+  constructor(query: CachedQuery, cache: FrontendCache | undefined) {
+    this.#query = query;
     this.#cache = cache;
   }
 
-  async lookUp(pieces: readonly Piece[], intervalMs: number): Promise<readonly Lookup[]> {
-    const { tenant, work, signal } = this.#question;
+  async lookUp(splits: readonly Split[], intervalMs: number): Promise<readonly Lookup[]> {
+    const { tenant, planned, signal } = this.#query;
     const cache = this.#cache;
-    if (cache === undefined || !this.#isWanted) return pieces.map(unknownPiece);
-    const steady = this.#isAligned ? pieces.map((piece) => this.#steady(piece)) : [];
-    const steadyCount = steady.filter((window) => window !== undefined).length;
-    this.#count(cache, pieces.length, steadyCount);
-    if (steadyCount === 0) return pieces.map(unknownPiece);
-    const keys = entryKeys(tenant, work, pieces, intervalMs);
-    const [entries, history] = await Promise.all([
+    if (cache === undefined || !this.#isEnabled) return splits.map(uncachedSplit);
+    const cacheable = this.#isAligned ? splits.map((split) => this.#cacheable(split)) : [];
+    const cacheableCount = cacheable.filter((window) => window !== undefined).length;
+    this.#count(cache, splits.length, cacheableCount);
+    if (cacheableCount === 0) return splits.map(uncachedSplit);
+    const keys = entryKeys(tenant, planned, splits, intervalMs);
+    const [entries, state] = await Promise.all([
       cache.results.read(keys),
-      historyOf(cache, tenant, signal),
+      invalidationStateOf(cache, tenant, signal),
     ]);
-    if (history === undefined) return pieces.map(unknownPiece);
-    this.#storedHistory = history;
-    const lookups = pieces.map((piece, i) => {
+    if (state === undefined) return splits.map(uncachedSplit);
+    this.#state = state;
+    const lookups = splits.map((split, i) => {
       const known = (entries[i] ?? [])
-        .flatMap((extent) => this.#stillRight(extent, history) ?? [])
+        .flatMap((extent) => this.#validPart(extent, state) ?? [])
         .flatMap((extent) => this.#notExpired(extent) ?? []);
-      return { key: keys[i], known, ...coverPiece(known, piece, steady[i]) };
+      return { key: keys[i], known, ...coverSplit(known, split, cacheable[i]) };
     });
     const hits = lookups.filter(({ found }) => found.length > 0).length;
     cache.metrics.hits.inc({ request_type: "query_range" }, hits);
@@ -73,22 +67,22 @@ export class KeptAnswers {
   }
 
   /** `answers`: new ones, by the gap that they fill. */
-  keep(lookups: readonly Lookup[], answers: ReadonlyMap<Gap, KnownExtent>): void {
-    const history = this.#storedHistory;
-    if (history === undefined) return;
-    const { work, nowMs } = this.#question;
+  store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): void {
+    const state = this.#state;
+    if (state === undefined) return;
+    const { planned, nowMs } = this.#query;
     const options = {
-      stepMs: work.window.stepMs,
-      ttlMs: work.limits.resultsCacheTtlMs,
-      check: (extent: Extent): CheckedAnswer => {
+      stepMs: planned.window.stepMs,
+      ttlMs: planned.limits.resultsCacheTtlMs,
+      check: (extent: Extent): Validation => {
         const reads = must(this.#readsOf(extent), "only steps that read samples are kept");
-        return { checkedAtMs: nowMs, blocks: history.blocksMark(reads, this.#resolutionMaxMs) };
+        return { checkedAtMs: nowMs, blocks: state.blocksMark(reads, this.#resolutionMaxMs) };
       },
     };
     for (const { key, known, gaps } of lookups) {
       const added = gaps
-        .filter(({ isSteady }) => isSteady)
-        .map((gap) => answers.get(gap))
+        .filter(({ isCacheable }) => isCacheable)
+        .map((gap) => results.get(gap))
         .filter((extent) => extent !== undefined)
         .map((extent) => (this.#isProvisional(extent) ? provisionalExtent(extent, nowMs) : extent));
       const isDue = added.length > 0 || known.some((extent) => this.#hasSettled(extent));
@@ -97,83 +91,83 @@ export class KeptAnswers {
     }
   }
 
-  get #isWanted(): boolean {
-    const { request, limits } = this.#question.work;
+  get #isEnabled(): boolean {
+    const { request, limits } = this.#query.planned;
     return request.noStore !== true && limits.resultsCacheTtlMs > 0;
   }
 
   get #isAligned(): boolean {
-    const { window, limits } = this.#question.work;
+    const { window, limits } = this.#query.planned;
     return limits.cacheUnalignedRequests || window.startMs % window.stepMs === 0;
   }
 
-  #count({ metrics }: AnswerCache, pieces: number, steady: number): void {
+  #count({ metrics }: FrontendCache, splits: number, cacheable: number): void {
     const reason = this.#isAligned ? "too-new" : "unaligned-time-range";
-    metrics.attempted.inc(pieces);
-    metrics.skipped.inc({ reason }, pieces - steady);
-    metrics.requests.inc({ request_type: "query_range" }, steady);
+    metrics.attempted.inc(splits);
+    metrics.skipped.inc({ reason }, splits - cacheable);
+    metrics.requests.inc({ request_type: "query_range" }, cacheable);
   }
 
   /** The steps that look at nothing so new that more of it may come, nor at what is about to be out of reach. */
-  #steady(piece: Piece): QueryWindow | undefined {
-    const { work, nowMs } = this.#question;
-    const { limits } = work;
-    const isWindowKept = limits.resultsCacheTtlForOutOfOrderTimeWindowMs > 0;
+  #cacheable(split: Split): QueryWindow | undefined {
+    const { planned, nowMs } = this.#query;
+    const { limits } = planned;
+    const isWindowCached = limits.resultsCacheTtlForOutOfOrderTimeWindowMs > 0;
     const maxTimeMs =
       nowMs -
-      Math.max(limits.maxCacheFreshnessMs, isWindowKept ? 0 : limits.outOfOrderTimeWindowMs + 1);
-    return steadyWindow(work.plan, piece, { minTimeMs: work.earliestMs, maxTimeMs });
+      Math.max(limits.maxCacheFreshnessMs, isWindowCached ? 0 : limits.outOfOrderTimeWindowMs + 1);
+    return cacheableWindow(planned.plan, split, { minTimeMs: planned.earliestMs, maxTimeMs });
   }
 
   /** The extent, or what is left of it: late samples change nothing before their time. */
-  #stillRight(extent: KnownExtent, history: StoredHistory): KnownExtent | undefined {
+  #validPart(extent: KnownExtent, state: InvalidationState): KnownExtent | undefined {
     const { stored } = extent;
     const reads = this.#readsOf(extent);
     if (stored === undefined || reads === undefined) return undefined;
-    const reading = { reads, resolutionMaxMs: this.#resolutionMaxMs, lateMaxMs: this.#lateMaxMs };
-    if (!isStillRight(stored, reading, history)) return undefined;
-    const changedMs = changedFromMs(stored, reads, history);
+    const scope = { reads, resolutionMaxMs: this.#resolutionMaxMs, lateMaxMs: this.#lateMaxMs };
+    if (!isValid(stored, scope, state)) return undefined;
+    const changedMs = changedFromMs(stored, reads, state);
     return changedMs === undefined ? extent : this.#before(extent, changedMs);
   }
 
   /** Whether some of its steps look into the out-of-order window. */
   #isProvisional(extent: Extent): boolean {
-    const { work, nowMs } = this.#question;
-    const windowMs = work.limits.outOfOrderTimeWindowMs;
+    const { planned, nowMs } = this.#query;
+    const windowMs = planned.limits.outOfOrderTimeWindowMs;
     const reads = this.#readsOf(extent);
     return windowMs > 0 && reads !== undefined && reads.maxTimeMs >= nowMs - windowMs;
   }
 
   /** The extent, or what is left of it: steps that looked into the out-of-order window have a short life, the rest of the day has not. */
   #notExpired(extent: KnownExtent): KnownExtent | undefined {
-    const { work, nowMs } = this.#question;
+    const { planned, nowMs } = this.#query;
     const { provisionalSinceMs: sinceMs } = extent;
-    const ttlMs = work.limits.resultsCacheTtlForOutOfOrderTimeWindowMs;
+    const ttlMs = planned.limits.resultsCacheTtlForOutOfOrderTimeWindowMs;
     if (sinceMs === undefined || nowMs < sinceMs + ttlMs) return extent;
-    const left = this.#before(extent, sinceMs - work.limits.outOfOrderTimeWindowMs);
+    const left = this.#before(extent, sinceMs - planned.limits.outOfOrderTimeWindowMs);
     return left && provisionalExtent(left, undefined);
   }
 
   /** Its steps that look at no sample from `timeMs` on. */
   #before(extent: KnownExtent, timeMs: number): KnownExtent | undefined {
-    const { plan, window } = this.#question.work;
+    const { plan, window } = this.#query.planned;
     const { startMs, endMs } = extent;
     const before = { minTimeMs: Number.NEGATIVE_INFINITY, maxTimeMs: timeMs - 1 };
-    const left = steadyWindow(plan, { startMs, endMs, stepMs: window.stepMs }, before);
+    const left = cacheableWindow(plan, { startMs, endMs, stepMs: window.stepMs }, before);
     return left && clippedExtent(extent, left);
   }
 
   get #lateMaxMs(): number {
-    return lateMaxMs(this.#question.work.limits);
+    return lateMaxMs(this.#query.planned.limits);
   }
 
   #readsOf({ startMs, endMs }: Extent): TimeRange | undefined {
-    const { plan, window } = this.#question.work;
+    const { plan, window } = this.#query.planned;
     return readRange(plan, { startMs, endMs, stepMs: window.stepMs });
   }
 
   get #resolutionMaxMs(): number {
-    const { selectors } = this.#question.work.plan;
+    const { selectors } = this.#query.planned.plan;
     return Math.max(0, maxOf(selectors.map(({ hints }) => hints.resolutionMaxMs)));
   }
 
@@ -182,10 +176,10 @@ export class KeptAnswers {
     const reads = this.#readsOf(extent);
     if (reads === undefined || extent.stored === undefined) return false;
     const isSettledAt = (timeMs: number): boolean => isSettled(timeMs, reads, this.#lateMaxMs);
-    return isSettledAt(this.#question.nowMs) && !isSettledAt(extent.stored.checkedAtMs);
+    return isSettledAt(this.#query.nowMs) && !isSettledAt(extent.stored.checkedAtMs);
   }
 }
 
-function unknownPiece(piece: Piece): Lookup {
-  return { key: undefined, known: [], ...coverPiece([], piece, undefined) };
+function uncachedSplit(split: Split): Lookup {
+  return { key: undefined, known: [], ...coverSplit([], split, undefined) };
 }

@@ -2,11 +2,11 @@
 import type { Clock } from "../../base/clock.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import { QueryDeadline } from "../../query/deadline.ts";
-import type { LabelsQuery, Listed, QueryService, SeriesAnswer } from "../../query/service.ts";
+import type { LabelsQuery, ListResult, QueryService, SeriesResult } from "../../query/service.ts";
 import { mergeTexts } from "../../storage/merge-answers.ts";
-import type { AnswerCache } from "./frontend-cache.ts";
-import { KeptLists, type ListQuestion } from "./labels-cache.ts";
-import { KeptSeries, type SeriesQuestion } from "./series-cache.ts";
+import type { FrontendCache } from "./frontend-cache.ts";
+import { LabelsCache, type ListRequest } from "./labels-cache.ts";
+import { SeriesCache, type SeriesListRequest } from "./series-cache.ts";
 
 type Lists = Pick<QueryService, "labelNames" | "labelValues" | "series">;
 
@@ -14,31 +14,31 @@ export interface CachedListsDependencies {
   readonly querier: Lists;
   readonly limits: LimitsSource;
   readonly clock: Clock;
-  readonly cache?: AnswerCache | undefined;
+  readonly cache?: FrontendCache | undefined;
 }
 
 export class CachedLists implements Lists {
   readonly #timeoutMs: number;
   readonly #deps: CachedListsDependencies;
-  readonly #lists: KeptLists;
-  readonly #series: KeptSeries;
+  readonly #lists: LabelsCache;
+  readonly #series: SeriesCache;
 
   constructor(timeoutMs: number, dependencies: CachedListsDependencies) {
     this.#timeoutMs = timeoutMs;
     this.#deps = dependencies;
-    this.#lists = new KeptLists(dependencies.cache);
-    this.#series = new KeptSeries(this.#lists);
+    this.#lists = new LabelsCache(dependencies.cache);
+    this.#series = new SeriesCache(this.#lists);
   }
 
   async labelNames(
     tenant: string,
     query: LabelsQuery,
-    client: AbortSignal,
-  ): Promise<Listed<string>> {
+    signal: AbortSignal,
+  ): Promise<ListResult<string>> {
     const { querier } = this.#deps;
-    return await this.#list(client, {
+    return await this.#list(signal, {
       ...{ tenant, query, about: "names" },
-      ask: (part, signal) => querier.labelNames(tenant, part, signal),
+      fetch: (part, signal) => querier.labelNames(tenant, part, signal),
     });
   }
 
@@ -46,41 +46,42 @@ export class CachedLists implements Lists {
     tenant: string,
     name: string,
     query: LabelsQuery,
-    client: AbortSignal,
-  ): Promise<Listed<string>> {
+    signal: AbortSignal,
+  ): Promise<ListResult<string>> {
     const { querier } = this.#deps;
-    return await this.#list(client, {
+    return await this.#list(signal, {
       ...{ tenant, query, about: `values of ${name}` },
-      ask: (part, signal) => querier.labelValues(tenant, name, part, signal),
+      fetch: (part, signal) => querier.labelValues(tenant, name, part, signal),
     });
   }
 
-  async series(tenant: string, query: LabelsQuery, client: AbortSignal): Promise<SeriesAnswer> {
+  async series(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<SeriesResult> {
     const { querier, cache } = this.#deps;
-    if (cache === undefined) return await querier.series(tenant, query, client);
-    const ask: SeriesQuestion["ask"] = (part, signal) => querier.series(tenant, part, signal);
-    return await this.#inTime(tenant, client, (now, signal) =>
-      this.#series.get({ ...now, tenant, query, ask }, signal),
+    if (cache === undefined) return await querier.series(tenant, query, signal);
+    const fetch: SeriesListRequest["fetch"] = (part, signal) =>
+      querier.series(tenant, part, signal);
+    return await this.#withDeadline(tenant, signal, (now, signal) =>
+      this.#series.get({ ...now, tenant, query, fetch }, signal),
     );
   }
 
   #list(
-    client: AbortSignal,
-    asked: Omit<ListQuestion, "limits" | "nowMs" | "join">,
-  ): Promise<Listed<string>> {
-    const join: ListQuestion["join"] = (lists) => mergeTexts(lists, { limit: 0 });
-    return this.#inTime(asked.tenant, client, (now, signal) =>
-      this.#lists.get({ ...now, ...asked, join }, signal),
+    signal: AbortSignal,
+    request: Omit<ListRequest, "limits" | "nowMs" | "join">,
+  ): Promise<ListResult<string>> {
+    const join: ListRequest["join"] = (lists) => mergeTexts(lists, { limit: 0 });
+    return this.#withDeadline(request.tenant, signal, (now, signal) =>
+      this.#lists.get({ ...now, ...request, join }, signal),
     );
   }
 
-  async #inTime<Answer>(
+  async #withDeadline<Result>(
     tenant: string,
-    client: AbortSignal,
-    find: (now: Pick<ListQuestion, "limits" | "nowMs">, signal: AbortSignal) => Promise<Answer>,
-  ): Promise<Answer> {
+    signal: AbortSignal,
+    find: (now: Pick<ListRequest, "limits" | "nowMs">, signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
     const { limits, clock } = this.#deps;
-    const deadline = new QueryDeadline(this.#timeoutMs, client, clock);
+    const deadline = new QueryDeadline(this.#timeoutMs, signal, clock);
     deadline.stage = "query execution";
     try {
       return await find(

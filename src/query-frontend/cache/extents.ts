@@ -22,36 +22,36 @@ export interface Found<Known extends Extent> {
 export interface Gap {
   readonly window: QueryWindow;
   /** The answer will still be right later. */
-  readonly isSteady: boolean;
+  readonly isCacheable: boolean;
 }
 
 /** Fewer steady steps before others are not worth a question of their own, nor an entry that is written again. */
-const STEADY_MIN_MS = 10 * 60_000;
+const CACHEABLE_MIN_MS = 10 * 60_000;
 
 /** `steady`: the steps of the piece whose answers may be kept; `extents` in the order of time, apart from each other. */
-export function coverPiece<Known extends Extent>(
+export function coverSplit<Known extends Extent>(
   extents: readonly Known[],
-  piece: QueryWindow,
-  steady: QueryWindow | undefined,
+  split: QueryWindow,
+  cacheable: QueryWindow | undefined,
 ): { readonly found: readonly Found<Known>[]; readonly gaps: readonly Gap[] } {
-  if (steady === undefined) return { found: [], gaps: [{ window: piece, isSteady: false }] };
-  const { stepMs } = piece;
-  const { found, gaps } = coverage(extents, steady);
-  const before = { startMs: piece.startMs, endMs: steady.startMs - stepMs, stepMs };
-  const after = { startMs: steady.endMs + stepMs, endMs: piece.endMs, stepMs };
+  if (cacheable === undefined) return { found: [], gaps: [{ window: split, isCacheable: false }] };
+  const { stepMs } = split;
+  const { found, gaps } = coverage(extents, cacheable);
+  const before = { startMs: split.startMs, endMs: cacheable.startMs - stepMs, stepMs };
+  const after = { startMs: cacheable.endMs + stepMs, endMs: split.endMs, stepMs };
   const last = gaps.at(-1);
   const isJoined =
-    last?.endMs === steady.endMs &&
+    last?.endMs === cacheable.endMs &&
     after.startMs <= after.endMs &&
-    last.endMs - last.startMs < STEADY_MIN_MS;
+    last.endMs - last.startMs < CACHEABLE_MIN_MS;
   const fresh = [before, isJoined ? { ...after, startMs: last.startMs } : after];
   return {
     found,
     gaps: [
-      ...(isJoined ? gaps.slice(0, -1) : gaps).map((window) => ({ window, isSteady: true })),
+      ...(isJoined ? gaps.slice(0, -1) : gaps).map((window) => ({ window, isCacheable: true })),
       ...fresh
         .filter(({ startMs, endMs }) => startMs <= endMs)
-        .map((window) => ({ window, isSteady: false })),
+        .map((window) => ({ window, isCacheable: false })),
     ],
   };
 }

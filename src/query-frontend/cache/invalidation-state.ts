@@ -16,7 +16,7 @@ import { tenantsOf } from "../../query/tenants.ts";
 import { type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
 
 /** As it is now. */
-export interface StoredHistory {
+export interface InvalidationState {
   readonly late: LateSamples;
   /** When somebody asked for a deletion last; 0: never. */
   readonly deletedAtMs: number;
@@ -24,7 +24,7 @@ export interface StoredHistory {
   blocksMark(range: ChosenRange, resolutionMaxMs: number): string;
 }
 
-export interface StoredHistoriesDependencies {
+export interface InvalidationSourceDependencies {
   readonly ingesters: { lateSamples(tenant: string, signal: AbortSignal): Promise<LateSamples> };
   readonly indexes: { getSoon(tenant: string): Promise<BucketIndex | undefined> };
   readonly deletions: { lastRequestedAtMs(tenant: string): Promise<number> };
@@ -35,22 +35,22 @@ export interface StoredHistoriesDependencies {
   readonly clock: Clock;
 }
 
-export class StoredHistories {
-  readonly #deps: StoredHistoriesDependencies;
+export class InvalidationSource {
+  readonly #deps: InvalidationSourceDependencies;
   /** A dashboard has many queries at once, and each would ask all ingesters. */
-  readonly #rounds: SharedRounds<StoredHistory | undefined>;
+  readonly #rounds: SharedRounds<InvalidationState | undefined>;
 
-  constructor(dependencies: StoredHistoriesDependencies) {
+  constructor(dependencies: InvalidationSourceDependencies) {
     this.#deps = dependencies;
     this.#rounds = new SharedRounds(dependencies.clock);
   }
 
   /** Undefined: the bucket does not answer. Rejects if too few ingesters do. `name` may be that of several tenants. */
-  of(name: string, signal: AbortSignal): Promise<StoredHistory | undefined> {
-    return this.#rounds.get(name, signal, (shared) => this.#ask(name, shared));
+  of(name: string, signal: AbortSignal): Promise<InvalidationState | undefined> {
+    return this.#rounds.get(name, signal, (shared) => this.#fetch(name, shared));
   }
 
-  async #ask(name: string, signal: AbortSignal): Promise<StoredHistory | undefined> {
+  async #fetch(name: string, signal: AbortSignal): Promise<InvalidationState | undefined> {
     const { ingesters, indexes, deletions, deletedTenants, limits, clock } = this.#deps;
     const tenants = tenantsOf(name);
     const [late, known, deletedAtMs] = await Promise.all([
@@ -114,7 +114,7 @@ function blocksMark(
       parts.push(
         `${ulid} ${tombstonesId(tombstones)} ${nowMs - tombstones.modifiedMs < TOMBSTONES_SPREAD_MS}`,
       );
-    } else if (read.has(block) || changesAnswers(block, resolutionMaxMs)) parts.push(ulid);
+    } else if (read.has(block) || changesResults(block, resolutionMaxMs)) parts.push(ulid);
   }
   for (const block of isSettled ? [] : hiddenBlocks.filter(isInRange)) {
     if (!inRange.some((other) => isCompactedFrom(other, block))) parts.push(`no ${block.ulid}`);
@@ -134,7 +134,7 @@ function isCompactedFrom(other: IndexedBlock, block: IndexedBlock): boolean {
   );
 }
 
-function changesAnswers(block: IndexedBlock, resolutionMaxMs: number): boolean {
+function changesResults(block: IndexedBlock, resolutionMaxMs: number): boolean {
   const { ulid, source, resolutionMs, maxTimeMs } = block;
   if (resolutionMs > 0) return resolutionMs <= resolutionMaxMs;
   return isUpload(source) || ulidTimeMs(ulid) > maxTimeMs + SETTLED_MS;

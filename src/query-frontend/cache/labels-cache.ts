@@ -11,21 +11,21 @@ import { SharedWork } from "../../base/shared-work.ts";
 import { TIME_MIN_MS } from "../../http/time-parameter.ts";
 import type { Limits } from "../../model/limits.ts";
 import { listJson } from "../../query/list-json.ts";
-import type { LabelsQuery, Listed } from "../../query/service.ts";
+import type { LabelsQuery, ListResult } from "../../query/service.ts";
 import { labelsWindow } from "../../query/window.ts";
 import type { TimeRange } from "./cacheable.ts";
-import { type AnswerCache, historyOf } from "./frontend-cache.ts";
-import type { StoredHistory } from "./invalidation-state.ts";
-import { type CheckedAnswer, changedFromMs, isStillRight, lateMaxMs } from "./validity.ts";
+import { type FrontendCache, invalidationStateOf } from "./frontend-cache.ts";
+import type { InvalidationState } from "./invalidation-state.ts";
+import { changedFromMs, isValid, lateMaxMs, type Validation } from "./validity.ts";
 
-export interface ListQuestion {
+export interface ListRequest {
   readonly tenant: string;
   /** What is listed. */
   readonly about: string;
   readonly query: LabelsQuery;
   readonly limits: Limits;
   readonly nowMs: number;
-  readonly ask: (query: LabelsQuery, signal: AbortSignal) => Promise<Listed<string>>;
+  readonly fetch: (query: LabelsQuery, signal: AbortSignal) => Promise<ListResult<string>>;
   /** Lists as `ask` gives them, as one, with everything once. */
   readonly join: (lists: readonly (readonly string[])[]) => readonly string[];
 }
@@ -33,55 +33,55 @@ export interface ListQuestion {
 /** The days in the middle, and what is needed to know them. */
 interface Middle {
   readonly days: TimeRange;
-  readonly cache: AnswerCache;
-  readonly history: StoredHistory;
+  readonly cache: FrontendCache;
+  readonly state: InvalidationState;
 }
 
-interface StoredList extends CheckedAnswer {
-  readonly list: Listed<string>;
+interface StoredList extends Validation {
+  readonly list: ListResult<string>;
 }
 
 const REQUEST = { request_type: "label_names_and_values" } as const;
 const DAY_MS = 86_400_000;
 /** Fewer days are not worth a question of their own. */
-export const KEPT_MIN_MS = 2 * DAY_MS;
+export const CACHED_MIN_MS = 2 * DAY_MS;
 
-export class KeptLists {
+export class LabelsCache {
   /** undefined: nothing is kept. */
-  readonly #cache: AnswerCache | undefined;
-  readonly #underWay = new SharedWork<Listed<string>>();
+  readonly #cache: FrontendCache | undefined;
+  readonly #inFlight = new SharedWork<ListResult<string>>();
 
-  constructor(cache: AnswerCache | undefined) {
+  constructor(cache: FrontendCache | undefined) {
     this.#cache = cache;
   }
 
   /** Who asks while the same is being found out gets the same. */
-  async get(question: ListQuestion, signal: AbortSignal): Promise<Listed<string>> {
-    const { tenant, about, query, ask } = question;
-    if (query.noStore === true) return await ask(query, signal);
+  async get(request: ListRequest, signal: AbortSignal): Promise<ListResult<string>> {
+    const { tenant, about, query, fetch } = request;
+    if (query.noStore === true) return await fetch(query, signal);
     const key = JSON.stringify([tenant, about, query]);
-    return await this.#underWay.get(key, signal, (shared) => this.#find(question, shared));
+    return await this.#inFlight.get(key, signal, (shared) => this.#find(request, shared));
   }
 
-  async #find(question: ListQuestion, signal: AbortSignal): Promise<Listed<string>> {
-    const { query, limits, nowMs, ask } = question;
+  async #find(request: ListRequest, signal: AbortSignal): Promise<ListResult<string>> {
+    const { query, limits, nowMs, fetch } = request;
     const window = labelsWindow(query, limits, nowMs);
-    const middle = window && (await this.#middle(question, window, signal));
-    if (window === undefined || middle === undefined) return await ask(query, signal);
+    const middle = window && (await this.#middle(request, window, signal));
+    if (window === undefined || middle === undefined) return await fetch(query, signal);
     const { minTimeMs, maxTimeMs } = middle.days;
     const ends = [
       { ...query, startMs: window.minTimeMs, endMs: minTimeMs - 1 },
       { ...query, startMs: maxTimeMs + 1 },
     ].filter(({ startMs, endMs }) => startMs <= endMs);
     const lists = await Promise.all([
-      this.#ofDays(question, middle, signal),
-      ...ends.map((end) => ask(end, signal)),
+      this.#ofDays(request, middle, signal),
+      ...ends.map((end) => fetch(end, signal)),
     ]);
-    return joined(question, lists);
+    return joined(request, lists);
   }
 
   async #middle(
-    { tenant, limits, nowMs }: ListQuestion,
+    { tenant, limits, nowMs }: ListRequest,
     window: TimeRange,
     signal: AbortSignal,
   ): Promise<Middle | undefined> {
@@ -89,48 +89,51 @@ export class KeptLists {
     const days = wholeDays(window, nowMs - limits.maxCacheFreshnessMs);
     if (cache === undefined || days === undefined) return undefined;
     if (limits.resultsCacheTtlForLabelsQueryMs <= 0) return undefined;
-    const history = await historyOf(cache, tenant, signal);
-    return history && { days, cache, history };
+    const state = await invalidationStateOf(cache, tenant, signal);
+    return state && { days, cache, state };
   }
 
   async #ofDays(
-    question: ListQuestion,
-    { days, cache, history }: Middle,
+    request: ListRequest,
+    { days, cache, state }: Middle,
     signal: AbortSignal,
-  ): Promise<Listed<string>> {
+  ): Promise<ListResult<string>> {
     const { lists, metrics } = cache;
-    const { query, limits, nowMs, ask } = question;
+    const { query, limits, nowMs, fetch } = request;
     metrics.requests.inc(REQUEST);
-    const key = keyOf(question, days);
+    const key = keyOf(request, days);
     const [entry] = await lists.get([key]);
     const stored = entry && readEntry(entry);
-    if (stored !== undefined && isRight(stored, days, history, limits)) {
+    if (stored !== undefined && isValidList(stored, days, state, limits)) {
       metrics.hits.inc(REQUEST);
       return stored.list;
     }
-    const list = await ask({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
+    const list = await fetch({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
     // With a warning it may be incomplete.
     if (list.warnings.length === 0) {
-      const blocks = history.blocksMark(days, 0);
-      const kept: StoredList = { checkedAtMs: nowMs, blocks, list };
-      lists.set(key, Buffer.from(listJson(kept)), limits.resultsCacheTtlForLabelsQueryMs);
+      const blocks = state.blocksMark(days, 0);
+      const cached: StoredList = { checkedAtMs: nowMs, blocks, list };
+      lists.set(key, Buffer.from(listJson(cached)), limits.resultsCacheTtlForLabelsQueryMs);
     }
     return list;
   }
 }
 
 /** The days (UTC) of the window that were over at `steadyMs`; undefined: too few. */
-function wholeDays({ minTimeMs, maxTimeMs }: TimeRange, steadyMs: number): TimeRange | undefined {
+function wholeDays(
+  { minTimeMs, maxTimeMs }: TimeRange,
+  cacheableMs: number,
+): TimeRange | undefined {
   const isFromEver = minTimeMs === TIME_MIN_MS;
   const fromMs = isFromEver ? minTimeMs : Math.ceil(minTimeMs / DAY_MS) * DAY_MS;
-  const toMs = Math.floor(Math.min(maxTimeMs + 1, steadyMs) / DAY_MS) * DAY_MS;
-  return toMs - fromMs < KEPT_MIN_MS ? undefined : { minTimeMs: fromMs, maxTimeMs: toMs - 1 };
+  const toMs = Math.floor(Math.min(maxTimeMs + 1, cacheableMs) / DAY_MS) * DAY_MS;
+  return toMs - fromMs < CACHED_MIN_MS ? undefined : { minTimeMs: fromMs, maxTimeMs: toMs - 1 };
 }
 
 function joined(
-  { join, query: { limit } }: ListQuestion,
-  lists: readonly Listed<string>[],
-): Listed<string> {
+  { join, query: { limit } }: ListRequest,
+  lists: readonly ListResult<string>[],
+): ListResult<string> {
   const all = join(lists.map(({ items }) => items));
   const items = limit > 0 ? all.slice(0, limit) : all;
   return {
@@ -141,22 +144,22 @@ function joined(
 }
 
 function keyOf(
-  { tenant, about, query: { matcherSets, limit } }: ListQuestion,
+  { tenant, about, query: { matcherSets, limit } }: ListRequest,
   days: TimeRange,
 ): string {
-  const answer = JSON.stringify([about, matcherSets, limit, days]);
-  return `lists:${tenant}:${createHash("sha256").update(answer).digest("base64url")}`;
+  const identity = JSON.stringify([about, matcherSets, limit, days]);
+  return `lists:${tenant}:${createHash("sha256").update(identity).digest("base64url")}`;
 }
 
-function isRight(
-  stored: CheckedAnswer,
+function isValidList(
+  stored: Validation,
   reads: TimeRange,
-  history: StoredHistory,
+  state: InvalidationState,
   limits: Limits,
 ): boolean {
-  const reading = { reads, resolutionMaxMs: 0, lateMaxMs: lateMaxMs(limits) };
-  const isSame = isStillRight(stored, reading, history);
-  return isSame && changedFromMs(stored, reads, history) === undefined;
+  const scope = { reads, resolutionMaxMs: 0, lateMaxMs: lateMaxMs(limits) };
+  const isSame = isValid(stored, scope, state);
+  return isSame && changedFromMs(stored, reads, state) === undefined;
 }
 
 /** Undefined if it is damaged. */

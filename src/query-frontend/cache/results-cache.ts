@@ -8,8 +8,8 @@ import { maxOf, minOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
 import type { Cache } from "../../cache/cache.ts";
 import { printLine } from "../../promql/syntax/printer.ts";
-import type { QueryWork } from "../../query/planned-query.ts";
-import type { Piece } from "../split/intervals.ts";
+import type { PlannedQuery } from "../../query/planned-query.ts";
+import type { Split } from "../split/intervals.ts";
 import { clipMatrix, joinMatrices, type MatrixText } from "../split/matrix-text.ts";
 import { type Extent, neighbours } from "./extents.ts";
 import {
@@ -19,7 +19,7 @@ import {
   encodeExtents,
   type StoredExtent,
 } from "./results-entry.ts";
-import type { CheckedAnswer } from "./validity.ts";
+import type { Validation } from "./validity.ts";
 
 /** Of one entry: who asks for many small parts of a day keeps the newest. */
 const EXTENTS_MAX = 64;
@@ -52,7 +52,7 @@ export interface EntryOptions {
   readonly stepMs: number;
   readonly ttlMs: number;
   /** What to check the answer for these steps against, once it is found again. */
-  readonly check: (extent: Extent) => CheckedAnswer;
+  readonly check: (extent: Extent) => Validation;
 }
 
 export class ResultsCache {
@@ -104,8 +104,8 @@ export class ResultsCache {
     extents: readonly KnownExtent[],
     { stepMs, ttlMs, check }: EntryOptions,
   ): Promise<void> {
-    const whole = await Promise.all(extents.map(isWhole));
-    const usable = extents.filter((_, i) => whole[i]);
+    const intact = await Promise.all(extents.map(isIntact));
+    const usable = extents.filter((_, i) => intact[i]);
     const groups = neighbours(usable, stepMs).flatMap(joinable);
     const stored = await Promise.all(
       groups.slice(-EXTENTS_MAX).map((group) => storedExtent(group, check)),
@@ -117,12 +117,12 @@ export class ResultsCache {
 /** Keys of the entries of a query, one for each piece. */
 export function entryKeys(
   tenant: string,
-  { plan, options, window }: QueryWork,
-  pieces: readonly Piece[],
+  { plan, options, window }: PlannedQuery,
+  splits: readonly Split[],
   intervalMs: number,
 ): string[] {
   const { stepMs, startMs, endMs } = window;
-  const answer = {
+  const identity = {
     query: printLine(plan.expr),
     // Spaces or comments before it: then NotePlaces counts the beginning of the text, too.
     isIndented: plan.expr.from > 0,
@@ -138,8 +138,8 @@ export function entryKeys(
     bounds: plan.usesBounds ? [startMs, endMs] : [],
     intervalMs,
   };
-  const digest = createHash("sha256").update(JSON.stringify(answer)).digest("base64url");
-  return pieces.map(({ interval }) => `results:${tenant}:${digest}:${interval}`);
+  const digest = createHash("sha256").update(JSON.stringify(identity)).digest("base64url");
+  return splits.map(({ interval }) => `results:${tenant}:${digest}:${interval}`);
 }
 
 /** Out of memory it comes as the same object, out of a Redis as another one each time. */
@@ -187,8 +187,8 @@ export function newExtent(
 
 /** Some of its steps. */
 export function clippedExtent(extent: KnownExtent, window: Extent): KnownExtent {
-  const isWhole = window.startMs <= extent.startMs && window.endMs >= extent.endMs;
-  if (isWhole) return extent;
+  const isIntact = window.startMs <= extent.startMs && window.endMs >= extent.endMs;
+  if (isIntact) return extent;
   const { infos, infosOf, provisionalSinceMs } = extent;
   let matrix: Promise<MatrixText> | undefined;
   return {
@@ -216,7 +216,7 @@ export function provisionalExtent(extent: KnownExtent, sinceMs: number | undefin
 }
 
 /** Whether its text, if it was read, could be read. */
-async function isWhole(extent: KnownExtent): Promise<boolean> {
+async function isIntact(extent: KnownExtent): Promise<boolean> {
   if (!extent.isRead) return true;
   return await extent.matrix().then(
     () => true,

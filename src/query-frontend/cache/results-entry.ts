@@ -12,9 +12,9 @@ import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import { type MatrixText, readMatrix, writeMatrix } from "../split/matrix-text.ts";
 import type { Extent } from "./extents.ts";
-import type { CheckedAnswer } from "./validity.ts";
+import type { Validation } from "./validity.ts";
 
-export interface StoredExtent extends Extent, CheckedAnswer {
+export interface StoredExtent extends Extent, Validation {
   readonly infos: readonly string[];
   /** As KnownExtent has it. */
   readonly infosOf: Extent;

@@ -1,11 +1,11 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
-import { NotePlaces } from "../../promql/engine/annotation-positions.ts";
+import { AnnotationPositions } from "../../promql/engine/annotation-positions.ts";
 import type { MatrixText } from "../split/matrix-text.ts";
 import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
 import type { Stage } from "../stage.ts";
-import { KeptAnswers } from "./cached-extents.ts";
+import { CachedExtents } from "./cached-extents.ts";
 import type { Extent, Found, Gap } from "./extents.ts";
-import type { AnswerCache } from "./frontend-cache.ts";
+import type { FrontendCache } from "./frontend-cache.ts";
 import { clippedExtent, type KnownExtent, newExtent } from "./results-cache.ts";
 
 interface CachedResult extends Omit<SplitResult, "matrix"> {
@@ -16,15 +16,15 @@ interface CachedResult extends Omit<SplitResult, "matrix"> {
 }
 
 /** Without a cache every split is a gap. */
-export function cacheStage(cache: AnswerCache | undefined): Stage {
+export function cacheStage(cache: FrontendCache | undefined): Stage {
   return async (query, next) => {
     const { splits, stats } = query;
     if (splits === undefined) return await next(query);
-    const { work } = splits;
-    const runner = new SplitRunner(query, work, next);
-    const entries = new KeptAnswers({ ...query, work }, cache);
+    const { planned } = splits;
+    const runner = new SplitRunner(query, planned, next);
+    const entries = new CachedExtents({ ...query, planned }, cache);
     // Cached infos name a node of the query, since another text of it has other positions.
-    const positions = new NotePlaces(work.request.query, work.plan.expr);
+    const positions = new AnnotationPositions(planned.request.query, planned.plan.expr);
 
     const lookups = await entries.lookUp(splits.windows, splits.intervalMs);
     const gaps = lookups.flatMap((lookup) => lookup.gaps);
@@ -40,21 +40,21 @@ export function cacheStage(cache: AnswerCache | undefined): Stage {
     ]);
     for (const { window } of cached) stats.cachedSteps += stepsOf(window);
 
-    const isUsable = usableTest(work.window, cached, fresh);
+    const isUsable = usableTest(planned.window, cached, fresh);
     const redone = await runner.run(cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])));
-    entries.keep(lookups, new Map(gaps.flatMap((gap) => extentFor(gap, fresh, positions))));
+    entries.store(lookups, new Map(gaps.flatMap((gap) => extentFor(gap, fresh, positions))));
     return mergeSplits([...fresh, ...cached.filter(isUsable), ...redone]);
   };
 }
 
 async function readHit(
   { extent, window }: Found<KnownExtent>,
-  positions: NotePlaces,
+  positions: AnnotationPositions,
 ): Promise<CachedResult> {
   const { infos, infosOf, matrix } = clippedExtent(extent, window);
   return {
     window,
-    infos: infos.map((info) => positions.toPlace(info)),
+    infos: infos.map((info) => positions.toPosition(info)),
     infosOf,
     warnings: [],
     matrix: await matrix().catch(() => undefined),
@@ -77,11 +77,11 @@ function usableTest(
 function extentFor(
   gap: Gap,
   fresh: readonly SplitResult[],
-  positions: NotePlaces,
+  positions: AnnotationPositions,
 ): [Gap, KnownExtent][] {
   const result = fresh.find(({ window }) => isWithin(gap.window, window));
   if (result === undefined || result.warnings.length > 0) return [];
-  const infos = result.infos.flatMap((info) => positions.toPart(info) ?? []);
+  const infos = result.infos.flatMap((info) => positions.toNode(info) ?? []);
   if (infos.length < result.infos.length) return [];
   return [[gap, clippedExtent(newExtent(result.window, result.matrix, infos), gap.window)]];
 }

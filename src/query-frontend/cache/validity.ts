@@ -2,12 +2,12 @@
 import type { Limits } from "../../model/limits.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
 import type { TimeRange } from "./cacheable.ts";
-import type { StoredHistory } from "./invalidation-state.ts";
+import type { InvalidationState } from "./invalidation-state.ts";
 
 /** Clocks of members differ by less, and after less time everybody knows of a deletion. */
 const MARGIN_MS = 60_000;
 
-export interface CheckedAnswer {
+export interface Validation {
   /** When it was calculated, or known to be still right. */
   readonly checkedAtMs: number;
   /** What StoredHistory.blocksMark said then. */
@@ -15,7 +15,7 @@ export interface CheckedAnswer {
 }
 
 /** Of an answer, or of a part of it. */
-export interface Reading {
+export interface ReadScope {
   /** When the samples lie that it was made of. */
   readonly reads: TimeRange;
   readonly resolutionMaxMs: number;
@@ -29,24 +29,24 @@ export function lateMaxMs({ outOfOrderTimeWindowMs }: Limits): number {
 }
 
 /** But for samples that came late: `changedFromMs` knows of these. */
-export function isStillRight(
-  { checkedAtMs, blocks }: CheckedAnswer,
-  { reads, resolutionMaxMs, lateMaxMs: lateMs }: Reading,
-  history: StoredHistory,
+export function isValid(
+  { checkedAtMs, blocks }: Validation,
+  { reads, resolutionMaxMs, lateMaxMs: lateMs }: ReadScope,
+  state: InvalidationState,
 ): boolean {
-  if (history.deletedAtMs > 0 && isSince(checkedAtMs, history.deletedAtMs)) return false;
-  if (history.blocksMark(reads, resolutionMaxMs) !== blocks) return false;
+  if (state.deletedAtMs > 0 && isSince(checkedAtMs, state.deletedAtMs)) return false;
+  if (state.blocksMark(reads, resolutionMaxMs) !== blocks) return false;
   // What came late in the life of an ingester that has ended, nobody knows.
-  return !isSince(checkedAtMs, history.late.knownSinceMs) || isSettled(checkedAtMs, reads, lateMs);
+  return !isSince(checkedAtMs, state.late.knownSinceMs) || isSettled(checkedAtMs, reads, lateMs);
 }
 
 /** The first time, of those that were read, from which on late samples may have come since; undefined: there is none. */
 export function changedFromMs(
-  { checkedAtMs }: CheckedAnswer,
+  { checkedAtMs }: Validation,
   reads: TimeRange,
-  history: StoredHistory,
+  state: InvalidationState,
 ): number | undefined {
-  return history.late.hours.find(
+  return state.late.hours.find(
     ({ startMs, changedAtMs }) =>
       isSince(checkedAtMs, changedAtMs) &&
       startMs <= reads.maxTimeMs &&

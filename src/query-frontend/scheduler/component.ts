@@ -11,9 +11,9 @@ import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RpcClientOptions } from "../../rpc/http/options.ts";
 import type { Peer } from "../../rpc/http/peer-error.ts";
 import { HttpQuerierClient } from "../../rpc/querier/client.ts";
-import { querierCallMetrics, type RemoteQueryMetrics, remoteQueryMetrics } from "./metrics.ts";
+import { querierCallMetrics, type SchedulerMetrics, schedulerMetrics } from "./metrics.ts";
 import { QuerierPool } from "./querier-pool.ts";
-import { RemoteQueriers } from "./scheduler.ts";
+import { Scheduler } from "./scheduler.ts";
 
 /** Who answers for a frontend: the querier of its process, or this. */
 export interface Queriers {
@@ -25,7 +25,7 @@ export interface Queriers {
   readonly unready?: string | undefined;
 }
 
-export interface RemoteQuerierComponentDependencies {
+export interface SchedulerComponentDependencies {
   /** Of queriers. */
   readonly ring: RingWatch;
   /** Known once RPC has started. */
@@ -35,14 +35,14 @@ export interface RemoteQuerierComponentDependencies {
   readonly registry: Registry;
 }
 
-export class RemoteQuerierComponent implements Queriers {
-  readonly querier: RemoteQueriers;
+export class SchedulerComponent implements Queriers {
+  readonly querier: Scheduler;
   readonly #options: QuerierOptions;
   readonly #clock: Clock;
-  readonly #metrics: RemoteQueryMetrics;
+  readonly #metrics: SchedulerMetrics;
   readonly #pool: QuerierPool;
 
-  constructor(options: QuerierOptions, dependencies: RemoteQuerierComponentDependencies) {
+  constructor(options: QuerierOptions, dependencies: SchedulerComponentDependencies) {
     const { ring, clientOptions, clock, registry } = dependencies;
     const limits = federatedLimits(dependencies.limits);
     this.#options = options;
@@ -52,13 +52,13 @@ export class RemoteQuerierComponent implements Queriers {
       new HttpQuerierClient(peer, clientOptions(), { clock, metrics: callMetrics });
     this.#pool = new QuerierPool({ ring, clientFor, limits, clock });
     const gate = this.#pool.newGate(options);
-    this.#metrics = remoteQueryMetrics(registry);
+    this.#metrics = schedulerMetrics(registry);
     const queue = new QueryQueue(options, { gate, clock, metrics: this.#metrics });
     const parts = { pool: this.#pool, queue, limits, clock, metrics: this.#metrics };
-    this.querier = new RemoteQueriers(options, parts);
+    this.querier = new Scheduler(options, parts);
   }
 
-  get reader(): RemoteQueriers {
+  get reader(): Scheduler {
     return this.querier;
   }
 

@@ -2,9 +2,9 @@ import { Histogram, type Registry } from "prom-client";
 import { queryQueueMetrics } from "../../query/metrics.ts";
 import { CallMetrics } from "../../rpc/metrics.ts";
 
-export type RemoteQueryMetrics = ReturnType<typeof remoteQueryMetrics>;
+export type SchedulerMetrics = ReturnType<typeof schedulerMetrics>;
 
-export function remoteQueryMetrics(registry: Registry) {
+export function schedulerMetrics(registry: Registry) {
   return {
     ...queryQueueMetrics(registry),
     retries: querierRetries(registry),

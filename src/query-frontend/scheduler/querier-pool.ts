@@ -16,9 +16,9 @@ import { isUnreachable, PeerHealth } from "../../rpc/peer-health.ts";
 import type { QuerierClient } from "../../rpc/querier/client.ts";
 
 /** Entry of `Instance.versions`: queries that the querier evaluates at once. */
-export const PLACES_FACT = "query_places";
+export const CONCURRENCY_METADATA_KEY = "query_places";
 /** Of a querier that does not say. */
-const PLACES_DEFAULT = 20;
+const SLOTS_DEFAULT = 20;
 
 const TRIES_MAX = 3;
 
@@ -36,10 +36,13 @@ interface Querier {
   calls: number;
   readonly health: PeerHealth;
   /** When it was chosen last, as a number that grows. */
-  turn: number;
+  lastUsed: number;
 }
 
-export type Question<Answer> = (querier: QuerierClient, signal: AbortSignal) => Promise<Answer>;
+export type QuerierRequest<Result> = (
+  querier: QuerierClient,
+  signal: AbortSignal,
+) => Promise<Result>;
 
 export class QuerierPool {
   readonly #deps: QuerierPoolDependencies;
@@ -47,13 +50,13 @@ export class QuerierPool {
   readonly #closing = new Set<Promise<void>>();
   readonly #gates: QueryGate[] = [];
   /** Those that take work. */
-  #takers: RingView;
+  #active: RingView;
   #watch: Watch | undefined;
-  #turns = 0;
+  #sequence = 0;
 
   constructor(dependencies: QuerierPoolDependencies) {
     this.#deps = dependencies;
-    this.#takers = dependencies.ring.view.subset([]);
+    this.#active = dependencies.ring.view.subset([]);
   }
 
   start(): void {
@@ -65,10 +68,10 @@ export class QuerierPool {
   newGate(options: Omit<QueryGateOptions, "concurrentMax">): QueryGate {
     const gate = new QueryGate({
       ...options,
-      concurrentMax: this.places,
+      concurrentMax: this.slots,
       guestPlaces: 1,
       // A tenant has one also when all have gone: whoever waits is told so.
-      placesFor: (tenant) => placesOf(this.#shard(tenant)),
+      placesFor: (tenant) => slotsOf(this.#shard(tenant)),
     });
     this.#gates.push(gate);
     return gate;
@@ -82,44 +85,44 @@ export class QuerierPool {
   }
 
   get size(): number {
-    return this.#takers.members.length;
+    return this.#active.members.length;
   }
 
   /** Whether the last calls to all of them found nobody. */
   get isOutOfReach(): boolean {
-    return this.#takers.members.every(({ instance }) => {
+    return this.#active.members.every(({ instance }) => {
       const querier = this.#queriers.get(instance.id);
       return querier?.health.isAvoided === true;
     });
   }
 
   /** Queries that all of them evaluate at once. */
-  get places(): number {
-    return placesOf(this.#takers.members);
+  get slots(): number {
+    return slotsOf(this.#active.members);
   }
 
   /**
    * The answer of the querier with the fewest calls under way for its size; if it fails for a reason that is not the request's, that of
    * another one.
    */
-  async ask<Answer>(
+  async call<Result>(
     tenant: string,
     signal: AbortSignal,
-    question: Question<Answer>,
-  ): Promise<{ readonly answer: Answer; readonly retries: number }> {
+    request: QuerierRequest<Result>,
+  ): Promise<{ readonly result: Result; readonly retries: number }> {
     const tried = new Set<Querier>();
     for (let retries = 0; ; retries++) {
       const querier = this.#choose(tenant, tried);
       tried.add(querier);
       querier.calls++;
       try {
-        const answer = await question(querier.client, signal);
+        const result = await request(querier.client, signal);
         querier.health.responded();
-        return { answer, retries };
+        return { result, retries };
       } catch (error) {
         const isAway = isUnreached(error, querier);
         if (isAway) querier.health.failed();
-        if (signal.aborted || !isOfQuerier(error)) throw error;
+        if (signal.aborted || !isRetryable(error)) throw error;
         if (retries + 1 === TRIES_MAX) throw isAway ? noneReached(error) : error;
       } finally {
         querier.calls--;
@@ -132,22 +135,22 @@ export class QuerierPool {
     for (const member of this.#shard(tenant)) {
       const querier = this.#queriers.get(member.instance.id);
       if (querier === undefined) continue;
-      const load = querier.calls / placesOf([member]);
+      const load = querier.calls / slotsOf([member]);
       const rank = [
         Number(tried.has(querier)),
         Number(querier.health.isAvoided),
         load,
-        querier.turn,
+        querier.lastUsed,
       ];
       if (best === undefined || compareInOrder(rank, best.rank) < 0) best = { querier, rank };
     }
     if (best === undefined) throw noQuerier();
-    best.querier.turn = ++this.#turns;
+    best.querier.lastUsed = ++this.#sequence;
     return best.querier;
   }
 
   #shard(tenant: string): readonly Member[] {
-    const view = this.#takers;
+    const view = this.#active;
     const size = this.#deps.limits.forTenant(tenant).maxQueriersPerTenant;
     return size <= 0 ? view.members : shuffleShard(view, { tenant, size }).members;
   }
@@ -158,15 +161,15 @@ export class QuerierPool {
     const members = new Map(view.members.map((member) => [member.instance.id, member]));
     for (const querier of this.#queriers.values()) {
       const member = members.get(querier.id);
-      if (member?.isAlive === false) querier.client.abandon(silent(querier));
+      if (member?.isAlive === false) querier.client.abandon(heartbeatTimedOut(querier));
       else if (member?.instance.address === querier.address) continue;
       this.#close(querier);
     }
-    this.#takers = view.subset(view.members.filter(takesWrites));
-    for (const { instance } of this.#takers.members) {
+    this.#active = view.subset(view.members.filter(takesWrites));
+    for (const { instance } of this.#active.members) {
       if (!this.#queriers.has(instance.id)) this.#open(instance);
     }
-    for (const gate of this.#gates) gate.resize(this.places);
+    for (const gate of this.#gates) gate.resize(this.slots);
   }
 
   #open({ id, address }: Member["instance"]): void {
@@ -176,7 +179,7 @@ export class QuerierPool {
       client: this.#deps.clientFor({ instanceId: id, address }),
       calls: 0,
       health: new PeerHealth(this.#deps.clock),
-      turn: 0,
+      lastUsed: 0,
     });
   }
 
@@ -200,9 +203,9 @@ function noneReached(cause: unknown): OpError {
   return new OpError("no-querier", message, {}, { cause });
 }
 
-function placesOf(members: readonly Member[]): number {
-  const each = members.map(({ instance }) => Number(instance.versions[PLACES_FACT]));
-  return each.reduce((sum, places) => sum + (places > 0 ? places : PLACES_DEFAULT), 0);
+function slotsOf(members: readonly Member[]): number {
+  const each = members.map(({ instance }) => Number(instance.versions[CONCURRENCY_METADATA_KEY]));
+  return each.reduce((sum, slots) => sum + (slots > 0 ? slots : SLOTS_DEFAULT), 0);
 }
 
 function compareInOrder(left: readonly number[], right: readonly number[]): number {
@@ -210,7 +213,7 @@ function compareInOrder(left: readonly number[], right: readonly number[]): numb
   return at < 0 ? 0 : (left[at] ?? 0) - (right[at] ?? 0);
 }
 
-function silent({ id, address }: Querier): OpError {
+function heartbeatTimedOut({ id, address }: Querier): OpError {
   return new OpError("ingester-unreachable", `querier ${id} (${address}) has fallen silent`, {
     instance: id,
   });
@@ -222,7 +225,7 @@ function isUnreached(error: unknown, { id }: Querier): boolean {
 }
 
 /** Another querier may answer the same request. */
-function isOfQuerier(error: unknown): boolean {
+function isRetryable(error: unknown): boolean {
   if (!(error instanceof OpError) || error.code === "timeout") return false;
   return error.code === "too-many-requests" || answerFor(error).status >= 500;
 }

@@ -9,73 +9,82 @@
 import type { Clock } from "../../base/clock.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { QuerierOptions } from "../../query/options.ts";
-import { queryWork } from "../../query/planned-query.ts";
+import { planRequest } from "../../query/planned-query.ts";
 import { explained } from "../../query/planning.ts";
-import type { QueryQueue, QueryTurn } from "../../query/queue.ts";
+import type { QueryQueue, QueuedRequest } from "../../query/queue.ts";
 import type {
   Explanation,
   LabelsQuery,
-  Listed,
-  QueryAnswer,
+  ListResult,
   QueryRequest,
+  QueryResult,
   QueryService,
-  ReadAnswer,
+  ReadResult,
   RemoteReadService,
-  SeriesAnswer,
+  SeriesResult,
 } from "../../query/service.ts";
 import { newQueryStats, type QueryStats } from "../../query/stats.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
-import type { RemoteQueryMetrics } from "./metrics.ts";
-import { noQuerier, type QuerierPool, type Question } from "./querier-pool.ts";
+import type { SchedulerMetrics } from "./metrics.ts";
+import { noQuerier, type QuerierPool, type QuerierRequest } from "./querier-pool.ts";
 
-export interface RemoteQueriersDependencies {
-  readonly pool: Pick<QuerierPool, "ask" | "size">;
+export interface SchedulerDependencies {
+  readonly pool: Pick<QuerierPool, "call" | "size">;
   readonly queue: QueryQueue;
   readonly limits: LimitsSource;
   readonly clock: Clock;
-  readonly metrics: Pick<RemoteQueryMetrics, "retries">;
+  readonly metrics: Pick<SchedulerMetrics, "retries">;
 }
 
-export class RemoteQueriers implements QueryService, RemoteReadService {
+export class Scheduler implements QueryService, RemoteReadService {
   readonly #options: QuerierOptions;
-  readonly #deps: RemoteQueriersDependencies;
+  readonly #deps: SchedulerDependencies;
 
-  constructor(options: QuerierOptions, dependencies: RemoteQueriersDependencies) {
+  constructor(options: QuerierOptions, dependencies: SchedulerDependencies) {
     this.#options = options;
     this.#deps = dependencies;
   }
 
   query(
     tenant: string,
-    asked: QueryRequest,
-    client: AbortSignal,
+    request: QueryRequest,
+    signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
-  ): Promise<QueryAnswer> {
-    const isAdmitted = asked.whole !== undefined;
-    const turn = { tenant, client, timeoutMs: asked.timeoutMs, stats, isAdmitted, isOneCall: true };
-    return this.#ask(turn, (querier, signal) => querier.query(tenant, asked, signal, stats));
+  ): Promise<QueryResult> {
+    const isAdmitted = request.whole !== undefined;
+    const queued = {
+      tenant,
+      signal,
+      timeoutMs: request.timeoutMs,
+      stats,
+      isAdmitted,
+      isOneCall: true,
+    };
+    return this.#schedule(queued, (querier, signal) =>
+      querier.query(tenant, request, signal, stats),
+    );
   }
 
   /** Needs no querier: nothing is read. */
-  explain(tenant: string, asked: QueryRequest): Explanation {
+  explain(tenant: string, request: QueryRequest): Explanation {
     const { limits, clock } = this.#deps;
-    const work = queryWork(asked, limits.forTenant(tenant), this.#options, clock.nowMs());
-    return explained(work.plan);
+    const planned = planRequest(request, limits.forTenant(tenant), this.#options, clock.nowMs());
+    return explained(planned.plan);
   }
 
   read(
     tenant: string,
-    asked: ReadRequest,
-    client: AbortSignal,
+    request: ReadRequest,
+    signal: AbortSignal,
     stats: QueryStats,
-  ): Promise<ReadAnswer> {
-    return this.#ask({ tenant, client, stats }, (querier, signal) =>
-      querier.read(tenant, asked, signal, stats),
+  ): Promise<ReadResult> {
+    return this.#schedule({ tenant, signal, stats }, (querier, signal) =>
+      querier.read(tenant, request, signal, stats),
     );
   }
 
-  labelNames(tenant: string, query: LabelsQuery, client: AbortSignal): Promise<Listed<string>> {
-    return this.#ask({ tenant, client, stats: newQueryStats() }, (querier, signal) =>
+  labelNames(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<ListResult<string>> {
+    return this.#schedule({ tenant, signal, stats: newQueryStats() }, (querier, signal) =>
       querier.labelNames(tenant, query, signal),
     );
   }
@@ -84,27 +93,27 @@ export class RemoteQueriers implements QueryService, RemoteReadService {
     tenant: string,
     name: string,
     query: LabelsQuery,
-    client: AbortSignal,
-  ): Promise<Listed<string>> {
-    return this.#ask({ tenant, client, stats: newQueryStats() }, (querier, signal) =>
+    signal: AbortSignal,
+  ): Promise<ListResult<string>> {
+    return this.#schedule({ tenant, signal, stats: newQueryStats() }, (querier, signal) =>
       querier.labelValues(tenant, name, query, signal),
     );
   }
 
-  series(tenant: string, query: LabelsQuery, client: AbortSignal): Promise<SeriesAnswer> {
-    return this.#ask({ tenant, client, stats: newQueryStats() }, (querier, signal) =>
+  series(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<SeriesResult> {
+    return this.#schedule({ tenant, signal, stats: newQueryStats() }, (querier, signal) =>
       querier.series(tenant, query, signal),
     );
   }
 
-  async #ask<Answer>(turn: QueryTurn, question: Question<Answer>): Promise<Answer> {
+  async #schedule<Result>(queued: QueuedRequest, request: QuerierRequest<Result>): Promise<Result> {
     const { pool, queue, metrics } = this.#deps;
     // At once, and not when its turn comes.
     if (pool.size === 0) throw noQuerier();
-    return await queue.run(turn, async ({ signal }) => {
-      const { answer, retries } = await pool.ask(turn.tenant, signal, question);
+    return await queue.run(queued, async ({ signal }) => {
+      const { result, retries } = await pool.call(queued.tenant, signal, request);
       metrics.retries.observe(retries);
-      return answer;
+      return result;
     });
   }
 }

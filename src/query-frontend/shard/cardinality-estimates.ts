@@ -3,10 +3,10 @@ import { LRUCache } from "lru-cache";
 const TEXT_MAX_CHARACTERS = 16 * 2 ** 20;
 
 /** In place of a count. */
-export const STAYS_WHOLE = -1;
+export const UNSHARDED = -1;
 
 /** How many series queries read last time, and which of them stay whole although these are many. */
-export class SeenSeries {
+export class CardinalityEstimates {
   readonly #counts = new LRUCache<string, number>({
     maxSize: TEXT_MAX_CHARACTERS,
     sizeCalculation: (_, text) => text.length,
@@ -17,13 +17,13 @@ export class SeenSeries {
     return this.#counts.get(`${tenant}\n${query}`);
   }
 
-  note(tenant: string, query: string, series: number): void {
-    const staysWhole = this.of(tenant, query) === STAYS_WHOLE;
+  record(tenant: string, query: string, series: number): void {
+    const isUnsharded = this.of(tenant, query) === UNSHARDED;
     // Without any it may have failed before it had read them.
-    if (series > 0 && !staysWhole) this.#counts.set(`${tenant}\n${query}`, series);
+    if (series > 0 && !isUnsharded) this.#counts.set(`${tenant}\n${query}`, series);
   }
 
-  keepWhole(tenant: string, query: string): void {
-    this.#counts.set(`${tenant}\n${query}`, STAYS_WHOLE);
+  markUnsharded(tenant: string, query: string): void {
+    this.#counts.set(`${tenant}\n${query}`, UNSHARDED);
   }
 }

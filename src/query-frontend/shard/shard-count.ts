@@ -2,7 +2,7 @@
 import type { Limits } from "../../model/limits.ts";
 import { shardableParts } from "../../promql/plan/shardable.ts";
 import { sliceableParts, sliceableRangeMs } from "../../promql/plan/sliceable.ts";
-import type { QueryWork } from "../../query/planned-query.ts";
+import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryRequest } from "../../query/service.ts";
 import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
 
@@ -31,26 +31,26 @@ export function shardCountFor(
 }
 
 /** With delayed name removal no two series of the whole query may become equal, and replicas of a series lie in different shards. */
-function isDivisible({ isInReach, plan }: QueryWork): boolean {
+function isDivisible({ isWithinLookback, plan }: PlannedQuery): boolean {
   const { delayedNameRemoval, replicaLabels = [] } = plan.options;
-  return isInReach && !delayedNameRemoval && replicaLabels.length === 0;
+  return isWithinLookback && !delayedNameRemoval && replicaLabels.length === 0;
 }
 
-export function isShardable(work: QueryWork): boolean {
-  const { plan, limits } = work;
+export function isShardable(planned: PlannedQuery): boolean {
+  const { plan, limits } = planned;
   const { queryShardingMaxRegexpSizeBytes: regexpBytesMax } = limits;
   const hasLongRegexp = plan.selectors.some(({ matchers }) =>
     matchers.some(({ type, value }) => type.endsWith("~") && value.length > regexpBytesMax),
   );
-  if (!isDivisible(work) || (regexpBytesMax > 0 && hasLongRegexp)) return false;
+  if (!isDivisible(planned) || (regexpBytesMax > 0 && hasLongRegexp)) return false;
   return shardableParts(plan.expr, plan.grid).length > 0;
 }
 
 /** 1: the query stays whole. */
-export function sliceCountFor(work: QueryWork): number {
-  const { window, plan, limits } = work;
+export function sliceCountFor(planned: PlannedQuery): number {
+  const { window, plan, limits } = planned;
   const { splitInstantQueriesByIntervalMs: intervalMs } = limits;
-  if (window.stepMs > 0 || intervalMs <= 0 || !isDivisible(work)) return 1;
+  if (window.stepMs > 0 || intervalMs <= 0 || !isDivisible(planned)) return 1;
   if (sliceableParts(plan.expr, plan.grid).length === 0) return 1;
   return Math.min(SLICES_MAX, Math.ceil(sliceableRangeMs(plan.expr) / intervalMs));
 }

@@ -1,15 +1,15 @@
 /** One query in shards of its series or slices of its time: what these come to goes to a querier again, which evaluates the rest. */
 import { mapConcurrently } from "../../base/map-concurrently.ts";
 import { toldNotes } from "../../promql/engine/annotations.ts";
-import { PART_ANSWERS_MAX_BYTES } from "../../promql/partial/partial-result.ts";
+import { PARTIAL_RESULTS_MAX_BYTES } from "../../promql/partial/partial-result.ts";
 import { checkFetched } from "../../query/fetched.ts";
-import type { QueryWork } from "../../query/planned-query.ts";
-import type { QueryAnswer, QueryRequest } from "../../query/service.ts";
-import { addPiece, newQueryStats } from "../../query/stats.ts";
+import type { PlannedQuery } from "../../query/planned-query.ts";
+import type { QueryRequest, QueryResult } from "../../query/service.ts";
+import { addChildStats, newQueryStats } from "../../query/stats.ts";
 import type { FrontendQuery, Handler } from "../stage.ts";
 
-export interface QuestionInParts {
-  readonly work: QueryWork;
+export interface PartitionedQuery {
+  readonly planned: PlannedQuery;
   /** All shards, or all slices. */
   readonly parts: readonly QueryPart[];
 }
@@ -27,23 +27,23 @@ export function slicesOf(count: number): readonly QueryPart[] {
 /** Parts pay where they answer with far less than they have read. */
 const GROUP_SHARE_MAX = 1 / 4;
 
-export interface AnswerOfParts {
+export interface PartitionedResult {
   /** undefined: there are too many groups, or topk finds a tie, and the query has to be asked as a whole. */
-  readonly answer: QueryAnswer | undefined;
-  readonly hasPaid: boolean;
+  readonly result: QueryResult | undefined;
+  readonly isWorthwhile: boolean;
 }
 
 /** `stats`: new ones. What is still under way in the end is not needed any more. */
-export async function askInParts(
+export async function runPartitioned(
   query: FrontendQuery,
-  { work, parts }: QuestionInParts,
+  { planned, parts }: PartitionedQuery,
   next: Handler,
-): Promise<AnswerOfParts> {
+): Promise<PartitionedResult> {
   const { nowMs, stats } = query;
-  const { request, window, limits } = work;
+  const { request, window, limits } = planned;
   const { startMs, endMs } = window;
   const whole = request.whole ?? { startMs, endMs, nowMs };
-  const ask = async (part: QueryPart & Pick<QueryRequest, "given">): Promise<QueryAnswer> => {
+  const run = async (part: QueryPart & Pick<QueryRequest, "given">): Promise<QueryResult> => {
     const own = newQueryStats();
     try {
       return await next({
@@ -52,30 +52,30 @@ export async function askInParts(
         stats: own,
       });
     } finally {
-      addPiece(stats, own);
+      addChildStats(stats, own);
     }
   };
   const isOfTime = parts[0]?.slice !== undefined;
   stats[isOfTime ? "pieces" : "shards"] = parts.length;
   let groupBytes = 0;
-  const answers = await mapConcurrently(parts, limits.maxQueryParallelism, async (part) => {
-    if (groupBytes > PART_ANSWERS_MAX_BYTES) return undefined;
-    const answer = await ask(part);
-    groupBytes += answer.json.length || Infinity;
+  const results = await mapConcurrently(parts, limits.maxQueryParallelism, async (part) => {
+    if (groupBytes > PARTIAL_RESULTS_MAX_BYTES) return undefined;
+    const result = await run(part);
+    groupBytes += result.body.length || Infinity;
     // Slices have the same series.
     checkFetched(isOfTime ? { ...stats, fetchedSeries: 0 } : stats, limits);
-    return answer;
+    return result;
   });
-  const gathered = answers.filter((answer) => answer !== undefined);
-  if (groupBytes > PART_ANSWERS_MAX_BYTES) return { answer: undefined, hasPaid: false };
-  const rest = await ask({ slice: parts[0]?.slice, given: gathered.map(({ json }) => json) });
-  if (rest.json.length === 0) return { answer: undefined, hasPaid: false };
-  const warnings = [...gathered, rest].flatMap((answer) => answer.warnings);
-  const infos = [...gathered, rest].flatMap((answer) => answer.infos);
-  const notes =
+  const gathered = results.filter((result) => result !== undefined);
+  if (groupBytes > PARTIAL_RESULTS_MAX_BYTES) return { result: undefined, isWorthwhile: false };
+  const rest = await run({ slice: parts[0]?.slice, given: gathered.map(({ body }) => body) });
+  if (rest.body.length === 0) return { result: undefined, isWorthwhile: false };
+  const warnings = [...gathered, rest].flatMap((result) => result.warnings);
+  const infos = [...gathered, rest].flatMap((result) => result.infos);
+  const annotations =
     request.whole === undefined
       ? { warnings: toldNotes(warnings), infos: toldNotes(infos) }
       : { warnings, infos };
-  const hasPaid = groupBytes < stats.fetchedChunkBytes * GROUP_SHARE_MAX;
-  return { answer: { json: rest.json, ...notes }, hasPaid };
+  const isWorthwhile = groupBytes < stats.fetchedChunkBytes * GROUP_SHARE_MAX;
+  return { result: { body: rest.body, ...annotations }, isWorthwhile };
 }

@@ -5,19 +5,19 @@
 import { SharedWork } from "../../base/shared-work.ts";
 import type { QueryEstimates } from "../../query/estimates.ts";
 import type { QuerierOptions } from "../../query/options.ts";
-import { type QueryWork, queryWork } from "../../query/planned-query.ts";
+import { type PlannedQuery, planRequest } from "../../query/planned-query.ts";
 import type { QueryQueue } from "../../query/queue.ts";
-import type { QueryAnswer } from "../../query/service.ts";
-import { addPiece, newQueryStats } from "../../query/stats.ts";
+import type { QueryResult } from "../../query/service.ts";
+import { addChildStats, newQueryStats } from "../../query/stats.ts";
 import type { ShardingMetrics } from "../metrics.ts";
 import type { FrontendQuery, Handler, Stage } from "../stage.ts";
-import { SeenSeries, STAYS_WHOLE } from "./cardinality-estimates.ts";
+import { CardinalityEstimates, UNSHARDED } from "./cardinality-estimates.ts";
 import { isShardable, shardCountFor, sliceCountFor } from "./shard-count.ts";
 import {
-  type AnswerOfParts,
-  askInParts,
+  type PartitionedQuery,
+  type PartitionedResult,
   type QueryPart,
-  type QuestionInParts,
+  runPartitioned,
   shardsOf,
   slicesOf,
 } from "./shard-runner.ts";
@@ -49,7 +49,7 @@ export function shardStage(options: ShardOptions, dependencies: ShardDependencie
 class Sharder {
   readonly #options: ShardOptions;
   readonly #deps: ShardDependencies;
-  readonly #seen = new SeenSeries();
+  readonly #cardinality = new CardinalityEstimates();
   /** The splits of a query share one estimate. */
   readonly #estimates = new SharedWork<number>();
 
@@ -58,19 +58,19 @@ class Sharder {
     this.#deps = dependencies;
   }
 
-  async run(query: FrontendQuery, next: Handler): Promise<QueryAnswer> {
+  async run(query: FrontendQuery, next: Handler): Promise<QueryResult> {
     const parts = await this.#partsOf(query);
     if (parts === undefined) return await this.#counted(query, next);
-    const { answer, hasPaid } = await this.#counted(query, () =>
+    const { result, isWorthwhile } = await this.#counted(query, () =>
       this.#runParts(query, parts, next),
     );
-    if (!hasPaid) this.#seen.keepWhole(query.tenant, query.request.query);
-    if (answer !== undefined) return answer;
+    if (!isWorthwhile) this.#cardinality.markUnsharded(query.tenant, query.request.query);
+    if (result !== undefined) return result;
     const stats = newQueryStats();
     try {
       return await this.#counted({ ...query, stats }, next);
     } finally {
-      addPiece(query.stats, stats);
+      addChildStats(query.stats, stats);
     }
   }
 
@@ -82,31 +82,31 @@ class Sharder {
     try {
       return await run(query);
     } finally {
-      this.#seen.note(query.tenant, query.request.query, query.stats.fetchedSeries);
+      this.#cardinality.record(query.tenant, query.request.query, query.stats.fetchedSeries);
     }
   }
 
   /** undefined: the query runs unsharded. */
-  async #partsOf(query: FrontendQuery): Promise<QuestionInParts | undefined> {
+  async #partsOf(query: FrontendQuery): Promise<PartitionedQuery | undefined> {
     const { tenant, request, limits, nowMs } = query;
-    const seen = this.#seen.of(tenant, request.query);
-    const mayShard = this.#shardCount(query, seen ?? Infinity) > 1;
-    if (seen === STAYS_WHOLE || !(mayShard || maySlice(query))) return undefined;
-    const work = queryWork(request, limits, this.#options, nowMs);
-    const sliceCount = sliceCountFor(work);
-    if (sliceCount > 1) return { work, parts: slicesOf(sliceCount) };
-    const parts = mayShard ? await this.#shards(query, work, seen) : [];
-    return parts.length > 1 ? { work, parts } : undefined;
+    const estimated = this.#cardinality.of(tenant, request.query);
+    const mayShard = this.#shardCount(query, estimated ?? Infinity) > 1;
+    if (estimated === UNSHARDED || !(mayShard || maySlice(query))) return undefined;
+    const planned = planRequest(request, limits, this.#options, nowMs);
+    const sliceCount = sliceCountFor(planned);
+    if (sliceCount > 1) return { planned, parts: slicesOf(sliceCount) };
+    const parts = mayShard ? await this.#shards(query, planned, estimated) : [];
+    return parts.length > 1 ? { planned, parts } : undefined;
   }
 
   async #shards(
     query: FrontendQuery,
-    work: QueryWork,
-    seen: number | undefined,
+    planned: PlannedQuery,
+    estimated: number | undefined,
   ): Promise<readonly QueryPart[]> {
     const { shardingMetrics: metrics } = this.#deps;
-    const canShard = isShardable(work);
-    const series = seen ?? (canShard ? await this.#estimate(query, work) : 0);
+    const canShard = isShardable(planned);
+    const series = estimated ?? (canShard ? await this.#estimate(query, planned) : 0);
     const count = this.#shardCount(query, series);
     if (count === 1) return [];
     metrics.attempted.inc({ user: query.tenant });
@@ -122,25 +122,33 @@ class Sharder {
   }
 
   /** The number of series that the index has for the query; 0 if unknown. */
-  async #estimate({ tenant, request, signal }: FrontendQuery, work: QueryWork): Promise<number> {
+  async #estimate(
+    { tenant, request, signal }: FrontendQuery,
+    planned: PlannedQuery,
+  ): Promise<number> {
     if (this.#options.seriesPerShard === 0 || this.#estimates.count >= ESTIMATES_MAX) return 0;
     const key = `${tenant}\n${request.query}`;
     const series = await this.#estimates.get(key, signal, async (shared) => {
-      const reads = (await this.#deps.estimates.of(tenant, work.plan.selectors, shared)) ?? [];
+      const reads = (await this.#deps.estimates.of(tenant, planned.plan.selectors, shared)) ?? [];
       return reads.reduce((sum, read) => sum + read.series, 0);
     });
     // Not estimated again: the next result replaces it.
-    this.#seen.note(tenant, request.query, Math.max(1, series));
+    this.#cardinality.record(tenant, request.query, Math.max(1, series));
     return series;
   }
 
-  #runParts(query: FrontendQuery, parts: QuestionInParts, next: Handler): Promise<AnswerOfParts> {
+  #runParts(
+    query: FrontendQuery,
+    parts: PartitionedQuery,
+    next: Handler,
+  ): Promise<PartitionedResult> {
     const { tenant, request, signal, stats } = query;
     // A split was admitted with its parent.
-    if (request.whole !== undefined) return askInParts(query, parts, next);
+    if (request.whole !== undefined) return runPartitioned(query, parts, next);
     return this.#deps.queue.run(
-      { tenant, client: signal, timeoutMs: request.timeoutMs, stats },
-      (deadline) => deadline.race(askInParts({ ...query, signal: deadline.signal }, parts, next)),
+      { tenant, signal: signal, timeoutMs: request.timeoutMs, stats },
+      (deadline) =>
+        deadline.race(runPartitioned({ ...query, signal: deadline.signal }, parts, next)),
     );
   }
 }

@@ -3,7 +3,7 @@
  * query has the same ones. Pure functions.
  */
 import { type Expr, inputsOf } from "../../promql/syntax/ast.ts";
-import type { QueryWork } from "../../query/planned-query.ts";
+import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryRequest } from "../../query/service.ts";
 import type { QueryWindow } from "../../query/window.ts";
 
@@ -16,9 +16,9 @@ const QUERY_MAX_LENGTH = 16_384;
  *   - with delayed name removal: the first step of a series decides whether it loses its name, and no two series of the whole query may
  *     become equal by that.
  */
-export function isSplittable({ request, plan, isInReach }: QueryWork): boolean {
+export function isSplittable({ request, plan, isWithinLookback }: PlannedQuery): boolean {
   if (request.stepMs === 0 || request.query.length > QUERY_MAX_LENGTH) return false;
-  return isInReach && !plan.options.delayedNameRemoval && !callsInfo(plan.expr);
+  return isWithinLookback && !plan.options.delayedNameRemoval && !callsInfo(plan.expr);
 }
 
 function callsInfo(expr: Expr): boolean {
@@ -39,9 +39,9 @@ export function bypassesCache(
 }
 
 /** A longer query has longer pieces, so that no setting makes a thousand of them. */
-const PIECES_MAX = 128;
+const SPLITS_MAX = 128;
 
-export interface Piece extends QueryWindow {
+export interface Split extends QueryWindow {
   /** Which interval it lies in, counted from 1970. */
   readonly interval: number;
 }
@@ -53,22 +53,22 @@ export interface Piece extends QueryWindow {
  * `spanMs`: how much time a single step reads.
  */
 export function intervalFor(window: QueryWindow, configuredMs: number, spanMs: number): number {
-  const leastMs = Math.max((window.endMs - window.startMs) / PIECES_MAX, spanMs);
+  const leastMs = Math.max((window.endMs - window.startMs) / SPLITS_MAX, spanMs);
   let intervalMs = configuredMs;
   while (intervalMs < leastMs) intervalMs *= 2;
   return intervalMs;
 }
 
 /** All steps of the window, each in the piece of its interval. Intervals without a step have none. */
-export function splitWindow({ startMs, endMs, stepMs }: QueryWindow, intervalMs: number): Piece[] {
-  const pieces: Piece[] = [];
+export function splitWindow({ startMs, endMs, stepMs }: QueryWindow, intervalMs: number): Split[] {
+  const splits: Split[] = [];
   for (let fromMs = startMs; fromMs <= endMs; ) {
     const interval = Math.floor(fromMs / intervalMs);
     const lastMs = Math.min(endMs, (interval + 1) * intervalMs - 1);
     const steps = Math.floor((lastMs - fromMs) / stepMs);
     const toMs = fromMs + steps * stepMs;
-    pieces.push({ startMs: fromMs, endMs: toMs, stepMs, interval });
+    splits.push({ startMs: fromMs, endMs: toMs, stepMs, interval });
     fromMs = toMs + stepMs;
   }
-  return pieces;
+  return splits;
 }

@@ -2,9 +2,9 @@
 import { mapConcurrently } from "../../base/map-concurrently.ts";
 import { toldNotes } from "../../promql/engine/annotations.ts";
 import { tooMuchMemory } from "../../promql/engine/budget.ts";
-import type { QueryWork } from "../../query/planned-query.ts";
-import type { QueryAnswer } from "../../query/service.ts";
-import { addPiece, newQueryStats } from "../../query/stats.ts";
+import type { PlannedQuery } from "../../query/planned-query.ts";
+import type { QueryResult } from "../../query/service.ts";
+import { addChildStats, newQueryStats } from "../../query/stats.ts";
 import type { QueryWindow } from "../../query/window.ts";
 import type { FrontendQuery, Handler } from "../stage.ts";
 import { joinWindows, typicalWindow } from "./join-windows.ts";
@@ -22,13 +22,13 @@ export interface SplitResult {
 
 export class SplitRunner {
   readonly #parent: FrontendQuery;
-  readonly #work: QueryWork;
+  readonly #planned: PlannedQuery;
   readonly #next: Handler;
   #resultBytes = 0;
 
-  constructor(parent: FrontendQuery, work: QueryWork, next: Handler) {
+  constructor(parent: FrontendQuery, planned: PlannedQuery, next: Handler) {
     this.#parent = parent;
-    this.#work = work;
+    this.#planned = planned;
     this.#next = next;
   }
 
@@ -62,32 +62,36 @@ export class SplitRunner {
     pieces: number,
   ): Promise<SplitResult & { readonly decodedSamples: number }> {
     const { nowMs, stats } = this.#parent;
-    const { startMs, endMs } = this.#work.window;
-    const request = { ...this.#work.request, ...window, whole: { startMs, endMs, nowMs, pieces } };
+    const { startMs, endMs } = this.#planned.window;
+    const request = {
+      ...this.#planned.request,
+      ...window,
+      whole: { startMs, endMs, nowMs, pieces },
+    };
     const own = newQueryStats();
     try {
-      const { json, warnings, infos } = await this.#next({
+      const { body, warnings, infos } = await this.#next({
         ...this.#parent,
         request,
         stats: own,
         splits: undefined,
       });
-      stats.askedBytes += json.length;
-      this.reserve(json.length);
+      stats.askedBytes += body.length;
+      this.reserve(body.length);
       const { decodedSamples } = own;
-      return { window, matrix: readMatrix(json), warnings, infos, decodedSamples };
+      return { window, matrix: readMatrix(body), warnings, infos, decodedSamples };
     } finally {
-      addPiece(stats, own);
+      addChildStats(stats, own);
       stats.pieces++;
       stats.askedSteps += stepsOf(window);
     }
   }
 }
 
-export function mergeSplits(results: readonly SplitResult[]): QueryAnswer {
+export function mergeSplits(results: readonly SplitResult[]): QueryResult {
   const sorted = results.toSorted((left, right) => left.window.startMs - right.window.startMs);
   return {
-    json: writeMatrix(joinMatrices(sorted.map(({ matrix }) => matrix))),
+    body: writeMatrix(joinMatrices(sorted.map(({ matrix }) => matrix))),
     warnings: toldNotes(sorted.flatMap(({ warnings }) => warnings)),
     infos: toldNotes(sorted.flatMap(({ infos }) => infos)),
   };

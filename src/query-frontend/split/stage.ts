@@ -1,9 +1,9 @@
 /** Decides whether a range query is split by interval, and admits it with all its splits. */
 import type { QuerierOptions } from "../../query/options.ts";
-import { type QueryWork, queryWork } from "../../query/planned-query.ts";
+import { type PlannedQuery, planRequest } from "../../query/planned-query.ts";
 import type { QueryQueue } from "../../query/queue.ts";
 import { readRange } from "../cache/cacheable.ts";
-import type { AnswerCacheMetrics } from "../metrics.ts";
+import type { FrontendCacheMetrics } from "../metrics.ts";
 import type { Splits, Stage } from "../stage.ts";
 import { bypassesCache, intervalFor, isSplittable, splitWindow } from "./intervals.ts";
 
@@ -15,7 +15,7 @@ export interface SplitOptions extends QuerierOptions {
 export function splitStage(
   options: SplitOptions,
   queue: QueryQueue,
-  metrics: AnswerCacheMetrics | undefined,
+  metrics: FrontendCacheMetrics | undefined,
 ): Stage {
   const { splitIntervalMs } = options;
   return async (query, next) => {
@@ -26,20 +26,20 @@ export function splitStage(
       metrics?.skipped.inc({ reason: "small" });
       return await next(query);
     }
-    const work = queryWork(request, limits, options, nowMs);
-    if (!isSplittable(work)) return await next(query);
-    const splits = splitsOf(work, splitIntervalMs);
+    const planned = planRequest(request, limits, options, nowMs);
+    if (!isSplittable(planned)) return await next(query);
+    const splits = splitsOf(planned, splitIntervalMs);
     return await queue.run(
-      { tenant, client: signal, timeoutMs: request.timeoutMs, stats },
+      { tenant, signal: signal, timeoutMs: request.timeoutMs, stats },
       (deadline) => deadline.race(next({ ...query, signal: deadline.signal, splits })),
     );
   };
 }
 
-function splitsOf(work: QueryWork, configuredMs: number): Splits {
-  const { window, plan } = work;
+function splitsOf(planned: PlannedQuery, configuredMs: number): Splits {
+  const { window, plan } = planned;
   const step = readRange(plan, { ...window, endMs: window.startMs });
   const spanMs = step === undefined ? 0 : step.maxTimeMs - step.minTimeMs;
   const intervalMs = intervalFor(window, configuredMs, spanMs);
-  return { work, intervalMs, windows: splitWindow(window, intervalMs) };
+  return { planned, intervalMs, windows: splitWindow(window, intervalMs) };
 }

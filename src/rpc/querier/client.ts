@@ -2,15 +2,15 @@ import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type {
   LabelsQuery,
-  Listed,
-  QueryAnswer,
+  ListResult,
   QueryRequest,
+  QueryResult,
   QueryService,
-  ReadAnswer,
+  ReadResult,
   RemoteReadService,
-  SeriesAnswer,
+  SeriesResult,
 } from "../../query/service.ts";
-import { addPiece, type QueryStats } from "../../query/stats.ts";
+import { addChildStats, type QueryStats } from "../../query/stats.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import { bodyOf, JSON_MAX_BYTES, preambleOf } from "../http/answers.ts";
 import { type CallObserver, observedCall } from "../http/observed-call.ts";
@@ -21,8 +21,8 @@ import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../http/pro
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "../http/rpc-connection.ts";
 import type { CallMetrics } from "../metrics.ts";
 import {
-  decodeListed,
-  decodeListNotes,
+  decodeListResult,
+  decodeListStatus,
   decodeQueryPreamble,
   decodeReadPreamble,
   encodeLabelsQuery,
@@ -39,10 +39,10 @@ const DEADLINE_GRACE_MS = 1000;
 export interface QuerierClient extends Omit<QueryService, "explain" | "query">, RemoteReadService {
   query: (
     tenant: string,
-    asked: QueryRequest,
+    request: QueryRequest,
     signal: AbortSignal,
     stats: QueryStats,
-  ) => Promise<QueryAnswer>;
+  ) => Promise<QueryResult>;
   /** Calls under way may finish; later ones are refused. */
   close(): Promise<void>;
   /** Calls under way fail with the error. Only `close` may follow. */
@@ -77,60 +77,64 @@ export class HttpQuerierClient implements QuerierClient {
 
   query(
     tenant: string,
-    asked: QueryRequest,
+    request: QueryRequest,
     signal: AbortSignal,
     stats: QueryStats,
-  ): Promise<QueryAnswer> {
+  ): Promise<QueryResult> {
     const call = (): Promise<RpcResponse> =>
-      this.#queries.call(tenant, encodeQueryRequest(asked), signal);
+      this.#queries.call(tenant, encodeQueryRequest(request), signal);
     return addingStats(stats, () =>
       observedCall(this.#observer, QUERIER_OPERATIONS.query, call, (response) => {
         const { stats: spent, warnings, infos } = decodeQueryPreamble(preambleOf(response));
-        addPiece(stats, spent);
-        return { warnings, infos, json: bodyOf(response) };
+        addChildStats(stats, spent);
+        return { warnings, infos, body: bodyOf(response) };
       }),
     );
   }
 
   read(
     tenant: string,
-    asked: ReadRequest,
+    request: ReadRequest,
     signal: AbortSignal,
     stats: QueryStats,
-  ): Promise<ReadAnswer> {
+  ): Promise<ReadResult> {
     return addingStats(stats, () =>
-      this.#call("read", { tenant, body: encodeReadRequest(asked), signal }, (response) => {
+      this.#call("read", { tenant, body: encodeReadRequest(request), signal }, (response) => {
         const { stats: spent, format } = decodeReadPreamble(preambleOf(response));
-        addPiece(stats, spent);
+        addChildStats(stats, spent);
         return { format, bytes: bodyOf(response) };
       }),
     );
   }
 
-  labelNames(tenant: string, asked: LabelsQuery, signal: AbortSignal): Promise<Listed<string>> {
-    const body = encodeLabelsQuery(asked);
+  labelNames(
+    tenant: string,
+    request: LabelsQuery,
+    signal: AbortSignal,
+  ): Promise<ListResult<string>> {
+    const body = encodeLabelsQuery(request);
     return this.#call("labelNames", { tenant, body, signal }, (response) =>
-      decodeListed(bodyOf(response)),
+      decodeListResult(bodyOf(response)),
     );
   }
 
   labelValues(
     tenant: string,
     name: string,
-    asked: LabelsQuery,
+    request: LabelsQuery,
     signal: AbortSignal,
-  ): Promise<Listed<string>> {
-    const body = encodeLabelValuesQuery(name, asked);
+  ): Promise<ListResult<string>> {
+    const body = encodeLabelValuesQuery(name, request);
     return this.#call("labelValues", { tenant, body, signal }, (response) =>
-      decodeListed(bodyOf(response)),
+      decodeListResult(bodyOf(response)),
     );
   }
 
-  series(tenant: string, asked: LabelsQuery, signal: AbortSignal): Promise<SeriesAnswer> {
-    const body = encodeLabelsQuery(asked);
+  series(tenant: string, request: LabelsQuery, signal: AbortSignal): Promise<SeriesResult> {
+    const body = encodeLabelsQuery(request);
     return this.#call("series", { tenant, body, signal }, (response) => ({
-      ...decodeListNotes(preambleOf(response)),
-      json: bodyOf(response),
+      ...decodeListStatus(preambleOf(response)),
+      body: bodyOf(response),
     }));
   }
 
@@ -143,15 +147,15 @@ export class HttpQuerierClient implements QuerierClient {
     this.#connection.abandon(error);
   }
 
-  #call<Answer>(
+  #call<Result>(
     name: QuerierCall,
-    asked: Pick<OutgoingCall, "tenant" | "body" | "signal">,
-    decode: (response: RpcResponse) => Answer,
-  ): Promise<Answer> {
+    request: Pick<OutgoingCall, "tenant" | "body" | "signal">,
+    decode: (response: RpcResponse) => Result,
+  ): Promise<Result> {
     const { readTimeoutMs: timeoutMs, responseSizeMaxBytes } = this.#options;
     const isText = name === "labelNames" || name === "labelValues";
     const call = {
-      ...asked,
+      ...request,
       path: QUERIER_PATHS[name],
       timeoutMs,
       answerMaxBytes: isText
@@ -167,12 +171,15 @@ export class HttpQuerierClient implements QuerierClient {
   }
 }
 
-async function addingStats<Answer>(stats: QueryStats, ask: () => Promise<Answer>): Promise<Answer> {
+async function addingStats<Result>(
+  stats: QueryStats,
+  call: () => Promise<Result>,
+): Promise<Result> {
   try {
-    return await ask();
+    return await call();
   } catch (error) {
     const spent = error instanceof OpError ? statsOfFailure(error) : undefined;
-    if (spent !== undefined) addPiece(stats, spent);
+    if (spent !== undefined) addChildStats(stats, spent);
     throw error;
   }
 }

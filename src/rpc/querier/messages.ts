@@ -8,14 +8,14 @@ import { OpError } from "../../base/errors.ts";
 import { listJson } from "../../query/list-json.ts";
 import type {
   LabelsQuery,
-  Listed,
-  ListNotes,
-  QueryAnswer,
+  ListResult,
+  ListStatus,
+  ParentQuery,
   QueryRequest,
-  ReadAnswer,
-  WholeQuery,
+  QueryResult,
+  ReadResult,
 } from "../../query/service.ts";
-import type { PieceCost, QueryStats } from "../../query/stats.ts";
+import type { ChildStats, QueryStats } from "../../query/stats.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import { matcher, parsed, queryShard, stringsOf } from "../http/messages.ts";
 
@@ -49,7 +49,7 @@ const queryFields = z.object({
       endMs: z.number(),
       nowMs: z.number(),
       pieces: count.exactOptional(),
-    } satisfies Record<keyof WholeQuery, z.ZodType>)
+    } satisfies Record<keyof ParentQuery, z.ZodType>)
     .exactOptional(),
   shard: queryShard.optional(),
   slice: timeSlice.optional(),
@@ -91,7 +91,7 @@ const fetchedPart = z
   .default({ series: 0, chunks: 0, chunkBytes: 0 });
 
 /** What the frontend knows itself. */
-type OfWhole =
+type FrontendStats =
   | "stage"
   | "pieces"
   | "piecesWanted"
@@ -118,43 +118,43 @@ const queryStats = z.object({
   bucketBytes: amount,
   decodedSamples: amount,
   peakSamples: amount,
-} satisfies Record<Exclude<keyof QueryStats, OfWhole>, z.ZodType>);
+} satisfies Record<Exclude<keyof QueryStats, FrontendStats>, z.ZodType>);
 
-const TOLD_STATS = queryStats.keyof().options;
+const SENT_STATS = queryStats.keyof().options;
 
 const queryPreamble = z.compile(z.object({ warnings: texts, infos: texts, stats: queryStats }), {
   strict: true,
 });
 const readPreamble = z.object({ format: z.enum(["samples", "chunks"]), stats: queryStats });
-const listNotes = z.object({ truncated: z.boolean(), warnings: texts });
-const listed = listNotes.extend({ items: z.unknown() });
+const listStatus = z.object({ truncated: z.boolean(), warnings: texts });
+const listResult = listStatus.extend({ items: z.unknown() });
 
 /** JSON; after it, on a line of their own, the bytes of `given`, of which the JSON has the sizes. */
-export function encodeQueryRequest(asked: QueryRequest): Uint8Array {
-  const { given } = asked;
-  const json = only(queryFields, asked);
+export function encodeQueryRequest(request: QueryRequest): Uint8Array {
+  const { given } = request;
+  const json = only(queryFields, request);
   if (given === undefined) return Buffer.from(JSON.stringify(json));
   const sizes = given.map(({ length }) => length);
   return Buffer.concat([Buffer.from(`${JSON.stringify({ ...json, given: sizes })}\n`), ...given]);
 }
 
-export function encodeLabelsQuery(asked: LabelsQuery): string {
-  return JSON.stringify(only(labelsQuery, asked));
+export function encodeLabelsQuery(request: LabelsQuery): string {
+  return JSON.stringify(only(labelsQuery, request));
 }
 
-export function encodeLabelValuesQuery(name: string, asked: LabelsQuery): string {
-  return JSON.stringify({ ...only(labelsQuery, asked), name });
+export function encodeLabelValuesQuery(name: string, request: LabelsQuery): string {
+  return JSON.stringify({ ...only(labelsQuery, request), name });
 }
 
-export function encodeReadRequest(asked: ReadRequest): string {
-  return JSON.stringify(only(readRequest, asked));
+export function encodeReadRequest(request: ReadRequest): string {
+  return JSON.stringify(only(readRequest, request));
 }
 
 /** What the other side expects, whatever else the object has in it. */
-function only({ shape }: z.ZodObject, asked: object): object {
+function only({ shape }: z.ZodObject, request: object): object {
   const known: Record<string, unknown> = {};
-  for (const key in asked) {
-    const value: unknown = asked[key as keyof object];
+  for (const key in request) {
+    const value: unknown = request[key as keyof object];
     if (value !== undefined && Object.hasOwn(shape, key)) known[key] = value;
   }
   return known;
@@ -163,11 +163,11 @@ function only({ shape }: z.ZodObject, asked: object): object {
 export function decodeQueryRequest(body: Buffer): QueryRequest {
   const lineEnd = body.indexOf("\n");
   const line = lineEnd < 0 ? body : body.subarray(0, lineEnd);
-  const { given: sizes, ...asked } = parsed("request", queryRequest, line);
-  const request = { lookbackMs: undefined, timeoutMs: undefined, ...asked };
+  const { given: sizes, ...request } = parsed("request", queryRequest, line);
+  const decoded = { lookbackMs: undefined, timeoutMs: undefined, ...request };
   return sizes === undefined
-    ? request
-    : { ...request, given: cut(body.subarray(line.length + 1), sizes) };
+    ? decoded
+    : { ...decoded, given: cut(body.subarray(line.length + 1), sizes) };
 }
 
 function cut(bytes: Buffer, sizes: readonly number[]): Uint8Array[] {
@@ -198,44 +198,44 @@ export function decodeReadRequest(body: Buffer): ReadRequest {
 
 /** What goes before the JSON of the answer, which nobody reads on the way. */
 export function encodeQueryPreamble(
-  { warnings, infos }: Omit<QueryAnswer, "json">,
+  { warnings, infos }: Omit<QueryResult, "body">,
   stats: QueryStats,
 ): string {
   return JSON.stringify({ warnings, infos, stats: plain(stats) });
 }
 
-export function decodeQueryPreamble(preamble: Buffer): WithStats<Omit<QueryAnswer, "json">> {
+export function decodeQueryPreamble(preamble: Buffer): WithStats<Omit<QueryResult, "body">> {
   return parsed("answer", queryPreamble, preamble);
 }
 
 export function encodeReadPreamble(
-  { format }: Pick<ReadAnswer, "format">,
+  { format }: Pick<ReadResult, "format">,
   stats: QueryStats,
 ): string {
   return JSON.stringify({ format, stats: plain(stats) });
 }
 
-export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadAnswer, "format">> {
+export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadResult, "format">> {
   return parsed("answer", readPreamble, preamble);
 }
 
-export type WithStats<Answer> = Answer & { readonly stats: PieceCost };
+export type WithStats<Result> = Result & { readonly stats: ChildStats };
 
-export function encodeListed(answer: Listed<string>): string {
-  return listJson(answer);
+export function encodeListResult(result: ListResult<string>): string {
+  return listJson(result);
 }
 
-export function decodeListed(body: Buffer): Listed<string> {
-  const { items, ...rest } = parsed("answer", listed, body);
+export function decodeListResult(body: Buffer): ListResult<string> {
+  const { items, ...rest } = parsed("answer", listResult, body);
   return { ...rest, items: stringsOf(items) };
 }
 
-export function encodeListNotes({ truncated, warnings }: ListNotes): string {
+export function encodeListStatus({ truncated, warnings }: ListStatus): string {
   return JSON.stringify({ truncated, warnings });
 }
 
-export function decodeListNotes(preamble: Buffer): ListNotes {
-  return parsed("answer", listNotes, preamble);
+export function decodeListStatus(preamble: Buffer): ListStatus {
+  return parsed("answer", listStatus, preamble);
 }
 
 /** Among the data of an error: what the query had cost until then. */
@@ -243,18 +243,18 @@ export function statsForFailure(stats: QueryStats): Readonly<Record<string, unkn
   return { stats: plain(stats) };
 }
 
-export function statsOfFailure({ data }: OpError): PieceCost | undefined {
+export function statsOfFailure({ data }: OpError): ChildStats | undefined {
   return queryStats.safeParse(data["stats"]).data;
 }
 
 /** Without what is 0 or empty: of a small query that is most of it. */
 function plain(stats: QueryStats): object {
-  const told: Record<string, unknown> = {};
-  for (const name of TOLD_STATS) {
+  const sent: Record<string, unknown> = {};
+  for (const name of SENT_STATS) {
     const value = stats[name];
     if (value instanceof Set) {
-      if (value.size > 0) told[name] = [...value];
-    } else if (value !== 0) told[name] = value;
+      if (value.size > 0) sent[name] = [...value];
+    } else if (value !== 0) sent[name] = value;
   }
-  return told;
+  return sent;
 }

@@ -11,47 +11,47 @@ import {
   decodeLabelValuesQuery,
   decodeQueryRequest,
   decodeReadRequest,
-  encodeListed,
-  encodeListNotes,
+  encodeListResult,
+  encodeListStatus,
   encodeQueryPreamble,
   encodeReadPreamble,
   statsForFailure,
 } from "./messages.ts";
 
-export interface ServedQueriesDependencies {
+export interface QuerierServerDependencies {
   readonly querier: QueryService;
   readonly reader: RemoteReadService;
   readonly clock: Clock;
 }
 
-export class ServedQueries {
-  readonly #deps: ServedQueriesDependencies;
-  #underWay = 0;
+export class QuerierServer {
+  readonly #deps: QuerierServerDependencies;
+  #inFlight = 0;
   #isFinishing = false;
   #onIdle = (): void => {};
 
-  constructor(dependencies: ServedQueriesDependencies) {
+  constructor(dependencies: QuerierServerDependencies) {
     this.#deps = dependencies;
   }
 
-  get underWay(): number {
-    return this.#underWay;
+  get inFlight(): number {
+    return this.#inFlight;
   }
 
   get routes(): readonly RpcRoute[] {
     const { querier, reader } = this.#deps;
     return [
       this.#route("query", async ({ tenant, body, signal }) => {
-        const asked = decodeQueryRequest(body);
+        const request = decodeQueryRequest(body);
         return await withStats(async (stats) => {
-          const { json, ...notes } = await querier.query(tenant, asked, signal, stats);
-          return { kind: "bytes", bytes: json, preamble: encodeQueryPreamble(notes, stats) };
+          const { body: bytes, ...rest } = await querier.query(tenant, request, signal, stats);
+          return { kind: "bytes", bytes, preamble: encodeQueryPreamble(rest, stats) };
         });
       }),
       this.#route("read", async ({ tenant, body, signal }) => {
-        const asked = decodeReadRequest(body);
+        const request = decodeReadRequest(body);
         return await withStats(async (stats) => {
-          const answer = await reader.read(tenant, asked, signal, stats);
+          const answer = await reader.read(tenant, request, signal, stats);
           return {
             kind: "bytes",
             bytes: answer.bytes,
@@ -61,16 +61,20 @@ export class ServedQueries {
       }),
       this.#route("labelNames", async ({ tenant, body, signal }) => {
         const found = await querier.labelNames(tenant, decodeLabelsQuery(body), signal);
-        return { kind: "json", text: encodeListed(found) };
+        return { kind: "json", text: encodeListResult(found) };
       }),
       this.#route("labelValues", async ({ tenant, body, signal }) => {
         const { name, query } = decodeLabelValuesQuery(body);
         const found = await querier.labelValues(tenant, name, query, signal);
-        return { kind: "json", text: encodeListed(found) };
+        return { kind: "json", text: encodeListResult(found) };
       }),
       this.#route("series", async ({ tenant, body, signal }) => {
-        const { json, ...notes } = await querier.series(tenant, decodeLabelsQuery(body), signal);
-        return { kind: "bytes", bytes: json, preamble: encodeListNotes(notes) };
+        const { body: bytes, ...rest } = await querier.series(
+          tenant,
+          decodeLabelsQuery(body),
+          signal,
+        );
+        return { kind: "bytes", bytes, preamble: encodeListStatus(rest) };
       }),
     ];
   }
@@ -78,7 +82,7 @@ export class ServedQueries {
   /** Refuses new calls, which frontends then send elsewhere. Resolves when those under way are answered, or their time is up. */
   async finish(timeoutMs: number): Promise<void> {
     this.#isFinishing = true;
-    if (this.#underWay === 0) return;
+    if (this.#inFlight === 0) return;
     const idle = new Promise<void>((resolve) => {
       this.#onIdle = resolve;
     });
@@ -94,14 +98,14 @@ export class ServedQueries {
       operation: QUERIER_OPERATIONS[call],
       forTenant: "several",
       isStreamed: call === "query",
-      answer: async (asked) => {
+      answer: async (request) => {
         if (this.#isFinishing) throw new OpError("stopping", "the querier is shutting down");
-        this.#underWay++;
+        this.#inFlight++;
         try {
-          return await answer(asked);
+          return await answer(request);
         } finally {
-          this.#underWay--;
-          if (this.#underWay === 0) this.#onIdle();
+          this.#inFlight--;
+          if (this.#inFlight === 0) this.#onIdle();
         }
       },
     };

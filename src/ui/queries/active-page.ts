@@ -78,15 +78,15 @@ function kill(source: QueriesPagesSource, guard: FormGuard, request: FastifyRequ
 }
 
 function queryJson({ id, op, clientAddress, userAgent, startedAtMs, call }: ActiveQuery): object {
-  const { tenant, question, stats } = call;
+  const { tenant, request, stats } = call;
   return {
     id,
     op,
     tenant,
-    query: question?.query ?? null,
-    start: question === undefined ? null : question.startMs / 1000,
-    end: question === undefined ? null : question.endMs / 1000,
-    step: question === undefined ? null : question.stepMs / 1000,
+    query: request?.query ?? null,
+    start: request === undefined ? null : request.startMs / 1000,
+    end: request === undefined ? null : request.endMs / 1000,
+    step: request === undefined ? null : request.stepMs / 1000,
     started: rfc3339(startedAtMs),
     stage: stats.stage,
     pieces: { done: stats.pieces, wanted: stats.piecesWanted },
@@ -127,10 +127,10 @@ function columnsOf({ frame, guard, nowMs }: ActivePageData): Column<ActiveQuery>
     {
       key: "query",
       title: "Query",
-      cell: ({ call: { tenant, question } }) =>
-        question === undefined
+      cell: ({ call: { tenant, request } }) =>
+        request === undefined
           ? html`<span class="soft">not read yet</span>`
-          : queryLink(frame.pathPrefix, { tenant, question, isShortened: false }),
+          : queryLink(frame.pathPrefix, { tenant, request, isShortened: false }),
     },
     {
       key: "tenant",
@@ -150,8 +150,8 @@ function columnsOf({ frame, guard, nowMs }: ActivePageData): Column<ActiveQuery>
       key: "range",
       title: "About",
       isDetail: true,
-      sortBy: ({ call: { question } }) => (question ? question.endMs - question.startMs : 0),
-      cell: ({ call: { question } }) => (question === undefined ? "" : rangeText(question)),
+      sortBy: ({ call: { request } }) => (request ? request.endMs - request.startMs : 0),
+      cell: ({ call: { request } }) => (request === undefined ? "" : rangeText(request)),
     },
     {
       key: "stage",

@@ -1,12 +1,12 @@
 /** Queries as both pages show them. */
 import { durationText } from "../../promql/syntax/printer.ts";
-import type { Question } from "../../query/window.ts";
+import type { WindowedQuery } from "../../query/window.ts";
 import { formatDuration, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 
 export interface ShownQuery {
   readonly tenant: string;
-  readonly question: Question;
+  readonly request: WindowedQuery;
   /** Only the beginning of the text is known. */
   readonly isShortened: boolean;
 }
@@ -16,7 +16,7 @@ const SHOWN_CHARACTERS_MAX = 300;
 
 const HOUR_MS = 3_600_000;
 
-export function queryText({ question: { query } }: Pick<ShownQuery, "question">): Html {
+export function queryText({ request: { query } }: Pick<ShownQuery, "request">): Html {
   const isLong = query.length > SHOWN_CHARACTERS_MAX;
   return html`<code class="query">${isLong ? `${query.slice(0, SHOWN_CHARACTERS_MAX)}…` : query}</code>`;
 }
@@ -28,10 +28,7 @@ export function queryLink(pathPrefix: string, shown: ShownQuery): Html {
   return html`<a href="${pathPrefix}/?${exploreSearch(shown)}" title="Its plan in Explore; it is not run again before you ask for it">${text}</a>`;
 }
 
-function exploreSearch({
-  tenant,
-  question: { query, startMs, endMs, stepMs },
-}: ShownQuery): string {
+function exploreSearch({ tenant, request: { query, startMs, endMs, stepMs } }: ShownQuery): string {
   const isInstant = stepMs === 0;
   const parameters = new URLSearchParams({ query, tenant, view: "plan" });
   if (!isInstant) parameters.set("step", durationText(stepMs));
@@ -46,7 +43,7 @@ function isoTime(timeMs: number): string {
 }
 
 /** "1d, every 1m". */
-export function rangeText({ startMs, endMs, stepMs }: Question): Html {
+export function rangeText({ startMs, endMs, stepMs }: WindowedQuery): Html {
   const title = stepMs === 0 ? formatTime(endMs) : `${formatTime(startMs)} to ${formatTime(endMs)}`;
   const text =
     stepMs === 0
@@ -56,7 +53,7 @@ export function rangeText({ startMs, endMs, stepMs }: Question): Html {
 }
 
 /** A line for the tenant's limits that refuses the query from now on. */
-export function blockingRule({ question }: ShownQuery): string {
+export function blockingRule({ request }: ShownQuery): string {
   // JSON strings are YAML strings.
-  return `- {pattern: ${JSON.stringify(question.query)}, reason: "too expensive"}`;
+  return `- {pattern: ${JSON.stringify(request.query)}, reason: "too expensive"}`;
 }

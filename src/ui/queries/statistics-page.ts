@@ -60,7 +60,7 @@ function shapeJson(shape: QueryShape): object {
   const { last, count, failedCount, slowestMs } = shape;
   return {
     tenant: last.tenant,
-    query: last.question.query,
+    query: last.request.query,
     shortened: last.isShortened,
     count,
     failed: failedCount,
@@ -71,13 +71,13 @@ function shapeJson(shape: QueryShape): object {
 }
 
 function finishedJson(query: KnownQuery): object {
-  const { tenant, question, endedAtMs, error } = query;
+  const { tenant, request, endedAtMs, error } = query;
   return {
     tenant,
-    query: question.query,
-    start: question.startMs / 1000,
-    end: question.endMs / 1000,
-    step: question.stepMs / 1000,
+    query: request.query,
+    start: request.startMs / 1000,
+    end: request.endMs / 1000,
+    step: request.stepMs / 1000,
     ended: rfc3339(endedAtMs),
     ...costJson(query),
     error: error ?? null,
@@ -133,8 +133,8 @@ ${
 }
 <section data-key="recent"><h2>The last ones</h2>${sortedTable(recent, {
     columns: recentColumns(data),
-    rowKey: ({ endedAtMs, tenant: name, question, wallMs }) =>
-      `${endedAtMs} ${wallMs} ${name} ${question.query.slice(0, 50)}`,
+    rowKey: ({ endedAtMs, tenant: name, request, wallMs }) =>
+      `${endedAtMs} ${wallMs} ${name} ${request.query.slice(0, 50)}`,
     rowsMax: ROWS_MAX,
     parameters,
   })}</section>
@@ -291,8 +291,8 @@ function recentColumns({ frame, nowMs }: StatisticsPageData): Column<KnownQuery>
       key: "range",
       title: "About",
       isDetail: true,
-      sortBy: ({ question }) => question.endMs - question.startMs,
-      cell: ({ question }) => rangeText(question),
+      sortBy: ({ request }) => request.endMs - request.startMs,
+      cell: ({ request }) => rangeText(request),
     },
     {
       key: "ended",

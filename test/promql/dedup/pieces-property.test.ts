@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { withSurroundings } from "../../../src/promql/dedup/margin.ts";
+import { withDedupMargin } from "../../../src/promql/dedup/margin.ts";
 import { mergeReplicas } from "../../../src/promql/dedup/merge-replicas.ts";
 import { type ReplicaSamples, writeMarker } from "../../../src/promql/dedup/track.ts";
 import { growth } from "./thanos-twin.ts";
@@ -100,7 +100,7 @@ test("a piece has the samples of the whole, and its counters gain the same", () 
           const samples = within(mergeReplicas(some, { isCounter, nearMs: NEAR_MS }), piece);
           return isCounter ? gainsOf(samples) : samples;
         };
-        const wide = withSurroundings(piece, NEAR_MS);
+        const wide = withDedupMargin(piece, NEAR_MS);
         const some = all.map((one) => within(one, wide)).filter(({ times }) => times.length > 0);
         assert.deepEqual(merged(some), merged(all));
       },

@@ -41,7 +41,7 @@ export class TieredFixture {
   indexFailure: Error | undefined;
   completeSinceMs = 0;
   /** By default ingesters keep nothing that the bucket could have. */
-  keptSinceMs = Number.POSITIVE_INFINITY;
+  retainedSinceMs = Number.POSITIVE_INFINITY;
   readonly queryable: TieredQueryable;
 
   constructor(ingesters: readonly Queryable[]) {
@@ -64,7 +64,7 @@ export class TieredFixture {
     this.queryable = new TieredQueryable({
       ingesters: mergedQueryable(ingesters),
       completeSinceMs: () => this.completeSinceMs,
-      keptSinceMs: () => this.keptSinceMs,
+      retainedSinceMs: () => this.retainedSinceMs,
       blocks,
     });
   }

@@ -4,7 +4,7 @@ import { must } from "../../../src/base/assert.ts";
 import { OpError } from "../../../src/base/errors.ts";
 import type { IndexedBlock } from "../../../src/blocks/bucket-index.ts";
 import { WithSidecars } from "../../../src/querier/sources/sidecars/with-sidecars.ts";
-import { withSidecarHistories } from "../../../src/query-frontend/cache/sidecar-invalidation.ts";
+import { withSidecarInvalidation } from "../../../src/query-frontend/cache/sidecar-invalidation.ts";
 import {
   type KnownSidecar,
   labelSetId,
@@ -174,7 +174,11 @@ test("of sidecars with one label set the latest owner is read, and the others ar
 test("cached answers are used for old times only, and not after a sidecar has come", async () => {
   const fixture = new Fixture();
   const stored = { late: { knownSinceMs: 0, hours: [] }, deletedAtMs: 0, blocksMark: () => "b" };
-  const histories = withSidecarHistories({ of: async () => stored }, fixture.ring, fixture.clock);
+  const histories = withSidecarInvalidation(
+    { of: async () => stored },
+    fixture.ring,
+    fixture.clock,
+  );
   const mark = async (endsHoursAgo: number) =>
     (await histories.of("other|t", new AbortController().signal))?.blocksMark(
       { minTimeMs: 0, maxTimeMs: fixture.ago(endsHoursAgo) },

@@ -2,8 +2,11 @@
 import { defaultConfig } from "../../../src/config/defaults.ts";
 import type { Watch } from "../../../src/gossip/kv/watchers.ts";
 import type { Limits } from "../../../src/model/limits.ts";
-import type { QueryAnswer, QueryRequest } from "../../../src/query/service.ts";
-import { PLACES_FACT, QuerierPool } from "../../../src/query-frontend/scheduler/querier-pool.ts";
+import type { QueryRequest, QueryResult } from "../../../src/query/service.ts";
+import {
+  CONCURRENCY_METADATA_KEY,
+  QuerierPool,
+} from "../../../src/query-frontend/scheduler/querier-pool.ts";
 import type { Member, RingView } from "../../../src/ring/ring-view.ts";
 import type { QuerierClient } from "../../../src/rpc/querier/client.ts";
 import { instance, viewOf } from "../../ring/fixture.ts";
@@ -66,12 +69,12 @@ export class FakeQueriers {
     };
   }
 
-  #hold(id: string, tenant: string, query: string, signal: AbortSignal): Promise<QueryAnswer> {
+  #hold(id: string, tenant: string, query: string, signal: AbortSignal): Promise<QueryResult> {
     return new Promise((resolve, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason as Error));
       this.held.push({
         ...{ querier: id, tenant, query, signal, fail: reject },
-        answer: () => resolve({ json: new TextEncoder().encode(id), warnings: [], infos: [] }),
+        answer: () => resolve({ body: new TextEncoder().encode(id), warnings: [], infos: [] }),
       });
     });
   }
@@ -81,7 +84,7 @@ export function querier(
   id: string,
   { places = 2, isAlive = true, ...changes }: Partial<Member["instance"]> & QuerierFacts = {},
 ): Member {
-  const versions = { [PLACES_FACT]: String(places) };
+  const versions = { [CONCURRENCY_METADATA_KEY]: String(places) };
   const tokens = Uint32Array.of(id.charCodeAt(id.length - 1));
   return { instance: instance(id, { versions, tokens, ...changes }), isAlive };
 }

@@ -15,10 +15,10 @@ function started(ids: readonly string[]): FakeQueriers {
 }
 
 function ask({ pool }: FakeQueriers, tenant = "t", client = CLIENT): Promise<string> {
-  const asked = pool.ask(tenant, client, (one, signal) =>
+  const asked = pool.call(tenant, client, (one, signal) =>
     one.query(tenant, question("up"), signal, newQueryStats()),
   );
-  return asked.then(({ answer, retries }) => `${new TextDecoder().decode(answer.json)} ${retries}`);
+  return asked.then(({ result, retries }) => `${new TextDecoder().decode(result.body)} ${retries}`);
 }
 
 function last({ held }: FakeQueriers): HeldQuery {
@@ -148,7 +148,7 @@ test("who leaves gets nothing new and finishes what it has; who falls silent los
     queriers.held.map((one) => one.querier),
     ["a", "b", "c"],
   );
-  assert.equal(queriers.pool.places, 2);
+  assert.equal(queriers.pool.slots, 2);
   queriers.setRing([querier("c")]);
   assert.deepEqual(queriers.closed, ["b", "a"]);
   for (const one of queriers.held) one.answer();

@@ -5,8 +5,8 @@ import { Registry } from "prom-client";
 import { defaultConfig } from "../../../src/config/defaults.ts";
 import { QUERIER_DEFAULTS } from "../../../src/query/options.ts";
 import { QueryQueue } from "../../../src/query/queue.ts";
-import { remoteQueryMetrics } from "../../../src/query-frontend/scheduler/metrics.ts";
-import { RemoteQueriers } from "../../../src/query-frontend/scheduler/scheduler.ts";
+import { schedulerMetrics } from "../../../src/query-frontend/scheduler/metrics.ts";
+import { Scheduler } from "../../../src/query-frontend/scheduler/scheduler.ts";
 import { settle } from "../../testkit/test-clock.ts";
 import { FakeQueriers, querier, question } from "./querier-fixture.ts";
 
@@ -19,10 +19,10 @@ function frontendOf(ids: readonly string[], waitingPerTenantMax = 1000) {
   pool.start();
   const options = { ...QUERIER_DEFAULTS, waitingPerTenantMax };
   const gate = pool.newGate(options);
-  const metrics = remoteQueryMetrics(new Registry());
+  const metrics = schedulerMetrics(new Registry());
   const queue = new QueryQueue(options, { gate, clock, metrics });
   const limits = { forTenant: () => defaultConfig().limits, version: 1 };
-  const remote = new RemoteQueriers(options, { pool, queue, limits, clock, metrics });
+  const remote = new Scheduler(options, { pool, queue, limits, clock, metrics });
   const ask = (tenant: string, query = "up"): Promise<unknown> =>
     remote.query(tenant, question(query), CLIENT);
   return { queriers, held: queriers.held, ask };

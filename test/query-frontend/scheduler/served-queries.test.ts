@@ -8,7 +8,7 @@ import { newQueryStats, type QueryStats } from "../../../src/query/stats.ts";
 import { querierCallMetrics } from "../../../src/query-frontend/scheduler/metrics.ts";
 import { RPC_CLIENT_DEFAULTS } from "../../../src/rpc/http/options.ts";
 import { HttpQuerierClient } from "../../../src/rpc/querier/client.ts";
-import { ServedQueries } from "../../../src/rpc/querier/server.ts";
+import { QuerierServer } from "../../../src/rpc/querier/server.ts";
 import { RpcFixture } from "../../rpc/http/rpc-fixture.ts";
 import { MemoryIngester } from "../../testkit/memory-ingester.ts";
 import { settle } from "../../testkit/test-clock.ts";
@@ -22,7 +22,7 @@ const never = (): Promise<never> => new Promise(() => {});
 async function served(query: QueryService["query"]) {
   const rpc = await RpcFixture.open(new MemoryIngester());
   const other = (): never => assert.fail("only queries are asked here");
-  const queries = new ServedQueries({
+  const queries = new QuerierServer({
     querier: { query, explain: other, labelNames: never, labelValues: other, series: other },
     reader: { read: other },
     clock: rpc.clock,
@@ -55,7 +55,7 @@ test("whatever can be asked arrives as it was asked", async () => {
   await using querier = await served((_tenant, request) => {
     const given = request.given?.map((bytes) => new Uint8Array(bytes));
     asked = given === undefined ? request : { ...request, given };
-    return Promise.resolve({ json: JSON_TEXT, warnings: ["w"], infos: ["i"] });
+    return Promise.resolve({ body: JSON_TEXT, warnings: ["w"], infos: ["i"] });
   });
   const time = fc.integer({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER });
   const maybe = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined });
@@ -93,8 +93,8 @@ test("whatever can be asked arrives as it was asked", async () => {
       );
       assert.deepEqual(asked, request);
       assert.deepEqual(
-        { ...answer, json: new Uint8Array(answer.json) },
-        { json: JSON_TEXT, warnings: ["w"], infos: ["i"] },
+        { ...answer, body: new Uint8Array(answer.body) },
+        { body: JSON_TEXT, warnings: ["w"], infos: ["i"] },
       );
     }),
   );
@@ -119,7 +119,7 @@ test("a question that no frontend asks is refused", async () => {
 test("what a query cost is told, also when it fails", async () => {
   await using querier = await served((_tenant, { query }, _client, stats = newQueryStats()) => {
     spend(stats);
-    if (query === "up") return Promise.resolve({ json: JSON_TEXT, warnings: [], infos: [] });
+    if (query === "up") return Promise.resolve({ body: JSON_TEXT, warnings: [], infos: [] });
     return Promise.reject(new OpError("max-series-per-query", "too many", { limit: 3 }));
   });
   const expected = newQueryStats();
@@ -155,14 +155,14 @@ test("a querier that shuts down finishes what it has, and refuses what comes", a
   const answer = Promise.withResolvers<void>();
   await using querier = await served(async () => {
     await answer.promise;
-    return { json: JSON_TEXT, warnings: [], infos: [] };
+    return { body: JSON_TEXT, warnings: [], infos: [] };
   });
   const ask = () => querier.client.query("t", question("up"), CLIENT, newQueryStats());
   const early = ask();
   const late = (): Promise<void> => assert.rejects(ask(), { code: "stopping" });
   let isFinished = false;
   // Its own question comes in first: both go over the network.
-  while (querier.queries.underWay === 0) await settle();
+  while (querier.queries.inFlight === 0) await settle();
   const finished = querier.queries.finish(30_000).then(() => {
     isFinished = true;
   });
@@ -183,7 +183,7 @@ test("a querier that is abandoned fails all that is under way with the reason", 
     querier.client.query("t", question("up"), CLIENT, newQueryStats()),
     querier.client.labelNames("t", labels, CLIENT),
   ].map((answer) => assert.rejects(answer, reason));
-  while (querier.queries.underWay < 2) await settle();
+  while (querier.queries.inFlight < 2) await settle();
   querier.client.abandon(reason);
   await Promise.all(failed);
 });
@@ -193,7 +193,7 @@ test("a query whose time is up ends by its own deadline, and the querier is not 
   const deadline = new AbortController();
   const asked = querier.client.query("t", question("up"), deadline.signal, newQueryStats());
   const failed = assert.rejects(asked, { code: "timeout" });
-  while (querier.queries.underWay === 0) await settle();
+  while (querier.queries.inFlight === 0) await settle();
   await querier.clock.advance(RPC_CLIENT_DEFAULTS.readTimeoutMs);
   deadline.abort(new OpError("timeout", "query timed out"));
   await failed;

@@ -2,7 +2,7 @@
 import { maxOf, minOf } from "../../../base/arrays.ts";
 import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
 import type { Span } from "../../../storage/spans.ts";
-import { nearbyMs, withSurroundings } from "../../dedup/margin.ts";
+import { dedupMarginMs, withDedupMargin } from "../../dedup/margin.ts";
 import { HOLE_INTERVALS } from "../../dedup/merge-replicas.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
 import { NeedsFinerData } from "./accuracy.ts";
@@ -25,7 +25,7 @@ export interface SpanRateOptions {
   readonly lacksRaw: boolean;
 }
 
-const RAW_NEAR_MS = nearbyMs({ resolutionMaxMs: 0 });
+const RAW_NEAR_MS = dedupMarginMs({ resolutionMaxMs: 0 });
 
 export class SpanRate {
   readonly #kernel: QueryKernel;
@@ -55,7 +55,7 @@ export class SpanRate {
       return;
     }
     const request =
-      members.length === 1 ? this.#request : withSurroundings(this.#request, RAW_NEAR_MS);
+      members.length === 1 ? this.#request : withDedupMargin(this.#request, RAW_NEAR_MS);
     const replicas = members.flatMap(
       (member) => readSpans(this.#kernel, set, member, request) ?? [],
     );

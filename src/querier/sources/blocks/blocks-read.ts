@@ -6,7 +6,7 @@ import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
 import type { BlocksAnswer, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
-import { isAboutRequest, isGivenUp } from "../request-faults.ts";
+import { isAborted, isClientError } from "../request-faults.ts";
 
 export interface StoreGateway {
   /** For messages and metrics. */
@@ -15,17 +15,17 @@ export interface StoreGateway {
 }
 
 /** What is asked of one gateway at once. Blocks of which only a part is to be used are asked for apart. */
-export interface BlocksQuestion extends ChosenRange {
+export interface GatewayRequest extends ChosenRange {
   readonly blocks: readonly string[];
   /** Samples outside of the range are read from other blocks. */
   readonly isCut: boolean;
 }
 
-export interface BlocksReadRequest<Answer> {
+export interface BlocksReadRequest<Result> {
   readonly range: ChosenRange;
   /** Those that have this block, best first. */
   readonly gatewaysFor: (ulid: string) => readonly StoreGateway[];
-  readonly ask: (gateway: StoreGateway, question: BlocksQuestion) => Promise<BlocksAnswer<Answer>>;
+  readonly fetch: (gateway: StoreGateway, request: GatewayRequest) => Promise<BlocksAnswer<Result>>;
 }
 
 export interface MissingBlock extends ChosenRange {
@@ -37,13 +37,13 @@ interface Wanted {
   readonly chosen: ChosenBlock<IndexedBlock>;
   readonly reasons: string[];
   /** Ids of gateways. */
-  readonly asked: Set<string>;
+  readonly tried: Set<string>;
 }
 
 /** For one use. The results are complete once `run` has resolved. */
-export class BlocksRead<Answer> {
-  readonly #request: BlocksReadRequest<Answer>;
-  readonly answers: Answer[] = [];
+export class BlocksRead<Result> {
+  readonly #request: BlocksReadRequest<Result>;
+  readonly results: Result[] = [];
   readonly missing: MissingBlock[] = [];
   /** Those that are in the answers, by ULID. */
   readonly blocks = new Map<string, IndexedBlock>();
@@ -53,21 +53,21 @@ export class BlocksRead<Answer> {
   bucketRequests = 0;
   bucketBytes = 0;
 
-  constructor(request: BlocksReadRequest<Answer>) {
+  constructor(request: BlocksReadRequest<Result>) {
     this.#request = request;
   }
 
   /** Rejects only with what is wrong with the request itself (a limit, a bad matcher), and when nobody waits any more. */
   async run(blocks: readonly ChosenBlock<IndexedBlock>[]): Promise<void> {
-    await this.#read(blocks.map((chosen) => ({ chosen, reasons: [], asked: new Set() })));
+    await this.#read(blocks.map((chosen) => ({ chosen, reasons: [], tried: new Set() })));
   }
 
   async #read(blocks: readonly Wanted[]): Promise<void> {
     const groups = new Map<string, { gateway: StoreGateway; members: Wanted[] }>();
     for (const wanted of blocks) {
-      const { chosen, asked } = wanted;
+      const { chosen, tried } = wanted;
       const holders = this.#request.gatewaysFor(chosen.block.ulid);
-      const gateway = holders.find(({ id }) => !asked.has(id));
+      const gateway = holders.find(({ id }) => !tried.has(id));
       if (gateway === undefined) {
         this.#miss(wanted);
         continue;
@@ -78,43 +78,43 @@ export class BlocksRead<Answer> {
       group.members.push(wanted);
       groups.set(key, group);
     }
-    const asking = [...groups.values()].map(({ gateway, members }) => this.#ask(gateway, members));
-    await Promise.all(asking);
+    const reads = [...groups.values()].map(({ gateway, members }) => this.#fetch(gateway, members));
+    await Promise.all(reads);
   }
 
-  async #ask(gateway: StoreGateway, members: readonly Wanted[]): Promise<void> {
-    for (const { asked } of members) asked.add(gateway.id);
+  async #fetch(gateway: StoreGateway, members: readonly Wanted[]): Promise<void> {
+    for (const { tried } of members) tried.add(gateway.id);
     this.gateways.add(gateway.id);
-    const left = await this.#answered(gateway, members);
+    const left = await this.#fetchFrom(gateway, members);
     if (left.length === 0) return;
     this.refetches += left.length;
     await this.#read(left);
   }
 
   /** Those that are to be read elsewhere. */
-  async #answered(gateway: StoreGateway, members: readonly Wanted[]): Promise<readonly Wanted[]> {
+  async #fetchFrom(gateway: StoreGateway, members: readonly Wanted[]): Promise<readonly Wanted[]> {
     const [first] = members;
     if (first === undefined) return [];
     const { isCut } = first.chosen;
     const { minTimeMs, maxTimeMs } = isCut ? first.chosen : this.#request.range;
     const blocks = members.map(({ chosen }) => chosen.block.ulid);
-    let found: BlocksAnswer<Answer>;
+    let found: BlocksAnswer<Result>;
     try {
-      const question = { blocks, minTimeMs, maxTimeMs, isCut };
-      found = await this.#request.ask(gateway, question);
+      const request = { blocks, minTimeMs, maxTimeMs, isCut };
+      found = await this.#request.fetch(gateway, request);
     } catch (error) {
-      const isFinal = isAboutRequest(error) || isGivenUp(error);
+      const isFinal = isClientError(error) || isAborted(error);
       if (!(error instanceof OpError) || isFinal) throw error;
       for (const { reasons } of members) reasons.push(`${gateway.id}: ${errorMessage(error)}`);
       return members;
     }
     this.bucketRequests += found.cost.requests;
     this.bucketBytes += found.cost.bytes;
-    this.answers.push(found.answer);
-    return members.filter((wanted) => this.#isOpen(wanted, gateway, found));
+    this.results.push(found.answer);
+    return members.filter((wanted) => this.#needsRetry(wanted, gateway, found));
   }
 
-  #isOpen(wanted: Wanted, gateway: StoreGateway, found: BlocksAnswer<unknown>): boolean {
+  #needsRetry(wanted: Wanted, gateway: StoreGateway, found: BlocksAnswer<unknown>): boolean {
     const { block: indexed } = wanted.chosen;
     const { ulid } = indexed;
     if (found.blocks.includes(ulid)) {

@@ -25,8 +25,8 @@ import type {
 import type { SeriesShard } from "../../../storage/series-shard.ts";
 import { sourceRead } from "../source-read.ts";
 import {
-  type BlocksQuestion,
   BlocksRead,
+  type GatewayRequest,
   type MissingBlock,
   type StoreGateway,
 } from "./blocks-read.ts";
@@ -34,7 +34,7 @@ import { clipSeriesSet } from "./clip.ts";
 import type { BlocksReadMetrics } from "./metrics.ts";
 import { missingBlocksError, missingBlocksWarning } from "./missing-blocks.ts";
 import {
-  areAtOdds,
+  areIncompatible,
   type BlocksPlan,
   onlyBlocksOf,
   planBlocks,
@@ -68,15 +68,15 @@ export interface BlocksScope {
   readonly plan: BlocksPlan;
 }
 
-interface Read<Answer> {
-  readonly done: BlocksRead<Answer>;
+interface Read<Result> {
+  readonly done: BlocksRead<Result>;
   readonly warnings: readonly string[];
 }
 
-type Ask<Answer> = (
+type Fetch<Result> = (
   client: StoreGatewayClient,
-  question: BlocksQuestion,
-) => Promise<BlocksAnswer<Answer>>;
+  part: GatewayRequest,
+) => Promise<BlocksAnswer<Result>>;
 
 export class BlocksReader {
   readonly #deps: BlocksReaderDependencies;
@@ -108,15 +108,11 @@ export class BlocksReader {
   /** With all labels, whatever the request says. */
   async select(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {
     const everyLabel = withEveryLabel(request);
-    const { done, warnings } = await this.#read(
-      scope,
-      request.partial,
-      async (client, question) => {
-        const found = await client.select(scope.tenant, { ...everyLabel, ...question });
-        return question.isCut ? { ...found, answer: clipSeriesSet(found.answer, question) } : found;
-      },
-    );
-    const merged = mergeSelected(done.answers, request.limits);
+    const { done, warnings } = await this.#read(scope, request.partial, async (client, part) => {
+      const found = await client.select(scope.tenant, { ...everyLabel, ...part });
+      return part.isCut ? { ...found, answer: clipSeriesSet(found.answer, part) } : found;
+    });
+    const merged = mergeSelected(done.results, request.limits);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
       ...sourceRead("blocks", merged),
@@ -131,55 +127,55 @@ export class BlocksReader {
   }
 
   async labelNames(scope: BlocksScope, request: LabelsRequest): Promise<string[]> {
-    const lists = await this.#list(scope, request, (client, question) =>
-      client.labelNames(scope.tenant, { ...request, ...question }),
+    const lists = await this.#list(scope, request, (client, part) =>
+      client.labelNames(scope.tenant, { ...request, ...part }),
     );
     return mergeTexts(lists, request);
   }
 
   async labelValues(scope: BlocksScope, name: string, request: LabelsRequest): Promise<string[]> {
-    const lists = await this.#list(scope, request, (client, question) =>
-      client.labelValues(scope.tenant, name, { ...request, ...question }),
+    const lists = await this.#list(scope, request, (client, part) =>
+      client.labelValues(scope.tenant, name, { ...request, ...part }),
     );
     return mergeTexts(lists, request);
   }
 
   async series(scope: BlocksScope, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const sets = await this.#list(scope, request, (client, question) =>
-      client.series(scope.tenant, { ...request, ...question }),
+    const sets = await this.#list(scope, request, (client, part) =>
+      client.series(scope.tenant, { ...request, ...part }),
     );
     return mergeSeries(sets, request);
   }
 
-  async #list<Answer>(
+  async #list<Result>(
     scope: BlocksScope,
     { partial, warn }: MatchRequest,
-    ask: Ask<Answer>,
-  ): Promise<readonly Answer[]> {
-    const { done, warnings } = await this.#read(scope, partial, ask);
+    fetch: Fetch<Result>,
+  ): Promise<readonly Result[]> {
+    const { done, warnings } = await this.#read(scope, partial, fetch);
     for (const warning of warnings) warn?.(warning);
-    return done.answers;
+    return done.results;
   }
 
-  async #read<Answer>(
+  async #read<Result>(
     scope: BlocksScope,
     partial: PartialAnswers | undefined,
-    ask: Ask<Answer>,
-  ): Promise<Read<Answer>> {
+    fetch: Fetch<Result>,
+  ): Promise<Read<Result>> {
     const { tenant, range, plan } = scope;
     const { metrics, gatewaysFor } = this.#deps;
-    const newRead = (): BlocksRead<Answer> =>
-      new BlocksRead<Answer>({
+    const newRead = (): BlocksRead<Result> =>
+      new BlocksRead<Result>({
         range,
         gatewaysFor: (ulid) => gatewaysFor(tenant, ulid),
-        ask: ({ client }, question) => ask(client, question),
+        fetch: ({ client }, part) => fetch(client, part),
       });
     let done = newRead();
     await done.run(plan.blocks);
     let missing: readonly MissingBlock[] = [];
     if (done.missing.length > 0) {
       const renewed = await this.#renewedPlan(scope);
-      if (areAtOdds(plan, renewed)) done = newRead();
+      if (areIncompatible(plan, renewed)) done = newRead();
       missing = await readSuccessors(renewed, done);
     }
     metrics.checks.inc();

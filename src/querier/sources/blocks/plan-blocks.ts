@@ -138,7 +138,7 @@ function hasSameLabels({ labels }: IndexedBlock, other: IndexedBlock): boolean {
 }
 
 /** What was read by one plan cannot be completed by the other: samples and the windows made of them would both count. */
-export function areAtOdds(plan: BlocksPlan, other: BlocksPlan): boolean {
+export function areIncompatible(plan: BlocksPlan, other: BlocksPlan): boolean {
   const isRaw = [...plan.blocks, ...other.blocks].every(({ block }) => block.resolutionMs === 0);
   return !isRaw && textOf(plan) !== textOf(other);
 }

@@ -10,7 +10,7 @@ import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 const MARGIN_MS = 15 * 60_000;
 
 /** Entry of `Instance.versions`: the retention period of the ingester, in seconds. */
-export const RETENTION_FACT = "retention_seconds";
+export const RETENTION_METADATA_KEY = "retention_seconds";
 
 /**
  * `retentionMs`: for members that do not say how long they keep samples; 0 is for ever. Before the first member began to live nothing can
@@ -25,15 +25,16 @@ export function completeSinceMs(
   const firstLifeMs = minOf(holders.map(({ instance }) => instance.registeredAtMs));
   const lastLossMs = Math.max(0, maxOf(losses.map(({ lostDataAtMs }) => lostDataAtMs)));
   const sinceMs =
-    Math.max(nowMs - keptMs(members, retentionMs), firstLifeMs, lastLossMs) + MARGIN_MS;
+    Math.max(nowMs - shortestRetentionMs(members, retentionMs), firstLifeMs, lastLossMs) +
+    MARGIN_MS;
   return Math.ceil(sinceMs / RESOLUTIONS_MS.hour) * RESOLUTIONS_MS.hour;
 }
 
 /** How long every ingester keeps samples, if it was there to take them. */
-export function keptMs(members: RingView["members"], retentionMs: number): number {
+export function shortestRetentionMs(members: RingView["members"], retentionMs: number): number {
   const holders = members.filter(({ instance }) => instance.hasData);
   const each = holders.map(({ instance: { versions } }) => {
-    const seconds = Number(versions[RETENTION_FACT] ?? Number.NaN);
+    const seconds = Number(versions[RETENTION_METADATA_KEY] ?? Number.NaN);
     return (Number.isFinite(seconds) ? seconds * 1000 : retentionMs) || Number.POSITIVE_INFINITY;
   });
   return minOf(each);

@@ -8,7 +8,7 @@ import {
   type Member,
   type RingView,
 } from "../../../ring/ring-view.ts";
-import { isAboutRequest } from "../request-faults.ts";
+import { isClientError } from "../request-faults.ts";
 
 /** Once enough have answered, the rest get this long, or as long again as those took. A dead host never refuses. */
 const STRAGGLER_WAIT_MS = 3000;
@@ -19,8 +19,8 @@ export interface IngesterRing {
   readonly clock: Clock;
 }
 
-export interface EveryAnswer<Answer> {
-  readonly answers: readonly Answer[];
+export interface IngesterResults<Result> {
+  readonly results: readonly Result[];
   /** In how many of the answers a series is, on average. Without a tenant, one that is spread over the whole ring. */
   readonly copies: (tenant?: string) => number;
   /** Names the ingesters that did not answer, which makes sums estimates. Empty if all did. */
@@ -31,16 +31,16 @@ export interface EveryAnswer<Answer> {
  * As many ingesters may be missing as in a query. With more, some series would be in no answer: that is an OpError
  * "too-many-unhealthy-instances" that names them.
  */
-export async function askEveryIngester<Answer>(
+export async function queryAllIngesters<Result>(
   ring: IngesterRing,
-  question: (member: Member, signal: AbortSignal) => Promise<Answer>,
+  call: (member: Member, signal: AbortSignal) => Promise<Result>,
   signal?: AbortSignal,
-): Promise<EveryAnswer<Answer>> {
+): Promise<IngesterResults<Result>> {
   signal?.throwIfAborted();
   const view = ring.view();
   const { ask, missing, tolerated } = planReads(view);
   const faults = new Map(missing.map((member) => [member, "not asked"]));
-  const answers = new Map<Member, Answer>();
+  const results = new Map<Member, Result>();
   const isEnough = (absent: readonly Member[]): boolean =>
     view.countUnits(absent) <= tolerated && absent.length < ask.length + missing.length;
   if (missing.length > 0 && !isEnough(missing)) throw incomplete(faults);
@@ -50,35 +50,35 @@ export async function askEveryIngester<Answer>(
   const startMs = ring.clock.monotonicMs();
   let timer: Timer | undefined;
   let refusal: Error | undefined;
-  const askOne = async (member: Member): Promise<void> => {
+  const callOne = async (member: Member): Promise<void> => {
     try {
-      answers.set(member, await question(member, either));
+      results.set(member, await call(member, either));
     } catch (error) {
       // What is wrong with the question, each of them would say.
-      if (isAboutRequest(error)) refusal ??= error as OpError;
+      if (isClientError(error)) refusal ??= error as OpError;
       faults.set(member, error instanceof OpError ? errorMessage(error) : "internal error");
     }
-    if (timer !== undefined || !isEnough([...missing, ...ask.filter((one) => !answers.has(one))]))
+    if (timer !== undefined || !isEnough([...missing, ...ask.filter((one) => !results.has(one))]))
       return;
     const waitMs = Math.max(STRAGGLER_WAIT_MS, ring.clock.monotonicMs() - startMs);
     timer = ring.clock.after(waitMs, () =>
       stragglers.abort(new OpError("ingester-timeout", "no answer in time")),
     );
   };
-  await Promise.all(ask.map(askOne));
+  await Promise.all(ask.map(callOne));
   timer?.cancel();
   signal?.throwIfAborted();
   if (refusal !== undefined) throw refusal;
 
-  const inOrder = ask.flatMap((member) => (answers.has(member) ? [answers.get(member)!] : []));
+  const inOrder = ask.flatMap((member) => (results.has(member) ? [results.get(member)!] : []));
   if (faults.size === 0) {
     const copies = Math.max(1, Math.min(view.options.replicationFactor, ask.length));
-    return { answers: inOrder, copies: () => copies, warnings: [] };
+    return { results: inOrder, copies: () => copies, warnings: [] };
   }
   if (!isEnough([...faults.keys()])) throw incomplete(faults);
-  const answered = new Set(answers.keys().map(({ instance }) => instance.id));
+  const answered = new Set(results.keys().map(({ instance }) => instance.id));
   return {
-    answers: inOrder,
+    results: inOrder,
     copies: (tenant) => copiesAmong(ring.view(tenant), answered),
     warnings: [`these figures are estimates, not every ingester answered - ${faultsText(faults)}`],
   };

@@ -21,7 +21,7 @@ import {
 } from "../../../storage/merge-answers.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../../storage/queryable.ts";
 import type { IngesterReadMetrics } from "../../metrics.ts";
-import { AnswerTimes } from "./latency-tracker.ts";
+import { LatencyTracker } from "./latency-tracker.ts";
 import { QuorumRead, type QuorumReadOptions } from "./quorum-read.ts";
 import { readUnits } from "./read-units.ts";
 
@@ -75,8 +75,8 @@ interface Read {
   readonly minTimeMs?: number;
 }
 
-interface Answers<Answer> {
-  readonly answers: readonly Answer[];
+interface Results<Result> {
+  readonly results: readonly Result[];
   /** There is one ingester, so nothing has a replica. */
   readonly isAlone: boolean;
   /** Why the answer may be incomplete. */
@@ -84,16 +84,16 @@ interface Answers<Answer> {
 }
 
 /** `isAlone`: no other ingester will be asked the same. */
-type Question<Answer> = (
+type IngesterCall<Result> = (
   source: IngesterReads,
   signal: AbortSignal,
   isAlone: boolean,
-) => Promise<Answer>;
+) => Promise<Result>;
 
 export class IngesterQueryable implements IngesterReads {
   readonly #options: IngesterQueryableOptions;
   readonly #deps: IngesterQueryableDependencies;
-  readonly #answerTimes: AnswerTimes;
+  readonly #latencies: LatencyTracker;
 
   constructor(
     options: Partial<IngesterQueryableOptions>,
@@ -101,53 +101,53 @@ export class IngesterQueryable implements IngesterReads {
   ) {
     this.#options = { ...INGESTER_QUERYABLE_DEFAULTS, ...options };
     this.#deps = dependencies;
-    this.#answerTimes = new AnswerTimes(dependencies.clock);
+    this.#latencies = new LatencyTracker(dependencies.clock);
   }
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const everyLabel = withEveryLabel(request);
     const read = { tenant, method: "Distributor.QueryStream", ...boundsOf(request) };
-    const { answers, isAlone, doubt } = await this.#read(read, (source, signal, alone) =>
+    const { results, isAlone, doubt } = await this.#read(read, (source, signal, alone) =>
       source.select(tenant, { ...(alone ? request : everyLabel), signal }),
     );
-    const [only] = answers;
-    const set = isAlone && only !== undefined ? only : mergeSelected(answers, request.limits);
+    const [only] = results;
+    const set = isAlone && only !== undefined ? only : mergeSelected(results, request.limits);
     return doubt === undefined ? set : { ...set, warnings: [doubt] };
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
     const read = { tenant, method: "Distributor.LabelNames", ...boundsOf(request) };
-    const { answers, doubt } = await this.#read(read, (source, signal) =>
+    const { results, doubt } = await this.#read(read, (source, signal) =>
       source.labelNames(tenant, { ...request, signal }),
     );
     if (doubt !== undefined) request.warn?.(doubt);
-    return mergeTexts(answers, request);
+    return mergeTexts(results, request);
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
     const read = { tenant, method: "Distributor.LabelValues", ...boundsOf(request) };
-    const { answers, doubt } = await this.#read(read, (source, signal) =>
+    const { results, doubt } = await this.#read(read, (source, signal) =>
       source.labelValues(tenant, name, { ...request, signal }),
     );
     if (doubt !== undefined) request.warn?.(doubt);
-    return mergeTexts(answers, request);
+    return mergeTexts(results, request);
   }
 
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
     const read = { tenant, method: "Distributor.MetricsForLabelMatchers", ...boundsOf(request) };
-    const { answers, doubt } = await this.#read(read, (source, signal) =>
+    const { results, doubt } = await this.#read(read, (source, signal) =>
       source.series(tenant, { ...request, signal }),
     );
     if (doubt !== undefined) request.warn?.(doubt);
-    return mergeSeries(answers, request);
+    return mergeSeries(results, request);
   }
 
   async lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {
     const read = { tenant, method: "Distributor.LateSamples", signal };
-    const { answers, doubt } = await this.#read(read, (source, ending) =>
+    const { results, doubt } = await this.#read(read, (source, ending) =>
       source.lateSamples(tenant, ending),
     );
-    const merged = mergeLateSamples(answers);
+    const merged = mergeLateSamples(results);
     // Whoever did not answer, or has left, may know more.
     if (doubt !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
     const { losses } = this.#deps.ring.shard({ tenant, size: 0 });
@@ -155,7 +155,7 @@ export class IngesterQueryable implements IngesterReads {
     return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs]) };
   }
 
-  async #read<Answer>(read: Read, question: Question<Answer>): Promise<Answers<Answer>> {
+  async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {
     const { clock, metrics, catchUpWith } = this.#deps;
     const { method } = read;
     const startMs = clock.monotonicMs();
@@ -163,13 +163,15 @@ export class IngesterQueryable implements IngesterReads {
     try {
       for (let attempt = 1; ; attempt++) {
         const plan = this.#planOf(read);
-        const { heard, ...answers } = await this.#ask(plan, read, question);
-        if (catchUpWith === undefined) return answers;
-        const isCurrent = (await Promise.all(heard.map((id) => catchUpWith(id)))).every(Boolean);
+        const { responders, ...results } = await this.#fetch(plan, read, call);
+        if (catchUpWith === undefined) return results;
+        const isCurrent = (await Promise.all(responders.map((id) => catchUpWith(id)))).every(
+          Boolean,
+        );
         const holds = premisesOf(this.#planOf(read)).isSubsetOf(premisesOf(plan));
         if (!holds && attempt < ATTEMPTS_MAX) continue;
-        if (holds && isCurrent) return answers;
-        return { ...answers, doubt: holds ? RING_OUTDATED : RING_KEEPS_CHANGING };
+        if (holds && isCurrent) return results;
+        return { ...results, doubt: holds ? RING_OUTDATED : RING_KEEPS_CHANGING };
       }
     } catch (error) {
       ({ status } = answerFor(error));
@@ -180,28 +182,28 @@ export class IngesterQueryable implements IngesterReads {
     }
   }
 
-  async #ask<Answer>(
+  async #fetch<Result>(
     plan: ReadPlan,
     { signal }: Read,
-    question: Question<Answer>,
-  ): Promise<Answers<Answer> & { readonly heard: readonly string[] }> {
+    call: IngesterCall<Result>,
+  ): Promise<Results<Result> & { readonly responders: readonly string[] }> {
     const { clock, clientFor, metrics } = this.#deps;
     const units = readUnits(plan, {
       isLocal: (member) => this.#isLocal(member),
-      expectedMs: (instanceId) => this.#answerTimes.expectedMs(instanceId),
+      expectedMs: (instanceId) => this.#latencies.expectedMs(instanceId),
       // Who hung or failed is at this for one half-life of the averages: about a minute.
       slowMs: this.#options.hedgingDelayMs / 2,
     });
     const isAlone = units.length === 1 && units[0]?.members.length === 1;
-    const ask = (member: Member, ending: AbortSignal): Promise<Answer> =>
-      question(clientFor(member), ending, isAlone);
-    const read = new QuorumRead({ plan, units, question: ask }, this.#options, {
+    const callMember = (member: Member, ending: AbortSignal): Promise<Result> =>
+      call(clientFor(member), ending, isAlone);
+    const read = new QuorumRead({ plan, units, call: callMember }, this.#options, {
       clock,
-      answerTimes: this.#answerTimes,
-      asked: (reason) => metrics.requests.inc({ reason }),
+      latencies: this.#latencies,
+      onRequest: (reason) => metrics.requests.inc({ reason }),
     });
-    const answers = await read.run(signal);
-    return { answers, isAlone, doubt: read.doubt, heard: read.heard };
+    const results = await read.run(signal);
+    return { results, isAlone, doubt: read.doubt, responders: read.responders };
   }
 
   #planOf({ tenant, minTimeMs }: Read): ReadPlan {

@@ -16,7 +16,7 @@ interface Estimate {
   readonly atMs: number;
 }
 
-export class AnswerTimes {
+export class LatencyTracker {
   readonly #clock: Clock;
   readonly #estimates = new LRUCache<string, Estimate>({ max: INSTANCES_MAX });
 
@@ -32,7 +32,7 @@ export class AnswerTimes {
     return estimate.averageMs * 2 ** (-ageMs / HALF_LIFE_MS);
   }
 
-  answered(instanceId: string, tookMs: number): void {
+  observe(instanceId: string, tookMs: number): void {
     const before = this.#estimates.get(instanceId);
     const expectedMs = before === undefined ? tookMs : this.expectedMs(instanceId);
     this.#set(instanceId, expectedMs + WEIGHT * (tookMs - expectedMs));

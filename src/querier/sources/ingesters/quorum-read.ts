@@ -13,22 +13,22 @@ import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { type ReadPlan, ReadQuorum } from "../../../ring/reads.ts";
 import { describeMembers, type Member } from "../../../ring/ring-view.ts";
-import { isAboutRequest } from "../request-faults.ts";
-import type { AnswerTimes } from "./latency-tracker.ts";
+import { isClientError } from "../request-faults.ts";
+import type { LatencyTracker } from "./latency-tracker.ts";
 import type { ReadUnit } from "./read-units.ts";
 
 /** Asks one member; may end as soon as the signal aborts. */
-export type Question<Answer> = (member: Member, signal: AbortSignal) => Promise<Answer>;
+export type MemberCall<Result> = (member: Member, signal: AbortSignal) => Promise<Result>;
 
-export interface ReadRequest<Answer> {
+export interface ReadRequest<Result> {
   readonly plan: ReadPlan;
   /** Of the plan, best first (read-units.ts). */
   readonly units: readonly ReadUnit[];
-  readonly question: Question<Answer>;
+  readonly call: MemberCall<Result>;
 }
 
 /** Why a member was asked: with the first ones, because others were slow, because another failed. */
-export type AskReason = "first" | "hedge" | "failure";
+export type RequestReason = "first" | "hedge" | "failure";
 
 export interface QuorumReadOptions {
   /** One more unit is asked each time that this passes without an end. */
@@ -39,8 +39,8 @@ export interface QuorumReadOptions {
 
 export interface QuorumReadDependencies {
   readonly clock: Clock;
-  readonly answerTimes: AnswerTimes;
-  readonly asked: (reason: AskReason) => void;
+  readonly latencies: LatencyTracker;
+  readonly onRequest: (reason: RequestReason) => void;
 }
 
 interface Failure {
@@ -51,59 +51,59 @@ interface Failure {
 const NOT_WAITED_FOR = new OpError("canceled", "the read has ended without this instance");
 
 /** For one use. */
-export class QuorumRead<Answer> {
+export class QuorumRead<Result> {
   readonly #plan: ReadPlan;
-  readonly #question: Question<Answer>;
+  readonly #call: MemberCall<Result>;
   readonly #options: QuorumReadOptions;
   readonly #deps: QuorumReadDependencies;
   readonly #quorum: ReadQuorum;
-  readonly #unasked: ReadUnit[];
+  readonly #unsent: ReadUnit[];
   /** So many must be at work or done, as long as there are more. */
   readonly #unitsWanted: number;
-  #unitsAsked = 0;
+  #unitsSent = 0;
   readonly #failedUnits = new Set<ReadUnit>();
   /** When each was asked. */
   readonly #pending = new Map<Member, number>();
-  readonly #answers = new Map<Member, Answer>();
+  readonly #results = new Map<Member, Result>();
   readonly #failures: Failure[] = [];
   readonly #requests = new AbortController();
   readonly #end = Promise.withResolvers<void>();
   #timer: Timer | undefined;
 
   constructor(
-    { plan, units, question }: ReadRequest<Answer>,
+    { plan, units, call }: ReadRequest<Result>,
     options: QuorumReadOptions,
     deps: QuorumReadDependencies,
   ) {
     this.#plan = plan;
-    this.#question = question;
+    this.#call = call;
     this.#options = options;
     this.#deps = deps;
     // Somebody must answer. (Where fewer members are left than a write needs, all of them may be missing by the numbers.)
     const mayFail = Math.max(0, Math.min(plan.mayFail, units.length - 1));
     this.#quorum = new ReadQuorum({ ...plan, mayFail });
-    this.#unasked = [...units];
+    this.#unsent = [...units];
     const needsAll = plan.lost.length > 0 || plan.thin.length > 0 || !options.minimizeRequests;
     this.#unitsWanted = needsAll ? units.length : units.length - mayFail;
   }
 
   /** Answers in the order of the plan. Rejects with the reason of the signal when that aborts. */
-  async run(signal: AbortSignal | undefined): Promise<readonly Answer[]> {
+  async run(signal: AbortSignal | undefined): Promise<readonly Result[]> {
     signal?.throwIfAborted();
     const stop = (): void => this.#end.reject(signal?.reason);
     signal?.addEventListener("abort", stop, { once: true });
     try {
-      if (this.#quorum.verdict === "pending") this.#askWanted("first");
+      if (this.#quorum.verdict === "pending") this.#sendWanted("first");
       this.#judge();
       await this.#end.promise;
     } finally {
       signal?.removeEventListener("abort", stop);
       this.#timer?.cancel();
-      this.#giveUpPending();
+      this.#abortPending();
     }
     return this.#plan.ask
-      .filter((member) => this.#answers.has(member))
-      .map((member) => this.#answers.get(member) as Answer);
+      .filter((member) => this.#results.has(member))
+      .map((member) => this.#results.get(member) as Result);
   }
 
   /** Why the answer may be incomplete; undefined: it is not. */
@@ -112,23 +112,23 @@ export class QuorumRead<Answer> {
   }
 
   /** Ids of the instances that answered. */
-  get heard(): string[] {
-    return Array.from(this.#answers.keys(), ({ instance }) => instance.id);
+  get responders(): string[] {
+    return Array.from(this.#results.keys(), ({ instance }) => instance.id);
   }
 
-  #askWanted(reason: AskReason): void {
-    while (this.#unitsAsked - this.#failedUnits.size < this.#unitsWanted) {
-      if (!this.#askNext(reason)) return;
+  #sendWanted(reason: RequestReason): void {
+    while (this.#unitsSent - this.#failedUnits.size < this.#unitsWanted) {
+      if (!this.#sendNext(reason)) return;
     }
   }
 
-  #askNext(reason: AskReason): boolean {
-    const unit = this.#unasked.shift();
+  #sendNext(reason: RequestReason): boolean {
+    const unit = this.#unsent.shift();
     if (unit === undefined) return false;
-    this.#unitsAsked++;
+    this.#unitsSent++;
     for (const member of unit.members) {
-      this.#deps.asked(reason);
-      void this.#ask(member, unit);
+      this.#deps.onRequest(reason);
+      void this.#send(member, unit);
     }
     this.#hedgeLater();
     return true;
@@ -136,21 +136,21 @@ export class QuorumRead<Answer> {
 
   #hedgeLater(): void {
     this.#timer?.cancel();
-    if (this.#unasked.length === 0) return;
+    if (this.#unsent.length === 0) return;
     const { hedgingDelayMs } = this.#options;
-    this.#timer = this.#deps.clock.after(hedgingDelayMs, () => this.#askNext("hedge"));
+    this.#timer = this.#deps.clock.after(hedgingDelayMs, () => this.#sendNext("hedge"));
   }
 
-  async #ask(member: Member, unit: ReadUnit): Promise<void> {
-    const { clock, answerTimes } = this.#deps;
+  async #send(member: Member, unit: ReadUnit): Promise<void> {
+    const { clock, latencies } = this.#deps;
     const { signal } = this.#requests;
     const startMs = clock.monotonicMs();
     this.#pending.set(member, startMs);
     try {
-      const answer = await this.#question(member, signal);
+      const result = await this.#call(member, signal);
       if (signal.aborted) return;
-      answerTimes.answered(member.instance.id, clock.monotonicMs() - startMs);
-      this.#answers.set(member, answer);
+      latencies.observe(member.instance.id, clock.monotonicMs() - startMs);
+      this.#results.set(member, result);
       this.#quorum.answered(member);
     } catch (error) {
       if (signal.aborted) return;
@@ -162,16 +162,16 @@ export class QuorumRead<Answer> {
   }
 
   #failed(member: Member, unit: ReadUnit, error: unknown): void {
-    if (error instanceof BugError || isAboutRequest(error)) {
+    if (error instanceof BugError || isClientError(error)) {
       this.#end.reject(error);
       return;
     }
     // As slow as one that was not waited for: whoever refuses quickly must not look quick.
-    this.#deps.answerTimes.tookAtLeast(member.instance.id, this.#options.hedgingDelayMs);
+    this.#deps.latencies.tookAtLeast(member.instance.id, this.#options.hedgingDelayMs);
     this.#failures.push({ member, error });
     this.#failedUnits.add(unit);
     this.#quorum.failed(member);
-    if (this.#quorum.verdict === "pending") this.#askWanted("failure");
+    if (this.#quorum.verdict === "pending") this.#sendWanted("failure");
   }
 
   #judge(): void {
@@ -180,10 +180,10 @@ export class QuorumRead<Answer> {
     if (verdict === "failed") this.#end.reject(this.#error());
   }
 
-  #giveUpPending(): void {
+  #abortPending(): void {
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [member, startMs] of this.#pending) {
-      this.#deps.answerTimes.tookAtLeast(member.instance.id, nowMs - startMs);
+      this.#deps.latencies.tookAtLeast(member.instance.id, nowMs - startMs);
     }
     this.#requests.abort(NOT_WAITED_FOR);
   }

@@ -1,5 +1,5 @@
 import type { Clock } from "../../../base/clock.ts";
-import type { Counted, TenantStatistics } from "../../../query/tenant-statistics.ts";
+import type { TenantStatistics, WithWarnings } from "../../../query/tenant-statistics.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import type { IngesterClient } from "../../../rpc/ingester.ts";
 import {
@@ -8,7 +8,7 @@ import {
   mergeLabelStatistics,
   type UserStats,
 } from "../../../storage/label-statistics.ts";
-import { askEveryIngester, type IngesterRing } from "./every-ingester.ts";
+import { type IngesterRing, queryAllIngesters } from "./every-ingester.ts";
 import { allUserStats } from "./user-stats.ts";
 
 /** Of all ingesters of a ring; rejects as askEveryIngester does. */
@@ -25,7 +25,7 @@ export class RingStatistics implements TenantStatistics {
     this.#clientFor = clientFor;
   }
 
-  async userStats(tenant: string, signal: AbortSignal): Promise<Counted<UserStats>> {
+  async userStats(tenant: string, signal: AbortSignal): Promise<WithWarnings<UserStats>> {
     const { stats, warnings } = await allUserStats(this.#ring, this.#clientFor, signal);
     const own = stats.find((one) => one.tenant === tenant);
     return { tenant, seriesCount: 0, samplesPerSecond: 0, ...own, warnings };
@@ -34,8 +34,8 @@ export class RingStatistics implements TenantStatistics {
   async labelStatistics(
     tenant: string,
     request: LabelStatisticsRequest,
-  ): Promise<Counted<LabelStatistics>> {
-    const { answers, copies, warnings } = await askEveryIngester(
+  ): Promise<WithWarnings<LabelStatistics>> {
+    const { results, copies, warnings } = await queryAllIngesters(
       this.#ring,
       (member, signal) => this.#clientFor(member).labelStatistics(tenant, { ...request, signal }),
       request.signal,
@@ -44,6 +44,6 @@ export class RingStatistics implements TenantStatistics {
       request.signal?.throwIfAborted();
       return new Promise((resolve) => void this.#ring.clock.after(0, resolve));
     };
-    return { ...(await mergeLabelStatistics(answers, copies(tenant), pause)), warnings };
+    return { ...(await mergeLabelStatistics(results, copies(tenant), pause)), warnings };
   }
 }

@@ -2,7 +2,7 @@
 import type { Member } from "../../../ring/ring-view.ts";
 import type { IngesterClient } from "../../../rpc/ingester.ts";
 import type { UserStats } from "../../../storage/label-statistics.ts";
-import { askEveryIngester, type IngesterRing } from "./every-ingester.ts";
+import { type IngesterRing, queryAllIngesters } from "./every-ingester.ts";
 
 export interface RingUserStats {
   /** By tenant's name. Each series and each sample counts once, however many copies there are. */
@@ -19,12 +19,12 @@ export async function allUserStats(
   clientFor: (member: Member) => Pick<IngesterClient, "allUserStats">,
   signal?: AbortSignal,
 ): Promise<RingUserStats> {
-  const { answers, copies, warnings } = await askEveryIngester(
+  const { results, copies, warnings } = await queryAllIngesters(
     ring,
     (member, either) => clientFor(member).allUserStats(either),
     signal,
   );
-  return { stats: summed(answers.flat(), copies), copies: Math.round(copies()), warnings };
+  return { stats: summed(results.flat(), copies), copies: Math.round(copies()), warnings };
 }
 
 function summed(all: readonly UserStats[], copies: (tenant: string) => number): UserStats[] {

@@ -39,12 +39,12 @@ export function planSidecars(
   const reads: SidecarPlan["reads"][number][] = [];
   const warnings: string[] = [];
   const matching = sidecars.filter(({ source }) => mayMatch(source, request.matcherSets));
-  for (const [labelSet, twins] of Map.groupBy(matching, ({ source }) => source.labelSet)) {
-    const [owner] = twins
+  for (const [labelSet, sameLabels] of Map.groupBy(matching, ({ source }) => source.labelSet)) {
+    const [owner] = sameLabels
       .filter(({ source }) => !source.isRefused)
       .sort((left, right) => right.source.claimedAtMs - left.source.claimedAtMs);
     const uploadedUntilMs = index === undefined ? 0 : (blockEnds(index).get(labelSet) ?? 0);
-    for (const sidecar of twins) {
+    for (const sidecar of sameLabels) {
       const { source, member, heardAtMs } = sidecar;
       const storedUntilMs = Math.max(source.dataSinceMs, source.isRefused ? 0 : uploadedUntilMs);
       const minTimeMs = Math.max(request.minTimeMs, Math.min(nowMs - RECENT_MS, storedUntilMs));

@@ -21,7 +21,7 @@ import type {
   SelectRequest,
   SeriesRequest,
 } from "../../../storage/queryable.ts";
-import { isAboutRequest } from "../request-faults.ts";
+import { isClientError } from "../request-faults.ts";
 import { describeSidecar, isServing, planSidecars, type SidecarPlan } from "./sidecar-plan.ts";
 
 export interface WithSidecarsDependencies {
@@ -52,11 +52,11 @@ export class WithSidecars implements Queryable {
     const warn = (text: string): void => void warnings.push(text);
     const match = { ...request, matcherSets: [request.matchers], warn };
     const reads = await this.#plan(tenant, match);
-    const asked = reads.length === 0 ? request : withEveryLabel(request);
+    const selectRequest = reads.length === 0 ? request : withEveryLabel(request);
     const set = await this.#gather(
       reads,
       match,
-      (source, narrowed) => source.select(tenant, { ...asked, ...narrowed }),
+      (source, narrowed) => source.select(tenant, { ...selectRequest, ...narrowed }),
       (sets) => mergeSelected(sets, request.limits),
     );
     if (warnings.length === 0) return set;
@@ -94,7 +94,9 @@ export class WithSidecars implements Queryable {
     const { local, sidecars, indexes, clock } = this.#deps;
     const nowMs = clock.nowMs();
     if (local?.tenant === tenant && request.maxTimeMs >= nowMs - RECENT_MS) {
-      await local.entered().catch((error: unknown) => lacks("the local sidecar", error, request));
+      await local
+        .entered()
+        .catch((error: unknown) => warnOrThrow("the local sidecar", error, request));
     }
     const known = sidecars.of(tenant);
     if (known.length === 0) return [];
@@ -108,32 +110,32 @@ export class WithSidecars implements Queryable {
     return reads;
   }
 
-  async #gather<Answer>(
+  async #gather<Result>(
     reads: Reads,
     request: MatchRequest,
-    ask: (source: Queryable, narrowed?: Narrowed) => Promise<Answer>,
-    merge: (answers: readonly Answer[]) => Answer,
-  ): Promise<Answer> {
+    read: (source: Queryable, narrowed?: Narrowed) => Promise<Result>,
+    merge: (results: readonly Result[]) => Result,
+  ): Promise<Result> {
     const { others, clock } = this.#deps;
-    if (reads.length === 0) return await ask(others);
+    if (reads.length === 0) return await read(others);
     const ended = new AbortController();
     const timer = clock.after(SIDECAR_TIMEOUT_MS, () =>
       ended.abort(new OpError("sidecar-unavailable", `no answer within ${SIDECAR_TIMEOUT_MS} ms`)),
     );
-    const askOne = async ({ sidecar, minTimeMs }: Reads[number]): Promise<Answer[]> => {
+    const readOne = async ({ sidecar, minTimeMs }: Reads[number]): Promise<Result[]> => {
       // One each, because Node warns of many listeners on a signal.
       const signal = AbortSignal.any([ended.signal, ...(request.signal ? [request.signal] : [])]);
       try {
-        return [await ask(this.#clientFor(sidecar.member), { minTimeMs, signal })];
+        return [await read(this.#clientFor(sidecar.member), { minTimeMs, signal })];
       } catch (error) {
         const isNamed = errorMessage(error).includes(sidecar.member.instance.address);
         const who = isNamed ? labelsText(sidecar.source.labels) : describeSidecar(sidecar);
-        lacks(who, error, request);
+        warnOrThrow(who, error, request);
         return [];
       }
     };
     try {
-      const [own, theirs] = await Promise.all([ask(others), Promise.all(reads.map(askOne))]);
+      const [own, theirs] = await Promise.all([read(others), Promise.all(reads.map(readOne))]);
       return merge([own, ...theirs.flat()]);
     } finally {
       timer.cancel();
@@ -153,9 +155,9 @@ export class WithSidecars implements Queryable {
 const NOT_WAITED_FOR = new OpError("canceled", "the read has ended without this sidecar");
 
 /** Warns, or throws. */
-function lacks(who: string, error: unknown, { signal, partial, warn }: MatchRequest): void {
+function warnOrThrow(who: string, error: unknown, { signal, partial, warn }: MatchRequest): void {
   signal?.throwIfAborted();
-  if (!(error instanceof OpError) || isAboutRequest(error)) throw error;
+  if (!(error instanceof OpError) || isClientError(error)) throw error;
   const why = `${who}: ${errorMessage(error)}`;
   if (partial === "accepted") return warn?.(`samples of the last hours may be missing: ${why}`);
   const message = `samples of the last hours would be missing: ${why}; partial_response=true answers without them`;
