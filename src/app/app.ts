@@ -103,7 +103,7 @@ export class App implements Overview {
       ...(this.parts.sidecar?.notices ?? []),
       ...(http?.files.failures ?? []),
       ...(bucket?.notice === undefined ? [] : [bucket.notice]),
-      ...(blocked === undefined ? [] : [`pushes are refused: ${blocked}`]),
+      ...(blocked === undefined ? [] : [`pushes are rejected: ${blocked}`]),
     ];
   };
 

@@ -68,7 +68,7 @@ async function localBlocks(context: Context): Promise<string | undefined> {
       }
     }
   } catch (err) {
-    machine.logger.warn({ err, directory }, "the local bucket cannot be listed");
+    machine.logger.warn({ err, directory }, "failed to list the local bucket");
   }
   if (tenants.size > 0) {
     machine.logger.warn(

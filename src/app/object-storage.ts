@@ -67,7 +67,7 @@ export class ObjectStorage {
     });
     const first = await Promise.race([checked, waited]);
     waiting?.cancel();
-    if (first === "late") this.#tell("it has not answered yet");
+    if (first === "late") this.#tell("it has not responded yet");
     else if (isRefusal(first)) throw first;
     this.#timer = every(this.#clock, CHECK_PERIOD_MS, async () => void (await this.#check()));
   }
@@ -95,7 +95,7 @@ export class ObjectStorage {
     const notice =
       problem === undefined
         ? undefined
-        : `object storage (${this.#bucket.name}) cannot be used: ${problem}. Samples are taken and kept on this machine until it can`;
+        : `object storage (${this.#bucket.name}) cannot be used: ${problem}. Samples are accepted and stored locally until it recovers`;
     if (notice === this.#notice) return;
     this.#notice = notice;
     if (notice === undefined) this.#logger.info({}, `${this.#bucket.name} can be used again`);

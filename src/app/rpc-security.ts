@@ -50,5 +50,5 @@ export async function watchClientTls(
 export function rpcExposureWarning({ server }: Config, address: string): string | undefined {
   const isProtected = server.rpcSecret !== "" || server.rpcTls.clientCaFile !== "";
   if (isProtected || isLoopback(address)) return undefined;
-  return `the RPC port listens on ${address} without authentication: whoever reaches it can read and write the data of every tenant. Set -server.rpc-secret or -server.rpc-tls-ca-path`;
+  return `the RPC port listens on ${address} without authentication: any client that reaches it can read and write the data of every tenant. Set -server.rpc-secret or -server.rpc-tls-ca-path`;
 }

@@ -97,7 +97,7 @@ export async function runApp({
     saveCompiledModules();
   }
   const signal = await endSignal;
-  logger.info({ signal }, "shutting down; a second signal ends the process at once");
+  logger.info({ signal }, "shutting down; a second signal exits immediately");
   const isClean = await app.stop().then(
     () => true,
     () => false,
@@ -109,7 +109,7 @@ export async function runApp({
 /** Resolves with the first signal; the second ends the process. */
 function watch(host: ProcessHost, logger: Logger): Promise<EndSignal> {
   host.onUncaught((error) => {
-    logger.error({ err: error }, "BUG: nobody caught this error; the process ends");
+    logger.error({ err: error }, "BUG: uncaught error; exiting");
     host.exit(1);
   });
   return new Promise((resolve) => {

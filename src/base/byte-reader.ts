@@ -100,7 +100,7 @@ export abstract class ByteReader {
   /** A view. */
   take(count: number): Uint8Array {
     if (count > this.left)
-      this.truncated(`${count} bytes are expected here, ${this.left} are left`);
+      this.truncated(`expected ${count} bytes, only ${this.left} are left`);
     this.at += count;
     return this.bytes.subarray(this.at - count, this.at);
   }

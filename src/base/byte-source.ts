@@ -34,6 +34,6 @@ export function checkRange(
   lengthBytes: number,
 ): void {
   if (offsetBytes >= 0 && lengthBytes >= 0 && offsetBytes + lengthBytes <= sizeBytes) return;
-  const message = `${lengthBytes} bytes are expected here, and the file has ${sizeBytes} in all`;
+  const message = `expected ${lengthBytes} bytes at this offset, but the file has ${sizeBytes} in total`;
   throw new CorruptionError(message, { file: name, offsetBytes });
 }

@@ -22,7 +22,7 @@ export async function openFileSource(files: FileSystem, path: string): Promise<F
         const read = await handle.read(bytes, offsetBytes);
         if (read === lengthBytes) return bytes;
         const where = { file: path, offsetBytes: offsetBytes + read };
-        throw new CorruptionError("the file ends here, inside of what was to be read", where);
+        throw new CorruptionError("unexpected end of file", where);
       },
       close: () => handle.close(),
     };

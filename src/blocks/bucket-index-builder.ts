@@ -166,7 +166,7 @@ async function readBlock(
   const file = files.get(META_FILE);
   if (file === undefined) return undefined;
   if (file.sizeBytes > META_MAX_BYTES) {
-    return { ulid, message: `${file.key} has ${file.sizeBytes} bytes, more than a meta.json has` };
+    return { ulid, message: `${file.key} has ${file.sizeBytes} bytes, too large for a meta.json` };
   }
   try {
     const meta = await readListedMeta(bucket, tenant, block, signal);
@@ -201,7 +201,7 @@ function readMeta(bytes: Uint8Array, key: string, ulid: string): BlockMeta {
   const fault =
     meta.ulid === ulid
       ? "the block ends before it begins"
-      : `it is of block ${meta.ulid}, and lies in that of ${ulid}`;
+      : `it describes block ${meta.ulid}, but is in the directory of block ${ulid}`;
   throw new CorruptionError(fault, { file: key, offsetBytes: 0 });
 }
 

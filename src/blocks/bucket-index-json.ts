@@ -22,7 +22,7 @@ const JSON_MAX_BYTES = 256 * 1024 * 1024;
 
 const time = z.number().int();
 const count = z.number().int().min(0);
-const ulid = z.string().refine(isUlid, "is no ULID");
+const ulid = z.string().refine(isUlid, "is not a ULID");
 
 const blockSchema = z.object({
   block_id: ulid,
@@ -145,7 +145,7 @@ function parse(text: string, name: string): IndexJson {
   }
   const version = z.object({ version: z.number() }).safeParse(value).data?.version;
   if (version !== undefined && version > VERSION) {
-    const message = `it has version ${version} of the format, this program reads up to ${VERSION}`;
+    const message = `unsupported format version ${version}, this release reads up to ${VERSION}`;
     throw new CorruptionError(message, { file: name, offsetBytes: 0 });
   }
   const parsed = indexSchema.safeParse(value);
@@ -155,7 +155,7 @@ function parse(text: string, name: string): IndexJson {
 }
 
 function damaged(name: string, why: string): CorruptionError {
-  return new CorruptionError(`it is no bucket index (${why})`, { file: name, offsetBytes: 0 });
+  return new CorruptionError(`not a valid bucket index (${why})`, { file: name, offsetBytes: 0 });
 }
 
 function blockToJson(block: IndexedBlock): BlockJson {

@@ -230,7 +230,7 @@ export class BucketIndexes {
       return entry.index;
     } catch (error) {
       this.#metrics.failures.inc();
-      logger.warn({ user: tenant, err: error }, "the tenant's blocks cannot be listed");
+      logger.warn({ user: tenant, err: error }, "failed to list the tenant's blocks");
       // Nothing is known: whoever asks next tries again.
       if (entry.index === undefined) this.#entries.delete(tenant);
       throw error;
@@ -255,7 +255,7 @@ export class BucketIndexes {
     const previous = written?.lacksResolutions ? entry.index : later(written, entry.index);
     const built = await buildBucketIndex(this.#deps.bucket, tenant, previous, { nowMs });
     for (const { ulid, message } of built.damaged) {
-      this.#deps.logger.warn({ user: tenant, block: ulid, reason: message }, "block left out");
+      this.#deps.logger.warn({ user: tenant, block: ulid, reason: message }, "skipped block");
     }
     return built.index;
   }
@@ -283,7 +283,7 @@ export class BucketIndexes {
     entry.complaint = reason;
     this.#deps.logger.warn(
       { user: tenant, reason },
-      "the bucket index cannot be used: blocks are listed in its place",
+      "the bucket index is unusable; listing blocks instead",
     );
   }
 }

@@ -130,12 +130,12 @@ async function readHeader(file: FileHandle, path: string, fileBytes: number): Pr
     new CorruptionError(message, { file: path, offsetBytes: 0 });
   const fixed = await readExactly(file, path, 0, Math.min(FIXED_BYTES, fileBytes));
   if (fixed.length < FIXED_BYTES || !MAGIC.every((byte, i) => fixed[i] === byte)) {
-    throw fault("this is no index header");
+    throw fault("not an index header");
   }
   const fixedView = new DataView(fixed.buffer);
   const version = fixedView.getUint16(8, true);
   if (version !== VERSION) {
-    throw fault(`it has version ${version} of the format, this program reads version ${VERSION}`);
+    throw fault(`unsupported format version ${version}, this release reads version ${VERSION}`);
   }
   const segmentCount = fixedView.getUint32(12, true);
   const metaBytes = Number(fixedView.getBigUint64(16, true));
@@ -170,7 +170,7 @@ function partsSource(file: FileHandle, header: Header, name: string): ByteSource
       checkRange(source, offsetBytes, lengthBytes);
       const isInFirst = offsetBytes + lengthBytes <= firstBytes;
       if (!isInFirst && offsetBytes < lastAt) {
-        const message = `${lengthBytes} bytes are asked for here, which the index header does not hold`;
+        const message = `the index header does not contain the ${lengthBytes} bytes requested at this offset`;
         throw new CorruptionError(message, { file: name, offsetBytes });
       }
       const at = isInFirst ? offsetBytes : firstBytes + offsetBytes - lastAt;
@@ -189,7 +189,7 @@ async function readExactly(
   const bytes = new Uint8Array(lengthBytes);
   const count = await file.read(bytes, offsetBytes);
   if (count === lengthBytes) return bytes;
-  throw new CorruptionError(`${lengthBytes} bytes are expected and ${count} are there`, {
+  throw new CorruptionError(`expected ${lengthBytes} bytes, got ${count}`, {
     file: name,
     offsetBytes,
   });

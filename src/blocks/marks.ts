@@ -95,7 +95,7 @@ export async function whyNotToCompact(bucket: Bucket, key: string): Promise<stri
     return [reason, details].filter((text) => text !== "").join(": ");
   } catch {
     // It is a mark all the same.
-    return `${key} is no JSON of a mark`;
+    return `${key} is not a valid JSON marker`;
   }
 }
 

@@ -14,7 +14,7 @@ export function newBucketIndexMetrics(
   const registers = [registry];
   new Gauge({
     name: "cortex_bucket_index_loaded",
-    help: "Bucket indexes that this process holds, one for each tenant that was asked for lately.",
+    help: "Bucket indexes loaded in memory, one per recently queried tenant.",
     registers,
     collect() {
       this.set(loadedCount());
@@ -23,17 +23,17 @@ export function newBucketIndexMetrics(
   return {
     loads: new Counter({
       name: "cortex_bucket_index_loads_total",
-      help: "Loads of bucket indexes that were begun.",
+      help: "Bucket index loads started.",
       registers,
     }),
     failures: new Counter({
       name: "cortex_bucket_index_load_failures_total",
-      help: "Loads of bucket indexes that failed, or met a damaged or outdated index.",
+      help: "Bucket index loads that failed or found a corrupt or stale index.",
       registers,
     }),
     durationSeconds: new Histogram({
       name: "cortex_bucket_index_load_duration_seconds",
-      help: "Time (in seconds) that loading a bucket index took.",
+      help: "Time (in seconds) spent loading a bucket index.",
       buckets: [0.01, 0.02, 0.05, 0.1, 0.2, 0.3, 0.5, 1, 2, 5, 10, 60],
       registers,
     }),

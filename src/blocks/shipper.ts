@@ -198,7 +198,7 @@ export class Shipper {
     } catch (err) {
       this.#deps.logger.warn(
         { err, file },
-        "the list of uploaded blocks is unreadable, and is made anew",
+        "the list of uploaded blocks is unreadable; rebuilding it",
       );
       return new Set();
     }

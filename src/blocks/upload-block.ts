@@ -60,7 +60,7 @@ export async function uploadBlock(
     await bucket.put(metaKey, metaJson, signal);
     return "uploaded";
   }
-  const cause = new Error("its files are deleted while they are uploaded");
+  const cause = new Error("its files were deleted during the upload");
   throw unavailable(bucket.name, `uploading ${blockDirectory(folder, ulid)}`, cause);
 }
 
@@ -105,7 +105,7 @@ async function filesOf(files: FileSystem, directory: string): Promise<string[]> 
   if (!names.includes(INDEX_FILE)) {
     throw new OpError(
       "block-incomplete",
-      `${directory} has no index: it is no block, or was not written to its end`,
+      `${directory} has no index: it is not a block, or is incomplete`,
     );
   }
   const segments = await files.list(`${directory}/${CHUNKS_DIRECTORY}`);

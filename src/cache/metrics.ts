@@ -14,13 +14,13 @@ export function newCacheMetrics(registry: Registry): CacheMetrics {
   return {
     requests: new Counter({
       name: "thanos_cache_requests_total",
-      help: "Entries that were looked for in a cache.",
+      help: "Entries requested from a cache.",
       labelNames: ["name"],
       registers,
     }),
     hits: new Counter({
       name: "thanos_cache_hits_total",
-      help: "Entries that were looked for in a cache and were there.",
+      help: "Entries requested from a cache that were hits.",
       labelNames: ["name"],
       registers,
     }),
@@ -32,13 +32,13 @@ export function newCacheMetrics(registry: Registry): CacheMetrics {
     }),
     failures: new Counter({
       name: "thanos_cache_operation_failures_total",
-      help: "Calls to a cache server that failed, or were not made: `timeout`, `network`, `server-error`, `circuit-open` (it failed lately and is left alone), `queue-full`, `damaged` (an entry that is not what was stored).",
+      help: "Calls to a cache server that failed or were skipped: `timeout`, `network`, `server-error`, `circuit-open` (skipped after recent failures), `queue-full`, `damaged` (corrupt entry).",
       labelNames: ["name", "operation", "reason"],
       registers,
     }),
     durationSeconds: new Histogram({
       name: "thanos_cache_operation_duration_seconds",
-      help: "Time (in seconds) that calls to a cache server took.",
+      help: "Time (in seconds) spent on calls to a cache server.",
       labelNames: ["name", "operation"],
       buckets: [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.2, 0.5, 1, 3, 6, 10],
       registers,

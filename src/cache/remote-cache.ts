@@ -136,10 +136,10 @@ export class RemoteCache implements Cache {
     if (this.#failures !== this.#options.failuresMax) return;
     const { clock, logger } = this.#deps;
     this.#restsUntilMs = clock.monotonicMs() + this.#options.cooldownMs;
-    const reason = error === LATE ? "it did not answer in time" : errorMessage(error);
+    const reason = error === LATE ? "the request timed out" : errorMessage(error);
     logger.warn(
       { cache: this.#options.name, reason },
-      "a cache server fails, and is not asked for a while",
+      "cache server is failing; circuit breaker opened",
     );
   }
 

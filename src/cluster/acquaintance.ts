@@ -162,7 +162,7 @@ export class Acquaintance {
     const failures = [...new Set([...targets, ...this.#underWay.keys()])].flatMap(
       (target) =>
         this.#failures.get(target) ??
-        (this.#underWay.has(target) ? [{ target, reason: "no answer yet" }] : []),
+        (this.#underWay.has(target) ? [{ target, reason: "no response yet" }] : []),
     );
     return { joined: this.#metas.size, failures, metas: [...this.#metas.values()] };
   }
@@ -202,8 +202,8 @@ export class Acquaintance {
 
   #tell({ failures }: JoinOutcome, missing: readonly string[]): void {
     const who = [...missing, ...failures.map(({ target }) => target)];
-    const whom = who.length === 0 ? "" : `; no answer from ${who.join(", ")}`;
-    this.#progress = `looking for a member that knows the cluster${whom}`;
+    const whom = who.length === 0 ? "" : `; no response from ${who.join(", ")}`;
+    this.#progress = `waiting for the initial cluster state from a member${whom}`;
   }
 }
 

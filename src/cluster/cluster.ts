@@ -136,7 +136,7 @@ export class Cluster {
       try {
         if (leftMs > 0) await gossip.sendReliably(member, message, leftMs);
       } catch (err) {
-        logger.debug({ err, node: member.name }, "a member was not reached; gossip will tell it");
+        logger.debug({ err, node: member.name }, "failed to notify a member directly; gossip will propagate the change");
       }
     });
   }
@@ -198,12 +198,12 @@ export class Cluster {
     if (verdict === "known") {
       logger.info({ joined, failed: failures.length }, "joined the gossip cluster");
     } else if (verdict === "new-cluster") {
-      if (joined > 0) logger.info({ joined }, "joined a gossip cluster that is new");
+      if (joined > 0) logger.info({ joined }, "joined a new gossip cluster");
     } else {
       if (joined === 0 && this.#config.abortIfClusterJoinFails) throw joinFailed(outcome);
       logger.warn(
         { joined, reasons: failuresText(outcome) },
-        "no member that knows the cluster answers yet; this process goes on and asks again (normal for the first ones)",
+        "no member has provided the cluster state yet; continuing and retrying (normal for the first members)",
       );
     }
     return joined > 0;
@@ -265,7 +265,7 @@ function keptRings(context: Context): RingMemoryOptions[] {
 function joinFailed(outcome: JoinOutcome): OpError {
   return new OpError(
     "join-failed",
-    `no member of the cluster answers: ${failuresText(outcome)}; see -memberlist.join (with -memberlist.abort-if-join-fails=false the process starts all the same and goes on asking)`,
+    `failed to join the gossip cluster: ${failuresText(outcome)}; see -memberlist.join (with -memberlist.abort-if-join-fails=false the process starts anyway and keeps retrying)`,
   );
 }
 

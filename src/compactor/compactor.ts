@@ -107,7 +107,7 @@ export class Compactor {
         return;
       }
       failures = 1;
-      logger.warn({ err: error }, "tenants cannot be listed");
+      logger.warn({ err: error }, "failed to list tenants");
     }
     this.#round = { ...this.#round, endedAtMs: clock.nowMs(), failures };
     if (failures > 0) metrics.runsFailed.inc({ reason: "error" });
@@ -128,7 +128,7 @@ export class Compactor {
       failures = await this.#cleanTenants();
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
-      logger.warn({ err: error }, "tenants cannot be listed");
+      logger.warn({ err: error }, "failed to list tenants");
     }
     if (failures > 0) metrics.cleanupsFailed.inc();
     else {
@@ -154,7 +154,7 @@ export class Compactor {
       } catch (error) {
         signal.throwIfAborted();
         failures++;
-        logger.warn({ user: tenant, err: error }, "the tenant's blocks cannot be cleaned now");
+        logger.warn({ user: tenant, err: error }, "failed to clean up the tenant's blocks");
       }
     }
     return failures;
@@ -258,7 +258,7 @@ export class Compactor {
       signal.throwIfAborted();
       logger.warn(
         { user: tenant, reason: errorMessage(error) },
-        "the tenant cannot be compacted now",
+        "failed to compact the tenant's blocks",
       );
       return { hasFailed: true, hasMore: false };
     }
@@ -284,7 +284,7 @@ export class Compactor {
         if (++doneCount === MIGRATIONS_A_TURN) break;
       } catch (error) {
         signal.throwIfAborted();
-        logger.warn({ ...about, err: error }, "the downsampled block cannot be migrated now");
+        logger.warn({ ...about, err: error }, "failed to migrate downsampled block");
         results.push(false);
       }
     }

@@ -12,20 +12,20 @@ export function compactorMetrics(registry: Registry) {
   const byUser = (name: string, help: string): Gauge<"user"> =>
     new Gauge({ name, help, labelNames: ["user"], registers });
   return {
-    runsStarted: counter("cortex_compactor_runs_started_total", "Rounds over all tenants begun."),
+    runsStarted: counter("cortex_compactor_runs_started_total", "Compaction runs started."),
     runsCompleted: counter(
       "cortex_compactor_runs_completed_total",
-      "Rounds over all tenants in which every tenant could be looked at.",
+      "Compaction runs that covered every tenant.",
     ),
     runsFailed: new Counter({
       name: "cortex_compactor_runs_failed_total",
-      help: "Rounds over all tenants in which something failed, by reason: error, shutdown.",
+      help: "Compaction runs that failed, by reason: error, shutdown.",
       labelNames: ["reason"],
       registers,
     }),
     lastSuccess: gauge(
       "cortex_compactor_last_successful_run_timestamp_seconds",
-      "When the last round without a failure ended.",
+      "Unix timestamp of the last successful compaction run.",
     ),
     oldMembers: gauge(
       "muninn_compactor_members_awaiting_upgrade",
@@ -34,25 +34,25 @@ export function compactorMetrics(registry: Registry) {
     tenantsDiscovered: gauge("cortex_compactor_tenants_discovered", "Tenants in the bucket."),
     tenantsSkipped: gauge(
       "cortex_compactor_tenants_skipped",
-      "Tenants of this round that are not for this compactor, or not to be compacted.",
+      "Tenants skipped in the current run: owned by another compactor, or excluded from compaction.",
     ),
     tenantsSucceeded: gauge(
       "cortex_compactor_tenants_processing_succeeded",
-      "Tenants of this round that are done.",
+      "Tenants processed successfully in the current run.",
     ),
     tenantsFailed: gauge(
       "cortex_compactor_tenants_processing_failed",
-      "Tenants of this round of which a job failed.",
+      "Tenants with a failed job in the current run.",
     ),
     jobsStarted: counter(
       "cortex_compactor_group_compaction_runs_started_total",
-      "Jobs that were begun.",
+      "Compaction jobs started.",
     ),
     jobsCompleted: counter(
       "cortex_compactor_group_compaction_runs_completed_total",
-      "Jobs whose blocks are in the bucket.",
+      "Compaction jobs completed, with their blocks uploaded.",
     ),
-    jobsFailed: counter("cortex_compactor_group_compactions_failures_total", "Jobs that failed."),
+    jobsFailed: counter("cortex_compactor_group_compactions_failures_total", "Compaction jobs that failed."),
     verificationFailures: counter(
       "muninn_compactor_block_verification_failures_total",
       "Jobs whose new block did not match its sources. Nothing was uploaded and the sources are kept.",
@@ -63,20 +63,20 @@ export function compactorMetrics(registry: Registry) {
     ),
     jobSeconds: new Histogram({
       name: "cortex_compactor_compaction_job_duration_seconds",
-      help: "Time (in seconds) that a job took, by kind.",
+      help: "Time (in seconds) spent on a job, by kind.",
       labelNames: ["kind"],
       buckets: JOB_BUCKETS,
       registers,
     }),
     jobBlocks: new Histogram({
       name: "cortex_compactor_compaction_job_blocks",
-      help: "Blocks that a job read.",
+      help: "Source blocks per job.",
       buckets: [1, 2, 4, 8, 16, 32, 64, 128],
       registers,
     }),
     blockMaxTimeDelta: new Histogram({
       name: "cortex_compactor_block_max_time_delta_seconds",
-      help: "How old (in seconds) the last sample of a compacted block was.",
+      help: "Age (in seconds) of the newest sample of a compacted block.",
       buckets: [3600, 7200, 14_400, 28_800, 43_200, 86_400, 172_800, 604_800],
       registers,
     }),
@@ -88,37 +88,37 @@ export function compactorMetrics(registry: Registry) {
     }),
     markedNotToCompact: new Counter({
       name: "cortex_compactor_blocks_marked_for_no_compaction_total",
-      help: "Blocks that are left as they are from now on, by reason.",
+      help: "Blocks marked no-compact, by reason.",
       labelNames: ["reason"],
       registers,
     }),
     diskFull: counter(
       "cortex_compactor_disk_out_of_space_errors_total",
-      "Jobs that the local disk had no room for.",
+      "Jobs that failed for lack of local disk space.",
     ),
-    syncs: counter("cortex_compactor_meta_syncs_total", "Looks at all blocks of a tenant."),
-    syncFailures: counter("cortex_compactor_meta_sync_failures_total", "Those that failed."),
+    syncs: counter("cortex_compactor_meta_syncs_total", "Syncs of a tenant's block metadata."),
+    syncFailures: counter("cortex_compactor_meta_sync_failures_total", "Syncs of a tenant's block metadata that failed."),
     syncSeconds: new Histogram({
       name: "cortex_compactor_meta_sync_duration_seconds",
-      help: "Time (in seconds) that a look at all blocks of a tenant took.",
+      help: "Time (in seconds) spent syncing a tenant's block metadata.",
       buckets: [0.01, 0.1, 0.3, 0.6, 1, 3, 6, 9, 20, 30, 60, 120],
       registers,
     }),
     cleanupsStarted: counter(
       "cortex_compactor_block_cleanup_started_total",
-      "Rounds of cleaning begun.",
+      "Block cleanup runs started.",
     ),
     cleanupsCompleted: counter(
       "cortex_compactor_block_cleanup_completed_total",
-      "Rounds of cleaning without a failure.",
+      "Block cleanup runs completed successfully.",
     ),
     cleanupsFailed: counter(
       "cortex_compactor_block_cleanup_failed_total",
-      "Rounds of cleaning in which a tenant failed.",
+      "Block cleanup runs that failed for at least one tenant.",
     ),
     lastCleanup: gauge(
       "cortex_compactor_block_cleanup_last_successful_run_timestamp_seconds",
-      "When the last round of cleaning without a failure ended.",
+      "Unix timestamp of the last successful block cleanup run.",
     ),
     blocksCleaned: counter("cortex_compactor_blocks_cleaned_total", "Blocks deleted."),
     cleanupFailures: counter(
@@ -132,21 +132,21 @@ export function compactorMetrics(registry: Registry) {
     ),
     blocksPartial: byUser(
       "cortex_bucket_blocks_partials_count",
-      "Blocks in the bucket without meta.json: uploads and deletions under way, or broken off.",
+      "Partial blocks (no meta.json) in the bucket: uploads and deletions in progress or interrupted.",
     ),
     indexUpdated: byUser(
       "cortex_bucket_index_last_successful_update_timestamp_seconds",
-      "When the bucket index was last written.",
+      "Unix timestamp of the last bucket index update.",
     ),
     jobsEstimated: new Gauge({
       name: "cortex_bucket_index_estimated_compaction_jobs",
-      help: "Jobs that there are to do, by type: merge, split, rewrite, downsample.",
+      help: "Pending jobs, by type: merge, split, rewrite, downsample.",
       labelNames: ["user", "type"],
       registers,
     }),
     jobsEstimatedErrors: counter(
       "cortex_bucket_index_estimated_compaction_jobs_errors_total",
-      "Plans that could not be made.",
+      "Failures to plan compaction jobs.",
     ),
   };
 }

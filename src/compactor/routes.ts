@@ -31,7 +31,7 @@ export function registerCompactorRoutes(
       const requestedAtMs = earlier?.requestedAtMs ?? clock.nowMs();
       if (earlier === undefined) {
         await writeTenantDeletion(bucket, tenant, { requestedAtMs });
-        logger.warn({ user: tenant }, "all blocks of the tenant are deleted, as somebody asked");
+        logger.warn({ user: tenant }, "tenant marked for deletion");
       }
       await deletedTenants?.record(tenant, requestedAtMs);
       return reply.code(200).send();

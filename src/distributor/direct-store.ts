@@ -41,7 +41,7 @@ export class DirectStore implements RowStore {
     const { clock, remoteTimeoutMs, ingester } = this.#deps;
     return new Promise((resolve, reject) => {
       const timer = clock.after(remoteTimeoutMs, () => {
-        const text = `the ingester did not answer within ${remoteTimeoutMs} ms`;
+        const text = `the ingester did not respond within ${remoteTimeoutMs} ms`;
         reject(new OpError("ingester-timeout", text));
       });
       ingester

@@ -405,7 +405,7 @@ export class Distributor {
   #unreadable(failure: IntakeFailure): PushOutcome {
     switch (failure.kind) {
       case "bad-snappy":
-        return invalid("the body is not a snappy block, or it is cut off");
+        return invalid("the body is not a snappy block, or it is truncated");
       case "too-large":
         return invalid(
           writeMessageSizeText(failure.declaredBytes, this.#options.maxRecvMsgSizeBytes),
@@ -415,11 +415,11 @@ export class Distributor {
           `the body is not a remote write 1.0 request: malformed protobuf in the field at byte ${failure.offsetBytes}`,
         );
       case "too-many-samples":
-        return invalid("the body holds more samples than bytes for them: most have no timestamp");
+        return invalid("the body has too many samples for its size: most have no timestamp");
       case "out-of-memory":
         this.#dependencies.logger.error(
           {},
-          "the kernel of the distributor ran out of memory and was restarted",
+          "the distributor's Wasm kernel ran out of memory and was restarted",
         );
         return invalid("the request is too large to decode; send smaller batches", 413);
     }

@@ -145,7 +145,7 @@ export function rejectedText(rejected: RejectedSamples, tenant: string, series: 
   switch (rejected.reason) {
     case "sample-out-of-order":
       return withId(
-        `${prefix}a sample is older than the newest one of its series, and samples out of order are not accepted${affected}`,
+        `${prefix}a sample is older than the newest one of its series, and out-of-order samples are not accepted${affected}`,
         rejected.reason,
       );
     case "sample-timestamp-too-old":
@@ -155,7 +155,7 @@ export function rejectedText(rejected: RejectedSamples, tenant: string, series: 
       );
     case "sample-duplicate-timestamp":
       return withId(
-        `${prefix}a sample has the timestamp of one that is stored and another value${affected}`,
+        `${prefix}a sample has the same timestamp as a stored sample but a different value${affected}`,
         rejected.reason,
       );
     case "max-series-per-user":
@@ -187,7 +187,7 @@ function windowText(windowMs: number | undefined): string {
 
 export function requestRateText(limits: Limits): string {
   return withLimit(
-    `the request was refused because the tenant sends more than ${limits.requestRate} requests a second (burst ${requestBurst(limits)})`,
+    `the request was rejected because the tenant sends more than ${limits.requestRate} requests per second (burst ${requestBurst(limits)})`,
     "tenant-max-request-rate",
     "distributor.request-rate-limit",
     "distributor.request-burst-size",
@@ -201,7 +201,7 @@ export function ingestionRateText(limits: Limits, burst: number, samples: number
       : "";
   return (
     withLimit(
-      `the request was refused because the tenant sends more than ${limits.ingestionRate} samples a second over all distributors (burst ${burst})`,
+      `the request was rejected because the tenant sends more than ${limits.ingestionRate} samples per second across all distributors (burst ${burst})`,
       "tenant-max-ingestion-rate",
       "distributor.ingestion-rate-limit",
       "distributor.ingestion-burst-size",
@@ -211,7 +211,7 @@ export function ingestionRateText(limits: Limits, burst: number, samples: number
 
 export function haClustersText(clustersMax: number): string {
   return withLimit(
-    `samples were refused because the tenant has reached its limit of ${clustersMax} HA clusters (or of replicas in them)`,
+    `samples were rejected because the tenant has reached its limit of ${clustersMax} HA clusters (or of replicas in them)`,
     "tenant-too-many-ha-clusters",
     "distributor.ha-tracker.max-clusters",
   );
@@ -223,16 +223,16 @@ export type InstanceLimitName =
   | "max_inflight_push_requests_bytes";
 
 const INSTANCE_LIMIT_TEXTS: Readonly<Record<InstanceLimitName, string>> = {
-  max_ingestion_rate: "the distributor takes more samples a second than it may",
-  max_inflight_push_requests: "the distributor has more pushes under way than it may",
+  max_ingestion_rate: "the distributor exceeded its ingestion rate limit",
+  max_inflight_push_requests: "the distributor exceeded its limit of in-flight push requests",
   max_inflight_push_requests_bytes:
-    "the pushes under way in the distributor are larger than they may be",
+    "the distributor exceeded its limit on the total size of in-flight push requests",
 };
 
 export function instanceLimitText(name: InstanceLimitName, limit: number): string {
   const dashed = name.replaceAll("_", "-");
   return withInstanceLimit(
-    `the request was refused because ${INSTANCE_LIMIT_TEXTS[name]} (limit ${limit})`,
+    `the request was rejected because ${INSTANCE_LIMIT_TEXTS[name]} (limit ${limit})`,
     `distributor-${dashed}`,
     `distributor.instance-limits.${dashed}`,
   );
@@ -255,7 +255,7 @@ export function summaryText(
     const ofSeries = series === undefined ? "" : ` of ${counted(series, "series", "series")}`;
     return `${counted(samples, "sample", "samples")}${ofSeries} (${id})`;
   });
-  return `Refused in this request: ${parts.join(", ")}; stored: ${counted(storedSamples, "sample", "samples")}.`;
+  return `Rejected in this request: ${parts.join(", ")}; stored: ${counted(storedSamples, "sample", "samples")}.`;
 }
 
 function counted(count: number, one: string, many: string): string {

@@ -79,18 +79,18 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
   [
     "cortex_distributor_requests_in_total",
     "requestsIn",
-    "Push requests that came in, valid or not.",
+    "Push requests received, valid or not.",
   ],
-  ["cortex_distributor_samples_in_total", "samplesIn", "Samples that came in, valid or not."],
+  ["cortex_distributor_samples_in_total", "samplesIn", "Samples received, valid or not."],
   [
     "cortex_distributor_exemplars_in_total",
     "exemplarsIn",
-    "Exemplars that came in, stored or not.",
+    "Exemplars received, stored or not.",
   ],
   [
     "cortex_distributor_metadata_in_total",
     "metadataIn",
-    "Metadata items that came in, stored or not.",
+    "Metadata items received, stored or not.",
   ],
   [
     "muninn_distributor_relabel_dropped_samples_total",
@@ -115,7 +115,7 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
 ];
 
 const DISCARD_COUNTERS: readonly (readonly [name: string, field: ReasonField, help: string])[] = [
-  ["cortex_discarded_requests_total", "discardedRequests", "Push requests refused as a whole."],
+  ["cortex_discarded_requests_total", "discardedRequests", "Push requests rejected as a whole."],
   ["cortex_discarded_exemplars_total", "discardedExemplars", "Exemplars that were not stored."],
   ["cortex_discarded_metadata_total", "discardedMetadata", "Metadata items that were not stored."],
 ];
@@ -152,7 +152,7 @@ export function newDistributorMetrics(
   return {
     instanceRejectedRequests: new Counter({
       name: "cortex_distributor_instance_rejected_requests_total",
-      help: "Push requests refused to protect the process, by the limit that was hit.",
+      help: "Push requests rejected by an instance limit, by limit.",
       labelNames: ["reason"],
       registers,
     }),
@@ -161,7 +161,7 @@ export function newDistributorMetrics(
     uncompressedBodySize,
     seriesChecked: new Counter({
       name: "muninn_distributor_series_checked_total",
-      help: "Series whose labels had to be decoded and validated, because their bytes were not known.",
+      help: "Series whose labels had to be decoded and validated, because they were not in the series cache.",
       registers,
     }),
     forgetTenant(tenant) {
@@ -214,7 +214,7 @@ function registerTenantMetrics(registry: Registry, state: () => DistributorState
   });
   new Gauge({
     name: "cortex_distributor_latest_seen_sample_timestamp_seconds",
-    help: "Newest timestamp of the tenant's samples, in seconds since 1970.",
+    help: "Unix timestamp of the tenant's newest sample.",
     labelNames: ["user"],
     registers: [registry],
     collect() {
@@ -230,7 +230,7 @@ function registerTenantMetrics(registry: Registry, state: () => DistributorState
 function registerDiscardedSamples(registry: Registry, state: () => DistributorState): void {
   new Counter({
     name: "cortex_discarded_samples_total",
-    help: "Samples that were not stored, by reason.",
+    help: "Samples discarded, by reason.",
     labelNames: ["reason", "user", "group"],
     registers: [registry],
     collect() {
@@ -257,37 +257,37 @@ function registerInstanceGauges(registry: Registry, state: () => DistributorStat
   };
   gauge(
     "cortex_distributor_inflight_push_requests",
-    "Push requests under way.",
+    "In-flight push requests.",
     (now) => now.inflightRequests,
   );
   gauge(
     "cortex_distributor_inflight_push_requests_bytes",
-    "Bytes of the push requests under way, as sent.",
+    "Bytes of in-flight push requests, as sent.",
     (now) => now.inflightBytes,
   );
   gauge(
     "cortex_distributor_ingestion_rate_samples_per_second",
-    "Samples a second that this distributor takes (moving average).",
+    "Samples per second accepted by this distributor (moving average).",
     (now) => now.ingestionRate,
   );
   gauge(
     "cortex_distributor_replication_factor",
-    "Ingesters that get each sample.",
+    "The configured replication factor.",
     (now) => now.replicationFactor,
   );
   gauge(
     "muninn_distributor_known_series",
-    "Series that are remembered as valid.",
+    "Validated series in the distributor's series cache.",
     (now) => now.knownSeries,
   );
   gauge(
     "muninn_distributor_kernel_memory_bytes",
-    "Memory of the distributor's kernel: buffers and the table of known series.",
+    "Memory of the distributor's Wasm kernel: buffers and the series cache.",
     (now) => now.kernelMemoryBytes,
   );
   new Gauge({
     name: "cortex_distributor_instance_limits",
-    help: "Limits of the process; 0 is none.",
+    help: "Instance limits of this distributor; 0 means unlimited.",
     labelNames: ["limit"],
     registers: [registry],
     collect() {
@@ -329,7 +329,7 @@ export function newReplicationMetrics(registry: Registry): ReplicationMetrics {
   return {
     seriesResent: new Counter({
       name: "muninn_distributor_series_resent_total",
-      help: "Series that went out a second time, with labels, because an ingester did not know them.",
+      help: "Series resent with labels because an ingester did not know them.",
       registers,
     }),
     appends: new Counter({
@@ -340,7 +340,7 @@ export function newReplicationMetrics(registry: Registry): ReplicationMetrics {
     }),
     failures: new Counter({
       name: "cortex_distributor_ingester_append_failures_total",
-      help: "Batches of rows that an ingester did not take.",
+      help: "Batches of rows that failed to be appended to an ingester.",
       labelNames: ["ingester"],
       registers,
     }),
@@ -351,7 +351,7 @@ export function newReplicationMetrics(registry: Registry): ReplicationMetrics {
     }),
     retries: new Counter({
       name: "muninn_distributor_replication_retries_total",
-      help: "Pushes that were tried again within their time, because too few replicas took them at first.",
+      help: "Pushes retried within their timeout because the first attempt missed the write quorum.",
       registers,
     }),
   };

@@ -97,7 +97,7 @@ export class ReplicatedStore implements RowStore {
         }
       };
       const timer = this.#deps.clock.after(timeoutMs, () => {
-        const text = `no answer within ${Math.round(timeoutMs)} ms`;
+        const text = `no response within ${Math.round(timeoutMs)} ms`;
         for (const target of [...unanswered]) {
           this.#deps.metrics.failures.inc({ ingester: target.member.instance.id });
           settle(target, timeoutOf(target, new OpError("ingester-timeout", text)));

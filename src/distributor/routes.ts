@@ -12,7 +12,7 @@ import type { PushOutcome } from "./push-outcome.ts";
 
 const PATHS = ["/api/v1/push", "/api/v1/write"];
 const SUPPORTED =
-  "supported is remote write 1.0: Content-Type application/x-protobuf (proto=prometheus.WriteRequest), Content-Encoding snappy";
+  "only remote write 1.0 is supported: Content-Type application/x-protobuf (proto=prometheus.WriteRequest), Content-Encoding snappy";
 
 export function registerDistributorRoutes(
   app: FastifyInstance,

@@ -152,7 +152,7 @@ export class Gossip {
       const found = given ?? `none found on ${interfaces.names.join(", ") || "any interface"}`;
       throw new OpError(
         "listen-failed",
-        `gossip: no address to give to others (${found}): set -memberlist.advertise-addr to an IP address, or see -ingester.ring.instance-interface-names`,
+        `gossip: no address to advertise (${found}): set -memberlist.advertise-addr to an IP address, or see -ingester.ring.instance-interface-names`,
       );
     }
     return { host, port: advertise.port === 0 ? bound.port : advertise.port };
@@ -287,7 +287,7 @@ export class Gossip {
   #onTimer(): void {
     const lateMs = this.#clock.monotonicMs() - (this.#timer?.atMs ?? 0);
     if (lateMs < LATE_MS) return this.#wake();
-    this.#logger.warn({ lateMs }, "gossip stood still; what waits in its sockets is read first");
+    this.#logger.warn({ lateMs }, "gossip was stalled; reading pending packets first");
     const atMs = this.#clock.monotonicMs() + CATCH_UP_MS;
     this.#timer = { timer: this.#clock.after(CATCH_UP_MS, () => this.#wake()), atMs };
   }
@@ -317,7 +317,7 @@ export class Gossip {
         this.#waiting.get(effect.what)?.();
         return;
       case "merge-refused":
-        this.#logger.warn({ reason: effect.reason }, "the state of another node was not merged");
+        this.#logger.warn({ reason: effect.reason }, "failed to merge the state of another node");
         return;
       case "log":
         this.#logger[effect.level](effect.fields, effect.message);
@@ -383,7 +383,7 @@ export class Gossip {
     if (this.#stopped) throw new Error("gossip has stopped");
     const answer = await this.#streams.ask(to, this.#localState(join));
     if (answer.type !== "push-pull")
-      throw new Error(`answered by a message of type ${answer.type}`);
+      throw new Error(`unexpected response of message type ${answer.type}`);
     const refusal = this.#merge({ ...answer, join });
     if (refusal !== undefined) throw new Error(refusal);
     return answer.nodes.find((node) => addressText(node) === addressText(to));

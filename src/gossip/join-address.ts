@@ -20,7 +20,7 @@ export async function hostsOf(
   const [, scheme = "dns", rest = ""] = /^(?:([^+/]*)\+)?(.*)$/s.exec(text) ?? [];
   if (scheme === "dns") return [splitHostPort(rest.slice(rest.indexOf("/") + 1), defaultPort)];
   if (scheme !== "dnssrv" && scheme !== "dnssrvnoa") {
-    throw new Error(`"${scheme}+" is no kind of lookup: write dns+, dnssrv+ or dnssrvnoa+`);
+    throw new Error(`"${scheme}+" is not a known lookup type: use dns+, dnssrv+ or dnssrvnoa+`);
   }
   const { host: service, port } = splitHostPort(rest, 0);
   const records = await network.lookupService(service);
@@ -48,7 +48,7 @@ function splitHostPort(text: string, defaultPort: number): NetworkAddress {
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? defaultPort : Number(match[3]);
   if (host === undefined || (port < 1 && match?.[3] !== undefined) || port > 65_535) {
-    throw new Error(`${JSON.stringify(text)} is no address: write host, host:port or [IPv6]:port`);
+    throw new Error(`${JSON.stringify(text)} is not a valid address: use host, host:port or [IPv6]:port`);
   }
   return { host, port };
 }

@@ -32,7 +32,7 @@ export function newGossipMetrics(registry: Registry, state: () => GossipState): 
   });
   new Gauge({
     name: "memberlist_client_cluster_node_health_score",
-    help: "How much this process doubts its own health; 0 is well, higher is worse.",
+    help: "Local health score of this member; 0 is healthy, higher is worse.",
     registers,
     collect() {
       this.set(state().healthScore);
@@ -51,11 +51,11 @@ export function newGossipMetrics(registry: Registry, state: () => GossipState): 
     ),
     packetsReceived: counter(
       "memberlist_tcp_transport_packets_received_total",
-      "Gossip packets that came in.",
+      "Gossip packets received.",
     ),
     packetsReceivedBytes: counter(
       "memberlist_tcp_transport_packets_received_bytes_total",
-      "Bytes of the gossip packets that came in.",
+      "Bytes of the gossip packets received.",
     ),
     packetsReceivedErrors: counter(
       "memberlist_tcp_transport_packets_received_errors_total",
@@ -63,7 +63,7 @@ export function newGossipMetrics(registry: Registry, state: () => GossipState): 
     ),
     rejected: new Counter({
       name: "muninn_gossip_rejected_total",
-      help: "Packets and streams at the gossip port that were refused, by reason: another cluster's label, a wrong key, damage, garbage.",
+      help: "Packets and streams rejected at the gossip port, by reason: another cluster's label, a wrong key, corruption, malformed data.",
       labelNames: ["transport", "reason"],
       registers,
     }),

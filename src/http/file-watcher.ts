@@ -94,7 +94,7 @@ export class FileWatcher {
       logger.info({ setting }, "files reloaded");
       return;
     }
-    const failure = `${problem}. What was loaded before stays in force`;
+    const failure = `${problem}. The previously loaded version stays in effect`;
     this.#failures.set(setting, failure);
     logger.error({ setting }, failure);
   }

@@ -2,7 +2,7 @@ import { OpError } from "../base/errors.ts";
 
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE: "another process uses the port (EADDRINUSE)",
-  EACCES: "this user may not use the port (EACCES)",
+  EACCES: "permission denied for the port (EACCES)",
   EADDRNOTAVAIL: "this machine does not have the address (EADDRNOTAVAIL)",
 };
 

@@ -134,13 +134,13 @@ export function newAuthMetrics(registry: Registry): AuthMetrics {
   return {
     failures: new Counter({
       name: "muninn_auth_failures_total",
-      help: "Requests refused for their credential, by reason: missing, wrong, forbidden or busy.",
+      help: "Requests rejected for their credential, by reason: missing, wrong, forbidden or busy.",
       labelNames: ["reason"],
       registers: [registry],
     }),
     reloadSuccessful: new Gauge({
       name: "muninn_file_last_reload_successful",
-      help: "1 if the credentials or certificates of a setting are in force as they are on disk, else 0.",
+      help: "1 if the last reload of a setting's credentials or certificates succeeded, else 0.",
       labelNames: ["setting"],
       registers: [registry],
     }),

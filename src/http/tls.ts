@@ -26,7 +26,7 @@ export function checkPems({ cert, key, ca }: Pems): void {
 
 function firstCertificate(text: string, file: string): X509Certificate {
   const [first] = (text.match(CERTIFICATE) ?? []).map((pem) =>
-    explained(`${file} holds a damaged certificate`, () => new X509Certificate(pem)),
+    explained(`${file} holds a corrupt certificate`, () => new X509Certificate(pem)),
   );
   if (first === undefined) throw new Error(`${file} holds no PEM certificate`);
   return first;

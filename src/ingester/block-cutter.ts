@@ -106,12 +106,12 @@ export class BlockCutter {
         if (skippedChunks > 0) {
           logger.error(
             { user: tenant.name, block: ulid, skippedChunks },
-            "corrupt head chunks were left out of a block; only other replicas have their samples",
+            "corrupt head chunks were omitted from a block; only other replicas have their samples",
           );
         }
         logger.info(
           { user: tenant.name, block: ulid, minTimeMs, maxTimeMs, ...stats, seconds },
-          "cut a block from the head",
+          "compacted the head into a block",
         );
       }
     } catch (error) {

@@ -53,7 +53,7 @@ export class IngesterLife {
     if (this.#isPrepared) {
       logger.warn(
         { file: this.#options.preparedFile },
-        "a shutdown is prepared: this ingester will unregister when it stops; undo with DELETE /ingester/prepare-shutdown",
+        "prepared for shutdown: this ingester will unregister when it stops; undo with DELETE /ingester/prepare-shutdown",
       );
     }
     await member.enter(address);
@@ -74,7 +74,7 @@ export class IngesterLife {
     if (this.#isDraining) {
       throw new OpError(
         "stopping",
-        "the ingester is leaving the ring; retry, another one will answer",
+        "the ingester is leaving the ring; retry, another ingester will handle the request",
       );
     }
     this.#hasNewSamples = true;
@@ -109,7 +109,7 @@ export class IngesterLife {
     } catch (err) {
       this.#deps.logger.error(
         { err },
-        "not everything could be uploaded before the shutdown that was prepared: start again on the same data directory",
+        "failed to upload all blocks before the prepared shutdown: restart with the same data directory",
       );
       return false;
     }
@@ -145,14 +145,14 @@ export class IngesterLife {
     this.#mustRun();
     await this.#deps.files.writeFileAtomic(this.#options.preparedFile, new Uint8Array());
     this.#isPrepared = true;
-    this.#deps.logger.info({}, "a shutdown is prepared: this ingester unregisters when it stops");
+    this.#deps.logger.info({}, "prepared for shutdown: this ingester will unregister when it stops");
   }
 
   async undoPrepareShutdown(): Promise<void> {
     this.#mustRun();
     await this.#deps.files.remove(this.#options.preparedFile);
     this.#isPrepared = false;
-    this.#deps.logger.info({}, "the prepared shutdown is undone");
+    this.#deps.logger.info({}, "shutdown preparation canceled");
   }
 
   /** undefined: as configured. */
@@ -175,7 +175,7 @@ export class IngesterLife {
   setReadOnly(readOnly: boolean): void {
     this.#mustRun();
     this.#deps.member.setReadOnly(readOnly);
-    this.#deps.logger.info({ readOnly }, "the mode of this ingester was changed");
+    this.#deps.logger.info({ readOnly }, "ingester mode changed");
   }
 
   /** Brings all samples to the bucket, of some tenants or (none given) of all. */
@@ -198,7 +198,7 @@ export class IngesterLife {
     await ingester.stop({ flush: true });
     this.#deps.logger.warn(
       {},
-      "the ingester was shut down on request; the process waits for its end",
+      "the ingester was shut down on request; the process is waiting to be terminated",
     );
   }
 

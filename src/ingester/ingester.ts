@@ -214,7 +214,7 @@ export class Ingester implements LocalIngester {
     } catch (err) {
       this.#deps.logger.error(
         { err, directory: this.#options.tsdbDirectory },
-        "not everything could be uploaded before the shutdown: keep the data directory, and start again on it",
+        "failed to upload all blocks before shutdown: keep the data directory and restart with it",
       );
     }
   }
@@ -323,7 +323,7 @@ export class Ingester implements LocalIngester {
     if (this.#state === "stopping" || this.#state === "stopped") {
       throw new OpError(
         "stopping",
-        "the ingester is shutting down; retry, another one will answer",
+        "the ingester is shutting down; retry, another ingester will handle the request",
       );
     }
     throw new OpError("starting", `the ingester is starting (${this.#state}); retry in a moment`);

@@ -91,7 +91,7 @@ function isReadOnlyMode(mode: unknown): boolean {
   const text = String(mode).toUpperCase();
   if (text === "READONLY") return true;
   if (text === "ACTIVE") return false;
-  throw new OpError("bad-request", `mode is READONLY or ACTIVE, not ${JSON.stringify(mode)}`);
+  throw new OpError("bad-request", `mode must be READONLY or ACTIVE, not ${JSON.stringify(mode)}`);
 }
 
 function unregisterOf(body: unknown): boolean {

@@ -149,7 +149,7 @@ export class LocalBlocks {
       const movedTo = `${directory}${DAMAGED}`;
       this.#logger.error(
         { err, movedTo },
-        "a block on this machine is damaged: queries go on without it, and it is not uploaded; other replicas have its samples",
+        "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
       );
       await this.#files.removeDirectory(movedTo);
       await this.#files.rename(directory, movedTo);

@@ -71,7 +71,7 @@ export class Maintenance {
       for (const tenant of this.#tenants.allLive()) {
         if (name !== undefined && tenant.name !== name) continue;
         await this.#cutter.cut(tenant, Number.POSITIVE_INFINITY).catch((err: unknown) => {
-          this.#deps.logger.error({ err, user: tenant.name }, "cutting a block from a head failed");
+          this.#deps.logger.error({ err, user: tenant.name }, "head compaction failed");
           failures.push(err);
         });
       }
@@ -129,7 +129,7 @@ export class Maintenance {
     const { metrics } = this.#deps;
     for (const tenant of [...this.#tenants.all()]) {
       if (this.#tenants.getLive(tenant.name) !== tenant) continue;
-      await this.#try("cutting a block from a head", undefined, () => this.#cut(tenant));
+      await this.#try("head compaction", undefined, () => this.#cut(tenant));
       await this.#try("removing old blocks", undefined, () => this.#removeOldBlocks(tenant));
       await this.#try("closing idle chunks", undefined, () => this.#closeIdleChunks(tenant));
       await this.#try("closing an idle tenant", undefined, () => this.#closeIfIdle(tenant));

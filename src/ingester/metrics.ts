@@ -42,17 +42,17 @@ export function shippingMetrics(registry: Registry, oldestUnshippedMs: () => num
     }),
     uploadFailures: new Counter({
       name: "cortex_ingester_shipper_upload_failures_total",
-      help: "Uploads of blocks that failed; they are tried again.",
+      help: "Block uploads that failed; they are retried.",
       registers,
     }),
     lastUploadSeconds: new Gauge({
       name: "cortex_ingester_shipper_last_successful_upload_timestamp_seconds",
-      help: "When the last block was uploaded.",
+      help: "Unix timestamp of the last successful block upload.",
       registers,
     }),
     oldestUnshipped: new Gauge({
       name: "cortex_ingester_oldest_unshipped_block_timestamp_seconds",
-      help: "When the oldest block was made that is not uploaded yet; 0: all are.",
+      help: "Unix timestamp at which the oldest block not yet uploaded was created; 0 if all are uploaded.",
       registers,
       collect() {
         this.set((oldestUnshippedMs() ?? 0) / 1000);
@@ -66,13 +66,13 @@ function samplesMetrics(registers: Registry[]) {
   return {
     ingestedSamples: new Counter({
       name: "cortex_ingester_ingested_samples_total",
-      help: "Samples taken into the head.",
+      help: "Samples appended to the head.",
       labelNames: user,
       registers,
     }),
     ingestedSamplesFailures: new Counter({
       name: "cortex_ingester_ingested_samples_failures_total",
-      help: "Samples refused by the head.",
+      help: "Samples rejected by the head.",
       labelNames: user,
       registers,
     }),
@@ -84,13 +84,13 @@ function samplesMetrics(registers: Registry[]) {
     }),
     seriesRemoved: new Counter({
       name: "cortex_ingester_memory_series_removed_total",
-      help: "Series that left the head.",
+      help: "Series removed from the head.",
       labelNames: user,
       registers,
     }),
     outOfOrderSamples: new Counter({
       name: "cortex_ingester_tsdb_out_of_order_samples_appended_total",
-      help: "Samples that came late and were kept in a side buffer.",
+      help: "Out-of-order samples appended to the out-of-order buffer.",
       labelNames: user,
       registers,
     }),
@@ -107,7 +107,7 @@ function queryMetrics(registers: Registry[]) {
   return {
     queries: new Counter({
       name: "cortex_ingester_queries_total",
-      help: "Selects and label queries answered.",
+      help: "Selects and label queries served.",
       registers,
     }),
     queriedSeries: new Histogram({
@@ -123,38 +123,38 @@ function tsdbMetrics(registers: Registry[]) {
   return {
     checkpointCreations: new Counter({
       name: "cortex_ingester_tsdb_checkpoint_creations_total",
-      help: "Checkpoints begun.",
+      help: "WAL checkpoints started.",
       registers,
     }),
     checkpointCreationsFailed: new Counter({
       name: "cortex_ingester_tsdb_checkpoint_creations_failed_total",
-      help: "Checkpoints that failed; the log is kept until one succeeds.",
+      help: "WAL checkpoints that failed; the WAL is not truncated until one succeeds.",
       registers,
     }),
     compactions: new Counter({
       name: "cortex_ingester_tsdb_compactions_total",
-      help: "Cuts of old samples from a head into blocks, begun.",
+      help: "Head compactions started.",
       registers,
     }),
     verificationFailures: new Counter({
       name: "muninn_ingester_block_verification_failures_total",
-      help: "Blocks cut from a head that did not match it. The block is discarded and the head keeps the samples.",
+      help: "Blocks from a head compaction that failed verification. The block is discarded and the head keeps the samples.",
       registers,
     }),
     compactionsFailed: new Counter({
       name: "cortex_ingester_tsdb_compactions_failed_total",
-      help: "Cuts that failed; the samples stay in the head, and it is tried again.",
+      help: "Head compactions that failed; the samples stay in the head and the compaction is retried.",
       registers,
     }),
     compactionSeconds: new Histogram({
       name: "cortex_ingester_tsdb_compaction_duration_seconds",
-      help: "Time that a cut took, from the head to blocks on this machine.",
+      help: "Time spent compacting the head into local blocks.",
       buckets: [0.1, 0.5, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512],
       registers,
     }),
     headTruncations: new Counter({
       name: "cortex_ingester_tsdb_head_truncations_total",
-      help: "Head truncations begun.",
+      help: "Head truncations started.",
       registers,
     }),
     headTruncationsFailed: new Counter({
@@ -164,7 +164,7 @@ function tsdbMetrics(registers: Registry[]) {
     }),
     headGcSeconds: new Summary({
       name: "cortex_ingester_tsdb_head_gc_duration_seconds",
-      help: "Time that head truncations took.",
+      help: "Time spent truncating the head.",
       registers,
     }),
     idleChunksClosed: new Counter({
@@ -174,7 +174,7 @@ function tsdbMetrics(registers: Registry[]) {
     }),
     openSeconds: new Counter({
       name: "cortex_ingester_tsdb_open_duration_seconds_total",
-      help: "Time that opening heads and replaying the log took.",
+      help: "Time spent opening heads and replaying the WAL.",
       registers,
     }),
   };
@@ -184,7 +184,7 @@ function limitMetrics(registers: Registry[], gauges: () => IngesterGauges) {
   return {
     instanceLimits: new Gauge({
       name: "cortex_ingester_instance_limits",
-      help: "Instance limits of this ingester; 0 is none.",
+      help: "Instance limits of this ingester; 0 means unlimited.",
       labelNames: ["limit"] as const,
       registers,
       collect() {
@@ -201,7 +201,7 @@ function limitMetrics(registers: Registry[], gauges: () => IngesterGauges) {
     }),
     instanceRejected: new Counter({
       name: "cortex_ingester_instance_rejected_requests_total",
-      help: "Requests refused by an instance limit.",
+      help: "Requests rejected by an instance limit.",
       labelNames: ["reason"] as const,
       registers,
     }),
@@ -240,27 +240,27 @@ function gaugeMetrics(registers: Registry[], read: () => IngesterGauges): Gauge[
     ),
     gauge(
       "cortex_ingester_inflight_push_requests",
-      "Pushes that wait for the log.",
+      "In-flight push requests, waiting for the WAL.",
       (g) => g.inflightPushRequests,
     ),
     gauge(
       "cortex_ingester_inflight_push_requests_bytes",
-      "Bytes of the pushes that wait for the log.",
+      "Bytes of in-flight push requests, waiting for the WAL.",
       (g) => g.inflightPushBytes,
     ),
     gauge(
       "cortex_ingester_ingestion_rate_samples_per_second",
-      "Samples a second that this ingester takes (moving average).",
+      "Samples per second ingested by this ingester (moving average).",
       (g) => g.samplesPerSecond,
     ),
     gauge(
       "muninn_ingester_head_memory_bytes",
-      "Kernel memory of all heads.",
+      "Wasm kernel memory of all heads.",
       (g) => g.headMemoryBytes,
     ),
     gauge(
       "muninn_ingester_pending_chunk_bytes",
-      "Closed chunks that wait for their file.",
+      "Closed chunks waiting to be written to a head-chunk file.",
       (g) => g.pendingChunkBytes,
     ),
   ];

@@ -62,7 +62,7 @@ export class PushAdmission {
       this.#rejected("ingester_max_inflight_push_requests");
       throw new OpError(
         "ingester-max-inflight-push-requests",
-        `the write request has been rejected because the ingester has ${maxInflightPushRequests} of them under way (err-mimir-ingester-max-inflight-push-requests). The log or its disk is slow; retry, or configure -ingester.instance-limits.max-inflight-push-requests`,
+        `the write request has been rejected because the ingester has ${maxInflightPushRequests} in-flight push requests (err-mimir-ingester-max-inflight-push-requests). The WAL or its disk is slow; retry, or configure -ingester.instance-limits.max-inflight-push-requests`,
       );
     }
     // The push that passes the limit is still taken: a limit below the size of one push would refuse all.
@@ -70,14 +70,14 @@ export class PushAdmission {
       this.#rejected("ingester_max_inflight_push_requests_bytes");
       throw new OpError(
         "ingester-max-inflight-push-requests-bytes",
-        `the write request has been rejected because the ingester has ${this.#bytes} bytes of them under way, of ${maxInflightPushRequestsBytes} (err-mimir-ingester-max-inflight-push-requests-bytes). The log or its disk is slow; retry, or configure -ingester.instance-limits.max-inflight-push-requests-bytes`,
+        `the write request has been rejected because the ingester has ${this.#bytes} bytes of in-flight push requests, with a limit of ${maxInflightPushRequestsBytes} (err-mimir-ingester-max-inflight-push-requests-bytes). The WAL or its disk is slow; retry, or configure -ingester.instance-limits.max-inflight-push-requests-bytes`,
       );
     }
     if (maxIngestionRate > 0 && this.#rate.perSecond >= maxIngestionRate) {
       this.#rejected("ingester_max_ingestion_rate");
       throw new OpError(
         "ingester-max-ingestion-rate",
-        `the write request has been rejected because the ingester takes ${maxIngestionRate} samples a second already (err-mimir-ingester-max-ingestion-rate). Retry, add ingesters, or configure -ingester.instance-limits.max-ingestion-rate`,
+        `the write request has been rejected because the ingester reached its limit of ${maxIngestionRate} samples per second (err-mimir-ingester-max-ingestion-rate). Retry, add ingesters, or configure -ingester.instance-limits.max-ingestion-rate`,
       );
     }
   }
@@ -107,6 +107,6 @@ export function logBytes(
   if (bytes + 1024 <= pendingBytesMax) return bytes;
   throw new OpError(
     "push-too-large",
-    `${seriesCount} series with ${labelBytes} bytes of labels and ${sampleCount} samples do not fit the ${pendingBytesMax} bytes that the write-ahead log takes at once; send shorter labels (see -validation.max-length-label-value)`,
+    `${seriesCount} series with ${labelBytes} bytes of labels and ${sampleCount} samples do not fit the ${pendingBytesMax} bytes that the write-ahead log accepts in one write; send shorter labels (see -validation.max-length-label-value)`,
   );
 }

@@ -55,7 +55,7 @@ export function frameRows(frame: Uint8Array): PushRows {
 function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError {
   return new OpError(
     "push-frame-malformed",
-    `malformed push frame: ${malformed} (at byte ${offsetBytes}). Nothing of it was stored; its sender is no distributor, or one of another version`,
+    `malformed push frame: ${malformed} (at byte ${offsetBytes}). Nothing of it was stored; the sender is not a distributor, or runs another version`,
     { offsetBytes },
   );
 }

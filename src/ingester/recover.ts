@@ -35,7 +35,7 @@ export async function recoverTenants(
     walMetrics.corruptions.inc();
     logger.error(
       { samples: lostSamples },
-      "the write-ahead log holds samples of series that it does not define; a segment is missing or was set aside",
+      "the write-ahead log has samples for unknown series; a segment is missing or was quarantined",
     );
   }
   for (const tenant of [...tenants.all()]) {
@@ -47,7 +47,7 @@ export async function recoverTenants(
     }
     // Its next head begins its ids at 0. Without this record, 06bb0de would give new series the old labels after a rollback.
     await wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0)).catch((err: unknown) => {
-      logger.warn({ user: tenant.name, err }, "cannot log that an empty tenant is closed");
+      logger.warn({ user: tenant.name, err }, "failed to record the closing of an empty tenant in the WAL");
     });
     await tenants.remove(tenant.name);
   }

@@ -171,7 +171,7 @@ export class Tenants {
   #noCapacity(count: number): OpError {
     return this.#refusal(
       count,
-      "No more fit in the address space of one process, whatever -ingester.instance-limits.max-tenants allows: add ingesters and set -distributor.ingestion-tenant-shard-size",
+      "The process has no address space for more, whatever -ingester.instance-limits.max-tenants allows: add ingesters and set -distributor.ingestion-tenant-shard-size",
     );
   }
 

@@ -46,6 +46,6 @@ export class TimedPattern {
 function tooSlow(): OpError<"execution"> {
   return new OpError(
     "execution",
-    "a regular expression takes too long for the values of its label: make it simpler",
+    "a regular expression takes too long for the values of its label: simplify it",
   );
 }

@@ -35,7 +35,7 @@ export function tooLarge(
 ): OpError {
   return new OpError(
     "object-too-large",
-    `${key} in ${bucket} has ${sizeBytes} bytes, and at most ${sizeMaxBytes} are expected`,
+    `${key} in ${bucket} has ${sizeBytes} bytes, more than the limit of ${sizeMaxBytes}`,
     { bucket, key, sizeBytes, sizeMaxBytes },
   );
 }
@@ -46,6 +46,6 @@ export function tooShort(
   lengthBytes: number,
   sizeBytes: number,
 ): CorruptionError {
-  const message = `${lengthBytes} bytes are expected here, and the object has ${sizeBytes} in all`;
+  const message = `expected ${lengthBytes} bytes at this offset, but the object has ${sizeBytes} in total`;
   return new CorruptionError(message, { file, offsetBytes });
 }

@@ -353,13 +353,13 @@ const ATTEMPTS_MAX = 100;
 const MISSING: ReadonlySet<string> = new Set(["ENOENT", "ENOTDIR", "EISDIR", "ENAMETOOLONG"]);
 
 const REFUSALS: ReadonlyMap<string, string> = new Map([
-  ["EACCES", "this user may not do that (permissions of the directory)"],
-  ["EPERM", "this user may not do that (permissions of the directory)"],
+  ["EACCES", "permission denied (check the permissions of the directory)"],
+  ["EPERM", "permission denied (check the permissions of the directory)"],
   ["EROFS", "the file system is mounted read-only"],
   ["ENOTDIR", "an object has the name of a folder"],
   ["EEXIST", "an object has the name of a folder"],
   ["EISDIR", "a folder has the name of the object"],
-  ["ENAMETOOLONG", "a part of the key is longer than the file system takes"],
+  ["ENAMETOOLONG", "a part of the key is longer than the file system allows"],
 ]);
 
 function codeOf(error: unknown): string {

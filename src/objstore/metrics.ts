@@ -15,13 +15,13 @@ export function bucketMetrics(registry: Registry) {
     }),
     failures: new Counter({
       name: "thanos_objstore_bucket_operation_failures_total",
-      help: "Operations on object storage that failed, also after several tries; a missing object is no failure.",
+      help: "Operations on object storage that failed after all retries; a missing object does not count.",
       labelNames,
       registers,
     }),
     seconds: new Histogram({
       name: "thanos_objstore_bucket_operation_duration_seconds",
-      help: "Time that successful operations on object storage took, reading and repetitions included.",
+      help: "Time spent on successful object storage operations, including reading the body and retries.",
       labelNames,
       buckets: [0.001, 0.01, 0.1, 0.3, 0.6, 1, 3, 6, 9, 20, 30, 60, 90, 120],
       registers,
@@ -41,7 +41,7 @@ export function bucketMetrics(registry: Registry) {
     }),
     lastUploadSeconds: new Gauge({
       name: "thanos_objstore_bucket_last_successful_upload_time",
-      help: "When the last object was written, in seconds since 1970; 0 before the first one.",
+      help: "Unix timestamp of the last successful upload; 0 before the first one.",
       labelNames: ["component"] as const,
       registers,
     }),

@@ -174,20 +174,20 @@ export class CallGuard {
     if (this.#inflightRequests >= inflightRequestsMax) {
       this.#counts.overloaded.requests++;
       throw this.#overloaded(
-        `${this.#inflightRequests} calls to it are under way, as many as -ingester.client.max-inflight-requests allows`,
+        `${this.#inflightRequests} calls to it are in flight, the limit set by -ingester.client.max-inflight-requests`,
       );
     }
     // One call is let through whatever its size: it could never go otherwise.
     if (this.#inflightBytes > 0 && this.#inflightBytes + sizeBytes > inflightBytesMax) {
       this.#counts.overloaded.bytes++;
       throw this.#overloaded(
-        `calls of ${this.#inflightBytes} bytes to it are under way, and -ingester.client.max-inflight-bytes allows ${inflightBytesMax}`,
+        `calls of ${this.#inflightBytes} bytes to it are in flight, and -ingester.client.max-inflight-bytes allows ${inflightBytesMax}`,
       );
     }
   }
 
   #overloaded(why: string): OpError {
-    const text = `ingester ${this.#instanceId} answers too slowly: ${why}`;
+    const text = `ingester ${this.#instanceId} responds too slowly: ${why}`;
     return new OpError("ingester-overloaded", text, { instance: this.#instanceId });
   }
 

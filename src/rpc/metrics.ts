@@ -16,7 +16,7 @@ export function newRpcServerMetrics(
   const registers = [registry];
   new Gauge({
     name: "muninn_rpc_server_connections",
-    help: "Connections of other members that are open.",
+    help: "Open RPC connections from other members.",
     registers,
     collect() {
       this.set(connections());
@@ -25,7 +25,7 @@ export function newRpcServerMetrics(
   return {
     rejected: new Counter({
       name: "muninn_rpc_server_rejected_total",
-      help: "Calls and connections that were refused before anything was done for them, by reason: the code of the error, `tls` or `garbage`.",
+      help: "Calls and connections rejected before processing, by reason: the error code, `tls` or `garbage`.",
       labelNames: ["reason"],
       registers,
     }),
@@ -35,21 +35,21 @@ export function newRpcServerMetrics(
 export function ingesterCallMetrics(registry: Registry): CallMetrics {
   return new CallMetrics(registry, {
     name: "cortex_ingester_client_request_duration_seconds",
-    help: "Time (in seconds) that calls to ingesters took, by what came of them: 2xx, 4xx, 5xx, cancel, or error when there was no answer.",
+    help: "Time (in seconds) spent on calls to ingesters, by outcome: 2xx, 4xx, 5xx, cancel, or error when there was no response.",
   });
 }
 
 export function storeGatewayCallMetrics(registry: Registry): CallMetrics {
   return new CallMetrics(registry, {
     name: "cortex_storegateway_client_request_duration_seconds",
-    help: "Time (in seconds) that calls to store-gateways took, by what came of them: 2xx, 4xx, 5xx, cancel, or error when there was no answer.",
+    help: "Time (in seconds) spent on calls to store-gateways, by outcome: 2xx, 4xx, 5xx, cancel, or error when there was no response.",
   });
 }
 
 export function sidecarCallMetrics(registry: Registry): CallMetrics {
   return new CallMetrics(registry, {
     name: "muninn_sidecar_client_request_duration_seconds",
-    help: "Time (in seconds) that calls to sidecars took, by what came of them: 2xx, 4xx, 5xx, cancel, or error when there was no answer.",
+    help: "Time (in seconds) spent on calls to sidecars, by outcome: 2xx, 4xx, 5xx, cancel, or error when there was no response.",
   });
 }
 
@@ -128,7 +128,7 @@ export function registerGuardMetrics(
   const registers = [registry];
   new Counter({
     name: "cortex_ingester_client_circuit_breaker_results_total",
-    help: "Calls to ingesters by what the circuit breaker saw of them.",
+    help: "Calls to ingesters, by circuit breaker result.",
     labelNames: ["request_type", "result"],
     registers,
     collect() {
@@ -142,7 +142,7 @@ export function registerGuardMetrics(
   });
   new Counter({
     name: "cortex_ingester_client_circuit_breaker_transitions_total",
-    help: "Circuit breakers of ingesters that entered a state. The log names the ingester.",
+    help: "State transitions of ingester circuit breakers, by new state. The log names the ingester.",
     labelNames: ["request_type", "state"],
     registers,
     collect() {
@@ -170,7 +170,7 @@ export function registerGuardMetrics(
   });
   new Counter({
     name: "muninn_ingester_client_overloaded_total",
-    help: "Calls that were not made because as many `requests` or `bytes` to the ingester were under way as may be.",
+    help: "Calls rejected by the per-ingester limit on in-flight `requests` or `bytes`.",
     labelNames: ["limit"],
     registers,
     collect() {
@@ -186,7 +186,7 @@ function registerGuardGauges(registry: Registry, states: GuardStates): void {
   const registers = [registry];
   new Gauge({
     name: "muninn_ingester_client_inflight_requests",
-    help: "Calls to ingesters that are under way.",
+    help: "In-flight calls to ingesters.",
     labelNames: ["request_type"],
     registers,
     collect() {
@@ -198,7 +198,7 @@ function registerGuardGauges(registry: Registry, states: GuardStates): void {
   });
   new Gauge({
     name: "muninn_ingester_client_inflight_bytes",
-    help: "Bytes of the pushes to ingesters that are under way.",
+    help: "Bytes of in-flight pushes to ingesters.",
     registers,
     collect() {
       this.set(sum(states().map((one) => one.push.inflightBytes)));

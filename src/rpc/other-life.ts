@@ -9,11 +9,11 @@ export function otherLife(meantMs: number, ownMs: number | undefined): OpError |
   if (meantMs === ownMs) return undefined;
   const own =
     ownMs === undefined
-      ? "this process has not entered the ring yet"
-      : `this one began at ${timeText(ownMs)}`;
+      ? "this process has not joined the ring yet"
+      : `this one registered at ${timeText(ownMs)}`;
   return new OpError(
     "rpc-other-life",
-    `the call is for an ingester whose life began at ${timeText(meantMs)}, and ${own}; the caller will hear of it`,
+    `registration epoch mismatch: the call is for an ingester registered at ${timeText(meantMs)}, but ${own}; gossip will update the caller's ring`,
   );
 }
 

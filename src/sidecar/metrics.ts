@@ -8,22 +8,22 @@ export function sidecarMetrics(registry: Registry) {
   return {
     prometheusUp: new Gauge({
       name: "thanos_sidecar_prometheus_up",
-      help: "1: Prometheus has answered the last time it was asked.",
+      help: "1 if the last request to Prometheus succeeded.",
       registers,
     }),
     refused: new Gauge({
       name: "muninn_sidecar_refused",
-      help: "1: another Prometheus has the same external labels, so this one is neither uploaded nor read.",
+      help: "1 if another Prometheus has the same external labels, so this one is neither uploaded nor read.",
       registers,
     }),
     syncs: new Counter({
       name: "thanos_shipper_dir_syncs_total",
-      help: "Looks for new blocks of Prometheus.",
+      help: "Scans for new Prometheus blocks.",
       registers,
     }),
     syncFailures: new Counter({
       name: "thanos_shipper_dir_sync_failures_total",
-      help: "Looks for new blocks that ended with a failure; what was left is uploaded later.",
+      help: "Scans for new blocks that failed; the remaining blocks are uploaded later.",
       registers,
     }),
     uploads: new Counter({
@@ -33,12 +33,12 @@ export function sidecarMetrics(registry: Registry) {
     }),
     uploadFailures: new Counter({
       name: "thanos_shipper_upload_failures_total",
-      help: "Uploads of blocks of Prometheus that failed; they are tried again.",
+      help: "Uploads of blocks of Prometheus that failed; they are retried.",
       registers,
     }),
     lastUploadSeconds: new Gauge({
       name: "thanos_shipper_last_successful_upload_time",
-      help: "When the last block of Prometheus was uploaded.",
+      help: "Unix timestamp of the last successful upload of a Prometheus block.",
       registers,
     }),
   };

@@ -163,7 +163,7 @@ export class Prometheus implements SeriesStore {
       const [endpoint] = path.split("?");
       throw new OpError(
         "prometheus-unavailable",
-        `Prometheus gives no answer at ${this.#url}/${endpoint}: ${errorMessage(cause)}`,
+        `request to Prometheus failed at ${this.#url}/${endpoint}: ${errorMessage(cause)}`,
         {},
         { cause },
       );

@@ -50,7 +50,7 @@ const LEASE_INTERVALS = 4;
 const LEASE_MS_MIN = 30_000;
 
 const NO_LABELS =
-  "Prometheus has no external labels, so its series cannot be told from those of any other source of the tenant: set global.external_labels";
+  "Prometheus has no external labels, so its series cannot be distinguished from those of any other source of the tenant: set global.external_labels";
 
 /** Prometheus under the labels that it last had. */
 interface Labelled {
@@ -120,7 +120,7 @@ export class Sidecar {
       if (!isMeant || source.isRefused) {
         throw new OpError(
           "sidecar-unavailable",
-          "the sidecar at its address is starting, or has other labels or another Prometheus by now",
+          "the sidecar at its address is starting, or now has different labels or a different Prometheus",
         );
       }
       return withExternalLabels(this.#prometheus, source.labels);
@@ -144,7 +144,7 @@ export class Sidecar {
     const ship = (): Promise<void> =>
       this.ship().catch((err: unknown) => {
         if (this.#stopped.signal.aborted) return;
-        logger.error({ err }, "blocks of Prometheus wait, trying again later");
+        logger.error({ err }, "cannot upload Prometheus blocks yet, trying again later");
       });
     // The next `ship` meets the same failure, and logs it.
     const quietly = (work: Promise<unknown>): Promise<void> => work.then(ignore, ignore);
@@ -230,7 +230,7 @@ export class Sidecar {
     const { clock, logger } = this.#deps;
     labelled.claiming ??= this.#claim(labelled, 0)
       .then(ignore, (err: unknown) =>
-        logger.warn({ err }, "the claim to the external labels cannot be renewed"),
+        logger.warn({ err }, "failed to renew the claim to the external labels"),
       )
       .finally(() => {
         labelled.claiming = undefined;
@@ -270,7 +270,7 @@ export class Sidecar {
     } catch (error) {
       this.#metrics.prometheusUp.set(0);
       if (known === undefined) throw error;
-      logger.warn({}, `${errorMessage(error)}; its external labels are taken as known`);
+      logger.warn({}, `${errorMessage(error)}; using its last known external labels`);
       return known;
     }
     const labelSet = labelSetId(labels);

@@ -40,7 +40,7 @@ export async function sourceIdOf(directory: string, deps: SourceIdDependencies):
     // Queries need no access to the directory.
     logger.warn(
       { file, reason: errorMessage(error) },
-      "-sidecar.tsdb-path cannot be written; this Prometheus is known by host name and path instead",
+      "-sidecar.tsdb-path cannot be written; this Prometheus is identified by host name and path instead",
     );
     return shortHash([hostName, directory]);
   }

@@ -46,7 +46,7 @@ export function checkAddressable(sizeBytes: number, what: "chunks" | "labels"): 
   if (sizeBytes < 2 ** 32) return;
   throw new OpError(
     "max-chunks-bytes-per-query",
-    `the query needs more than 4 GiB of ${what}: ask for fewer series or a shorter time range`,
+    `the query needs more than 4 GiB of ${what}: query fewer series or a shorter time range`,
     { sizeBytes },
   );
 }

@@ -128,7 +128,7 @@ export class SeriesSetReceiver {
   finish(): DecodedSeriesSet {
     const bytes = this.#bytes;
     if (this.#filledBytes !== bytes.length) {
-      return malformed(`${bytes.length} bytes were announced and ${this.#filledBytes} came`);
+      return malformed(`expected ${bytes.length} bytes, got ${this.#filledBytes}`);
     }
     const counts = readHeader(bytes);
     if (typeof counts === "string") return malformed(counts);
@@ -201,7 +201,7 @@ function readHeader(bytes: Uint8Array): Counts | string {
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   const version = view.getUint16(8, true);
   if (version !== VERSION) {
-    return `it has version ${version} of the format, this program reads version ${VERSION}`;
+    return `unsupported format version ${version}, this release reads version ${VERSION}`;
   }
   const counts = {
     series: view.getUint32(12, true),

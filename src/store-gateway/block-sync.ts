@@ -76,7 +76,7 @@ export class BlockSync {
       if (this.#stopped.signal.aborted) return;
       this.failure = errorMessage(error);
       this.#dueAtMs = clock.monotonicMs() + UPKEEP_PERIOD_MS;
-      logger.warn({ err: error }, "the blocks of the bucket cannot be compared with those here");
+      logger.warn({ err: error }, "failed to sync blocks with the bucket");
     }
   }
 
@@ -122,7 +122,7 @@ export class BlockSync {
       } catch (error) {
         // The others are fetched all the same.
         const fields = { user: tenant, block: ulid, reason: errorMessage(error) };
-        logger.warn(fields, "the index header of a block cannot be fetched");
+        logger.warn(fields, "failed to fetch the index header of a block");
       }
     });
   }

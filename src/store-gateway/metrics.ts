@@ -67,7 +67,7 @@ export function storeGatewayMetrics(
   });
   new Gauge({
     name: "cortex_bucket_stores_queries_waiting",
-    help: "Requests of queriers that wait for their turn.",
+    help: "Querier requests waiting for a concurrency slot.",
     registers,
     collect() {
       this.set(gauges().queriesWaiting);
@@ -76,7 +76,7 @@ export function storeGatewayMetrics(
   return {
     blockLoads: ofComponent(
       "cortex_bucket_store_block_loads_total",
-      "Blocks whose index header was fetched, or was to be.",
+      "Attempts to fetch the index header of a block.",
     ),
     blockLoadFailures: ofComponent(
       "cortex_bucket_store_block_load_failures_total",
@@ -92,72 +92,72 @@ export function storeGatewayMetrics(
     ),
     headerLoads: counter(
       "cortex_bucket_store_indexheader_lazy_load_total",
-      "Index headers that were taken into memory.",
+      "Index headers loaded into memory.",
     ),
     headerLoadFailures: counter(
       "cortex_bucket_store_indexheader_lazy_load_failed_total",
-      "Index headers that could not be taken into memory.",
+      "Index headers that failed to load into memory.",
     ),
     headerUnloads: counter(
       "cortex_bucket_store_indexheader_lazy_unload_total",
-      "Index headers that left memory.",
+      "Index headers unloaded from memory.",
     ),
     headerLoadSeconds: new Histogram({
       name: "cortex_bucket_store_indexheader_lazy_load_duration_seconds",
-      help: "Time (in seconds) that taking an index header into memory took, fetching it included.",
+      help: "Time (in seconds) spent loading an index header into memory, including fetching it.",
       buckets: [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 15, 30, 60, 120],
       registers,
     }),
     blocksQueried: new Summary({
       name: "cortex_bucket_store_series_blocks_queried",
-      help: "Blocks that one request of a querier read.",
+      help: "Blocks read per querier request.",
       labelNames: ["component"],
       percentiles: [],
       registers,
     }).labels(COMPONENT),
     fetched: sizes(
       "cortex_bucket_store_series_data_size_fetched_bytes",
-      "Bytes that one request took from the bucket, by what they are.",
+      "Bytes fetched from the bucket per request, by data type.",
     ),
     touched: sizes(
       "cortex_bucket_store_series_data_size_touched_bytes",
-      "Bytes that one request read, from the bucket or a cache, by what they are.",
+      "Bytes read from the bucket or a cache per request, by data type.",
     ),
     stageSeconds: new Histogram({
       name: "cortex_bucket_store_series_request_stage_duration_seconds",
-      help: "Time (in seconds) that the stages of a request took: `wait_max_concurrent`, `read` and `merge`.",
+      help: "Time (in seconds) spent in each stage of a request: `wait_max_concurrent`, `read` and `merge`.",
       labelNames: ["stage"],
       buckets: SECONDS,
       registers,
     }),
     gateSeconds: new Histogram({
       name: "cortex_bucket_stores_gate_duration_seconds",
-      help: "Time (in seconds) that requests waited for their turn.",
+      help: "Time (in seconds) that requests waited for a concurrency slot.",
       labelNames: ["gate"],
       buckets: SECONDS,
       registers,
     }),
     lastSync: gauge(
       "cortex_bucket_stores_blocks_last_successful_sync_timestamp_seconds",
-      "When this process last compared its blocks with the bucket, without a failure.",
+      "Unix timestamp of the last successful block sync.",
     ),
     tenantsDiscovered: gauge(
       "cortex_bucket_stores_tenants_discovered",
-      "Tenants that have something in the bucket.",
+      "Tenants discovered in the bucket.",
     ),
     tenantsSynced: gauge(
       "cortex_bucket_stores_tenants_synced",
-      "Tenants of whom this process has blocks.",
+      "Tenants whose blocks are synced to this store-gateway.",
     ),
     cacheRequests: new Counter({
       name: "thanos_store_index_cache_requests_total",
-      help: "Pages of indexes that were looked for in the index cache.",
+      help: "Index pages requested from the index cache.",
       labelNames: ["item_type"],
       registers,
     }),
     cacheHits: new Counter({
       name: "thanos_store_index_cache_hits_total",
-      help: "Pages of indexes that were looked for in the index cache and were there.",
+      help: "Index pages requested from the index cache that were hits.",
       labelNames: ["item_type"],
       registers,
     }),

@@ -229,7 +229,7 @@ export class StoreGateway implements StoreGatewayClient {
       if (!(error instanceof OpError)) throw error;
       if (error.code === "corruption") {
         const { message } = error;
-        this.#deps.logger.warn({ user: tenant, block: ulid, reason: message }, "block is damaged");
+        this.#deps.logger.warn({ user: tenant, block: ulid, reason: message }, "block is corrupt");
         return { kind: "failure", failure: { block: ulid, message } };
       }
       if (error.code !== "object-missing") throw error;
@@ -289,7 +289,7 @@ export interface StoredBlockStatus {
 function overloaded({ concurrentMax }: StoreGatewayOptions): OpError {
   return new OpError(
     "store-gateway-overloaded",
-    `${concurrentMax} requests are under way at this store-gateway, and none ended in time (-blocks-storage.bucket-store.max-concurrent)`,
+    `${concurrentMax} requests are in flight at this store-gateway, and none finished in time (-blocks-storage.bucket-store.max-concurrent)`,
     { concurrentMax },
   );
 }

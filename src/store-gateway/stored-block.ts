@@ -292,7 +292,7 @@ function isOfDisk(error: unknown): error is Error & { readonly code: string } {
 function diskFailed(path: string, cause: Error & { readonly code: string }): OpError {
   return new OpError(
     "store-gateway-disk-failed",
-    `the disk of the store-gateway fails (${cause.code}) at ${path}; see -blocks-storage.bucket-store.sync-dir`,
+    `store-gateway disk error (${cause.code}) at ${path}; see -blocks-storage.bucket-store.sync-dir`,
     {},
     { cause },
   );

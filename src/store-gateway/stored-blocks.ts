@@ -89,7 +89,7 @@ export class StoredBlocks {
       metrics.blockDropFailures.inc();
       logger.warn(
         { user: tenant, block: ulid, reason: errorMessage(error) },
-        "the index header of a block cannot be removed",
+        "failed to remove the index header of a block",
       );
     }
   }

@@ -174,7 +174,7 @@ class NodeHandle implements FileHandle {
 }
 
 function noProgress(): Error {
-  return Object.assign(new Error("EIO: the disk took no byte of a write"), { code: "EIO" });
+  return Object.assign(new Error("EIO: a write to the disk wrote 0 bytes"), { code: "EIO" });
 }
 
 /** What is left of `parts` after their first `count` bytes. */

@@ -29,6 +29,6 @@ function usedShare(): number {
 
 export function heapIsFull(cause?: Error): OpError<"execution"> {
   const message =
-    "the JavaScript heap of a thread is too small for this: ask for fewer series, or start the program with a larger --max-old-space-size in NODE_OPTIONS";
+    "a worker thread ran out of JavaScript heap: query fewer series, or start the process with a larger --max-old-space-size in NODE_OPTIONS";
   return new OpError("execution", message, {}, { cause });
 }

@@ -169,21 +169,21 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
   const sampleOffsets = oneSampleEach
     ? Uint32Array.from({ length: seriesCount + 1 }, (_, i) => i)
     : readOffsets(cursor, seriesCount, sampleCount);
-  if (!sampleOffsets) return fault("the sample counts are not those of the header", cursor.at);
+  if (!sampleOffsets) return fault("the sample counts do not match the header", cursor.at);
   const timestampsMs = readTimes(cursor, sampleCount);
-  if (!timestampsMs) return fault("a timestamp is cut off or too long", cursor.at);
+  if (!timestampsMs) return fault("a timestamp is truncated or too long", cursor.at);
   const batch = { seriesCount, ids, sampleOffsets, timestampsMs, values };
   if (labelBytes === 0) return cursor.at === end ? batch : fault("bytes are left over", cursor.at);
 
   const offsets = readOffsets(cursor, seriesCount, labelBytes);
-  if (!offsets) return fault("the label lengths are not that of the header", cursor.at);
+  if (!offsets) return fault("the label lengths do not match the header", cursor.at);
   if (end - cursor.at !== labelBytes)
-    return fault("the label bytes are not as many as the header says", cursor.at);
+    return fault("the size of the labels does not match the header", cursor.at);
   const labels = { bytes: bytes.slice(cursor.at, end), offsets };
   for (let i = 0; i < seriesCount; i++) {
     const [from, to] = [offsets[i] ?? 0, offsets[i + 1] ?? 0];
     if (areLabels(labels.bytes.subarray(from, to))) continue;
-    return fault(`the labels of series ${i} are cut off or too many`, cursor.at + from);
+    return fault(`the labels of series ${i} are truncated or too many`, cursor.at + from);
   }
   return { ...batch, labels };
 }

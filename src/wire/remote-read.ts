@@ -221,7 +221,7 @@ export function decodeReadAnswer(bytes: Uint8Array): ReadSeries[] {
     }
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new OpError("corruption", `malformed answer to a remote read: ${reason}`, {}, { cause });
+    throw new OpError("corruption", `malformed remote read response: ${reason}`, {}, { cause });
   }
   return all;
 }

@@ -47,7 +47,7 @@ export class TenantUsage implements UsageSource {
     const isKnown = !(found instanceof OpError);
     const tenants = new Map(isKnown ? found.stats.map((one) => [one.tenant, one]) : []);
     return {
-      warnings: isKnown ? found.warnings : [`The usage is not known: ${found.message}`],
+      warnings: isKnown ? found.warnings : [`Usage is unavailable: ${found.message}`],
       tenants: [...tenants.keys()],
       of: (tenant) => {
         const { maxGlobalSeriesPerUser, ingestionRate } = limits.forTenant(tenant);
@@ -75,7 +75,7 @@ export class TenantUsage implements UsageSource {
     }
     if (distributor !== undefined) {
       usage.push({
-        title: "Pushes a second accepted by this distributor, against its share",
+        title: "Pushes per second accepted by this distributor, against its share",
         setting: "request_rate",
         used: this.#requests.get(tenant)?.perSecond,
         limit: limits.requestRate / healthyMembers(rings.distributor),

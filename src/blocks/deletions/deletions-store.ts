@@ -108,14 +108,14 @@ async function changeList(
     });
     // Nobody would read it again, and compactors would leave the tenant alone.
     if (bytes.length > FILE_MAX_BYTES) {
-      const text = `the selectors of deletions that wait to be carried out have ${bytes.length} bytes together, more than ${FILE_MAX_BYTES}`;
+      const text = `the selectors of pending deletions total ${bytes.length} bytes, more than the limit of ${FILE_MAX_BYTES}`;
       throw new OpError("too-many-requests", text);
     }
     if (await bucket.putIf(key, bytes, etag)) return after;
   }
   throw new OpError(
     "object-storage-unavailable",
-    `${bucket.name}: ${key} is changed by others all the time`,
+    `${bucket.name}: too many concurrent updates of ${key}`,
     { key },
   );
 }

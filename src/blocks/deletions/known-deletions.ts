@@ -117,7 +117,7 @@ export class KnownDeletions {
       entry.cuts = new SeriesCuts(deletions);
       entry.lastRequestedAtMs = lastRequestedAtMs;
     } catch (error) {
-      logger.warn({ user: tenant, err: error }, "what the tenant has deleted cannot be read");
+      logger.warn({ user: tenant, err: error }, "failed to read the tenant's series deletions");
     }
     entry.readAtMs = Math.max(entry.readAtMs, beganAtMs);
   }

@@ -71,11 +71,11 @@ async function deleteSeries(
   if (wish.minTimeMs > wish.maxTimeMs) return;
   const all = await changeDeletions(bucket, tenant, (pending) => {
     if (pending.length < PENDING_MAX) return [...pending, wish];
-    const text = `${PENDING_MAX} deletions wait already to be carried out by compactors`;
+    const text = `${PENDING_MAX} deletions are already pending; wait for the compactor to apply them`;
     throw new OpError("too-many-requests", text);
   });
   deletions.learn(tenant, all);
-  logger.info({ user: tenant, deletion: wish.id, selectors: wish.selectors }, "series are deleted");
+  logger.info({ user: tenant, deletion: wish.id, selectors: wish.selectors }, "series marked for deletion");
 }
 
 type Wish = Pick<SeriesDeletion, "selectors" | "minTimeMs" | "maxTimeMs">;

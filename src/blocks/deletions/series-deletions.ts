@@ -34,7 +34,7 @@ const schema = z.object({
   version: z.literal(VERSION),
   deletions: z.array(
     z.object({
-      id: z.string().refine(isUlid, "is no ULID"),
+      id: z.string().refine(isUlid, "is not a ULID"),
       selectors: z.array(z.string()).min(1),
       min_time: time,
       max_time: time,
@@ -70,7 +70,7 @@ export function encodeDeletions({ deletions, lastRequestedAtMs }: DeletionList):
 /** Throws a CorruptionError that names `file`: a damaged selector could hide or delete anything. */
 export function decodeDeletions(bytes: Uint8Array, file: string): DeletionList {
   const damaged = (why: string): CorruptionError =>
-    new CorruptionError(`it is no list of series deletions (${why})`, { file, offsetBytes: 0 });
+    new CorruptionError(`not a valid list of series deletions (${why})`, { file, offsetBytes: 0 });
   let value: unknown;
   try {
     value = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));

@@ -171,7 +171,7 @@ export class Cleaner {
         metrics.blocksCleaned.inc();
       } catch (error) {
         metrics.cleanupFailures.inc();
-        logger.warn({ user: tenant, block: ulid, err: error }, "the block cannot be deleted now");
+        logger.warn({ user: tenant, block: ulid, err: error }, "failed to delete block");
       }
     }
   }
@@ -188,7 +188,7 @@ export class Cleaner {
     if (finished.length === 0) return;
     await finishDeletions(bucket, tenant, finished, clock.nowMs());
     for (const { id, selectors } of finished) {
-      logger.info({ user: tenant, deletion: id, selectors }, "series are deleted for good");
+      logger.info({ user: tenant, deletion: id, selectors }, "series permanently deleted");
     }
   }
 

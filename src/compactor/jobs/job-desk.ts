@@ -101,7 +101,7 @@ export class JobDesk {
         return true;
       }
     }
-    logger.warn({ ...about, reason: message }, "the job failed and is tried again later");
+    logger.warn({ ...about, reason: message }, "compaction job failed and will be retried");
     if (outcome.kind === "damaged" && (await this.#setAside(tenant, outcome))) return true;
     this.#retries.failed(tenant, job.key, clock.nowMs(), message);
     return false;
@@ -140,7 +140,7 @@ export class JobDesk {
     metrics.markedNotToCompact.inc({ reason: mark.reason });
     logger.error(
       { user: tenant, block: ulid, reason: message },
-      "the block is damaged and is left as it is",
+      "block is corrupt; marking it no-compact",
     );
     return true;
   }
@@ -151,7 +151,7 @@ function messageOf(outcome: JobOutcome): string {
     case "done":
       return `${outcome.blocks.length} blocks`;
     case "outdated":
-      return "its blocks were replaced meanwhile";
+      return "its source blocks were replaced concurrently";
     case "disk-full":
     case "damaged":
     case "failed":

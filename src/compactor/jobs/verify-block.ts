@@ -61,6 +61,6 @@ export class StructureCheck implements BatchCheck {
 
   #fail(message: string): never {
     const where = { file: this.#name, offsetBytes: 0 };
-    throw new CorruptionError(`the block is wrong: ${message}`, where);
+    throw new CorruptionError(`invalid block: ${message}`, where);
   }
 }

@@ -205,7 +205,7 @@ export class BlockUploads {
     const done = noted
       .then(() => this.#validate(id, meta))
       .catch((err: unknown) =>
-        this.#log("warn", id, "the state of a block upload was not stored", err),
+        this.#log("warn", id, "failed to store the state of a block upload", err),
       )
       .finally(() => {
         this.#validations.delete(key);
@@ -287,7 +287,7 @@ export class BlockUploads {
       await bucket.delete(blockFile(user, ulid, name)).catch(() => undefined);
     }
     await this.#deps.announce(user).catch((error: unknown) => {
-      this.#log("warn", id, "an uploaded block waits for the next bucket index", error);
+      this.#log("warn", id, "an uploaded block becomes visible with the next bucket index update", error);
     });
   }
 

@@ -30,7 +30,7 @@ export class Scratch {
       if (freeBytes >= 2 * this.#reservedBytes) return await work(folder);
       throw new OpError(
         "block-upload-no-space",
-        `${sizeBytes} bytes do not fit on the compactor's disk: uploads may take half of the ${freeBytes} that are free in -compactor.data-dir`,
+        `${sizeBytes} bytes do not fit on the compactor's disk: uploads may use half of the ${freeBytes} that are free in -compactor.data-dir`,
       );
     } finally {
       this.#reservedBytes -= sizeBytes;

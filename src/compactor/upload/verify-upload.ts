@@ -33,7 +33,7 @@ export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise
     const stats = { numSamples: 0, numSeries: 0, numChunks: 0 };
     const check = (problem: string | undefined): void => {
       if (problem === undefined) return;
-      throw new CorruptionError(`the block is wrong: ${problem}`, {
+      throw new CorruptionError(`invalid block: ${problem}`, {
         file: task.verify,
         offsetBytes: 0,
       });

@@ -28,12 +28,12 @@ export function newHaTrackerMetrics(
   return {
     cleanupsStarted: new Counter({
       name: "cortex_ha_tracker_replicas_cleanup_started_total",
-      help: "Searches for HA clusters from which nothing comes any more.",
+      help: "Cleanup runs for inactive HA clusters.",
       registers,
     }),
     clustersRemoved: new Counter({
       name: "cortex_ha_tracker_replicas_cleanup_marked_for_deletion_total",
-      help: "HA clusters that were removed because nothing came from them any more.",
+      help: "Inactive HA clusters removed.",
       registers,
     }),
   };
@@ -54,7 +54,7 @@ function registerCounters(registry: Registry, clusters: () => TrackedClusters): 
   };
   counter(
     "cortex_ha_tracker_elected_replica_changes_total",
-    "Elections of an HA cluster that this distributor has heard of.",
+    "Replica elections of an HA cluster observed by this distributor.",
     ({ cluster }) => cluster.changes,
   );
   counter(
@@ -81,17 +81,17 @@ function registerGauges(registry: Registry, clusters: () => TrackedClusters): vo
   };
   gauge(
     "cortex_ha_tracker_elected_replica_timestamp_seconds",
-    "When the elected replica of an HA cluster was last received, as far as it is written down.",
+    "Unix timestamp at which the elected replica of an HA cluster was last seen, as stored in the key-value store.",
     ({ elected }) => elected.receivedAtMs / 1000,
   );
   gauge(
     "cortex_ha_tracker_last_election_timestamp_seconds",
-    "When the replica of an HA cluster was elected.",
+    "Unix timestamp at which the replica of an HA cluster was elected.",
     ({ elected }) => elected.electedAtMs / 1000,
   );
   gauge(
     "cortex_ha_tracker_reelections_total",
-    "How often another replica of an HA cluster was elected, in all distributors together.",
+    "Changes of the elected replica of an HA cluster, across all distributors.",
     ({ elected }) => elected.electedChanges,
   );
 }

@@ -138,7 +138,7 @@ function decode(bytes: Uint8Array): ElectedReplica {
   const electedChanges = readNumber(reader);
   const nameBytes = reader.uvarint();
   if (nameBytes > REPLICA_BYTES_MAX || nameBytes !== reader.left) {
-    throw new ProtocolError("malformed", `${nameBytes} bytes are no name of a replica`);
+    throw new ProtocolError("malformed", `invalid replica name length: ${nameBytes} bytes`);
   }
   const replica = reader.text(nameBytes);
   return { replica, receivedAtMs, electedAtMs, electedChanges, deletedAtMs };

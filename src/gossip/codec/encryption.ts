@@ -68,13 +68,13 @@ export function decrypt(
     throw new ProtocolError("wrong-key", `not encrypted, or by an unknown version (${version})`);
   }
   if (bytes.length < encryptedSizeBytes(version, 0)) {
-    throw new ProtocolError("malformed", `${bytes.length} bytes are too few to be encrypted`);
+    throw new ProtocolError("malformed", `${bytes.length} bytes are too short for an encrypted message`);
   }
   for (const key of keyring.keys) {
     const plain = tryDecrypt(bytes, key, authenticated);
     if (plain !== undefined) return version === 0 ? unpadded(plain) : plain;
   }
-  throw new ProtocolError("wrong-key", "none of the keys decrypts it");
+  throw new ProtocolError("wrong-key", "no installed key can decrypt the message");
 }
 
 function tryDecrypt(

@@ -29,7 +29,7 @@ export class Keyring {
   /** Makes a key that was added before the primary. */
   use(key: Uint8Array): void {
     const index = this.#indexOf(key);
-    if (index < 0) throw new RangeError("the key is not in the ring: add it first");
+    if (index < 0) throw new RangeError("the key is not in the keyring: add it first");
     const [chosen] = this.#keys.splice(index, 1);
     this.#keys.unshift(chosen as Uint8Array);
   }

@@ -116,7 +116,7 @@ export function decodeMessage(type: number, body: Uint8Array): Message {
   if (type === MESSAGE_TYPE.user) return { type: "user", payload: body.slice() };
   const decode = DECODERS[type];
   if (decode === undefined) {
-    throw new ProtocolError("malformed", `message type ${type} does not belong into a packet`);
+    throw new ProtocolError("malformed", `message type ${type} is not allowed in a packet`);
   }
   return decode(new PacketReader(body));
 }

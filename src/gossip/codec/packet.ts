@@ -80,7 +80,7 @@ function withoutChecksum(bytes: Uint8Array): Uint8Array {
   const reader = new PacketReader(bytes, 1);
   const expected = reader.uint32();
   const rest = reader.rest();
-  if (crc32(rest) !== expected) throw new ProtocolError("wrong-checksum", "damaged on its way");
+  if (crc32(rest) !== expected) throw new ProtocolError("wrong-checksum", "checksum mismatch");
   return rest;
 }
 
@@ -117,7 +117,7 @@ class Unpacker {
       }
     }
     if (truncated > 0) {
-      this.malformed.push(new ProtocolError("incomplete", `${truncated} messages are cut off`));
+      this.malformed.push(new ProtocolError("incomplete", `${truncated} messages are truncated`));
     }
   }
 }

@@ -237,7 +237,7 @@ class BodyDecoder {
       return this.#decode();
     } catch (error) {
       if (this.isWhole && error instanceof ProtocolError && error.reason === "incomplete") {
-        throw new ProtocolError("malformed", `a message is cut short: ${error.message}`);
+        throw new ProtocolError("malformed", `a message is truncated: ${error.message}`);
       }
       throw error;
     }

@@ -32,28 +32,28 @@ export function newKvMetrics(registry: Registry, state: () => KvState): KvMetric
   const registers = [registry];
   const counter = (name: string, help: string): Counter => new Counter({ name, help, registers });
   return {
-    casAttempts: counter("memberlist_client_cas_attempt_total", "Updates that were tried."),
+    casAttempts: counter("memberlist_client_cas_attempt_total", "Key-value store updates attempted."),
     casSuccesses: counter("memberlist_client_cas_success_total", "Updates that changed a value."),
-    casFailures: counter("memberlist_client_cas_failure_total", "Updates that threw."),
+    casFailures: counter("memberlist_client_cas_failure_total", "Updates that failed."),
     received: counter(
       "memberlist_client_received_broadcasts_total",
-      "Values that came in by gossip.",
+      "Values received by gossip.",
     ),
     receivedBytes: counter(
       "memberlist_client_received_broadcasts_bytes_total",
-      "Bytes of the messages that came in by gossip.",
+      "Bytes of the messages received by gossip.",
     ),
     receivedInvalid: counter(
       "memberlist_client_received_broadcasts_invalid_total",
-      "Messages and values that came in and make no sense here.",
+      "Invalid messages and values received.",
     ),
-    pulls: counter("memberlist_client_state_pulls_total", "Whole states that came in."),
-    pullsBytes: counter("memberlist_client_state_pulls_bytes_total", "Bytes of these states."),
-    pushes: counter("memberlist_client_state_pushes_total", "Whole states that went out."),
-    pushesBytes: counter("memberlist_client_state_pushes_bytes_total", "Bytes of these states."),
+    pulls: counter("memberlist_client_state_pulls_total", "Full states received by push/pull."),
+    pullsBytes: counter("memberlist_client_state_pulls_bytes_total", "Bytes of the full states received by push/pull."),
+    pushes: counter("memberlist_client_state_pushes_total", "Full states sent by push/pull."),
+    pushesBytes: counter("memberlist_client_state_pushes_bytes_total", "Bytes of the full states sent by push/pull."),
     tombstonesRemoved: new Counter({
       name: "memberlist_client_kv_store_value_tombstones_removed_total",
-      help: "Tombstones that have got too old.",
+      help: "Expired tombstones removed.",
       labelNames: ["key"],
       registers,
     }),
@@ -75,17 +75,17 @@ function registerGauges(registry: Registry, state: () => KvState): void {
   gauge("memberlist_client_kv_store_count", "Keys in the store.", ({ keyCount }) => keyCount);
   gauge(
     "memberlist_client_messages_in_broadcast_queue",
-    "Changes that wait to be gossiped.",
+    "Messages in the broadcast queue.",
     ({ queue }) => queue.length,
   );
   gauge(
     "memberlist_client_messages_in_broadcast_queue_bytes",
-    "Bytes of these changes.",
+    "Bytes of the messages in the broadcast queue.",
     ({ queue }) => queue.sizeBytes,
   );
   new Counter({
     name: "memberlist_client_messages_to_broadcast_dropped_total",
-    help: "Changes that were not gossiped as often as wanted, because too many waited. Push/pull makes up for it.",
+    help: "Messages dropped from the full broadcast queue before all retransmissions. Push/pull delivers their changes.",
     registers,
     collect() {
       this.reset();

@@ -175,7 +175,7 @@ export class Prober {
     if (probe?.ping.sequence !== sequence) return;
     const { node, to, incarnation } = probe;
     if (probe.answersOverStream) {
-      this.#core.log("warn", "a member answers over TCP but not over UDP", {
+      this.#core.log("warn", "a member responds over TCP but not over UDP", {
         node,
         address: addressText(to),
       });

@@ -80,7 +80,7 @@ export class Rumours {
     const known = core.members.get(message.node);
     if (known === undefined) {
       if (core.members.count >= core.options.membersMax) {
-        core.log("warn", "too many members, one more is not taken", { node: message.node });
+        core.log("warn", "member limit reached; ignoring a new member", { node: message.node });
         return;
       }
     } else {
@@ -94,7 +94,7 @@ export class Rumours {
   #isAcceptable(message: Alive): boolean {
     if (message.node === "" || message.host === "" || message.port === 0) return false;
     if (areSane(message.versions)) return true;
-    this.#core.log("warn", "an alive message with impossible protocol versions is ignored", {
+    this.#core.log("warn", "ignoring an alive message with invalid protocol versions", {
       node: message.node,
       versions: [...message.versions],
     });
@@ -112,7 +112,7 @@ export class Rumours {
     this.#core.log(
       reclaimable ? "info" : "warn",
       reclaimable
-        ? "a name that was gone is back at another address"
+        ? "a dead or departed member rejoined with a new address"
         : "two nodes claim the same name",
       { node: known.name, ours: `${known.host} ${known.port}`, theirs: `${host} ${port}` },
     );
@@ -170,7 +170,7 @@ export class Rumours {
       message.incarnation === self.incarnation &&
       sameBytes(message.meta, self.meta) &&
       sameBytes(message.versions, self.versions);
-    if (!isSame) this.#refute(self, message.incarnation, "alive with other facts");
+    if (!isSame) this.#refute(self, message.incarnation, "alive with different metadata");
   }
 
   suspect(message: Suspect): void {
@@ -199,7 +199,7 @@ export class Rumours {
     const suspicion = new Suspicion(message.from, times, core.nowMs);
     const appointment = this.#schedule(suspicion, member.name);
     this.#suspicions.set(member.name, { suspicion, appointment });
-    core.log("info", "a member does not answer and is suspected", {
+    core.log("info", "member does not respond; marking it suspect", {
       node: member.name,
       by: message.from,
     });
@@ -214,7 +214,7 @@ export class Rumours {
     const running = this.#suspicions.get(node);
     const member = this.#core.members.get(node);
     if (running === undefined || member === undefined) return;
-    this.#core.log("info", "a suspect has not answered in time and is taken for dead", {
+    this.#core.log("info", "suspect member timed out; marking it dead", {
       node,
       confirmations: running.suspicion.confirmations,
     });
@@ -230,7 +230,7 @@ export class Rumours {
     if (isGone(member)) return;
     const isSelf = this.#isSelf(member.name);
     if (isSelf && !core.hasLeft) {
-      this.#refute(member, message.incarnation, `taken for dead by ${message.from}`);
+      this.#refute(member, message.incarnation, `declared dead by ${message.from}`);
       return;
     }
     core.broadcast(member.name, message, isSelf ? () => this.#leaveAnnounced() : undefined);
@@ -275,7 +275,7 @@ export class Rumours {
     self.incarnation = this.#nextIncarnation(accused);
     this.#core.awareness.apply(1);
     this.#core.broadcast(self.name, aliveMessage(self));
-    this.#core.log("warn", "a rumour about us is refuted", { why });
+    this.#core.log("warn", "refuting a gossip message about this node", { why });
   }
 
   #nextIncarnation(above: number): number {

@@ -47,7 +47,7 @@ export class AccessGuard {
     if (!(identity instanceof Promise)) return done(this.#refusal(identity, request, reply));
     identity.then((found) => {
       // Later hooks reserve room until the response closes, which must not have happened yet.
-      if (reply.raw.closed) done(new OpError("body-incomplete", "the client went away"));
+      if (reply.raw.closed) done(new OpError("body-incomplete", "the client disconnected"));
       else done(this.#refusal(found, request, reply));
     }, done);
   }
@@ -63,7 +63,7 @@ export class AccessGuard {
     }
     failures.inc({ reason: identity });
     if (identity === "busy") {
-      const text = "too many passwords wait to be checked; try again";
+      const text = "too many password checks are queued; try again";
       return new OpError("authentication-busy", text, { retryAfterSeconds: 1 });
     }
     if (identity === "wrong") this.#logWrong(request);

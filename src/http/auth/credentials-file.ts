@@ -65,7 +65,7 @@ export function parseCredentials(text: string): Credential[] {
     throw new Error(`line ${lineCounter.linePos(syntax.pos[0]).line}: ${syntax.message}`);
   }
   if (document.contents === null) {
-    throw new Error("the file is empty; write `credentials: []` to let nobody in");
+    throw new Error("the file is empty; write `credentials: []` to deny all access");
   }
   const faultAt = (path: readonly PropertyKey[], message: string): Error => {
     const node = path

@@ -117,7 +117,7 @@ export class ChunkKernel {
 /** Error codes of src/kernel/assembly/columns.ts. */
 const DECODE_ERRORS: Readonly<Record<number, string>> = {
   [-1]: "it ends early",
-  [-2]: "its timestamps do not grow",
+  [-2]: "its timestamps do not increase",
   [-3]: "chunks of its encoding cannot be merged",
   [-4]: "a value has more than 64 bits",
 };

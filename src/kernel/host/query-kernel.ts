@@ -109,7 +109,7 @@ export class QueryKernel {
     for (let chunk = fromChunk; chunk < toChunk; chunk++) {
       if (isOutside(source, chunk, range)) continue;
       if (chunkByteOffsets[chunk]! + chunkByteLengths[chunk]! > data.length) {
-        throw malformed("its bytes are not there");
+        throw malformed("its data is missing");
       }
       total += chunkByteLengths[chunk]!;
       chunks++;
@@ -348,7 +348,7 @@ export function isWindowFunction(name: string): name is WindowFunction {
 /** Error codes of src/kernel/assembly/columns.ts. */
 const DECODE_ERRORS: Readonly<Record<number, string>> = {
   [-1]: "it ends early",
-  [-2]: "its timestamps do not grow",
+  [-2]: "its timestamps do not increase",
   [-3]: "its encoding is not supported",
   [-4]: "a value has more than 64 bits",
 };

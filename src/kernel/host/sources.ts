@@ -18,7 +18,7 @@ export function checkSources(kernel: WebAssembly.Module, builtMs: number): void 
   if (sourcesHash().equals(Buffer.from(known))) return;
   throw new OpError(
     "kernel-outdated",
-    "src/kernel/kernel.wasm was built from other sources than those beside it: run `npm ci` (or `node tools/build-kernel.ts`)",
+    "src/kernel/kernel.wasm is out of date with its sources: run `npm ci` (or `node tools/build-kernel.ts`)",
   );
 }
 

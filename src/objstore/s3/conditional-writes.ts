@@ -69,7 +69,7 @@ export class ConditionalWrites {
 
   async #markOf({ Bucket, Key }: PutObjectCommandInput): Promise<string | undefined> {
     try {
-      const head = await this.#requests.send(`looking at ${Key}`, undefined, ({ sdk, client }) =>
+      const head = await this.#requests.send(`checking ${Key}`, undefined, ({ sdk, client }) =>
         client.send(new sdk.HeadObjectCommand({ Bucket, Key })),
       );
       return head.Metadata?.[MARK];
@@ -123,7 +123,7 @@ export class ConditionalWrites {
     }
     this.#logger.warn(
       { bucket: this.#name },
-      `${this.#name} does not know conditional writes: two processes that write the same object in the same moment may lose one of the two versions`,
+      `${this.#name} does not support conditional writes: concurrent writes to the same object may lose an update`,
     );
     return "ignored";
   }

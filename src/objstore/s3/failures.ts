@@ -18,19 +18,19 @@ const KEYS = "blocks_storage.s3";
 
 /** By code; where a response has no body (HEAD), the SDK gives the status in place of it. */
 const REASONS: ReadonlyMap<string, string> = new Map([
-  ["NoSuchBucket", `there is no such bucket; look at ${KEYS}.bucket_name, or make it`],
-  ["InvalidBucketName", `that is no name of a bucket; look at ${KEYS}.bucket_name`],
-  ["InvalidAccessKeyId", `the access key is not known there; look at ${KEYS}.access_key_id`],
+  ["NoSuchBucket", `the bucket does not exist; check ${KEYS}.bucket_name, or create it`],
+  ["InvalidBucketName", `invalid bucket name; check ${KEYS}.bucket_name`],
+  ["InvalidAccessKeyId", `unknown access key; check ${KEYS}.access_key_id`],
   [
     "SignatureDoesNotMatch",
-    `the secret does not belong to the access key; look at ${KEYS}.secret_access_key`,
+    `the secret does not match the access key; check ${KEYS}.secret_access_key`,
   ],
   [
     "AccessDenied",
     `access is denied; the owner of ${KEYS}.access_key_id (or of the instance's role) needs s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload on the bucket`,
   ],
-  ["PermanentRedirect", `the bucket is in another region; look at ${KEYS}.region`],
-  ["AuthorizationHeaderMalformed", `the region is a wrong one; look at ${KEYS}.region`],
+  ["PermanentRedirect", `the bucket is in another region; check ${KEYS}.region`],
+  ["AuthorizationHeaderMalformed", `wrong region; check ${KEYS}.region`],
   [
     "CredentialsProviderError",
     `there are no credentials; set ${KEYS}.access_key_id and ${KEYS}.secret_access_key, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the instance a role`,
@@ -38,7 +38,7 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ["ERR_PROXY_INVALID_CONFIG", "HTTPS_PROXY or HTTP_PROXY is not an http:// or https:// URL"],
   [
     "EPROTO",
-    `the server does not speak TLS on that port; look at ${KEYS}.endpoint and ${KEYS}.insecure`,
+    `the server does not speak TLS on that port; check ${KEYS}.endpoint and ${KEYS}.insecure`,
   ],
 ]);
 
@@ -69,15 +69,15 @@ const TRANSIENT: ReadonlySet<string> = new Set([
 const REASONS_BY_TEXT: readonly (readonly [RegExp, string])[] = [
   [
     /\bKMS\.|\bXMinioKMS|\bkms:[A-Z]|kms-keyid|KMS managed key/,
-    `the key for encryption cannot be used; look at ${KEYS}.sse.kms_key_id, or the tenant's limit s3_sse_kms_key_id, and give the rights kms:GenerateDataKey and kms:Decrypt on it`,
+    `the encryption key cannot be used; check ${KEYS}.sse.kms_key_id, or the tenant's limit s3_sse_kms_key_id, and grant kms:GenerateDataKey and kms:Decrypt on it`,
   ],
   [
     /\bsts:Assume/,
-    "the role of AWS_ROLE_ARN is not given to this process; look at the role's trust policy",
+    "this process cannot assume the role in AWS_ROLE_ARN; check the role's trust policy",
   ],
   [
     /\b(?:ENOENT|EACCES)\b/,
-    `a file cannot be read; look at ${KEYS}.http.tls_ca_path and its neighbours, and at AWS_WEB_IDENTITY_TOKEN_FILE`,
+    `a file cannot be read; check ${KEYS}.http.tls_ca_path, the other TLS paths and AWS_WEB_IDENTITY_TOKEN_FILE`,
   ],
 ];
 
@@ -97,7 +97,7 @@ export function failureOf(error: unknown): Failure {
     if (reason !== undefined) return { kind: "refused", reason };
   }
   if (/CERT|^ERR_TLS|^DEPTH_ZERO|^UNABLE_TO/.test(code)) {
-    const reason = `the server's certificate is not accepted (${text}); look at ${KEYS}.http.tls_ca_path`;
+    const reason = `the server's certificate is not accepted (${text}); check ${KEYS}.http.tls_ca_path`;
     return { kind: "refused", reason };
   }
   if (status === 404) return { kind: "missing" };
@@ -135,7 +135,7 @@ export function failureText(error: unknown): string {
   // Of a host with several addresses, what the first of them said.
   const text = errorMessage(errors?.[0] ?? error);
   if (name === "RequestTimeTooSkewed") {
-    return "the clock of this machine differs too much from the server's; set it by NTP";
+    return "the clock of this machine differs too much from the server's; synchronize it with NTP";
   }
   const details = [status === undefined ? code : `${status} ${name}`.trim(), text].filter(
     (part, index, all) =>

@@ -74,7 +74,7 @@ export class S3Requests {
       const region = this.#options.region === "" ? regionNamedIn(error) : undefined;
       if (region === undefined || region === tried) throw error;
       if (region !== regionOf(this.#located, env)) {
-        logger.info({ region }, `${this.#bucket} is in another region than ${tried}`);
+        logger.info({ region }, `${this.#bucket} is not in region ${tried}`);
         void destroy(this.#replaced);
         this.#replaced = this.#connection;
         this.#connection = undefined;

@@ -86,7 +86,7 @@ export class S3Bucket implements Bucket {
         throw unavailable(
           this.name,
           `reading ${key}`,
-          "it does not answer with the range asked for",
+          "the response does not contain the requested range",
         );
       });
     } catch (error) {
@@ -206,7 +206,7 @@ export class S3Bucket implements Bucket {
     checkKey(key);
     const place = { Bucket: this.#options.bucketName, Key: key };
     return await this.#unlessMissing(async () => {
-      const head = await this.#requests.send(`looking at ${key}`, signal, ({ sdk, client }) =>
+      const head = await this.#requests.send(`checking ${key}`, signal, ({ sdk, client }) =>
         client.send(new sdk.HeadObjectCommand(place), abortable(signal)),
       );
       return {

@@ -72,7 +72,7 @@ export async function uploadInParts(
     });
   } catch (error) {
     await requests
-      .send(`giving up ${Key}`, undefined, ({ sdk, client }) =>
+      .send(`aborting the upload of ${Key}`, undefined, ({ sdk, client }) =>
         client.send(new sdk.AbortMultipartUploadCommand(place)),
       )
       .catch(() => undefined);

@@ -105,5 +105,5 @@ function isNamed(group: unknown): boolean {
 }
 
 function malformed(): OpError<"corruption"> {
-  return new OpError("corruption", "the answer for a part of the query is malformed");
+  return new OpError("corruption", "the partial result of a query shard is malformed");
 }

@@ -50,7 +50,7 @@ export class Admission {
     if (this.#secret === undefined) return undefined;
     const sent = headers[SECRET_HEADER];
     if (sent !== undefined && this.#secret.is(sent)) return undefined;
-    const what = sent === undefined ? "no secret came with the call" : "the secret is wrong";
+    const what = sent === undefined ? "the call has no secret" : "the secret is wrong";
     return new OpError(
       "rpc-unauthorized",
       `${what}: -server.rpc-secret must be the same on all members`,
@@ -90,7 +90,7 @@ function versionRefusal(path: string): OpError | undefined {
   if (version === undefined || Number(version) === PROTOCOL_VERSION) return undefined;
   return new OpError(
     "rpc-wrong-version",
-    `the caller speaks version ${version} of the protocol between members and this one version ${PROTOCOL_VERSION}`,
+    `the caller uses RPC protocol version ${version}, but this member uses version ${PROTOCOL_VERSION}`,
   );
 }
 

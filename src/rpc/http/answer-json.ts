@@ -8,7 +8,7 @@ export function answerJson(answer: unknown): string {
     if (!(error instanceof RangeError)) throw error;
     throw new OpError(
       "ingester-answer-too-large",
-      "the answer is larger than 512 MiB of JSON; narrow it with match[], limit or a shorter time range",
+      "the response is larger than 512 MiB of JSON; narrow it with match[], limit or a shorter time range",
     );
   }
 }

@@ -10,12 +10,12 @@ export const JSON_MAX_BYTES = 256 * 1024 * 1024;
 
 export function bodyOf(response: RpcResponse): Buffer {
   if (response.kind === "bytes" && response.status === 200) return response.body;
-  throw new OpError("rpc-malformed-answer", "the answer is of another kind than was asked for");
+  throw new OpError("rpc-malformed-answer", "unexpected response type");
 }
 
 export function seriesOf(response: RpcResponse): EncodedSeriesSet {
   if (response.kind !== "series") {
-    throw new OpError("rpc-malformed-answer", "series were asked for and something else came");
+    throw new OpError("rpc-malformed-answer", "expected series, got another response type");
   }
   const result = response.receiver.finish();
   if (result.kind === "set") return result.set;
@@ -28,7 +28,7 @@ export function failureOf(
 ): OpError {
   const failure = decodeFailure(response.body);
   if (failure !== undefined) return remoteError(peer, failure);
-  return malformedAnswer(peer, `it answered ${response.status}, and not in our protocol`);
+  return malformedAnswer(peer, `it responded with status ${response.status}, but not in the RPC protocol`);
 }
 
 /** The decoders do not know whose bytes they read. */

@@ -90,6 +90,6 @@ export function streamAnswer(answer: RpcAnswer): StreamAnswer {
   if (Buffer.byteLength(text) + bytes.length <= BODY_MAX_BYTES) return { status: 200, text, bytes };
   throw new OpError(
     "ingester-answer-too-large",
-    `the answer of ${bytes.length} bytes is larger than the 4 GiB that members can send each other; ask for fewer series or a shorter time`,
+    `the response of ${bytes.length} bytes is larger than the 4 GiB that members can send each other; query fewer series or a shorter time`,
   );
 }

@@ -304,5 +304,5 @@ function malformed(side: Side, message: string): OpError {
         "rpc-malformed-request",
         `the request of the other member is malformed: ${message}`,
       )
-    : new OpError("rpc-malformed-answer", `the answer is malformed: ${message}`);
+    : new OpError("rpc-malformed-answer", `the response is malformed: ${message}`);
 }

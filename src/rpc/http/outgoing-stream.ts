@@ -212,7 +212,7 @@ class OutgoingStream {
     response.on("data", (piece: Buffer) => {
       sizeBytes += piece.length;
       if (sizeBytes <= REFUSAL_MAX_BYTES) pieces.push(piece);
-      else this.end(malformedAnswer(this.#peer, "it refuses the stream with an endless answer"));
+      else this.end(malformedAnswer(this.#peer, "it rejected the stream with an oversized response"));
     });
     response.on("close", () => {
       const status = response.statusCode ?? 0;
@@ -296,7 +296,7 @@ class OutgoingStream {
   }
 }
 
-const CONNECT_TIMEOUT = Object.assign(new Error("no connection in time"), {
+const CONNECT_TIMEOUT = Object.assign(new Error("connection timed out"), {
   code: "UND_ERR_CONNECT_TIMEOUT",
 });
 const BROKEN = Object.assign(new Error("closed"), { code: "ECONNRESET" });

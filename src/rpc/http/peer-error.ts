@@ -22,22 +22,22 @@ export function peerName({ component = "ingester", instanceId, address }: Peer):
 const CERTIFICATE =
   "its certificate is not accepted: see -ingester.client.tls-ca-path and -ingester.client.tls-server-name";
 const NO_TLS =
-  "it does not speak TLS, or not ours: -ingester.client.tls-enabled must fit -server.rpc-tls-cert-path there";
+  "TLS mismatch: -ingester.client.tls-enabled must match its -server.rpc-tls-cert-path";
 const CLOSED = "the connection was closed";
 
 /** By the code of Node, OpenSSL or undici. */
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "nobody listens there",
+  ECONNREFUSED: "connection refused",
   ECONNRESET: CLOSED,
   EPIPE: CLOSED,
   UND_ERR_SOCKET: CLOSED,
-  UND_ERR_CLOSED: "this client is closed: the member has left the ring, or this process shuts down",
+  UND_ERR_CLOSED: "this client is closed: the member has left the ring, or this process is shutting down",
   UND_ERR_DESTROYED:
-    "this client is closed: the member has left the ring, or this process shuts down",
-  ENOTFOUND: "there is no such host name",
+    "this client is closed: the member has left the ring, or this process is shutting down",
+  ENOTFOUND: "no such host",
   EAI_AGAIN: "the host name cannot be resolved at the moment",
-  ETIMEDOUT: "connecting took too long",
-  UND_ERR_CONNECT_TIMEOUT: "connecting took too long",
+  ETIMEDOUT: "connection timed out",
+  UND_ERR_CONNECT_TIMEOUT: "connection timed out",
   EHOSTUNREACH: "there is no route to the host",
   ENETUNREACH: "there is no route to the network",
   CERT_HAS_EXPIRED: CERTIFICATE,
@@ -50,7 +50,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
   EPROTO: NO_TLS,
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED:
-    "it asks for a certificate: see -ingester.client.tls-cert-path",
+    "it requires a client certificate: see -ingester.client.tls-cert-path",
   ERR_SSL_TLSV1_ALERT_UNKNOWN_CA:
     "it does not accept our certificate: see -ingester.client.tls-cert-path and -server.rpc-tls-ca-path there",
 };
@@ -83,7 +83,7 @@ function codeOf(error: unknown): string {
 export function timedOut(peer: Peer, timeoutMs: number): OpError {
   return new OpError(
     "ingester-timeout",
-    `${peerName(peer)} did not answer within ${timeoutMs} ms`,
+    `${peerName(peer)} did not respond within ${timeoutMs} ms`,
     {
       instance: peer.instanceId,
     },
@@ -98,7 +98,7 @@ export function answerTooLarge(
   const size = sizeBytes === undefined ? "" : ` of ${sizeBytes} bytes`;
   return new OpError(
     "ingester-answer-too-large",
-    `the answer${size} of ${peerName(peer)} is larger than the limit of ${limitBytes} bytes, set by -ingester.client.max-response-size; ask for fewer series or a shorter time`,
+    `the response${size} of ${peerName(peer)} is larger than the limit of ${limitBytes} bytes, set by -ingester.client.max-response-size; query fewer series or a shorter time`,
     { instance: peer.instanceId, limitBytes, sizeBytes },
   );
 }

@@ -5,7 +5,7 @@ export function reasonOf(signal: AbortSignal): OpError {
   if (signal.reason instanceof OpError) return signal.reason;
   return new OpError(
     "canceled",
-    "the call to an ingester was given up",
+    "the call to an ingester was canceled",
     {},
     { cause: signal.reason },
   );

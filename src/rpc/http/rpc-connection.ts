@@ -210,7 +210,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
     if (receiver !== undefined) {
       this.#waiter.resolve({ kind: "series", receiver, preamble: Buffer.concat(this.#chunks) });
     } else if (this.#status === 200 && this.#call.wantsSeries === true) {
-      this.#waiter.reject(malformedAnswer(this.#peer, "the answer has no Content-Length"));
+      this.#waiter.reject(malformedAnswer(this.#peer, "the response has no Content-Length"));
     } else {
       const only = this.#chunks.length === 1 ? this.#chunks[0] : undefined;
       const bytes = only ?? Buffer.concat(this.#chunks);

@@ -144,7 +144,7 @@ export class RpcServer {
     // Node takes a connection that has never said anything for a request under way, and would wait for it.
     for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy();
     const deadline = this.#clock.after(this.#options.shutdownTimeoutMs, () => {
-      this.#logger.warn({ calls: this.#unfinished.size }, "closing RPC connections by force");
+      this.#logger.warn({ calls: this.#unfinished.size }, "forcibly closing RPC connections");
       for (const socket of this.#sockets) socket.destroy();
     });
     await new Promise<void>((resolve) => this.#server.close(() => resolve()));
@@ -219,7 +219,7 @@ export class RpcServer {
     this.#streams.add(stream);
     socket.once("close", () => {
       this.#streams.delete(stream);
-      gone.abort(new OpError("canceled", "the caller has gone away"));
+      gone.abort(new OpError("canceled", "the caller disconnected"));
     });
     if (this.#shutdown !== undefined) stream.goAway();
   }
@@ -296,7 +296,7 @@ export class RpcServer {
     }
     return new OpError(
       "rpc-overloaded",
-      `calls of ${this.#bodiesSizeBytes} bytes are under way here, and ${bodiesSizeMaxBytes} bytes may be: try again`,
+      `in-flight calls use ${this.#bodiesSizeBytes} bytes on this instance, and the limit is ${bodiesSizeMaxBytes} bytes: try again`,
     );
   }
 
@@ -336,7 +336,7 @@ export class RpcServer {
       metrics.inflight = (metrics.inflight ?? 1) - 1;
       this.#unfinished.delete(response);
       const isAnswered = response.writableEnded;
-      if (!isAnswered) gone.abort(new OpError("canceled", "the caller has gone away"));
+      if (!isAnswered) gone.abort(new OpError("canceled", "the caller disconnected"));
       const status = isAnswered ? response.statusCode : STATUS_CALLER_GONE;
       metrics.durationFor(status).observe((this.#clock.monotonicMs() - startMs) / 1000);
       metrics.responseBytes.observe(Number(response.getHeader("content-length") ?? 0));

@@ -145,7 +145,7 @@ export class BlockHeader {
     let to = 0;
     for (let symbol = 0; symbol < this.symbolCount; symbol++) {
       const length = reader.uvarint();
-      if (length > reader.left) reader.fail("a symbol does not end");
+      if (length > reader.left) reader.fail("a symbol is truncated");
       bytes.copyWithin(to, reader.at, reader.at + length);
       reader.at += length;
       to += length;

@@ -73,11 +73,11 @@ export class PostingsTable {
         const end = valueEnd < 0 ? -1 : numberEnd(piece, valueEnd);
         if (end < 0) return -1;
         const reader = new SectionReader(piece, index.name, pieceAt);
-        if (piece[at] !== 2) reader.fail("an entry has other than two texts", at);
+        if (piece[at] !== 2) reader.fail("an entry does not have exactly two strings", at);
         reader.at = valueEnd;
         const postings = reader.uvarint();
         if (postings < lastPostings || postings >= toc.labelOffsets) {
-          reader.fail("postings are not where they can be", valueEnd);
+          reader.fail("a postings offset is out of range", valueEnd);
         }
         lastPostings = postings;
         if (!equals(nameBytes, piece, at + 1, nameEnd)) {

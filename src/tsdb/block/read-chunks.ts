@@ -73,7 +73,7 @@ async function readSegment(
   }
   const last = begins.at(-1) ?? 0;
   if (last >= source.sizeBytes) {
-    throw new CorruptionError("the index refers to a chunk here, behind the end", {
+    throw new CorruptionError("the index refers to a chunk past the end of the segment", {
       file: source.name,
       offsetBytes: last,
     });

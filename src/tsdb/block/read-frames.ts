@@ -50,7 +50,7 @@ export async function readFrames(
           continue;
         }
         if (begin + frameEnd > end || contentBytes > limitBytes) {
-          reader.fail(`something of ${contentBytes} bytes cannot be here`);
+          reader.fail(`invalid content length of ${contentBytes} bytes`);
         }
         long.push({ index: i, end: begin + frameEnd });
       }

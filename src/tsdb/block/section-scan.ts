@@ -41,7 +41,7 @@ export async function scanSection(
       seen++;
     }
     if (done === 0 && (at + piece.length === end || piece.length >= PIECE_BYTES_MAX)) {
-      new SectionReader(piece, source.name, at).fail(`an entry of ${what} does not end`);
+      new SectionReader(piece, source.name, at).fail(`an entry of ${what} is truncated`);
     }
     // An entry longer than the piece: try with more.
     pieceBytes = done === 0 ? 2 * pieceBytes : PIECE_BYTES;

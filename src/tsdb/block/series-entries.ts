@@ -67,7 +67,7 @@ async function readBatch(
   const first = begins[0] ?? toc.series;
   if (first < toc.series || (begins.at(-1) ?? first) >= toc.labelIndices) {
     new SectionReader(new Uint8Array(0), index.name, toc.postings).fail(
-      "postings name a series that is not among the series",
+      "postings refer to a series that does not exist",
     );
   }
   // Requests may be answered in any order, series have to stay in theirs.
@@ -140,7 +140,7 @@ class EntryDecoder {
       const name = reader.uvarint();
       const value = reader.uvarint();
       if (name >= symbolCount || value >= symbolCount) {
-        reader.fail("a label names a symbol that there is not");
+        reader.fail("a label refers to a symbol that does not exist");
       }
       if (name <= lastName) reader.fail("labels of a series are not in order");
       lastName = name;

@@ -52,7 +52,7 @@ export function remainingRanges(
 /** Throws a CorruptionError that names `file`. */
 export function parseTombstones(bytes: Uint8Array, file: string): Tombstones {
   const reader = new SectionReader(bytes, file, 0);
-  if (reader.uint32() !== TOMBSTONES_MAGIC) reader.fail("this is no list of tombstones", 0);
+  if (reader.uint32() !== TOMBSTONES_MAGIC) reader.fail("not a tombstones file", 0);
   const version = reader.byte();
   if (version !== TOMBSTONES_VERSION) {
     reader.fail(`tombstones version ${version} is not supported, only ${TOMBSTONES_VERSION} is`, 4);

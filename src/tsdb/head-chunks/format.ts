@@ -57,7 +57,7 @@ export function checkFileHeader(bytes: Uint8Array, file: number): BadBytes | und
   }
   const inside = view.getUint32(12, true);
   if (inside === file) return undefined;
-  return { offsetBytes: 12, message: `it is file ${inside} by its header` };
+  return { offsetBytes: 12, message: `its header says it is file ${inside}` };
 }
 
 /** One closed chunk of a head. */

@@ -148,7 +148,7 @@ export class HeadChunkFiles {
     const reason = this.#blocked?.message ?? "the disk is too slow";
     return new OpError(
       "head-chunks-overloaded",
-      `${this.#directory} has ${this.pendingBytes} bytes of chunks waiting for the disk and takes at most ${this.#options.pendingBytesMax}: ${reason}`,
+      `${this.#directory} has ${this.pendingBytes} bytes of chunks waiting for the disk and the limit is ${this.#options.pendingBytesMax}: ${reason}`,
     );
   }
 
@@ -287,7 +287,7 @@ export class HeadChunkFiles {
     try {
       while (this.#pending.written < this.#pending.filled) await this.#writeToFile();
       if (this.#blocked !== undefined) {
-        this.#deps.logger.info({ directory: this.#directory }, "the disk takes head chunks again");
+        this.#deps.logger.info({ directory: this.#directory }, "head chunk writes have recovered");
       }
       this.#blocked = undefined;
     } catch (error) {
@@ -354,7 +354,7 @@ export class HeadChunkFiles {
     if (this.#blocked === undefined) {
       this.#blocked = new OpError(
         "head-chunks-blocked",
-        `the disk refuses chunks for ${this.#directory}: ${errorMessage(error)}; they stay in memory, and the write is tried again`,
+        `failed to write head chunks to ${this.#directory}: ${errorMessage(error)}; they stay in memory, and the write is retried`,
         { errno: (error as { code?: string }).code },
         { cause: error },
       );

@@ -13,17 +13,17 @@ export function headChunkMetrics(registry: Registry) {
     }),
     writesFailed: new Counter({
       name: "muninn_head_chunks_writes_failed_total",
-      help: "Writes of head-chunk files that failed; each one is tried again.",
+      help: "Writes of head-chunk files that failed; each one is retried.",
       registers,
     }),
     readBytes: new Counter({
       name: "muninn_head_chunks_read_bytes_total",
-      help: "Bytes read from head-chunk files, gaps between the chunks wanted included.",
+      help: "Bytes read from head-chunk files, including gaps between the requested chunks.",
       registers,
     }),
     reads: new Counter({
       name: "muninn_head_chunks_reads_total",
-      help: "Reads of head-chunk files; each takes in all wanted chunks that lie close together.",
+      help: "Reads of head-chunk files; adjacent chunks are coalesced into one read.",
       registers,
     }),
   };

@@ -215,7 +215,7 @@ class RangeReading {
     if (length === target.length) return;
     const file = this.#source.path(read.filePlan.file);
     const offsetBytes = read.planned.begin + length;
-    throw new CorruptionError("the file ends here, inside of its chunks", { file, offsetBytes });
+    throw new CorruptionError("unexpected end of file inside a chunk", { file, offsetBytes });
   }
 
   /** For each sparse read the indices of its ranges. */

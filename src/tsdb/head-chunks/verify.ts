@@ -40,7 +40,7 @@ export async function* verifyFile(
         yield chunk;
       }
       if (end === offset) {
-        throw new CorruptionError("the chunk is cut short", { file: path, offsetBytes: offset });
+        throw new CorruptionError("the chunk is truncated", { file: path, offsetBytes: offset });
       }
       offset = end;
     }

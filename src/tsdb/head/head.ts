@@ -174,7 +174,7 @@ export class Head {
   fullError(): OpError {
     return new OpError(
       "head-full",
-      `the tenant's head takes ${this.#kernel.usedBytes} bytes and this push would exceed the ${this.#options.memoryBytesMax} that one ingester can hold. Pushes resume after a head compaction (POST /ingester/flush); add ingesters or lower -ingester.max-global-series-per-user`,
+      `the tenant's head uses ${this.#kernel.usedBytes} bytes and this push would exceed the ${this.#options.memoryBytesMax} that one ingester can hold. Pushes resume after a head compaction (POST /ingester/flush); add ingesters or lower -ingester.max-global-series-per-user`,
     );
   }
 

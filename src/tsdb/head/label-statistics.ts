@@ -147,6 +147,6 @@ class Bitmap {
 function tooLarge(sizeMaxBytes: number): OpError {
   return new OpError(
     "execution",
-    `the label values in the answer have more than ${sizeMaxBytes} bytes: narrow it with a selector, or raise -querier.label-names-and-values-results-max-size-bytes`,
+    `the label values in the response have more than ${sizeMaxBytes} bytes: narrow it with a selector, or raise -querier.label-names-and-values-results-max-size-bytes`,
   );
 }

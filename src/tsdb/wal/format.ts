@@ -73,11 +73,11 @@ export function decodeHeader(bytes: Uint8Array, segment: number): SegmentHeader 
   }
   const inside = view.getUint32(12, true);
   if (inside !== segment) {
-    return { offsetBytes: 12, message: `it is segment ${inside} by its header` };
+    return { offsetBytes: 12, message: `its header says it is segment ${inside}` };
   }
   const previousEndBytes = view.getUint32(16, true);
   if (previousEndBytes > 0 && previousEndBytes < HEADER_BYTES) {
-    return { offsetBytes: 16, message: "it says that the segment before has no header" };
+    return { offsetBytes: 16, message: "it says that the previous segment has no header" };
   }
   return { segment, previousEndBytes };
 }

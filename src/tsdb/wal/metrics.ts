@@ -8,7 +8,7 @@ export function walMetrics(registry: Registry) {
   return {
     corruptions: new Counter({
       name: "cortex_ingester_tsdb_wal_corruptions_total",
-      help: "Damaged places found in the write-ahead log.",
+      help: "Corruptions found in the write-ahead log.",
       registers,
     }),
     truncations: new Counter({
@@ -23,17 +23,17 @@ export function walMetrics(registry: Registry) {
     }),
     truncateSeconds: new Summary({
       name: "cortex_ingester_tsdb_wal_truncate_duration_seconds",
-      help: "Time that deleting segments took.",
+      help: "Time spent deleting WAL segments.",
       registers,
     }),
     writesFailed: new Counter({
       name: "cortex_ingester_tsdb_wal_writes_failed_total",
-      help: "Writes and syncs of the write-ahead log that failed; each one is tried again.",
+      help: "Writes and syncs of the write-ahead log that failed; each one is retried.",
       registers,
     }),
     fsyncSeconds: new Summary({
       name: "cortex_ingester_tsdb_wal_fsync_duration_seconds",
-      help: "Time that fdatasync of the write-ahead log took.",
+      help: "Time spent in fdatasync of the write-ahead log.",
       registers,
     }),
     writtenBytes: new Counter({
@@ -43,13 +43,13 @@ export function walMetrics(registry: Registry) {
     }),
     groupRecords: new Histogram({
       name: "muninn_wal_group_records",
-      help: "Records that one write of the write-ahead log took along (group commit).",
+      help: "Records per write of the write-ahead log (group commit).",
       buckets: [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024],
       registers,
     }),
     blocked: new Gauge({
       name: "muninn_wal_blocked",
-      help: "1 while the disk refuses writes of the write-ahead log, so that pushes are refused.",
+      help: "1 while writes to the write-ahead log fail and pushes are rejected.",
       registers,
     }),
     pendingBytes: new Gauge({

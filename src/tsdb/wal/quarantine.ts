@@ -31,7 +31,7 @@ export class Quarantine {
     this.bytes += bytes;
     this.#logger.error(
       { file: path, offsetBytes: bad.offsetBytes, bytes, reason: bad.message },
-      "WAL corruption: setting the rest of the segment aside; its samples are lost to this process",
+      "WAL corruption: quarantining the rest of the segment; its samples are lost to this process",
     );
     await this.#append(`${path}.corrupt`, path, fromBytes, sizeBytes);
     if (bytes > 0) await this.#cut(path, fromBytes);

@@ -185,7 +185,7 @@ export class Replay {
     if (last === undefined || last.sizeBytes >= HEADER_BYTES) return;
     this.#deps.logger.warn(
       { file: this.#path(last.number) },
-      "removing a WAL segment cut short in its header",
+      "removing a WAL segment with a truncated header",
     );
     await this.#deps.files.remove(this.#path(last.number));
     this.#tornBytes += last.sizeBytes;
@@ -280,7 +280,7 @@ export class Replay {
     const path = this.#path(segment.number);
     this.#deps.logger.warn(
       { file: path, offsetBytes: bad.offsetBytes, tornBytes, reason: bad.message },
-      "the last WAL record was not written to its end; cutting it off",
+      "the last WAL record is incomplete; truncating it",
     );
     const file = await this.#deps.files.open(path, "write");
     try {
@@ -302,7 +302,7 @@ export class Replay {
     const file = this.#path(segment);
     this.#deps.metrics.corruptions.inc();
     if (this.#options.onCorruption === "fail") {
-      const advice = `start once with -ingester.wal.on-corruption=quarantine to set the rest of this segment (${sizeBytes - fromBytes} bytes) aside and go on without it`;
+      const advice = `start once with -ingester.wal.on-corruption=quarantine to quarantine the rest of this segment (${sizeBytes - fromBytes} bytes) and continue without it`;
       throw new CorruptionError(`${bad.message}; ${advice}`, {
         file,
         offsetBytes: bad.offsetBytes,
@@ -315,7 +315,7 @@ export class Replay {
   #logKnown(segment: number): void {
     this.#deps.logger.warn(
       { file: `${this.#path(segment)}.corrupt` },
-      "the rest of this WAL segment was set aside earlier",
+      "the rest of this WAL segment was quarantined earlier",
     );
   }
 
@@ -341,7 +341,7 @@ function define(
 ): BadBytes | undefined {
   const definition = type === DEFINITION.type ? decodeDefinition(payload) : undefined;
   if (definition === undefined) {
-    return { offsetBytes, message: `a record of the log itself (type ${type}) is unknown` };
+    return { offsetBytes, message: `unknown WAL control record (type ${type})` };
   }
   const known = tenants.get(definition.tenantNumber);
   if (known !== undefined && known !== definition.tenant) {

@@ -117,7 +117,7 @@ class Window {
       const length = frameLength(this.#view, at);
       if (length === undefined) return { offsetBytes, message: "there is no record" };
       if (offsetBytes + length > this.#toBytes) {
-        return { offsetBytes, message: "the record goes over the end of the segment" };
+        return { offsetBytes, message: "the record extends past the end of the segment" };
       }
       if (this.#fill - at < length) break;
       if (!frameIsIntact(this.#bytes, this.#view, at, length)) {
@@ -141,7 +141,7 @@ class Window {
     const message =
       this.#fill === 0
         ? `the segment ends here instead of at ${this.#toBytes}`
-        : "the record is cut short";
+        : "the record is truncated";
     return { offsetBytes: this.#offset, message };
   }
 

@@ -149,7 +149,7 @@ export class WalWriter {
     if (this.pendingBytes + wanted <= this.#options.pendingBytesMax) return undefined;
     return new OpError(
       "wal-overloaded",
-      `the write-ahead log in ${this.#options.directory} has ${this.pendingBytes} bytes waiting for the disk and takes at most ${this.#options.pendingBytesMax}`,
+      `the write-ahead log in ${this.#options.directory} has ${this.pendingBytes} bytes waiting for the disk and the limit is ${this.#options.pendingBytesMax}`,
     );
   }
 
@@ -397,11 +397,11 @@ export class WalWriter {
     const { code } = error as { code?: string };
     const advice =
       code === "ENOSPC" || code === "EDQUOT"
-        ? "free some space; writing goes on by itself"
-        : "check the disk; writing is tried again every second";
+        ? "free some space; writing resumes automatically"
+        : "check the disk; writing is retried every second";
     return new OpError(
       "wal-blocked",
-      `the disk refuses the write-ahead log in ${this.#options.directory}: ${errorMessage(error)}: ${advice}`,
+      `failed to write the write-ahead log in ${this.#options.directory}: ${errorMessage(error)}: ${advice}`,
       { directory: this.#options.directory, errno: code },
       { cause: error },
     );
@@ -422,7 +422,7 @@ export class WalWriter {
     const blockedMs = this.#clock.monotonicMs() - this.#blockedSinceMs;
     this.#blocked = undefined;
     this.#metrics.blocked.set(0);
-    this.#logger.info({ blockedMs }, "the disk takes the write-ahead log again");
+    this.#logger.info({ blockedMs }, "write-ahead log writes have recovered");
   }
 }
 
