@@ -170,7 +170,7 @@ test("one ingester has a full disk", { skip: unlessRoot() }, async (context) => 
   disk.fill();
   await pollUntil("it to say that it takes no pushes", 30_000, async () => {
     const { body } = await full.muninn.request("/ready");
-    return /pushes are refused/.test(body) ? true : undefined;
+    return /pushes are rejected/.test(body) ? true : undefined;
   });
   await delay(5000);
   await load.writer.acknowledges(5);

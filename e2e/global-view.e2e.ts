@@ -260,7 +260,7 @@ test("every querier reads every sidecar, and says so when one is missing", {
     await euPrometheus.program.stop("SIGKILL");
     const reply = await up(eu);
     assert.equal(reply.status, 503);
-    assert.match(reply.notes, /Prometheus gives no answer/);
+    assert.match(reply.notes, /request to Prometheus failed/);
   });
 });
 

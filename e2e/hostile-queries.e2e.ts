@@ -144,7 +144,7 @@ test("a query that needs more than the heap of its thread fails alone", async ()
   for (const query of ["m * on(instance, letters) m", "sort(m)"]) {
     const { status, body } = await ask(query);
     assert.equal(status, 422, body.slice(0, 1000));
-    assert.match(body, /the JavaScript heap of a thread is too small/);
+    assert.match(body, /a worker thread ran out of JavaScript heap/);
     assert.equal((await ask("count(m)")).status, 200);
   }
 });

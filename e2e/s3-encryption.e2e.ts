@@ -62,7 +62,7 @@ test("every object is encrypted with its tenant's key, and a wrong key says wher
   assert.equal(marked.code, 0, marked.output);
   const refused = await flush("team-c");
   assert.equal(refused.status, 500);
-  assert.match(refused.body, /look at \S+\.sse\.kms_key_id, .*kms-keyid: missing/);
+  assert.match(refused.body, /check \S+\.sse\.kms_key_id, .*kms-keyid: missing/);
   assert.equal(proxy.faultCount, 0, muninn.program.output);
 
   const keys = await server.encryptionKeys("encrypted");

@@ -13,7 +13,7 @@ import { S3_PROGRAMS, S3Server } from "./harness/s3-server.ts";
 const SOURCES: ReadonlyMap<RoleSource, RegExp> = new Map([
   ["instance", /there are no credentials; set \S+\.access_key_id .* or give the instance a role/],
   ["container", /there are no credentials; set \S+\.access_key_id .* or give the instance a role/],
-  ["web identity", /the role of AWS_ROLE_ARN is not given to this process/],
+  ["web identity", /this process cannot assume the role in AWS_ROLE_ARN/],
 ]);
 
 describe("keys of a role", { skip: unlessInstalled(...S3_PROGRAMS) }, () => {

@@ -70,10 +70,10 @@ describe("S3", { skip: unlessInstalled(...S3_PROGRAMS) }, () => {
     await using elsewhere = await FaultProxy.start(server.endpoint);
     elsewhere.faultOf = () => redirect;
     for (const [flag, expected] of [
-      ["bucket-name=missing", /there is no such bucket; look at blocks_storage\.s3\.bucket_name/],
-      ["access-key-id=XX", /the access key is not known there; look at \S+\.access_key_id/],
-      ["secret-access-key=XX", /secret does not belong to the access key; look at \S+\.secret_/],
-      [`endpoint=${elsewhere.endpoint}`, /in another region; look at blocks_storage\.s3\.region/],
+      ["bucket-name=missing", /the bucket does not exist; check blocks_storage\.s3\.bucket_name/],
+      ["access-key-id=XX", /unknown access key; check \S+\.access_key_id/],
+      ["secret-access-key=XX", /secret does not match the access key; check \S+\.secret_/],
+      [`endpoint=${elsewhere.endpoint}`, /in another region; check blocks_storage\.s3\.region/],
     ] as const) {
       await using folder = await temporaryFolder("s3-start");
       const flags = [...server.flags("exists"), `-blocks-storage.s3.${flag}`];

@@ -47,7 +47,10 @@ for (const [fixture, when] of [
       }
       await push(muninn, ...AFTER_UPGRADE);
       await check(muninn, "pushed", AFTER_UPGRADE);
-      assert.doesNotMatch(muninn.program.output, /level=error|cannot be read|damaged/);
+      assert.doesNotMatch(
+        muninn.program.output,
+        /level=error|cannot be read|failed to read|damaged|is corrupt/,
+      );
       await muninn.stop("SIGKILL");
     }
     {

@@ -99,8 +99,7 @@ export abstract class ByteReader {
 
   /** A view. */
   take(count: number): Uint8Array {
-    if (count > this.left)
-      this.truncated(`expected ${count} bytes, only ${this.left} are left`);
+    if (count > this.left) this.truncated(`expected ${count} bytes, only ${this.left} are left`);
     this.at += count;
     return this.bytes.subarray(this.at - count, this.at);
   }

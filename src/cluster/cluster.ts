@@ -136,7 +136,10 @@ export class Cluster {
       try {
         if (leftMs > 0) await gossip.sendReliably(member, message, leftMs);
       } catch (err) {
-        logger.debug({ err, node: member.name }, "failed to notify a member directly; gossip will propagate the change");
+        logger.debug(
+          { err, node: member.name },
+          "failed to notify a member directly; gossip will propagate the change",
+        );
       }
     });
   }

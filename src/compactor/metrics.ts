@@ -52,7 +52,10 @@ export function compactorMetrics(registry: Registry) {
       "cortex_compactor_group_compaction_runs_completed_total",
       "Compaction jobs completed, with their blocks uploaded.",
     ),
-    jobsFailed: counter("cortex_compactor_group_compactions_failures_total", "Compaction jobs that failed."),
+    jobsFailed: counter(
+      "cortex_compactor_group_compactions_failures_total",
+      "Compaction jobs that failed.",
+    ),
     verificationFailures: counter(
       "muninn_compactor_block_verification_failures_total",
       "Jobs whose new block did not match its sources. Nothing was uploaded and the sources are kept.",
@@ -97,7 +100,10 @@ export function compactorMetrics(registry: Registry) {
       "Jobs that failed for lack of local disk space.",
     ),
     syncs: counter("cortex_compactor_meta_syncs_total", "Syncs of a tenant's block metadata."),
-    syncFailures: counter("cortex_compactor_meta_sync_failures_total", "Syncs of a tenant's block metadata that failed."),
+    syncFailures: counter(
+      "cortex_compactor_meta_sync_failures_total",
+      "Syncs of a tenant's block metadata that failed.",
+    ),
     syncSeconds: new Histogram({
       name: "cortex_compactor_meta_sync_duration_seconds",
       help: "Time (in seconds) spent syncing a tenant's block metadata.",

@@ -76,22 +76,10 @@ type NumberField = {
 type ReasonField = Exclude<keyof TenantCounts, NumberField | "dedupedSamples">;
 
 const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, help: string])[] = [
-  [
-    "cortex_distributor_requests_in_total",
-    "requestsIn",
-    "Push requests received, valid or not.",
-  ],
+  ["cortex_distributor_requests_in_total", "requestsIn", "Push requests received, valid or not."],
   ["cortex_distributor_samples_in_total", "samplesIn", "Samples received, valid or not."],
-  [
-    "cortex_distributor_exemplars_in_total",
-    "exemplarsIn",
-    "Exemplars received, stored or not.",
-  ],
-  [
-    "cortex_distributor_metadata_in_total",
-    "metadataIn",
-    "Metadata items received, stored or not.",
-  ],
+  ["cortex_distributor_exemplars_in_total", "exemplarsIn", "Exemplars received, stored or not."],
+  ["cortex_distributor_metadata_in_total", "metadataIn", "Metadata items received, stored or not."],
   [
     "muninn_distributor_relabel_dropped_samples_total",
     "relabelDroppedSamples",

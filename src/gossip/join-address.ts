@@ -48,7 +48,9 @@ function splitHostPort(text: string, defaultPort: number): NetworkAddress {
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? defaultPort : Number(match[3]);
   if (host === undefined || (port < 1 && match?.[3] !== undefined) || port > 65_535) {
-    throw new Error(`${JSON.stringify(text)} is not a valid address: use host, host:port or [IPv6]:port`);
+    throw new Error(
+      `${JSON.stringify(text)} is not a valid address: use host, host:port or [IPv6]:port`,
+    );
   }
   return { host, port };
 }

@@ -51,7 +51,8 @@ export class Streams {
       await stream.write(this.#opening(message));
       const decoder = new StreamDecoder(this.#security, { expectsLabel: false });
       const answer = await readMessage(stream, decoder);
-      if (answer === undefined) throw new ProtocolError("incomplete", "timed out waiting for a response");
+      if (answer === undefined)
+        throw new ProtocolError("incomplete", "timed out waiting for a response");
       if (answer.type === "error") throw new Error(`remote error: ${answer.message}`);
       return answer;
     });

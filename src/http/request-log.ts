@@ -6,7 +6,7 @@ import type { FastifyRequest } from "fastify";
 import { BugError } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { ErrorRule } from "./error-rule.ts";
+import type { ErrorRule } from "./error-rules/rule.ts";
 import { pathOf } from "./parameters.ts";
 
 /** A path, or a message that quotes the request, can be a megabyte long. */

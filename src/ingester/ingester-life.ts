@@ -145,7 +145,10 @@ export class IngesterLife {
     this.#mustRun();
     await this.#deps.files.writeFileAtomic(this.#options.preparedFile, new Uint8Array());
     this.#isPrepared = true;
-    this.#deps.logger.info({}, "prepared for shutdown: this ingester will unregister when it stops");
+    this.#deps.logger.info(
+      {},
+      "prepared for shutdown: this ingester will unregister when it stops",
+    );
   }
 
   async undoPrepareShutdown(): Promise<void> {

@@ -47,7 +47,10 @@ export async function recoverTenants(
     }
     // Its next head begins its ids at 0. Without this record, 06bb0de would give new series the old labels after a rollback.
     await wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0)).catch((err: unknown) => {
-      logger.warn({ user: tenant.name, err }, "failed to record the closing of an empty tenant in the WAL");
+      logger.warn(
+        { user: tenant.name, err },
+        "failed to record the closing of an empty tenant in the WAL",
+      );
     });
     await tenants.remove(tenant.name);
   }

@@ -193,7 +193,7 @@ test("a bucket that is down is told on every side, and the rest works", async ()
 test("a bucket that hangs does not hold up the start for long", async () => {
   const { app, server, clock } = withS3(() => new Promise(() => undefined));
   await during(clock, app.start(), 10_000);
-  assert.match((await get(server, "/ready")).body, /cannot be used: it has not answered yet/);
+  assert.match((await get(server, "/ready")).body, /cannot be used: it has not responded yet/);
   await app.stop();
 });
 
@@ -202,10 +202,10 @@ test("a bucket that refuses ends the start", async () => {
     throw refused(
       "s3 bucket",
       "listing",
-      "there is no such bucket; look at blocks_storage.s3.bucket_name",
+      "the bucket does not exist; check blocks_storage.s3.bucket_name",
     );
   });
-  await assert.rejects(app.start(), /no such bucket; look at blocks_storage\.s3\.bucket_name/);
+  await assert.rejects(app.start(), /bucket does not exist; check blocks_storage\.s3\.bucket_name/);
   await app.stop();
 });
 
@@ -289,7 +289,7 @@ test("a log that takes longer than distributor.remote_timeout is a 500, and the 
   while (!isAnswered) await clock.advance(100);
   assert.deepEqual(await answer, {
     status: 500,
-    body: "send data to ingesters: the ingester did not answer within 700 ms\n",
+    body: "send data to ingesters: the ingester did not respond within 700 ms\n",
   });
   isSlow = false;
   released.resolve();

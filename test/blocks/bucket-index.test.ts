@@ -86,7 +86,8 @@ test("damage anywhere is an error that names the file, or changes nothing", asyn
       const damaged = bytes.slice();
       damaged[at] = (damaged[at] ?? 0) ^ (1 << bit);
       const outcome = await decodeBucketIndex(damaged, "t/index").catch((error: unknown) => error);
-      if (outcome instanceof Error) assert.match(outcome.message, /^t\/index at byte 0: it is no/);
+      if (outcome instanceof Error)
+        assert.match(outcome.message, /^t\/index at byte 0: not a valid/);
       else assert.deepEqual(outcome, INDEX);
     }),
   );
@@ -94,9 +95,12 @@ test("damage anywhere is an error that names the file, or changes nothing", asyn
 
 test("an index of the future, and one that unpacks to too much, are refused", async () => {
   const future = gzipSync(JSON.stringify({ version: 3, blocks: [], updated_at: 1 }));
-  await assert.rejects(decodeBucketIndex(future, "index"), /version 3 .* reads up to 2/);
+  await assert.rejects(decodeBucketIndex(future, "index"), /version 3, .* reads up to 2/);
   const bomb = gzipSync(Buffer.alloc(1_001));
-  await assert.rejects(decodeBucketIndex(bomb, "index", 1_000), /no bucket index .*larger than/);
+  await assert.rejects(
+    decodeBucketIndex(bomb, "index", 1_000),
+    /not a valid bucket index .*larger than/,
+  );
 });
 
 test("what lies in the bucket becomes the index", async () => {

@@ -48,7 +48,7 @@ test("golden bytes of an index header, and what they hold", async () => {
   const middle = header.index.read(0, index.length);
   await assert.rejects(middle, {
     code: "corruption",
-    message: /which the index header does not hold/,
+    message: /the index header does not contain the \d+ bytes requested/,
   });
   await header.close();
 });
@@ -62,10 +62,10 @@ test("another version, another file and a part of one are refused by name", asyn
   };
   const later = bytes.slice();
   later[8] = 2;
-  await assert.rejects(opened(later), /^OpError: h at byte 0: it has version 2 of the format/);
+  await assert.rejects(opened(later), /^OpError: h at byte 0: unsupported format version 2/);
   await assert.rejects(
     opened(text("something else, long enough for a header of an index")),
-    /no index header/,
+    /not an index header/,
   );
   await assert.rejects(opened(bytes.slice(0, -1)), /parts of it are missing/);
   await assert.rejects(opened(bytes.slice(0, 50)), /too short/);

@@ -119,7 +119,7 @@ test("good series are stored beside bad ones; the text has the first fault and t
   assert.equal(
     outcome.message,
     `received a series with an invalid label name: 'a-b', series: 'bad{a-b="c"}' (err-mimir-label-invalid). ` +
-      "Refused in this request: 2 samples of 1 series (missing-metric-name), 1 sample of 1 series (label-invalid), " +
+      "Rejected in this request: 2 samples of 1 series (missing-metric-name), 1 sample of 1 series (label-invalid), " +
       "1 sample of 1 series (too-far-in-future), 1 sample of 1 series (sample-duplicate-timestamp); stored: 3 samples.",
   );
   assert.deepEqual(ingester.series("t"), {
@@ -216,7 +216,7 @@ test("bodies that cannot be read", async () => {
   };
   const good = writeBody(namedSeries("m", {}, [[NOW, 1]]));
   await check(Buffer.from("hello"), /not a snappy block/);
-  await check(good.subarray(0, -1), /not a snappy block, or it is cut off/);
+  await check(good.subarray(0, -1), /not a snappy block, or it is truncated/);
   await check(compress(Buffer.from([0x0a, 9, 1])), /malformed protobuf in the field at byte 0/);
   await check(
     compress(Buffer.alloc(1001)),
@@ -342,7 +342,7 @@ test("an ingester that does not answer in time", async () => {
   await clock.advance(2_000);
   const outcome = await push;
   assert.equal(outcome.kind, "failed");
-  assert.match(outcome.message, /did not answer within 2000 ms/);
+  assert.match(outcome.message, /did not respond within 2000 ms/);
   assert.equal(clock.timersWaiting, 0);
 });
 

@@ -119,7 +119,7 @@ test("two that hang: 500 after the timeout with their names, and nothing is trie
   assert.equal(tookMs, TIMEOUT_MS);
   assert.match(
     message,
-    /^send data to ingesters: failed pushing to ingester i-00[12] \(i-00[12]\.example:9095, ACTIVE\): no answer within 2000 ms/,
+    /^send data to ingesters: failed pushing to ingester i-00[12] \(i-00[12]\.example:9095, ACTIVE\): no response within 2000 ms/,
   );
   assert.equal(await fixture.metric("muninn_distributor_replication_retries_total"), 0);
   assert.equal(fixture.clock.timersWaiting, 0);

@@ -73,7 +73,7 @@ test("headers that are left out or say the same in other words", async () => {
 });
 
 test("415 for other formats and encodings, naming what is supported", async () => {
-  const text = /supported is remote write 1\.0.*application\/x-protobuf.*snappy/;
+  const text = /only remote write 1\.0 is supported.*application\/x-protobuf.*snappy/;
   const want = { status: 415, text };
   await check(good, want, { "content-type": "application/json" });
   await check(good, want, {

@@ -47,7 +47,7 @@ test("a renewed certificate is served without a restart; an unusable one is not"
   for (const [text, problem] of [
     [pem("stranger"), /the key is not that of the certificate/],
     ["", /holds no PEM certificate/],
-    [pem("server") + pem("ca").slice(0, 200), /damaged certificate/],
+    [pem("server") + pem("ca").slice(0, 200), /corrupt certificate/],
   ] as const) {
     await fileSystem.writeFileAtomic("/server.pem", Buffer.from(text));
     await clock.advance(4_000);

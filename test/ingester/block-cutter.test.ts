@@ -117,7 +117,7 @@ test("a damaged block is set aside at a start, and the others go to the bucket",
     blocks,
     others.map((block) => `t/${block}/meta.json`),
   );
-  assert.ok(reborn.logger.lines.some(({ message }) => message.includes("is damaged")));
+  assert.ok(reborn.logger.lines.some(({ message }) => message.includes("is corrupt")));
 });
 
 test("a damaged block is left to people, also if the tenant has nothing else", async () => {

@@ -219,7 +219,7 @@ test("read-only by both paths, with the time since when", async () => {
     for (const wrong of ["mode?mode=", "mode?mode=LEAVING", "mode?mode=ACTIVE&mode=READONLY"]) {
       const { status, body } = await ask("POST", wrong);
       assert.equal(status, 400, wrong);
-      assert.match(body, /mode is READONLY or ACTIVE, not/);
+      assert.match(body, /mode must be READONLY or ACTIVE, not/);
     }
   });
 });

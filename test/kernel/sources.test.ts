@@ -17,7 +17,10 @@ test("of a kernel that is older than its sources, the hash must be right", () =>
   section[section.length - 1]! ^= 1;
   for (const bytes of [EMPTY_KERNEL, Buffer.concat([EMPTY_KERNEL, section])]) {
     const other = new WebAssembly.Module(bytes);
-    assert.throws(() => checkSources(other, LONG_AGO_MS), /^OpError: .*built from other sources/);
+    assert.throws(
+      () => checkSources(other, LONG_AGO_MS),
+      /^OpError: .*out of date with its sources/,
+    );
     checkSources(other, Infinity);
   }
 });

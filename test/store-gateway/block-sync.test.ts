@@ -72,7 +72,7 @@ test("what was deleted goes, also a tenant; one block that is damaged disturbs n
   await component.start();
   await clock.advance(MINUTE_MS);
   assert.deepEqual(onDisk(fixture), [first, third]);
-  assert.match(JSON.stringify(logger.lines), new RegExp(`${second}.*cannot be fetched`));
+  assert.match(JSON.stringify(logger.lines), new RegExp(`${second}.*failed to fetch`));
   assert.deepEqual(onDisk(fixture, "leaving"), [first]);
 
   await markDeleted(bucket, "t", first, clock.nowMs());

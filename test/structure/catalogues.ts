@@ -54,7 +54,9 @@ export function errorCodes(
 export function isSaid(files: readonly SourceFile[], code: string): boolean {
   return files.some(
     ({ path, text }) =>
-      path.startsWith("src/") && path !== "src/http/errors.ts" && text.includes(`"${code}"`),
+      path.startsWith("src/") &&
+      !path.startsWith("src/http/error-rules/") &&
+      text.includes(`"${code}"`),
   );
 }
 

@@ -5,9 +5,7 @@ import { findAll, type SourceFile } from "./source-text.ts";
 export const FILE_LINES_MAX = 500;
 
 /** Files that are longer than FILE_LINES_MAX on purpose, each with the reason. */
-export const LONG_FILES: Readonly<Record<string, string>> = {
-  "src/http/errors.ts": "one table of all error codes, from which docs/errors.md is made",
-};
+export const LONG_FILES: Readonly<Record<string, string>> = {};
 
 export function lengthFaults(
   files: readonly SourceFile[],

@@ -55,6 +55,6 @@ test("an answer without end is cut off", async (context) => {
   });
   await assert.rejects(
     new UndiciClient().request({ method: "GET", url, accept, timeoutMs: 60_000 }),
-    /the answer is longer than 67108864 bytes/,
+    /the response is longer than 67108864 bytes/,
   );
 });

@@ -109,6 +109,6 @@ test("what gives no address says why", async () => {
   assert.deepEqual((await join("dnssrv+off")).reasons, [
     "no SRV records (off.prod.svc.test: no target, off.svc.test.: ENOTFOUND, off: ENOTFOUND)",
   ]);
-  assert.match((await join("srv+gossip")).reasons.join(), /write dns\+, dnssrv\+ or dnssrvnoa\+/);
-  assert.match((await join("dnssrv+gossip:0")).reasons.join(), /is no address/);
+  assert.match((await join("srv+gossip")).reasons.join(), /use dns\+, dnssrv\+ or dnssrvnoa\+/);
+  assert.match((await join("dnssrv+gossip:0")).reasons.join(), /is not a valid address/);
 });

@@ -94,7 +94,7 @@ test("what is wrong with a frame is said, with its place", () => {
     [changed(78, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80), /timestamp/, 78],
     [changed(82, 3), /label lengths/, 84],
     [changed(83, 0x80), /label lengths/, 85],
-    [longer, /label bytes are not as many/, 84],
+    [longer, /size of the labels does not match/, 84],
     [changed(86, 3), /^the labels of series 0 /, 84],
     [resealed(Buffer.concat([noLabels, Buffer.alloc(1)])), /left over/, noLabels.length - 4],
   ];

@@ -10,16 +10,16 @@ export function errorsPage(): string {
     );
   return `# Errors
 
-Every operational error of Muninn has a code. The HTTP status, the \`errorType\` of the Prometheus API and the level
-in the log follow from it; the text says what happened this time. Below the Prometheus prefix an error is
-\`{"status":"error","errorType":…,"error":…}\`, elsewhere it is plain text. In the log, the line of a failed request
-has \`code\` and \`reason\`. Errors at start end the process with status 1; they have a status here because every
-code has one.
+Every operational error has a code, which determines the HTTP status, the \`errorType\` of the
+Prometheus API and the log level. The message gives the details. Under the Prometheus prefix an
+error is \`{"status":"error","errorType":…,"error":…}\`; elsewhere it is plain text. The log line of a
+failed request has \`code\` and \`reason\`. Startup errors exit the process with status 1; their HTTP
+status is listed only because every code has one.
 
-What is not in this list is a bug: the client gets 500 and no details, the log has the stack. The process goes on
-after a bug in one request, and ends with status 1 after one outside of any request.
+Any error not listed here is a bug: the client gets a 500 without details, and the log has the stack
+trace. The process survives a bug within a request, and exits with status 1 on any other.
 
-Made from \`src/http/errors.ts\` by \`node tools/generate-docs.ts\`.
+Generated from \`src/http/error-rules/\` by \`node tools/generate-docs.ts\`.
 
 | Code | Status | errorType | Log level | Meaning |
 | --- | --- | --- | --- | --- |

@@ -47,11 +47,11 @@ export async function metricsPage(): Promise<string> {
     );
   return `# Metrics
 
-What \`GET /metrics\` has, besides the \`process_…\` and \`nodejs_…\` metrics of the runtime. Names that begin with
-\`cortex_\` are Mimir's and mean the same, so that its dashboards and alerts work; \`muninn_\` are our own. The
-label \`user\` is the tenant.
+\`GET /metrics\` exposes these metrics, in addition to the runtime's \`process_…\` and \`nodejs_…\`.
+Metrics named \`cortex_…\` have the same meaning as in Mimir, so its dashboards and alerts work;
+\`muninn_…\` metrics are specific to Muninn. The \`user\` label is the tenant.
 
-Made from the program by \`node tools/generate-docs.ts\`.
+Generated from the metrics registry by \`node tools/generate-docs.ts\`.
 
 | Metric | Type | Labels | Meaning |
 | --- | --- | --- | --- |

@@ -107,7 +107,11 @@ export class Traffic {
 function wholeRefusal(error: unknown): Refusal {
   const whole = { samples: 0, example: "" };
   if (error === undefined) {
-    return { ...whole, id: "sender-gave-up", text: "the client disconnected before the response was sent" };
+    return {
+      ...whole,
+      id: "sender-gave-up",
+      text: "the client disconnected before the response was sent",
+    };
   }
   const text = answerFor(error).message;
   const code = error instanceof OpError ? error.code : "internal";

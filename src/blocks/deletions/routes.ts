@@ -75,7 +75,10 @@ async function deleteSeries(
     throw new OpError("too-many-requests", text);
   });
   deletions.learn(tenant, all);
-  logger.info({ user: tenant, deletion: wish.id, selectors: wish.selectors }, "series marked for deletion");
+  logger.info(
+    { user: tenant, deletion: wish.id, selectors: wish.selectors },
+    "series marked for deletion",
+  );
 }
 
 type Wish = Pick<SeriesDeletion, "selectors" | "minTimeMs" | "maxTimeMs">;

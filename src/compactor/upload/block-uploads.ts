@@ -287,7 +287,12 @@ export class BlockUploads {
       await bucket.delete(blockFile(user, ulid, name)).catch(() => undefined);
     }
     await this.#deps.announce(user).catch((error: unknown) => {
-      this.#log("warn", id, "an uploaded block becomes visible with the next bucket index update", error);
+      this.#log(
+        "warn",
+        id,
+        "an uploaded block becomes visible with the next bucket index update",
+        error,
+      );
     });
   }
 

@@ -68,7 +68,10 @@ export function decrypt(
     throw new ProtocolError("wrong-key", `not encrypted, or by an unknown version (${version})`);
   }
   if (bytes.length < encryptedSizeBytes(version, 0)) {
-    throw new ProtocolError("malformed", `${bytes.length} bytes are too short for an encrypted message`);
+    throw new ProtocolError(
+      "malformed",
+      `${bytes.length} bytes are too short for an encrypted message`,
+    );
   }
   for (const key of keyring.keys) {
     const plain = tryDecrypt(bytes, key, authenticated);

@@ -32,13 +32,13 @@ export function newKvMetrics(registry: Registry, state: () => KvState): KvMetric
   const registers = [registry];
   const counter = (name: string, help: string): Counter => new Counter({ name, help, registers });
   return {
-    casAttempts: counter("memberlist_client_cas_attempt_total", "Key-value store updates attempted."),
+    casAttempts: counter(
+      "memberlist_client_cas_attempt_total",
+      "Key-value store updates attempted.",
+    ),
     casSuccesses: counter("memberlist_client_cas_success_total", "Updates that changed a value."),
     casFailures: counter("memberlist_client_cas_failure_total", "Updates that failed."),
-    received: counter(
-      "memberlist_client_received_broadcasts_total",
-      "Values received by gossip.",
-    ),
+    received: counter("memberlist_client_received_broadcasts_total", "Values received by gossip."),
     receivedBytes: counter(
       "memberlist_client_received_broadcasts_bytes_total",
       "Bytes of the messages received by gossip.",
@@ -48,9 +48,15 @@ export function newKvMetrics(registry: Registry, state: () => KvState): KvMetric
       "Invalid messages and values received.",
     ),
     pulls: counter("memberlist_client_state_pulls_total", "Full states received by push/pull."),
-    pullsBytes: counter("memberlist_client_state_pulls_bytes_total", "Bytes of the full states received by push/pull."),
+    pullsBytes: counter(
+      "memberlist_client_state_pulls_bytes_total",
+      "Bytes of the full states received by push/pull.",
+    ),
     pushes: counter("memberlist_client_state_pushes_total", "Full states sent by push/pull."),
-    pushesBytes: counter("memberlist_client_state_pushes_bytes_total", "Bytes of the full states sent by push/pull."),
+    pushesBytes: counter(
+      "memberlist_client_state_pushes_bytes_total",
+      "Bytes of the full states sent by push/pull.",
+    ),
     tombstonesRemoved: new Counter({
       name: "memberlist_client_kv_store_value_tombstones_removed_total",
       help: "Expired tombstones removed.",

@@ -28,7 +28,10 @@ export function failureOf(
 ): OpError {
   const failure = decodeFailure(response.body);
   if (failure !== undefined) return remoteError(peer, failure);
-  return malformedAnswer(peer, `it responded with status ${response.status}, but not in the RPC protocol`);
+  return malformedAnswer(
+    peer,
+    `it responded with status ${response.status}, but not in the RPC protocol`,
+  );
 }
 
 /** The decoders do not know whose bytes they read. */

@@ -212,7 +212,8 @@ class OutgoingStream {
     response.on("data", (piece: Buffer) => {
       sizeBytes += piece.length;
       if (sizeBytes <= REFUSAL_MAX_BYTES) pieces.push(piece);
-      else this.end(malformedAnswer(this.#peer, "it rejected the stream with an oversized response"));
+      else
+        this.end(malformedAnswer(this.#peer, "it rejected the stream with an oversized response"));
     });
     response.on("close", () => {
       const status = response.statusCode ?? 0;

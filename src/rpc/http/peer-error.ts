@@ -31,10 +31,11 @@ const REASONS: Readonly<Record<string, string>> = {
   ECONNRESET: CLOSED,
   EPIPE: CLOSED,
   UND_ERR_SOCKET: CLOSED,
-  UND_ERR_CLOSED: "this client is closed: the member has left the ring, or this process is shutting down",
+  UND_ERR_CLOSED:
+    "this client is closed: the member has left the ring, or this process is shutting down",
   UND_ERR_DESTROYED:
     "this client is closed: the member has left the ring, or this process is shutting down",
-  ENOTFOUND: "no such host",
+  ENOTFOUND: "unknown host name",
   EAI_AGAIN: "the host name cannot be resolved at the moment",
   ETIMEDOUT: "connection timed out",
   UND_ERR_CONNECT_TIMEOUT: "connection timed out",

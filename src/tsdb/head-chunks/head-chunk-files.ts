@@ -354,7 +354,7 @@ export class HeadChunkFiles {
     if (this.#blocked === undefined) {
       this.#blocked = new OpError(
         "head-chunks-blocked",
-        `failed to write head chunks to ${this.#directory}: ${errorMessage(error)}; they stay in memory, and the write is retried`,
+        `disk write failed for head chunks in ${this.#directory}: ${errorMessage(error)}; they stay in memory, and the write is retried`,
         { errno: (error as { code?: string }).code },
         { cause: error },
       );

@@ -401,7 +401,7 @@ export class WalWriter {
         : "check the disk; writing is retried every second";
     return new OpError(
       "wal-blocked",
-      `failed to write the write-ahead log in ${this.#options.directory}: ${errorMessage(error)}: ${advice}`,
+      `disk write failed for the write-ahead log in ${this.#options.directory}: ${errorMessage(error)}: ${advice}`,
       { directory: this.#options.directory, errno: code },
       { cause: error },
     );

@@ -185,7 +185,7 @@ test("a member that is busy for longer than connecting may take is waited for", 
 
 test("a member that never completes the handshake of TLS is not", async () => {
   using member = await frozenMember({ tls: { ca: pem("ca") } });
-  const failed = assert.rejects(member.response, /connecting took too long/);
+  const failed = assert.rejects(member.response, /connection timed out/);
   await member.clock.advance(TIMEOUT_MS);
   await failed;
 });

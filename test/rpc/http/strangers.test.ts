@@ -61,7 +61,7 @@ test("the secret is asked for before anything else is said", async () => {
     const answer = await ask(port, `POST ${path} HTTP/1.1\r\ncontent-length: 0`);
     assert.match(answer, /^HTTP\/1\.1 401 /, path);
     assert.match(answer, /"code":"rpc-unauthorized"/);
-    assert.match(answer, /no secret came[^]*-server\.rpc-secret/);
+    assert.match(answer, /the call has no secret[^]*-server\.rpc-secret/);
     assert.doesNotMatch(answer, /blue|s3cret/);
   }
   for (const secret of ["s3cre", "s3cret\n", "S3cret", "ö"]) {
@@ -102,9 +102,11 @@ test("a call for another life of the ingester is refused, one for whichever is t
       assert.equal(error.data["httpStatus"], 500);
     }
   };
-  await refusedTwice(/2023-11-14T22:13:20.000Z, and this process has not entered the ring yet/);
+  await refusedTwice(/2023-11-14T22:13:20.000Z, but this process has not joined the ring yet/);
   fixture.lifeMs = 1_700_000_000_001;
-  await refusedTwice(/2023-11-14T22:13:20.000Z, and this one began at 2023-11-14T22:13:20.001Z/);
+  await refusedTwice(
+    /2023-11-14T22:13:20.000Z, but this one registered at 2023-11-14T22:13:20.001Z/,
+  );
   await fixture.client().pushFrame("t", FRAME);
   fixture.lifeMs = 1_700_000_000_000;
   await client.pushFrame("t", FRAME);
@@ -131,7 +133,7 @@ test("a caller of another version is told both versions", async () => {
     fixture.port,
     "POST /rpc/v2/ingester/push HTTP/1.1\r\ncontent-length: 0",
   );
-  assert.match(answer, /^HTTP\/1\.1 421 [^]*version 2 [^]*version 1/);
+  assert.match(answer, /^HTTP\/1\.1 421 [^]*version 2, [^]*version 1/);
 });
 
 test("there is nothing but the registered paths", async () => {
@@ -337,16 +339,20 @@ test("whatever another server answers, the client gives an OpError that names th
       "rpc-malformed-answer",
       /no Content-Length/,
     ],
-    [http("204 No Content", {}), "rpc-malformed-answer", /something else came/],
+    [
+      http("204 No Content", {}),
+      "rpc-malformed-answer",
+      /expected series, got another response type/,
+    ],
     [
       http("502 Bad Gateway", { "content-length": 5 }, "proxy"),
       "rpc-malformed-answer",
-      /answered 502/,
+      /responded with status 502/,
     ],
     [
       http("500 No", { "content-length": 25 }, '{"code":"X y","message":1'),
       "rpc-malformed-answer",
-      /answered 500/,
+      /responded with status 500/,
     ],
     [
       http("200 OK", { "content-length": damaged.length }, damaged),
@@ -393,7 +399,7 @@ test("nobody there, no such name, no address", async () => {
   const { address } = gone;
   await gone[Symbol.asyncDispose]().catch(() => undefined);
   const cases: [string, RegExp][] = [
-    [address, /nobody listens there \(ECONNREFUSED\)/],
+    [address, /connection refused \(ECONNREFUSED\)/],
     ["no-such-host.invalid:1", /host name/],
     ["not an address", /Invalid URL/],
     ["", /Invalid URL/],

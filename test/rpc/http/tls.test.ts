@@ -57,7 +57,7 @@ test("plain HTTP to a TLS port, and TLS to a plain one", async () => {
   await using secure = await RpcFixture.open(ingester, { tls: SERVER });
   await using plain = await RpcFixture.open(ingester);
   unreachable(await push(secure), /connection was closed/);
-  unreachable(await push(plain, { ca: CA }), /does not speak TLS.*-ingester\.client\.tls-enabled/);
+  unreachable(await push(plain, { ca: CA }), /TLS mismatch.*-ingester\.client\.tls-enabled/);
   await using raw = await RawClient.open(secure.port);
   await raw.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n");
   await raw.closed.catch(() => undefined);

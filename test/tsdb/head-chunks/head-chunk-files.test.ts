@@ -349,7 +349,7 @@ test("an unknown version and another file's header are named", async () => {
   await assert.rejects(verified(await machine.open(), 1), /format version 9 is unknown/);
   machine.files.corrupt(`${DIRECTORY}/000001`, 8, 8);
   await machine.files.rename(`${DIRECTORY}/000001`, `${DIRECTORY}/000005`);
-  await assert.rejects(verified(await machine.open(), 5), /it is file 1 by its header/);
+  await assert.rejects(verified(await machine.open(), 5), /its header says it is file 1/);
 });
 
 test("bytes that are not whole frames are a bug", async () => {

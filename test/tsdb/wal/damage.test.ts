@@ -138,7 +138,7 @@ test("each field of a header is checked", async () => {
 test("a segment under another's name is corruption", async () => {
   const machine = await written();
   await machine.files.rename(segmentPath(1), segmentPath(4));
-  assert.match((await corruptionOf(machine)).message, /it is segment 1 by its header/);
+  assert.match((await corruptionOf(machine)).message, /its header says it is segment 1/);
 });
 
 /** A log of several segments, and its records. */
@@ -193,7 +193,7 @@ test("a middle segment that lost its end, between records or inside one, is corr
     });
   };
   await check(lastOffset, /ends here instead of at/);
-  await check(lastOffset + 3, /cut short/);
+  await check(lastOffset + 3, /is truncated/);
   await check(10, /the file ends after 10 bytes of its header/);
 });
 

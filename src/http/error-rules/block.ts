@@ -1,17 +1,17 @@
-import { type ErrorRule, rule } from "./error-rule.ts";
+import { type ErrorRule, rule } from "./rule.ts";
 
-/** The part of the table in errors.ts that concerns the contents of blocks. */
+/** Errors about the contents and the upload of blocks. */
 export const BLOCK_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "block-too-large": rule(
     500,
     "internal",
-    "A block would exceed a limit of its format, which the text names. Split the tenant's blocks with `limits.compactor_split_and_merge_shards`.",
+    "A block would exceed a limit of its format, which the message names. Split the tenant's blocks with `limits.compactor_split_and_merge_shards`.",
   ),
-  "block-exists": rule(409, "bad_data", "An upload names a block that the bucket has already."),
+  "block-exists": rule(409, "bad_data", "The uploaded block already exists in the bucket."),
   "block-upload-invalid": rule(
     400,
     "bad_data",
-    "Block upload is disabled for the tenant, or the request does not fit the block or the state of its upload. The text says which.",
+    "Block upload is disabled for the tenant, or the request does not fit the block or the state of its upload. The message says which.",
   ),
   "block-upload-not-found": rule(404, "not_found", "No upload of this block was started."),
   "block-upload-too-old": rule(
@@ -22,12 +22,12 @@ export const BLOCK_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "block-upload-busy": rule(
     429,
     "too_many_requests",
-    "The compactor receives as many files, or validates as many blocks (`-compactor.max-block-upload-validation-concurrency`), as it may. Retry.",
+    "The compactor reached its limit of concurrent file uploads or block validations (`-compactor.max-block-upload-validation-concurrency`). Retry.",
   ),
   "block-upload-no-space": rule(
     507,
     "unavailable",
-    "Uploads under way would take more than half of the free space in `-compactor.data-dir`.",
+    "Uploads in progress would use more than half of the free space in `-compactor.data-dir`.",
   ),
   "block-verification": rule(
     500,

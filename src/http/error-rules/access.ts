@@ -1,0 +1,27 @@
+import { type ErrorRule, rule } from "./rule.ts";
+
+/** Errors about credentials and certificates. */
+export const ACCESS_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
+  unauthenticated: rule(
+    401,
+    "bad_data",
+    "The request has no credential, or one that is not in `-auth.credentials-file`.",
+    "debug",
+  ),
+  forbidden: rule(
+    403,
+    "bad_data",
+    "The credential lacks the scope or the tenant that the message names.",
+  ),
+  "authentication-busy": rule(
+    503,
+    "unavailable",
+    "Too many passwords are queued for their first check; retry. Tokens are never queued.",
+    "debug",
+  ),
+  "file-unusable": rule(
+    500,
+    "internal",
+    "At start: a credentials, certificate or key file cannot be read or is invalid. The message names the setting and the fault.",
+  ),
+};
