@@ -1,10 +1,10 @@
-# One process, one directory: the defaults, for reading and changing.
-# Every key with its flag, default and meaning: docs/configuration.md. What is in force: muninn -config.file=… -print.config
+# One process, one directory: the defaults, as a starting point.
+# Every key with its flag, default and meaning: docs/configuration.md. Effective values: muninn -config.file=… -print.config
 
 # All components in this process.
 target: all
 
-# Write-ahead log, heads and the local bucket are folders of this directory. In the Docker image this is the volume /data.
+# Write-ahead log, heads and the local bucket are subdirectories of this directory. In the Docker image this is the volume /data.
 data_dir: ./data
 
 # Each request names its tenant in the header X-Scope-OrgID. With false there is one tenant, "anonymous", and no header.
@@ -17,22 +17,22 @@ server:
   log_format: logfmt # logfmt | json
 
 distributor:
-  max_recv_msg_size: 100MiB # a push, as sent and after decompression
+  max_recv_msg_size: 100MiB # per push, before and after decompression
   instance_limits:
     max_inflight_push_requests: 2000
 
 ingester:
   wal:
-    # none: the system decides; a crash of the machine loses what it had not yet written.
-    # interval: a crash of the machine loses at most sync_interval.
-    # commit: before each acknowledgement; loses nothing, costs a disk flush a group of pushes.
+    # none: the operating system decides; a machine crash loses unflushed data.
+    # interval: a machine crash loses at most sync_interval.
+    # commit: before each acknowledgement; loses nothing, costs one fsync per group of pushes.
     # A crash of the process alone loses nothing acknowledged with any of them.
     sync: interval
     sync_interval: 1s
 
 blocks_storage:
   tsdb:
-    retention_period: 13h # older samples leave this machine
+    retention_period: 13h # older samples are removed from local disk
 
 querier:
   max_concurrent: 20
@@ -40,12 +40,12 @@ querier:
   max_samples: 50000000
 
 frontend:
-  log_queries_longer_than: 0s # queries that took longer go to the log; 0 is off
+  log_queries_longer_than: 0s # slower queries are logged; 0 disables it
 
-# What one tenant may do; runtime-overrides.yaml changes it for some, without a restart.
+# Default per-tenant limits; runtime-overrides.yaml overrides them per tenant, without a restart.
 limits:
-  ingestion_rate: 10000 # samples a second
-  ingestion_burst_size: 200000 # samples at once
+  ingestion_rate: 10000 # samples per second
+  ingestion_burst_size: 200000 # samples
   max_global_series_per_user: 150000
   max_label_names_per_series: 30
   out_of_order_time_window: 30m

@@ -1,5 +1,5 @@
-# Limits that differ from the defaults, read again every 10 s: muninn -runtime-config.file=config/runtime-overrides.yaml
-# A mistake here changes nothing: the limits of before stay in force, and the log and GET /runtime_config say what is wrong.
+# Limits that differ from the defaults, reloaded every 10 s: muninn -runtime-config.file=config/runtime-overrides.yaml
+# An invalid file is not applied: the previous limits stay in effect, and the log and GET /runtime_config show the error.
 
 overrides:
   team-a: &big
@@ -13,7 +13,7 @@ overrides:
     max_global_series_per_user: 10000
     max_fetched_series_per_query: 5000
 
-# In place of distributor.instance_limits and ingester.instance_limits of this process.
+# These override distributor.instance_limits and ingester.instance_limits of this process.
 distributor_limits:
   max_inflight_push_requests: 4000
 ingester_limits:

@@ -45,14 +45,14 @@ function timeFaults({ tsdb, querier, server }: Config): Fault[] {
     faults.push({
       key: "blocks_storage.tsdb.retention_period",
       other: "blocks_storage.tsdb.block_ranges_period",
-      message: `${formatDuration(tsdb.retentionPeriodMs)} is less than blocks_storage.tsdb.block_ranges_period (${formatDuration(tsdb.blockRangeMs)}): samples would leave before their range is complete`,
+      message: `${formatDuration(tsdb.retentionPeriodMs)} is less than blocks_storage.tsdb.block_ranges_period (${formatDuration(tsdb.blockRangeMs)}): samples would be deleted before their block range is complete`,
     });
   }
   if (server.httpWriteTimeoutMs > 0 && querier.timeoutMs > server.httpWriteTimeoutMs) {
     faults.push({
       key: "querier.timeout",
       other: "server.http_server_write_timeout",
-      message: `${formatDuration(querier.timeoutMs)} is more than server.http_server_write_timeout (${formatDuration(server.httpWriteTimeoutMs)}): the connection would close before the query may end`,
+      message: `${formatDuration(querier.timeoutMs)} is more than server.http_server_write_timeout (${formatDuration(server.httpWriteTimeoutMs)}): the connection would close before the query times out`,
     });
   }
   return faults;
@@ -81,11 +81,11 @@ function sidecarFaults({ target, sidecar }: Config): Fault[] {
   const faults: Fault[] = [];
   if (sidecar.tsdbPath === "") {
     const message =
-      "is needed for -target=sidecar: the --storage.tsdb.path of the local Prometheus";
+      "is required for -target=sidecar: the --storage.tsdb.path of the local Prometheus";
     faults.push({ key: "sidecar.tsdb_path", other: "target", message });
   }
   if (!/^https?:\/\/./.test(sidecar.prometheusUrl)) {
-    const message = `"${sidecar.prometheusUrl}" is no URL: it begins with http:// or https://`;
+    const message = `"${sidecar.prometheusUrl}" is not a URL: it must begin with http:// or https://`;
     faults.push({ key: "sidecar.prometheus_url", message });
   }
   return faults;
@@ -122,7 +122,7 @@ function bucketFaults({ storage }: Config): Fault[] {
       faults.push({
         key: `blocks_storage.s3.${key}`,
         other: "blocks_storage.backend",
-        message: "must be set when the storage backend is s3 (common.storage.s3 serves too)",
+        message: "must be set when the storage backend is s3 (common.storage.s3 also works)",
       });
     }
   }
@@ -139,7 +139,7 @@ function contextFaults(key: string, context: string): Fault[] {
   } catch {
     // Not even JSON.
   }
-  return [{ key, message: `'${context}' must be a JSON object of texts: {"team":"a"}` }];
+  return [{ key, message: `'${context}' must be a JSON object of strings: {"team":"a"}` }];
 }
 
 function cacheFaults(yaml: string, cache: Config["storeGateway"]["indexCache"]): Fault[] {
@@ -154,7 +154,7 @@ function cacheFaults(yaml: string, cache: Config["storeGateway"]["indexCache"]):
     {
       key: `${yaml}.redis.endpoint`,
       other: `${yaml}.backend`,
-      message: `"${endpoint}" must be host:port, or several with commas, when the backend is redis`,
+      message: `"${endpoint}" must be host:port, or a comma-separated list of them, when the backend is redis`,
     },
   ];
 }

@@ -75,7 +75,7 @@ function bucketWarnings(config: Config, isSet: IsSet): Fault[] {
   return [
     {
       key: "blocks_storage.backend",
-      message: `blocks go to ${filesystem.dir}, where the other members do not find them: queries of what has left the ingesters would miss samples. Use s3, or set blocks_storage.filesystem.dir to a directory that all members share`,
+      message: `blocks go to ${filesystem.dir}, which other members cannot read: queries for data no longer in the ingesters would miss samples. Use s3, or set blocks_storage.filesystem.dir to a directory that all members share`,
     },
   ];
 }
@@ -122,7 +122,7 @@ function heartbeatWarnings({ yaml, periodMs, timeoutMs }: Heartbeats): Fault[] {
     {
       key: `${yaml}.heartbeat_timeout`,
       other: `${yaml}.heartbeat_period`,
-      message: `${formatDuration(timeoutMs)} is not more than three times ${yaml}.heartbeat_period (${formatDuration(periodMs)}): one lost message or a clock that is set anew makes an instance unhealthy`,
+      message: `${formatDuration(timeoutMs)} is not more than three times ${yaml}.heartbeat_period (${formatDuration(periodMs)}): one lost message or a clock adjustment makes an instance unhealthy`,
     },
   ];
 }
@@ -149,7 +149,7 @@ function tlsFaults({ server: { rpcTls }, ingesterClient: client }: Config): Faul
           {
             key: `${server}.cert_file`,
             other: `${server}.client_ca_file`,
-            message: "must be set when client_ca_file is: certificates of callers need TLS",
+            message: "must be set when client_ca_file is: client certificates require TLS",
           },
         ]
       : []),
@@ -170,7 +170,7 @@ function httpTlsFaults({ server: { httpTls } }: Config): Fault[] {
     void faults.push({ key: at(key), other: at(other), message });
   const asksClients = clientAuthType !== "" && clientAuthType !== "NoClientCert";
   if (asksClients && certFile === "") {
-    add("cert_file", "client_auth_type", "must be set: certificates of clients need TLS");
+    add("cert_file", "client_auth_type", "must be set: client certificates require TLS");
   }
   if (!asksClients && clientCaFile !== "") {
     const message = "must be set when client_ca_file is, for example to RequireAndVerifyClientCert";
@@ -189,7 +189,7 @@ function pairFaults(certKey: string, cert: string, keyKey: string, key: string):
     {
       key: missing,
       other: given,
-      message: `must be set when ${given} is: a certificate and its key belong together`,
+      message: `must be set when ${given} is: a certificate and its key must be set together`,
     },
   ];
 }
@@ -209,7 +209,7 @@ function tlsWarnings({ server, ingesterClient }: Config): Fault[] {
       key: "ingester_client.tls_enabled",
       other: "server.rpc_tls_config.cert_file",
       message:
-        "is false while server.rpc_tls_config asks callers for TLS: this member cannot call others that are configured like it",
+        "is false while server.rpc_tls_config requires TLS: this member cannot call members with the same configuration",
     });
   }
   return warnings;
@@ -223,7 +223,7 @@ function factorWarnings({ ring }: Config, isSet: IsSet): Fault[] {
   return [
     {
       key,
-      message: `with ${factor} each write needs ${quorum} of ${factor} ingesters, so ${factor - quorum} may be missing, as many as with ${factor - 1}: an odd number is better`,
+      message: `with ${factor} each write needs ${quorum} of ${factor} ingesters, so ${factor - quorum} may be down, as many as with ${factor - 1}: an odd number is better`,
     },
   ];
 }

@@ -36,17 +36,17 @@ export const commandFlags: readonly CommandFlag[] = [
   {
     name: "config.file",
     value: "path",
-    doc: "YAML file with options. A flag goes before the file.",
+    doc: "YAML file with options. Flags take precedence over the file.",
   },
   {
     name: "config.expand-env",
     value: "",
-    doc: "Replace `${NAME}` and `${NAME:default}` in values of the file by environment variables.",
+    doc: "Replace `${NAME}` and `${NAME:default}` in values of the file with environment variables.",
   },
   {
     name: "print.config",
     value: "",
-    doc: "Print the configuration as YAML, secrets masked, and exit. `-print.config=diff`: only what is not the default; `-print.config=defaults`: the defaults.",
+    doc: "Print the configuration as YAML, secrets masked, and exit. `-print.config=diff`: only non-default values; `-print.config=defaults`: the defaults.",
   },
   { name: "help", value: "", doc: "Print the most used flags and exit." },
   { name: "help-all", value: "", doc: "Print all flags and exit." },

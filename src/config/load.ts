@@ -127,14 +127,14 @@ class EnvExpansion {
     if (!refersToEnv(text)) return text;
     if (!this.#isOn) {
       this.warnings.push(
-        `${where}: ${name}: refers to an environment variable, which stays as it is written: start with -config.expand-env to have it replaced`,
+        `${where}: ${name}: refers to an environment variable, which is not expanded: start with -config.expand-env to expand it`,
       );
       return text;
     }
     const expanded = expandEnv(text, this.#env);
     for (const variable of expanded.unset) {
       this.warnings.push(
-        `${where}: ${name}: the environment variable ${variable} is not set: nothing stands in its place`,
+        `${where}: ${name}: the environment variable ${variable} is not set: it expands to an empty string`,
       );
     }
     return expanded.text;

@@ -33,12 +33,12 @@ export function newOverridesMetrics(
 ): OverridesMetrics {
   const successful = new Gauge({
     name: "cortex_runtime_config_last_reload_successful",
-    help: "1 if the last reading of the runtime configuration succeeded, 0 if not.",
+    help: "1 if the last reload of the runtime configuration succeeded, 0 if not.",
     registers: [registry],
   });
   const hash = new Gauge({
     name: "cortex_runtime_config_hash",
-    help: "1 for the SHA-256 of the runtime configuration in force.",
+    help: "1 for the SHA-256 of the active runtime configuration.",
     labelNames: ["sha256"],
     registers: [registry],
   });

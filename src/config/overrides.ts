@@ -158,7 +158,7 @@ export class Overrides implements LimitsSource {
     if (loadedAtMs !== undefined)
       lines.push(`in force since: ${new Date(loadedAtMs).toISOString()}`);
     if (errors.length > 0) {
-      lines.push("the last reading failed, what follows is from the one before:");
+      lines.push("the last reload failed; this is the last valid configuration:");
       pushAll(
         lines,
         errors.map((error) => `  ${error}`),
@@ -179,7 +179,7 @@ export class Overrides implements LimitsSource {
     // The usual case, nothing new, costs no parsing.
     if (sha256 === this.#sha256) {
       if (this.#errors.length > 0)
-        this.#logger.info({ sha256 }, "runtime configuration is as before");
+        this.#logger.info({ sha256 }, "runtime configuration is unchanged");
       this.#errors = [];
       return;
     }
@@ -238,7 +238,7 @@ export class Overrides implements LimitsSource {
     if (!isNews) return;
     this.#logger.warn(
       { err: errors.join("; ") },
-      "runtime configuration is bad: the limits of before stay in force",
+      "failed to reload the runtime configuration: the previous limits stay in effect",
     );
   }
 }

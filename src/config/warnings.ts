@@ -21,7 +21,7 @@ function walWarnings({ target, ingester }: Config, isSet: IsSet): Fault[] {
   const key = "blocks_storage.tsdb.dir";
   const isIngester = target.includes("all") || target.includes("ingester");
   if (!isIngester || !isSet(key) || isSet("data_dir") || isSet("ingester.wal.dir")) return [];
-  const message = `does not hold the write-ahead log, unlike in Mimir. The log is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: set data_dir to a persistent directory (and move an existing log there)`;
+  const message = `does not hold the write-ahead log, unlike in Mimir. The WAL is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: set data_dir to a persistent directory (and move an existing WAL there)`;
   return [{ key, message }];
 }
 

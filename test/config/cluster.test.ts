@@ -80,7 +80,7 @@ test("heartbeats come more often than they are waited for", async () => {
   );
   await assertWarnings(
     ["-ingester.ring.heartbeat-timeout=15s"],
-    "command line: -ingester.ring.heartbeat-timeout: 15s is not more than three times ingester.ring.heartbeat_period (5s): one lost message or a clock that is set anew makes an instance unhealthy",
+    "command line: -ingester.ring.heartbeat-timeout: 15s is not more than three times ingester.ring.heartbeat_period (5s): one lost message or a clock adjustment makes an instance unhealthy",
   );
   await assertWarnings(["-ingester.ring.heartbeat-timeout=16s"]);
 });
@@ -95,22 +95,22 @@ test("with zones every ingester has one; a distributor needs none", async () => 
   await good([aware, "-target=distributor"]);
 });
 
-test("a certificate needs its key, and certificates of callers need TLS", async () => {
+test("a certificate needs its key, and client certificates require TLS", async () => {
   await assertErrors(
     ["-server.rpc-tls-cert-path=c", "-ingester.client.tls-key-path=k"],
-    "command line: server.rpc_tls_config.key_file: must be set when server.rpc_tls_config.cert_file is: a certificate and its key belong together",
-    "command line: ingester_client.tls_cert_path: must be set when ingester_client.tls_key_path is: a certificate and its key belong together",
+    "command line: server.rpc_tls_config.key_file: must be set when server.rpc_tls_config.cert_file is: a certificate and its key must be set together",
+    "command line: ingester_client.tls_cert_path: must be set when ingester_client.tls_key_path is: a certificate and its key must be set together",
   );
   await assertErrors(
     ["-server.rpc-tls-ca-path=ca"],
-    "command line: server.rpc_tls_config.cert_file: must be set when client_ca_file is: certificates of callers need TLS",
+    "command line: server.rpc_tls_config.cert_file: must be set when client_ca_file is: client certificates require TLS",
   );
 });
 
 test("TLS on one side only is doubtful", async () => {
   await assertWarnings(
     ["-server.rpc-tls-cert-path=c", "-server.rpc-tls-key-path=k"],
-    "command line: ingester_client.tls_enabled: is false while server.rpc_tls_config asks callers for TLS: this member cannot call others that are configured like it",
+    "command line: ingester_client.tls_enabled: is false while server.rpc_tls_config requires TLS: this member cannot call members with the same configuration",
   );
   await assertWarnings(
     ["-ingester.client.tls-ca-path=ca", "-ingester.client.tls-enabled=false"],
@@ -121,7 +121,7 @@ test("TLS on one side only is doubtful", async () => {
 test("an even replication factor tolerates no more than the odd one below it", async () => {
   await assertWarnings(
     ["-ingester.ring.replication-factor=2"],
-    "command line: -ingester.ring.replication-factor: with 2 each write needs 2 of 2 ingesters, so 0 may be missing, as many as with 1: an odd number is better",
+    "command line: -ingester.ring.replication-factor: with 2 each write needs 2 of 2 ingesters, so 0 may be down, as many as with 1: an odd number is better",
   );
   await assertWarnings(["-ingester.ring.replication-factor=3"]);
 });
@@ -146,11 +146,11 @@ test("keys of the gossip are AES keys; no message and no page says one", async (
   }
   await assertErrors(
     [`${flag}=${key},c2hvcnQ=`],
-    "command line: -memberlist.encryption-keys: item 2 has 5 bytes, an AES key has 16, 24 or 32: make one with `openssl rand -base64 32`",
+    "command line: -memberlist.encryption-keys: item 2 has 5 bytes, an AES key has 16, 24 or 32: generate one with `openssl rand -base64 32`",
   );
   await assertErrors(
     [`${flag}=not base64`],
-    "command line: -memberlist.encryption-keys: item 1 is not base64: make a key with `openssl rand -base64 32`",
+    "command line: -memberlist.encryption-keys: item 1 is not base64: generate a key with `openssl rand -base64 32`",
   );
 });
 

@@ -153,12 +153,12 @@ test("problems of flags and file come together", async () => {
 
 test("impossible combinations name the flag, or the key that is at fault", async () => {
   assert.deepEqual(await errorsOf({ argv: ["-blocks-storage.tsdb.retention-period=1h30m"] }), [
-    "command line: -blocks-storage.tsdb.retention-period: 1h30m is less than blocks_storage.tsdb.block_ranges_period (2h): samples would leave before their range is complete",
+    "command line: -blocks-storage.tsdb.retention-period: 1h30m is less than blocks_storage.tsdb.block_ranges_period (2h): samples would be deleted before their block range is complete",
   ]);
   const [error] = await errorsOf({ file: "server: {http_server_write_timeout: 10s}" });
   assert.equal(
     error,
-    "m.yaml:1:37: querier.timeout: 2m is more than server.http_server_write_timeout (10s): the connection would close before the query may end",
+    "m.yaml:1:37: querier.timeout: 2m is more than server.http_server_write_timeout (10s): the connection would close before the query times out",
   );
 });
 

@@ -223,7 +223,7 @@ test("a file that moves only tsdb.dir is told where the write-ahead log stays", 
   const file = "blocks_storage: {tsdb: {dir: /data/tsdb}}";
   const { config, warnings } = await good(file);
   assert.equal(config.ingester.wal.dir, "./data/wal");
-  assert.match(warnings.join(), /The log is in \.\/data\/wal.*set data_dir/);
+  assert.match(warnings.join(), /The WAL is in \.\/data\/wal.*set data_dir/);
   assert.deepEqual((await good(file, "-data-dir=/data")).warnings, []);
 });
 

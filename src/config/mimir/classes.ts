@@ -54,7 +54,7 @@ export const CLASS_ROWS: readonly ClassRow[] = [
   refused(
     `ingester.ring.kvstore.store distributor.ring.kvstore.store querier.ring.kvstore.store
      store_gateway.sharding_ring.kvstore.store compactor.sharding_ring.kvstore.store`,
-    "rings are not kept in Consul or etcd; use memberlist and list some members in memberlist.join_members, or use inmemory for a single process",
+    "rings are not stored in Consul or etcd; use memberlist and list some members in memberlist.join_members, or use inmemory for a single process",
     oneOf("consul", "etcd", "multi"),
   ),
   refused(

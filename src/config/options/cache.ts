@@ -28,12 +28,12 @@ export function cacheOptions(yaml: string, { what, sizeMax, flag = yaml }: Cache
     backend: choice(["inmemory", "redis", "memcached", ""], {
       ...at("backend"),
       default: "inmemory",
-      doc: `Where ${what} are cached: \`inmemory\` (or empty) is this process, \`redis\` and \`memcached\` are shared by all of them.`,
+      doc: `Where ${what} are cached: \`inmemory\` (or empty) is local to this process, \`redis\` and \`memcached\` are shared by all processes.`,
     }),
     inmemorySizeMaxBytes: size({
       ...at("inmemory.max_size_bytes"),
       default: sizeMax,
-      doc: `Memory for ${what}. 0 keeps none.`,
+      doc: `Memory for caching ${what}. 0 disables the cache.`,
     }),
     redis: redisOptions((name) => at(`redis.${name}`)),
     memcached: memcachedOptions((name) => at(`memcached.${name}`)),
@@ -45,43 +45,43 @@ function redisOptions(at: Place) {
     endpoint: text({
       ...at("endpoint"),
       default: "",
-      doc: "host:port of a Redis server or Redis Cluster; several with commas: the members of a cluster, or the sentinels if `master_name` is set.",
+      doc: "host:port of a Redis server or Redis Cluster; a comma-separated list names the cluster nodes, or the sentinels if `master_name` is set.",
     }),
     username: text({ ...at("username"), default: "", doc: "User name." }),
     password: secret({ ...at("password"), default: "", doc: "Password." }),
-    db: int({ ...at("db"), default: 0, doc: "Number of the database." }),
+    db: int({ ...at("db"), default: 0, doc: "Database number." }),
     masterName: text({
       ...at("master_name"),
       default: "",
-      doc: "Name of the master that the sentinels watch. Empty: no sentinels.",
+      doc: "Redis Sentinel master name. Empty: Sentinel is not used.",
     }),
     sentinelUsername: text({
       ...at("sentinel_username"),
       default: "",
-      doc: "User name that goes with `sentinel_password`.",
+      doc: "User name for Redis Sentinel, used with `sentinel_password`.",
     }),
     sentinelPassword: secret({
       ...at("sentinel_password"),
       default: "",
-      doc: "Password of the sentinels. Empty: sentinels that ask for one get `username` and `password`.",
+      doc: "Password for Redis Sentinel. Empty: sentinels that require one get `username` and `password`.",
     }),
     dialTimeoutMs: duration({
       ...at("dial_timeout"),
       default: "5s",
       min: 1,
-      doc: "How long making a connection may take. No request waits for it.",
+      doc: "Connection timeout. Requests do not wait for the connection.",
     }),
     readTimeoutMs: duration({
       ...at("read_timeout"),
       default: "200ms",
       min: 1,
-      doc: "How long a request waits for an answer before it goes on without the cache. (Mimir's default is 3s.)",
+      doc: "Timeout for a cache operation, after which the request continues without the cache. (Mimir's default is 3s.)",
     }),
     maxItemSizeBytes: size({
       ...at("max_item_size"),
       default: "16MiB",
       min: 1024,
-      doc: "Larger entries are not kept.",
+      doc: "Maximum size of a cache entry; larger ones are not cached.",
     }),
     ...tlsOptions(at),
   };
@@ -92,24 +92,24 @@ function memcachedOptions(at: Place) {
     addresses: list({
       ...at("addresses"),
       default: [],
-      doc: "Memcached servers, over which the keys are spread: `host:port`, `dns+host:port` (every address of the name), `dnssrv+name` or `dnssrvnoa+name` (SRV records). Names are resolved again every 30 s.",
+      doc: "Memcached servers, across which keys are sharded: `host:port`, `dns+host:port` (every address of the name), `dnssrv+name` or `dnssrvnoa+name` (SRV records). Names are resolved again every 30 s.",
     }),
     timeoutMs: duration({
       ...at("timeout"),
       default: "200ms",
       min: 1,
-      doc: "How long a request waits for an answer before it goes on without the cache.",
+      doc: "Timeout for a cache operation, after which the request continues without the cache.",
     }),
     connectTimeoutMs: duration({
       ...at("connect_timeout"),
       default: "200ms",
       min: 1,
-      doc: "How long making a connection may take.",
+      doc: "Connection timeout.",
     }),
     maxItemSizeBytes: size({
       ...at("max_item_size"),
       default: "1MiB",
-      doc: "Larger entries are not kept. Set it to the servers' `-I`. 0 is no limit but the servers' own.",
+      doc: "Maximum size of a cache entry; larger ones are not cached. Set it to the servers' `-I`. 0 is no limit but the servers' own.",
     }),
     ...tlsOptions(at),
   };
@@ -121,23 +121,23 @@ function tlsOptions(at: Place) {
     tlsInsecureSkipVerify: bool({
       ...at("tls_insecure_skip_verify"),
       default: false,
-      doc: "Do not check the server's certificate.",
+      doc: "Skip verification of the server's certificate.",
     }),
     tlsCaPath: path({
       ...at("tls_ca_path"),
       default: "",
-      doc: "Certificates (PEM) of the authorities that may sign the server's. Empty: the usual ones.",
+      doc: "CA certificates (PEM) for verifying the server. Empty: the default CAs.",
     }),
     tlsCertPath: path({
       ...at("tls_cert_path"),
       default: "",
-      doc: "Certificate (PEM) to show to the server.",
+      doc: "Client certificate (PEM).",
     }),
-    tlsKeyPath: path({ ...at("tls_key_path"), default: "", doc: "Its key (PEM)." }),
+    tlsKeyPath: path({ ...at("tls_key_path"), default: "", doc: "Client key (PEM)." }),
     tlsServerName: text({
       ...at("tls_server_name"),
       default: "",
-      doc: "Name that the server's certificate must have. Empty: the host of the endpoint.",
+      doc: "Name expected in the server's certificate. Empty: the host of the endpoint.",
     }),
   };
 }

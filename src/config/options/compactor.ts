@@ -6,7 +6,7 @@ export const compactorOptions = {
     yaml: "compactor.data_dir",
     default: "",
     underDataDir: "compactor",
-    doc: "Blocks under work. It needs room for twice the blocks of one day of the biggest tenant, for each job at a time; nothing in it has to outlive a restart.",
+    doc: "Working directory for compaction. Each concurrent job needs space for twice one day of blocks of the largest tenant. It need not persist across restarts.",
   }),
   blockRangesMs: ranges({
     yaml: "compactor.block_ranges",
@@ -17,18 +17,18 @@ export const compactorOptions = {
   compactionIntervalMs: duration({
     yaml: "compactor.compaction_interval",
     default: "10m",
-    doc: "How often all tenants are looked at for something to compact. (Mimir's default is 1h; here a look at a tenant without news costs two listings.)",
+    doc: "How often the compactor scans all tenants for blocks to compact. (Mimir's default is 1h; here scanning an unchanged tenant costs two bucket listings.)",
   }),
   compactionConcurrency: int({
     yaml: "compactor.compaction_concurrency",
     default: 1,
     min: 1,
-    doc: "Jobs at the same time, each in a thread of its own.",
+    doc: "Maximum number of concurrent compaction jobs, each in its own thread.",
   }),
   firstLevelCompactionWaitPeriodMs: duration({
     yaml: "compactor.first_level_compaction_wait_period",
     default: "25m",
-    doc: "How long a block that an ingester has uploaded waits for those of the other replicas.",
+    doc: "How long the compactor waits for the other replicas' blocks before compacting a block uploaded by an ingester.",
   }),
   cleanupIntervalMs: duration({
     yaml: "compactor.cleanup_interval",
@@ -38,26 +38,26 @@ export const compactorOptions = {
   deletionDelayMs: duration({
     yaml: "compactor.deletion_delay",
     default: "12h",
-    doc: "How long a block stays in the bucket after it was replaced or has expired, for queries that still know it.",
+    doc: "Delay before a replaced or expired block is deleted from the bucket, so that queries that still reference it can finish.",
   }),
   tenantCleanupDelayMs: duration({
     yaml: "compactor.tenant_cleanup_delay",
     default: "6h",
-    doc: "How long the mark of a deleted tenant stays after its last block was deleted.",
+    doc: "How long a tenant deletion mark is retained after the tenant's last block is deleted.",
   }),
   maxBlockUploadValidationConcurrency: int({
     yaml: "compactor.max_block_upload_validation_concurrency",
     default: 1,
-    doc: "Uploaded blocks that are verified at the same time; more get 429. 0 is 16.",
+    doc: "Maximum number of uploaded blocks validated concurrently; further requests get 429. 0 means 16.",
   }),
   enabledTenants: list({
     yaml: "compactor.enabled_tenants",
     default: [],
-    doc: "Tenants that this compactor works for. Empty: all.",
+    doc: "Tenants that this compactor compacts. Empty: all.",
   }),
   disabledTenants: list({
     yaml: "compactor.disabled_tenants",
     default: [],
-    doc: "Tenants that this compactor does not work for.",
+    doc: "Tenants that this compactor skips.",
   }),
 };

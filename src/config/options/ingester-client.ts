@@ -21,12 +21,12 @@ export const ingesterClientOptions = {
   tlsCaFile: path({
     ...client("tls_ca_path"),
     default: "",
-    doc: "PEM file with the authorities that certificates of ingesters must come from. Empty: those of the system.",
+    doc: "PEM file with the CA certificates for verifying ingesters. Empty: the system CAs.",
   }),
   tlsCertFile: path({
     ...client("tls_cert_path"),
     default: "",
-    doc: "PEM file with the certificate that is shown to ingesters.",
+    doc: "PEM file with the client certificate presented to ingesters.",
   }),
   tlsKeyFile: path({
     ...client("tls_key_path"),
@@ -36,25 +36,25 @@ export const ingesterClientOptions = {
   tlsServerName: text({
     ...client("tls_server_name"),
     default: "",
-    doc: "Name that certificates of ingesters must have. Empty: the host that is called.",
+    doc: "Name expected in the ingesters' certificates. Empty: the host that is called.",
   }),
   maxInflightRequests: int({
     ...own("max_inflight_requests"),
     default: 1000,
     min: 1,
-    doc: "Requests under way at once to one ingester. More fail at once for this ingester, and others take its place.",
+    doc: "Maximum in-flight requests to one ingester. Further requests to it fail immediately, and other ingesters take its place.",
   }),
   maxInflightBytes: size({
     ...own("max_inflight_bytes"),
     default: "64MiB",
     min: 1,
-    doc: "Bytes of the requests under way at once to one ingester: what a stuck one can cost in memory.",
+    doc: "Maximum bytes of in-flight requests to one ingester. Bounds the memory that a stuck ingester can tie up.",
   }),
   circuitBreaker: {
     enabled: bool({
       ...own("circuit_breaker.enabled"),
       default: true,
-      doc: "Stop calling an ingester for a while when too many calls fail or time out.",
+      doc: "Enable the circuit breaker, which pauses calls to an ingester when too many fail or time out.",
     }),
     failureThresholdPercent: int({
       ...own("circuit_breaker.failure_threshold_percentage"),
@@ -62,13 +62,13 @@ export const ingesterClientOptions = {
       min: 1,
       max: 100,
       aliases: ["ingester_client.circuit_breaker.failure_threshold"],
-      doc: "Percentage of failed calls from which on an ingester is not called for a while.",
+      doc: "Percentage of failed calls at which the circuit breaker opens.",
     }),
     failureExecutionThreshold: int({
       ...own("circuit_breaker.failure_execution_threshold"),
       default: 100,
       min: 1,
-      doc: "Calls within `thresholding_period` below which nothing is concluded.",
+      doc: "Minimum number of calls within `thresholding_period` before the circuit breaker can open.",
     }),
     thresholdingPeriodMs: duration({
       ...own("circuit_breaker.thresholding_period"),
@@ -80,13 +80,13 @@ export const ingesterClientOptions = {
       ...own("circuit_breaker.cooldown_period"),
       default: "10s",
       min: 1,
-      doc: "How long an ingester is left alone before it is tried again.",
+      doc: "How long the circuit breaker stays open before the ingester is tried again.",
     }),
   },
   maxResponseSizeBytes: size({
     ...own("max_response_size"),
     default: "1GiB",
     min: 1,
-    doc: "Largest answer of an ingester.",
+    doc: "Maximum size of a response from an ingester.",
   }),
 };

@@ -7,21 +7,21 @@ export const querierOptions = {
     yaml: "querier.max_concurrent",
     default: 20,
     min: 1,
-    doc: "Queries evaluated at once in this process; more wait their turn.",
+    doc: "Maximum number of queries evaluated concurrently in this process; the rest are queued.",
   }),
   timeoutMs: duration({
     yaml: "querier.timeout",
     default: "2m",
     min: 1,
     scope: "cluster",
-    doc: "Longest time a query may take.",
+    doc: "Query timeout.",
   }),
   maxSamples: int({
     yaml: "querier.max_samples",
     default: 50_000_000,
     min: 1,
     scope: "cluster",
-    doc: "Most samples a query may hold in memory at once.",
+    doc: "Maximum number of samples a query may hold in memory at once.",
   }),
   lookbackDeltaMs: duration({
     yaml: "querier.lookback_delta",
@@ -35,28 +35,28 @@ export const querierOptions = {
     default: "1m",
     min: 1,
     scope: "cluster",
-    doc: "Step of a subquery that names none.",
+    doc: "Default step of a subquery.",
   }),
   enableDelayedNameRemoval: bool({
     yaml: "querier.enable_delayed_name_removal",
     default: false,
     scope: "cluster",
-    doc: "Drop metric names at the end of a query and not in each function, so that functions on the way still see them. Prometheus' feature `promql-delayed-name-removal`.",
+    doc: "Drop metric names at the end of a query and not in each function, so that intermediate functions still see them. Prometheus' feature `promql-delayed-name-removal`.",
   }),
   shuffleShardingIngestersEnabled: bool({
     yaml: "querier.shuffle_sharding_ingesters_enabled",
     default: true,
-    doc: "Ask only the ingesters that hold the tenant, where `ingestion_tenant_shard_size` limits them.",
+    doc: "Query only the ingesters in the tenant's shard, if `ingestion_tenant_shard_size` is set.",
   }),
   minimizeIngesterRequests: bool({
     yaml: "querier.minimize_ingester_requests",
     default: true,
-    doc: "Ask only as many replicas as an answer needs, and more when one fails or takes long. False asks all at once.",
+    doc: "Query only as many replicas as a quorum needs, and more when one fails or is slow. False queries all at once.",
   }),
   minimizeIngesterRequestsHedgingDelayMs: duration({
     yaml: "querier.minimize_ingester_requests_hedging_delay",
     default: "3s",
-    doc: "With `minimize_ingester_requests`: after so long another replica is asked beside one that has not answered.",
+    doc: "With `minimize_ingester_requests`: delay before a hedged request goes to another replica when one has not responded.",
   }),
 };
 
@@ -68,18 +68,18 @@ export const queryFrontendOptions = {
     min: 1,
     aliases: ["query_frontend.max_outstanding_requests_per_tenant"],
     inherits: "query_scheduler.max_outstanding_requests_per_tenant",
-    doc: "Queries of one tenant that may wait for their turn; more are refused with 429.",
+    doc: "Maximum queued queries per tenant; further ones are rejected with 429.",
   }),
   cacheResults: bool({
     yaml: "frontend.cache_results",
     flag: "query-frontend.cache-results",
     default: true,
     aliases: ["query_frontend.cache_results"],
-    doc: "Keep answers of range queries. What a late sample, a deletion or another block has changed since is asked for again. (Mimir's default is false.)",
+    doc: "Enable the results cache for range queries. Late samples, deletions and block changes invalidate the affected results. (Mimir's default is false.)",
   }),
   resultsCache: cacheOptions("frontend.results_cache", {
     flag: "query-frontend.results-cache",
-    what: "answers of range queries",
+    what: "range query results",
     sizeMax: "256MiB",
   }),
   splitQueriesByIntervalMs: duration({
@@ -87,19 +87,19 @@ export const queryFrontendOptions = {
     flag: "query-frontend.split-queries-by-interval",
     default: "24h",
     aliases: ["query_frontend.split_queries_by_interval"],
-    doc: "Range queries are cut into pieces of this length, which run side by side and are cached apart. 0 is never.",
+    doc: "Split range queries by this interval. The split queries run concurrently and are cached separately. 0 disables it.",
   }),
   parallelizeShardableQueries: bool({
     yaml: "frontend.parallelize_shardable_queries",
     flag: "query-frontend.parallelize-shardable-queries",
     default: false,
-    doc: "Aggregations over very many series are calculated in shards, side by side. That takes more CPU in all, and less time where queriers have cores to spare.",
+    doc: "Enable query sharding: aggregations over very many series are evaluated in concurrent shards. This uses more CPU in total, and lowers latency when queriers have spare cores.",
   }),
   queryShardingTargetSeriesPerShard: int({
     yaml: "frontend.query_sharding_target_series_per_shard",
     flag: "query-frontend.query-sharding-target-series-per-shard",
     default: 25_000,
-    doc: "A query has as many shards as its series need at so many a shard, and none below two. They are counted in its last answer, or else in the index. 0: always all that it may have. (Mimir's default is 0.)",
+    doc: "Target number of series per shard; a query that needs fewer than two shards is not sharded. The series count is estimated from the query's last result, or else from the index. 0 always uses the maximum number of shards. (Mimir's default is 0.)",
   }),
   smallQuerySamples: int({
     yaml: "frontend.small_query_samples",
@@ -114,7 +114,7 @@ export const queryFrontendOptions = {
     default: "0",
     min: Number.MIN_SAFE_INTEGER,
     aliases: ["query_frontend.log_queries_longer_than"],
-    doc: "Queries that take longer are logged with what they cost. 0 is off, less than 0 is every query.",
+    doc: "Queries slower than this are logged with their statistics. 0 disables it; a negative value logs every query.",
   }),
 };
 
@@ -122,11 +122,11 @@ export const tenantFederationOptions = {
   enabled: bool({
     yaml: "tenant_federation.enabled",
     default: true,
-    doc: "Reads may name several tenants, as in `X-Scope-OrgID: a|b`. Whoever sets the header decides what may be read in any case.",
+    doc: "Reads may name several tenants, as in `X-Scope-OrgID: a|b`. In any case, the client or proxy that sets the header controls what may be read.",
   }),
   maxTenants: int({
     yaml: "tenant_federation.max_tenants",
     default: 100,
-    doc: "Tenants in one request. 0 is any number.",
+    doc: "Maximum number of tenants in one request. 0 means no limit.",
   }),
 };

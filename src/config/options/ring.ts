@@ -30,7 +30,7 @@ export const ringOptions = {
       "compactor.sharding_ring.kvstore.store",
       "querier.ring.kvstore.store",
     ],
-    doc: "Where all rings are kept: `memberlist` spreads them by gossip, `inmemory` is for one process.",
+    doc: "Key-value store for all rings: `memberlist` replicates them by gossip, `inmemory` is for one process.",
   }),
   replicationFactor: int({
     yaml: "ingester.ring.replication_factor",
@@ -40,7 +40,7 @@ export const ringOptions = {
     scope: "cluster",
     basic: true,
     aliases: ["ingester.lifecycler.ring.replication_factor"],
-    doc: "Number of ingesters that hold each series. A push is acknowledged when more than half of them have it: with 3, one may be missing.",
+    doc: "Number of ingesters that hold each series. A push is acknowledged when more than half of them have it: with 3, one may be down.",
   }),
   instanceId: text({
     yaml: "ingester.ring.instance_id",
@@ -53,27 +53,27 @@ export const ringOptions = {
     yaml: "ingester.ring.instance_addr",
     default: "",
     ...address,
-    doc: "Host at which the others reach this instance. Empty: the one it listens on, or an address of `instance_interface_names`.",
+    doc: "Address advertised in the ring. Empty: the listen address, or an address of `instance_interface_names`.",
   }),
   ...interfaceOptions("ingester.ring", "ingester.ring"),
   instancePort: int({
     yaml: "ingester.ring.instance_port",
     default: 0,
     ...port,
-    doc: "Port at which the others reach this instance. 0: `server.rpc_listen_port`.",
+    doc: "Port advertised in the ring. 0: `server.rpc_listen_port`.",
   }),
   instanceAvailabilityZone: text({
     yaml: "ingester.ring.instance_availability_zone",
     default: "",
     ...name,
     basic: true,
-    doc: "Zone of this instance: what can fail as a whole, such as a rack or an availability zone of the cloud.",
+    doc: "Zone of this instance: its failure domain, such as a rack or a cloud availability zone.",
   }),
   zoneAwarenessEnabled: bool({
     yaml: "ingester.ring.zone_awareness_enabled",
     default: false,
     scope: "cluster",
-    doc: "Put the replicas of a series into different zones, so that a whole zone may go. Every ingester then needs a zone.",
+    doc: "Put the replicas of a series into different zones, so that a whole zone may fail. Every ingester then needs a zone.",
   }),
   excludedZones: list({
     yaml: "ingester.ring.excluded_zones",
@@ -87,44 +87,44 @@ export const ringOptions = {
     default: 512,
     min: 1,
     max: 4096,
-    doc: "Tokens of this instance. They are placed so that all instances own the same share; with more of them the shares are more even, and the ring is larger.",
+    doc: "Number of tokens of this instance. They are placed so that all instances own the same share; with more of them the shares are more even, and the ring is larger.",
   }),
   tokensFilePath: path({
     yaml: "ingester.ring.tokens_file_path",
     default: "",
     underDataDir: "tokens",
-    doc: "File in which this instance keeps its tokens, so that it takes them back after a restart even if the ring has forgotten it.",
+    doc: "File in which this instance stores its tokens, so that it reclaims them after a restart even if the ring has forgotten it.",
   }),
   unregisterOnShutdown: bool({
     yaml: "ingester.ring.unregister_on_shutdown",
     default: false,
-    doc: "Leave the ring when this instance stops. Mimir's default is true; here an instance stays as LEAVING, its writes go to the next one, and it takes its tokens back when it returns: a restart moves nothing, and what is on its disk stays findable. Turn it on (or call `/ingester/prepare-shutdown`) for an instance that will not come back.",
+    doc: "Unregister from the ring on shutdown. Mimir's default is true; here an instance stays as LEAVING, its writes go to the next one, and it reclaims its tokens when it returns: a restart moves nothing, and the data on its disk stays reachable. Turn it on (or call `/ingester/prepare-shutdown`) for an instance that will not come back.",
   }),
   autoForgetUnhealthyPeriods: int({
     yaml: "ingester.ring.auto_forget_unhealthy_periods",
     default: 10,
     scope: "cluster",
-    doc: "An ingester that is silent for so many heartbeat timeouts is forgotten, if no part of the ring falls below quorum by that. 0 is never.",
+    doc: "Automatically forget an ingester after this many heartbeat timeouts without a heartbeat, unless part of the ring would lose quorum. 0 disables it.",
   }),
   observePeriodMs: duration({
     yaml: "ingester.ring.observe_period",
     default: "3s",
-    doc: "How long a new instance watches the ring after it has chosen its tokens, to see others that join at the same time. Longer than a change takes to be known everywhere.",
+    doc: "How long a new instance observes the ring after it has chosen its tokens, to see others that join at the same time. Must be longer than a change takes to propagate.",
   }),
   minReadyDurationMs: duration({
     yaml: "ingester.ring.min_ready_duration",
     default: "0s",
-    doc: "Least time between becoming ACTIVE and being ready. (Mimir's default is 15s; here writes spill over while others learn of the change.)",
+    doc: "Minimum time between becoming ACTIVE and being ready. (Mimir's default is 15s; here writes spill over while others learn of the change.)",
   }),
   finalSleepMs: duration({
     yaml: "ingester.ring.final_sleep",
     default: "0s",
-    doc: "How long the process lives on after it has left, for a last scrape of its metrics.",
+    doc: "How long the process keeps running after it has left the ring, to allow a final metrics scrape.",
   }),
   waitStabilityMaxDurationMs: duration({
     yaml: "ingester.ring.wait_stability_max_duration",
     default: "1m",
-    doc: "A new instance goes on watching the ring, one observe period after another, as long as others that join change which tokens are best for it, but not longer than this.",
+    doc: "Maximum total time a new instance observes the ring. It repeats the observe period while other joining instances change its best choice of tokens.",
   }),
 };
 
@@ -171,7 +171,7 @@ export const storeGatewayRingOptions = {
     flag: `${storeGatewayFlag}.tokens-file-path`,
     default: "",
     underDataDir: "store-gateway-tokens",
-    doc: "File in which this instance keeps its tokens.",
+    doc: "File in which this instance stores its tokens.",
   }),
   ...stabilityOptions(storeGateway, storeGatewayFlag),
 };
@@ -214,7 +214,7 @@ function instanceAddr(yaml: string, flag: string): Option<string> {
     flag: `${flag}.instance-addr`,
     default: "",
     ...address,
-    doc: "Host at which the others reach this instance. Empty: the one it listens on, or an address of `instance_interface_names`.",
+    doc: "Address advertised in the ring. Empty: the listen address, or an address of `instance_interface_names`.",
   });
 }
 
@@ -230,7 +230,7 @@ function interfaceOptions(yaml: string, flag: string) {
       yaml: `${yaml}.instance_enable_ipv6`,
       flag: `${flag}.instance-enable-ipv6`,
       default: false,
-      doc: "Prefer an IPv6 address of the interfaces to an IPv4 one. Set for one ring, it holds for all rings and for gossip.",
+      doc: "Prefer an IPv6 address of the interfaces to an IPv4 one. Set for one ring, it applies to all rings and for gossip.",
     }),
   };
 }
@@ -242,7 +242,7 @@ function heartbeatOptions(yaml: string, flag: string) {
       flag: `${flag}.heartbeat-period`,
       default: "5s",
       min: 100,
-      doc: "How often this instance says in the ring that it is alive. (Mimir's default is 15s.)",
+      doc: "How often this instance sends a heartbeat to the ring. (Mimir's default is 15s.)",
     }),
     heartbeatTimeoutMs: duration({
       yaml: `${yaml}.heartbeat_timeout`,
@@ -250,7 +250,7 @@ function heartbeatOptions(yaml: string, flag: string) {
       default: "1m",
       min: 1000,
       scope: "cluster",
-      doc: "An instance that is silent for so long is unhealthy: it gets no work until it is heard of again.",
+      doc: "An instance without a heartbeat for this long is unhealthy and gets no requests until its next heartbeat.",
     }),
   };
 }
@@ -261,13 +261,13 @@ function stabilityOptions(yaml: string, flag: string) {
       yaml: `${yaml}.wait_stability_min_duration`,
       flag: `${flag}.wait-stability-min-duration`,
       default: "0s",
-      doc: "When starting: wait until the ring has not changed for so long. 0 does not wait.",
+      doc: "At startup, wait until the ring has been stable for this long. 0 does not wait.",
     }),
     waitStabilityMaxDurationMs: duration({
       yaml: `${yaml}.wait_stability_max_duration`,
       flag: `${flag}.wait-stability-max-duration`,
       default: "5m",
-      doc: "When starting: go on after so long, even if the ring still changes.",
+      doc: "Maximum time to wait for a stable ring at startup.",
     }),
   };
 }

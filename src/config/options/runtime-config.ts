@@ -6,13 +6,13 @@ export const runtimeConfigOptions = {
     yaml: "runtime_config.file",
     default: [],
     basic: true,
-    doc: "YAML files with per-tenant overrides. Of several, a later one wins key by key.",
+    doc: "YAML files with per-tenant overrides. Later files override earlier ones key by key.",
   }),
   reloadPeriodMs: duration({
     yaml: "runtime_config.period",
     flag: "runtime-config.reload-period",
     default: "10s",
     min: 1,
-    doc: "How often the files are read again.",
+    doc: "How often the files are reloaded.",
   }),
 };

@@ -18,7 +18,7 @@ export const processOptions = {
     yaml: "target",
     default: ["all"],
     basic: true,
-    doc: "Components to run in this process. `all` is every one of them but `sidecar`, which lives beside a Prometheus. `write` is `distributor,ingester`, `read` is `query-frontend,querier`, `backend` is `store-gateway,compactor`. Mimir's other targets are accepted and start nothing.",
+    doc: "Components to run in this process. `all` is every one of them but `sidecar`, which runs next to a Prometheus. `write` is `distributor,ingester`, `read` is `query-frontend,querier`, `backend` is `store-gateway,compactor`. Mimir's other targets are accepted and start nothing.",
   }),
   dataDir: path({
     yaml: "data_dir",
@@ -33,14 +33,14 @@ export const serverOptions = {
     yaml: "server.http_listen_address",
     default: "",
     basic: true,
-    doc: "Address the HTTP server listens on. Empty is all of them.",
+    doc: "Address the HTTP server listens on. Empty is all addresses.",
   }),
   httpListenPort: int({
     yaml: "server.http_listen_port",
     default: 8080,
     ...port,
     basic: true,
-    doc: "Port the HTTP server listens on. 0 lets the system choose one, which the log then tells.",
+    doc: "Port the HTTP server listens on. 0 picks a free port, which is logged.",
   }),
   httpTls: {
     certFile: path({
@@ -69,14 +69,14 @@ export const serverOptions = {
         yaml: "server.http_tls_config.client_auth_type",
         flag: "server.http-tls-client-auth",
         default: "",
-        doc: "Whether clients of the HTTP port must show a certificate. Empty is NoClientCert; only RequireAndVerifyClientCert keeps strangers out.",
+        doc: "Whether clients of the HTTP port must present a certificate. Empty is NoClientCert; only RequireAndVerifyClientCert rejects unauthenticated clients.",
       },
     ),
     clientCaFile: path({
       yaml: "server.http_tls_config.client_ca_file",
       flag: "server.http-tls-ca-path",
       default: "",
-      doc: "PEM file with the authorities that certificates of clients must come from.",
+      doc: "PEM file with the CA certificates for verifying clients.",
     }),
   },
   tlsMinVersion: choice(["", "VersionTLS10", "VersionTLS11", "VersionTLS12", "VersionTLS13"], {
@@ -90,27 +90,27 @@ export const serverOptions = {
     ...port,
     basic: true,
     aliases: ["server.grpc_listen_port"],
-    doc: "Port on which members of a cluster call each other. Keep it from everybody else. 0 lets the system choose one, which the log then tells.",
+    doc: "Port for internal RPC between cluster members. Do not expose it outside the cluster. 0 picks a free port, which is logged.",
   }),
   rpcListenAddress: text({
     yaml: "server.rpc_listen_address",
     default: "",
     ...address,
     aliases: ["server.grpc_listen_address"],
-    doc: "Address on which members of a cluster call each other. Empty is all of them.",
+    doc: "Listen address for internal RPC between cluster members. Empty is all addresses.",
   }),
   rpcMaxRecvMsgSizeBytes: size({
     yaml: "server.rpc_max_recv_msg_size",
     default: "100MiB",
     min: 1,
     aliases: ["server.grpc_server_max_recv_msg_size"],
-    doc: "Largest body of a call from another member: a frame of rows from a distributor, above all.",
+    doc: "Maximum body size of an RPC from another member, mainly writes from distributors.",
   }),
   rpcSecret: secret({
     yaml: "server.rpc_secret",
     default: "",
     scope: "cluster",
-    doc: "Members show each other this secret; calls without it are refused. It is readable on the network unless TLS is on. Empty: none is asked for.",
+    doc: "Shared secret that authenticates RPCs between members; calls without it are rejected. It is sent in clear text unless TLS is on. Empty: no secret is required.",
   }),
   rpcTls: {
     certFile: path({
@@ -132,7 +132,7 @@ export const serverOptions = {
       flag: "server.rpc-tls-ca-path",
       default: "",
       aliases: ["server.grpc_tls_config.client_ca_file"],
-      doc: "PEM file with the authorities that certificates of callers must come from (mutual TLS). Empty: callers need none.",
+      doc: "PEM file with the CA certificates for verifying callers (mutual TLS). Empty: callers need no certificate.",
     }),
   },
   pathPrefix: text({
@@ -140,7 +140,7 @@ export const serverOptions = {
     flag: "server.path-prefix",
     default: "",
     ...prefix,
-    doc: "Path in front of all paths of the server, for a proxy that does not strip it.",
+    doc: "Prefix for all HTTP paths, for a proxy that does not strip it.",
   }),
   prometheusHttpPrefix: text({
     yaml: "api.prometheus_http_prefix",
@@ -152,25 +152,25 @@ export const serverOptions = {
   gracefulShutdownTimeoutMs: duration({
     yaml: "server.graceful_shutdown_timeout",
     default: "30s",
-    doc: "How long requests under way may take after SIGTERM before they are cut off.",
+    doc: "How long in-flight requests may run after SIGTERM before they are aborted.",
   }),
   httpReadTimeoutMs: duration({
     yaml: "server.http_server_read_timeout",
     flag: "server.http-read-timeout",
     default: "30s",
-    doc: "Longest time that reading one request may take. 0 is no limit.",
+    doc: "Timeout for reading a request. 0 means no limit.",
   }),
   httpWriteTimeoutMs: duration({
     yaml: "server.http_server_write_timeout",
     flag: "server.http-write-timeout",
     default: "2m",
-    doc: "Longest time that answering one request may take. 0 is no limit.",
+    doc: "Timeout for handling a request and writing its response. 0 means no limit.",
   }),
   httpIdleTimeoutMs: duration({
     yaml: "server.http_server_idle_timeout",
     flag: "server.http-idle-timeout",
     default: "2m",
-    doc: "How long a connection without requests stays open.",
+    doc: "How long an idle connection stays open.",
   }),
 };
 
@@ -187,7 +187,7 @@ export const logOptions = {
     flag: "log.format",
     default: "logfmt",
     basic: true,
-    doc: "Form of a log line.",
+    doc: "Log format.",
   }),
 };
 
@@ -196,7 +196,7 @@ export const authOptions = {
     yaml: "auth.credentials_file",
     default: "",
     basic: true,
-    doc: "YAML file with the hashed credentials that may use the HTTP port; reloaded when it changes. `muninn tool credential` makes them. Empty: no authentication.",
+    doc: "YAML file with the hashed credentials that may use the HTTP port; reloaded when it changes. `muninn tool credential` generates them. Empty: no authentication.",
   }),
   multitenancyEnabled: bool({
     yaml: "multitenancy_enabled",

@@ -10,17 +10,17 @@ export const sidecarOptions = {
   tsdbPath: path({
     yaml: "sidecar.tsdb_path",
     default: "",
-    doc: "`--storage.tsdb.path` of the local Prometheus. Needed for `-target=sidecar`; the list of uploaded blocks (`thanos.shipper.json`) is written there too.",
+    doc: "`--storage.tsdb.path` of the local Prometheus. Required for `-target=sidecar`; the list of uploaded blocks (`thanos.shipper.json`) is written there too.",
   }),
   prometheusUrl: text({
     yaml: "sidecar.prometheus_url",
     default: "http://localhost:9090",
-    doc: "Where the local Prometheus answers, with its path if it has one. Its external labels are read there.",
+    doc: "URL of the local Prometheus, with its path prefix if it has one. Its external labels are read there.",
   }),
   shipIntervalMs: duration({
     yaml: "sidecar.ship_interval",
     default: "30s",
     min: 1000,
-    doc: "How often new blocks are looked for.",
+    doc: "How often the sidecar checks for new blocks.",
   }),
 };

@@ -16,7 +16,7 @@ export const storageOptions = {
   backend: choice(["filesystem", "s3"], {
     ...common("backend"),
     default: "filesystem",
-    doc: "Where blocks are kept: a directory, or an S3 bucket.",
+    doc: "Storage backend for blocks: a directory, or an S3 bucket.",
   }),
   s3: {
     endpoint: text({
@@ -27,28 +27,28 @@ export const storageOptions = {
     region: text({
       ...common("s3.region"),
       default: "",
-      doc: "Region. Empty: the one that the endpoint or `AWS_REGION` names, until the server names another.",
+      doc: "Region. Empty: the one that the endpoint or `AWS_REGION` specifies, until the server reports another.",
     }),
     bucketName: text({ ...common("s3.bucket_name"), default: "", doc: "Name of the bucket." }),
     bucketLookupType: choice(["auto", "path", "virtual-hosted"], {
       ...common("s3.bucket_lookup_type"),
       default: "auto",
-      doc: "Where the name of the bucket stands in requests. `auto`: in the host at Amazon, in the path elsewhere.",
+      doc: "Bucket addressing style. `auto`: virtual-hosted style for Amazon S3, path style elsewhere.",
     }),
     accessKeyId: secret({
       ...common("s3.access_key_id"),
       default: "",
-      doc: "Access key. Empty: the AWS SDK looks for credentials, in `AWS_ACCESS_KEY_ID` and its neighbours, the shared AWS files, a web identity, and the role of the container or instance.",
+      doc: "Access key. Empty: the AWS SDK looks for credentials, in `AWS_ACCESS_KEY_ID` and related variables, the shared AWS files, a web identity, and the role of the container or instance.",
     }),
     secretAccessKey: secret({
       ...common("s3.secret_access_key"),
       default: "",
-      doc: "Secret of the access key.",
+      doc: "Secret access key.",
     }),
     nativeAwsAuthEnabled: bool({
       ...common("s3.native_aws_auth_enabled"),
       default: false,
-      doc: "Let the AWS SDK look for credentials also if an access key is set here.",
+      doc: "Use the AWS SDK's credential chain even if an access key is set here.",
     }),
     storageClass: text({
       ...common("s3.storage_class"),
@@ -58,7 +58,7 @@ export const storageOptions = {
     partSizeBytes: size({
       ...common("s3.part_size"),
       default: "0",
-      doc: "Size of the parts in which large objects are sent; three are in memory for each upload. At least 5MiB; 0 is 16MiB.",
+      doc: "Part size for multipart uploads; three are in memory for each upload. At least 5MiB; 0 is 16MiB.",
     }),
     sendContentMd5: bool({
       ...common("s3.send_content_md5"),
@@ -69,68 +69,68 @@ export const storageOptions = {
       type: choice(["", "SSE-KMS", "SSE-S3"], {
         ...common("s3.sse.type"),
         default: "",
-        doc: "Encryption of new objects by the server. Empty: as the bucket says.",
+        doc: "Server-side encryption of new objects. Empty: the bucket's default.",
       }),
       kmsKeyId: text({
         ...common("s3.sse.kms_key_id"),
         default: "",
-        doc: "Key for SSE-KMS. Empty: the account's own for S3.",
+        doc: "KMS key ID for SSE-KMS. Empty: the account's default S3 key.",
       }),
       kmsEncryptionContext: text({
         ...common("s3.sse.kms_encryption_context"),
         default: "",
-        doc: "Context for SSE-KMS, as JSON.",
+        doc: "Encryption context for SSE-KMS, as JSON.",
       }),
     },
     http: {
       idleConnTimeoutMs: duration({
         ...http("idle_conn_timeout"),
         default: "90s",
-        doc: "How long a connection is kept that has nothing to do.",
+        doc: "How long an idle connection stays open.",
       }),
       responseHeaderTimeoutMs: duration({
         ...http("response_header_timeout"),
         default: "30s",
         min: 1,
-        doc: "How long a connection may be silent while a request is under way. Then the request is repeated.",
+        doc: "How long a connection may be inactive while a request is in flight. The request is then retried.",
       }),
       dialTimeoutMs: duration({
         ...http("tls_handshake_timeout"),
         default: "10s",
         min: 1,
-        doc: "How long making a connection may take.",
+        doc: "Connection timeout.",
       }),
       maxConnectionsPerHost: int({
         ...http("max_connections_per_host"),
         default: 100,
-        doc: "Connections at once; further requests wait. 0 is no limit.",
+        doc: "Maximum concurrent connections; further requests wait. 0 means no limit.",
       }),
       insecureSkipVerify: bool({
         ...http("insecure_skip_verify"),
         default: false,
-        doc: "Do not check the server's certificate.",
+        doc: "Skip verification of the server's certificate.",
       }),
       tlsCaPath: path({
         ...http("tls_ca_path"),
         default: "",
-        doc: "Certificates (PEM) of the authorities that may sign the server's. Empty: the usual ones.",
+        doc: "CA certificates (PEM) for verifying the server. Empty: the default CAs.",
       }),
       tlsCertPath: path({
         ...http("tls_cert_path"),
         default: "",
-        doc: "Certificate (PEM) to show to the server.",
+        doc: "Client certificate (PEM).",
       }),
-      tlsKeyPath: path({ ...http("tls_key_path"), default: "", doc: "Its key (PEM)." }),
+      tlsKeyPath: path({ ...http("tls_key_path"), default: "", doc: "Client key (PEM)." }),
       tlsServerName: text({
         ...http("tls_server_name"),
         default: "",
-        doc: "Name that the server's certificate must have. Empty: the host of the endpoint.",
+        doc: "Name expected in the server's certificate. Empty: the host of the endpoint.",
       }),
     },
     insecure: bool({
       ...common("s3.insecure"),
       default: false,
-      doc: "Use http in place of https.",
+      doc: "Use http instead of https.",
     }),
   },
   filesystem: {
@@ -146,6 +146,6 @@ export const storageOptions = {
     default: "",
     matches: /^[A-Za-z0-9]*$/,
     say: "is not a storage prefix (letters and digits)",
-    doc: "Path in the bucket in front of everything.",
+    doc: "Prefix for all objects in the bucket.",
   }),
 };
