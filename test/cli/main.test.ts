@@ -80,7 +80,7 @@ test("a word before the flags is a command; an unknown one is told the known one
   assert.match(unknown.err, /^unknown command "serve": commands are .*tool/);
   const silent = await ended(start(launcher, "tool", "ring", "list", "--url=http://127.0.0.1:1"));
   assert.equal(silent.code, 2);
-  assert.match(silent.err, /^no member answers:\n .*ECONNREFUSED/);
+  assert.match(silent.err, /^no member responds:\n .*ECONNREFUSED/);
 });
 
 test("-print.config reads the file; its warnings are not in the YAML", async () => {

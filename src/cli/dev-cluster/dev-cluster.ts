@@ -19,23 +19,23 @@ export interface DevClusterMachine extends CommandMachine {
 
 const HELP = `Usage: muninn dev-cluster [--ingesters 3] [flags] [-- flags for every node]
 
-Starts a cluster on this machine: each component a process of its own, all of them on 127.0.0.1, on ports that are free.
+Starts a cluster on this machine: one process per component, all on 127.0.0.1, on free ports.
 
   --ingesters=3             ingesters
   --distributors=1          distributors
-  --query-frontends=1       query frontends, which are asked and ask the queriers; 0: ask a querier
+  --query-frontends=1       query frontends, which dispatch queries to queriers; 0: query a querier directly
   --queriers=1              queriers
-  --store-gateways=1        store-gateways, which read what is older than some hours
+  --store-gateways=1        store-gateways, which serve blocks from object storage
   --compactors=1            compactors
-  --all=N                   N processes with all components in place of these
-  --zones=0                 spread the ingesters over so many zones
-  --replication-factor=3    copies of each series (with fewer than 3 ingesters: 1)
-  --data-dir=PATH           where the nodes keep their data, also for the next time (default ./data/dev-cluster)
-  --port-offset=0           ports are looked for from 8080, 9095 and 7946 plus this
-  --restart                 start a node again that dies
+  --all=N                   N processes with all components instead of the above
+  --zones=0                 spread the ingesters over this many zones
+  --replication-factor=3    replicas of each series (with fewer than 3 ingesters: 1)
+  --data-dir=PATH           data directory of the nodes, reused by the next run (default ./data/dev-cluster)
+  --port-offset=0           the search for free ports starts at 8080, 9095 and 7946 plus this
+  --restart                 restart a node that exits
 
-Lines of the nodes go to standard error, each after the name of its node; the table of ports, when all are ready, to standard output.
-What stands after -- goes to every node: muninn dev-cluster -- -log.level=debug`;
+Node logs go to standard error, prefixed with the node's name. When all nodes are ready, the table of ports goes to standard output.
+Flags after -- are passed to every node: muninn dev-cluster -- -log.level=debug`;
 
 const NODES_MAX = 64;
 /** The last port that is tried is below 65536. */
@@ -89,10 +89,12 @@ export function parseDevCluster(argv: readonly string[]): DevClusterOptions {
   };
   const part = PARTS.find((name) => values[name] !== undefined);
   if (shape.all > 0 && part !== undefined) {
-    throw new CommandError(`--all is in place of single components: leave out --${part}`);
+    throw new CommandError(`--all replaces the individual components: omit --${part}`);
   }
   if (shape.all === 0 && Math.min(shape.ingesters, shape.distributors, shape.queriers) === 0) {
-    throw new CommandError("a cluster needs an ingester, a distributor and a querier at least");
+    throw new CommandError(
+      "a cluster needs at least one ingester, one distributor and one querier",
+    );
   }
   if (nodesOf(shape).length > NODES_MAX) {
     throw new CommandError(`more than ${NODES_MAX} processes are too many for one machine`);
@@ -135,5 +137,5 @@ function valuesOf(argv: readonly string[]) {
 
 function countOf(name: string, text: string, max = 999): number {
   if (/^\d{1,5}$/.test(text) && Number(text) <= max) return Number(text);
-  throw new CommandError(`--${name}=${text}: write a whole number, at most ${max}`);
+  throw new CommandError(`--${name}=${text}: expected a whole number, at most ${max}`);
 }

@@ -70,7 +70,7 @@ export class NodeProcess {
 
   /** Undefined: it is ready. Else what it says, or why it does not answer. */
   async whyNotReady(): Promise<string | undefined> {
-    if (this.#end !== undefined) return `ended with ${this.#end.text}`;
+    if (this.#end !== undefined) return `exited with ${this.#end.text}`;
     try {
       const { status, body } = await this.#machine.http.request({
         method: "GET",
@@ -91,7 +91,7 @@ export class NodeProcess {
     if (child === undefined || this.#end !== undefined) return;
     child.signal("SIGTERM");
     const timer = this.#machine.clock.after(timeoutMs, () => {
-      this.#machine.say(`${this.plan.name} does not stop: it is killed`);
+      this.#machine.say(`${this.plan.name} did not stop: killing it`);
       child.signal("SIGKILL");
     });
     this.#end = await child.ended;
@@ -107,8 +107,8 @@ export class NodeProcess {
     this.#end = end;
     if (this.#isStopping) return;
     const { say, clock } = this.#machine;
-    const next = this.#options.restart ? "; it is started again" : "";
-    say(`${this.plan.name} (pid ${this.pid}) ended with ${end.text}${next}`);
+    const next = this.#options.restart ? "; restarting it" : "";
+    say(`${this.plan.name} (pid ${this.pid}) exited with ${end.text}${next}`);
     if (!this.#options.restart) return this.#options.onDeath(this);
     clock.after(RESTART_DELAY_MS, () => {
       if (!this.#isStopping) void this.#restart();
@@ -119,7 +119,7 @@ export class NodeProcess {
     try {
       await this.start();
     } catch (error) {
-      this.#machine.say(`${this.plan.name} does not start: ${errorMessage(error)}`);
+      this.#machine.say(`${this.plan.name} failed to start: ${errorMessage(error)}`);
       this.#options.onDeath(this);
     }
   }

@@ -32,7 +32,7 @@ export async function runCluster(run: ClusterRun, machine: NodeMachine): Promise
     const first = await Promise.race([isReady, stopAsked, died.promise]);
     waiting.abort();
     if (first instanceof NodeProcess) {
-      machine.say(`${first.plan.name} ended before the cluster was ready: the others are stopped`);
+      machine.say(`${first.plan.name} exited before the cluster was ready: stopping the others`);
     }
     if (first === "ready") {
       for (const line of summaryLines(nodes)) run.out(line);
@@ -40,7 +40,7 @@ export async function runCluster(run: ClusterRun, machine: NodeMachine): Promise
     }
     machine.say("stopping the cluster; a second signal kills it");
     const isClean = await stopAll(nodes);
-    machine.say(isClean ? "stopped" : "stopped, but not all of it cleanly");
+    machine.say(isClean ? "stopped" : "stopped, but not every node shut down cleanly");
     return isClean && !(first instanceof NodeProcess) ? EXIT.ok : EXIT.refused;
   } finally {
     for (const node of nodes) node.kill();
@@ -110,6 +110,6 @@ function summaryLines(nodes: readonly NodeProcess[]): string[] {
     `members   ${urlOf("distributor")}/memberlist`,
     `tools     muninn tool ring status --url=${urlOf("distributor")}`,
     "",
-    "Ctrl-C stops all of it; the data stays.",
+    "Ctrl-C stops the cluster; its data is preserved.",
   ];
 }

@@ -10,14 +10,14 @@ import { parseFlags, readFlagFile } from "./words.ts";
 
 export const CREDENTIAL_HELP = `Usage: muninn tool credential --name=NAME --tenants=A,B --scopes=write,read [flags]
 
-Makes a random token and prints it once, with the entry for -auth.credentials-file, which holds only its hash.
+Generates a random token and prints it once, with the entry for -auth.credentials-file, which holds only its hash.
 The token works as a bearer token, and as the password of the user NAME.
 
   --name=NAME            appears in the audit log; the user name for basic authentication
   --tenants=A,B          the tenants it may use; '*' is all of them
   --scopes=LIST          any of write, read, admin; none includes another
   --file=PATH            add the entry to this credentials file, creating it if needed, and print only the token
-  --password-file=PATH   keep a password that clients already use in place of a token (basic authentication only)`;
+  --password-file=PATH   keep a password that clients already use instead of a token (basic authentication only)`;
 
 const FLAGS = {
   name: { type: "string" },
@@ -38,7 +38,7 @@ export async function credentialTool(
   const { values } = parseFlags({ args: [...argv], options: FLAGS });
   const { name, tenants, scopes, file, "password-file": passwordFile } = values;
   if (name === undefined || tenants === undefined || scopes === undefined) {
-    throw new CommandError(`--name, --tenants and --scopes are needed\n\n${CREDENTIAL_HELP}`);
+    throw new CommandError(`--name, --tenants and --scopes are required\n\n${CREDENTIAL_HELP}`);
   }
   const { token, hash } =
     passwordFile === undefined

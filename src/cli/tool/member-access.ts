@@ -14,7 +14,7 @@ export const ACCESS_FLAGS = {
 export const ACCESS_HELP = `For members with authentication or TLS:
   --token-file=PATH    a token with the scope admin for all tenants (or MUNINN_TOKEN, the token itself)
   --user=NAME          send it as this user's password (or MUNINN_USER)
-  --ca-file=PATH       the authority that the members' certificates come from
+  --ca-file=PATH       CA certificate for verifying the members
   --cert-file=PATH, --key-file=PATH   a client certificate`;
 
 export type AccessValues = { readonly [Name in keyof typeof ACCESS_FLAGS]?: string | undefined };
@@ -31,7 +31,7 @@ export async function memberClient(
     }),
   );
   if ((cert === undefined) !== (key === undefined)) {
-    throw new CommandError("--cert-file and --key-file belong together");
+    throw new CommandError("--cert-file and --key-file must be used together");
   }
   const token = (fromFile ?? machine.env["MUNINN_TOKEN"] ?? "").replace(/\r?\n$/, "");
   const user = values.user ?? machine.env["MUNINN_USER"] ?? "";

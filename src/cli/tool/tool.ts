@@ -8,13 +8,13 @@ import { RING_HELP, ringTool } from "./ring/ring.ts";
 
 const TOOL_HELP = `Usage: muninn tool <name> [flags]
 
-  ring      look at the rings of a cluster and mend them
-  block     look into a block on this machine
-  bucket    look at the blocks in object storage, check and mark them
+  ring      inspect and repair the rings of a cluster
+  block     inspect, dump or rewrite a block on this machine
+  bucket    list, verify and mark the blocks in object storage
   config    check configuration and runtime files without starting anything
-  credential  make a token and its hash for -auth.credentials-file
+  credential  generate a token and its hash for -auth.credentials-file
 
-Each tool says more with --help.`;
+Run a tool with --help for details.`;
 
 interface Tool {
   readonly help: string;

@@ -141,10 +141,10 @@ test("--all is a number of whole programs; the replication factor can be chosen"
 
 test("words that make no sense say so", () => {
   for (const [words, message] of [
-    [["--ingesters=many"], /--ingesters=many: write a whole number/],
+    [["--ingesters=many"], /--ingesters=many: expected a whole number/],
     [["--port-offset=60000"], /at most 55000/],
-    [["--ingesters=0"], /needs an ingester, a distributor and a querier/],
-    [["--all=2", "--ingesters=1"], /--all is in place of/],
+    [["--ingesters=0"], /needs at least one ingester, one distributor and one querier/],
+    [["--all=2", "--ingesters=1"], /--all replaces the individual components/],
     [["--ingesters=90"], /more than 64 processes/],
     [["three"], /Unexpected argument 'three'/],
     [["--ingester=3"], /Unknown option '--ingester'/],

@@ -85,7 +85,7 @@ async function crash(port: number | undefined): Promise<void> {
 
 test("the table comes when all are ready; the stop is clean, those that hold samples last", async (context) => {
   const { plans, said, stop, code } = await start(context);
-  await said.until(/^Ctrl-C stops all/);
+  await said.until(/^Ctrl-C stops the cluster/);
   const table = said.all.join("\n");
   const [distributor, frontend] = plans;
   assert.match(
@@ -108,9 +108,9 @@ test("the table comes when all are ready; the stop is clean, those that hold sam
 
 test("a node that dies is told, the others go on, and the end is not clean", async (context) => {
   const { plans, said, stop, code } = await start(context);
-  await said.until(/^Ctrl-C stops all/);
+  await said.until(/^Ctrl-C stops the cluster/);
   await crash(plans[2]?.httpPort);
-  await said.until(/^ingester-1 \(pid \d+\) ended with code 3$/);
+  await said.until(/^ingester-1 \(pid \d+\) exited with code 3$/);
   const answer = await fetch(`http://127.0.0.1:${plans[0]?.httpPort}/ready`);
   assert.equal(await answer.text(), "ready");
   stop.resolve();
@@ -119,9 +119,9 @@ test("a node that dies is told, the others go on, and the end is not clean", asy
 
 test("with --restart it is started again", async (context) => {
   const { plans, said, stop, code } = await start(context, { restart: true });
-  await said.until(/^Ctrl-C stops all/);
+  await said.until(/^Ctrl-C stops the cluster/);
   await crash(plans[2]?.httpPort);
-  await said.until(/^ingester-1 \(pid \d+\) ended with code 3; it is started again$/);
+  await said.until(/^ingester-1 \(pid \d+\) exited with code 3; restarting it$/);
   for (let isUp = false; !isUp; ) {
     isUp = await fetch(`http://127.0.0.1:${plans[2]?.httpPort}/ready`).then(
       (answer) => answer.ok,
@@ -135,6 +135,6 @@ test("with --restart it is started again", async (context) => {
 test("a node that cannot start ends the cluster", async (context) => {
   const { said, code } = await start(context, { extraFlags: ["-stub.broken"] });
   assert.equal(await code, 1);
-  const [, first] = / ?(\S+) ended before/.exec(said.all.join("\n")) ?? [];
+  const [, first] = / ?(\S+) exited before/.exec(said.all.join("\n")) ?? [];
   assert.ok(said.all.includes(`${first} | cannot start`), "its last words come before its end");
 });

@@ -84,8 +84,11 @@ test("a damaged block, no block, wrong words", async () => {
   disk.corrupt("block/chunks/000001", 20, 1);
   const damaged = await run(disk, "dump", "block");
   assert.equal(damaged.code, 1);
-  assert.match(damaged.err, /the block is damaged: block\/chunks\/000001 at byte \d+: /);
-  await assert.rejects(run(disk, "inspect", "nothing"), /nothing holds no whole block/);
+  assert.match(damaged.err, /the block is corrupt: block\/chunks\/000001 at byte \d+: /);
+  await assert.rejects(
+    run(disk, "inspect", "nothing"),
+    /nothing does not contain a complete block/,
+  );
   await assert.rejects(run(disk, "dump", "block", "--match={"), CommandError);
   await assert.rejects(run(disk, "dump", "block", "--max-time=soon"), /a number is expected/);
   await assert.rejects(run(disk, "look", "block"), /unknown verb "look"/);

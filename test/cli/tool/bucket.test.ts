@@ -83,7 +83,7 @@ test("inspect reads a block in place", async () => {
   const { code, out } = await run("inspect", "team", FIRST, "--top=1");
   assert.equal(code, 0);
   assert.match(out, /^samples +600$/m);
-  await assert.rejects(run("inspect", "team", NONE), /no whole block/);
+  await assert.rejects(run("inspect", "team", NONE), /no complete block/);
 });
 
 test("verify finds what is missing or damaged, and names it", async () => {
@@ -115,8 +115,8 @@ test("verify finds what is missing or damaged, and names it", async () => {
 test("words that make no sense are refused", async () => {
   const { run } = await fixture();
   await assert.rejects(run("show"), /unknown verb "show"/);
-  await assert.rejects(run("ls", "a/b"), /no name of a tenant/);
-  await assert.rejects(run("mark", "team", "x", "--as=deletion"), /blocks have ULIDs/);
+  await assert.rejects(run("ls", "a/b"), /not a valid tenant ID/);
+  await assert.rejects(run("mark", "team", "x", "--as=deletion"), /is not a block ID \(a ULID\)/);
   await assert.rejects(run("mark", "team", FIRST), /--as=deletion or --as=no-compact/);
   await assert.rejects(run("ls", "-blocks-storage.bucket=x"), /blocks-storage.bucket/);
   await assert.rejects(run("lifecycle"), /only S3 has lifecycle rules/);

@@ -150,7 +150,7 @@ test("evict --dry-run changes nothing, and ends as it would have ended", async (
   const members = cluster(["i-003"]);
   const { code, out } = await run(members, "ring evict --instance-id=i-003 --dry-run");
   assert.equal(code, 0);
-  assert.match(out, /dry run: i-003 would be taken out/);
+  assert.match(out, /dry run: i-003 would be removed from/);
   assert.equal((await run(members, "ring evict --instance-id=i-002 --dry-run")).code, 1);
   assert.ok(members.knows("a", "i-003") && members.knows("a", "i-002"));
   assert.ok(members.requests.every(({ method }) => method === "GET"));
@@ -195,7 +195,7 @@ test("verify is content with a ring that is well", async () => {
 test("verify names what is below quorum and who is silent", async () => {
   const { code, out } = await run(cluster(["i-001", "i-003"]), "ring verify");
   assert.equal(code, 1);
-  assert.match(out, /problem \(unhealthy\): i-001 is unhealthy: it has been silent for 60m/);
+  assert.match(out, /problem \(unhealthy\): i-001 is unhealthy: no heartbeat for 60m/);
   assert.match(out, /problem \(quorum\): reads: /);
 });
 
@@ -214,7 +214,7 @@ test("verify finds wrong clocks, tokens claimed twice, and uneven shares", async
   const { code, out } = await run(members, "ring verify");
   assert.equal(code, 1);
   assert.match(out, /problem \(clock\): i-000 has a clock that is 90s ahead/);
-  assert.match(out, /problem \(token-conflict\): i-000 and i-001 claim 128 tokens both/);
+  assert.match(out, /problem \(token-conflict\): i-000 and i-001 both claim 128 tokens/);
   assert.match(out, /problem \(ownership\): ownership is uneven: i-000 has /);
 });
 
@@ -245,7 +245,7 @@ test("a member that does not answer: the next is asked; if none does, all reason
     assert.ok(error instanceof CommandError);
     assert.match(
       error.message,
-      /^no member answers:\n {2}http:\/\/a\/.*ECONNREFUSED a\n {2}http:\/\/b\/.*\nName /,
+      /^no member responds:\n {2}http:\/\/a\/.*ECONNREFUSED a\n {2}http:\/\/b\/.*\nName /,
     );
     return true;
   });

@@ -14,22 +14,22 @@ import { rewrite } from "./rewrite.ts";
 export const BLOCK_HELP = `Usage: muninn tool block <inspect|dump> DIRECTORY [flags]
        muninn tool block rewrite DIRECTORY PARENT
 
-  inspect   what is in a block: times, counts, sizes of its parts, the labels with most values and series
-  dump      its samples as text, a line for each, as promtool tsdb dump writes them
-  rewrite   reads and checks all of it and writes it again into the directory PARENT, without deleted samples
+  inspect   summarise a block: time range, counts, sizes of its parts, the labels with the most values and series
+  dump      print its samples, one per line, in the format of promtool tsdb dump
+  rewrite   verify the whole block and write a copy into the directory PARENT, without deleted samples
 
-DIRECTORY is that of one block: the one with its meta.json.
+DIRECTORY is a block directory: the one that contains meta.json.
 
 For inspect:
   --top=N              how many labels are listed (default 10)
 
 For dump:
   --match=SELECTOR     only these series: --match='{job="api"}'
-  --min-time=MS        only samples from this time on, in ms since 1970
+  --min-time=MS        only samples from this time on, in Unix milliseconds
   --max-time=MS        only samples until this time
 
-Status: 0 done; 1 the block is damaged, has chunks that cannot be decoded, or its copy failed verification;
-2 there is no block, or the words make no sense.`;
+Exit status: 0 done; 1 the block is corrupt, has chunks that cannot be decoded, or its copy failed verification;
+2 there is no block, or the arguments are invalid.`;
 
 type Verb = (
   block: Block,
@@ -57,11 +57,13 @@ export async function blockTool(
     return EXIT.ok;
   } catch (error) {
     if (isMissing(error)) {
-      throw new CommandError(`${directory} holds no whole block: ${errorMessage(error)}`);
+      throw new CommandError(
+        `${directory} does not contain a complete block: ${errorMessage(error)}`,
+      );
     }
     if (!(error instanceof OpError)) throw error;
     machine.err(
-      `${error.code === "corruption" ? "the block is damaged" : error.code}: ${error.message}`,
+      `${error.code === "corruption" ? "the block is corrupt" : error.code}: ${error.message}`,
     );
     return EXIT.refused;
   } finally {

@@ -19,7 +19,7 @@ export async function dump(
   { out }: CommandMachine,
 ): Promise<void> {
   if ((block.meta.thanos?.resolutionMs ?? 0) > 0) {
-    throw new CommandError("a downsampled block has aggregates, no samples: dump the raw one");
+    throw new CommandError("a downsampled block has aggregates, not samples: dump the raw block");
   }
   const kernel = new ChunkKernel();
   let skipped: string | undefined;

@@ -47,7 +47,7 @@ function metaLines({ meta }: Block): string[] {
     `block       ${harmless(meta.ulid)}`,
     `time        ${timeText(meta.minTimeMs)} to ${timeText(meta.maxTimeMs)} (${duration})`,
     `resolution  ${resolutionMs === 0 ? "raw samples" : formatDuration(resolutionMs)}`,
-    `compaction  level ${compaction.level}, of ${compaction.sources.length} first blocks`,
+    `compaction  level ${compaction.level}, of ${compaction.sources.length} source blocks`,
     `made by     ${harmless(thanos?.source || "Prometheus")}`,
     `labels      ${labels.length === 0 ? "none" : harmless(labels.join(", "))}`,
     `series      ${stats.numSeries}`,

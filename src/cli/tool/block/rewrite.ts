@@ -12,9 +12,7 @@ export async function rewrite(
   { fileSystem, out }: CommandMachine,
 ): Promise<void> {
   if (target === undefined) {
-    throw new CommandError(
-      "name the directory that the new block goes into, after that of the block",
-    );
+    throw new CommandError("name the directory for the new block as the second argument");
   }
   const { meta } = block;
   const directory = `${target}/${meta.ulid}`;

@@ -43,10 +43,10 @@ export function parseBucketArguments(
   });
   const [tenant, ...blocks] = positionals;
   if (tenant !== undefined && parseTenant(tenant).kind !== "tenant") {
-    throw new CommandError(`"${tenant}" is no name of a tenant`);
+    throw new CommandError(`"${tenant}" is not a valid tenant ID`);
   }
   for (const block of blocks) {
-    if (!isUlid(block)) throw new CommandError(`"${block}" is no block: blocks have ULIDs`);
+    if (!isUlid(block)) throw new CommandError(`"${block}" is not a block ID (a ULID)`);
   }
   const top = Number(values["top"] ?? 10);
   if (!Number.isInteger(top)) throw new CommandError("--top: a whole number is expected");

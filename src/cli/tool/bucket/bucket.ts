@@ -21,13 +21,13 @@ export const BUCKET_HELP = `Usage: muninn tool bucket ls [TENANT] [flags]
        muninn tool bucket mark TENANT BLOCK… --as=deletion|no-compact|no-downsample [flags]
        muninn tool bucket lifecycle [flags]
 
-  ls          the tenants in the bucket, or the blocks of one: times, resolution, size, marks
-  inspect     what is in a block, as muninn tool block inspect says it; reads a small part of it
-  verify      status 1 and the reasons if blocks are damaged or incomplete
-  mark        have blocks deleted by the compactor after its delay, or left alone by it
-  lifecycle   whether the S3 lifecycle rules of the bucket save money and break no reading
+  ls          list the tenants in the bucket, or one tenant's blocks: time range, resolution, size, marks
+  inspect     summarise a block, like muninn tool block inspect; reads only a small part of it
+  verify      exit with status 1 and the reasons if blocks are corrupt or incomplete
+  mark        mark blocks for deletion, or exclude them from compaction or downsampling
+  lifecycle   check that the S3 lifecycle rules of the bucket save money and keep all blocks readable
 
-The bucket is that of the server's configuration. Give it with one dash, as the server has it, and always with "=":
+The bucket comes from the server's configuration. Pass the server's flags with one dash, and always with "=":
   -config.file=muninn.yaml, or -blocks-storage.backend=s3 -blocks-storage.s3.bucket-name=metrics …
 
 For ls and verify:
@@ -37,19 +37,19 @@ For inspect:
   --top=N              how many labels are listed (default 10)
 
 For verify:
-  --deep               read every block to its last byte, and check all of it
+  --deep               read and verify every block in full
 
 For mark:
-  --as=MARK            deletion: the compactor deletes the block after its delay; no-compact: it leaves it as it is;
-                       no-downsample: it makes no coarser copy of it
-  --details=TEXT       why; kept in the mark
-  --remove             take the mark away
+  --as=MARK            deletion: the compactor deletes the block after its delay; no-compact: it does not compact it;
+                       no-downsample: it does not downsample it
+  --details=TEXT       the reason, stored in the mark
+  --remove             remove the mark
 
 For lifecycle:
-  --print              the rules as JSON, as the AWS tools take them; the bucket is not asked
-  --apply              write them to the bucket; rules that others have written stay
+  --print              print the rules as JSON for the AWS tools, without contacting the bucket
+  --apply              write them to the bucket; other rules are preserved
 
-Status: 0 done, or nothing is wrong; 1 something is wrong, or was refused; 2 the question could not be asked.`;
+Exit status: 0 done, or nothing is wrong; 1 something is wrong, or was refused; 2 the command could not be run.`;
 
 type Verb = (
   storage: Storage,

@@ -55,11 +55,11 @@ export function lifecycleFindings(
   );
   lacks(
     some((rule) => rule.NoncurrentVersionExpiration !== undefined),
-    "no rule deletes old versions: if the bucket keeps versions, what compaction replaces is paid for ever",
+    "no rule deletes old versions: if the bucket keeps versions, what compaction replaces is billed forever",
   );
   lacks(
     some((rule) => rule.AbortIncompleteMultipartUpload !== undefined),
-    "no rule removes uploads that were given up: their parts are paid, and no listing shows them",
+    "no rule removes abandoned multipart uploads: their parts are billed, and no listing shows them",
   );
   return findings;
 }
@@ -70,11 +70,11 @@ function breakages(rule: LifecycleRule): LifecycleFinding[] {
   const findings: LifecycleFinding[] = [];
   for (const { StorageClass, Days, Date: date } of Transitions) {
     if (!UNREADABLE_CLASSES.has(StorageClass)) continue;
-    const text = `${name} moves objects to ${StorageClass} ${whenText(Days, date)}: queries of them fail until somebody restores them; GLACIER_IR costs little more and can be read at once`;
+    const text = `${name} moves objects to ${StorageClass} ${whenText(Days, date)}: queries of them fail until they are restored; GLACIER_IR costs little more and can be read immediately`;
     findings.push({ kind: "breaks", text });
   }
   if (Expiration?.Days !== undefined || Expiration?.Date !== undefined) {
-    const text = `${name} deletes objects ${whenText(Expiration.Days, Expiration.Date)}, whatever the time of their samples is, and blocks file by file: limits.compactor_blocks_retention_period does it right`;
+    const text = `${name} deletes objects ${whenText(Expiration.Days, Expiration.Date)}, regardless of their samples' timestamps, and deletes blocks file by file: use limits.compactor_blocks_retention_period instead`;
     findings.push({ kind: "breaks", text });
   }
   return findings;

@@ -18,9 +18,7 @@ export async function lifecycle(
     return EXIT.ok;
   }
   if (storage.backend !== "s3") {
-    throw new CommandError(
-      "only S3 has lifecycle rules, and blocks_storage.backend is another one",
-    );
+    throw new CommandError("only S3 has lifecycle rules, and blocks_storage.backend is not s3");
   }
   const { openLifecycle } = await import("./system-bucket.ts");
   const rules = openLifecycle(config, machine, logger);
@@ -34,8 +32,7 @@ export async function lifecycle(
     const findings = lifecycleFindings(now, place);
     for (const { kind, text } of findings) out(`problem (${kind}): ${harmless(text)}`);
     if (findings.length === 0) out("ok: old blocks become cheaper, and all of them can be read");
-    else if (!apply)
-      out("--apply writes the rule that --print shows, and leaves others as they are");
+    else if (!apply) out("--apply writes the rule that --print shows, and preserves other rules");
     return findings.length === 0 ? EXIT.ok : EXIT.refused;
   } finally {
     await rules.close();

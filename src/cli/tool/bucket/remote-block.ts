@@ -19,7 +19,8 @@ export async function openRemoteBlock(
   const files = await listBlockFiles(bucket, folder, ulid);
   const metaKey = blockFile(folder, ulid, META_FILE);
   const bytes = await bucket.get(metaKey, META_MAX_BYTES);
-  if (bytes === undefined) throw new CommandError(`${bucket.name} has no whole block ${metaKey}`);
+  if (bytes === undefined)
+    throw new CommandError(`${bucket.name} has no complete block ${metaKey}`);
   const source = (path: string) => {
     const file = files.get(path);
     if (file !== undefined) return objectSource(bucket, file.key, file.sizeBytes);

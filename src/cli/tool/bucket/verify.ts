@@ -88,7 +88,7 @@ function checkWhole(
     problems.push({ kind: "damaged", text: `${tenant}/${ulid}: ${message}` });
   }
   for (const ulid of partial.filter(isWanted)) {
-    const text = `${tenant}/${ulid} has no ${META_FILE}: it is being uploaded or deleted, or was given up; the compactor removes it in time`;
+    const text = `${tenant}/${ulid} has no ${META_FILE}: it is being uploaded or deleted, or was abandoned; the compactor eventually removes it`;
     notes.push({ kind: "incomplete", text });
   }
   if (writtenFault !== undefined) problems.push({ kind: "bucket-index", text: writtenFault });

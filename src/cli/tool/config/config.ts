@@ -19,7 +19,7 @@ as honoured, not applicable or refused. FILE is short for -config.file=FILE.
 A runtime file that FILE names and that is not on this machine is reported as not checked; give a
 copy with -runtime-config.file. Buckets, certificates and other members are not contacted or read.
 
-Status: 0 valid; 1 not valid; 2 wrong usage.`;
+Exit status: 0 valid; 1 not valid; 2 wrong usage.`;
 
 interface Findings {
   readonly classified: Classified[];

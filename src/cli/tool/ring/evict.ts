@@ -37,12 +37,12 @@ export async function evict(
   };
   for (const objection of objections) say(`${force ? "forced" : "refused"}: ${objection}`);
   if (objections.length > 0 && !force) {
-    say("Nothing was changed. --force does it all the same.");
+    say("Nothing was changed. --force evicts it anyway.");
     report("refused");
     return EXIT.refused;
   }
   if (dryRun) {
-    say(`dry run: ${harmless(id)} would be taken out of the ring; nothing was changed`);
+    say(`dry run: ${harmless(id)} would be removed from the ring; nothing was changed`);
     report("dry-run");
     return EXIT.ok;
   }
@@ -87,16 +87,16 @@ function objectionsTo(
   const objections: string[] = [];
   if (instance.isAlive) {
     objections.push(
-      `${harmless(instance.id)} is alive (${harmless(instance.state)}, last heartbeat ${age(instance.heartbeatAgeMs)} ago): it would come back by itself. Stop it first; one that was stopped cleanly with \`-ingester.ring.unregister-on-shutdown\` or after \`/ingester/prepare-shutdown\` needs no eviction`,
+      `${harmless(instance.id)} is alive (${harmless(instance.state)}, last heartbeat ${age(instance.heartbeatAgeMs)} ago): it would re-register. Stop it first; one that was stopped cleanly with \`-ingester.ring.unregister-on-shutdown\` or after \`/ingester/prepare-shutdown\` needs no eviction`,
     );
   }
   if (ring !== "ingester") return objections;
   if (impact === undefined) {
-    objections.push("this member does not say what that would do to quorum");
+    objections.push("this member does not report the impact on quorum");
   } else if (impact.reasonToKeep !== undefined) {
     objections.push(harmless(impact.reasonToKeep));
   } else if (hasLoss(impact.writes) || hasLoss(impact.reads)) {
-    objections.push("quorum would suffer");
+    objections.push("quorum would be lost for some keys");
   }
   return objections;
 }

@@ -93,11 +93,11 @@ function instanceProblems(instance: RingInstance, { nowMs, zoneAware }: RingPage
   const add = (kind: Finding["kind"], text: string): void => {
     problems.push({ kind, text: harmless(`${id} ${text}`) });
   };
-  if (!isAlive) add("unhealthy", `is unhealthy: it has been silent for ${age(heartbeatAgeMs)}`);
+  if (!isAlive) add("unhealthy", `is unhealthy: no heartbeat for ${age(heartbeatAgeMs)}`);
   else if (heartbeatAgeMs > HEARTBEAT_LATE_MS) {
     add(
       "late-heartbeat",
-      `has been silent for ${age(heartbeatAgeMs)}: it hangs, or cannot be heard`,
+      `has sent no heartbeat for ${age(heartbeatAgeMs)}: it is stuck or unreachable`,
     );
   }
   // An age that is learned from arrivals and one that is taken by the clock differ as the clocks do.
@@ -107,7 +107,7 @@ function instanceProblems(instance: RingInstance, { nowMs, zoneAware }: RingPage
     add("clock", `has a clock that is ${age(Math.abs(aheadMs))} ${side}: check NTP there`);
   }
   if (instance.state === "ACTIVE" && instance.tokenCount === 0) {
-    add("no-tokens", "is ACTIVE and has no tokens: nothing goes to it");
+    add("no-tokens", "is ACTIVE and has no tokens: it receives no traffic");
   }
   if (zoneAware && instance.zone === "") add("zone", "has no zone, and the ring is zone-aware");
   return problems;
@@ -125,7 +125,7 @@ function tokenConflicts(instances: readonly RingInstance[]): Finding[] {
   }
   return [...pairs].map(([pair, count]) => ({
     kind: "token-conflict",
-    text: harmless(`${pair} claim ${count} tokens both: restart one of them`),
+    text: harmless(`${pair} both claim ${count} tokens: restart one of them`),
   }));
 }
 

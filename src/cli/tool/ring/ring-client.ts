@@ -107,7 +107,7 @@ export async function readFirst(
     }
   }
   throw new CommandError(
-    `no member answers:\n  ${failures.join("\n  ")}\nName the HTTP port of a running member with --url=http://HOST:PORT or MUNINN_URL.`,
+    `no member responds:\n  ${failures.join("\n  ")}\nName the HTTP port of a running member with --url=http://HOST:PORT or MUNINN_URL.`,
   );
 }
 

@@ -23,7 +23,7 @@ export async function verify(
   const [first] = views;
   if (first === undefined) {
     throw new CommandError(
-      `no member answers:\n  ${problems.map(({ text }) => text).join("\n  ")}`,
+      `no member responds:\n  ${problems.map(({ text }) => text).join("\n  ")}`,
     );
   }
   const found = findingsOf(first.page);
