@@ -94,7 +94,7 @@ test("A is down, B loses its disk, after repair C loses its disk: nothing is los
   assert.deepEqual(ring.restart.reasons, ["all-1 does not answer"]);
   assert.equal(ring.events[0]?.text, "all-1 is unreachable: gossip declared it dead");
   const page = (await b.muninn.request("/ingester/ring")).body;
-  assert.doesNotMatch(page, /All is well/);
+  assert.doesNotMatch(page, /all writes and reads have quorum/);
   assert.match(page, /UNREACHABLE.*Changes.*all-1 is unreachable/s);
 
   await a.start();

@@ -224,7 +224,7 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
       await muninn.push("newcomer", [{ labels: { __name__: "first_total" }, samples }]);
       await page.getByRole("button", { name: "first_total" }).click();
       await page.getByRole("img", { name: "Graph of 1 series" }).waitFor();
-      await page.getByRole("button", { name: "Earlier queries" }).click();
+      await page.getByRole("button", { name: "Query history" }).click();
       await page.locator("#queries").getByRole("button", { name: "first_total" }).waitFor();
     }));
 
@@ -271,7 +271,7 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
     await page.getByRole("button", { name: "Format" }).click();
     await page.locator(".cm-content", { hasText: "sum by (job) (up)" }).waitFor();
     await page.keyboard.press("Enter");
-    await page.getByText("The answer is empty").waitFor();
+    await page.getByText("The result is empty").waitFor();
     assert.deepEqual(faults, []);
   });
 
@@ -279,7 +279,7 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
     visit(
       "?tenant=team-a&query=http_requests_total&start=2026-01-01T00:00:00Z&end=2026-01-02T00:00:00Z",
       async (page) => {
-        await page.getByText("The answer is empty").waitFor();
+        await page.getByText("The result is empty").waitFor();
         assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 390);
         await page.getByLabel("Time").selectOption("30m");
         await page.locator(".u-over").waitFor();

@@ -34,7 +34,7 @@ export function blocksLinks({
   return [
     ...(storeGateway === undefined
       ? []
-      : [[GATEWAY_TENANTS_PATH, "In the bucket, on a time line"] as const]),
+      : [[GATEWAY_TENANTS_PATH, "In the bucket, on a timeline"] as const]),
     ...(compactor === undefined
       ? []
       : [[COMPACTOR_TENANTS_PATH, "Compactor: jobs and plans"] as const]),

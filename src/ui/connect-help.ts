@@ -52,7 +52,7 @@ export function connectHelp({
 <pre tabindex="0"${own}>remote_write:\n  - url: ${pushBase}/api/v1/push${headers}${authorization}</pre>
 </section>
 <section>
-<h2>Read them: in Grafana, a Prometheus data source</h2>
+<h2>Query them: add a Prometheus data source in Grafana</h2>
 <span${own}>URL <code>${queryBase}${prometheusPrefix}</code></span>${grafanaHeader}${grafanaAuth}. Or from a shell:
 <pre tabindex="0"${own}>curl -G${curlToken}${curlHeader} ${queryBase}${prometheusPrefix}/api/v1/query --data-urlencode 'query=up'</pre>
 </section>`;

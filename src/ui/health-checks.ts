@@ -78,7 +78,7 @@ function pushes(view: HealthView): HealthCheck {
   return {
     title: "Pushes",
     figure: `${share(last.pushesRejected, last.pushes)} rejected`,
-    note: `${formatRate(rate(last.pushes, last))} pushes and ${formatRate(rate(last.samplesReceived, last))} valid samples a second`,
+    note: `${formatRate(rate(last.pushes, last))} pushes and ${formatRate(rate(last.samplesReceived, last))} valid samples per second`,
     ...judged(
       view,
       (window) => ({ all: window.pushes, failed: window.pushesRejected, lost: window.pushesLost }),
@@ -95,17 +95,17 @@ function ingester(view: HealthView): HealthCheck {
       all: samplesStored + failed,
       failed,
     }),
-    "samples were refused by this ingester",
+    "samples were rejected by this ingester",
   );
   const atLimit = view.lastFiveMinutes.pushesRefusedByIngester;
   const byLimit: Judgement = {
     tone: last.pushesRefusedByIngester > 0 && last.samplesStored === 0 ? "bad" : "warn",
-    problem: `This ingester refused ${formatNumberOf(atLimit, "push", "pushes")} in the last 5 minutes because of -ingester.instance-limits`,
+    problem: `This ingester rejected ${formatNumberOf(atLimit, "push", "pushes")} in the last 5 minutes because of -ingester.instance-limits`,
   };
   return {
     title: "Samples stored",
     figure: `${formatRate(rate(last.samplesStored, last))} a second`,
-    note: `${formatRate(rate(last.samplesRefusedByIngester, last))} a second refused`,
+    note: `${formatRate(rate(last.samplesRefusedByIngester, last))} a second rejected`,
     ...(atLimit > 0 ? byLimit : bySamples),
   };
 }
@@ -130,22 +130,22 @@ function wal({ wal, lastMinute, lastFiveMinutes }: HealthView): HealthCheck | un
   const shown = {
     title: "Write-ahead log",
     figure: wal.sizeBytes === undefined ? "–" : formatBytes(wal.sizeBytes),
-    note: `${formatBytes(rate(lastMinute.walBytes, lastMinute))} a second written`,
+    note: `${formatBytes(rate(lastMinute.walBytes, lastMinute))} written per second`,
   };
   if (wal.blocked !== undefined) {
     return { ...shown, tone: "bad", problem: `The WAL cannot be written: ${wal.blocked}` };
   }
   if (walFailures === 0) return { ...shown, ...GOOD };
-  const problem = `${formatNumberOf(walFailures, "write", "writes")} of the WAL failed in the last 5 minutes`;
+  const problem = `${formatNumberOf(walFailures, "write", "writes")} to the WAL failed in the last 5 minutes`;
   return { ...shown, tone: "warn", problem };
 }
 
 const SILENT_DISK: HealthCheck = {
   title: "Disk",
-  figure: "no answer",
+  figure: "no response",
   note: "",
   tone: "warn",
-  problem: "The disk is slow: it did not tell its free space in time",
+  problem: "The disk is slow: reading its free space timed out",
 };
 
 function disk({ path, freeBytes, totalBytes }: DiskView): HealthCheck {
@@ -171,7 +171,7 @@ function bucket(view: HealthView): HealthCheck | undefined {
   );
   if (problem !== undefined) judgement = { tone: "bad", problem: "The bucket cannot be used" };
   else if (judgement === GOOD && waitedMs > UNSHIPPED_MAX_MS) {
-    const waiting = `A block has been waiting for its upload for ${formatDuration(waitedMs)}`;
+    const waiting = `A block has been waiting to be uploaded for ${formatDuration(waitedMs)}`;
     judgement = { tone: "warn", problem: waiting };
   }
   const { bucketOperations, bucketFailures } = view.lastFiveMinutes;

@@ -31,7 +31,7 @@ export function statusPage(data: StatusPageData): Html {
   const { tone, checks, problems } = judge(data);
   const state = readiness.isReady ? READY_TEXTS[tone] : "not ready";
   return html`<h1>${nameOf(data)}, <span class="${tone}">${state}</span></h1>
-${health && html`<p class="soft" data-key="node">Node <b>${health.node}</b>, up for ${formatDuration(health.uptimeMs)}. Figures are of this process; rates are over the last minute.</p>`}
+${health && html`<p class="soft" data-key="node">Node <b>${health.node}</b>, up for ${formatDuration(health.uptimeMs)}. Figures are for this process; rates are over the last minute.</p>`}
 ${notReady(readiness)}
 ${problems.length === 0 ? undefined : problemsCard(tone, problems, data)}
 ${data.notices.filter((notice) => !problems.includes(notice)).map((notice) => html`<section class="notice">${notice}</section>`)}
@@ -65,8 +65,8 @@ ${linkGroup("Tenants", data.pathPrefix, [
 ${
   data.hasQueries
     ? linkGroup("Queries", data.pathPrefix, [
-        [ACTIVE_PATH, "Under way in this process"],
-        [STATISTICS_PATH, "What they cost"],
+        [ACTIVE_PATH, "In flight in this process"],
+        [STATISTICS_PATH, "Query statistics"],
       ])
     : undefined
 }
@@ -148,7 +148,7 @@ function headFigures(tenants: readonly TenantView[]): Html {
 ${figure("Tenants", formatCount(tenants.length))}
 ${figure("Series in memory", formatCount(sum(({ seriesCount }) => seriesCount)))}
 ${figure("Samples received since start", formatCount(sum(({ samplesCount }) => samplesCount)))}
-${figure("Memory of the heads", formatBytes(sum(({ memoryBytes }) => memoryBytes)))}
+${figure("Head memory", formatBytes(sum(({ memoryBytes }) => memoryBytes)))}
 </div>`;
 }
 
@@ -169,7 +169,7 @@ function clusterLinks({ cluster, pathPrefix }: StatusPageData): Html | undefined
     ...cluster.rings.map(({ name }) => [ringPaths(name)[0], ringKind(name).title] as const),
     ...(cluster.memberlist === undefined
       ? []
-      : [["/memberlist", "Memberlist: members and what they share"] as const]),
+      : [["/memberlist", "Memberlist: members and key-value store"] as const]),
   ]);
 }
 

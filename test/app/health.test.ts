@@ -154,10 +154,10 @@ test("in a cluster usage is that of all ingesters, and rejections say whose they
   assert.equal((await during(clock, push(distributor.server, "a", now - 7_200_000))).status, 400);
 
   const ofDistributor = await text(distributor, "/ingester/tenants");
-  assert.match(ofDistributor, /Pushes answered by 10.0.0.2\..* only the pushes that were sent/);
+  assert.match(ofDistributor, /Pushes handled by 10.0.0.2\..* only the pushes that were sent/);
   assert.match(ofDistributor, /sample-timestamp-too-old.* a 1 of 150,000/);
   assert.match(await text(ingester, "/ingester/tenants"), /10.0.0.1 has no distributor/);
-  assert.match(await text(ingester, "/status"), /1 of 2 samples were refused by this ingester/);
+  assert.match(await text(ingester, "/status"), /1 of 2 samples were rejected by this ingester/);
   await during(clock, distributor.app.stop());
   await during(clock, ingester.app.stop());
 });

@@ -155,13 +155,13 @@ describe("pages in Chromium", { skip: unlessBrowser }, () => {
     await page.locator("tr .leaving").waitFor();
     await site.stop();
     await page.clock.runFor(REFRESH_MS);
-    await page.getByText(/No answer, as of/).waitFor();
+    await page.getByText(/No response, as of/).waitFor();
   });
 
   test("an instance opens in place with what would happen without it, and closes", () =>
     withRing(fakeIngesters(3), async (page) => {
       await page.locator("tr[data-instance=ingester-1] a").first().click();
-      await page.locator("#instance").getByText("If it went").waitFor();
+      await page.locator("#instance").getByText("If it were lost").waitFor();
       assert.match(page.url(), /\?without=ingester-1$/);
       await page.clock.runFor(REFRESH_MS);
       assert.equal(await page.locator("#instance h2").innerText(), "ingester-1");
@@ -231,7 +231,7 @@ describe("pages in Chromium", { skip: unlessBrowser }, () => {
     assert.equal(await row.getAttribute("data-lit"), "");
     await page.evaluate("window.isTheSame = true");
     await bar.click();
-    await page.locator("#block").getByText("Made of, as ingesters cut them").waitFor();
+    await page.locator("#block").getByText("Source blocks, as uploaded by ingesters").waitFor();
     assert.match(page.url(), new RegExp(`\\?block=${ulidOf(3)}$`));
     assert.equal(await bar.getAttribute("aria-current"), "true");
     await page.getByRole("link", { name: "1d", exact: true }).click();

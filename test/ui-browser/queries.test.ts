@@ -35,7 +35,7 @@ describe("queries in Chromium", { skip: unlessBrowser }, () => {
     const { page, faults } = await openPage(browser);
     await page.clock.install();
     await page.goto(`${site.url}/queries`);
-    await page.getByText("No query is under way").waitFor();
+    await page.getByText("No query is in flight").waitFor();
     const kept = queries.ask("team-a", "kept");
     const killed = queries.ask("team-b", LONG);
     await page.clock.runFor(REFRESH_MS);
@@ -56,7 +56,7 @@ describe("queries in Chromium", { skip: unlessBrowser }, () => {
     await page.getByText("news").first().waitFor();
     assert.equal(await page.locator("details[open]").count(), 1);
     await page.getByRole("link", { name: "team-c" }).first().click();
-    await page.getByText("Of tenant").waitFor();
+    await page.getByText("Tenant team-c.").waitFor();
     assert.equal(await page.getByText("team-a").count(), 0);
   });
 

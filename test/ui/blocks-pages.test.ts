@@ -56,8 +56,8 @@ test("the first page and the navigation lead to the pages that the process has",
 
 test("store-gateway: tenants of the bucket, and what this gateway has of them", async () => {
   const text = await page("/store-gateway/tenants");
-  assert.match(text, /Compared with the bucket 1m 5s ago/);
-  assert.match(text, /Blocks looked after here 3 Index headers on disk 2 In memory 1/);
+  assert.match(text, /Synced with the bucket 1m 5s ago/);
+  assert.match(text, /Blocks owned 3 Index headers on disk 2 In memory 1/);
   assert.match(text, /team-a 5 2026-03-08 00:00 2026-03-10 12:00 2 2 1 team-b – – – 1 0 0/);
   const answer = await json("/store-gateway/tenants");
   assert.equal(answer["now"], "2026-03-10T12:00:00.000Z");
@@ -67,27 +67,33 @@ test("store-gateway: tenants of the bucket, and what this gateway has of them", 
 test("store-gateway: a bucket that does not answer is told with what to do", async () => {
   const failure = "connection refused";
   const seen = await page("/store-gateway/tenants", { contents: { failure } });
-  assert.match(seen, /could not be read at the last try connection refused What was found 1m 5s/);
+  assert.match(seen, /last sync with the bucket failed connection refused The blocks found 1m 5s/);
   const never = { contents: { failure, lastSyncMs: undefined } };
-  assert.match(await page("/store-gateway/tenants", never), /never read since .* What to do/);
+  assert.match(
+    await page("/store-gateway/tenants", never),
+    /No sync has succeeded since .* What to do/,
+  );
 });
 
 test("blocks: figures, a row for each block, and where it is", async () => {
   const text = await page(BLOCKS_URL);
-  assert.match(text, /Blocks 5 and 1 to be deleted/);
+  assert.match(text, /Blocks 5 and 1 marked for deletion/);
   assert.match(
     text,
     new RegExp(`${ulidOf(3)} 2026-03-09 – 2026-03-10 raw 3 1,000 240,000 391 KiB 2 in memory`),
   );
-  assert.match(text, new RegExp(`${ulidOf(5)} 2026-03-09 00:00 – 02:00 raw .* to be deleted`));
-  assert.match(text, new RegExp(`${ulidOf(6)} .* not to be compacted`));
+  assert.match(
+    text,
+    new RegExp(`${ulidOf(5)} 2026-03-09 00:00 – 02:00 raw .* marked for deletion`),
+  );
+  assert.match(text, new RegExp(`${ulidOf(6)} .* marked no-compact`));
 });
 
 test("blocks: a lane for each level and resolution, replicas below each other", async () => {
   const { body } = await ask(BLOCKS_URL);
   const lanes = [...body.matchAll(/class="lane"[^>]*>([^<]+)</g)].map(([, title]) => title?.trim());
   assert.deepEqual(lanes, [
-    "Raw, as ingesters cut them",
+    "Raw, as uploaded by ingesters",
     "Raw, compacted to level 3",
     "Downsampled to 5m",
   ]);
@@ -107,9 +113,9 @@ test("blocks: a chosen time, and a chosen block with what it is made of", async 
   );
   assert.match(
     text,
-    new RegExp(`Made of, as ingesters cut them \\(2\\) ${ulidOf(90)} ${ulidOf(91)}`),
+    new RegExp(`Source blocks, as uploaded by ingesters \\(2\\) ${ulidOf(90)} ${ulidOf(91)}`),
   );
-  const [, table = ""] = text.split("Made of At this gateway");
+  const [, table = ""] = text.split("Sources At this gateway");
   assert.ok(table.includes(ulidOf(1)) && !table.includes(ulidOf(6)));
   assert.match(await page(`${BLOCKS_URL}?block=nonsense`), /The tenant has no such block now/);
 });
@@ -126,7 +132,7 @@ test("blocks: what is wrong in the bucket is named", async () => {
     text,
     new RegExp(`Block ${ulidOf(9)} cannot be read , and is left out of queries: it is no JSON`),
   );
-  assert.match(text, new RegExp(`samples of the future only.*: ${ulidOf(7)}`));
+  assert.match(text, new RegExp(`only future samples.*: ${ulidOf(7)}`));
   assert.match(text, new RegExp(`1 upload is not complete: ${ulidOf(8)}`));
 });
 
@@ -145,15 +151,15 @@ test("blocks as JSON: Mimir's shape, with meta.json of each", async () => {
 
 test("compactor: what runs, what failed, why, and what to do", async () => {
   const text = await page("/compactor/tenants");
-  assert.match(text, /1 job has failed and waits for another try At work: 1 job runs now/);
-  assert.match(text, /ended 20m ago\. What to do .* No room on the disk/);
-  assert.doesNotMatch(text, /damaged block/);
+  assert.match(text, /1 job has failed and waits for a retry Compacting: 1 job runs now/);
+  assert.match(text, /ended 20m ago\. What to do .* Out of disk space/);
+  assert.doesNotMatch(text, /corrupt block/);
   assert.match(text, /Running now .* team-a Merge 2026-03-10 08:00 – 10:00 2 1m 35s/);
   assert.match(text, /team-a 12 GiB are wanted, 3 GiB are free 2 in 2m/);
   const well = await page("/compactor/tenants", {
     status: { round: { beganAtMs: 0, endedAtMs: BLOCKS_NOW_MS, failures: 0 }, waiting: [] },
   });
-  assert.match(well, /Last round ended just now Nothing failed/);
+  assert.match(well, /Last run ended just now Nothing failed/);
   assert.doesNotMatch(well, /What to do/);
 });
 
@@ -162,9 +168,9 @@ test("planned jobs: each says what it waits for", async () => {
   assert.match(text, /Jobs 5 4 merge, 1 downsample Blocks to read 2 of 6 Bytes to read/);
   assert.match(
     text,
-    /running for 1m 35s .* failed 2 times , tried again in 2m: 12 GiB .* next for this tenant .* waits for 1 job before it .* another compactor/,
+    /running for 1m 35s .* failed 2 times , next retry in 2m: 12 GiB .* next for this tenant .* queued behind 1 job .* another compactor/,
   );
-  assert.match(text, new RegExp(`Left as they are .* ${ulidOf(6)} critical: chunk 7 is damaged`));
+  assert.match(text, new RegExp(`Marked no-compact .* ${ulidOf(6)} critical: chunk 7 is damaged`));
   const { jobs, merge_jobs_count: merges } = (await json(JOBS_URL)) as {
     jobs: object[];
     merge_jobs_count: number;

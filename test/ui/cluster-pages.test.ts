@@ -84,9 +84,9 @@ test("memberlist: who holds something else is told, if it is known", async () =>
         "/memberlist",
       )
     ).body;
-  assert.match(await page(same), /1 of 1 other members were heard of, and hold the same/);
-  assert.match(await page(same, other), /<li>node-3 holds something else under collectors\/ring/);
-  assert.match(await page(), /no other member to agree with/);
+  assert.match(await page(same), /1 of 1 other members have reported, and are in sync/);
+  assert.match(await page(same, other), /<li>node-3 has a different value for collectors\/ring/);
+  assert.match(await page(), /no other member to compare with/);
 });
 
 test("memberlist: JSON, and one key", async () => {
@@ -142,7 +142,7 @@ test("memberlist: JSON, and one key", async () => {
     (await get(fixture, "/memberlist?viewKey=collectors/ring")).body,
     /&quot;state&quot;: &quot;ACTIVE&quot;/,
   );
-  assert.match((await get(fixture, "/memberlist?viewKey=x")).body, /Nobody has written this key/);
+  assert.match((await get(fixture, "/memberlist?viewKey=x")).body, /This key was never written/);
 });
 
 test("memberlist: the history is cleared by our form and by curl, not by other sites", async () => {

@@ -69,7 +69,7 @@ test("the first page tells how to connect, with the address that the browser use
   );
   assert.match(body, /<code>http:\/\/metrics\.example:9009\/prometheus<\/code>/);
   assert.match(body, /Series in memory<\/div><div class="figure">1,234,567</);
-  assert.match(body, /Memory of the heads<\/div><div class="figure">3\.00 MiB</);
+  assert.match(body, /Head memory<\/div><div class="figure">3\.00 MiB</);
 });
 
 test("a process that only answers queries says who takes pushes, and the other way round", async () => {

@@ -26,10 +26,10 @@ function pagesOf(queries: FakeQueries) {
 test("queries under way: who, what, how far", async () => {
   const queries = fakeQueries();
   const pages = pagesOf(queries);
-  assert.match((await pages.get("/queries")).body, /No query is under way/);
+  assert.match((await pages.get("/queries")).body, /No query is in flight/);
   queries.ask("team-a", HOSTILE);
   const { body } = await pages.get("/queries");
-  for (const text of ["team-a", "1.5 s", "1h, every 1m", "3 of 30 pieces", "192.0.2.7"]) {
+  for (const text of ["team-a", "1.5 s", "1h, every 1m", "3 of 30 split queries", "192.0.2.7"]) {
     assert.ok(body.includes(text), text);
   }
   assert.ok(!body.includes("<script>alert"));
@@ -82,14 +82,14 @@ test("a query is ended by the form of its page, or by a program", async () => {
   assert.equal(second.aborted, true);
   const late = await pages.kill({ kill: other ?? "" }, JSON_ACCEPTED);
   assert.equal(late.statusCode, 404);
-  assert.match(late.json().error, /^no query .* is under way here/);
+  assert.match(late.json().error, /^query .* is not running on this instance/);
   assert.equal((await pages.kill({}, JSON_ACCEPTED)).statusCode, 400);
 });
 
 test("what queries cost: by text, by tenant, one by one", async () => {
   const queries = fakeQueries();
   const pages = pagesOf(queries);
-  assert.match((await pages.get("/queries/statistics")).body, /Nobody has asked/);
+  assert.match((await pages.get("/queries/statistics")).body, /has not served any queries/);
   queries.remember("team-a", "cheap", 1);
   queries.remember("team-a", HOSTILE, 900);
   queries.remember("team-b", "cheap", 5, "too <b>much</b>");

@@ -85,10 +85,10 @@ test("the page that asks says what would happen, and wants a tick where it matte
   const { pages } = withOneDead();
   const dead = await pages.get("/ring?forget=ingester-2");
   assert.match(dead.body, /<h1>Forget ingester-2\?<\/h1>/);
-  assert.match(dead.body, /would go on for every key/);
+  assert.match(dead.body, /would continue for every key/);
   assert.doesNotMatch(dead.body, /type="checkbox"/);
   const alive = await pages.get("/ring?forget=ingester-0");
-  assert.match(alive.body, /It will be back with its next heartbeat/);
+  assert.match(alive.body, /It will re-register with its next heartbeat/);
   assert.match(alive.body, /<input type="checkbox" name="confirm" value="yes" required/);
   assert.equal((await pages.get("/ring?forget=nobody")).statusCode, 404);
 });

@@ -16,13 +16,13 @@ test("the ring of the ingesters is at Mimir's two paths, others at theirs", asyn
     assert.match(String(headers["content-security-policy"]), /script-src 'self'/);
   }
   const queriers = ringPages(new FakeRing({ name: "querier", instances: [instance("q-1")] }));
-  assert.match((await queriers.get("/querier/ring")).body, /1 querier is there and healthy/);
+  assert.match((await queriers.get("/querier/ring")).body, /1 querier is registered and healthy/);
   assert.equal((await queriers.get("/ring")).statusCode, 404);
 });
 
 test("the page answers whether all is well, and shows each instance in drawing and table", async () => {
   const { body } = await ringPages(fakeIngesters(3)).get("/ring");
-  assert.match(body, /All is well/);
+  assert.match(body, /all writes and reads have quorum/);
   for (const id of ["ingester-0", "ingester-1", "ingester-2"]) {
     assert.match(body, new RegExp(`<tr data-key="${id}" data-instance="${id}">`));
     assert.match(body, new RegExp(`<g class="arc" [^>]*data-instance="${id}"`));
@@ -37,7 +37,7 @@ test("two dead of three: the page says what fails, and whom to start", async () 
   const { body } = await ringPages(ring).get("/ring");
   assert.match(body, /Writes and reads fail/);
   assert.match(body, /100% of the keys cannot be written to 2 instances/);
-  assert.match(body, /Start ingester-1, ingester-2 again/);
+  assert.match(body, /Restart ingester-1, ingester-2:/);
   assert.match(body, /fill="url\(#unhealthy\)"/);
   assert.match(body, />2 U</);
 });
@@ -52,7 +52,7 @@ test("a ring without tokens has no drawing", async () => {
   const ring = new FakeRing({ name: "distributor", instances: [instance("d-1"), instance("d-2")] });
   const { body } = await ringPages(ring).get("/distributor/ring");
   assert.doesNotMatch(body, /<svg class="ring"/);
-  assert.match(body, /2 distributors are there and healthy/);
+  assert.match(body, /2 distributors are registered and healthy/);
   assert.doesNotMatch(body, /quorum/);
 });
 
@@ -152,7 +152,7 @@ test("?without tells what would become of quorum", async () => {
   const { body } = await ringPages(ring).get("/ring?without=ingester-0");
   assert.match(
     body,
-    /<section id="instance"[\s\S]*If it went[\s\S]*would fail for 100% of the keys/,
+    /<section id="instance"[\s\S]*If it were lost[\s\S]*would fail for 100% of the keys/,
   );
   assert.match(body, /also missing: ingester-1/);
 });

@@ -10,8 +10,8 @@ test("five ingesters, one dead: works, and the dead one is named", () => {
   ring.pass(200_000, ["ingester-3"]);
   const { tone, title, facts, advice } = ringVerdict("ingester", ring.status());
   assert.equal(tone, "warn");
-  assert.equal(title, "Writes and reads work, but not every instance does");
-  assert.deepEqual(facts, ["Not healthy: ingester-3 (silent for 3m 22s)."]);
+  assert.equal(title, "Writes and reads work, but the ring is degraded");
+  assert.deepEqual(facts, ["Unhealthy: ingester-3 (no heartbeat for 3m 22s)."]);
   assert.equal(advice.length, 1);
 });
 
@@ -21,10 +21,10 @@ test("a rolling restart is no alarm", () => {
   ring.change("ingester-2", { readOnly: true });
   assert.deepEqual(ringVerdict("ingester", ring.status()), {
     tone: "warn",
-    title: "Writes and reads work, but not every instance does",
+    title: "Writes and reads work, but the ring is degraded",
     facts: [
-      "On the move: ingester-1 (JOINING). Their rows go to the next instance meanwhile.",
-      "Read-only, so others take their rows: ingester-2.",
+      "In transition: ingester-1 (JOINING). Their writes go to the next instance meanwhile.",
+      "Read-only, so others take their writes: ingester-2.",
     ],
     advice: [],
   });
@@ -51,10 +51,7 @@ test("distributors only have to be there", () => {
   const ring = new FakeRing({ name: "distributor", instances: [instance("d-1"), instance("d-2")] });
   assert.equal(ringVerdict("distributor", ring.status()).tone, "good");
   ring.pass(200_000, ["d-2"]);
-  assert.equal(
-    ringVerdict("distributor", ring.status()).title,
-    "1 of 2 distributors does not answer",
-  );
+  assert.equal(ringVerdict("distributor", ring.status()).title, "1 of 2 distributors is unhealthy");
   ring.pass(200_000, ["d-1", "d-2"]);
   assert.equal(ringVerdict("distributor", ring.status()).tone, "bad");
 });
@@ -73,7 +70,7 @@ test("clocks are compared by heartbeats: behind and ahead, not the dead", () => 
     [0, -1, 60, -1],
   );
   assert.deepEqual(ringNotices(status), [
-    "Clocks differ: ingester-1 (1m 30s behind this process), ingester-2 (1h ahead of this process). Heartbeats are judged without them, but timestamps and rules are not: check NTP there.",
+    "Clocks differ: ingester-1 (1m 30s behind this process), ingester-2 (1h ahead of this process). Heartbeats do not depend on clocks, but timestamps and rules do: check NTP on those hosts.",
   ]);
 });
 
@@ -83,6 +80,6 @@ test("versions and replication factors that differ are told", () => {
   ring.change("ingester-3", { versions: { muninn: "0.2.0", replication_factor: "2" } });
   assert.deepEqual(ringNotices(ring.status()), [
     "Replication factors differ: it is 3 here, but ingester-3 has 2. Quorum can be relied on only once all agree (-ingester.ring.replication-factor).",
-    "Versions of muninn differ: 0.1.0 on 7 instances; 0.2.0 on ingester-3. That is as it should be during an update only.",
+    "Versions of muninn differ: 0.1.0 on 7 instances; 0.2.0 on ingester-3. This is expected only during a rolling update.",
   ]);
 });

@@ -82,7 +82,7 @@ export const LIVE_SCRIPT = `
   function say() {
     const seconds = Math.round((Date.now() - refreshedAtMs) / 1000);
     const since = new Date(refreshedAtMs).toLocaleTimeString();
-    note.textContent = failed ? "No answer, as of " + since : paused ? "Paused, as of " + since : seconds < 8 ? "Live" : "As of " + seconds + " s ago";
+    note.textContent = failed ? "No response, as of " + since : paused ? "Paused, as of " + since : seconds < 8 ? "Live" : "As of " + seconds + " s ago";
     bar.dataset.liveBar = failed ? "failed" : paused ? "paused" : "live";
     button.textContent = paused ? "Resume" : "Pause";
   }

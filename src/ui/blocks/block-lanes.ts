@@ -47,7 +47,7 @@ function laneTitle(block: BucketBlock | undefined): string {
   const resolutionMs = resolutionOf(block);
   if (resolutionMs > 0) return `Downsampled to ${formatDuration(resolutionMs)}`;
   const { level } = block.meta.compaction;
-  return level <= 1 ? "Raw, as ingesters cut them" : `Raw, compacted to level ${level}`;
+  return level <= 1 ? "Raw, as uploaded by ingesters" : `Raw, compacted to level ${level}`;
 }
 
 function laneNote(blocks: readonly BucketBlock[]): string {
@@ -69,7 +69,7 @@ function lookOf(block: BucketBlock): BarLook {
       `${rangeText(block.meta)} (${lengthText})`,
       size,
       block.markedForDeletionMs === undefined ? "" : "marked for deletion",
-      block.keptBecause === undefined ? "" : "not to be compacted",
+      block.keptBecause === undefined ? "" : "marked no-compact",
     ]
       .filter((line) => line !== "")
       .join("\n"),

@@ -36,7 +36,7 @@ ${ulids(
   { present, hrefOf },
 )}
 ${ulids(
-  "Made of, as ingesters cut them",
+  "Source blocks, as uploaded by ingesters",
   sources.filter((source) => source !== ulid),
   { present, hrefOf },
 )}</div></div></section>`;
@@ -54,20 +54,20 @@ function facts(block: BucketBlock, nowMs: number): Html {
     ["Samples", formatCount(stats.numSamples)],
     ["Chunks", formatCount(stats.numChunks)],
     ["Labels", labels.length === 0 ? undefined : labels.join(", ")],
-    ["Made by", thanos?.source],
+    ["Created by", thanos?.source],
     ["Hints", compaction.hints?.join(", ")],
     ["Uploaded", formatTime(thanos?.uploadedAtMs)],
     [
-      "To be deleted",
+      "Marked for deletion",
       markedForDeletionMs === undefined
         ? undefined
-        : `marked ${formatDuration(nowMs - markedForDeletionMs)} ago; queries read it until those who look after blocks have let it go`,
+        : `marked ${formatDuration(nowMs - markedForDeletionMs)} ago; queries read it until store-gateways stop serving it`,
     ],
     [
       "Compaction",
       keptBecause === undefined
         ? undefined
-        : `left as it is (${keptBecause}); queries read it all the same`,
+        : `marked no-compact (${keptBecause}); queries still read it`,
     ],
   ];
   return html`<dl>${rows
@@ -84,7 +84,7 @@ function files({ meta }: BucketBlock): Html | undefined {
   const perSample =
     meta.stats.numSamples === 0 || meta.thanos?.resolutionMs !== 0
       ? ""
-      : ` (${(chunkBytes / meta.stats.numSamples).toFixed(2)} B a sample)`;
+      : ` (${(chunkBytes / meta.stats.numSamples).toFixed(2)} B per sample)`;
   return html`<dl><div><dt>Index</dt><dd>${sizeText(index)}</dd></div><div><dt>Chunks</dt><dd>${formatBytes(chunkBytes)}${perSample}, ${formatCount(chunks.length)} ${chunks.length === 1 ? "file" : "files"}</dd></div></dl>`;
 }
 

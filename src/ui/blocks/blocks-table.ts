@@ -24,7 +24,7 @@ export function blocksTable(blocks: readonly BucketBlock[], options: BlocksTable
   );
   const left =
     blocks.length > ROWS_MAX
-      ? html`<p class="soft">The first ${ROWS_MAX} of ${formatCount(blocks.length)}; choose a shorter time, or ask with <code>Accept: application/json</code> for all.</p>`
+      ? html`<p class="soft">The first ${ROWS_MAX} of ${formatCount(blocks.length)}; choose a shorter time range, or request with <code>Accept: application/json</code> for all.</p>`
       : undefined;
   return html`${sortedTable(latestFirst, {
     columns: [...columnsOf(options), ...(options.columns ?? [])],
@@ -89,7 +89,7 @@ function columnsOf({ nowMs, hrefOf }: BlocksTableOptions): readonly Column<Bucke
     },
     {
       key: "sources",
-      title: "Made of",
+      title: "Sources",
       isNumber: true,
       isDetail: true,
       sortBy: ({ meta }) => meta.compaction.sources.length,
@@ -111,10 +111,10 @@ function marksOf({ markedForDeletionMs, keptBecause }: BucketBlock, nowMs: numbe
   const leaving =
     markedForDeletionMs === undefined
       ? undefined
-      : html`<span class="soft" title="Marked ${formatAgo(nowMs - markedForDeletionMs)}">to be deleted</span>`;
+      : html`<span class="soft" title="Marked ${formatAgo(nowMs - markedForDeletionMs)}">marked for deletion</span>`;
   const kept =
     keptBecause === undefined
       ? undefined
-      : html`<span class="warn" title="${keptBecause}">not to be compacted</span>`;
+      : html`<span class="warn" title="${keptBecause}">marked no-compact</span>`;
   return html`${leaving} ${kept}`;
 }

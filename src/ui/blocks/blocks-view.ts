@@ -46,7 +46,7 @@ export function blocksView(content: TenantBlocks, options: BlocksViewOptions): B
 ${legend(blocks)}
 ${
   shown.length === 0 && lanes.length === 0
-    ? html`<p>No block has samples of this time.</p>`
+    ? html`<p>No block has samples in this time range.</p>`
     : timeLine([...blockLanes(shown, { hrefOf, chosen }), ...lanes], window, "Blocks by time")
 }
 </section>`,
@@ -92,12 +92,12 @@ function legend(blocks: readonly BucketBlock[]): Html | undefined {
     [
       blocks.some(({ markedForDeletionMs }) => markedForDeletionMs !== undefined),
       "leaving-block",
-      "To be deleted",
+      "Marked for deletion",
     ],
     [
       blocks.some(({ keptBecause }) => keptBecause !== undefined),
       "kept-block",
-      "Not to be compacted",
+      "Marked no-compact",
     ],
   ];
   const there = entries.filter(([isThere]) => isThere);
@@ -117,8 +117,8 @@ export function blockFigures(blocks: readonly BucketBlock[]): Html {
   const bytes = staying.reduce((sum, block) => sum + (sizeOf(block) ?? 0), 0);
   const leaving = blocks.length - staying.length;
   return html`<div class="grid figures" data-key="figures">
-${figure("Blocks", formatCount(staying.length), leaving === 0 ? "" : `and ${formatCount(leaving)} to be deleted`)}
-${figure("Raw samples", formatCount(samples), hasCopies ? "with the copies of replicas" : "")}
+${figure("Blocks", formatCount(staying.length), leaving === 0 ? "" : `and ${formatCount(leaving)} marked for deletion`)}
+${figure("Raw samples", formatCount(samples), hasCopies ? "including replicas" : "")}
 ${figure("Size", formatBytes(bytes), "")}
 </div>`;
 }
@@ -138,12 +138,12 @@ export function blockNotices({ blocks, partial, damaged }: TenantBlocks, nowMs: 
     ...(early.length === 0
       ? []
       : [
-          html`<section class="notice" data-key="future">${formatNumberOf(early.length, "block has", "blocks have")} samples of the future only, so the clock of whoever sent them is wrong: ${formatSome(early)}. Compactors leave them alone until their time has come.</section>`,
+          html`<section class="notice" data-key="future">${formatNumberOf(early.length, "block has", "blocks have")} only future samples, so the sender's clock is wrong: ${formatSome(early)}. Compactors skip them until that time is reached.</section>`,
         ]),
     ...(partial.length === 0
       ? []
       : [
-          html`<section class="notice" data-key="partial">${formatNumberOf(partial.length, "upload is", "uploads are")} not complete: ${formatSome(partial)}. If nobody ends them, the compactor deletes them in a while.</section>`,
+          html`<section class="notice" data-key="partial">${formatNumberOf(partial.length, "upload is", "uploads are")} not complete: ${formatSome(partial)}. Unless they are completed, the compactor eventually deletes them.</section>`,
         ]),
   ];
 }

@@ -18,11 +18,11 @@ export function bucketTenantsTable(
   { parameters, hrefOf, columns }: TenantsTableOptions,
 ): Html {
   if (tenants.length === 0) {
-    return html`<section data-key="tenants">The bucket has no blocks yet. Ingesters cut a block of each two hours about an hour after they are over, and upload it: a tenant's first one comes some three hours after its first sample.</section>`;
+    return html`<section data-key="tenants">The bucket has no blocks yet. Ingesters upload a block for each two-hour range about an hour after it ends: a tenant's first one appears about three hours after its first sample.</section>`;
   }
   const left =
     tenants.length > ROWS_MAX
-      ? html`<p class="soft">The first ${ROWS_MAX} of ${formatCount(tenants.length)}; ask with <code>Accept: application/json</code> for all.</p>`
+      ? html`<p class="soft">The first ${ROWS_MAX} of ${formatCount(tenants.length)}; request with <code>Accept: application/json</code> for all.</p>`
       : undefined;
   return html`<section data-key="tenants"><h2>Tenants in the bucket</h2>${sortedTable(tenants, {
     columns: [...bucketColumns(hrefOf), ...columns],

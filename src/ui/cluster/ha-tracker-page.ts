@@ -78,7 +78,7 @@ function trackerPage(
 ): Html {
   const title = html`<h1>HA tracker</h1>`;
   if (!source.isEnabled) {
-    return html`${title}<section>Replicas of a Prometheus pair are not told apart from other senders: set <code>-distributor.ha-tracker.enable</code>, and <code>accept_ha_samples</code> for the tenants that send from pairs.</section>`;
+    return html`${title}<section>The HA tracker is disabled: set <code>-distributor.ha-tracker.enable</code>, and <code>accept_ha_samples</code> for the tenants that send from Prometheus HA pairs.</section>`;
   }
   if (rows.length === 0) {
     return html`${title}<section>No replica is elected: no tenant with <code>accept_ha_samples</code> has sent series with both labels, <code>cluster</code> and <code>__replica__</code> by default.</section>`;
@@ -86,7 +86,7 @@ function trackerPage(
   const shown = rows.slice(0, ROWS_MAX);
   const left =
     rows.length > ROWS_MAX
-      ? html`<p class="soft">The first ${ROWS_MAX} of ${formatCount(rows.length)}; ask with <code>Accept: application/json</code> for all.</p>`
+      ? html`<p class="soft">The first ${ROWS_MAX} of ${formatCount(rows.length)}; request with <code>Accept: application/json</code> for all.</p>`
       : undefined;
   return html`${title}<section data-key="table">${sortedTable(shown, {
     columns: columnsOf(nowMs),
@@ -132,7 +132,7 @@ function columnsOf(nowMs: number): Column<ElectedReplica>[] {
     },
     {
       key: "failover",
-      title: "Another may take over",
+      title: "Failover possible",
       isNumber: true,
       sortBy: leftMs,
       cell: (row) =>

@@ -70,7 +70,7 @@ function clearHistory(
   if (guard.isStale(request, parameters.get(TOKEN_FIELD), "memberlist", "clear")) {
     throw new OpError(
       "cross-site-request",
-      "the page was out of date; nothing was done: load it again",
+      "the page was out of date; nothing was done: reload it",
     );
   }
   source.clearHistory();
@@ -139,8 +139,8 @@ function memberlistPage(
 <div class="grid">
 ${tile("This node", status.nodeName, status.address)}
 ${tile("Cluster label", status.clusterLabel, "Only nodes with the same label talk to each other")}
-${tile("Messages", status.isEncrypted ? "encrypted" : "not encrypted", `${formatCount(status.queuedMessages)} wait to be told`)}
-${tile("News", newsText(status.oldestNewsMs), "Age of the oldest news among live members; they say something every few seconds")}
+${tile("Messages", status.isEncrypted ? "encrypted" : "not encrypted", `${formatCount(status.queuedMessages)} queued for broadcast`)}
+${tile("Last update", newsText(status.oldestNewsMs), "Age of the oldest update from a live member; members send one every few seconds")}
 ${healthTile(status.healthScore)}
 </div>
 <section data-key="members"><h2>${membersTitle(status.members)}</h2>${bounded(
@@ -151,7 +151,7 @@ ${healthTile(status.healthScore)}
       parameters,
     }),
   )}</section>
-<section data-key="keys"><h2>What all hold together</h2>${
+<section data-key="keys"><h2>Key-value store</h2>${
     keys.length === 0
       ? html`<p class="soft">Nothing yet.</p>`
       : bounded(
@@ -184,11 +184,12 @@ function tile(title: string, value: string, note: string, tone = ""): Html {
 }
 
 function healthTile(score: number): Html {
-  if (score === 0) return tile("Health score", "0: well", "Probes are answered in time", "good");
+  if (score === 0)
+    return tile("Health score", "0: healthy", "Probes are acknowledged in time", "good");
   return tile(
     "Health score",
     `${score}: slow`,
-    `This node misses answers or had to deny its own death: it may be short of CPU or network, and gives others ${score + 1} × the time`,
+    `This node misses probe acknowledgements or had to refute a suspicion: it may be short of CPU or network, and uses ${score + 1} × the usual timeouts`,
     "warn",
   );
 }
@@ -310,44 +311,44 @@ function convergence(status: MemberlistStatus, keys: readonly KeyStatus[]): Html
     (member) => member.status === "alive" && member.name !== status.nodeName,
   );
   if (others.length === 0) {
-    return html`<p class="soft">There is no other member to agree with.</p>`;
+    return html`<p class="soft">There is no other member to compare with.</p>`;
   }
   const known = others.filter(({ digests }) => digests !== undefined);
   if (known.length === 0) {
-    return html`<p class="soft">The digests of other members are not known here. Where this page of another member shows the same digest for a key, both hold the same; ${
+    return html`<p class="soft">The digests of other members are not known here. If this page on another member shows the same digest for a key, both are in sync; ${
       status.queuedMessages === 0
-        ? "nothing that this one knows waits to be told."
-        : `${formatNumberOf(status.queuedMessages, "message", "messages")} of this one wait to be told.`
+        ? "this member has nothing queued for broadcast."
+        : `${formatNumberOf(status.queuedMessages, "message", "messages")} of this member queued for broadcast.`
     }</p>`;
   }
   const differing = known.flatMap(({ name, digests }) =>
     keys
       .filter(({ key, digest }) => digests?.get(key) !== digest)
-      .map(({ key }) => html`<li>${name} holds something else under ${key}</li>`),
+      .map(({ key }) => html`<li>${name} has a different value for ${key}</li>`),
   );
   if (differing.length === 0) {
-    return html`<p class="good">${known.length} of ${others.length} other members were heard of, and hold the same.</p>`;
+    return html`<p class="good">${known.length} of ${others.length} other members have reported, and are in sync.</p>`;
   }
-  return html`<p class="warn">Not all hold the same yet, as of what they told last:</p>${bounded("Differences", html`<ul>${differing}</ul>`)}`;
+  return html`<p class="warn">Not all members are in sync yet, as of their last reports:</p>${bounded("Differences", html`<ul>${differing}</ul>`)}`;
 }
 
 const DIRECTIONS: Readonly<Record<HistoryEntry["direction"], string>> = {
   received: "received",
-  "received-state": "received, whole state",
+  "received-state": "received, full state",
   sent: "sent",
 };
 
 function messages(history: readonly HistoryEntry[], guard: FormGuard): Html {
   const newest = history.slice(-MESSAGES_SHOWN).toReversed();
   if (newest.length === 0) {
-    return html`<section data-key="messages"><h2>Messages</h2><p class="soft">None is remembered (-memberlist.message-history-buffer-bytes).</p></section>`;
+    return html`<section data-key="messages"><h2>Messages</h2><p class="soft">No messages are recorded (-memberlist.message-history-buffer-bytes).</p></section>`;
   }
   return html`<section data-key="messages">
 <form method="post" class="close"><input type="hidden" name="clear" value="history"><input type="hidden" name="${TOKEN_FIELD}" value="${guard.tokenFor("memberlist", "clear")}"><button class="button" type="submit">Clear</button></form>
 <h2>Messages</h2>
-<details><summary class="soft">The last ${formatCount(newest.length)} of ${formatCount(history.length)} remembered, newest first.</summary>
+<details><summary class="soft">The last ${formatCount(newest.length)} of ${formatCount(history.length)} recorded, newest first.</summary>
 <div class="bounded" role="region" aria-label="Messages" tabindex="0"><table>
-<tr><th>When</th><th>Way</th><th>Key</th><th class="number">Size</th><th>What was new</th></tr>
+<tr><th>When</th><th>Direction</th><th>Key</th><th class="number">Size</th><th>Changes</th></tr>
 ${newest.map(
   ({ atMs, direction, key, value, news }) =>
     html`<tr><td>${formatTime(atMs)}</td><td>${DIRECTIONS[direction]}</td><td>${key}</td><td class="number">${formatBytes(value.length)}</td><td class="long">${news.length === 0 ? html`<span class="soft">nothing</span>` : news.slice(0, 8).join(", ")}${news.length > 8 ? ` and ${news.length - 8} more` : undefined}</td></tr>
@@ -359,13 +360,13 @@ function valuePage(source: MemberlistPageSource, key: string): Html {
   const value = source.valueOf(key);
   const title = html`<h1>${key}</h1><p><a href="?">Back to the memberlist</a></p>`;
   if (value === undefined) {
-    return html`${title}<section class="notice">Nobody has written this key, or what it held was removed.</section>`;
+    return html`${title}<section class="notice">This key was never written, or its value was removed.</section>`;
   }
   const text = JSON.stringify(value, undefined, 2);
   const cut =
     text.length <= VALUE_CHARACTERS_MAX
       ? undefined
-      : html`<p class="soft">Cut after ${formatCount(VALUE_CHARACTERS_MAX)} of ${formatCount(text.length)} characters; ask with <code>Accept: application/json</code> for all.</p>`;
+      : html`<p class="soft">Truncated after ${formatCount(VALUE_CHARACTERS_MAX)} of ${formatCount(text.length)} characters; request with <code>Accept: application/json</code> for all.</p>`;
   return html`${title}<section><pre>${text.slice(0, VALUE_CHARACTERS_MAX)}</pre>${cut}</section>`;
 }
 

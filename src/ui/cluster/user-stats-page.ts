@@ -87,7 +87,7 @@ const TITLE = html`<h1>Tenants of the cluster</h1>`;
 
 function failurePage(error: OpError): Html {
   return html`${TITLE}<section class="notice bad" role="alert">${error.message}</section>
-<section>The figures need an answer from at least one replica of every series. <a href="../ingester/ring">The ring</a> tells who is missing.</section>`;
+<section>The figures need a response from at least one replica of every series. <a href="../ingester/ring">The ring</a> shows which ingesters are unavailable.</section>`;
 }
 
 function statsPage(
@@ -96,21 +96,21 @@ function statsPage(
 ): Html {
   const title = html`${TITLE}${warnings.map((text) => html`<section class="notice" role="status">${text}</section>`)}`;
   if (tenants.length === 0) {
-    return html`${title}<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> says how.</p></section>`;
+    return html`${title}<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> shows how.</p></section>`;
   }
   const sorted = [...tenants].sort((left, right) => right.seriesCount - left.seriesCount);
   const total = (of: (tenant: TenantRates) => number): number =>
     tenants.reduce((sum, tenant) => sum + of(tenant), 0);
   const left =
     sorted.length > ROWS_MAX
-      ? html`<p class="soft">The ${ROWS_MAX} largest; ask with <code>Accept: application/json</code> for all.</p>`
+      ? html`<p class="soft">The ${ROWS_MAX} largest; request with <code>Accept: application/json</code> for all.</p>`
       : undefined;
   return html`${title}
 <div class="grid">
 <section><div class="soft">Tenants</div><div class="figure">${formatCount(tenants.length)}</div></section>
 <section><div class="soft">Series in memory</div><div class="figure">${formatCount(total(({ seriesCount }) => seriesCount))}</div></section>
-<section><div class="soft">Samples a second</div><div class="figure">${formatRate(total(({ ingestionRate }) => ingestionRate))}</div></section>
-<section><div class="soft">Copies of each, counted once here</div><div class="figure">${replicationFactor}</div></section>
+<section><div class="soft">Samples per second</div><div class="figure">${formatRate(total(({ ingestionRate }) => ingestionRate))}</div></section>
+<section><div class="soft">Replication factor (replicas counted once)</div><div class="figure">${replicationFactor}</div></section>
 </div>
 <section data-key="table">${sortedTable(sorted.slice(0, ROWS_MAX), { columns: COLUMNS, rowKey: ({ tenant }) => tenant, parameters })}</section>${left}`;
 }
@@ -126,14 +126,14 @@ const COLUMNS: readonly Column<TenantRates>[] = [
   },
   {
     key: "rate",
-    title: "Samples a second",
+    title: "Samples per second",
     isNumber: true,
     sortBy: (row) => row.ingestionRate,
     cell: (row) => formatRate(row.ingestionRate),
   },
   {
     key: "api",
-    title: "By push",
+    title: "From pushes",
     isNumber: true,
     isDetail: true,
     sortBy: (row) => row.apiIngestionRate,
@@ -141,7 +141,7 @@ const COLUMNS: readonly Column<TenantRates>[] = [
   },
   {
     key: "rules",
-    title: "By rules",
+    title: "From rules",
     isNumber: true,
     isDetail: true,
     sortBy: (row) => row.ruleIngestionRate,

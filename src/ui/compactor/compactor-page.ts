@@ -62,7 +62,7 @@ export function compactorPage(data: CompactorPageData, parameters: URLSearchPara
   const { tenants, status, nowMs, pathPrefix } = data;
   const hrefOf = (tenant: string): string => `${pathPrefix}${plannedJobsPath(tenant)}`;
   return html`<h1>Compactor</h1>
-<p class="soft" data-key="purpose">Merges small blocks into large ones, removes what replicas have twice, downsamples, and deletes what has expired.</p>
+<p class="soft" data-key="purpose">Merges small blocks into large ones, deduplicates replicas, downsamples, and deletes expired data.</p>
 ${verdictCard(roundVerdict(status, nowMs))}
 ${runningTable(status, nowMs, hrefOf)}
 ${waitingTable(status, nowMs, hrefOf)}
@@ -73,16 +73,21 @@ ${finishedTable(status, nowMs, hrefOf)}`;
 function roundVerdict(status: CompactorView, nowMs: number): Verdict {
   const { round, running, waiting, lastSuccessMs } = status;
   if (round.beganAtMs === undefined) {
-    return { tone: "good", title: "The first round begins in a moment", facts: [], advice: [] };
+    return {
+      tone: "good",
+      title: "The first compaction run starts shortly",
+      facts: [],
+      advice: [],
+    };
   }
   const isOver = round.endedAtMs !== undefined;
   const roundText = isOver
-    ? `Last round ended ${formatAgo(nowMs - round.endedAtMs)}`
-    : `At work: ${formatNumberOf(running.length, "job runs", "jobs run")} now`;
+    ? `Last run ended ${formatAgo(nowMs - round.endedAtMs)}`
+    : `Compacting: ${formatNumberOf(running.length, "job runs", "jobs run")} now`;
   const success =
     lastSuccessMs === undefined
-      ? "No round has ended without a failure since this process started."
-      : `The last round without a failure ended ${formatAgo(nowMs - lastSuccessMs)}.`;
+      ? "No run has succeeded since this process started."
+      : `The last successful run ended ${formatAgo(nowMs - lastSuccessMs)}.`;
   if (round.failures === 0 && waiting.length === 0) {
     return {
       tone: "good",
@@ -93,8 +98,8 @@ function roundVerdict(status: CompactorView, nowMs: number): Verdict {
   }
   const title =
     waiting.length === 0
-      ? `Something failed for ${formatNumberOf(round.failures, "tenant", "tenants")} in the last round`
-      : `${formatNumberOf(waiting.length, "job has failed and waits", "jobs have failed and wait")} for another try`;
+      ? `Compaction failed for ${formatNumberOf(round.failures, "tenant", "tenants")} in the last run`
+      : `${formatNumberOf(waiting.length, "job has failed and waits", "jobs have failed and wait")} for a retry`;
   const advice =
     waiting.length === 0
       ? ["The log of this process has the reason (component compactor, level warn)."]
@@ -128,7 +133,7 @@ type HrefOf = (tenant: string) => string;
 function runningTable({ running }: CompactorView, nowMs: number, hrefOf: HrefOf): Html | undefined {
   if (running.length === 0) return undefined;
   return html`<section data-key="running"><h2>Running now</h2><div class="scroll"><table>
-<thead><tr><th>Tenant</th><th>Job</th><th>Time (UTC)</th><th class="number">Blocks</th><th class="number">For</th></tr></thead>
+<thead><tr><th>Tenant</th><th>Job</th><th>Time (UTC)</th><th class="number">Blocks</th><th class="number">Duration</th></tr></thead>
 <tbody>${running.map(
     ({ tenant, job, beganAtMs }) =>
       html`<tr data-key="${tenant} ${job.key}"><td><a href="${hrefOf(tenant)}">${tenant}</a></td><td>${JOB_TEXT[job.kind]}</td><td>${rangeText(job)}</td><td class="number">${formatCount(job.blocks.length)}</td><td class="number">${formatDuration(nowMs - beganAtMs)}</td></tr>
@@ -140,8 +145,8 @@ function waitingTable({ waiting }: CompactorView, nowMs: number, hrefOf: HrefOf)
   if (waiting.length === 0) return undefined;
   const shown = waiting.toSorted((left, right) => right.failures - left.failures);
   const more = waiting.length - WAITING_SHOWN;
-  return html`<section data-key="waiting"><h2>Failed, and tried again later</h2><div class="scroll"><table>
-<thead><tr><th>Tenant</th><th>What went wrong</th><th class="number">Times</th><th class="number">Next try</th></tr></thead>
+  return html`<section data-key="waiting"><h2>Failed, waiting for a retry</h2><div class="scroll"><table>
+<thead><tr><th>Tenant</th><th>Error</th><th class="number">Failures</th><th class="number">Next retry</th></tr></thead>
 <tbody>${shown.slice(0, WAITING_SHOWN).map(
     ({ tenant, key, failures, nextTryMs, message }) =>
       html`<tr data-key="${tenant} ${key}"><td><a href="${hrefOf(tenant)}">${tenant}</a></td><td class="long">${message}</td><td class="number">${formatCount(failures)}</td><td class="number">${untilText(nextTryMs, nowMs)}</td></tr>
@@ -150,7 +155,7 @@ function waitingTable({ waiting }: CompactorView, nowMs: number, hrefOf: HrefOf)
 }
 
 export function untilText(timeMs: number, nowMs: number): string {
-  return timeMs <= nowMs ? "with the next round" : `in ${formatDuration(timeMs - nowMs)}`;
+  return timeMs <= nowMs ? "in the next run" : `in ${formatDuration(timeMs - nowMs)}`;
 }
 
 const OUTCOME: Readonly<Record<string, readonly [tone: string, text: string]>> = {
@@ -169,7 +174,7 @@ function finishedTable(
     return html`<tr data-key="${tenant} ${job.key} ${endedAtMs}"><td title="${formatTime(endedAtMs)}">${formatAgo(nowMs - endedAtMs)}</td><td><a href="${hrefOf(tenant)}">${tenant}</a></td><td>${JOB_TEXT[job.kind]}</td><td class="detail">${rangeText(job)}</td><td class="number detail">${formatCount(job.blocks.length)}</td><td class="number detail">${formatDuration(endedAtMs - beganAtMs)}</td><td class="long"><span class="${tone}">${text}</span> <span class="soft">${message}</span></td></tr>
 `;
   };
-  return html`<section data-key="finished"><h2>Last jobs</h2><div class="scroll"><table>
+  return html`<section data-key="finished"><h2>Recent jobs</h2><div class="scroll"><table>
 <thead><tr><th>Ended</th><th>Tenant</th><th>Job</th><th class="detail">Time (UTC)</th><th class="number detail">Blocks read</th><th class="number detail">Took</th><th>Outcome</th></tr></thead>
 <tbody>${finished.slice(0, FINISHED_SHOWN).map(row)}</tbody></table></div></section>`;
 }

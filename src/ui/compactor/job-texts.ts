@@ -3,15 +3,15 @@ import type { CompactorView, JobView, PlannedJob } from "./compactor-source.ts";
 export const JOB_TEXT: Readonly<Record<JobView["kind"], string>> = {
   merge: "Merge",
   split: "Split by series",
-  rewrite: "Rewrite without what was deleted or has expired",
+  rewrite: "Rewrite without deleted or expired data",
   downsample: "Downsample",
 };
 
 const OUTCOME_ADVICE: Readonly<Record<string, string>> = {
   "disk-full":
-    "No room on the disk: give the compactor's directory (-compactor.data-dir) twice the size of the blocks of its largest job.",
+    "Out of disk space: give the compactor's directory (-compactor.data-dir) twice the size of the blocks of its largest job.",
   damaged:
-    "A damaged block is left out of compaction when it fails again (it gets a no-compact-mark.json); the page of its tenant shows it then.",
+    "A corrupt block is excluded from compaction when it fails again (it gets a no-compact-mark.json); its tenant's page then lists it.",
 };
 
 /** What to do about the jobs that wait for another try. */
@@ -20,7 +20,7 @@ export function failureAdvice({ waiting, finished }: CompactorView): string[] {
   const failed = finished.filter(({ tenant, job }) => keys.has(`${tenant} ${job.key}`));
   const outcomes = new Set(failed.map(({ outcome }) => outcome));
   return [
-    "Nothing, if it happened once: jobs are tried again by themselves, and queries read their blocks as they are meanwhile.",
+    "Nothing, if it happened once: jobs are retried automatically, and queries read the uncompacted blocks meanwhile.",
     ...[...outcomes].flatMap((outcome) => OUTCOME_ADVICE[outcome] ?? []),
   ];
 }

@@ -54,7 +54,7 @@ export function plannedJobsJson({ tenant, content, jobs, status, nowMs }: Planne
 export function plannedJobsPage(data: PlannedJobsData, parameters: URLSearchParams): Html {
   const { tenant, content, jobs, status, nowMs } = data;
   const title = html`<h1>Planned jobs of ${tenant}</h1>
-<p class="soft" data-key="purpose"><a href="../../tenants">Compactor and all tenants</a>. Planned from what was read from the bucket ${formatAgo(nowMs - content.readAtMs)}.</p>`;
+<p class="soft" data-key="purpose"><a href="../../tenants">Compactor and all tenants</a>. Planned from the bucket contents as of ${formatAgo(nowMs - content.readAtMs)}.</p>`;
   const notices = blockNotices(content, nowMs);
   if (content.blocks.length === 0) {
     return html`${title}${notices}<section data-key="none">This tenant has no blocks in the bucket, so there is nothing to compact.</section>`;
@@ -101,7 +101,7 @@ function kindsText(jobs: readonly PlannedJob[]): string {
 }
 
 function nothingToDo(): Html {
-  return html`<section class="verdict good" data-key="jobs"><span class="tone" aria-hidden="true">✓</span><div><h2>Nothing to do now</h2><p>Blocks are merged when no more are expected for their two hours, and again when their day is over.</p></div></section>`;
+  return html`<section class="verdict good" data-key="jobs"><span class="tone" aria-hidden="true">✓</span><div><h2>Nothing to do now</h2><p>Blocks are merged when no more are expected for their two-hour range, and again when their day is over.</p></div></section>`;
 }
 
 function jobLane(jobs: readonly PlannedJob[], states: ReadonlyMap<PlannedJob, JobState>): Lane {
@@ -132,13 +132,13 @@ interface JobsTableOptions {
 function jobsTable(jobs: readonly PlannedJob[], options: JobsTableOptions): Html {
   const { states, nowMs, bytesOf, hrefOf } = options;
   const more = jobs.length - ROWS_MAX;
-  return html`<section data-key="jobs"><h2>In the order in which they are done</h2><div class="scroll"><table>
+  return html`<section data-key="jobs"><h2>Jobs in execution order</h2><div class="scroll"><table>
 <thead><tr><th>Job</th><th>State</th><th>Time (UTC)</th><th class="number">Reads</th><th class="detail">Blocks</th></tr></thead>
 <tbody>${jobs.slice(0, ROWS_MAX).map((job) => {
     const state = states.get(job);
     return html`<tr data-key="${job.key}" data-block="${job.key}"><td>${JOB_TEXT[job.kind]}</td><td class="long">${state && stateText(state, nowMs)}</td><td>${rangeText(job)}</td><td class="number">${formatBytes(bytesOf(job))}</td><td class="detail"><details data-key="blocks"><summary>${formatNumberOf(job.blocks.length, "block", "blocks")}</summary><ul class="ulids">${job.blocks.map((ulid) => html`<li><a href="${hrefOf(ulid)}" data-stay>${ulid}</a></li>`)}</ul></details></td></tr>
 `;
-  })}</tbody></table></div>${more > 0 ? html`<p class="soft">and ${formatCount(more)} more; ask with <code>Accept: application/json</code> for all.</p>` : undefined}</section>`;
+  })}</tbody></table></div>${more > 0 ? html`<p class="soft">and ${formatCount(more)} more; request with <code>Accept: application/json</code> for all.</p>` : undefined}</section>`;
 }
 
 function stateText(state: JobState, nowMs: number): Html {
@@ -146,13 +146,13 @@ function stateText(state: JobState, nowMs: number): Html {
     case "running":
       return html`<span class="good">running</span> for ${formatDuration(nowMs - state.beganAtMs)}`;
     case "elsewhere":
-      return html`<span class="soft">another compactor's; its own page says how far it is</span>`;
+      return html`<span class="soft">owned by another compactor; see its page for progress</span>`;
     case "waiting":
       return state.before === 0
         ? html`next for this tenant`
-        : html`waits for ${formatNumberOf(state.before, "job", "jobs")} before it`;
+        : html`queued behind ${formatNumberOf(state.before, "job", "jobs")}`;
     case "failed":
-      return html`<span class="bad">failed ${formatNumberOf(state.failures, "time", "times")}</span>, tried again ${untilText(state.nextTryMs, nowMs)}: ${state.message}`;
+      return html`<span class="bad">failed ${formatNumberOf(state.failures, "time", "times")}</span>, next retry ${untilText(state.nextTryMs, nowMs)}: ${state.message}`;
   }
 }
 
@@ -164,7 +164,7 @@ function leftAlone(
   const kept = blocks.filter(({ keptBecause }) => keptBecause !== undefined);
   if (kept.length === 0) return undefined;
   const more = kept.length - ROWS_MAX;
-  return html`<section data-key="kept"><h2>Left as they are</h2>
-<p>These blocks have a no-compact mark: they could not be read when they were to be compacted, or somebody put it there. Queries go on reading them. Delete <code>no-compact-mark.json</code> in the directory of the block and its copy below <code>markers/</code>, and the block is compacted again.</p>
+  return html`<section data-key="kept"><h2>Marked no-compact</h2>
+<p>These blocks have a no-compact mark: they could not be read during compaction, or an operator marked them. Queries still read them. Delete <code>no-compact-mark.json</code> in the directory of the block and its copy below <code>markers/</code>, and the block is compacted again.</p>
 <ul>${kept.slice(0, ROWS_MAX).map(({ meta, keptBecause }) => html`<li><a class="ulid" href="${hrefOf(meta.ulid)}" data-stay>${meta.ulid}</a> ${keptBecause}</li>`)}</ul>${more > 0 ? html`<p class="soft">and ${formatCount(more)} more</p>` : undefined}</section>`;
 }

@@ -67,12 +67,15 @@ function kill(source: QueriesPagesSource, guard: FormGuard, request: FastifyRequ
   if (guard.isStale(request, parameters.get(TOKEN_FIELD), "kill", id)) {
     throw new OpError(
       "cross-site-request",
-      "the page was out of date; nothing was done: load it again",
+      "the page was out of date; nothing was done: reload it",
     );
   }
   const isVisible = visibleQueries(source, request).some((query) => query.id === id);
   if (!isVisible || !source.active.kill(id)) {
-    throw new OpError("query-unknown", `no query ${id} is under way here: it is over by now`);
+    throw new OpError(
+      "query-unknown",
+      `query ${id} is not running on this instance; it may have finished`,
+    );
   }
   return id;
 }
@@ -110,7 +113,7 @@ function activePage(data: ActivePageData): Html {
   const head = html`<h1>Queries</h1>
 ${queriesTabs(frame.pathPrefix, ACTIVE_PATH)}`;
   if (queries.length === 0) {
-    return html`${head}<section data-key="none">No query is under way in this process.</section>`;
+    return html`${head}<section data-key="none">No query is in flight in this process.</section>`;
   }
   const table = sortedTable(queries, {
     columns: columnsOf(data),
@@ -119,7 +122,7 @@ ${queriesTabs(frame.pathPrefix, ACTIVE_PATH)}`;
     parameters,
   });
   return html`${head}<section data-key="table">${table}</section>
-<p class="soft" data-key="more">Those of this process alone, the oldest first. For programs: this address with <code>Accept: application/json</code>.</p>`;
+<p class="soft" data-key="more">Queries of this process only, oldest first. For JSON, request this URL with <code>Accept: application/json</code>.</p>`;
 }
 
 function columnsOf({ frame, guard, nowMs }: ActivePageData): Column<ActiveQuery>[] {
@@ -140,7 +143,7 @@ function columnsOf({ frame, guard, nowMs }: ActivePageData): Column<ActiveQuery>
     },
     {
       key: "age",
-      title: "For",
+      title: "Duration",
       isNumber: true,
       sortBy: ({ startedAtMs }) => nowMs - startedAtMs,
       cell: ({ startedAtMs }) =>
@@ -188,18 +191,18 @@ function columnsOf({ frame, guard, nowMs }: ActivePageData): Column<ActiveQuery>
       key: "kill",
       title: "",
       cell: ({ id }) =>
-        html`<form method="post" action="${frame.pathPrefix}${ACTIVE_PATH}"><input type="hidden" name="kill" value="${id}"><input type="hidden" name="${TOKEN_FIELD}" value="${guard.tokenFor("kill", id)}"><button type="submit" title="Its client is told that an operator has ended it">Kill</button></form>`,
+        html`<form method="post" action="${frame.pathPrefix}${ACTIVE_PATH}"><input type="hidden" name="kill" value="${id}"><input type="hidden" name="${TOKEN_FIELD}" value="${guard.tokenFor("kill", id)}"><button type="submit" title="The client gets an error saying that an operator killed the query">Kill</button></form>`,
     },
   ];
 }
 
 const STAGES = {
-  "query queue": "waits",
-  "query execution": "reads",
-  "expression evaluation": "evaluates",
+  "query queue": "queued",
+  "query execution": "fetching",
+  "expression evaluation": "evaluating",
 } as const;
 
 function stageText({ stage, pieces, piecesWanted }: QueryStats): string {
   if (piecesWanted === 0) return STAGES[stage];
-  return `${pieces} of ${piecesWanted} pieces`;
+  return `${pieces} of ${piecesWanted} split queries`;
 }

@@ -25,7 +25,7 @@ export function queryText({ request: { query } }: Pick<ShownQuery, "request">): 
 export function queryLink(pathPrefix: string, shown: ShownQuery): Html {
   const text = queryText(shown);
   if (shown.isShortened) return text;
-  return html`<a href="${pathPrefix}/?${exploreSearch(shown)}" title="Its plan in Explore; it is not run again before you ask for it">${text}</a>`;
+  return html`<a href="${pathPrefix}/?${exploreSearch(shown)}" title="Show its plan in Explore, without running it again">${text}</a>`;
 }
 
 function exploreSearch({ tenant, request: { query, startMs, endMs, stepMs } }: ShownQuery): string {
@@ -46,9 +46,7 @@ function isoTime(timeMs: number): string {
 export function rangeText({ startMs, endMs, stepMs }: WindowedQuery): Html {
   const title = stepMs === 0 ? formatTime(endMs) : `${formatTime(startMs)} to ${formatTime(endMs)}`;
   const text =
-    stepMs === 0
-      ? "one moment"
-      : `${formatDuration(endMs - startMs)}, every ${durationText(stepMs)}`;
+    stepMs === 0 ? "instant" : `${formatDuration(endMs - startMs)}, every ${durationText(stepMs)}`;
   return html`<span title="${title}">${text}</span>`;
 }
 

@@ -48,7 +48,7 @@ export function registerStatisticsPage(
       });
     }
     return sendPage(reply, frame, {
-      title: "What queries cost",
+      title: "Query statistics",
       body: statisticsPage({ frame, shapes, recent, nowMs, parameters }),
       isLive: true,
       isWide: true,
@@ -108,14 +108,14 @@ function statisticsPage(data: StatisticsPageData): Html {
   const tenant = parameters.get("tenant");
   const head = html`<h1>Queries</h1>
 ${queriesTabs(frame.pathPrefix, STATISTICS_PATH)}
-${tenant === null ? undefined : html`<p data-key="tenant">Of tenant <b>${tenant}</b>. <a href="?" data-stay>All tenants</a></p>`}`;
+${tenant === null ? undefined : html`<p data-key="tenant">Tenant <b>${tenant}</b>. <a href="?" data-stay>All tenants</a></p>`}`;
   if (shapes.length === 0) {
-    return html`${head}<section data-key="none">Nobody has asked this process anything yet.</section>`;
+    return html`${head}<section data-key="none">This process has not served any queries yet.</section>`;
   }
   const tenants = tenantCosts(shapes);
   const byCpu = [...shapes].sort((left, right) => right.cpuMs - left.cpuMs);
   return html`${head}
-<section data-key="shapes"><h2>By text</h2>${sortedTable(byCpu, {
+<section data-key="shapes"><h2>By expression</h2>${sortedTable(byCpu, {
     columns: shapeColumns(data),
     rowKey: ({ id }) => id,
     rowsMax: ROWS_MAX,
@@ -131,14 +131,14 @@ ${
         parameters,
       })}</section>`
 }
-<section data-key="recent"><h2>The last ones</h2>${sortedTable(recent, {
+<section data-key="recent"><h2>Recent queries</h2>${sortedTable(recent, {
     columns: recentColumns(data),
     rowKey: ({ endedAtMs, tenant: name, request, wallMs }) =>
       `${endedAtMs} ${wallMs} ${name} ${request.query.slice(0, 50)}`,
     rowsMax: ROWS_MAX,
     parameters,
   })}</section>
-<p class="soft" data-key="more">Of this process alone: the last ${formatNumberOf(recent.length, "query", "queries")}, and sums over ${formatNumberOf(shapes.length, "text", "texts")}. At most ${ROWS_MAX} rows are shown; this address with <code>Accept: application/json</code> has all.</p>`;
+<p class="soft" data-key="more">This process only: the last ${formatNumberOf(recent.length, "query", "queries")}, and totals for ${formatNumberOf(shapes.length, "expression", "expressions")}. At most ${ROWS_MAX} rows are shown; request this URL with <code>Accept: application/json</code> for all.</p>`;
 }
 
 interface TenantCost extends Sums {
@@ -195,7 +195,7 @@ function shapeColumns({ frame, nowMs }: StatisticsPageData): Column<QueryShape>[
 
 function blockingHelp(shown: ShownQuery): Html {
   const help = shown.isShortened
-    ? html`Its text is too long to be kept. A regular expression for its beginning blocks it.`
+    ? html`The expression is too long to be stored. Block it with a regular expression that matches its beginning.`
     : html`Under <code>overrides: ${shown.tenant}: blocked_queries:</code> in the runtime configuration:<pre>${blockingRule(shown)}</pre>`;
   return html`<details data-key="block"><summary>Block it</summary>${help}</details>`;
 }
@@ -209,7 +209,7 @@ function sumColumns<Row extends Sums>(): Column<Row>[] {
   return [
     {
       key: "count",
-      title: "Asked",
+      title: "Count",
       isNumber: true,
       sortBy: ({ count }) => count,
       cell: ({ count }) => formatCount(count),
@@ -315,7 +315,7 @@ function recentColumns({ frame, nowMs }: StatisticsPageData): Column<KnownQuery>
       sortBy: ({ error }) => error ?? "",
       cell: ({ error }) =>
         error === undefined
-          ? html`<span class="good">answered</span>`
+          ? html`<span class="good">succeeded</span>`
           : html`<span class="bad query">${error}</span>`,
     },
   ];

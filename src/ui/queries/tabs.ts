@@ -7,5 +7,5 @@ export const STATISTICS_PATH = "/queries/statistics";
 export function queriesTabs(pathPrefix: string, shown: string): Html {
   const tab = (path: string, text: string): Html =>
     html`<a class="button" href="${pathPrefix}${path}"${path === shown ? html` aria-current="page"` : undefined}>${text}</a>`;
-  return html`<nav class="ranges pages" aria-label="Queries">${tab(ACTIVE_PATH, "Under way")}${tab(STATISTICS_PATH, "What they cost")}</nav>`;
+  return html`<nav class="ranges pages" aria-label="Queries">${tab(ACTIVE_PATH, "In flight")}${tab(STATISTICS_PATH, "Statistics")}</nav>`;
 }

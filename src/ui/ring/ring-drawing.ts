@@ -39,7 +39,7 @@ export function ringDrawing(status: RingStatus, tokensOf: (id: string) => Uint32
     const tokens = { outer: shares.inner - width * 0.06, inner: shares.inner - width * 0.24 };
     return html`<g>${tokenBand(circle, tokens, { binCount, tokensOf })}${shareBand(circle, shares, index)}</g>`;
   });
-  return html`<svg class="ring" viewBox="-250 -250 500 500" role="group" aria-label="The ring: an arc for each instance, as long as its part of the keys. Arrow keys go from one to the next.">
+  return html`<svg class="ring" viewBox="-250 -250 500 500" role="group" aria-label="The ring: an arc for each instance, proportional to its share of the keys. Arrow keys go from one to the next.">
 ${PATTERNS}${drawn}
 <g class="centre" aria-hidden="true">${centre(status).map(
     (text, index) => html`<text y="${[-18, 8, 30][index]}" data-text="${text}">${text}</text>`,
@@ -134,7 +134,9 @@ function fillOf(instance: InstanceStatus): Html | undefined {
 
 /** Three lines; the script shows them in the middle. */
 function describe(instance: InstanceStatus): string {
-  const silence = instance.isAlive ? "" : `, silent for ${formatDuration(instance.heartbeatAgeMs)}`;
+  const silence = instance.isAlive
+    ? ""
+    : `, no heartbeat for ${formatDuration(instance.heartbeatAgeMs)}`;
   const zone = instance.zone === "" ? "" : `, ${instance.zone}`;
   return [
     instance.id,

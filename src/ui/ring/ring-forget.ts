@@ -54,7 +54,7 @@ export function answerForget(
   if (question.doubts.length > 0 && !isSure) {
     const reason = `${id} was not forgotten: ${question.doubts.join(" ")}`;
     if (isBrowser(request)) return sendQuestion(context, reply.code(409), question, reason);
-    throw new OpError("forget-refused", `${reason} Send force=true with it to do it all the same.`);
+    throw new OpError("forget-refused", `${reason} Send force=true to forget it anyway.`);
   }
   if (source.forget(id) === "unknown") throw unknownInstance(source, source.status(), id);
   if (wantsJson(request)) return reply.send({ forgotten: id });
@@ -76,7 +76,7 @@ function questionOf(source: RingPageSource, id: string): Question {
     doubts: [
       ...(instance.isAlive
         ? [
-            `it is alive (heartbeat ${formatDuration(instance.heartbeatAgeMs)} ago) and would be back with its next heartbeat.`,
+            `it is alive (heartbeat ${formatDuration(instance.heartbeatAgeMs)} ago) and would re-register with its next heartbeat.`,
           ]
         : []),
       ...(reason === undefined ? [] : [`${reason}.`]),
@@ -123,9 +123,9 @@ function questionPage(
   return html`<h1>Forget ${id}?</h1>
 ${notice === undefined ? undefined : html`<section class="notice" role="alert">${notice}</section>`}
 <section>
-<p>${stateBadge(instance)} at ${instance.address}, last heard of ${formatDuration(instance.heartbeatAgeMs)} ago.
-It is taken out of the ring of all members, and its part of the keys goes to its neighbours. Nothing on its disk is touched.</p>
-${instance.isAlive ? html`<p class="warn"><b>It is alive.</b> It will be back with its next heartbeat, with the same tokens. To take it out, stop it: it leaves by itself.</p>` : undefined}
+<p>${stateBadge(instance)} at ${instance.address}, last heartbeat ${formatDuration(instance.heartbeatAgeMs)} ago.
+It is removed from the ring on all members, and its share of the keys goes to its neighbours. Nothing on its disk is touched.</p>
+${instance.isAlive ? html`<p class="warn"><b>It is alive.</b> It will re-register with its next heartbeat, with the same tokens. To remove it, stop it: it leaves by itself.</p>` : undefined}
 <h2>Without it</h2>
 ${impactList(kind, status, impactOf(kind, source, id))}
 </section>
@@ -135,7 +135,7 @@ ${impactList(kind, status, impactOf(kind, source, id))}
 ${
   doubts.length === 0
     ? undefined
-    : html`<p><label><input type="checkbox" name="confirm" value="yes" required> ${instance.isAlive ? "I know that it is alive" : "I know what is lost with it"}: forget it all the same</label></p>`
+    : html`<p><label><input type="checkbox" name="confirm" value="yes" required> ${instance.isAlive ? "I know that it is alive" : "I know what is lost with it"}: forget it anyway</label></p>`
 }
 <button type="submit" class="button danger">Forget ${id}</button>
 <a class="button" href="${back}">Cancel</a>

@@ -25,11 +25,11 @@ export function impactList(
 ): Html {
   if (found === undefined) {
     const healthy = status.instances.filter(({ isAlive }) => isAlive).length;
-    return html`<p>${kind.purpose} Others take over what it did; ${healthy} of ${status.instances.length} are healthy now.</p>`;
+    return html`<p>${kind.purpose} Other instances take over its work; ${healthy} of ${status.instances.length} are healthy now.</p>`;
   }
   const { writes, reads } = found.impact;
   return html`<ul class="impact">
-<li class="${isLost(writes) ? "bad" : "good"}"><b>Writes</b> ${lossText(writes, "would fail for", "would go on for every key: enough others can take its rows")}</li>
+<li class="${isLost(writes) ? "bad" : "good"}"><b>Writes</b> ${lossText(writes, "would fail for", "would continue for every key: enough other instances can take its writes")}</li>
 ${readsItem(reads, isLost(writes) ? undefined : found.reasonToKeep)}
 </ul>`;
 }
@@ -37,9 +37,9 @@ ${readsItem(reads, isLost(writes) ? undefined : found.reasonToKeep)}
 /** Where no range needs it, it may still have what nobody else can give (src/ring/auto-forget.ts). */
 function readsItem(reads: Loss, reasonToKeep: string | undefined): Html {
   if (!isLost(reads) && reasonToKeep !== undefined) {
-    return html`<li class="bad"><b>Reads</b> would go on, but ${reasonToKeep}.</li>`;
+    return html`<li class="bad"><b>Reads</b> would continue, but ${reasonToKeep}.</li>`;
   }
-  return html`<li class="${isLost(reads) ? "bad" : "good"}"><b>Reads</b> ${lossText(reads, "would fail, or miss samples, for", "would still find every acknowledged sample on others")}</li>`;
+  return html`<li class="${isLost(reads) ? "bad" : "good"}"><b>Reads</b> ${lossText(reads, "would fail, or miss samples, for", "would still find every acknowledged sample on other instances")}</li>`;
 }
 
 function lossText(loss: Loss, failing: string, fine: string): string {
@@ -64,7 +64,7 @@ export function instancePanel(
 ${close}<h2>${id}</h2>
 <div class="two">
 <dl>${facts(instance, status).map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-<div><h3>If it went</h3>${impactList(kind, status, impactOf(kind, source, id))}
+<div><h3>If it were lost</h3>${impactList(kind, status, impactOf(kind, source, id))}
 <p><a class="button" href="?${new URLSearchParams({ forget: id }).toString()}">Forget ${id}…</a></p></div>
 </div>
 </section>`;
@@ -79,7 +79,7 @@ function facts(
   return [
     ["State", stateBadge(instance)],
     ["Address", instance.address],
-    ["Answers", instance.serving ? "its RPC listener serves" : "its RPC listener does not serve"],
+    ["RPC", instance.serving ? "serving" : "not serving"],
     ...(instance.zone === "" ? [] : [["Zone", instance.zone] as const]),
     [
       "Heartbeat",
@@ -95,6 +95,6 @@ function facts(
       `owns ${formatShare(instance.owned)}, holds ${formatShare(instance.held)} as any of the replicas`,
     ],
     ["Tokens", formatCount(instance.tokenCount)],
-    ["Version", versionText(instance.versions) || "not told"],
+    ["Version", versionText(instance.versions) || "unknown"],
   ];
 }

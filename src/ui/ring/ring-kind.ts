@@ -13,23 +13,23 @@ const KINDS: Readonly<Record<string, Omit<RingKind, "one" | "many">>> = {
   ingester: {
     title: "Ingester ring",
     hasQuorum: true,
-    purpose: "Ingesters take in samples and keep the newest of them.",
+    purpose: "Ingesters receive samples and store the most recent ones.",
   },
   distributor: {
     title: "Distributor ring",
     hasQuorum: false,
     purpose:
-      "Distributors take pushes; a tenant's rate limit is shared out among the healthy ones.",
+      "Distributors receive pushes; a tenant's rate limit is divided among the healthy ones.",
   },
   "store-gateway": {
     title: "Store-gateway ring",
     hasQuorum: false,
-    purpose: "Store-gateways share out the blocks in object storage.",
+    purpose: "Store-gateways shard the blocks in object storage among themselves.",
   },
   compactor: {
     title: "Compactor ring",
     hasQuorum: false,
-    purpose: "Compactors share out the work on blocks in object storage.",
+    purpose: "Compactors shard compaction jobs among themselves.",
   },
   querier: {
     title: "Querier ring",
@@ -40,12 +40,12 @@ const KINDS: Readonly<Record<string, Omit<RingKind, "one" | "many">>> = {
     title: "Sidecar ring",
     hasQuorum: false,
     purpose:
-      "Queriers read each Prometheus through its sidecar. Queries that need one that is away fail or warn until it is back or forgotten.",
+      "Queriers read each Prometheus through its sidecar. Queries that need one that is down fail or warn until it is back or forgotten.",
   },
   "query-frontend": {
     title: "Query-frontend ring",
     hasQuorum: false,
-    purpose: "Query-frontends split, cache and hand out queries.",
+    purpose: "Query-frontends split, cache and dispatch queries.",
   },
 };
 

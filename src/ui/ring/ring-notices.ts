@@ -39,7 +39,7 @@ function clockNotice(instances: readonly InstanceStatus[], nowMs: number): strin
     );
   if (wrong.length === 0) return [];
   return [
-    `Clocks differ: ${formatSome(wrong)}. Heartbeats are judged without them, but timestamps and rules are not: check NTP there.`,
+    `Clocks differ: ${formatSome(wrong)}. Heartbeats do not depend on clocks, but timestamps and rules do: check NTP on those hosts.`,
   ];
 }
 
@@ -75,7 +75,7 @@ function versionNotices(instances: readonly InstanceStatus[]): string[] {
     if (idsOf.size < 2) return [];
     const parts = [...idsOf].map(([version, ids]) => `${version} on ${few(ids)}`);
     return [
-      `Versions of ${key} differ: ${parts.join("; ")}. That is as it should be during an update only.`,
+      `Versions of ${key} differ: ${parts.join("; ")}. This is expected only during a rolling update.`,
     ];
   });
 }

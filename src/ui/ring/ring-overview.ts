@@ -27,7 +27,7 @@ export function ringOverview(source: RingPageSource, status: RingStatus): Html {
 ${drawing}<div class="side">
 ${figures(source, status)}
 ${legend(status.instances)}
-${hasTokens ? html`<p class="soft">Wide band: the part of the keys that each instance owns. Thin band: where they lie on the ring, merged where there are more ranges than can be drawn.</p>` : undefined}
+${hasTokens ? html`<p class="soft">Wide band: the share of the keys that each instance owns. Thin band: where they lie on the ring, merged where there are more ranges than can be drawn.</p>` : undefined}
 ${order}
 ${status.zones.length > 1 || status.zoneAware ? zoneTable(status.zones) : undefined}
 ${changes(source)}
@@ -48,13 +48,13 @@ function figures(source: RingPageSource, status: RingStatus): Html {
             "Writes",
             quorumText(
               quorum.writes,
-              `${minSuccess(status)} of ${replicationFactor} copies for every key`,
+              `${minSuccess(status)} of ${replicationFactor} replicas for every key`,
             ),
           ],
-          ["Reads", quorumText(quorum.reads, "every acknowledged sample in reach")],
+          ["Reads", quorumText(quorum.reads, "every acknowledged sample is reachable")],
         ] as const)
       : []),
-    ...(shares.length === 0 ? [] : [["Own", `${spread(shares)} of the keys each`] as const]),
+    ...(shares.length === 0 ? [] : [["Ownership", `${spread(shares)} of the keys each`] as const]),
   ];
   return html`<dl>${lines.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>`;
 }

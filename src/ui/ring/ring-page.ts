@@ -91,7 +91,7 @@ ${
 }
 ${status.instances.length === 0 ? undefined : html`<section data-key="table">${ringTable(status, parameters)}</section>`}
 ${parameters.get("tokens") === "true" ? tokenLists(source, status) : undefined}
-<p class="soft" data-key="more">${status.instances.some(({ tokenCount }) => tokenCount > 0) ? html`<a href="?tokens=true">All tokens</a>. ` : undefined}For programs: this address with <code>Accept: application/json</code>.</p>`;
+<p class="soft" data-key="more">${status.instances.some(({ tokenCount }) => tokenCount > 0) ? html`<a href="?tokens=true">All tokens</a>. ` : undefined}For JSON, request this URL with <code>Accept: application/json</code>.</p>`;
 }
 
 function tokenLists(source: RingPageSource, { instances }: RingStatus): Html {

@@ -17,19 +17,20 @@ const TEXTS: Readonly<
   },
   wait: {
     tone: "warn",
-    title: "Wait with the next restart",
-    advice: "Some samples may have fewer copies than usual until this is over.",
+    title: "Wait before the next restart",
+    advice: "Some samples may have fewer replicas than usual until repair finishes.",
   },
   unknown: {
     tone: "warn",
-    title: "Not every ingester repairs itself",
+    title: "Not every ingester runs replica repair",
     advice:
-      "All are ACTIVE, so one may be restarted if it keeps its disk. Samples that an ingester missed may have fewer copies.",
+      "All are ACTIVE, so one may be restarted if it keeps its disk. Samples that an ingester missed may have fewer replicas.",
   },
   never: {
     tone: "warn",
     title: "A restart interrupts writes",
-    advice: "It takes three ingesters and a replication factor of 3 to do without one.",
+    advice:
+      "Tolerating the loss of one ingester takes three ingesters and a replication factor of 3.",
   },
 };
 

@@ -17,7 +17,7 @@ export function ringVerdict(name: string, status: RingStatus): Verdict {
       title: `No ${kind.one} is in the ring`,
       facts: [],
       advice: [
-        `Start ${anOr(kind.one)}; if one runs, it has not found this process: compare the members on the memberlist page and the join addresses (-memberlist.join) of both.`,
+        `Start ${anOr(kind.one)}; if one is running, it has not joined this cluster: compare the members on the memberlist page and the join addresses (-memberlist.join) of both.`,
       ],
     };
   }
@@ -35,19 +35,19 @@ function presenceVerdict(name: string, { instances }: RingStatus): Verdict {
     const are = instances.length === 1 ? "is" : "are";
     return {
       tone: "good",
-      title: `${formatNumberOf(instances.length, one, many)} ${are} there and healthy`,
+      title: `${formatNumberOf(instances.length, one, many)} ${are} registered and healthy`,
       facts: [],
       advice: [],
     };
   }
   return {
     tone: dead.length === instances.length ? "bad" : "warn",
-    title: `${dead.length} of ${formatNumberOf(instances.length, one, many)} ${dead.length === 1 ? "does" : "do"} not answer`,
+    title: `${dead.length} of ${formatNumberOf(instances.length, one, many)} ${dead.length === 1 ? "is" : "are"} unhealthy`,
     facts: [silentFact(dead)],
     advice: [
       name === "sidecar"
-        ? "Queries that need them fail or warn. Bring them back, or Forget those that have gone for good."
-        : "What has gone for good is forgotten by itself in a while; Forget does it now.",
+        ? "Queries that need them fail or warn. Restart them, or Forget those that are permanently gone."
+        : "Instances that are permanently gone are eventually forgotten automatically; Forget removes them now.",
     ],
   };
 }
@@ -74,7 +74,7 @@ function quorumVerdict(name: string, status: RingStatus): Verdict {
   if (facts.length === 0) {
     return {
       tone: "good",
-      title: "All is well: every write and every read has its quorum",
+      title: "Healthy: all writes and reads have quorum",
       facts: [
         `Each series goes to ${formatNumberOf(Math.min(status.replicationFactor, status.instances.length), one(name), many)}, and a write is acknowledged once ${needed} of them ${needed === 1 ? "has" : "have"} it.`,
       ],
@@ -83,11 +83,11 @@ function quorumVerdict(name: string, status: RingStatus): Verdict {
   }
   return {
     tone: "warn",
-    title: "Writes and reads work, but not every instance does",
+    title: "Writes and reads work, but the ring is degraded",
     facts,
     advice: status.instances.some(({ isAlive }) => !isAlive)
       ? [
-          "Bring the silent ones back while the others last: until then, one more loss may cost quorum. Choose an instance in the table to see what would happen without it.",
+          "Restore the unhealthy instances soon: until then, one more failure may lose quorum. Select an instance in the table to see what would happen without it.",
         ]
       : [],
   };
@@ -112,11 +112,11 @@ function brokenTitle(writesFail: boolean, readsFail: boolean): string {
 }
 
 function writesFact({ share, because }: Loss, needed: number): string {
-  return `${formatShare(share)} of the keys cannot be written to ${needed} instances: pushes that touch them are answered with 5xx, and senders try again${missing(because)}.`;
+  return `${formatShare(share)} of the keys cannot be written to ${needed} instances: pushes that touch them fail with 5xx, and senders retry${missing(because)}.`;
 }
 
 function readsFact({ share, because }: Loss): string {
-  return `Samples of ${formatShare(share)} of the keys may be on no instance that answers: queries fail and say so${missing(because)}.`;
+  return `Samples of ${formatShare(share)} of the keys may be only on unavailable instances: queries fail with an error${missing(because)}.`;
 }
 
 function missing(because: readonly string[]): string {
@@ -131,7 +131,7 @@ function brokenAdvice(
   const advice: string[] = [];
   if (dead.length > 0) {
     advice.push(
-      `Start ${formatSome(dead.map(({ id }) => id))} again: everything recovers by itself, and what was acknowledged is there.`,
+      `Restart ${formatSome(dead.map(({ id }) => id))}: the ring recovers automatically, with all acknowledged samples.`,
     );
   } else if (broken.writesFail) {
     advice.push(
@@ -140,7 +140,7 @@ function brokenAdvice(
   }
   if (broken.readsFail && dead.length > 0) {
     advice.push(
-      "Only if an instance and its disk are lost for good, forget it: reads work again then, without the samples that were on it alone.",
+      "Forget an instance only if it and its disk are permanently lost: reads then work again, without the samples that only it held.",
     );
   }
   return advice;
@@ -158,24 +158,24 @@ function trouble({ instances }: RingStatus): string[] {
     ...(dead.length === 0 ? [] : [silentFact(dead)]),
     ...(suspect.length === 0
       ? []
-      : [`Not answering gossip probes: ${formatSome(suspect.map(({ id }) => id))}.`]),
+      : [`Not responding to gossip probes: ${formatSome(suspect.map(({ id }) => id))}.`]),
     ...(moving.length === 0
       ? []
       : [
-          `On the move: ${formatSome(moving.map(({ id, state }) => `${id} (${state})`))}. Their rows go to the next instance meanwhile.`,
+          `In transition: ${formatSome(moving.map(({ id, state }) => `${id} (${state})`))}. Their writes go to the next instance meanwhile.`,
         ]),
     ...(readOnly.length === 0
       ? []
-      : [`Read-only, so others take their rows: ${formatSome(readOnly.map(({ id }) => id))}.`]),
+      : [`Read-only, so others take their writes: ${formatSome(readOnly.map(({ id }) => id))}.`]),
   ];
 }
 
 function silentFact(dead: readonly InstanceStatus[]): string {
   const longest = [...dead].sort((left, right) => right.heartbeatAgeMs - left.heartbeatAgeMs);
   const names = longest.map(
-    ({ id, heartbeatAgeMs }) => `${id} (silent for ${formatDuration(heartbeatAgeMs)})`,
+    ({ id, heartbeatAgeMs }) => `${id} (no heartbeat for ${formatDuration(heartbeatAgeMs)})`,
   );
-  return `Not healthy: ${formatSome(names)}.`;
+  return `Unhealthy: ${formatSome(names)}.`;
 }
 
 function anOr(noun: string): string {

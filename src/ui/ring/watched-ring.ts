@@ -67,7 +67,7 @@ function gossipEvents(ring: RingWatch, gossip: GossipNews): RingEvent[] {
     .map(({ atMs, id, isReachable }) => ({
       atMs,
       text: isReachable
-        ? `${id} answers gossip again`
+        ? `${id} responds to gossip again`
         : `${id} is unreachable: gossip declared it dead`,
     }))
     .toReversed();

@@ -102,10 +102,10 @@ function tenantsPage(frame: PageFrame, data: TenantsPageData): Html {
   const { tenants, contents, nowMs, parameters } = data;
   const { blocks } = contents;
   return html`<h1>Store-gateway</h1>
-<p class="soft" data-key="purpose">Serves the blocks in object storage to queriers. Of each block it keeps the index header on disk, and in memory while it is asked for; the rest is read from the bucket.</p>
+<p class="soft" data-key="purpose">Serves the blocks in object storage to queriers. It keeps each block's index header on disk, and in memory while it is in use; the rest is read from the bucket.</p>
 ${verdictCard(syncVerdict(contents, nowMs))}
 <div class="grid figures" data-key="figures">
-${figure("Blocks looked after here", formatCount(blocks.length), "")}
+${figure("Blocks owned", formatCount(blocks.length), "")}
 ${figure("Index headers on disk", formatCount(count(blocks, "isOnDisk")), "")}
 ${figure("In memory", formatCount(count(blocks, "isInMemory")), "")}
 </div>
@@ -114,7 +114,7 @@ ${bucketTenantsTable(tenants, {
   hrefOf: (tenant) => `${frame.pathPrefix}${blocksPath(tenant)}`,
   columns: hereColumns(blocks),
 })}
-<p class="soft" data-key="others">Blocks of the newest hours, and those that other gateways look after, are fetched when a querier asks for them here.</p>`;
+<p class="soft" data-key="others">The most recent blocks, and those owned by other store-gateways, are loaded on demand when a querier requests them here.</p>`;
 }
 
 function syncVerdict({ lastSyncMs, failure }: GatewayContents, nowMs: number): Verdict {
@@ -122,29 +122,27 @@ function syncVerdict({ lastSyncMs, failure }: GatewayContents, nowMs: number): V
   if (failure !== undefined) {
     return {
       tone: lastSyncMs === undefined ? "bad" : "warn",
-      title: "The bucket could not be read at the last try",
+      title: "The last sync with the bucket failed",
       facts: [
         failure,
         since === undefined
-          ? "It was never read since this process started."
-          : `What was found ${since} is served; newer blocks are found when a querier asks for them.`,
+          ? "No sync has succeeded since this process started."
+          : `The blocks found ${since} are served; newer blocks are loaded when a querier requests them.`,
       ],
       advice: [
-        "Check that the bucket answers, and its credentials; it is tried again every minute.",
+        "Check that the bucket is reachable and the credentials are valid; the sync is retried every minute.",
       ],
     };
   }
   if (since === undefined) {
     return {
       tone: "warn",
-      title: "Blocks are being looked for",
-      facts: [
-        "Queries are answered meanwhile: a block that is not here yet is fetched when it is asked for.",
-      ],
+      title: "Syncing blocks from the bucket",
+      facts: ["Queries are served meanwhile: a block that is not loaded yet is fetched on demand."],
       advice: [],
     };
   }
-  return { tone: "good", title: `Compared with the bucket ${since}`, facts: [], advice: [] };
+  return { tone: "good", title: `Synced with the bucket ${since}`, facts: [], advice: [] };
 }
 
 function count(blocks: readonly GatewayBlock[], of: "isOnDisk" | "isInMemory"): number {
@@ -162,7 +160,7 @@ function hereColumns(blocks: readonly GatewayBlock[]): Column<TenantSummary>[] {
     return { key, title, isNumber: true, sortBy: value, cell: (row) => formatCount(value(row)) };
   };
   return [
-    column("here", "Looked after here", ({ length }) => length),
+    column("here", "Owned", ({ length }) => length),
     column("disk", "On disk", (own) => count(own, "isOnDisk")),
     column("memory", "In memory", (own) => count(own, "isInMemory")),
   ];
@@ -181,7 +179,7 @@ function blocksPage(content: TenantBlocks, data: BlocksPageData): Html {
   const title = html`<h1>Blocks of ${tenant}</h1>
 <p class="soft" data-key="purpose"><a href="../../tenants">All tenants</a>${data.jobsHref && html`, <a href="${data.jobsHref}">planned jobs</a>`}. Read from the bucket ${formatAgo(nowMs - content.readAtMs)}.</p>`;
   if (content.blocks.length === 0) {
-    return html`${title}${blockNotices(content, nowMs)}<section data-key="none">This tenant has no blocks in the bucket. Its newest samples are in the ingesters, which cut a block of each two hours about an hour after they are over.</section>`;
+    return html`${title}${blockNotices(content, nowMs)}<section data-key="none">This tenant has no blocks in the bucket. Its newest samples are in the ingesters, which upload a block for each two-hour range about an hour after it ends.</section>`;
   }
   const view = blocksView(content, data);
   const own = new Map(

@@ -26,7 +26,7 @@ export function rejectionsSection(data: RejectionsData): Html {
     ? " Each distributor lists only the pushes that were sent to it."
     : "";
   const coverage = data.takesPushes
-    ? `Pushes answered by ${health.node}. A reason is listed until an hour after it last occurred.${others}`
+    ? `Pushes handled by ${health.node}. A reason is listed until an hour after it last occurred.${others}`
     : `${health.node} has no distributor. Rejections are listed on this page of each distributor.`;
   const none = data.takesPushes ? html`<p>None.</p>` : undefined;
   const more =
@@ -54,7 +54,7 @@ function row(rejection: RejectionView, data: RejectionsData): Html {
   const example =
     series === ""
       ? html`${message}`
-      : html`<code>${series}</code><details><summary class="soft">What the sender was told</summary>${message}</details>`;
+      : html`<code>${series}</code><details><summary class="soft">Response to the sender</summary>${message}</details>`;
   return html`<tr data-key="${tenant} ${reason}"><td>${tenantLink(tenant)}</td><td>${reason}</td>
 <td>${amount}<br><span class="soft" title="Counted since ${formatTime(firstMs)}">${formatAgo(data.health.nowMs() - lastMs)}</span></td>
 <td class="long">${example}</td><td class="advice-cell">${advice(rejection, data)}</td></tr>`;

@@ -64,7 +64,7 @@ async function allTenants(sources: TenantsSources, parameters: URLSearchParams):
   const isEmpty = names.size === 0 && (usage?.warnings.length ?? 0) === 0;
   return html`<h1>Tenants</h1>
 ${warnings(usage)}
-${isEmpty ? html`<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> says how.</p></section>` : undefined}
+${isEmpty ? html`<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> shows how.</p></section>` : undefined}
 ${rejections(sources, undefined)}
 ${usage && names.size > 0 ? usageSection(usage, [...names], parameters) : undefined}
 ${headsSection(sources, heads, parameters)}`;
@@ -82,14 +82,14 @@ async function oneTenant(
   const own = usage?.of(tenant);
   const rows = own && [
     { title: "Series in memory", setting: "max_global_series_per_user", ...own.series },
-    { title: "Samples stored a second", setting: "ingestion_rate", ...own.samplesPerSecond },
+    { title: "Samples stored per second", setting: "ingestion_rate", ...own.samplesPerSecond },
     ...details,
   ];
   const heads = sources.tenants().filter((view) => view.tenant === tenant);
   return html`<h1>Tenant ${tenant}</h1><p class="soft" data-key="back"><a href="?">All tenants</a></p>
 ${warnings(usage)}
 ${rejections(sources, tenant)}
-<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Over all ingesters unless a row says otherwise. Change a limit under <code>overrides</code> in the runtime configuration, or for all tenants under <code>limits</code>.</p>
+<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Across all ingesters unless a row says otherwise. Change a limit under <code>overrides</code> in the runtime configuration, or for all tenants under <code>limits</code>.</p>
 <div class="scroll"><table><thead><tr><th>What</th><th>Usage</th><th>Limit</th></tr></thead><tbody>
 ${rows?.map((row) => html`<tr><td class="long">${row.title}</td><td>${meter(row)}</td><td><code>${row.setting}</code></td></tr>`)}
 </tbody></table></div></section>
@@ -141,11 +141,11 @@ function usageSection(usage: ClusterUsage, names: string[], parameters: URLSearc
     sortBy: (row) => -(of(row).used ?? 0),
     cell: (row) => meter(of(row)),
   });
-  return html`<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Over all ingesters, each series counted once; nearest to a limit first. Choose a tenant for its other limits.</p>
+  return html`<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Across all ingesters, each series counted once; nearest to a limit first. Choose a tenant for its other limits.</p>
 ${table(rows, parameters, [
   tenantColumn(),
   column("used", "Series in memory", (row) => row.series),
-  column("rate", "Samples stored a second", (row) => row.samplesPerSecond),
+  column("rate", "Samples stored per second", (row) => row.samplesPerSecond),
 ])}</section>`;
 }
 

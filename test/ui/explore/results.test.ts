@@ -111,10 +111,10 @@ test("statistics say what the server says, and nothing else", () => {
   assert.equal(summaryText(2, stats), "2 series · 1,234 samples read · 12 ms");
   assert.deepEqual(statisticsRows(stats), [
     ["Evaluated", "1.0 ms"],
-    ["Asked for in pieces", "2"],
+    ["Split queries", "2"],
     ["From the results cache", "1,000 of 1,440 steps"],
     ["Samples read", "1,234"],
-    ["Samples held at most", "12"],
+    ["Peak samples", "12"],
     ["From ingesters", "3 series, 4 chunks, 2.00 KiB"],
     ["From blocks", "5 blocks, raw, 5m, 1 series, 2 chunks, 10 B"],
   ]);

@@ -86,7 +86,7 @@ export class ApiClient {
     const answer = await fetch(`${this.path}/api/v1/${path}`, { ...init, headers }).catch(
       (error: unknown) => {
         if (init.signal?.aborted === true) throw error;
-        throw new ApiError(0, "The server does not answer.");
+        throw new ApiError(0, "The server is not responding.");
       },
     );
     const text = await answer.text();

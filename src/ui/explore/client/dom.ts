@@ -37,6 +37,6 @@ export function button(text: string, onClick: (event: MouseEvent) => void): HTML
 export function nothingFound(): HTMLElement {
   return element("p", {
     className: "soft",
-    textContent: "The answer is empty: nothing matches the query at this time.",
+    textContent: "The result is empty: nothing matches the query at this time.",
   });
 }

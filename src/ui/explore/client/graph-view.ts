@@ -99,7 +99,7 @@ export class GraphView {
     this.#note.hidden = count <= this.#drawnMax;
     if (this.#note.hidden) return;
     this.#note.replaceChildren(
-      `The first ${formatCount(this.#drawnMax)} of ${formatCount(count)} series are drawn. topk() and sum by () make fewer of them. `,
+      `The first ${formatCount(this.#drawnMax)} of ${formatCount(count)} series are drawn. topk() and sum by () reduce the number. `,
       button("Draw all", () => {
         this.#drawnMax = count;
         this.#draw();

@@ -11,7 +11,7 @@ export function prepareQueriesMenu(onChoose: (query: string) => void): void {
         element(
           "p",
           { className: "soft" },
-          "Queries that you run are kept here, in this browser only.",
+          "Queries that you run are saved here, in this browser only.",
         ),
       );
       return;
@@ -23,7 +23,7 @@ export function prepareQueriesMenu(onChoose: (query: string) => void): void {
       });
       return element("li", {}, entry);
     });
-    const forget = button("Forget all", () => {
+    const forget = button("Clear history", () => {
       forgetQueries();
       fill();
     });

@@ -47,13 +47,13 @@ export function statisticsRows({ samples, timings, storage, ...frontend }: Stati
   const hasSteps = (resultsCache?.hitSteps ?? 0) + (resultsCache?.missSteps ?? 0) > 0;
   const bucketRead = bucket?.requests === 0 ? undefined : bucket;
   return [
-    row("Waited in the queue", timings?.execQueueTime, milliseconds),
+    row("Queue time", timings?.execQueueTime, milliseconds),
     row("Fetched", timings?.queryPreparationTime, milliseconds),
     row("Evaluated", timings?.innerEvalTime, milliseconds),
-    row("Asked for in pieces", pieces === 0 ? undefined : pieces, formatCount),
+    row("Split queries", pieces === 0 ? undefined : pieces, formatCount),
     row("From the results cache", hasSteps ? resultsCache : undefined, cachedText),
     row("Samples read", samples?.totalQueryableSamples, formatCount),
-    row("Samples held at most", samples?.peakSamples, formatCount),
+    row("Peak samples", samples?.peakSamples, formatCount),
     row("From ingesters", ingesters, fetchedText),
     row("From blocks", blocksRead, (part) =>
       [
