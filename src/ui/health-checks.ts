@@ -105,7 +105,7 @@ function ingester(view: HealthView): HealthCheck {
   return {
     title: "Samples stored",
     figure: `${formatRate(rate(last.samplesStored, last))} a second`,
-    note: `${formatRate(rate(last.samplesRefusedByIngester, last))} a second rejected`,
+    note: `${formatRate(rate(last.samplesRefusedByIngester, last))} rejected per second`,
     ...(atLimit > 0 ? byLimit : bySamples),
   };
 }
