@@ -11,6 +11,7 @@ export function configWarnings(config: Config, isSet: IsSet): Fault[] {
   return [
     ...clusterWarnings(config, isSet),
     ...walWarnings(config, isSet),
+    ...departureWarnings(config),
     ...switchedOff(config),
     ...relabelFaults(config.limits).map((fault) => ({ ...fault, key: `limits.${fault.key}` })),
   ];
@@ -22,6 +23,16 @@ function walWarnings({ target, ingester }: Config, isSet: IsSet): Fault[] {
   const isIngester = target.includes("all") || target.includes("ingester");
   if (!isIngester || !isSet(key) || isSet("data_dir") || isSet("ingester.wal.dir")) return [];
   const message = `does not hold the write-ahead log, unlike in Mimir. The WAL is in ${ingester.wal.dir}, relative to the working directory, and recent samples are lost with it: set data_dir to a persistent directory (and move an existing WAL there)`;
+  return [{ key, message }];
+}
+
+/** Queries wait for all remaining replicas only as long as the ring remembers that one has left. */
+function departureWarnings({ memberlist, tsdb }: Config): Fault[] {
+  const key = "memberlist.left_ingesters_timeout";
+  const retention = "blocks_storage.tsdb.retention_period";
+  const isCluster = memberlist.joinMembers.length > 0;
+  if (!isCluster || memberlist.leftIngestersTimeoutMs >= tsdb.retentionPeriodMs) return [];
+  const message = `is shorter than ${retention}: after an ingester has left, queries may miss samples that it shared with only one other. Raise it`;
   return [{ key, message }];
 }
 

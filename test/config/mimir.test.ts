@@ -255,6 +255,14 @@ test("an option that another one switches off warns", async () => {
   }
 });
 
+test("a cluster that forgets departures before their samples are old gets a warning", async () => {
+  const warned = async (timeout: string): Promise<boolean> => {
+    const flags = ["-memberlist.join=a", `-memberlist.left-ingesters-timeout=${timeout}`];
+    return (await good("", ...flags)).warnings.some((text) => text.includes("is shorter than"));
+  };
+  assert.deepEqual([await warned("5m"), await warned("13h")], [true, false]);
+});
+
 test("options without effect are marked wherever they are shown", () => {
   const inert = placedOptions
     .filter(({ option }) => whyInert(option) !== undefined)
