@@ -81,7 +81,7 @@ export interface HealthView {
         readonly oldestUnshippedMs: number | undefined;
       }
     | undefined;
-  /** Credentials and certificates that are not in force as they are on disk. */
+  /** Credentials, certificates and runtime files that are not in force as they are on disk. */
   readonly reloadFailures: readonly string[];
   /** The warning about an unprotected port, if there is one. */
   readonly exposure: string | undefined;

@@ -10,8 +10,10 @@ import { placedOptions } from "../../src/config/schema.ts";
 import { REJECT_CODES } from "../../src/kernel/host/intake.ts";
 import { adviceFor } from "../../src/ui/tenants/rejection-advice.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { TestClock } from "../testkit/test-clock.ts";
+import { toBytes } from "../tsdb/disk-fixtures.ts";
 import { type AppFixture, during, get, newApp, push } from "./app-fixture.ts";
 import { member, newNetwork } from "./member-fixture.ts";
 
@@ -174,6 +176,24 @@ test("the log of rejections is bounded in entries, text, age and work", async ()
   assert.equal(log.recent().length, REJECTIONS_MAX);
   await clock.advance(3_600_000);
   assert.deepEqual(log.recent(), []);
+});
+
+test("the status warns while the runtime file on disk is not in force", async () => {
+  const disk = new MemoryFileSystem();
+  const write = (key: string): Promise<void> =>
+    disk.writeFileAtomic("/runtime.yaml", toBytes(`overrides: {a: {${key}: 5}}\n`));
+  await write("ingestion_rate");
+  const runtimeConfig = { files: ["/runtime.yaml"], reloadPeriodMs: 10_000 };
+  const fixture = await started({}, { disk, config: { runtimeConfig } });
+  await write("ingestoin_rate");
+  await fixture.clock.advance(10_000);
+  const { health, problems } = await json(fixture, "/status");
+  assert.equal(health, "warn");
+  assert.match(problems.join(), /runtime\.yaml.*ingestoin_rate/);
+  await write("ingestion_rate");
+  await fixture.clock.advance(10_000);
+  assert.equal((await json(fixture, "/status")).health, "good");
+  await fixture.app.stop();
 });
 
 test("every reason has advice, and every setting that it names exists", () => {

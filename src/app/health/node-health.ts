@@ -1,6 +1,7 @@
 /** What the status page says about this process. */
 
 import { instanceId } from "../../cluster/ring-names.ts";
+import type { Overrides } from "../../config/overrides.ts";
 import type { HttpServer } from "../../http/server.ts";
 import type { Ingester } from "../../ingester/ingester.ts";
 import type { DiskView, HealthSource, HealthView } from "../../ui/views.ts";
@@ -13,6 +14,7 @@ const DISK_WAIT_MS = 2_000;
 
 export interface HealthParts {
   readonly http: HttpServer;
+  readonly limits: Overrides;
   readonly bucket?: ObjectStorage;
   readonly ingester?: { readonly ingester: Ingester };
 }
@@ -43,7 +45,7 @@ export class NodeHealth implements HealthSource {
 
   async view(): Promise<HealthView> {
     const { config, machine } = this.#context;
-    const { http, bucket } = this.#parts;
+    const { http, limits, bucket } = this.#parts;
     const ingester = this.#parts.ingester?.ingester;
     const disk = await this.#disksInTime();
     return {
@@ -59,7 +61,7 @@ export class NodeHealth implements HealthSource {
         problem: bucket.notice,
         oldestUnshippedMs: ingester?.oldestUnshippedMs,
       },
-      reloadFailures: http.files.failures,
+      reloadFailures: [...http.files.failures, ...runtimeFileFailures(limits)],
       exposure: http.exposure,
     };
   }
@@ -101,4 +103,11 @@ export class NodeHealth implements HealthSource {
     }
     return sizeBytes;
   }
+}
+
+/** Only the first error: /runtime_config lists them all. */
+function runtimeFileFailures(limits: Overrides): string[] {
+  const [first] = limits.status().errors;
+  if (first === undefined) return [];
+  return [`The runtime configuration is invalid, so the previous limits stay in effect: ${first}`];
 }
