@@ -278,6 +278,16 @@ test("options without effect are marked wherever they are shown", () => {
   );
 });
 
+test("names from Mimir's builds between releases are accepted", async () => {
+  await good(`
+common: { instrument_ref_leaks: { percentage: 1 } }
+blocks_storage:
+  tsdb: { otel_persist_resource_attributes: true }
+  bucket_store: { index_header_lazy_loading_concurrency: 4 }
+`);
+  await good("", "-common.instrument-reference-leaks.percentage=1");
+});
+
 test("public files load, unless they need Consul or leave the bucket unnamed", {
   skip: MIMIR_CONFIGS.skip,
 }, async () => {

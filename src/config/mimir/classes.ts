@@ -235,7 +235,7 @@ export const CLASS_ROWS: readonly ClassRow[] = [
   ),
   ignored("*.s3.*", "tunes Mimir's S3 client"),
   ignored(
-    `server.* api.* log.* debug.* activity_tracker.* runtime_config.* instrument_ref_leaks.* tests
+    `server.* api.* log.* debug.* activity_tracker.* runtime_config.* *instrument_ref_leaks.* tests
      flusher.* modules mem-ballast-size-bytes enable_go_runtime_metrics include_tenant_id_in_profile_labels`,
     "tunes Mimir's server, logging, tracing or Go runtime",
   ),

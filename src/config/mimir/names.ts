@@ -1,7 +1,8 @@
 /**
  * Every key and flag of Mimir 2.0 to 3.2, which tells a Mimir setting from a typing mistake. The
  * names are those of each release's cmd/mimir/config-descriptor.json and `-help-all`, plus the
- * fields that its reference hides. What Muninn does with a name is in classes.ts.
+ * fields that its reference hides and a few from builds between releases.
+ * What Muninn does with a name is in classes.ts.
  *
  * Notation: an unindented line lists sections, the indented lines below it list their keys.
  *

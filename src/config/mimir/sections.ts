@@ -42,6 +42,7 @@ blocks_storage.bucket_store
   index_header_lazy_loading_enabled! index_header_lazy_loading_idle_timeout
   partitioner_max_gap_bytes postings_offsets_in_mem_sampling=posting-offsets-in-mem-sampling
   index_header_thread_pool_size max_concurrent_reject_over_limit!
+  index_header_lazy_loading_concurrency
   streaming_series_batch_size=batch-series-size fine_grained_chunks_caching_ranges_per_series
   series_selection_strategy max_concurrent_queue_timeout
   ignore_deletion_mark_while_querying_delay=ignore-deletion-marks-while-querying-delay
@@ -90,6 +91,7 @@ blocks_storage.tsdb
   timely_head_compaction_enabled! bigger_out_of_order_blocks_for_old_samples!
   shared_postings_for_matchers_cache! head_postings_for_matchers_cache_invalidation!
   head_postings_for_matchers_cache_versions close_idle_tsdb_when_shipping_disabled!
+  otel_persist_resource_attributes!
 blocks_storage.tsdb.index_lookup_planning
   retrieved_posting_cost retrieved_series_cost retrieved_posting_list_cost
   min_series_per_block_for_query_planning index_lookup_planning_enabled=enabled!
@@ -237,6 +239,7 @@ ingester_client=ingester.client
 ingester_client.circuit_breaker=ingester.client.circuit-breaker
   enabled! failure_threshold cooldown_period failure_execution_threshold thresholding_period
 instrument_ref_leaks=instrument-reference-leaks
+common.instrument_ref_leaks=common.instrument-reference-leaks
   percentage before_reuse_period max_inflight_instrumented_bytes
 memberlist
   node_name=nodename randomize_node_name! stream_timeout retransmit_factor
