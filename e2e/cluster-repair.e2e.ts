@@ -91,7 +91,7 @@ test("A is down, B loses its disk, after repair C loses its disk: nothing is los
     return seen.shards[0]?.gossip === "dead" ? seen : undefined;
   });
   assert.equal(ring.shards[0]?.state, "ACTIVE");
-  assert.deepEqual(ring.restart.reasons, ["all-1 does not answer"]);
+  assert.deepEqual(ring.restart.reasons, ["all-1 does not respond"]);
   assert.equal(ring.events[0]?.text, "all-1 is unreachable: gossip declared it dead");
   const page = (await b.muninn.request("/ingester/ring")).body;
   assert.doesNotMatch(page, /all writes and reads have quorum/);

@@ -51,7 +51,7 @@ export function answerFor(error: unknown): ErrorAnswer {
     status: 500,
     level: "error",
     errorType: "internal",
-    message: "internal error, see the log of the server",
+    message: "internal error, see the server log",
     retryAfterSeconds: undefined,
   };
 }

@@ -232,7 +232,7 @@ export class HttpServer {
       if (socket.bytesRead === 0) socket.destroy();
     }
     const deadline = this.#clock.after(this.#options.shutdownTimeoutMs, () => {
-      this.#logger.warn({ requests: this.#unfinished.size }, "closing connections by force");
+      this.#logger.warn({ requests: this.#unfinished.size }, "forcibly closing connections");
       this.#app.server.closeAllConnections();
       // Those in a TLS handshake are not among them.
       for (const socket of this.#sockets) socket.destroy();

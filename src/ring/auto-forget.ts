@@ -71,12 +71,12 @@ export function reasonToKeep(view: RingView, member: Member, sinceMs = 0): strin
   const isThin = exposedWrites(thinWrites(view, sinceMs), absent).length > 0;
   if (!isThin && view.countUnits([...away, ...lost]) < view.minSuccess) return undefined;
   if (isThin)
-    return "samples from before the replication factor or the zones changed may be on no instance that answers";
+    return "samples from before the replication factor or the zones changed may be on no instance that is reachable";
   const whose =
     reads.rangesBelowQuorum === 0
-      ? "samples of some tenants or of times when others were away"
+      ? "samples of some tenants or of times when other instances were down"
       : `samples of ${percent(reads.share)} of the keys (${reads.rangesBelowQuorum} of ${ranges} ranges)`;
-  return `${whose} may be on no instance that answers${and([...others, ...lost].map(({ instance }) => instance.id))}`;
+  return `${whose} may be on no instance that is reachable${and([...others, ...lost].map(({ instance }) => instance.id))}`;
 }
 
 /** Samples are on it that nobody can ask for. */

@@ -204,7 +204,7 @@ class RingReader {
     if (MAGIC.some((byte, index) => this.#bytes[index] !== byte)) return this.#fail("not a ring");
     this.#at = 4;
     const version = this.#readUint16();
-    if (version !== VERSION) return this.#fail(`version ${version} is not known here`);
+    if (version !== VERSION) return this.#fail(`unsupported version ${version}`);
     if (this.#readUint16() !== 0) return this.#fail("reserved bytes are not zero");
     const crc = this.#view.getUint32(this.#end, true);
     if (crc !== crc32c(this.#bytes.subarray(0, this.#end))) return this.#fail("wrong checksum");

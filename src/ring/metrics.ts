@@ -70,7 +70,7 @@ export function newRingMetrics(registry: Registry): RingMetrics {
     }),
     forgotten: new Counter({
       name: "cortex_ring_forgotten_members_total",
-      help: "Members that this process took out of the ring: by itself (auto-forget) or because a person asked.",
+      help: "Members that this process removed from the ring, by auto-forget or at an operator's request.",
       labelNames: ["name", "reason"],
       registers,
     }),

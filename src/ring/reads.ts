@@ -192,7 +192,7 @@ export class ReadQuorum {
     const away = new Set([...this.#missing, ...this.#failed]);
     if (gone.union(away).size <= tolerated) return undefined;
     const atMs = maxOf(lost.map(({ lostDataAtMs }) => lostDataAtMs));
-    const absent = away.size === 0 ? "" : `, and there is no answer from ${[...away].join(", ")}`;
+    const absent = away.size === 0 ? "" : `, and there is no response from ${[...away].join(", ")}`;
     return `samples from before ${new Date(atMs).toISOString()} may be missing: ${lost.map(({ id }) => id).join(", ")} left the ring or lost the disk with what was stored there${absent}`;
   }
 

@@ -41,7 +41,7 @@ export function restartSafety(
 function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
   const { id, state } = member.instance;
   if (!member.isAlive || state !== "ACTIVE") return [`${id} is ${shownState(member)}`];
-  return unreachable.has(id) ? [`${id} does not answer`] : [];
+  return unreachable.has(id) ? [`${id} does not respond`] : [];
 }
 
 function whileIn(phase: "running" | "waiting", instance: Instance): string[] {

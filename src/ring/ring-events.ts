@@ -9,7 +9,7 @@ export function ringEvents(before: RingView, after: RingView): string[] {
   for (const [id, member] of now) {
     const earlier = old.get(id);
     if (earlier === undefined) {
-      texts.push(`${id} (${member.instance.address}) is new in the ring: ${shownState(member)}`);
+      texts.push(`${id} (${member.instance.address}) joined the ring: ${shownState(member)}`);
     } else pushAll(texts, changesOf(earlier, member));
   }
   for (const [id, { instance }] of old) {
@@ -34,7 +34,7 @@ function changesOf(before: Member, after: Member): string[] {
   }
   if (before.instance.tokens !== after.instance.tokens && before.instance.tokens.length > 0) {
     texts.push(
-      `${id}: other tokens (${before.instance.tokens.length} → ${after.instance.tokens.length})`,
+      `${id}: tokens changed (${before.instance.tokens.length} → ${after.instance.tokens.length})`,
     );
   }
   return texts;

@@ -86,8 +86,8 @@ export class RingMember {
     logger.info(
       { ring: watch.name, instance: instance.id, tokens: instance.tokens.length },
       instance.tokens.length > 0
-        ? "entering the ring with the tokens of before"
-        : "entering the ring for the first time",
+        ? "joining the ring with the persisted tokens"
+        : "joining the ring for the first time",
     );
     if (arrival.predecessor === undefined) this.#publish(instance);
     else {
@@ -120,7 +120,10 @@ export class RingMember {
       );
       return { ...arrival, isCopy: true };
     }
-    logger.info(fields, "the data directory had another name in the ring: replacing that entry");
+    logger.info(
+      fields,
+      "the data directory was registered under another instance ID: replacing that entry",
+    );
     const predecessor = watch.descriptor.get(found.id) ?? found;
     if (isEntered) return { ...arrival, predecessor };
     this.#onDisk = renamed(kept, predecessor);
@@ -279,7 +282,7 @@ export class RingMember {
         if (kept === undefined) await files.remove(tokensFile);
         else await writeTokenFile(files, tokensFile, kept);
       } catch (error) {
-        logger.error({ err: error, file: tokensFile }, "the tokens could not be written");
+        logger.error({ err: error, file: tokensFile }, "failed to persist the tokens");
       }
     };
     this.#writing = this.#writing.then(write);

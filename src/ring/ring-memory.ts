@@ -70,10 +70,16 @@ export class RingMemory {
       const decoded = decodeRing(await files.readFile(file));
       if ("ring" in decoded) return decoded.ring;
       const { message, offsetBytes } = decoded.malformed;
-      logger.warn({ file, offsetBytes, reason: message }, "the ring of before cannot be read");
+      logger.warn(
+        { file, offsetBytes, reason: message },
+        "failed to read the persisted ring snapshot",
+      );
     } catch (error) {
       if ((error as { code?: unknown }).code !== "ENOENT") {
-        logger.warn({ file, reason: errorMessage(error) }, "the ring of before cannot be read");
+        logger.warn(
+          { file, reason: errorMessage(error) },
+          "failed to read the persisted ring snapshot",
+        );
       }
     }
     return EMPTY_RING;
@@ -99,7 +105,8 @@ export class RingMemory {
       } catch (error) {
         // The next heartbeat of anybody tries again.
         const reason = errorMessage(error);
-        if (reason !== this.#failure) logger.warn({ file, reason }, "the ring cannot be written");
+        if (reason !== this.#failure)
+          logger.warn({ file, reason }, "failed to persist the ring snapshot");
         this.#failure = reason;
         return;
       }

@@ -26,7 +26,7 @@ function decode(bytes: Uint8Array): RingDescriptor {
   const decoded = decodeRing(bytes);
   if ("ring" in decoded) return decoded.ring;
   const { message, offsetBytes } = decoded.malformed;
-  throw new ProtocolError("malformed", `a ring at byte ${offsetBytes}: ${message}`);
+  throw new ProtocolError("malformed", `invalid ring at byte ${offsetBytes}: ${message}`);
 }
 
 /** An instance whose tokens are not known here speaks of its head alone. */

@@ -227,7 +227,7 @@ export class RingWatch {
       const { id } = member.instance;
       if (this.#kept.get(id) === reason) continue;
       this.#kept.set(id, reason);
-      const text = `${id} is silent for long and is not forgotten: ${reason}`;
+      const text = `${id} has been unhealthy for too long but cannot be auto-forgotten: ${reason}`;
       this.#deps.logger.warn({ ring: this.name, instance: id }, text);
       this.#events.push({ atMs: this.#deps.clock.nowMs(), text });
     }
@@ -249,8 +249,8 @@ export class RingWatch {
     logger.warn(
       { ring: this.name, instance: instance.id, address: instance.address, silentMs },
       reason === "auto"
-        ? "a member was silent for too long and is forgotten; every range keeps its quorum without it"
-        : "a member is forgotten, as a person asked",
+        ? "auto-forgot a member that was unhealthy for too long; every range keeps its quorum without it"
+        : "forgot a member at an operator's request",
     );
   }
 

@@ -65,11 +65,11 @@ function parseTokens(text: string, path: string): KeptTokens {
   if (!numbers.every(isToken)) return fail("a token is not a number from 0 to 4294967295");
   const sinceMs = (content as { registered_at_ms?: unknown }).registered_at_ms;
   if (sinceMs !== undefined && !(Number.isSafeInteger(sinceMs) && (sinceMs as number) > 0)) {
-    return fail("registered_at_ms is no time in milliseconds");
+    return fail("registered_at_ms is not a time in milliseconds");
   }
   const quorums = (content as { write_quorums?: unknown }).write_quorums;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
-    return fail("write_quorums is no list of quorums");
+    return fail("write_quorums is not a list of quorums");
   }
   return {
     ...(quorums !== undefined && { quorums }),

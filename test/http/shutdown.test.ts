@@ -66,7 +66,7 @@ test("what is not done by the deadline is cut off", async () => {
   await client.closed;
   assert.equal(client.text, "");
   assert.ok(
-    logger.lines.some(({ level, message }) => level === "warn" && /by force/.test(message)),
+    logger.lines.some(({ level, message }) => level === "warn" && /forcibly closing/.test(message)),
   );
 });
 

@@ -400,7 +400,7 @@ test("after a loss all are asked and waited for; an answer without one of them s
   assert.equal(status, 200);
   assert.match(
     body.warnings?.[0] ?? "",
-    /^samples from before 2023-11-14T22:13:20.000Z may be missing: a left the ring .* no answer from b$/,
+    /^samples from before 2023-11-14T22:13:20.000Z may be missing: a left the ring .* no response from b$/,
   );
   for (const path of ["labels", "label/job/values", "series?match[]=up"]) {
     assert.deepEqual((await api.get(path)).body.warnings, body.warnings, path);

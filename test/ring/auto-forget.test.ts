@@ -65,7 +65,7 @@ test("two dead of five stay: some samples may be on these two alone", () => {
   assert.equal(decision.forget, undefined);
   const [first, second] = reasons(decision);
   const pattern =
-    /^i-00\d: samples of [\d.]+% of the keys \(\d+ of 320 ranges\) may be on no instance that answers; also missing: /;
+    /^i-00\d: samples of [\d.]+% of the keys \(\d+ of 320 ranges\) may be on no instance that is reachable; also missing: /;
   assert.match(first ?? "", pattern);
   assert.match(first ?? "", /^i-001.*i-003$/);
   assert.match(second ?? "", /^i-003.*i-001$/);

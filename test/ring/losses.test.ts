@@ -141,7 +141,7 @@ test("after a loss all that answer are waited for, and one more that is missing 
   assert.equal(quorum.verdict, "enough");
   assert.equal(
     quorum.doubt,
-    "samples from before 2023-11-14T22:14:20.000Z may be missing: i-000 left the ring or lost the disk with what was stored there, and there is no answer from i-002",
+    "samples from before 2023-11-14T22:14:20.000Z may be missing: i-000 left the ring or lost the disk with what was stored there, and there is no response from i-002",
   );
 });
 

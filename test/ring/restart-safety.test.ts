@@ -23,7 +23,7 @@ function safety(others: readonly Instance[], unreachable: readonly string[] = []
 
 test("a restart is safe only when all ingesters are there and have caught up", () => {
   assert.equal(safety([saying("c", "done 100")]), "safe");
-  assert.equal(safety([saying("c", "done 100")], ["c"]), "wait: c does not answer");
+  assert.equal(safety([saying("c", "done 100")], ["c"]), "wait: c does not respond");
   assert.equal(safety([saying("c", "done 100", { state: "JOINING" })]), "wait: c is JOINING");
   assert.equal(safety([saying("c", "running 42")]), "wait: c is catching up (42%)");
   assert.equal(safety([saying("c", "waiting 0 no disk")]), "wait: c cannot catch up yet: no disk");

@@ -210,7 +210,7 @@ test("tokens that cannot be written are logged, and the member goes on", async (
   assert.equal(node.own?.state, "ACTIVE");
   assert.deepEqual(
     node.logger.lines.filter(({ level }) => level === "error").map(({ message }) => message),
-    ["the tokens could not be written"],
+    ["failed to persist the tokens"],
   );
 });
 

@@ -112,8 +112,8 @@ test("bytes that are no ring are refused, and it is said where", () => {
   const bytes = RING_VALUE.encode(ringOf([instance("a")]));
   assert.throws(
     () => RING_VALUE.decode(bytes.subarray(1)),
-    new ProtocolError("malformed", "a ring at byte 0: not a ring"),
+    new ProtocolError("malformed", "invalid ring at byte 0: not a ring"),
   );
   bytes[20] = (bytes[20] ?? 0) ^ 1;
-  assert.throws(() => RING_VALUE.decode(bytes), /a ring at byte 8: wrong checksum/);
+  assert.throws(() => RING_VALUE.decode(bytes), /invalid ring at byte 8: wrong checksum/);
 });

@@ -71,20 +71,26 @@ test("two dead of three are kept, and it is said once why", async () => {
   for (const node of [second, third]) must(node, "it is there").isCut = true;
   await clock.advance(20 * TIMEOUT_MS);
   assert.deepEqual(states(first), { a: "ACTIVE", b: "UNHEALTHY", c: "UNHEALTHY" });
-  const kept = first.logger.lines.filter(({ message }) => message.includes("is not forgotten"));
+  const kept = first.logger.lines.filter(({ message }) =>
+    message.includes("cannot be auto-forgotten"),
+  );
   assert.equal(kept.length, 2, "one line each, though it is looked at every second");
   assert.match(
     must(first.watch.impactWithout("b").reasonToKeep, "it is there"),
     /could not be written/,
   );
-  const texts = first.watch.events().filter(({ text }) => text.includes("is not forgotten"));
+  const texts = first.watch
+    .events()
+    .filter(({ text }) => text.includes("cannot be auto-forgotten"));
   assert.equal(texts.length, 2);
   for (const node of [second, third]) must(node, "it is there").isCut = false;
   await clock.advance(10_000);
   assert.deepEqual(states(first), { a: "ACTIVE", b: "ACTIVE", c: "ACTIVE" });
   for (const node of [second, third]) must(node, "it is there").isCut = true;
   await clock.advance(20 * TIMEOUT_MS);
-  const again = first.logger.lines.filter(({ message }) => message.includes("is not forgotten"));
+  const again = first.logger.lines.filter(({ message }) =>
+    message.includes("cannot be auto-forgotten"),
+  );
   assert.equal(again.length, 4, "what happens anew is said anew");
 });
 

@@ -12,12 +12,12 @@ export function repairMetrics(registry: Registry) {
     }),
     progress: new Gauge({
       name: "muninn_ingester_repair_progress_ratio",
-      help: "How far the present catch-up is; 1 when there is none.",
+      help: "Progress of the current catch-up; 1 when none is running.",
       registers,
     }),
     lastSuccess: new Gauge({
       name: "muninn_ingester_repair_last_success_timestamp_seconds",
-      help: "When a comparison last ended with no peer left to catch up with.",
+      help: "Unix timestamp of the last comparison that ended with no peer left to catch up with.",
       registers,
     }),
     restartSafe: new Gauge({

@@ -178,7 +178,7 @@ export class ReplicaRepair {
     const added = [...closing, ...known].slice(0, MARKS_MAX);
     const news = added.filter((loss) => !state.closed.includes(lossMark(loss)));
     if (news.length === 0) return;
-    for (const { id } of news) logger.info({ instance: id }, "the loss of a replica is repaired");
+    for (const { id } of news) logger.info({ instance: id }, "repaired the loss of a replica");
     state.closed = added.map(lossMark);
     void state.save();
   }
@@ -286,6 +286,6 @@ function canServe(member: Member): boolean {
 }
 
 function whyNotServing(member: Member): string {
-  const why = answersReads(member) ? "runs a release without repair" : "does not answer";
+  const why = answersReads(member) ? "runs a release without repair" : "does not respond";
   return `${member.instance.id} ${why}`;
 }

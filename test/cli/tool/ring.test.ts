@@ -139,7 +139,7 @@ test("evict refuses where quorum would suffer", async () => {
   assert.equal(refused.code, 1);
   assert.match(
     refused.out,
-    /refused: samples of [\d.]+% of the keys .* may be on no instance that answers; also missing: i-001/,
+    /refused: samples of [\d.]+% of the keys .* may be on no instance that is reachable; also missing: i-001/,
   );
   assert.ok(members.knows("a", "i-003"));
   assert.equal((await run(members, "ring evict --instance-id=i-003 --force")).code, 0);
