@@ -197,7 +197,7 @@ test("every querier reads every sidecar, and says so when one is missing", {
       return answer.notes === "" ? undefined : answer;
     });
     assert.deepEqual([reply.status, reply.data], [200, ["eu/a", "us/a"]]);
-    assert.match(reply.notes, /is refused, because another Prometheus has the same labels/);
+    assert.match(reply.notes, /is rejected because another Prometheus has the same labels/);
     const ready = await pollUntil("its start to end", WAIT_MS, async () => {
       const answer = await twin.muninn.request("/ready");
       return /starting|waiting to start/.test(answer.body) ? undefined : answer;

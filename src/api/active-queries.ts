@@ -1,4 +1,4 @@
-/** What clients of this process have asked and not been answered yet, for people who want to see it, or to end it. */
+/** In-flight queries of this process, for operators to list and cancel. */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Random } from "../base/random.ts";
@@ -6,10 +6,10 @@ import { newUlid } from "../base/ulid.ts";
 import type { Call } from "./api-route.ts";
 
 export interface ActiveQuery extends Caller {
-  /** Also unlike those of other processes: whoever ends a query must not end another one there. */
+  /** Unique across processes, so a cancellation sent to the wrong one hits nothing. */
   readonly id: string;
   readonly startedAtMs: number;
-  /** Goes on while it is looked at. */
+  /** Live: its stats change while the query runs. */
   readonly call: Call;
 }
 
@@ -32,7 +32,7 @@ export class ActiveQueries {
     this.#random = random;
   }
 
-  /** `end` ends the query. Call the returned function when it is over. */
+  /** `end` cancels the query. Call the returned function when it finishes. */
   add(call: Call, caller: Caller, end: AbortController): () => void {
     const startedAtMs = this.#clock.nowMs();
     const id = newUlid(startedAtMs, this.#random);
@@ -40,15 +40,15 @@ export class ActiveQueries {
     return () => this.#queries.delete(id);
   }
 
-  /** The oldest first. */
+  /** Oldest first. */
   all(): ActiveQuery[] {
     return Array.from(this.#queries.values(), ({ query }) => query);
   }
 
-  /** False: there is no such query, or not any more. */
+  /** False if the query is not running. */
   kill(id: string): boolean {
     const found = this.#queries.get(id);
-    found?.end.abort(new OpError("query-killed", "an operator has ended the query"));
+    found?.end.abort(new OpError("query-killed", "the query was canceled by an operator"));
     return found !== undefined;
   }
 }

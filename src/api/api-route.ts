@@ -1,4 +1,4 @@
-/** What an endpoint of the query API is: its place, and a function from a call to an answer. */
+/** An endpoint of the query API. */
 import type { Buffer } from "node:buffer";
 import type { QueryStats } from "../query/stats.ts";
 import type { WindowedQuery } from "../query/window.ts";
@@ -6,37 +6,36 @@ import type { JsonParts } from "./json.ts";
 
 export interface ApiRoute {
   readonly methods: readonly ("GET" | "POST")[];
-  /** Below `/prometheus/api/v1/`. */
+  /** Relative to `/prometheus/api/v1/`. */
   readonly path: string;
-  /** The kind of request, for metrics. Those that begin with "query" are logged with what they cost. */
+  /** Metric label. Operations that start with "query" are logged with their stats. */
   readonly op: string;
-  /** Not for `X-Scope-OrgID: a|b`. */
+  /** Rejects federated requests (`X-Scope-OrgID: a|b`). */
   readonly isForOneTenant?: boolean;
-  /** At `/api/v1/…` too, where Mimir has it. */
+  /** Also served at `/api/v1/…`, as in Mimir. */
   readonly isAlsoAtRoot?: boolean;
-  /** Rejects with an OpError for whatever the client or the operator can do something about. */
+  /** Rejects with an OpError for failures that the client or operator can fix. */
   readonly handle: (call: Call) => Promise<JsonParts | Buffer | RawResponse>;
 }
 
-/** Not JSON. */
+/** A response that is not JSON. */
 export interface RawResponse {
   readonly body: Buffer;
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** One request. */
 export interface Call {
   readonly tenant: string;
   readonly parameters: URLSearchParams;
-  /** Of a POST; empty else. */
+  /** Empty unless POST. */
   readonly body: Buffer;
-  /** Of the path. */
+  /** From the path. */
   readonly labelName: string;
-  /** `Cache-Control: no-store`: the client wants neither an answer that was kept, nor this one kept. */
+  /** `Cache-Control: no-store`: neither read nor write caches. */
   readonly noStore: boolean;
-  /** Aborts when the client goes away, or an operator ends the query. */
+  /** Aborts when the client disconnects or an operator cancels the query. */
   readonly signal: AbortSignal;
   readonly stats: QueryStats;
-  /** Of a query, once its parameters are read. */
+  /** Set once a query's parameters are parsed. */
   request: WindowedQuery | undefined;
 }

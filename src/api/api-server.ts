@@ -1,4 +1,4 @@
-/** What all endpoints of the query API have in common: metrics, `Server-Timing`, the log, the lists of queries, and a signal that ends them. */
+/** Common handling of API requests: metrics, `Server-Timing`, query log and cancellation. */
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
@@ -21,9 +21,8 @@ import { finishedQuery, type Outcome, serverTiming, statsFields } from "./query-
 const JSON_HEADERS = { "content-type": "application/json; charset=utf-8" };
 
 const NO_BODY = Buffer.alloc(0);
-const GONE = new OpError("canceled", "the client has gone");
+const GONE = new OpError("canceled", "the client disconnected");
 
-/** What is under way, and what was. */
 export interface QueryOverview {
   readonly active: ActiveQueries;
   readonly history: QueryHistory;
@@ -48,7 +47,7 @@ export class ApiServer {
     this.#deps = dependencies;
   }
 
-  /** `url`: the whole pattern of the route. */
+  /** `url`: the full route pattern. */
   async serve(
     request: FastifyRequest,
     reply: FastifyReply,
@@ -91,7 +90,7 @@ export class ApiServer {
       outcome.wallMs = clock.monotonicMs() - startMs;
       void reply.header("server-timing", serverTiming(call.stats, outcome.wallMs));
       leave?.();
-      // The client does not wait for these. And the status of a failure is decided by the server's error table, after this.
+      // Off the client's path. Also, the error handler sets a failure's status after this.
       whenClosed(reply, () => {
         this.#observe(request, reply, url, outcome.wallMs);
         if (isQuery) this.#record(request, call, url, outcome);
@@ -140,13 +139,13 @@ function callerOf({ ip, headers }: FastifyRequest, { op }: ApiRoute): Caller {
   return { op, clientAddress, userAgent: headers["user-agent"] ?? "" };
 }
 
-/** When the answer is out, or at once if the client has gone. */
+/** Runs once the response is sent, or at once if the client has disconnected. */
 function whenClosed({ raw }: FastifyReply, run: () => void): void {
   if (raw.closed) run();
   else raw.once("close", run);
 }
 
-/** Aborts when the connection closes before the answer is out. */
+/** Aborts if the connection closes before the response is sent. */
 function endedWith(reply: FastifyReply): AbortController {
   const controller = new AbortController();
   reply.raw.once("close", () => {

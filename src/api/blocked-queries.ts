@@ -1,4 +1,4 @@
-/** Refuses what an operator has blocked (`blocked_queries`), before anything is read. */
+/** Enforces `blocked_queries` before any data is read. */
 import { OpError } from "../base/errors.ts";
 import { compileMatcher } from "../model/compiled-matcher.ts";
 import type { BlockedQuery } from "../model/limits.ts";
@@ -58,17 +58,17 @@ function textTest({ pattern, regex }: BlockedQuery): TextTest {
   };
 }
 
-/** Padding gets nobody past a rule, and the thread is everybody's. */
+/** Fails closed: padding must not evade a rule, and a long match would block the main thread. */
 function tooLong(characters: number, charactersMax: number): OpError {
   return new OpError(
     "query-blocked",
-    `the query has ${characters} characters, and a regular expression in the tenant's blocked_queries can be tried on ${charactersMax} at most: shorten the query, or make the expression simpler (err-mimir-query-blocked)`,
+    `the query has ${characters} characters, but a regular expression in the tenant's blocked_queries can check at most ${charactersMax}: shorten the query or simplify the expression (err-mimir-query-blocked)`,
   );
 }
 
 const EVERYTHING: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
 
-/** As the printer writes it, so that spaces and line breaks do not matter; what is no query stays as it is. */
+/** Canonical form, so whitespace does not matter. Unparsable text is only trimmed. */
 function normalised(query: string, syntax = EVERYTHING): string {
   try {
     return printLine(parseExpr(query, syntax));

@@ -1,4 +1,4 @@
-/** Answers about the series of now take a look at all of them, so they may be those of a moment ago, where the tenant allows for it. */
+/** Caches cardinality results, which scan all series, for the tenant's TTL. */
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { Counter } from "prom-client";
@@ -8,7 +8,6 @@ import { lengthOf } from "../http/long-body.ts";
 import type { Call } from "./api-route.ts";
 import type { JsonParts } from "./json.ts";
 
-/** Where they are kept. */
 export interface CardinalityStore {
   readonly cache: Cache;
   readonly metrics: {
@@ -19,16 +18,15 @@ export interface CardinalityStore {
 
 export interface CardinalityResult {
   readonly body: JsonParts;
-  /** What may be missing. */
   readonly warnings: readonly string[];
 }
 
-/** Longer ones are not worth their place. */
+/** Larger results are not cached. */
 const RESULT_MAX_BYTES = 2 ** 19;
 const REQUEST = { request_type: "cardinality" } as const;
 
 export class CardinalityCache {
-  /** undefined: nothing is kept. */
+  /** Undefined: caching is off. */
   readonly #store: CardinalityStore | undefined;
   readonly #inFlight = new SharedWork<CardinalityResult>();
 
@@ -36,7 +34,7 @@ export class CardinalityCache {
     this.#store = store;
   }
 
-  /** Who asks while the same is being found out gets the same. `about`: what is asked for, beside the parameters. */
+  /** Identical concurrent requests are coalesced. `about` names the endpoint. */
   async get(
     call: Call,
     about: string,

@@ -1,4 +1,4 @@
-/** Which labels a tenant's series have, and how many series each value: Mimir's `cardinality/…`, without the envelope of Prometheus. */
+/** Mimir's `cardinality/…` endpoints. Responses have no Prometheus envelope. */
 import { Buffer } from "node:buffer";
 import { OpError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
@@ -58,7 +58,7 @@ export function cardinalityRoutes(deps: ApiDependencies): readonly ApiRoute[] {
 function checkEnabled(tenant: string, limits: Limits): void {
   if (limits.cardinalityAnalysisEnabled) return;
   throw badData(
-    `cardinality analysis is disabled for the tenant: ${tenant}; -querier.cardinality-analysis-enabled (limit cardinality_analysis_enabled) turns it on`,
+    `cardinality analysis is disabled for the tenant: ${tenant}; -querier.cardinality-analysis-enabled (limit cardinality_analysis_enabled) enables it`,
   );
 }
 
@@ -95,11 +95,10 @@ async function activeSeries(
   if (limitBytes === 0 || lengthOf(compute) <= limitBytes) return { body: compute, warnings };
   throw new OpError(
     "execution",
-    `the active series have more than ${limitBytes} bytes: narrow the selector, or raise -querier.active-series-results-max-size-bytes`,
+    `the active series response exceeds ${limitBytes} bytes: narrow the selector, or raise -querier.active-series-results-max-size-bytes`,
   );
 }
 
-/** Undefined when absent. */
 function selectorOf(parameters: URLSearchParams): readonly Matcher[] | undefined {
   const selector = parameters.get("selector") ?? "";
   if (selector === "") return undefined;
@@ -131,7 +130,7 @@ function labelNamesOf(parameters: URLSearchParams, limits: Limits): readonly str
   const limit = limits.labelValuesMaxCardinalityLabelNamesPerRequest;
   if (limit > 0 && names.length > limit) {
     throw badData(
-      `label values cardinality request label names limit (limit: ${limit} actual: ${names.length}) exceeded; ask for fewer at a time, or raise -querier.label-values-max-cardinality-label-names-per-request`,
+      `label values cardinality request label names limit (limit: ${limit} actual: ${names.length}) exceeded; request fewer label names, or raise -querier.label-values-max-cardinality-label-names-per-request`,
     );
   }
   return names;

@@ -6,7 +6,6 @@ import type { TenantStatistics } from "../query/tenant-statistics.ts";
 import type { CardinalityStore } from "./cardinality-cache.ts";
 import type { QueryAdmission } from "./query-admission.ts";
 
-/** What endpoints are made of. */
 export interface ApiDependencies {
   readonly querier: QueryService;
   readonly statistics: TenantStatistics;
@@ -14,6 +13,5 @@ export interface ApiDependencies {
   readonly clock: Clock;
   readonly estimates: QueryEstimates;
   readonly admission: QueryAdmission;
-  /** Absent: each answer is that of now. */
   readonly recent?: CardinalityStore | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * What a Prometheus has and a store for its samples has not: rules, alerts, targets. Clients ask for them all the same (Grafana when
- * a person opens the alerts of a data source), and are given the answer of a Prometheus without any. A wrong parameter is told as there.
+ * Endpoints for rules, alerts and targets, which Muninn does not have. Clients such as Grafana call
+ * them anyway, so they validate parameters like Prometheus and return empty results.
  */
 import { quoteGo } from "../promql/syntax/go-text.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
@@ -22,7 +22,7 @@ export function emptyRoutes(): readonly ApiRoute[] {
       if (target === "") return;
       parseMatcherSets([target], (reason) => invalidParameter("match_target", reason));
     }),
-    // Nothing is kept of the metadata that senders push. Grafana takes this for "unknown".
+    // Pushed metadata is not stored. Grafana shows an empty result as "unknown".
     empty("metadata", {}, (parameters) => {
       optionalInteger(parameters, "limit");
       optionalInteger(parameters, "limit_per_metric");

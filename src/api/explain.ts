@@ -1,4 +1,4 @@
-/** How a query would be answered, and what it would read, without running it. */
+/** Returns a query's plan and estimated reads without running it. */
 
 import type { ReadEstimate } from "../query/estimates.ts";
 import type { QueryRequest } from "../query/service.ts";
@@ -8,7 +8,7 @@ import type { ApiDependencies } from "./dependencies.ts";
 import { type JsonParts, NO_ANNOTATIONS, success } from "./json.ts";
 import { limitOf, optionalTimeMs, rangeOf } from "./parameters.ts";
 
-/** The parameters are those of `query_range`, or those of `query` where there is no `step`. */
+/** Takes the parameters of `query_range`, or of `query` if there is no `step`. */
 export async function explainQuery(
   { querier, estimates }: Pick<ApiDependencies, "querier" | "estimates">,
   { tenant, parameters, signal }: Call,

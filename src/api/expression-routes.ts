@@ -1,4 +1,4 @@
-/** `format_query` and `parse_query`: what a query is, without asking it. */
+/** `format_query` and `parse_query`. */
 import { Buffer } from "node:buffer";
 import { astJson } from "../promql/syntax/ast-json.ts";
 import { printPretty } from "../promql/syntax/printer.ts";

@@ -1,4 +1,4 @@
-/** The envelope of the Prometheus API around data that is JSON already: it is never parsed again. */
+/** Wraps encoded JSON in the Prometheus API envelope without parsing it again. */
 import { Buffer } from "node:buffer";
 
 const HEAD = Buffer.from('{"status":"success","data":');
@@ -12,7 +12,7 @@ export interface ResponseAnnotations {
 export const NO_ANNOTATIONS: ResponseAnnotations = { warnings: [], infos: [] };
 export const TRUNCATED = "results truncated due to limit";
 
-/** JSON in parts that follow each other: an answer can have hundreds of megabytes, which are not copied to put something around them. */
+/** Consecutive fragments of JSON, so that wrapping a large result does not copy it. */
 export type JsonParts = readonly Uint8Array[];
 
 export function success(
@@ -26,7 +26,7 @@ export function success(
   return parts;
 }
 
-/** Another member at the end of an object. */
+/** Appends a member to a JSON object. */
 export function withMember(object: JsonParts, name: string, value: unknown): JsonParts {
   const member = `,${JSON.stringify(name)}:${JSON.stringify(value)}}`;
   const last = object.at(-1)!;
@@ -41,8 +41,8 @@ const CLOSE = 0x7d;
 const LIST_END = 0x5d;
 
 /**
- * The first `limit` series of a vector or matrix; undefined if there are no more than that (or no series: scalar,
- * string). Only looks for the end of the last series wanted, so its cost is that of what is kept.
+ * The first `limit` series of a vector or matrix; undefined if nothing would be cut. Scans only the
+ * part that it returns.
  */
 export function firstSeries(data: Uint8Array, limit: number): JsonParts | undefined {
   const listStart = Buffer.from(data.buffer, data.byteOffset, data.byteLength).indexOf(LIST_START);
@@ -67,12 +67,12 @@ export function firstSeries(data: Uint8Array, limit: number): JsonParts | undefi
   return undefined;
 }
 
-/** `at`: the first byte of the first series that is too many, behind a comma. */
+/** `at`: the first byte of the first dropped series, after a comma. */
 function cutBefore(data: Uint8Array, at: number): JsonParts {
   return [data.subarray(0, at - 1), Buffer.from("]}")];
 }
 
-/** Extra fields of a JSON answer that has no envelope for warnings. */
+/** Extra fields for a JSON response that has no envelope for warnings. */
 export function estimateMark(warnings: readonly string[]): object {
   return warnings.length === 0 ? {} : { estimated: true, warnings };
 }

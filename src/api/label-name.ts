@@ -1,15 +1,15 @@
 /**
- * Label names in a path. Any non-empty UTF-8 text is a label name; what a path segment cannot hold well is written
- * as Prometheus' escaping "values": `U__`, then each other character as `_HEX_` and each underscore as `__`.
+ * Label names in URL paths, in Prometheus' "values" escaping: the prefix `U__`, `_HEX_` for a
+ * special character and `__` for an underscore.
  */
 
-/** The name that a path segment means; undefined if it is not a label name. */
+/** Undefined if the segment is not a valid label name. */
 export function labelNameOfPath(segment: string): string | undefined {
   const name = segment.startsWith("U__") ? unescapeName(segment) : segment;
   return name === "" || !name.isWellFormed() ? undefined : name;
 }
 
-/** What is not well escaped is taken literally, as Prometheus does. */
+/** Invalid escapes are taken literally, as in Prometheus. */
 function unescapeName(escaped: string): string {
   const body = escaped.slice(3);
   let name = "";

@@ -1,7 +1,6 @@
 import { Counter, Histogram, type Registry } from "prom-client";
 import { DURATION_BUCKETS } from "../query/metrics.ts";
 
-/** Of the API, whoever answers. */
 export type QueryApiMetrics = ReturnType<typeof queryApiMetrics>;
 
 export function queryApiMetrics(registry: Registry) {
@@ -16,19 +15,19 @@ export function queryApiMetrics(registry: Registry) {
     }),
     queries: new Counter({
       name: "cortex_query_frontend_queries_total",
-      help: "Requests to the query API, by kind and tenant.",
+      help: "Query API requests, by operation and tenant.",
       labelNames: ["op", "user"],
       registers,
     }),
     rejected: new Counter({
       name: "cortex_querier_queries_rejected_total",
-      help: "Queries refused by a limit.",
+      help: "Queries rejected by a limit.",
       labelNames: ["reason"],
       registers,
     }),
     blocked: new Counter({
       name: "cortex_query_frontend_rejected_queries_total",
-      help: "Queries refused because an operator has blocked them.",
+      help: "Queries rejected by blocked_queries.",
       labelNames: ["user", "reason"],
       registers,
     }),

@@ -1,7 +1,4 @@
-/**
- * Request parameters of the Prometheus HTTP API: what they may be, and Prometheus 3.5's
- * words when they are wrong (clients and people know them). All failures are OpError "bad-data".
- */
+/** Parses API parameters. Failures are OpError "bad-data" with Prometheus 3.5's messages. */
 
 import { OpError } from "../base/errors.ts";
 import { parseFloatStrict, parseTimeMs } from "../http/time-parameter.ts";
@@ -9,13 +6,12 @@ import { quoteGo } from "../promql/syntax/go-text.ts";
 import { DURATION_MS_MAX, readDurationMs } from "../promql/syntax/number-literal.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
 
-/** Prometheus answers at most this many steps, so that a typing error in `step` does not cost a day. */
+/** Prometheus' limit on points per series. */
 const STEPS_MAX = 11_000;
 
-/** No answer has more, and other members refuse numbers that JavaScript cannot hold exactly. */
+/** Larger than any result, and a safe integer as RPC validation requires. */
 const LIMIT_MAX = 2 ** 32;
 
-/** `start` and `end` of a range query: they must be there. */
 export function requiredTimeMs(parameters: URLSearchParams, name: string): number {
   const text = parameters.get(name) ?? "";
   const timeMs = parseTimeMs(text);
@@ -41,7 +37,6 @@ function cannotParseTime(text: string): string {
   return `cannot parse ${quoteGo(text)} to a valid timestamp`;
 }
 
-/** `timeout`; undefined when absent. */
 export function optionalTimeoutMs(parameters: URLSearchParams): number | undefined {
   const text = parameters.get("timeout") ?? "";
   return text === ""
@@ -66,7 +61,7 @@ export function optionalResolutionMs(parameters: URLSearchParams): number | "aut
   if (text === "") return undefined;
   if (text === "auto") return text;
   const resolutionMs = mustParseDurationMs(text, (why) => invalidParameter(name, why));
-  if (resolutionMs < 0) throw invalidParameter(name, "a resolution is not negative");
+  if (resolutionMs < 0) throw invalidParameter(name, "the resolution must not be negative");
   return resolutionMs;
 }
 
@@ -78,7 +73,7 @@ export function limitOf(parameters: URLSearchParams): number {
     throw invalidParameter("limit", `strconv.Atoi: parsing ${quoteGo(text)}: invalid syntax`);
   }
   const limit = Number(text);
-  // The greatest that is allowed is 2^63 once it is rounded.
+  // The largest int64 rounds to 2^63.
   if (Math.abs(limit) > 2 ** 63) {
     throw invalidParameter("limit", `strconv.Atoi: parsing ${quoteGo(text)}: value out of range`);
   }
@@ -86,7 +81,6 @@ export function limitOf(parameters: URLSearchParams): number {
   return Math.min(limit, LIMIT_MAX);
 }
 
-/** Of the endpoints that take any whole number; undefined when absent. */
 export function optionalInteger(parameters: URLSearchParams, name: string): number | undefined {
   const text = parameters.get(name) ?? "";
   if (text === "") return undefined;
@@ -94,7 +88,7 @@ export function optionalInteger(parameters: URLSearchParams, name: string): numb
   return Number(text);
 }
 
-/** As Go reads it; undefined when absent. */
+/** Go's syntax for booleans. */
 export function optionalBoolean(parameters: URLSearchParams, name: string): boolean | undefined {
   const text = parameters.get(name) ?? "";
   if (text === "") return undefined;
@@ -125,7 +119,7 @@ export function rangeOf(parameters: URLSearchParams): RangeParameters {
       "exceeded maximum resolution of 11,000 points per timeseries. Try decreasing the query resolution (?step=XX)",
     );
   }
-  // Samples have milliseconds, steps too. Prometheus divides by zero here.
+  // Steps have millisecond precision. Prometheus divides by zero here.
   if (stepMs < 1) throw stepTooSmall();
   return { startMs, endMs, stepMs: Math.trunc(stepMs) };
 }
@@ -137,14 +131,14 @@ function stepTooSmall(): OpError<"bad-data"> {
   );
 }
 
-/** Seconds with decimals, or a Prometheus duration ("1h30m"). May have a fraction (microseconds). */
+/** Decimal seconds or a Prometheus duration ("1h30m"). The result may be fractional. */
 function mustParseDurationMs(text: string, refuse: (why: string) => OpError): number {
   const seconds = parseFloatStrict(text);
   if (seconds !== undefined) {
     if (Math.abs(seconds * 1000) > DURATION_MS_MAX) {
       throw refuse(`cannot parse ${quoteGo(text)} to a valid duration. It overflows int64`);
     }
-    // Through nanoseconds, so that 0.1 s is 100 ms to the last bit.
+    // Through nanoseconds, so that 0.1 s is exactly 100 ms.
     return Math.trunc(seconds * 1e9) / 1e6;
   }
   const durationMs = /^(?:\d+[a-z]+)+$/.test(text) ? readDurationMs(text) : undefined;

@@ -1,4 +1,4 @@
-/** Whether a query may be asked at all: what is looked at before anything is read. */
+/** Checks that reject a query before any data is read. */
 import { Buffer } from "node:buffer";
 import { OpError } from "../base/errors.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
@@ -23,7 +23,7 @@ export class QueryAdmission {
     this.#deps = dependencies;
   }
 
-  /** Throws an OpError that says why not. */
+  /** Throws an OpError if the query is rejected. */
   async admit(call: Call, request: QueryRequest): Promise<void> {
     const limits = this.checkBlocked(call.tenant, request);
     const chunksMax = estimatedChunksMax(limits);
@@ -56,12 +56,12 @@ export class QueryAdmission {
     const selector = plan.reads[greatest]?.selector ?? "";
     throw new OpError(
       "max-estimated-chunks-per-query",
-      `the query would read about ${total.chunks} chunks of ${total.series} series, more than the ${chunksMax} chunks that the tenant may ask for; ${reads[greatest]?.chunks} of them for ${selector}: narrow its matchers or its time range, or raise -querier.max-estimated-fetched-chunks-per-query-multiplier (err-mimir-max-estimated-chunks-per-query)`,
+      `the query would read about ${total.chunks} chunks of ${total.series} series, more than the ${chunksMax} chunks allowed for the tenant; ${reads[greatest]?.chunks} of them for ${selector}: narrow its matchers or its time range, or raise -querier.max-estimated-fetched-chunks-per-query-multiplier (err-mimir-max-estimated-chunks-per-query)`,
     );
   }
 }
 
-/** 0: any number. */
+/** 0: unlimited. */
 function estimatedChunksMax({
   maxFetchedChunksPerQuery,
   maxEstimatedFetchedChunksPerQueryMultiplier,

@@ -1,7 +1,4 @@
-/**
- * What queries have cost, as far back as some megabytes reach: each of the last ones, and sums over those with the same text, whatever time
- * they were about.
- */
+/** Bounded history of query costs: the latest queries, and totals per query text. */
 import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
@@ -9,11 +6,11 @@ import type { WindowedQuery } from "../query/window.ts";
 
 export interface QueryCost {
   readonly wallMs: number;
-  /** Of the threads that evaluated. */
+  /** CPU time of the worker threads. */
   readonly cpuMs: number;
   readonly samples: number;
   readonly chunkBytes: number;
-  /** Steps of range queries that the results cache had, and those that it had not. */
+  /** Results cache hits and misses, in steps. */
   readonly cachedSteps: number;
   readonly askedSteps: number;
 }
@@ -22,12 +19,11 @@ export interface FinishedQuery extends QueryCost {
   readonly tenant: string;
   readonly request: WindowedQuery;
   readonly endedAtMs: number;
-  /** Undefined: it was answered. */
+  /** Undefined on success. */
   readonly error: string | undefined;
 }
 
 export interface KnownQuery extends FinishedQuery {
-  /** Only the beginning of the text is known. */
   readonly isShortened: boolean;
 }
 
@@ -43,9 +39,9 @@ export interface QueryShape extends QueryCost {
 export interface QueryHistoryOptions {
   readonly recentMax: number;
   readonly shapesMax: number;
-  /** Longer texts are shortened. */
+  /** Longer queries are truncated. */
   readonly textMaxCharacters: number;
-  /** Of the texts, for each of the two lists. */
+  /** For each of the two lists. */
   readonly textsMaxBytes: number;
 }
 
@@ -101,12 +97,12 @@ export class QueryHistory {
     this.#shapes.set(id, addedTo(this.#shapes.get(id), id, entry));
   }
 
-  /** The newest first. */
+  /** Newest first. */
   recent(): KnownQuery[] {
     return [...this.#recent.values()];
   }
 
-  /** The one that was asked last first. */
+  /** Most recently run first. */
   shapes(): QueryShape[] {
     return [...this.#shapes.values()];
   }
@@ -128,13 +124,13 @@ function shapeId({ tenant, request }: FinishedQuery): string {
   return hash("sha256", `${tenant}\n${request.query}`, "base64url").slice(0, 16);
 }
 
-/** A copy: a part of a string keeps the whole of it in memory. */
+/** Copies, because a substring retains its whole parent string. */
 function shortened(text: string, charactersMax: number): string {
   const start = text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
   return Buffer.from(start).toString();
 }
 
-/** With some room for what is beside the texts. */
+/** Includes a fixed overhead per entry. */
 function sizeOf({ request, tenant, error = "" }: KnownQuery): number {
   return 2 * (request.query.length + tenant.length + error.length) + 256;
 }

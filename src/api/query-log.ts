@@ -1,4 +1,4 @@
-/** What a request to the query API cost, for its client (`Server-Timing`) and for the log. */
+/** Query stats for the `Server-Timing` header and the log. */
 import type { FastifyRequest } from "fastify";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { routeName } from "../http/route-names.ts";
@@ -34,7 +34,7 @@ const OUTCOMES: Readonly<Record<string, string>> = {
   timeout: "timeout",
 };
 
-/** Mimir's keys (reference: its "query stats" line), and some of ours. */
+/** The keys of Mimir's "query stats" line, plus our own. */
 export function statsFields(
   http: FastifyRequest,
   { tenant, parameters, stats, request }: Call,
@@ -96,7 +96,7 @@ function outcomeOf(error: unknown): string {
   return error instanceof OpError ? (OUTCOMES[error.code] ?? "failed") : "failed";
 }
 
-/** Undefined: its parameters were wrong, so there was no query. */
+/** Undefined if the parameters were invalid. */
 export function finishedQuery(
   { tenant, request, stats }: Call,
   { error, wallMs }: Outcome,

@@ -79,7 +79,7 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
       methods: ["GET", "POST"],
       path: "query_exemplars",
       op: "exemplars",
-      // Nothing is kept of exemplars: an empty answer, as for a tenant that has none. A wrong question is told so all the same.
+      // Exemplars are not stored: validates the request and returns an empty result.
       handle: async ({ tenant, parameters }) => {
         const startMs = optionalTimeMs(parameters, "start", TIME_MIN_MS);
         const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
@@ -104,15 +104,15 @@ function queryOptions(
   };
 }
 
-/** Each label of each series is compared with all of them. */
+/** Every label of every series is compared with each of them. */
 const REPLICA_LABELS_MAX = 100;
 
-/** Thanos' parameters; undefined: as the tenant has it. */
+/** Thanos' parameters. Undefined: use the tenant's setting. */
 function replicaLabelsOf(parameters: URLSearchParams): readonly string[] | undefined {
   if (optionalBoolean(parameters, "dedup") === false) return [];
   const names = parameters.getAll("replicaLabels[]").filter((name) => name !== "");
   if (names.length > REPLICA_LABELS_MAX) {
-    throw badData(`${names.length} replicaLabels[] are more than ${REPLICA_LABELS_MAX}`);
+    throw badData(`too many replicaLabels[]: ${names.length} (limit: ${REPLICA_LABELS_MAX})`);
   }
   return names.length === 0 ? undefined : names;
 }

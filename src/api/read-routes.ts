@@ -1,4 +1,4 @@
-/** `read`: remote read, by which a Prometheus evaluates its own queries over samples that are here. */
+/** The remote read endpoint. */
 
 import { Buffer } from "node:buffer";
 import snappy from "snappyjs";
@@ -17,13 +17,13 @@ import {
 import type { ApiRoute } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 
-/** Matchers, and not more. */
+/** A request holds only matchers. */
 const REQUEST_MAX_BYTES = 4 * 1024 * 1024;
 
 /** Prometheus sends one. */
 const QUERIES_MAX = 16;
 
-/** Of metrics that can stand before the braces. */
+/** Metric names that need no quoting. */
 const PLAIN_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
 
 const HEADERS = {
@@ -56,7 +56,7 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
   ];
 }
 
-/** The selector of the series, which is all that is known of the query. */
+/** Remote read carries only a selector, not the original query. */
 function asQuery({ matchers, minTimeMs, maxTimeMs }: ReadQuestion): WindowedQuery {
   const isMetric = ({ type, name, value }: Matcher): boolean =>
     name === METRIC_NAME && type === "=" && PLAIN_NAME.test(value);
@@ -75,10 +75,12 @@ function requestOf(body: Buffer): ReadRequest {
   try {
     bytes = snappy.uncompress(body, REQUEST_MAX_BYTES);
   } catch {
-    throw badData("the body of a remote read is a snappy block with a prometheus.ReadRequest");
+    throw badData(
+      "the remote read body must be a snappy block containing a prometheus.ReadRequest",
+    );
   }
   const request = decodeReadRequest(bytes);
   const { length } = request.questions;
   if (length <= QUERIES_MAX) return request;
-  throw badData(`a remote read may have ${QUERIES_MAX} queries, not ${length}`);
+  throw badData(`too many queries in the remote read request: ${length} (limit: ${QUERIES_MAX})`);
 }

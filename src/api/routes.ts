@@ -1,6 +1,6 @@
 /**
- * The Prometheus HTTP API for queries (docs/http-api.md), below the Prometheus prefix. Parameters are read in the order in
- * which Prometheus reads them, so that a request with two faults is told of the same one.
+ * The Prometheus query API (docs/http-api.md). Parameters are parsed in Prometheus' order, so a
+ * request with two errors reports the same one.
  */
 
 import type { FastifyInstance, onRequestHookHandler } from "fastify";
@@ -23,7 +23,7 @@ export interface QueryRouteDependencies
     QueryEstimatesDependencies,
     Omit<ApiDependencies, "estimates" | "admission"> {
   readonly reader: RemoteReadService;
-  /** Before anything is read: who asks, and whether queries are let in yet. */
+  /** Authentication and readiness checks. */
   readonly onRequest: readonly onRequestHookHandler[];
 }
 

@@ -52,7 +52,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
   ];
 }
 
-/** Without `start` and `end`: all of time. */
+/** `start` and `end` default to all time. */
 function labelsQuery(
   { parameters, noStore }: Call,
   refuseMatchers: (reason: string) => OpError = badData,

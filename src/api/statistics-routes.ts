@@ -1,4 +1,4 @@
-/** `status/tsdb`, as Prometheus has it of its head, and Mimir's `user_stats`: a tenant's series over all ingesters. */
+/** Prometheus' `status/tsdb` and Mimir's `user_stats`, summed over all ingesters. */
 import { Buffer } from "node:buffer";
 import { firstOf } from "../base/first-of.ts";
 import { compareText } from "../base/text-order.ts";
@@ -16,7 +16,7 @@ import { optionalInteger } from "./parameters.ts";
 const LIMIT_DEFAULT = 10;
 const LIMIT_MAX = 10_000;
 
-/** So many values of each label are told by each ingester, so that sums over several are right where it matters: at the top. */
+/** Values per label requested from each ingester, so that the top of the merged list is right. */
 const VALUES_MIN = 100;
 
 interface Count {

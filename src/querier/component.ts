@@ -1,4 +1,4 @@
-/** The querier with all that belongs to it: what the composition root builds and closes. */
+/** Builds and closes the querier, its queue and its worker threads. */
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import { QueryGate } from "../base/query-gate.ts";
@@ -16,14 +16,14 @@ import { FederatedQueryable } from "./sources/federation.ts";
 import { mergedQueryable } from "./sources/merged-queryable.ts";
 
 export interface QuerierComponentOptions extends Partial<QuerierOptions> {
-  /** Threads that evaluate; absent: by the number of cores. */
+  /** Worker threads; the default depends on the number of cores. */
   readonly threads?: number;
-  /** What a thread runs; absent: the PromQL engine. */
+  /** Defaults to the PromQL engine. */
   readonly workerFile?: URL;
 }
 
 export interface QuerierComponentDependencies {
-  /** Ingesters, store-gateways: all are asked and their answers merged. */
+  /** All are queried and their results merged. */
   readonly sources: readonly Queryable[];
   readonly limits: LimitsSource;
   readonly clock: Clock;
@@ -40,7 +40,7 @@ export class QuerierComponent {
   readonly #metrics: QuerierMetrics;
   readonly #threads: QueryThreads;
 
-  /** Starts the threads at once, so that they are warm when the first query comes. */
+  /** Starts the threads at once, so they are warm for the first query. */
   constructor(options: QuerierComponentOptions, dependencies: QuerierComponentDependencies) {
     const { threads, workerFile, ...others } = options;
     const { sources, limits, clock, registry } = dependencies;
@@ -49,7 +49,7 @@ export class QuerierComponent {
     this.#threads = new QueryThreads({
       file: workerFile ?? ENGINE_FILE,
       threads: threads ?? defaultQueryThreads(),
-      // Whoever has passed the gate may wait for a thread.
+      // Every admitted query may wait for a thread.
       queueMax: this.#options.concurrentMax,
     });
     const gate = this.#newGate();
@@ -66,7 +66,7 @@ export class QuerierComponent {
     this.reader = new RemoteReader(this.#options, parts);
   }
 
-  /** For queries that are asked in parts, which wait for places of their own. */
+  /** A separate queue for parent queries, whose splits and shards need slots in the main one. */
   newQueue(): QueryQueue {
     const parts = { gate: this.#newGate(), clock: this.#clock, metrics: this.#metrics };
     return new QueryQueue(this.#options, parts);
@@ -76,7 +76,7 @@ export class QuerierComponent {
     return new QueryGate({ ...this.#options, guestPlaces: 1 });
   }
 
-  /** Queries under way are killed: stop the HTTP server first. */
+  /** Kills in-flight queries: stop the HTTP server first. */
   close(): Promise<void> {
     return this.#threads.close();
   }

@@ -1,7 +1,4 @@
-/**
- * The querier's side of PromQL: text to plan, plan and data to a worker's job, a worker's answer back. The only file of
- * this folder that knows how src/promql says things.
- */
+/** Builds the job for a worker thread and unwraps its result. */
 
 import { OpError } from "../base/errors.ts";
 import { newStopFlag } from "../base/stop-flag.ts";
@@ -19,7 +16,7 @@ import type { QueryRequest } from "../query/service.ts";
 import type { QueryWindow } from "../query/window.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 
-/** What to select where replicas are to be merged: all labels tell them apart, and the time around says which one to take. */
+/** Widens a selector for deduplication, which needs all labels and a time margin. */
 export function withReplicas({
   matchers,
   minTimeMs,
@@ -33,7 +30,7 @@ export function withReplicas({
   };
 }
 
-/** The sets stand in the order of the plan's selectors. */
+/** `sets` are in the order of the plan's selectors. */
 export function jobFor(
   { query, shard, slice, given }: QueryRequest,
   window: QueryWindow,
@@ -56,11 +53,11 @@ export function jobFor(
   };
 }
 
-/** Takes the answer of src/promql/engine/worker.ts apart: a failure there is a value. Undefined: the query needs finer data. */
+/** Throws the worker's failure, if any. Undefined: the query needs finer data. */
 export function unwrapResult(result: QueryAnswer): QuerySuccess | undefined {
   if (result.ok) return result;
   if (result.kind === "needs-finer-data") return undefined;
-  // A bug or corrupt data: not for the eyes of the client, and logged as an error where it is answered.
+  // A bug or corrupt data: logged, and hidden from the client.
   if (result.kind === "internal") throw new Error(result.message);
   throw new OpError(result.kind, result.message);
 }

@@ -41,7 +41,6 @@ export function querierMetrics(
   };
 }
 
-/** Of reads from a ring of ingesters. */
 export type IngesterReadMetrics = ReturnType<typeof ingesterReadMetrics>;
 
 export function ingesterReadMetrics(registry: Registry) {
@@ -49,14 +48,14 @@ export function ingesterReadMetrics(registry: Registry) {
   return {
     readDuration: new Histogram({
       name: "cortex_distributor_query_duration_seconds",
-      help: "Time (in seconds) until enough ingesters had answered a read, by kind of read and outcome.",
+      help: "Time (in seconds) spent reading from a quorum of ingesters, by method and status code.",
       labelNames: ["method", "status_code"],
       buckets: DURATION_BUCKETS,
       registers,
     }),
     requests: new Counter({
       name: "muninn_querier_ingester_requests_total",
-      help: "Requests to ingesters, by why they were sent: first, hedge (others were slow), failure (another failed).",
+      help: "Requests to ingesters, by reason: first, hedge (others were slow), failure (another failed).",
       labelNames: ["reason"],
       registers,
     }),
@@ -75,16 +74,20 @@ function registerGauges(registry: Registry, gate: QueryGate, threads: QueryThrea
       },
     });
   };
-  measured("muninn_querier_inflight_queries", "Queries under way.", () => gate.runningCount);
-  measured("muninn_querier_workers", "Threads that evaluate queries.", () => threads.threadCount);
+  measured("muninn_querier_inflight_queries", "Queries in flight.", () => gate.runningCount);
+  measured(
+    "muninn_querier_workers",
+    "Worker threads that evaluate queries.",
+    () => threads.threadCount,
+  );
   measured(
     "muninn_querier_busy_workers",
-    "Threads that work on a query, also on one that was given up a moment ago.",
+    "Worker threads running a query, including a canceled one that has not stopped yet.",
     () => threads.busyCount,
   );
   measured(
     "muninn_querier_worker_queue_length",
-    "Queries that wait for a thread.",
+    "Queries waiting for a worker thread.",
     () => threads.queueLength,
   );
 }

@@ -1,10 +1,9 @@
 /**
- * Answers queries of one process. The main thread only parses, plans and fetches encoded chunks; a worker thread
- * decodes and evaluates. Whatever ends a query early (its time, its client) also ends its
- * work: a queue place is given back, and a worker that still runs stops, or is killed and replaced.
+ * Runs queries. The main thread parses, plans and fetches encoded chunks; a worker thread decodes
+ * and evaluates. A timeout (503) or cancellation (499) frees the slot and stops the worker.
  *
- *     parse, limits ──► gate ──► select each selector ──► worker ──► JSON of the result
- *                       429      422 (limits)             422        (timeout 503, gone 499 at any point)
+ *     parse, limits ──► queue ──► select each selector ──► worker ──► JSON result
+ *                        429         422 (limits)           422
  */
 import { Buffer } from "node:buffer";
 import { maxOf } from "../base/arrays.ts";
@@ -111,7 +110,7 @@ export class Querier implements QueryService {
     if (result !== undefined) return result;
     assert(bounded.length > 0, "only checked reads ask for finer data");
     deadline.stage = stats.stage = stage;
-    // Limits apply to the data that answers the query: a discarded attempt must not make it fail.
+    // A discarded attempt must not count against the limits.
     stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
     stats.resolutionsMs.clear();
     const triedMs = maxOf(bounded.map(({ hints }) => hints.resolutionMaxMs));
@@ -156,7 +155,7 @@ export class Querier implements QueryService {
     });
   }
 
-  /** One set per selector, in their order. */
+  /** One set per selector, in order. */
   async #fetch(
     tenant: string,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
@@ -189,7 +188,7 @@ export class Querier implements QueryService {
       const sets = await deadline.race(Promise.all(results));
       return { sets, lacksRaw };
     } catch (error) {
-      // The others are not needed.
+      // Cancel the other selects.
       failure.abort(error);
       throw error;
     } finally {
@@ -218,7 +217,7 @@ export class Querier implements QueryService {
       stats.cpuMs = result.stats.cpuMs ?? 0;
       const ofSources = new Set(sets.flatMap(({ warnings = [] }) => warnings));
       const warnings = [...ofSources, ...result.warnings];
-      // Of a piece everything is told: whoever puts pieces together says it once.
+      // A split or shard returns all annotations; the frontend deduplicates and caps them.
       const { json: body, infos } = result;
       if (request.whole !== undefined) return { body, warnings, infos };
       return { body, warnings: toldNotes(warnings), infos: toldNotes(infos) };
@@ -239,7 +238,7 @@ export class Querier implements QueryService {
       signal,
       { items: [], truncated: false },
       async (request) => {
-        // One more than wanted tells whether there is more.
+        // One extra item reveals truncation.
         const limit = query.limit > 0 ? query.limit + 1 : 0;
         const items = await list({ ...request, limit });
         const truncated = query.limit > 0 && items.length > query.limit;

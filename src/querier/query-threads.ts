@@ -1,6 +1,6 @@
 /**
- * The threads that evaluate, shared out fairly: those that wait go round the tenants. When one tenant's long queries have all
- * threads, the first query of another one gets a thread more, and the system divides the time among them.
+ * Worker threads, scheduled round-robin across tenants. If one tenant occupies them all, another
+ * tenant's first query gets a reserve thread.
  */
 import { QueryGate } from "../base/query-gate.ts";
 import type { StopFlag } from "../base/stop-flag.ts";
@@ -9,10 +9,8 @@ import { openWorkerPool, type WorkerPool } from "../sys/worker-pool.ts";
 const GUEST_THREADS = 1;
 
 export interface QueryThreadsOptions {
-  /** What a thread runs. */
   readonly file: URL;
   readonly threads: number;
-  /** Jobs that may wait. */
   readonly queueMax: number;
 }
 
@@ -38,12 +36,11 @@ export class QueryThreads {
     return this.#pool.busyCount;
   }
 
-  /** Jobs that wait for a thread. */
   get queueLength(): number {
     return this.#gate.waitingCount + this.#pool.queueLength;
   }
 
-  /** As WorkerPool has it. */
+  /** See WorkerPool. */
   async run(
     tenant: string,
     job: unknown,

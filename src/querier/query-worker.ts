@@ -1,6 +1,6 @@
 /**
- * What a thread of the querier's pool runs: the PromQL engine, or what writes the answers to remote read and `series`. The result then moves
- * to the main thread without a copy (piscina moves only what is marked so).
+ * Worker thread entry point for PromQL, remote read and `series` jobs. Results are marked with
+ * `move`, so that piscina transfers them without a copy.
  */
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { freeBytes } from "../base/free-bytes.ts";
@@ -14,7 +14,7 @@ import { moveThreadToBackground } from "../sys/thread-priority.ts";
 import { type ReadJob, runReadJob } from "./remote-read/read-job.ts";
 import { runSeriesJob, type SeriesJob } from "./series-job.ts";
 
-// Pushes go first: see the function.
+// Pushes take priority over queries.
 moveThreadToBackground();
 saveCompiledModules();
 

@@ -1,4 +1,4 @@
-/** What a thread of the querier's pool does for `series`: label sets as they were found become the JSON of the answer, in order. */
+/** Sorts label sets and encodes the `series` response on a worker thread. */
 import { joinBytes } from "../base/concat-bytes.ts";
 import { compareText } from "../base/text-order.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
@@ -10,10 +10,10 @@ export interface SeriesJob {
   readonly limit: number;
 }
 
-/** A string of Node holds no more than half a gigabyte: longer answers are put together as bytes. */
+/** Encoded in batches, because a string cannot exceed 512 MiB. */
 const SERIES_PER_TEXT = 500;
 
-/** A list of objects, UTF-8. */
+/** A JSON array of objects, UTF-8. */
 export function runSeriesJob({ set, limit }: SeriesJob): Uint8Array<ArrayBuffer> {
   const texts = symbolTexts(set);
   const order = seriesInOrder(set, ranksOf(texts));
@@ -35,7 +35,7 @@ function symbolTexts({ symbolBytes, symbolOffsets }: EncodedSeriesSet): string[]
   );
 }
 
-/** The place of each text among all. With these, series are ordered by numbers: texts lie all over the memory. */
+/** The sort rank of each symbol. Comparing ranks avoids cache misses on scattered strings. */
 function ranksOf(texts: readonly string[]): Uint32Array {
   const order = Uint32Array.from(texts, (_, i) => i);
   order.sort((a, b) => compareText(texts[a] as string, texts[b] as string));
@@ -44,7 +44,7 @@ function ranksOf(texts: readonly string[]): Uint32Array {
   return ranks;
 }
 
-/** As model/labels.ts orders them. */
+/** The order of model/labels.ts. */
 function seriesInOrder(
   { seriesCount, labels, labelOffsets }: EncodedSeriesSet,
   ranks: Uint32Array,
@@ -63,7 +63,7 @@ function seriesInOrder(
   });
 }
 
-/** Written by hand, because objects of JavaScript reorder names that look like numbers. */
+/** Built as text, because JavaScript objects reorder numeric keys. */
 function labelsObject(
   { labels, labelOffsets }: EncodedSeriesSet,
   series: number,

@@ -12,24 +12,24 @@ export function frontendCacheMetrics(registry: Registry): FrontendCacheMetrics {
   return {
     requests: new Counter({
       name: "cortex_frontend_query_result_cache_requests_total",
-      help: "Requests, or pieces of them, of which an answer could be kept already.",
+      help: "Requests or split queries looked up in the results cache.",
       labelNames: ["request_type"],
       registers,
     }),
     hits: new Counter({
       name: "cortex_frontend_query_result_cache_hits_total",
-      help: "Requests, or pieces of them, of which an answer was kept and still right, for a part of the time at least.",
+      help: "Requests or split queries served fully or partly from a valid results cache entry.",
       labelNames: ["request_type"],
       registers,
     }),
     attempted: new Counter({
       name: "cortex_frontend_query_result_cache_attempted_total",
-      help: "Pieces of range queries that came to the results cache.",
+      help: "Split queries considered for the results cache.",
       registers,
     }),
     skipped: new Counter({
       name: "cortex_frontend_query_result_cache_skipped_total",
-      help: "Pieces of range queries of which nothing is kept: `unaligned-time-range` (steps are no multiples of the step), `too-new`, `small` (quicker without the cache).",
+      help: "Split queries not cached, by reason: `unaligned-time-range` (start is not a multiple of the step), `too-new`, `small` (faster without the cache).",
       labelNames: ["reason"],
       registers,
     }),
@@ -45,15 +45,15 @@ export function shardingMetrics(registry: Registry) {
   return {
     attempted: perUser(
       "cortex_frontend_query_sharding_rewrites_attempted_total",
-      "Queries and pieces of queries over enough series for shards.",
+      "Queries or split queries with enough series to attempt sharding.",
     ),
     succeeded: perUser(
       "cortex_frontend_query_sharding_rewrites_succeeded_total",
-      "Those of them that were sharded; the others have parts that cannot be.",
+      "Queries or split queries that were sharded.",
     ),
     perQuery: new Histogram({
       name: "cortex_frontend_sharded_queries_per_query",
-      help: "Shards of a query, or of a piece of one, that was sharded.",
+      help: "Shards per sharded query or split query.",
       buckets: [2, 4, 8, 16, 32, 64, 128, 256],
       registers,
     }),

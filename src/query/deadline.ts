@@ -1,20 +1,19 @@
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 
-const OVER = new OpError("canceled", "the query is over");
+const OVER = new OpError("canceled", "the query has finished");
 
 export type QueryStage = "query queue" | "query execution" | "expression evaluation";
 
 /**
- * One AbortSignal for everything that can end a query early: its time is up (Prometheus: 503 "timeout") or its
- * client is gone (499 "canceled"), or whoever else ends it says why. The reason of the signal is the OpError to answer with. `close` when the query is over:
- * what is still under way for it, because something else of it failed, then ends too.
+ * One AbortSignal for a query's timeout (503) and cancellation (499). Its reason is the OpError to
+ * respond with. `close` aborts any work that is still in flight.
  */
 export class QueryDeadline {
-  /** For the text of the error. */
+  /** Named in the error message. */
   stage: QueryStage = "query queue";
   readonly #controller = new AbortController();
-  /** As `close`, but the signal does not abort. */
+  /** Like `close`, but does not abort the signal. */
   readonly release: () => void;
 
   constructor(timeoutMs: number, signal: AbortSignal, clock: Clock) {
@@ -42,7 +41,7 @@ export class QueryDeadline {
     return this.#controller.signal;
   }
 
-  /** What `work` gives, unless the deadline comes first; its late answer is dropped. */
+  /** Resolves with `work`, or rejects as soon as the signal aborts. */
   async race<Result>(work: Promise<Result>): Promise<Result> {
     const { signal } = this;
     let stop = (): void => {};
@@ -55,7 +54,7 @@ export class QueryDeadline {
       return await Promise.race([work, ended]);
     } finally {
       signal.removeEventListener("abort", stop);
-      // An answer or failure that comes after the end belongs to nobody.
+      // Ignore a failure after the deadline.
       work.catch(() => {});
     }
   }

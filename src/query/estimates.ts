@@ -1,6 +1,6 @@
 /**
- * What a query would read, by the index alone: the series that ingesters have now, and as many chunks as series have in such a time. No
- * sample is looked at. Series that have gone since are not counted.
+ * Estimates a query's series and chunks from the ingesters' index, without reading samples. Series
+ * that ingesters no longer have are not counted.
  */
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
@@ -19,15 +19,14 @@ export interface ReadEstimate {
 
 export interface QueryEstimatesDependencies {
   readonly statistics: TenantStatistics;
-  /** Of the blocks: how far back there are samples. */
+  /** Bucket indexes, for the time of the oldest sample. */
   readonly indexes: { getSoon(tenant: string): Promise<BucketIndex | undefined> };
   readonly clock: Clock;
 }
 
-/** A query does not wait longer for its estimate. */
 const TIMEOUT_MS = 1000;
 
-/** As many samples has a chunk that is full. */
+/** Samples in a full chunk. */
 const CHUNK_SAMPLES = 120;
 
 export class QueryEstimates {
@@ -37,7 +36,7 @@ export class QueryEstimates {
     this.#deps = dependencies;
   }
 
-  /** One for each selector. Undefined: nobody can say, or the question is about several tenants. */
+  /** One per selector. Undefined if statistics are unavailable or the query is federated. */
   async of(
     tenant: string,
     selectors: readonly SelectorPlan[],

@@ -1,4 +1,4 @@
-/** What a query has fetched so far, and how much it may. */
+/** Counts fetched series and chunks, and enforces their limits. */
 import type { Limits } from "../model/limits.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { SelectLimits } from "../storage/queryable.ts";
@@ -13,7 +13,7 @@ export function selectLimits(limits: Limits): SelectLimits {
   };
 }
 
-/** Each selector, or part of the query, has kept to the limits on its own; the limits are the whole query's. */
+/** Each selector or shard is checked alone, but the limits apply to the whole query. */
 export function checkFetched(
   {
     fetchedSeries: series,
@@ -25,7 +25,7 @@ export function checkFetched(
   checkSelectLimits({ series, chunks, bytes }, selectLimits(limits));
 }
 
-/** Before the sets are given away. The chunks' bytes are not looked at: they have not been read since they came. */
+/** Call before the sets are transferred to a worker. Does not touch the chunk data. */
 export function countFetched(sets: readonly EncodedSeriesSet[], stats: QueryStats): void {
   for (const { seriesCount, chunkByteLengths } of sets) {
     stats.fetchedSeries += seriesCount;

@@ -1,6 +1,6 @@
 import { OpError } from "../base/errors.ts";
 
-/** JSON of a value that holds label names or values. Throws OpError "execution" if it is longer than a string can be. */
+/** Throws OpError "execution" if the JSON exceeds the maximum string length. */
 export function listJson(value: object): string {
   try {
     return JSON.stringify(value);

@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
 
-/** Of the queue in which queries wait for a place: here or, where queriers are other processes, before them. */
+/** Metrics of the query queue, in the querier or the scheduler. */
 export type QueryQueueMetrics = ReturnType<typeof queryQueueMetrics>;
 
 export function queryQueueMetrics(registry: Registry) {
@@ -9,7 +9,7 @@ export function queryQueueMetrics(registry: Registry) {
   const gates = new Set<QueryGate>();
   new Gauge({
     name: "cortex_query_frontend_queue_length",
-    help: "Queries that wait for a place.",
+    help: "Queries waiting in the queue.",
     labelNames: ["user"],
     registers,
     collect() {
@@ -20,18 +20,18 @@ export function queryQueueMetrics(registry: Registry) {
     },
   });
   return {
-    /** Before which queries wait: for queries that are asked in parts there is one more. */
+    /** Gates counted in the queue length; parent queries have their own. */
     gates,
     queueDuration: new Histogram({
       name: "cortex_query_frontend_queue_duration_seconds",
-      help: "Time (in seconds) that queries waited for a place.",
+      help: "Time (in seconds) that queries spent in the queue.",
       labelNames: ["user"],
       buckets: DURATION_BUCKETS,
       registers,
     }),
     discarded: new Counter({
       name: "cortex_query_frontend_discarded_requests_total",
-      help: "Queries refused because the queue was full.",
+      help: "Queries rejected because the queue was full.",
       labelNames: ["user"],
       registers,
     }),

@@ -1,29 +1,29 @@
-/** How queries are answered. Names and defaults are Mimir's where Mimir has the key (`querier.…`, `frontend.…`). */
+/** Names and defaults follow Mimir's `querier.…` and `frontend.…` keys. */
 export interface QuerierOptions {
-  /** Queries under way at a time. Higher uses idle cores while others fetch, at the cost of memory for their chunks. */
+  /** Concurrent queries. More keep cores busy during fetches, but hold more chunks in memory. */
   readonly concurrentMax: number;
-  /** Queries of one tenant that may wait for a place; more get 429. */
+  /** Queued queries per tenant; more get 429. */
   readonly waitingPerTenantMax: number;
-  /** The same over all tenants. */
+  /** Queued queries in total. */
   readonly waitingMax: number;
   /** From arrival to the last byte of the result. A request's own `timeout` can only shorten it. */
   readonly timeoutMs: number;
-  /** How far back an instant vector looks, when the request does not say. */
+  /** Default lookback delta. */
   readonly lookbackMs: number;
   /** Samples that one query may hold at once. */
   readonly samplesMax: number;
-  /** Step of a subquery that names none. */
+  /** Step of a subquery that specifies none. */
   readonly defaultSubqueryStepMs: number;
-  /** Functions leave metric names in place; they go at the end of the query. */
+  /** Drop metric names at the end of the query instead of in each function. */
   readonly delayedNameRemoval: boolean;
-  /** Slower queries are logged at info with what they cost. 0 is never, below 0 always. */
+  /** Slower queries are logged at info level. 0: never; negative: always. */
   readonly logLongerThanMs: number;
 }
 
 export const QUERIER_DEFAULTS: QuerierOptions = {
   concurrentMax: 20,
   waitingPerTenantMax: 100,
-  // A waiting query is a few kilobytes (its request and its socket).
+  // A queued query takes a few kilobytes.
   waitingMax: 10_000,
   timeoutMs: 120_000,
   lookbackMs: 300_000,

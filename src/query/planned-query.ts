@@ -1,4 +1,4 @@
-/** What a request comes to under the limits of its tenant: the part of it that may be asked, and how. Nothing is read. */
+/** Applies the tenant's limits to a request and plans it, without reading data. */
 import { Buffer } from "node:buffer";
 import { maxOf } from "../base/arrays.ts";
 import type { Limits } from "../model/limits.ts";
@@ -17,9 +17,9 @@ import {
 
 export interface PlannedQuery {
   readonly request: QueryRequest;
-  /** What is left of the request's. */
+  /** The request's window, clamped to max_query_lookback. */
   readonly window: QueryWindow;
-  /** false: everything asked for lies before max_query_lookback. */
+  /** False if the whole window is before max_query_lookback. */
   readonly isWithinLookback: boolean;
   readonly plan: QueryPlan;
   readonly limits: Limits;
@@ -28,7 +28,7 @@ export interface PlannedQuery {
   readonly options: EvaluationOptions;
 }
 
-/** Throws OpError "bad-data" or "not-implemented" for a query that cannot be asked. */
+/** Throws OpError "bad-data" or "not-implemented" for an invalid query. */
 export function planRequest(
   original: QueryRequest,
   limits: Limits,
@@ -47,7 +47,7 @@ export function planRequest(
     slice: request.slice,
   };
   const reachable = clampWindow(request, earliest);
-  // Out of reach or not, a wrong query is told that it is wrong.
+  // An invalid query is an error even outside the lookback limit.
   const window = reachable ?? request;
   const plan = planned(request.query, window, limits, options);
   const isWithinLookback = reachable !== undefined;
@@ -71,7 +71,7 @@ export function emptyResult({ request }: PlannedQuery): QueryResult {
   return { body, warnings: [], infos: [] };
 }
 
-/** The range of a range query; of an instant query the longest that its selectors look at. */
+/** The length of a range query, or the longest selector range of an instant query. */
 export function queriedMs({ window, plan }: Pick<PlannedQuery, "window" | "plan">): number {
   if (window.stepMs > 0) return window.endMs - window.startMs;
   return Math.max(

@@ -1,4 +1,4 @@
-/** From the text of a query to its plan, with the options and errors of the API. */
+/** Parses and plans queries with the API's options and errors. */
 
 import { OpError } from "../base/errors.ts";
 import type { Limits } from "../model/limits.ts";
@@ -26,11 +26,11 @@ export interface EvaluationOptions extends Pick<QueryOptions, "autoResolutionMax
   readonly samplesMax: number;
   readonly defaultSubqueryStepMs: number;
   readonly delayedNameRemoval: boolean;
-  /** Series that differ in these alone are one. */
+  /** Series that differ only in these labels are deduplicated. */
   readonly replicaLabels: readonly string[];
-  /** Of downsampled data; undefined: `auto`. */
+  /** Undefined: `auto`. */
   readonly resolutionMaxMs: number | undefined;
-  /** Of a piece of a query. */
+  /** The parent query's range, for a split. */
   readonly whole?: WholeRange | undefined;
   readonly slice?: TimeSlice | undefined;
 }
@@ -61,7 +61,7 @@ export function explained(query: QueryPlan): Explanation {
 
 const LIMIT_RESOLUTIONS_MS = { auto: undefined, "0s": 0, "5m": 300_000, "1h": 3_600_000 } as const;
 
-/** The coarsest data that a query reads: as the request has it, or else the tenant. */
+/** The coarsest resolution to read: the request's, or else the tenant's. */
 export function resolutionMaxMs(
   requested: number | "auto" | undefined,
   limits: Limits,
@@ -70,7 +70,7 @@ export function resolutionMaxMs(
   return requested === "auto" ? undefined : requested;
 }
 
-/** The tree of a query that is not going to be asked. Throws as `planned` does. */
+/** Parses without planning. Throws like `planned`. */
 export function parsedQuery(query: string, limits: Limits): Expr {
   return refusing(
     (reason) => invalidParameter("query", reason),
@@ -78,7 +78,7 @@ export function parsedQuery(query: string, limits: Limits): Expr {
   );
 }
 
-/** The selectors of `match[]` parameters. `refuse` makes the error of the endpoint out of what is wrong with one. */
+/** Parses `match[]` parameters. `refuse` builds the endpoint's error. */
 export function parseMatcherSets(
   selectors: readonly string[],
   refuse: (reason: string) => OpError,
@@ -99,7 +99,7 @@ export function evaluateLimits(limits: Limits, { samplesMax }: EvaluationOptions
   return { samplesMax, memoryBytesMax: limits.maxEstimatedMemoryConsumptionPerQueryBytes };
 }
 
-/** Prometheus' name for arithmetic in durations, which stands in the same list as experimental functions. */
+/** Prometheus' feature name for duration arithmetic, listed with the experimental functions. */
 const DURATION_EXPRESSIONS = "promql-duration-expr";
 
 export function parseOptions({

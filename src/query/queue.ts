@@ -1,4 +1,4 @@
-/** Where queries wait for a place. Each has its time, waiting included, and is over with it or with its client. */
+/** Queues requests for a concurrency slot. The timeout includes the wait. */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { QueryGate } from "../base/query-gate.ts";
@@ -10,12 +10,12 @@ import type { QueryStats } from "./stats.ts";
 export interface QueuedRequest {
   readonly tenant: string;
   readonly signal: AbortSignal;
-  /** Can only shorten the configured one. */
+  /** Can only shorten the configured timeout. */
   readonly timeoutMs?: number | undefined;
   readonly stats: QueryStats;
-  /** A part of a query that was let in before: it waits, but is not refused. */
+  /** A split or shard of an admitted query: it may wait, but is never rejected. */
   readonly isAdmitted?: boolean;
-  /** Nothing of the work can be under way once it has ended, so nobody is told of that. */
+  /** The work leaves nothing in flight, so its signal need not abort afterwards. */
   readonly isOneCall?: boolean;
 }
 
@@ -35,7 +35,6 @@ export class QueryQueue {
     dependencies.metrics.gates.add(dependencies.gate);
   }
 
-  /** Does the work when its turn has come. */
   async run<Result>(
     request: QueuedRequest,
     work: (deadline: QueryDeadline) => Promise<Result>,
@@ -49,7 +48,7 @@ export class QueryQueue {
       leave ??= await this.#enter(request, deadline.signal);
       deadline.stage = stats.stage = "query execution";
       const result = work(deadline);
-      // Only now: meanwhile the question is on its way.
+      // After starting the work, to keep this off its latency.
       if (atOnce !== undefined) metrics.queueDuration.observe({ user: tenant }, 0);
       return await result;
     } finally {

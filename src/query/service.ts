@@ -1,4 +1,4 @@
-/** What the query API asks of whoever answers: a querier, or the query frontend before queriers. */
+/** The interface between the query API and a querier or query frontend. */
 
 import type { Matcher } from "../model/matchers.ts";
 import type { ExplainedPlan } from "../promql/plan/explain.ts";
@@ -10,14 +10,14 @@ import type { QueryStats } from "./stats.ts";
 import type { QueryWindow } from "./window.ts";
 
 export interface QueryService {
-  /** `stats` is filled in while the query runs. Rejects with an OpError for whatever the client or the operator can do something about. */
+  /** Fills in `stats` as it runs. Rejects with an OpError for failures that a user can fix. */
   query(
     tenant: string,
     request: QueryRequest,
     signal: AbortSignal,
     stats?: QueryStats,
   ): Promise<QueryResult>;
-  /** How the query would be answered; nothing is read. */
+  /** Plans the query without reading data. */
   explain(tenant: string, request: QueryRequest): Explanation;
   labelNames(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<ListResult<string>>;
   labelValues(
@@ -31,44 +31,49 @@ export interface QueryService {
 
 export interface QueryRequest extends QueryWindow {
   readonly query: string;
-  /** In place of the configured one. */
+  /** Overrides the configured lookback delta. */
   readonly lookbackMs: number | undefined;
-  /** Can only shorten the configured one. */
+  /** Can only shorten the configured timeout. */
   readonly timeoutMs: number | undefined;
-  /** Series in the answer; 0 = all. */
+  /** Maximum number of series; 0: unlimited. */
   readonly limit: number;
-  /** In place of the tenant's `query_replica_labels`; empty: no series are merged. */
+  /** Overrides `query_replica_labels`; empty: no deduplication. */
   readonly replicaLabels?: readonly string[] | undefined;
-  /** In place of the tenant's `query_partial_response`. */
+  /** Overrides `query_partial_response`. */
   readonly partialResponse?: boolean | undefined;
-  /** In place of the tenant's `query_max_source_resolution`. */
+  /** Overrides `query_max_source_resolution`. */
   readonly resolutionMaxMs?: number | "auto" | undefined;
-  /** Neither an answer from a cache, nor this one in a cache. */
+  /** Neither read nor write caches. */
   readonly noStore?: boolean;
-  /** Absent: this is no piece of another query. */
+  /** The parent query, if this is a split, shard or slice. */
   readonly whole?: ParentQuery;
   /**
-   * Only these series, or only this slice of the ranges of an instant query: the answer has what the parts of the query come to there
-   * (src/promql/plan/shardable.ts, sliceable.ts), and no result yet.
+   * Evaluate only this shard, or this time slice of an instant query, and return a partial result
+   * (src/promql/plan/shardable.ts, sliceable.ts).
    */
   readonly shard?: SeriesShard | undefined;
   readonly slice?: TimeSlice | undefined;
-  /** Such answers, of all shards or slices; `slice` is then any of the slices. Nothing else is read. */
+  /**
+   * Partial results of all shards or slices, to merge instead of reading data. For slices, `slice`
+   * is any one of them.
+   */
   readonly given?: readonly Uint8Array[] | undefined;
 }
 
-/** The range query that a piece belongs to. Whatever a query does by its own times, a piece does by these, so that pieces together are the whole. */
+/** Splits take the query's start, end and current time from here, so they add up to the parent. */
 export interface ParentQuery {
   readonly startMs: number;
   readonly endMs: number;
-  /** When it was asked. */
   readonly nowMs: number;
-  /** That are asked for at the same time; absent: one. */
+  /** Number of splits that run together; default 1. */
   readonly pieces?: number;
 }
 
 export interface QueryResult {
-  /** `{"resultType":…,"result":…}`; for a shard or slice the bytes of src/promql/partial/partial-result.ts. Empty: those that were given leave it open. */
+  /**
+   * `{"resultType":…,"result":…}`, or for a shard or slice a binary partial result
+   * (src/promql/partial/partial-result.ts). Empty: the query must run unsharded.
+   */
   readonly body: Uint8Array;
   readonly warnings: readonly string[];
   readonly infos: readonly string[];
@@ -78,9 +83,9 @@ export interface LabelsQuery {
   readonly matcherSets: readonly (readonly Matcher[])[];
   readonly startMs: number;
   readonly endMs: number;
-  /** 0 = all. */
+  /** 0: unlimited. */
   readonly limit: number;
-  /** As in a QueryRequest. */
+  /** See QueryRequest. */
   readonly partialResponse?: boolean | undefined;
   readonly noStore?: boolean;
 }
@@ -90,22 +95,20 @@ export interface ListResult<Item> extends ListStatus {
 }
 
 export interface SeriesResult extends ListStatus {
-  /** A list of objects, one for the labels of each series: there can be a million. */
+  /** A JSON array of label sets, left encoded because there can be a million. */
   readonly body: Uint8Array;
 }
 
 export interface ListStatus {
-  /** There was more than the limit. */
   readonly truncated: boolean;
-  /** What may be missing. */
   readonly warnings: readonly string[];
 }
 
 export interface Explanation {
   readonly plan: ExplainedPlan;
-  /** The same for people. */
+  /** The plan in readable form. */
   readonly text: string;
-  /** As the plan's reads. */
+  /** In the order of the plan's reads. */
   readonly selectors: readonly SelectorPlan[];
 }
 

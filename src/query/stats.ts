@@ -1,14 +1,13 @@
 import type { SourceRead } from "../storage/queryable.ts";
 import type { QueryStage } from "./deadline.ts";
 
-/** What one query cost; filled in as it goes, so that a failed query is told too. */
+/** The cost of a query, filled in as it runs so that failed queries have stats too. */
 export interface QueryStats {
-  /** What it is at. */
   stage: QueryStage;
   queueMs: number;
   fetchMs: number;
   evaluationMs: number;
-  /** Of the threads that evaluated. */
+  /** CPU time of the worker threads. */
   cpuMs: number;
   fetchedSeries: number;
   fetchedChunks: number;
@@ -17,31 +16,31 @@ export interface QueryStats {
   readonly fromBlocks: FetchedPart;
   /** ULIDs of the blocks that were read. */
   readonly blocks: Set<string>;
-  /** Of these blocks; 0: raw samples. */
+  /** Resolutions of those blocks; 0: raw. */
   readonly resolutionsMs: Set<number>;
-  /** Requests to object storage and bytes from it, without what caches had. */
+  /** Object storage traffic, excluding cache hits. */
   bucketRequests: number;
   bucketBytes: number;
-  /** Samples in the chunks that the evaluation decoded, also those outside of the time asked. */
+  /** Includes samples of decoded chunks outside the query's range. */
   decodedSamples: number;
-  /** Most samples that the evaluation held at once. */
+  /** Most samples held at once. */
   peakSamples: number;
-  /** Pieces of a range query that were asked for one by one (slices of an instant query), and those that are or will be. */
+  /** Splits (slices of an instant query) that have run, and the number scheduled so far. */
   pieces: number;
   piecesWanted: number;
-  /** Shards of the query and of its pieces. */
+  /** Summed over all splits. */
   shards: number;
-  /** Steps of a range query that the results cache had, and those that it had not. */
+  /** Results cache hits and misses, in steps. */
   cachedSteps: number;
   askedSteps: number;
-  /** Text of their answers. */
+  /** The same in bytes of JSON. */
   cachedBytes: number;
   askedBytes: number;
-  /** By the index, if it was asked before anything was read. */
+  /** From the index, if admission estimated the query. */
   estimatedSeries: number;
 }
 
-/** Before answers of different sources are merged, where what both have counts once. */
+/** Counted before sources are merged and deduplicated. */
 export interface FetchedPart {
   series: number;
   chunks: number;
@@ -59,7 +58,7 @@ export function addSourceRead(stats: QueryStats, read: SourceRead): void {
   stats.bucketBytes += read.bucketBytes;
 }
 
-/** Those statistics of a piece that count for its query. */
+/** The stats of a split, shard or remote call that count towards its parent. */
 export interface ChildStats
   extends Pick<
     QueryStats,
@@ -70,7 +69,6 @@ export interface ChildStats
   readonly resolutionsMs: Iterable<number>;
 }
 
-/** Adds what a piece of the query cost. */
 export function addChildStats(stats: QueryStats, child: ChildStats): void {
   stats.pieces += child.pieces ?? 0;
   for (const name of SUMMED) stats[name] += child[name];
@@ -127,7 +125,7 @@ export function newQueryStats(): QueryStats {
   };
 }
 
-/** For `stats=all`: what a range query was made of. */
+/** For `stats=all`. */
 export function cacheStats(stats: QueryStats): unknown {
   const { cachedSteps, askedSteps, cachedBytes, askedBytes } = stats;
   return {
@@ -138,7 +136,7 @@ export function cacheStats(stats: QueryStats): unknown {
   };
 }
 
-/** For `stats=all`: what came from where, and at which resolution. */
+/** For `stats=all`. */
 export function storageStats(stats: QueryStats): unknown {
   const { fromIngesters, fromBlocks, bucketRequests, bucketBytes } = stats;
   return {

@@ -4,10 +4,10 @@ import type {
   UserStats,
 } from "../storage/label-statistics.ts";
 
-/** With warnings, the figures are estimates: an ingester did not answer. */
+/** With warnings the figures are estimates, because an ingester did not respond. */
 export type WithWarnings<Figures> = Figures & { readonly warnings: readonly string[] };
 
-/** What ingesters know of a tenant, each series counted once. */
+/** A tenant's statistics from the ingesters, counting replicas once. */
 export interface TenantStatistics {
   userStats(tenant: string, signal: AbortSignal): Promise<WithWarnings<UserStats>>;
   labelStatistics(

@@ -12,7 +12,7 @@ export function isFederated(name: string): boolean {
   return name.includes(SEPARATOR);
 }
 
-/** Of these the smallest that is not 0 (unlimited) counts. */
+/** Limits for which the smallest value other than 0 (unlimited) applies. */
 const SMALLEST = [
   "maxFetchedSeriesPerQuery",
   "maxFetchedChunksPerQuery",
@@ -25,7 +25,7 @@ const SMALLEST = [
   "maxQueriersPerTenant",
 ] as const satisfies readonly (keyof QueryLimits)[];
 
-/** Limits for several tenants are such that no tenant's query may do more than it could alone. */
+/** A federated query may do no more than any of its tenants could alone. */
 export function federatedLimits(source: LimitsSource): LimitsSource {
   return {
     forTenant: (name) => {
@@ -45,7 +45,7 @@ function combined(all: readonly Limits[]): Limits {
     return limited.length === 0 ? 0 : minOf(limited);
   };
   const lookbacks = all.map((limits) => limits.maxQueryLookbackMs);
-  // As time passes, samples of one tenant after the other go out of reach.
+  // With different lookback limits, results change as time passes and cannot be cached.
   const isSteady = new Set(lookbacks).size === 1;
   const ttlMs = (ttlOf: (limits: Limits) => number): number =>
     isSteady ? minOf(all.map(ttlOf)) : 0;
@@ -53,7 +53,7 @@ function combined(all: readonly Limits[]): Limits {
   return {
     ...first,
     ...Object.fromEntries(SMALLEST.map((key) => [key, smallest(all.map((one) => one[key]))])),
-    // FederatedQueryable keeps to that of each tenant.
+    // FederatedQueryable enforces each tenant's own.
     maxQueryLookbackMs: lookbacks.includes(0) ? 0 : maxOf(lookbacks),
     maxCacheFreshnessMs: maxOf(all.map((limits) => limits.maxCacheFreshnessMs)),
     outOfOrderTimeWindowMs: maxOf(all.map((limits) => limits.outOfOrderTimeWindowMs)),

@@ -1,6 +1,4 @@
-/**
- * What the tenant's limits leave of the time that a request asks for. Pure functions of (request, limits, now).
- */
+/** Applies the tenant's limits to a request's time range. */
 import { OpError } from "../base/errors.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
 import type { Limits } from "../model/limits.ts";
@@ -17,7 +15,7 @@ export interface WindowedQuery extends QueryWindow {
   readonly query: string;
 }
 
-/** With align_queries_with_step: start and end of a range query moved back to multiples of its step, as in Mimir. */
+/** With align_queries_with_step, rounds start and end down to multiples of the step. */
 export function alignWindow<Window extends QueryWindow>(window: Window, limits: Limits): Window {
   const { startMs, endMs, stepMs } = window;
   if (!limits.alignQueriesWithStep || stepMs === 0) return window;
@@ -25,14 +23,14 @@ export function alignWindow<Window extends QueryWindow>(window: Window, limits: 
   return { ...window, startMs: floor(startMs), endMs: floor(endMs) };
 }
 
-/** Samples before this are out of reach. */
+/** The oldest time that max_query_lookback allows. */
 export function earliestMs(limits: Limits, nowMs: number): number {
   return limits.maxQueryLookbackMs > 0 ? nowMs - limits.maxQueryLookbackMs : TIME_MIN_MS;
 }
 
 /**
- * The steps of the query that lie within max_query_lookback, on the same grid; undefined if there are none.
- * (Mimir moves the start itself and so the grid; here a panel's points stay where they were.)
+ * The steps within max_query_lookback; undefined if there are none. Unlike Mimir this keeps the
+ * step grid, so a panel's points do not move.
  */
 export function clampWindow(window: QueryWindow, earliest: number): QueryWindow | undefined {
   if (window.startMs >= earliest) return window;
@@ -42,22 +40,22 @@ export function clampWindow(window: QueryWindow, earliest: number): QueryWindow 
   return startMs > window.endMs ? undefined : { ...window, startMs };
 }
 
-/** `queriedMs`: the range of a range query; of an instant query the longest range that its selectors look at. */
+/** `queriedMs`: the length of a range query, or the longest selector range of an instant query. */
 export function checkQueryLength(queriedMs: number, limits: Limits): void {
   const limitMs = limits.maxTotalQueryLengthMs;
   if (limitMs <= 0 || queriedMs <= limitMs) return;
   throw badData(
-    `the query covers ${queriedMs / 1000}s, more than the ${limitMs / 1000}s that the tenant may ask for: shorten its time range, or raise -query-frontend.max-total-query-length (err-mimir-max-total-query-length)`,
+    `the query covers ${queriedMs / 1000}s, more than the tenant's limit of ${limitMs / 1000}s: shorten its time range, or raise -query-frontend.max-total-query-length (err-mimir-max-total-query-length)`,
   );
 }
 
-/** The same for a piece of a query, or a query that is in one piece. */
+/** The limit for one split, or for an unsplit query. */
 export function checkPartialQueryLength(queriedMs: number, limits: Limits): void {
   const limitMs = limits.maxPartialQueryLengthMs;
   if (limitMs <= 0 || queriedMs <= limitMs) return;
   throw new OpError(
     "max-query-length",
-    `a piece of the query covers ${queriedMs / 1000}s, more than the ${limitMs / 1000}s that are allowed: shorten its time range, or raise -querier.max-partial-query-length (err-mimir-max-query-length)`,
+    `the query, after any splitting, covers ${queriedMs / 1000}s, more than the tenant's limit of ${limitMs / 1000}s: shorten its time range, or raise -querier.max-partial-query-length (err-mimir-max-query-length)`,
   );
 }
 
@@ -65,11 +63,11 @@ export function checkExpressionSize(sizeBytes: number, limits: Limits): void {
   const limitBytes = limits.maxQueryExpressionSizeBytes;
   if (limitBytes <= 0 || sizeBytes <= limitBytes) return;
   throw badData(
-    `the query expression has ${sizeBytes} bytes, more than the ${limitBytes} that the tenant may send: shorten it, or raise -query-frontend.max-query-expression-size-bytes (err-mimir-max-query-expression-size-bytes)`,
+    `the query expression has ${sizeBytes} bytes, more than the tenant's limit of ${limitBytes}: shorten it, or raise -query-frontend.max-query-expression-size-bytes (err-mimir-max-query-expression-size-bytes)`,
   );
 }
 
-/** Of a labels or series request; undefined if nothing is left. */
+/** The allowed range of a labels or series request; undefined if empty. */
 export function labelsWindow(
   request: { readonly startMs: number; readonly endMs: number },
   limits: Limits,

@@ -47,7 +47,7 @@ test("a query is listed from its first moment to its last, and ends when an oper
     const { status, body } = await answer;
     assert.deepEqual(
       [status, body.errorType, body.error],
-      [422, "canceled", "an operator has ended the query"],
+      [422, "canceled", "the query was canceled by an operator"],
     );
     assert.equal(active.kill(query?.id ?? ""), false);
   }
@@ -58,8 +58,8 @@ test("a query is listed from its first moment to its last, and ends when an oper
     api.overview.history.recent().map(({ request, error }) => [request.query, error]),
     [
       ["up", undefined],
-      ["spin", "an operator has ended the query"],
-      ["up", "an operator has ended the query"],
+      ["spin", "the query was canceled by an operator"],
+      ["up", "the query was canceled by an operator"],
     ],
   );
 });

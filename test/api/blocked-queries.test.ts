@@ -44,7 +44,7 @@ test("padding gets nobody past a regular expression", () => {
   const huge = { query: `up{a="${"x".repeat(1_000_000)}"}`, startMs: 0, endMs: 0, stepMs: 0 };
   assert.throws(
     () => blocked.check(huge, [rule]),
-    /^OpError: the query has 1000008 characters, and a regular expression in the tenant's blocked_queries can be tried on \d+ at most/,
+    /^OpError: the query has 1000008 characters, but a regular expression in the tenant's blocked_queries can check at most \d+: /,
   );
   blocked.check(huge, [{ pattern: ".*secret.*", regex: true }]);
 });

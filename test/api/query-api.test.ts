@@ -116,7 +116,7 @@ test("parameter errors of queries", async () => {
   );
   await check(
     `query?query=up${"&replicaLabels[]=x".repeat(101)}`,
-    "101 replicaLabels[] are more than 100",
+    "too many replicaLabels[]: 101 (limit: 100)",
   );
   await check(
     "query",

@@ -132,7 +132,7 @@ test("two that fail: the error names both and why", async () => {
   assert.equal(error.code, "too-many-unhealthy-instances");
   assert.equal(
     error.message,
-    "too many unhealthy instances in the ring: the answer would be incomplete without these instances - " +
+    "too many unhealthy instances in the ring: the result would be incomplete without these instances - " +
       "a (a.example:9095, ACTIVE): connection refused; b (b.example:9095, ACTIVE): connection refused",
   );
 });
@@ -141,8 +141,8 @@ test("one dead and one failing: the error names both", async () => {
   const ring = ringFixture(three([{ isAlive: false }, { behaviour: FAILS }]));
   assert.equal(
     (await refused(ring)).message,
-    "too many unhealthy instances in the ring: the answer would be incomplete without these instances - " +
-      "b (b.example:9095, ACTIVE): connection refused; a (a.example:9095, UNHEALTHY): not asked",
+    "too many unhealthy instances in the ring: the result would be incomplete without these instances - " +
+      "b (b.example:9095, ACTIVE): connection refused; a (a.example:9095, UNHEALTHY): not queried",
   );
 });
 
@@ -151,7 +151,7 @@ test("two dead: nobody is asked", async () => {
   const error = await refused(ring);
   assert.match(
     error.message,
-    /^too many unhealthy instances in the ring: .*a \(a\.example:9095, UNHEALTHY\), b \(b\.example:9095, UNHEALTHY\) - the answer would be incomplete$/,
+    /^too many unhealthy instances in the ring: .*a \(a\.example:9095, UNHEALTHY\), b \(b\.example:9095, UNHEALTHY\) - the result would be incomplete$/,
   );
   assert.deepEqual(ring.requestCounts(), [0, 0, 0]);
 });
@@ -194,7 +194,7 @@ test("LEAVING: asked while it serves, missing when it does not", async () => {
   assert.deepEqual(await selected(one), [UP]);
   assert.deepEqual(one.requestCounts(), [0, 1, 1]);
   const none = ringFixture(three([{ changes: gone }, { behaviour: FAILS }]));
-  assert.match((await refused(none)).message, /a \(a\.example:9095, LEAVING\): not asked$/);
+  assert.match((await refused(none)).message, /a \(a\.example:9095, LEAVING\): not queried$/);
 });
 
 test("a member that never held data is neither asked nor missed", async () => {
@@ -249,7 +249,7 @@ test("zones: two that each lack one member are too many", async () => {
   const error = await refused(ring);
   assert.equal(
     error.message,
-    "too many unhealthy instances in the ring: the answer would be incomplete without these zones - " +
+    "too many unhealthy instances in the ring: the result would be incomplete without these zones - " +
       "x1 (x1.example:9095, ACTIVE): connection refused; y2 (y2.example:9095, ACTIVE): connection refused",
   );
   const dead = { isAlive: false };

@@ -61,15 +61,15 @@ test("an empty ring has no tenants", async () => {
 test("with one ingester missing the figures are estimates that name it", async () => {
   for (const [ring, fault] of [
     [holding(100, {}, FAILS, {}), "ACTIVE): connection refused"],
-    [holding(100, {}, { isAlive: false }, {}), "UNHEALTHY): not asked"],
+    [holding(100, {}, { isAlive: false }, {}), "UNHEALTHY): not queried"],
     // Of four, each holds three quarters until the ring knows, and then all.
     [holding(75, {}, FAILS, {}, {}), "ACTIVE): connection refused"],
-    [holding(100, {}, { isAlive: false }, {}, {}), "UNHEALTHY): not asked"],
+    [holding(100, {}, { isAlive: false }, {}, {}), "UNHEALTHY): not queried"],
   ] as const) {
     const found = await statsOf(ring);
     assert.deepEqual(found.stats, [stats("a", 100, 0)]);
     assert.deepEqual(found.warnings, [
-      `these figures are estimates, not every ingester answered - i-1 (i-1.example:9095, ${fault}`,
+      `these figures are estimates, not every ingester responded - i-1 (i-1.example:9095, ${fault}`,
     ]);
   }
 });
@@ -93,14 +93,14 @@ test("an ingester that hangs is given up a few seconds after the others answered
   const asked = statsOf(ring);
   await setImmediate();
   await ring.clock.advance(3000);
-  assert.match((await asked).warnings.join(), /i-1 .*no answer in time/);
+  assert.match((await asked).warnings.join(), /i-1 .*request timed out/);
   assert.equal(ring.runningCount(), 0);
 });
 
 test("two missing ingesters fail it, by name", async () => {
   await assert.rejects(statsOf(ringOf({}, FAILS, { isAlive: false })), {
     code: "too-many-unhealthy-instances",
-    message: /i-2 \(.*UNHEALTHY\): not asked; i-1 \(.*ACTIVE\): connection refused$/,
+    message: /i-2 \(.*UNHEALTHY\): not queried; i-1 \(.*ACTIVE\): connection refused$/,
   });
   await assert.rejects(statsOf(ringOf(FAILS)), { code: "too-many-unhealthy-instances" });
 });

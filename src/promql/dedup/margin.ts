@@ -1,16 +1,16 @@
 /**
- * What is chosen among the samples of replicas depends on those around them and on nothing else: neither on where a query begins and ends, nor
- * on which piece of it is calculated.
+ * Deduplication chooses among replicas by nearby samples only, so the choice does not depend on the
+ * query's range or on splitting.
  */
 import type { SelectHints } from "../../storage/queryable.ts";
 
-/** Prometheus looks back so far. */
+/** Prometheus' default lookback delta. */
 const MARGIN_MIN_MS = 5 * 60_000;
 
-/** Of downsampled data. */
+/** Downsampling windows. */
 const MARGIN_WINDOWS = 3;
 
-/** How far away a sample may be that has a say. */
+/** The maximum distance of a sample that influences the choice. */
 export function dedupMarginMs({
   resolutionMaxMs,
   isBounded,
@@ -25,7 +25,7 @@ interface Times {
   readonly maxTimeMs: number;
 }
 
-/** What has to be read beside the samples that are wanted: how often they are scraped shows in up to two times as long before. */
+/** Widens a read by the margin, and by two more margins before it to detect the scrape interval. */
 export function withDedupMargin<Read extends Times>(read: Read, marginMs: number): Read {
   const { minTimeMs, maxTimeMs } = read;
   return { ...read, minTimeMs: minTimeMs - 3 * marginMs, maxTimeMs: maxTimeMs + marginMs };

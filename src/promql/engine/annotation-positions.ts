@@ -3,23 +3,22 @@ import { signedNumber } from "../syntax/printer.ts";
 import { offsetOf, position } from "../syntax/syntax-error.ts";
 
 /**
- * What is said about a query names a place in its text: `PromQL info: … (1:5)`. Here it names the part of the query that stands there, `(#2)`, so
- * that it can be said about the same query in another text.
- *
- * Parts are counted by where they begin; 0 is the beginning of the text.
+ * Converts an annotation's source position, `(1:5)`, to an AST node number, `(#2)`, and back, so
+ * that it applies to the same query in another formatting. Nodes are numbered by start offset; 0 is
+ * the start of the text.
  */
 export class AnnotationPositions {
   readonly #query: string;
   readonly #expr: Expr;
   #beginnings: readonly number[] | undefined;
 
-  /** `expr`: as it was planned. */
+  /** `expr`: the planned expression. */
   constructor(query: string, expr: Expr) {
     this.#query = query;
     this.#expr = expr;
   }
 
-  /** undefined: no part of the query begins there. */
+  /** Undefined if no node starts at the position. */
   toNode(annotation: string): string | undefined {
     const found = /^(PromQL .*) \((\d+:\d+)\)$/s.exec(annotation);
     if (found === null) return annotation;
@@ -42,7 +41,7 @@ export class AnnotationPositions {
   }
 }
 
-/** But for numbers: `- -1` is 1 in another text. */
+/** Skips numbers, because `- -1` may be written as `1` in an equivalent query. */
 function beginningsOf(expr: Expr): number[] {
   if (signedNumber(expr) !== undefined) return [];
   return [expr.from, ...inputsOf(expr).flatMap(beginningsOf)];

@@ -4,19 +4,18 @@ import { type Annotations, NOWHERE, type Note } from "./annotations.ts";
 import type { QueryBudget } from "./budget.ts";
 import { copySeries, type Emit, type Series } from "./series.ts";
 
-/** The result of an expression that the query has more than once. */
 interface Memo {
-  /** Where it was evaluated. */
+  /** Where it was first evaluated. */
   readonly occurrence: Expr;
   readonly notes: readonly Note[];
-  /** undefined: there were too many samples, so it is evaluated each time. */
+  /** Undefined: too many samples, so it is evaluated each time. */
   series: Series[] | undefined;
   usesLeft: number;
 }
 
 /**
- * Evaluates common sub-expressions at their first place and repeats the result at the others, with the annotations that belong there.
- * Keeping a result must not be what makes a query fail: one that is too large is evaluated again.
+ * Memoizes common subexpressions and replays their series and annotations. A result that exceeds
+ * the budget is evaluated again instead, so memoization never fails a query.
  */
 export class MemoizedResults {
   readonly #annotations: Annotations;
@@ -28,7 +27,7 @@ export class MemoizedResults {
     this.#budget = budget;
   }
 
-  /** `evaluate` gives the series of the expression at `place`. */
+  /** `evaluate` emits the series of `occurrence`. */
   vector(shared: SharedExpr, occurrence: Expr, emit: Emit, evaluate: (emit: Emit) => void): void {
     const memo = this.#memos.get(shared);
     if (memo === undefined) this.#record(shared, occurrence, emit, evaluate);
@@ -69,7 +68,7 @@ export class MemoizedResults {
   }
 }
 
-/** Where the parts of one expression stand in another that is written the same. */
+/** Maps the source positions of one expression to those of an equal one. */
 function matchingPositions(
   known: Expr,
   other: Expr,

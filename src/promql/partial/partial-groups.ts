@@ -1,9 +1,9 @@
 /**
- * Where the groups of a query come from, or go to, when it is evaluated in parts. Each time the plan is that of the whole query, so that
- * places in messages are right:
+ * Sources of aggregation groups for sharded or sliced evaluation. Every step plans the whole query,
+ * so positions in messages are right:
  *
- *     for each shard of the series, or slice of the time    samples ──► groups
- *     once                                                  groups of all ──► the rest of the query
+ *     per shard or time slice    samples ──► groups
+ *     once                       all groups ──► the rest of the query
  */
 
 import type { QueryBudget } from "../engine/budget.ts";
@@ -18,9 +18,9 @@ import { candidatesOf, isDecided } from "./candidates.ts";
 import { decodePartialResult } from "./partial-result.ts";
 
 export interface GroupSource {
-  /** What puts the series of the call together, if it is such a part. */
+  /** The operation that merges the call's partial results, if it is partitioned. */
   opOf(call: Call): GroupOp | undefined;
-  /** As EvalContext has it. */
+  /** See EvalContext. */
   groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[];
   candidatesOf(expr: Aggregate, gather: () => Series[]): Series[];
 }
@@ -31,7 +31,7 @@ export const LOCAL_GROUPS: GroupSource = {
   candidatesOf: (_expr, gather) => gather(),
 };
 
-/** Keeps the groups, and tells the query that there are none. */
+/** Records the groups of one shard or slice, and hides them from the rest of the query. */
 export class PartialGroups implements GroupSource {
   readonly #shared: ReadonlyMap<Expr, SharedExpr>;
   readonly #groups = new Map<Expr, readonly Group[]>();
@@ -66,7 +66,7 @@ export class PartialGroups implements GroupSource {
     return [];
   }
 
-  /** After it was evaluated, here or where it stands in the query again. None, if it has no steps. */
+  /** The groups recorded for this expression or an equal one. Empty if it has no steps. */
   keptOf(expr: Aggregate | Call): readonly Group[] {
     const places = [expr, ...(this.#shared.get(expr) ?? [])];
     const place = places.find((one) => this.#groups.has(one));
@@ -79,9 +79,9 @@ interface GivenPart {
   readonly groups: readonly Group[];
 }
 
-/** Puts together what was gathered elsewhere; slices of the time come in its order. */
+/** Merges partial results. Time slices must be in time order. */
 export class MergedGroups implements GroupSource {
-  /** Candidates of which one cannot choose without the other series. */
+  /** The candidates tie, so the choice needs the other series. */
   hasTies = false;
   readonly #given = new Map<Expr, GivenPart>();
   readonly #isInstant: boolean;

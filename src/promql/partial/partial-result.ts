@@ -1,11 +1,11 @@
 /**
- * What one part of the samples comes to: groups of each part of the query (plan/shardable.ts), before they are finished.
- * docs/formats/part-answer.md is the page about it. Little-endian.
+ * Encodes the unfinished groups of one shard or slice, per partitioned subexpression
+ * (plan/shardable.ts; docs/formats/part-answer.md). Little-endian.
  *
  *     0  4  magic "MGR1"
  *     4  4  length of the list
- *     8     labels of the groups of each part of the query, JSON
- *           rows of each group, as Group has them: values, second, counts (f64), present, incremental (u8)
+ *     8     group labels per subexpression, JSON
+ *           rows of each Group: values, second, counts (f64), present, incremental (u8)
  */
 import { Buffer } from "node:buffer";
 import { joinBytes } from "../../base/concat-bytes.ts";
@@ -20,10 +20,10 @@ const MAGIC = Buffer.from("MGR1");
 const HEADER_BYTES = 8;
 const LABEL_JSON_BYTES = '{"name":"","value":""}'.length;
 
-/** With more, the groups of all parts are too many to be put together in one place. */
+/** Limit on the total size of the partial results that one querier merges. */
 export const PARTIAL_RESULTS_MAX_BYTES = 64 * 2 ** 20;
 
-/** Empty if that is too much already. */
+/** Empty if the result alone exceeds the limit. */
 export function encodePartialResult(aggregations: readonly (readonly Group[])[]): Uint8Array {
   const rows = aggregations.flat().flatMap(rowBytesOf);
   let sizeBytes = sizeOf(rows);
@@ -42,7 +42,7 @@ export function encodePartialResult(aggregations: readonly (readonly Group[])[])
   return joinBytes([header, list, ...rows]);
 }
 
-/** The groups of each of `parts`. Throws OpError "corruption" if the answer is not one for these. */
+/** The groups of each of `parts`. Throws OpError "corruption" if the result does not match them. */
 export function decodePartialResult(
   result: Uint8Array,
   parts: readonly QueryPart[],

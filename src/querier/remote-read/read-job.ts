@@ -1,6 +1,6 @@
 /**
- * What a thread of the querier's pool does for remote read: chunks as they were found become the bytes of the answer. Chunks
- * that overlap (replicas, late samples) are merged on the way, since Prometheus takes each sample once and in order.
+ * Encodes a remote read response on a worker thread. Overlapping chunks (replicas, out-of-order
+ * samples) are merged, because Prometheus expects each sample once and in order.
  */
 
 import snappy from "snappyjs";
@@ -21,9 +21,9 @@ import {
 export interface ReadJob {
   readonly kind: "remote-read";
   readonly format: "samples" | "chunks";
-  /** One for each question of the request. */
+  /** One per query of the request. */
   readonly parts: readonly ReadPart[];
-  /** For the format "samples": more of them fail the request. */
+  /** Applies to the "samples" format only. */
   readonly samplesMax: number;
 }
 
@@ -37,7 +37,7 @@ export type ReadJobResult =
   | { readonly ok: true; readonly bytes: Uint8Array<ArrayBuffer>; readonly samples: number }
   | { readonly ok: false; readonly code: string; readonly message: string };
 
-/** As Prometheus: a series with more goes on in the next frame. */
+/** As in Prometheus, a larger series continues in the next frame. */
 const FRAME_BYTES = 1024 * 1024;
 
 export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobResult {
@@ -74,7 +74,7 @@ class FrameList {
   readonly #merger = new ChunkMerger();
 
   add({ set, minTimeMs, maxTimeMs }: ReadPart, queryIndex: number): void {
-    // A chunk may hold samples that another source answers for (encoded-series.ts), and nothing says which one does.
+    // Any chunk may hold samples outside its bounds (encoded-series.ts), so all are clipped.
     const clipped = new Uint8Array(set.chunkByteLengths.length).fill(1);
     const merged = this.#merger.merge(set, { minTimeMs, maxTimeMs, clipped });
     const reader = new SetReader(merged, undefined, { minTimeMs, maxTimeMs });
@@ -112,7 +112,7 @@ class ResultList {
     this.#samplesMax = samplesMax;
   }
 
-  /** A QueryResult. */
+  /** Encodes a prometheus.QueryResult. */
   encode({ set, minTimeMs, maxTimeMs }: ReadPart): Uint8Array {
     const reader = new SetReader(set, undefined, { minTimeMs, maxTimeMs });
     const all: Uint8Array[] = [];
@@ -143,7 +143,7 @@ class ResultList {
     if (this.samples <= this.#samplesMax) return;
     throw new OpError(
       "execution",
-      `the answer has more than ${this.#samplesMax} samples: ask for less, or for STREAMED_XOR_CHUNKS`,
+      `the response exceeds ${this.#samplesMax} samples: narrow the request, or use STREAMED_XOR_CHUNKS`,
     );
   }
 }

@@ -1,7 +1,4 @@
-/**
- * Answers remote read: Prometheus asks for the samples of some series, to evaluate queries over them itself. The same gate, limits, time and
- * threads as for queries (querier.ts).
- */
+/** Serves remote read with the queue, limits, timeout and threads of queries. */
 
 import { OpError } from "../../base/errors.ts";
 import type { Limits } from "../../model/limits.ts";
@@ -17,7 +14,7 @@ import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/
 import type { QuerierDependencies } from "../querier.ts";
 import type { ReadJob, ReadJobResult, ReadPart } from "./read-job.ts";
 
-/** A sample takes some 20 bytes here, not the one or two of a chunk. */
+/** A decoded sample takes about 20 bytes, against one or two in a chunk. */
 const SAMPLES_MAX = 10_000_000;
 
 export class RemoteReader {
@@ -65,7 +62,7 @@ export class RemoteReader {
         ...range,
         matchers,
         limits: selectLimits(limits),
-        // The protocol has no place for a warning.
+        // The protocol has no warnings.
         partial: "refused",
         observe: (read) => addSourceRead(stats, read),
         signal: deadline.signal,
@@ -100,13 +97,13 @@ export class RemoteReader {
       stats.decodedSamples = result.samples;
       return result.bytes;
     }
-    // A bug or corrupt data: not for the eyes of the client, and logged as an error where it is answered.
+    // A bug or corrupt data: logged, and hidden from the client.
     if (result.code !== "execution") throw new Error(result.message);
     throw new OpError("execution", result.message);
   }
 }
 
-/** The first that the client wants and we know. */
+/** The first accepted response type that is supported. */
 function formatOf(acceptedTypes: readonly number[]): ReadJob["format"] {
   for (const type of acceptedTypes.length === 0 ? [RESPONSE_TYPES.samples] : acceptedTypes) {
     if (type === RESPONSE_TYPES.samples) return "samples";

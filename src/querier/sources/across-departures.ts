@@ -1,6 +1,6 @@
 /**
- * Reads of ingesters and bucket together while samples move from one to the other. An ingester that leaves during a query may
- * be asked no more, and its last blocks not yet: such a query is read again. Also warns of blocks that no query reaches.
+ * Retries a read if an ingester left the ring during it: the read may have missed both the ingester
+ * and its last blocks. Also warns about local blocks that no query reaches.
  */
 import { localBlocksWarning } from "../../ring/local-blocks.ts";
 import { departuresOf } from "../../ring/losses.ts";
@@ -20,7 +20,7 @@ const ATTEMPTS_MAX = 3;
 export interface AcrossDeparturesDependencies {
   readonly samples: Queryable;
   readonly ring: { readonly view: Pick<RingView, "members" | "losses"> };
-  /** Ingesters keep samples that are not older than this. */
+  /** Start of the ingesters' retention. */
   readonly retainedSinceMs: () => number;
 }
 

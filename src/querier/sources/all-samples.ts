@@ -1,4 +1,4 @@
-/** What a querier reads: ingesters and the bucket as one Queryable, for the composition root to build. */
+/** Combines ingesters and the bucket into one Queryable. */
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
 import type { BlockOwners } from "../../blocks/block-owners.ts";
@@ -21,7 +21,7 @@ export interface AllSamplesDependencies
   readonly registry: Registry;
 }
 
-/** `ingesterRetentionMs`: how long ingesters keep samples, where they do not say so themselves. 0: for ever. */
+/** `ingesterRetentionMs`: the default for ingesters that publish none; 0 is unlimited. */
 export function allSamples(
   {
     ingesterRetentionMs,
@@ -46,7 +46,7 @@ export function allSamples(
   return new AcrossDepartures({ samples, ring: ingesterRing, retainedSinceMs });
 }
 
-/** The gateway of this process, which has all blocks. */
+/** The in-process store-gateway, which owns all blocks. */
 export function onlyGateway(client: StoreGatewayClient): AllSamplesDependencies["gatewaysFor"] {
   const gateways = [{ id: "store-gateway", client }];
   return () => gateways;
@@ -54,11 +54,11 @@ export function onlyGateway(client: StoreGatewayClient): AllSamplesDependencies[
 
 export interface GatewayClients {
   clientFor(member: Member): StoreGatewayClient;
-  /** It could not be reached a moment ago. */
+  /** Whether it was unreachable recently. */
   isAvoided(instanceId: string): boolean;
 }
 
-/** Those of a ring that look after the block; who does not answer comes last. */
+/** A block's owners in the ring, recently unreachable ones last. */
 export function gatewaysOfRing(
   owners: BlockOwners,
   clients: GatewayClients,

@@ -1,6 +1,6 @@
 /**
- * `X-Scope-OrgID: a|b`: reads over several tenants at once. Their series come together with the label `__tenant_id__`, by which a query can
- * choose and group. Storage never hears of such a name: each tenant is asked by itself, within its own limits of time.
+ * Tenant federation (`X-Scope-OrgID: a|b`). Each tenant is read separately, within its own lookback
+ * limit, and its series get the label `__tenant_id__`.
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -20,12 +20,12 @@ import type { SeriesShard } from "../../storage/series-shard.ts";
 
 const TENANT_LABEL = "__tenant_id__";
 
-/** Tenants that are asked at a time for one request. */
+/** Tenants read concurrently per request. */
 const CONCURRENT_MAX = 16;
 
 export interface FederationDependencies {
   readonly source: Queryable;
-  /** Of single tenants. */
+  /** Per tenant, not combined. */
   readonly limits: LimitsSource;
   readonly clock: Clock;
 }
@@ -66,7 +66,7 @@ export class FederatedQueryable implements Queryable {
     );
   }
 
-  /** Answers of those tenants whose max_query_lookback reaches into the time that is asked for. */
+  /** Skips tenants whose max_query_lookback excludes the whole range. */
   async #fetch<Request extends { readonly minTimeMs: number; readonly maxTimeMs: number }, Result>(
     name: string,
     request: Request,
@@ -82,7 +82,7 @@ export class FederatedQueryable implements Queryable {
       .filter(({ minTimeMs }) => minTimeMs <= request.maxTimeMs)
       .values();
     const results: Result[] = [];
-    // All take from the same iterator.
+    // The workers share one iterator.
     const worker = async (): Promise<void> => {
       for (const { tenant, minTimeMs } of left) {
         results.push(await read(this.#storeOf(tenant, shard), { ...request, minTimeMs }));
@@ -92,7 +92,7 @@ export class FederatedQueryable implements Queryable {
     return results;
   }
 
-  /** No two tenants have a series together, so each can choose by the labels that it has itself. */
+  /** Tenants share no series, so each can be sharded by its own labels. */
   #storeOf(tenant: string, shard: SeriesShard | undefined): SeriesStore {
     const { source } = this.#deps;
     const store: SeriesStore = {

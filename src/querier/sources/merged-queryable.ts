@@ -12,10 +12,7 @@ import type {
   SeriesRequest,
 } from "../../storage/queryable.ts";
 
-/**
- * Several sources of series behind one Queryable: all are asked at once, and a failure of one fails the
- * request (which of them may be missing is the business of the ring, not of this class).
- */
+/** Reads all sources concurrently and merges the results. Any failure fails the request. */
 class MergedQueryable implements Queryable {
   readonly #sources: readonly Queryable[];
 
@@ -47,7 +44,6 @@ class MergedQueryable implements Queryable {
   }
 }
 
-/** With one source, that source itself. */
 export function mergedQueryable(sources: readonly Queryable[]): Queryable {
   const [only] = sources;
   return only !== undefined && sources.length === 1 ? only : new MergedQueryable(sources);

@@ -1,15 +1,15 @@
 import { OpError } from "../../base/errors.ts";
 import { answerFor } from "../../http/errors.ts";
 
-/** Not 401, 404, 421 or 429, which are between us and the member that was asked. */
+/** Not 401, 404, 421 or 429, which concern the call to one instance. */
 const REQUEST_FAULTS: ReadonlySet<number> = new Set([400, 413, 422]);
 
-/** It is the request that is wrong (a limit, a bad matcher): every member would say the same. */
+/** The request itself is at fault (a limit, a bad matcher), so every instance would reject it. */
 export function isClientError(error: unknown): boolean {
   return error instanceof OpError && REQUEST_FAULTS.has(answerFor(error).status);
 }
 
-/** Nobody waits for the answer any more: asking elsewhere is of no use. */
+/** The request was canceled or timed out, so a retry is pointless. */
 export function isAborted(error: unknown): boolean {
   return error instanceof OpError && (error.code === "canceled" || error.code === "timeout");
 }

@@ -1,7 +1,7 @@
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { SourceRead } from "../../storage/queryable.ts";
 
-/** What a set holds, for statistics; blocks and the bucket's part are for whoever read them. */
+/** Statistics of a series set. The blocks reader fills in the block and bucket fields. */
 export function sourceRead(source: SourceRead["source"], set: EncodedSeriesSet): SourceRead {
   let chunkBytes = 0;
   for (const lengthBytes of set.chunkByteLengths) chunkBytes += lengthBytes;

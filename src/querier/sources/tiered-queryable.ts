@@ -1,14 +1,15 @@
 /**
- * All of a tenant's samples behind one Queryable: the newest are on ingesters, all others in the bucket. Who is asked for what follows from
- * what they have, not from settings:
+ * Reads recent samples from ingesters and older ones from the bucket. The boundary follows from
+ * what ingesters hold, not from a setting:
  *
  *     ──────────── blocks of the bucket ────────────┐
  *      1 h          5 m             raw             │ complete on ingesters
  *                   ┌───────────────────────────────┴───────────────────────► now
  *                   └ ingesters, for what they could not upload yet
  *
- * Raw samples that both have count once (merge.ts). Downsampled ones cannot be told from the samples that they are made of, so where they are
- * read ingesters are not asked. With `auto` it is the other way round: where ingesters have samples that the bucket may lack, raw blocks are read.
+ * Raw samples in both tiers are deduplicated (merge.ts). Downsampled data cannot be, so ingesters
+ * are not read for its range. With `auto` it is the reverse: raw blocks are read wherever ingesters
+ * have samples that the bucket may lack.
  */
 import { minOf } from "../../base/arrays.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
@@ -37,28 +38,27 @@ import { sourceRead } from "./source-read.ts";
 export interface TieredDependencies {
   readonly ingesters: Queryable;
   /**
-   * Ingesters have every acknowledged sample that is not older than this. A multiple of the coarsest resolution, so that no window of
-   * downsampled data is split.
+   * Ingesters have every acknowledged sample from this time on. A multiple of the coarsest
+   * resolution, so no downsampling window is split.
    */
   readonly completeSinceMs: () => number;
-  /** Ingesters keep samples that are not older than this, if they were there to take them. */
+  /** Start of the ingesters' retention. */
   readonly retainedSinceMs: () => number;
   /** Ingester and compactor run in this process, so their clocks agree. */
   readonly isAlone?: boolean;
   readonly blocks: Pick<BlocksReader, "plan" | "select" | "labelNames" | "labelValues" | "series">;
 }
 
-/** Clocks of members may differ by this. */
+/** Tolerated clock skew. */
 const CLOCK_MARGIN_MS = 60_000;
 
 const noTexts = (): string[] => [];
 
-/** Who is asked for what. */
 interface TierPlan {
   readonly scope: BlocksScope | undefined;
-  /** Of the ingesters; undefined: all of the time is read from downsampled blocks. */
+  /** The range read from ingesters; undefined if downsampled blocks cover everything. */
   readonly recent: ChosenRange | undefined;
-  /** The bucket has all that was uploaded of the time that ingesters are asked for. */
+  /** The range ends before `completeSinceMs`: ingesters add only samples not yet uploaded. */
   readonly isOld: boolean;
   readonly warnings: readonly string[];
 }
@@ -78,7 +78,7 @@ export class TieredQueryable implements Queryable {
     const tiers = await this.#planTiers(tenant, request, choice);
     const { scope, recent } = tiers;
     if (scope === undefined && tiers.warnings.length === 0) {
-      // Nobody else is asked, so labels may be left out.
+      // No merge follows, so the ingesters may drop labels.
       const set = await this.#deps.ingesters.select(tenant, request);
       request.observe?.(sourceRead("ingesters", set));
       return set;
@@ -135,7 +135,7 @@ export class TieredQueryable implements Queryable {
 
   async #old(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {
     const set = await this.#deps.blocks.select(scope, request);
-    // Ingesters go on where downsampled data reaches beyond.
+    // Ingesters serve the time after the range, even if downsampled data extends into it.
     const isCut = aggregatesUntilMs(scope.plan) === scope.range.maxTimeMs;
     return isCut ? clipSeriesSet(set, scope.range) : set;
   }
@@ -180,7 +180,7 @@ export class TieredQueryable implements Queryable {
     const warn = (text: string): void => request.warn?.(text);
     for (const warning of tiers.warnings) warn(warning);
     return Promise.all([
-      // Labels do not count twice, whatever they were read from.
+      // Labels deduplicate at any resolution.
       this.#recent({ ...tiers, recent: request }, empty, warn, read.recent),
       tiers.scope === undefined ? empty() : read.old(tiers.scope),
     ]);
@@ -203,14 +203,14 @@ export class TieredQueryable implements Queryable {
     try {
       scope = await this.#deps.blocks.plan(tenant, range, choice, request.shard);
     } catch (error) {
-      // Whoever asks for the last hours must not depend on a bucket that may have nothing of them: a doubt, and no failure.
+      // Within the ingesters' retention, an unavailable bucket is a warning, not a failure.
       const isRetained = minTimeMs >= this.#deps.retainedSinceMs();
       const isAccepted = request.partial === "accepted" || isRetained;
       if (!isAccepted || !(error instanceof OpError)) throw error;
       const warning = `samples ${describeTimes([range])} may be missing: ${errorMessage(error)}`;
       return { scope: undefined, recent: whole, isOld: false, warnings: [warning] };
     }
-    // Answers must not depend on a block of which nobody knows whether it matters.
+    // A corrupt block may not even overlap the range, so it only warns.
     const warnings = scope.plan.damaged.map(
       ({ ulid, message }) => `samples of block ${ulid} may be missing: ${message}`,
     );
@@ -226,10 +226,7 @@ export class TieredQueryable implements Queryable {
     return { scope, recent, isOld, warnings };
   }
 
-  /**
-   * For times at which the bucket has all but what was never uploaded, ingesters that do not answer are a doubt and no failure: years of
-   * data must not depend on them.
-   */
+  /** For old ranges, unavailable ingesters only warn: historical data must not depend on them. */
   async #recent<Result>(
     { recent, isOld }: TierPlan,
     empty: () => Result,

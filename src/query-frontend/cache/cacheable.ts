@@ -1,4 +1,4 @@
-/** Which steps of a query may be kept: those that look at nothing that may still change by itself. Pure functions. */
+/** Finds the cacheable steps of a query: those that read no samples that may still change. */
 import { maxOf, minOf } from "../../base/arrays.ts";
 import { type QueryPlan, readTimes } from "../../promql/plan/plan.ts";
 import type { QueryWindow } from "../../query/window.ts";
@@ -9,7 +9,7 @@ export interface TimeRange {
   readonly maxTimeMs: number;
 }
 
-/** When the samples lie that the steps of a window look at; undefined: they look at none. */
+/** The range of samples that the window's steps read; undefined if they read none. */
 export function readRange(plan: QueryPlan, window: QueryWindow): TimeRange | undefined {
   const reads = readTimes(plan, window);
   if (reads.length === 0) return undefined;
@@ -20,8 +20,8 @@ export function readRange(plan: QueryPlan, window: QueryWindow): TimeRange | und
 }
 
 /**
- * The steps of the window that look at samples of the range only; undefined if there are none. Ranges, offsets, subqueries and `@` count as
- * what they read. May leave out a few steps more.
+ * The steps that read only samples within `range`, allowing for range selectors, offsets,
+ * subqueries and `@`; undefined if there are none. May drop a few steps too many.
  */
 export function cacheableWindow(
   plan: QueryPlan,
@@ -30,7 +30,7 @@ export function cacheableWindow(
 ): QueryWindow | undefined {
   const { stepMs } = window;
   let { startMs, endMs } = window;
-  // What moves with the steps is inside after so many of them. Subqueries move in leaps, and `@` never: then it takes longer strides.
+  // Usually one pass suffices. Subqueries move in jumps and `@` never, so the stride doubles.
   for (let stride = 1; startMs <= endMs; stride *= 2) {
     const reads = readRange(plan, { startMs, endMs, stepMs });
     if (reads === undefined) return undefined;

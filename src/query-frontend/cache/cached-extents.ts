@@ -1,4 +1,4 @@
-/** What the results cache has of a query, and what is put there after it. */
+/** Looks up and stores the cached extents of one range query. */
 import { maxOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
@@ -18,21 +18,20 @@ export interface CachedQuery {
   readonly signal: AbortSignal;
 }
 
-/** A piece of the query, and what the cache has of it. */
+/** What the cache has for one split. */
 export interface Lookup {
-  /** undefined: nothing of it is kept. */
+  /** Undefined: the split is not cached. */
   readonly key: string | undefined;
   readonly known: readonly KnownExtent[];
   readonly found: readonly Found<KnownExtent>[];
   readonly gaps: readonly Gap[];
 }
 
-/** Of one query. */
 export class CachedExtents {
   readonly #query: CachedQuery;
-  /** undefined: nothing is kept. */
+  /** Undefined: caching is off. */
   readonly #cache: FrontendCache | undefined;
-  /** Before anything was asked for; undefined: nothing is kept of this query. */
+  /** Read before any gap runs. Undefined: this query is not cached. */
   #state: InvalidationState | undefined;
 
   constructor(query: CachedQuery, cache: FrontendCache | undefined) {
@@ -66,7 +65,7 @@ export class CachedExtents {
     return lookups;
   }
 
-  /** `answers`: new ones, by the gap that they fill. */
+  /** `results`: the new extents, by the gap that they fill. */
   store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): void {
     const state = this.#state;
     if (state === undefined) return;
@@ -75,7 +74,7 @@ export class CachedExtents {
       stepMs: planned.window.stepMs,
       ttlMs: planned.limits.resultsCacheTtlMs,
       check: (extent: Extent): Validation => {
-        const reads = must(this.#readsOf(extent), "only steps that read samples are kept");
+        const reads = must(this.#readsOf(extent), "only steps that read samples are cached");
         return { checkedAtMs: nowMs, blocks: state.blocksMark(reads, this.#resolutionMaxMs) };
       },
     };
@@ -108,7 +107,7 @@ export class CachedExtents {
     metrics.requests.inc({ request_type: "query_range" }, cacheable);
   }
 
-  /** The steps that look at nothing so new that more of it may come, nor at what is about to be out of reach. */
+  /** The steps that read only between the lookback limit and the cache freshness. */
   #cacheable(split: Split): QueryWindow | undefined {
     const { planned, nowMs } = this.#query;
     const { limits } = planned;
@@ -119,7 +118,7 @@ export class CachedExtents {
     return cacheableWindow(planned.plan, split, { minTimeMs: planned.earliestMs, maxTimeMs });
   }
 
-  /** The extent, or what is left of it: late samples change nothing before their time. */
+  /** The valid part of the extent: late samples invalidate only steps from their time on. */
   #validPart(extent: KnownExtent, state: InvalidationState): KnownExtent | undefined {
     const { stored } = extent;
     const reads = this.#readsOf(extent);
@@ -130,7 +129,7 @@ export class CachedExtents {
     return changedMs === undefined ? extent : this.#before(extent, changedMs);
   }
 
-  /** Whether some of its steps look into the out-of-order window. */
+  /** Whether any step reads the out-of-order window. */
   #isProvisional(extent: Extent): boolean {
     const { planned, nowMs } = this.#query;
     const windowMs = planned.limits.outOfOrderTimeWindowMs;
@@ -138,7 +137,7 @@ export class CachedExtents {
     return windowMs > 0 && reads !== undefined && reads.maxTimeMs >= nowMs - windowMs;
   }
 
-  /** The extent, or what is left of it: steps that looked into the out-of-order window have a short life, the rest of the day has not. */
+  /** The unexpired part: steps that read the out-of-order window have a shorter TTL. */
   #notExpired(extent: KnownExtent): KnownExtent | undefined {
     const { planned, nowMs } = this.#query;
     const { provisionalSinceMs: sinceMs } = extent;
@@ -148,7 +147,7 @@ export class CachedExtents {
     return left && provisionalExtent(left, undefined);
   }
 
-  /** Its steps that look at no sample from `timeMs` on. */
+  /** The steps that read no sample at or after `timeMs`. */
   #before(extent: KnownExtent, timeMs: number): KnownExtent | undefined {
     const { plan, window } = this.#query.planned;
     const { startMs, endMs } = extent;
@@ -171,7 +170,7 @@ export class CachedExtents {
     return Math.max(0, maxOf(selectors.map(({ hints }) => hints.resolutionMaxMs)));
   }
 
-  /** It is old enough by now that nothing more can come, which the entry does not say yet. */
+  /** Whether the extent became too old for late samples since it was last validated. */
   #hasSettled(extent: KnownExtent): boolean {
     const reads = this.#readsOf(extent);
     if (reads === undefined || extent.stored === undefined) return false;

@@ -1,7 +1,7 @@
-/** Which steps of an interval are known already, and which have to be asked for. Pure functions. */
+/** Divides a split into cached extents and gaps. */
 import type { QueryWindow } from "../../query/window.ts";
 
-/** Steps that were answered; both ends are steps. */
+/** A run of evaluated steps; both bounds are steps. */
 export interface Extent {
   readonly startMs: number;
   readonly endMs: number;
@@ -14,21 +14,20 @@ interface Coverage<Known extends Extent> {
 
 export interface Found<Known extends Extent> {
   readonly extent: Known;
-  /** What is wanted of it. */
+  /** The requested part of the extent. */
   readonly window: QueryWindow;
 }
 
-/** Steps that have to be asked for. */
+/** Steps to evaluate. */
 export interface Gap {
   readonly window: QueryWindow;
-  /** The answer will still be right later. */
   readonly isCacheable: boolean;
 }
 
-/** Fewer steady steps before others are not worth a question of their own, nor an entry that is written again. */
+/** A shorter cacheable gap joins the uncacheable tail, saving a query and a cache write. */
 const CACHEABLE_MIN_MS = 10 * 60_000;
 
-/** `steady`: the steps of the piece whose answers may be kept; `extents` in the order of time, apart from each other. */
+/** `cacheable`: the steps of the split that may be cached. `extents` are sorted and disjoint. */
 export function coverSplit<Known extends Extent>(
   extents: readonly Known[],
   split: QueryWindow,
@@ -75,7 +74,7 @@ function coverage<Known extends Extent>(
   return { found, gaps };
 }
 
-/** Extents in the order of time, those that follow each other without a gap in one group. */
+/** Sorts extents and groups the adjacent ones. */
 export function neighbours<Known extends Extent>(
   extents: readonly Known[],
   stepMs: number,

@@ -4,17 +4,16 @@ import type { FrontendCacheMetrics } from "../metrics.ts";
 import type { InvalidationSource, InvalidationState } from "./invalidation-state.ts";
 import type { ResultsCache } from "./results-cache.ts";
 
-/** Where answers are kept, and who knows what has changed since. */
 export interface FrontendCache {
-  /** Of range queries. */
+  /** Range queries. */
   readonly results: ResultsCache;
-  /** Of label names, values and series. */
+  /** Label names, label values and series. */
   readonly lists: Cache;
   readonly invalidation: Pick<InvalidationSource, "of">;
   readonly metrics: FrontendCacheMetrics;
 }
 
-/** Undefined: nobody can say what has changed, so nothing that was kept may be used. */
+/** Undefined if the state is unavailable; the cache must then be bypassed. */
 export async function invalidationStateOf(
   { invalidation }: FrontendCache,
   tenant: string,

@@ -1,6 +1,6 @@
 /**
- * What makes answers about the past wrong that were right when they were given: samples that came late, deletions, and blocks that were uploaded,
- * downsampled, written again or deleted. Whoever keeps answers asks here before he gives one.
+ * Collects what invalidates cached results: late samples, deletions, and blocks that were uploaded,
+ * downsampled, rewritten or deleted. Checked before every cache hit is served.
  */
 import { createHash } from "node:crypto";
 import { maxOf, minOf } from "../../base/arrays.ts";
@@ -15,12 +15,14 @@ import type { Limits } from "../../model/limits.ts";
 import { tenantsOf } from "../../query/tenants.ts";
 import { type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
 
-/** As it is now. */
 export interface InvalidationState {
   readonly late: LateSamples;
-  /** When somebody asked for a deletion last; 0: never. */
+  /** Time of the last deletion request; 0: never. */
   readonly deletedAtMs: number;
-  /** Changes whenever other blocks make another answer about the range. `resolutionMaxMs`: the coarsest data that may be read. */
+  /**
+   * A digest that changes when block changes may change results for the range. `resolutionMaxMs`:
+   * the coarsest data that may be read.
+   */
   blocksMark(range: ChosenRange, resolutionMaxMs: number): string;
 }
 
@@ -29,7 +31,7 @@ export interface InvalidationSourceDependencies {
   readonly indexes: { getSoon(tenant: string): Promise<BucketIndex | undefined> };
   readonly deletions: { lastRequestedAtMs(tenant: string): Promise<number> };
   readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
-  /** Members of an earlier release may have a part in answers, which must not be used after the upgrade. */
+  /** Whether an older release serves reads. Their results must not outlive the upgrade. */
   readonly hasOldReaders?: () => boolean;
   readonly limits?: { forTenant(tenant: string): Limits };
   readonly clock: Clock;
@@ -37,7 +39,7 @@ export interface InvalidationSourceDependencies {
 
 export class InvalidationSource {
   readonly #deps: InvalidationSourceDependencies;
-  /** A dashboard has many queries at once, and each would ask all ingesters. */
+  /** Coalesces a dashboard's concurrent queries into one read of the ingesters. */
   readonly #rounds: SharedRounds<InvalidationState | undefined>;
 
   constructor(dependencies: InvalidationSourceDependencies) {
@@ -45,7 +47,10 @@ export class InvalidationSource {
     this.#rounds = new SharedRounds(dependencies.clock);
   }
 
-  /** Undefined: the bucket does not answer. Rejects if too few ingesters do. `name` may be that of several tenants. */
+  /**
+   * Undefined if the bucket is unavailable. Rejects without ingester quorum. `name` may be
+   * federated.
+   */
   of(name: string, signal: AbortSignal): Promise<InvalidationState | undefined> {
     return this.#rounds.get(name, signal, (shared) => this.#fetch(name, shared));
   }
@@ -76,10 +81,10 @@ export class InvalidationSource {
   }
 }
 
-/** By then compaction is through with a block: whoever writes it again changes what is in it. */
+/** Compaction is done by this age, so a later rewrite changes a block's content. */
 const SETTLED_MS = 2 * 86_400_000;
 
-/** Store-gateways learn of tombstones within this time, and an answer from before they do must not last. */
+/** Store-gateways load tombstones within this time. Results from before then must expire. */
 const TOMBSTONES_SPREAD_MS = 3_600_000;
 
 function retentionPeriodsMs(limits: Limits): number[] {
@@ -93,8 +98,9 @@ function retentionPeriodsMs(limits: Limits): number[] {
 }
 
 /**
- * In a recent range, ingesters' blocks and those compacted from them come and go without changing an answer. In a range that
- * begins before `settledBeforeMs` any block may have expired or been deleted, so all that can be read count.
+ * In a recent range, shipping and compaction replace blocks without changing results. In a range
+ * that begins before `settledBeforeMs` any block may expire or be deleted, so all readable ones
+ * count.
  */
 function blocksMark(
   { blocks, hiddenBlocks = [] }: BucketIndex,

@@ -1,8 +1,8 @@
 /**
- * Label names and values, as drop-downs of dashboards ask for them. Of a long time only the ends are asked for each time; what the days
- * between had is kept for as long as it is right, so nobody ever misses a label that is there.
+ * Caches label names and values for the whole days of a long range. The two ends are always fetched
+ * and the cached part is validated, so no label is missed.
  *
- *     start ── asked ──┬── kept: whole days ──┬── asked ── end
+ *     start ── fetched ──┬── cached: whole days ──┬── fetched ── end
  */
 
 import { Buffer } from "node:buffer";
@@ -20,17 +20,17 @@ import { changedFromMs, isValid, lateMaxMs, type Validation } from "./validity.t
 
 export interface ListRequest {
   readonly tenant: string;
-  /** What is listed. */
+  /** What is listed; part of the cache key. */
   readonly about: string;
   readonly query: LabelsQuery;
   readonly limits: Limits;
   readonly nowMs: number;
   readonly fetch: (query: LabelsQuery, signal: AbortSignal) => Promise<ListResult<string>>;
-  /** Lists as `ask` gives them, as one, with everything once. */
+  /** Merges and deduplicates lists returned by `fetch`. */
   readonly join: (lists: readonly (readonly string[])[]) => readonly string[];
 }
 
-/** The days in the middle, and what is needed to know them. */
+/** The cacheable days of a request. */
 interface Middle {
   readonly days: TimeRange;
   readonly cache: FrontendCache;
@@ -43,11 +43,11 @@ interface StoredList extends Validation {
 
 const REQUEST = { request_type: "label_names_and_values" } as const;
 const DAY_MS = 86_400_000;
-/** Fewer days are not worth a question of their own. */
+/** Shorter ranges are not worth a separate request. */
 export const CACHED_MIN_MS = 2 * DAY_MS;
 
 export class LabelsCache {
-  /** undefined: nothing is kept. */
+  /** Undefined: caching is off. */
   readonly #cache: FrontendCache | undefined;
   readonly #inFlight = new SharedWork<ListResult<string>>();
 
@@ -55,7 +55,7 @@ export class LabelsCache {
     this.#cache = cache;
   }
 
-  /** Who asks while the same is being found out gets the same. */
+  /** Identical concurrent requests are coalesced. */
   async get(request: ListRequest, signal: AbortSignal): Promise<ListResult<string>> {
     const { tenant, about, query, fetch } = request;
     if (query.noStore === true) return await fetch(query, signal);
@@ -109,7 +109,7 @@ export class LabelsCache {
       return stored.list;
     }
     const list = await fetch({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
-    // With a warning it may be incomplete.
+    // A list with warnings may be incomplete.
     if (list.warnings.length === 0) {
       const blocks = state.blocksMark(days, 0);
       const cached: StoredList = { checkedAtMs: nowMs, blocks, list };
@@ -119,7 +119,7 @@ export class LabelsCache {
   }
 }
 
-/** The days (UTC) of the window that were over at `steadyMs`; undefined: too few. */
+/** The window's UTC days that ended by `cacheableMs`; undefined if too few. */
 function wholeDays(
   { minTimeMs, maxTimeMs }: TimeRange,
   cacheableMs: number,
@@ -162,7 +162,7 @@ function isValidList(
   return isSame && changedFromMs(stored, reads, state) === undefined;
 }
 
-/** Undefined if it is damaged. */
+/** Undefined if corrupt. */
 function readEntry(entry: Uint8Array): StoredList | undefined {
   try {
     return JSON.parse(Buffer.from(entry).toString()) as StoredList;

@@ -1,6 +1,6 @@
 /**
- * Answers to range queries, kept by intervals. A key names everything that an answer depends on but for the samples: the query, its grid of
- * steps, its options. What is damaged or of another version counts as not there.
+ * Range query results, one entry per split interval. The key covers everything but the samples:
+ * query, step grid and options. Corrupt entries and those of other versions are misses.
  */
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
@@ -21,28 +21,27 @@ import {
 } from "./results-entry.ts";
 import type { Validation } from "./validity.ts";
 
-/** Of one entry: who asks for many small parts of a day keeps the newest. */
+/** Per entry; the newest are retained. */
 const EXTENTS_MAX = 64;
 
-/** Of entries that were read lately: many who have one dashboard open ask for the same at nearly the same time. */
+/** Bounds the decoded recent entries, which viewers of one dashboard share. */
 const TEXT_MAX_BYTES = 32 * 1024 * 1024;
 
-/** An answer at hand: out of the cache, or new. */
+/** An extent with its result, cached or new. */
 export interface KnownExtent extends Extent {
   readonly infos: readonly string[];
-  /** Each info is about some of these steps, which may be more than those of the extent. */
+  /** The steps that the infos may refer to; can be wider than the extent. */
   readonly infosOf: Extent;
-  /** When the first of its steps was calculated that looked into the out-of-order window; undefined: none did. */
+  /** When its first step that read the out-of-order window was evaluated, if any did. */
   readonly provisionalSinceMs?: number | undefined;
-  /** Rejects if it is damaged. Read once, whoever asks. */
+  /** Decompresses once. Rejects if corrupt. */
   readonly matrix: () => Promise<MatrixText>;
-  /** Its text is at hand, so it costs little to store it together with others. */
+  /** Already decompressed, so merging it with its neighbours is cheap. */
   readonly isRead: boolean;
-  /** As it lies in the cache; undefined: it is new. */
+  /** Undefined if the extent is new. */
   readonly stored?: StoredExtent;
 }
 
-/** As the cache gave it, and what is in it. */
 interface RecentEntry {
   readonly entry: Uint8Array;
   readonly extents: readonly KnownExtent[];
@@ -51,7 +50,7 @@ interface RecentEntry {
 export interface EntryOptions {
   readonly stepMs: number;
   readonly ttlMs: number;
-  /** What to check the answer for these steps against, once it is found again. */
+  /** What to validate these steps against on a later hit. */
   readonly check: (extent: Extent) => Validation;
 }
 
@@ -67,7 +66,7 @@ export class ResultsCache {
     this.#cache = cache;
   }
 
-  /** What there is for each of the pieces, in the order of time. */
+  /** The extents for each key, in time order. */
   async read(keys: readonly string[]): Promise<(readonly KnownExtent[])[]> {
     const entries = await this.#cache.get(keys);
     return entries.map((entry, i) =>
@@ -75,7 +74,7 @@ export class ResultsCache {
     );
   }
 
-  /** None, if it is damaged. */
+  /** Empty if the entry is corrupt. */
   #extentsOf(key: string, entry: Uint8Array): readonly KnownExtent[] {
     const recent = this.#recent.get(key);
     if (recent !== undefined && isSame(recent.entry, entry)) return recent.extents;
@@ -88,13 +87,13 @@ export class ResultsCache {
     }
   }
 
-  /** Returns at once. `extents` are all that there will be: new ones, and those of before that are still right. */
+  /** Replaces the entry in the background. `extents`: the new ones and the still valid old ones. */
   write(key: string, extents: readonly KnownExtent[], options: EntryOptions): void {
     const write = this.#write(key, extents, options).finally(() => this.#writes.delete(write));
     this.#writes.add(write);
   }
 
-  /** Resolves when the cache has everything that was written so far. */
+  /** Resolves when all pending writes are done. */
   async written(): Promise<void> {
     await Promise.all(this.#writes);
   }
@@ -114,7 +113,7 @@ export class ResultsCache {
   }
 }
 
-/** Keys of the entries of a query, one for each piece. */
+/** One key per split. */
 export function entryKeys(
   tenant: string,
   { plan, options, window }: PlannedQuery,
@@ -124,10 +123,9 @@ export function entryKeys(
   const { stepMs, startMs, endMs } = window;
   const identity = {
     query: printLine(plan.expr),
-    // Spaces or comments before it: then NotePlaces counts the beginning of the text, too.
+    // With leading spaces or comments, AnnotationPositions counts one more position.
     isIndented: plan.expr.from > 0,
     stepMs,
-    // Where the steps lie.
     offsetMs: startMs % stepMs,
     lookbackMs: options.lookbackMs,
     subqueryStepMs: options.defaultSubqueryStepMs,
@@ -142,12 +140,12 @@ export function entryKeys(
   return splits.map(({ interval }) => `results:${tenant}:${digest}:${interval}`);
 }
 
-/** Out of memory it comes as the same object, out of a Redis as another one each time. */
+/** The in-memory cache returns the same object; Redis returns a new one each time. */
 function isSame(left: Uint8Array, right: Uint8Array): boolean {
   return left === right || Buffer.compare(left, right) === 0;
 }
 
-/** With what is compressed of it. */
+/** Compressed plus decompressed size. */
 function textBytesOf({ entry, extents }: RecentEntry): number {
   const text = extents.reduce((sum, { stored }) => sum + (stored?.body.textBytes ?? 0), 0);
   return entry.length + text;
@@ -185,7 +183,6 @@ export function newExtent(
   };
 }
 
-/** Some of its steps. */
 export function clippedExtent(extent: KnownExtent, window: Extent): KnownExtent {
   const isIntact = window.startMs <= extent.startMs && window.endMs >= extent.endMs;
   if (isIntact) return extent;
@@ -204,7 +201,6 @@ export function clippedExtent(extent: KnownExtent, window: Extent): KnownExtent 
   };
 }
 
-/** The same steps; `sinceMs` as `provisionalSinceMs`. */
 export function provisionalExtent(extent: KnownExtent, sinceMs: number | undefined): KnownExtent {
   return {
     ...extent,
@@ -215,7 +211,7 @@ export function provisionalExtent(extent: KnownExtent, sinceMs: number | undefin
   };
 }
 
-/** Whether its text, if it was read, could be read. */
+/** False if decompression was tried and failed. */
 async function isIntact(extent: KnownExtent): Promise<boolean> {
   if (!extent.isRead) return true;
   return await extent.matrix().then(
@@ -224,7 +220,7 @@ async function isIntact(extent: KnownExtent): Promise<boolean> {
   );
 }
 
-/** Neighbours are stored as one if their texts are at hand; otherwise each by itself. */
+/** Adjacent extents are merged only if all are already decompressed. */
 function joinable(group: readonly KnownExtent[]): (readonly KnownExtent[])[] {
   const isNew = group.some(({ stored }) => stored === undefined);
   return isNew && group.every(({ isRead }) => isRead) ? [group] : group.map((one) => [one]);

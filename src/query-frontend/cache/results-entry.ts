@@ -1,11 +1,11 @@
 /**
- * What a cache holds under one key: answers of one query for some steps of one interval. docs/formats/results-entry.md is the page about it.
+ * A results cache entry: the extents of one query in one interval (docs/formats/results-entry.md).
  *
  *     0  2  magic "MR"        2  1  version (2)        3  1  zero
  *     4  4  length of the list, little-endian
- *     8     list of extents, JSON        then their matrices, each compressed with Zstandard, in the order of the list
+ *     8     list of extents, JSON, then their matrices in order, each compressed with Zstandard
  *
- * A cache that others can write to has a checksum around it (src/cache/entry-frame.ts).
+ * External caches add a checksum (src/cache/entry-frame.ts).
  */
 import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
@@ -16,20 +16,19 @@ import type { Validation } from "./validity.ts";
 
 export interface StoredExtent extends Extent, Validation {
   readonly infos: readonly string[];
-  /** As KnownExtent has it. */
+  /** See KnownExtent for this field and the next. */
   readonly infosOf: Extent;
-  /** As KnownExtent has it. */
   readonly provisionalSinceMs?: number | undefined;
   readonly body: CompressedMatrix;
 }
 
 export interface CompressedMatrix {
   readonly bytes: Uint8Array;
-  /** Of the text. */
+  /** Uncompressed size. */
   readonly textBytes: number;
 }
 
-/** An extent in the list: it says how long its body is. */
+/** An extent in the JSON list, with the sizes of its body. */
 interface Listed extends Omit<StoredExtent, "body"> {
   readonly bytes: number;
   readonly textBytes: number;
@@ -53,7 +52,7 @@ export function encodeExtents(extents: readonly StoredExtent[]): Uint8Array {
   return Buffer.concat([header, listBytes, ...extents.map(({ body }) => body.bytes)]);
 }
 
-/** None, if it is of another version. Throws if it is damaged. */
+/** Empty for another version. Throws if corrupt. */
 export function decodeExtents(entry: Uint8Array): StoredExtent[] {
   const bytes = Buffer.from(entry.buffer, entry.byteOffset, entry.byteLength);
   const isKnown = bytes[0] === MAGIC[0] && bytes[1] === MAGIC[1] && bytes[2] === VERSION;
@@ -74,7 +73,7 @@ export async function compressMatrix(matrix: MatrixText): Promise<CompressedMatr
   return { bytes, textBytes: text.length };
 }
 
-/** Rejects if it is damaged. */
+/** Rejects if corrupt. */
 export async function decompressMatrix({
   bytes,
   textBytes,
@@ -83,7 +82,7 @@ export async function decompressMatrix({
   return readMatrix(await decompress(bytes, options));
 }
 
-/** Node would go back and forth between threads for every 16 KiB. */
+/** Avoids a thread pool round trip per 16 KiB. */
 function inOneGo(sizeBytes: number): { readonly chunkSize: number } {
   return { chunkSize: Math.max(CHUNK_MIN_BYTES, sizeBytes + 1) };
 }

@@ -1,6 +1,6 @@
 /**
- * Answers of `series`, kept by days as those about labels are. Taking them apart is work for the main thread, so this is done with small ones
- * only, and who asks for the first time gets what a querier says.
+ * Caches `series` results by day, through the labels cache. Merging them runs on the main thread,
+ * so only requests whose last result was small use the cache.
  */
 import { LRUCache } from "lru-cache";
 import type { LabelsQuery, ListResult, SeriesResult } from "../../query/service.ts";
@@ -13,7 +13,7 @@ export interface SeriesListRequest
   readonly fetch: (query: LabelsQuery, signal: AbortSignal) => Promise<SeriesResult>;
 }
 
-/** Some 3000 series: to join them takes 15 ms. */
+/** About 3,000 series, which take 15 ms to merge. */
 const RESULT_MAX_BYTES = 2 ** 19;
 const KEYS_MAX_CHARACTERS = 4 * 2 ** 20;
 
@@ -21,7 +21,7 @@ class TooLarge extends Error {}
 
 export class SeriesCache {
   readonly #lists: LabelsCache;
-  /** Questions that had a small answer last time. */
+  /** Requests whose last result was small. */
   readonly #small = new LRUCache<string, true>({
     maxSize: KEYS_MAX_CHARACTERS,
     sizeCalculation: (_, text) => text.length,
@@ -46,7 +46,7 @@ export class SeriesCache {
     return result;
   }
 
-  /** undefined: there is too much of it. */
+  /** Undefined if the result is too large. */
   async #join(request: SeriesListRequest, signal: AbortSignal): Promise<SeriesResult | undefined> {
     const { query, limits, fetch } = request;
     const { limit } = query;
@@ -55,7 +55,7 @@ export class SeriesCache {
         {
           ...request,
           about: "series",
-          // Without a limit it is known how many there are.
+          // Unlimited, so the total can be checked against the series limit.
           query: { ...query, limit: 0 },
           join: joinSeriesLists,
           fetch: async (part, shared) => listed(await fetch(part, shared)),

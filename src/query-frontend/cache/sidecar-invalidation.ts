@@ -1,4 +1,4 @@
-/** Keeps the results cache right for tenants with sidecars. */
+/** Cache invalidation for tenants with sidecars. */
 import type { Clock } from "../../base/clock.ts";
 import { tenantsOf } from "../../query/tenants.ts";
 import { type KnownSidecar, RECENT_MS, shortHash } from "../../rpc/sidecar.ts";
@@ -7,8 +7,8 @@ import type { InvalidationSource } from "./invalidation-state.ts";
 type Source = Pick<InvalidationSource, "of">;
 
 /**
- * Nobody reports samples that reach a Prometheus late, so no answer about its recent hours is used again. Older answers last until a
- * sidecar comes, goes or changes its standing.
+ * Prometheus does not report late samples, so results for its recent hours are never reused. Older
+ * results are invalidated when a sidecar joins, leaves or is refused.
  */
 export function withSidecarInvalidation(
   inner: Source,

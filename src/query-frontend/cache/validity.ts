@@ -1,34 +1,34 @@
-/** Whether an answer that was kept is what a querier would answer now. Pure functions. */
+/** Decides whether a cached result is still valid. */
 import type { Limits } from "../../model/limits.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
 import type { TimeRange } from "./cacheable.ts";
 import type { InvalidationState } from "./invalidation-state.ts";
 
-/** Clocks of members differ by less, and after less time everybody knows of a deletion. */
+/** Covers clock skew and the propagation of a deletion. */
 const MARGIN_MS = 60_000;
 
 export interface Validation {
-  /** When it was calculated, or known to be still right. */
+  /** When the result was evaluated or last validated. */
   readonly checkedAtMs: number;
-  /** What StoredHistory.blocksMark said then. */
+  /** InvalidationState.blocksMark at that time. */
   readonly blocks: string;
 }
 
-/** Of an answer, or of a part of it. */
+/** What a result was computed from. */
 export interface ReadScope {
   /** When the samples lie that it was made of. */
   readonly reads: TimeRange;
   readonly resolutionMaxMs: number;
-  /** No sample comes later than this. */
+  /** The maximum delay of a sample. */
   readonly lateMaxMs: number;
 }
 
-/** Whoever sends samples that are older has had no connection for a day, or the tenant allows for it. */
+/** A day, for senders that were disconnected, or the out-of-order window if longer. */
 export function lateMaxMs({ outOfOrderTimeWindowMs }: Limits): number {
   return Math.max(24 * HOUR_MS, outOfOrderTimeWindowMs);
 }
 
-/** But for samples that came late: `changedFromMs` knows of these. */
+/** Ignores known late samples: see `changedFromMs`. */
 export function isValid(
   { checkedAtMs, blocks }: Validation,
   { reads, resolutionMaxMs, lateMaxMs: lateMs }: ReadScope,
@@ -36,11 +36,11 @@ export function isValid(
 ): boolean {
   if (state.deletedAtMs > 0 && isSince(checkedAtMs, state.deletedAtMs)) return false;
   if (state.blocksMark(reads, resolutionMaxMs) !== blocks) return false;
-  // What came late in the life of an ingester that has ended, nobody knows.
+  // Late samples from before `knownSinceMs` were forgotten with the ingester that tracked them.
   return !isSince(checkedAtMs, state.late.knownSinceMs) || isSettled(checkedAtMs, reads, lateMs);
 }
 
-/** The first time, of those that were read, from which on late samples may have come since; undefined: there is none. */
+/** The first hour read that has received late samples since validation, if any. */
 export function changedFromMs(
   { checkedAtMs }: Validation,
   reads: TimeRange,
@@ -54,7 +54,7 @@ export function changedFromMs(
   )?.startMs;
 }
 
-/** It was checked so late that nothing more can have come, whether or not somebody remembers. */
+/** Whether the range was already too old for late samples at validation. */
 export function isSettled(checkedAtMs: number, { maxTimeMs }: TimeRange, lateMs: number): boolean {
   return maxTimeMs <= checkedAtMs - lateMs;
 }

@@ -1,4 +1,4 @@
-/** What a process with a query frontend and no querier has in place of the querier's component. */
+/** Replaces the querier component in a process that has a frontend but no querier. */
 
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
@@ -15,20 +15,20 @@ import { querierCallMetrics, type SchedulerMetrics, schedulerMetrics } from "./m
 import { QuerierPool } from "./querier-pool.ts";
 import { Scheduler } from "./scheduler.ts";
 
-/** Who answers for a frontend: the querier of its process, or this. */
+/** What a frontend sends queries to: the in-process querier or the scheduler. */
 export interface Queriers {
   readonly querier: QueryService;
   readonly reader: RemoteReadService;
-  /** For queries that are asked in parts, which wait for places of their own. */
+  /** A separate queue for parent queries, whose splits and shards need slots in the main one. */
   newQueue(): QueryQueue;
-  /** Why queries cannot be answered now. */
+  /** Why queries cannot be served now. */
   readonly unready?: string | undefined;
 }
 
 export interface SchedulerComponentDependencies {
-  /** Of queriers. */
+  /** The querier ring. */
   readonly ring: RingWatch;
-  /** Known once RPC has started. */
+  /** Available once RPC has started. */
   readonly clientOptions: () => RpcClientOptions;
   readonly limits: LimitsSource;
   readonly clock: Clock;

@@ -14,7 +14,7 @@ export function schedulerMetrics(registry: Registry) {
 export function querierRetries(registry: Registry): Histogram {
   return new Histogram({
     name: "cortex_query_frontend_retries",
-    help: "How many more queriers were asked for an answer because the first had failed.",
+    help: "Retries on another querier per request.",
     buckets: [0, 1, 2],
     registers: [registry],
   });
@@ -23,6 +23,6 @@ export function querierRetries(registry: Registry): Histogram {
 export function querierCallMetrics(registry: Registry): CallMetrics {
   return new CallMetrics(registry, {
     name: "muninn_querier_client_request_duration_seconds",
-    help: "Time (in seconds) that calls to queriers took, by what came of them: 2xx, 4xx, 5xx, cancel, or error when there was no answer.",
+    help: "Time (in seconds) spent in calls to queriers, by outcome: 2xx, 4xx, 5xx, cancel, or error (no response).",
   });
 }

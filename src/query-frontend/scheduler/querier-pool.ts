@@ -1,7 +1,4 @@
-/**
- * The queriers of the ring, as a frontend of another process sees them: who may be asked for a tenant, who of them is asked next,
- * and who instead when that fails.
- */
+/** Balances calls over a tenant's queriers in the ring, and retries on another after a failure. */
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { QueryGate, type QueryGateOptions } from "../../base/query-gate.ts";
@@ -15,9 +12,9 @@ import type { Peer } from "../../rpc/http/peer-error.ts";
 import { isUnreachable, PeerHealth } from "../../rpc/peer-health.ts";
 import type { QuerierClient } from "../../rpc/querier/client.ts";
 
-/** Entry of `Instance.versions`: queries that the querier evaluates at once. */
+/** Entry of `Instance.versions`: the querier's maximum concurrency. */
 export const CONCURRENCY_METADATA_KEY = "query_places";
-/** Of a querier that does not say. */
+/** For queriers that publish none. */
 const SLOTS_DEFAULT = 20;
 
 const TRIES_MAX = 3;
@@ -35,7 +32,7 @@ interface Querier {
   readonly client: QuerierClient;
   calls: number;
   readonly health: PeerHealth;
-  /** When it was chosen last, as a number that grows. */
+  /** Sequence number of its last selection. */
   lastUsed: number;
 }
 
@@ -49,7 +46,7 @@ export class QuerierPool {
   readonly #queriers = new Map<string, Querier>();
   readonly #closing = new Set<Promise<void>>();
   readonly #gates: QueryGate[] = [];
-  /** Those that take work. */
+  /** Queriers that accept work. */
   #active: RingView;
   #watch: Watch | undefined;
   #sequence = 0;
@@ -64,20 +61,20 @@ export class QuerierPool {
     this.#follow();
   }
 
-  /** With as many places as the queriers have at the time, and for a tenant as many as its own have. */
+  /** A gate sized to the queriers' current slots, in total and per tenant. */
   newGate(options: Omit<QueryGateOptions, "concurrentMax">): QueryGate {
     const gate = new QueryGate({
       ...options,
       concurrentMax: this.slots,
       guestPlaces: 1,
-      // A tenant has one also when all have gone: whoever waits is told so.
+      // A tenant keeps one slot even without queriers, so that waiting queries fail.
       placesFor: (tenant) => slotsOf(this.#shard(tenant)),
     });
     this.#gates.push(gate);
     return gate;
   }
 
-  /** Resolves when no call is under way any more. */
+  /** Resolves when no call is in flight. */
   async close(): Promise<void> {
     this.#watch?.cancel();
     for (const querier of this.#queriers.values()) this.#close(querier);
@@ -88,7 +85,7 @@ export class QuerierPool {
     return this.#active.members.length;
   }
 
-  /** Whether the last calls to all of them found nobody. */
+  /** Whether every querier was unreachable on its last call. */
   get isOutOfReach(): boolean {
     return this.#active.members.every(({ instance }) => {
       const querier = this.#queriers.get(instance.id);
@@ -96,15 +93,12 @@ export class QuerierPool {
     });
   }
 
-  /** Queries that all of them evaluate at once. */
+  /** Total concurrency of all queriers. */
   get slots(): number {
     return slotsOf(this.#active.members);
   }
 
-  /**
-   * The answer of the querier with the fewest calls under way for its size; if it fails for a reason that is not the request's, that of
-   * another one.
-   */
+  /** Calls the least loaded querier, and retries on another unless the request is at fault. */
   async call<Result>(
     tenant: string,
     signal: AbortSignal,
@@ -155,7 +149,7 @@ export class QuerierPool {
     return size <= 0 ? view.members : shuffleShard(view, { tenant, size }).members;
   }
 
-  /** Whoever leaves may finish its calls. Those of one that has died are given up. */
+  /** A leaving querier may finish its calls; those of an unhealthy one are abandoned. */
   #follow(): void {
     const { view } = this.#deps.ring;
     const members = new Map(view.members.map((member) => [member.instance.id, member]));
@@ -193,13 +187,13 @@ export class QuerierPool {
 export function noQuerier(): OpError {
   return new OpError(
     "no-querier",
-    "no querier is there to answer: start one (-target=querier) with the same -memberlist.join, and see /querier/ring",
+    "no querier is available: start one (-target=querier) with the same -memberlist.join, and see /querier/ring",
   );
 }
 
-/** The ring does not know yet that they are gone. */
+/** The ring has not noticed the failure yet. */
 function noneReached(cause: unknown): OpError {
-  const message = `no querier can be reached; the last one tried: ${errorMessage(cause)}`;
+  const message = `no querier can be reached; last error: ${errorMessage(cause)}`;
   return new OpError("no-querier", message, {}, { cause });
 }
 
@@ -214,12 +208,16 @@ function compareInOrder(left: readonly number[], right: readonly number[]): numb
 }
 
 function heartbeatTimedOut({ id, address }: Querier): OpError {
-  return new OpError("ingester-unreachable", `querier ${id} (${address}) has fallen silent`, {
-    instance: id,
-  });
+  return new OpError(
+    "ingester-unreachable",
+    `querier ${id} (${address}) is unhealthy: heartbeat timed out`,
+    {
+      instance: id,
+    },
+  );
 }
 
-/** The querier itself, and not an ingester that it asked. */
+/** The querier itself is unreachable, not an ingester that it called. */
 function isUnreached(error: unknown, { id }: Querier): boolean {
   return isUnreachable(error) && error.data["instance"] === id;
 }

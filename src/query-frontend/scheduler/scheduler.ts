@@ -1,9 +1,9 @@
 /**
- * The queriers of other processes as one. They are sent no more than they can work on at once; the rest waits here, in a queue
- * per tenant, so that a tenant with a thousand queries delays another's single one by one turn.
+ * Schedules queries on remote queriers, within their concurrency. The rest wait in per-tenant
+ * queues served round-robin, so one tenant's backlog does not starve another.
  *
- *     query ──► queue of its tenant ──► querier with the fewest calls ──► answer
- *                 429                       └─ it fails: another one, three in all
+ *     query ──► tenant queue ──► least loaded querier ──► result
+ *                   429           └─ on failure another one, three attempts in all
  */
 
 import type { Clock } from "../../base/clock.ts";
@@ -65,7 +65,7 @@ export class Scheduler implements QueryService, RemoteReadService {
     );
   }
 
-  /** Needs no querier: nothing is read. */
+  /** Reads no data, so it needs no querier. */
   explain(tenant: string, request: QueryRequest): Explanation {
     const { limits, clock } = this.#deps;
     const planned = planRequest(request, limits.forTenant(tenant), this.#options, clock.nowMs());
@@ -108,7 +108,7 @@ export class Scheduler implements QueryService, RemoteReadService {
 
   async #schedule<Result>(queued: QueuedRequest, request: QuerierRequest<Result>): Promise<Result> {
     const { pool, queue, metrics } = this.#deps;
-    // At once, and not when its turn comes.
+    // Fail at once instead of queueing.
     if (pool.size === 0) throw noQuerier();
     return await queue.run(queued, async ({ signal }) => {
       const { result, retries } = await pool.call(queued.tenant, signal, request);

@@ -2,24 +2,24 @@ import { LRUCache } from "lru-cache";
 
 const TEXT_MAX_CHARACTERS = 16 * 2 ** 20;
 
-/** In place of a count. */
+/** Marks a query that is not worth sharding. */
 export const UNSHARDED = -1;
 
-/** How many series queries read last time, and which of them stay whole although these are many. */
+/** The number of series that each query read when it last ran. */
 export class CardinalityEstimates {
   readonly #counts = new LRUCache<string, number>({
     maxSize: TEXT_MAX_CHARACTERS,
     sizeCalculation: (_, text) => text.length,
   });
 
-  /** undefined: it was not asked for long. Or `STAYS_WHOLE`. */
+  /** A count, `UNSHARDED`, or undefined if the query has not run recently. */
   of(tenant: string, query: string): number | undefined {
     return this.#counts.get(`${tenant}\n${query}`);
   }
 
   record(tenant: string, query: string, series: number): void {
     const isUnsharded = this.of(tenant, query) === UNSHARDED;
-    // Without any it may have failed before it had read them.
+    // 0 may mean that it failed before reading.
     if (series > 0 && !isUnsharded) this.#counts.set(`${tenant}\n${query}`, series);
   }
 

@@ -1,4 +1,4 @@
-/** Into how many parts a query is cut by series or, if it is an instant one, by time. Pure functions. */
+/** Chooses the number of shards, or of time slices for an instant query. */
 import type { Limits } from "../../model/limits.ts";
 import { shardableParts } from "../../promql/plan/shardable.ts";
 import { sliceableParts, sliceableRangeMs } from "../../promql/plan/sliceable.ts";
@@ -9,13 +9,13 @@ import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
 const SLICES_MAX = 128;
 
 export interface SeriesPerShard {
-  /** How many the query reads. */
+  /** Series that the query reads. */
   readonly series: number;
-  /** 0: they do not matter. */
+  /** 0: ignore the series count. */
   readonly perShard: number;
 }
 
-/** A power of two; 1: the query stays whole. */
+/** A power of two; 1: unsharded. */
 export function shardCountFor(
   { whole }: Pick<QueryRequest, "whole">,
   { series, perShard }: SeriesPerShard,
@@ -30,7 +30,10 @@ export function shardCountFor(
   return most < 2 ? 1 : 2 ** Math.floor(Math.log2(most));
 }
 
-/** With delayed name removal no two series of the whole query may become equal, and replicas of a series lie in different shards. */
+/**
+ * Delayed name removal checks for duplicates across all series, and replicas hash to different
+ * shards.
+ */
 function isDivisible({ isWithinLookback, plan }: PlannedQuery): boolean {
   const { delayedNameRemoval, replicaLabels = [] } = plan.options;
   return isWithinLookback && !delayedNameRemoval && replicaLabels.length === 0;
@@ -46,7 +49,7 @@ export function isShardable(planned: PlannedQuery): boolean {
   return shardableParts(plan.expr, plan.grid).length > 0;
 }
 
-/** 1: the query stays whole. */
+/** 1: not sliced. */
 export function sliceCountFor(planned: PlannedQuery): number {
   const { window, plan, limits } = planned;
   const { splitInstantQueriesByIntervalMs: intervalMs } = limits;

@@ -1,4 +1,7 @@
-/** One query in shards of its series or slices of its time: what these come to goes to a querier again, which evaluates the rest. */
+/**
+ * Runs a query's shards or time slices, then has a querier evaluate the rest on their partial
+ * results.
+ */
 import { mapConcurrently } from "../../base/map-concurrently.ts";
 import { toldNotes } from "../../promql/engine/annotations.ts";
 import { PARTIAL_RESULTS_MAX_BYTES } from "../../promql/partial/partial-result.ts";
@@ -24,16 +27,16 @@ export function slicesOf(count: number): readonly QueryPart[] {
   return Array.from({ length: count }, (_, index) => ({ slice: { index, count } }));
 }
 
-/** Parts pay where they answer with far less than they have read. */
+/** Partitioning is worthwhile only if partial results are much smaller than the chunks read. */
 const GROUP_SHARE_MAX = 1 / 4;
 
 export interface PartitionedResult {
-  /** undefined: there are too many groups, or topk finds a tie, and the query has to be asked as a whole. */
+  /** Undefined: too many groups or a tie in topk, so the query must run unsharded. */
   readonly result: QueryResult | undefined;
   readonly isWorthwhile: boolean;
 }
 
-/** `stats`: new ones. What is still under way in the end is not needed any more. */
+/** `query.stats` must be new. The caller aborts the parts still in flight after a failure. */
 export async function runPartitioned(
   query: FrontendQuery,
   { planned, parts }: PartitionedQuery,
@@ -62,7 +65,7 @@ export async function runPartitioned(
     if (groupBytes > PARTIAL_RESULTS_MAX_BYTES) return undefined;
     const result = await run(part);
     groupBytes += result.body.length || Infinity;
-    // Slices have the same series.
+    // Slices read the same series.
     checkFetched(isOfTime ? { ...stats, fetchedSeries: 0 } : stats, limits);
     return result;
   });

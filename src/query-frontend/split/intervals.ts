@@ -1,6 +1,6 @@
 /**
- * Where a range query is cut. Pieces end before multiples of an interval (midnight, UTC), whatever the query begins with, so that tomorrow's
- * query has the same ones. Pure functions.
+ * Splits range queries at multiples of an interval (midnight UTC by default), so that queries with
+ * different starts share cache entries.
  */
 import { type Expr, inputsOf } from "../../promql/syntax/ast.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
@@ -11,10 +11,9 @@ import type { QueryWindow } from "../../query/window.ts";
 const QUERY_MAX_LENGTH = 16_384;
 
 /**
- * Whether the answer to a step is the same whatever other steps are asked for. Not so
- *   - with info(), which looks for labels by those that any series of the whole query has;
- *   - with delayed name removal: the first step of a series decides whether it loses its name, and no two series of the whole query may
- *     become equal by that.
+ * Whether each step's result is independent of the other steps. It is not with info(), which looks
+ * up labels by the series of the whole query, nor with delayed name removal, where a series' first
+ * step decides its name and duplicates are checked across the whole query.
  */
 export function isSplittable({ request, plan, isWithinLookback }: PlannedQuery): boolean {
   if (request.stepMs === 0 || request.query.length > QUERY_MAX_LENGTH) return false;
@@ -38,19 +37,17 @@ export function bypassesCache(
   return endMs - startMs < intervalMs && isMostlyNew && !/offset|@/i.test(query);
 }
 
-/** A longer query has longer pieces, so that no setting makes a thousand of them. */
+/** Longer queries get longer splits. */
 const SPLITS_MAX = 128;
 
 export interface Split extends QueryWindow {
-  /** Which interval it lies in, counted from 1970. */
+  /** Index of its interval since the Unix epoch. */
   readonly interval: number;
 }
 
 /**
- * The configured interval, doubled until there are few enough pieces, and none reads much more than its own time: pieces of a day would
- * each read the month of `rate(m[30d])`.
- *
- * `spanMs`: how much time a single step reads.
+ * Doubles the configured interval until there are few enough splits and it covers `spanMs`, the
+ * time that one step reads: daily splits of `rate(m[30d])` would each read a month.
  */
 export function intervalFor(window: QueryWindow, configuredMs: number, spanMs: number): number {
   const leastMs = Math.max((window.endMs - window.startMs) / SPLITS_MAX, spanMs);
@@ -59,7 +56,7 @@ export function intervalFor(window: QueryWindow, configuredMs: number, spanMs: n
   return intervalMs;
 }
 
-/** All steps of the window, each in the piece of its interval. Intervals without a step have none. */
+/** One split per interval that contains a step. */
 export function splitWindow({ startMs, endMs, stepMs }: QueryWindow, intervalMs: number): Split[] {
   const splits: Split[] = [];
   for (let fromMs = startMs; fromMs <= endMs; ) {

@@ -1,22 +1,19 @@
-/**
- * Pieces of a day let many threads work on one query, and cost something each: it is parsed again, and blocks are looked up again. Where a day
- * has little to read, neighbours are asked for as one. Pure functions.
- */
+/** Joins adjacent splits that read few samples, since each repeats parsing and block lookup. */
 import { maxOf } from "../../base/arrays.ts";
 import type { QueryWindow } from "../../query/window.ts";
 
-/** Takes some 20 ms: a piece of its own costs one or two more. */
+/** About 20 ms of work, against 1 to 2 ms of overhead per split. */
 const SAMPLES_WANTED = 1_000_000;
-/** Other days may have more to read. */
+/** Other windows may read more than the probe. */
 const JOINED_MAX = 8;
 
-/** The longest one, of these the newest: what it reads tells what others will. */
+/** The window to probe: the newest of the longest. */
 export function typicalWindow(windows: readonly QueryWindow[]): QueryWindow | undefined {
   const longestMs = maxOf(windows.map(lengthMs));
   return windows.findLast((window) => lengthMs(window) === longestMs);
 }
 
-/** `typical` has read so many samples. Windows are in the order of time; none is cut. */
+/** `samples`: the number that `typical` read. `windows` are in time order. */
 export function joinWindows(
   windows: readonly QueryWindow[],
   typical: QueryWindow,
@@ -35,7 +32,6 @@ export function joinWindows(
   return joined;
 }
 
-/** Of all its steps. */
 function lengthMs({ startMs, endMs, stepMs }: QueryWindow): number {
   return endMs - startMs + stepMs;
 }

@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { compareText } from "../../base/text-order.ts";
 import { compareLabels, type Labels } from "../../model/labels.ts";
 
-/** `textOf`: the JSON object of an item's labels, in which a character is a byte. */
+/** `textOf` returns an item's labels as a JSON object, one Latin-1 character per byte. */
 export function sortedByLabels<Item>(
   items: readonly Item[],
   textOf: (item: Item) => string,
@@ -14,7 +14,7 @@ export function sortedByLabels<Item>(
 
 function labelsOf(text: string): Labels {
   const labels = JSON.parse(Buffer.from(text, "latin1").toString()) as Record<string, string>;
-  // Objects put names that look like numbers first.
+  // Objects put numeric keys first.
   return Object.entries(labels)
     .map(([name, value]) => ({ name, value }))
     .sort((left, right) => compareText(left.name, right.name));

@@ -1,10 +1,10 @@
 /**
- * The answer of a range query, taken apart into series and put together again. Values stay the text that they are, so an answer that was made of
- * pieces has the bytes of one that was not.
+ * Splits and merges the JSON of range query results without parsing values, so a merged result is
+ * byte-identical to the unsplit one.
  *
  *     {"resultType":"matrix","result":[{"metric":{…},"values":[[1435781430.781,"1"],…]},…]}
  *                                                ╰┬╯           ╰────────┬────────╯
- *                                              metric                points
+ *                                               metric                points
  */
 import { Buffer } from "node:buffer";
 import { pushAll } from "../../base/arrays.ts";
@@ -12,13 +12,13 @@ import { assert } from "../../base/assert.ts";
 import { sortedByLabels } from "./labels-text.ts";
 
 export interface SeriesText {
-  /** The object of its labels. A character is a byte here, which is the quickest key that loses nothing. */
+  /** The labels object, one Latin-1 character per byte: the fastest lossless key. */
   readonly metric: string;
-  /** In the order of time, each a list of points without its brackets. */
+  /** Runs of points in time order, without the enclosing brackets. */
   readonly points: readonly Uint8Array[];
 }
 
-/** Sorted by labels, as answers are. */
+/** Sorted by labels. */
 export type MatrixText = readonly SeriesText[];
 
 const HEAD = Buffer.from('{"resultType":"matrix","result":[');
@@ -26,12 +26,12 @@ const SERIES_HEAD = Buffer.from('{"metric":');
 const SERIES_MIDDLE = Buffer.from(',"values":[');
 const SERIES_END = Buffer.from("]}");
 const COMMA = Buffer.from(",");
-/** Cannot stand in a label: quotes have a backslash there. */
+/** Cannot occur inside a label, where quotes are escaped. */
 const METRIC_END = Buffer.from('},"values":[');
 
 export function readMatrix(json: Uint8Array): MatrixText {
   const text = Buffer.from(json.buffer, json.byteOffset, json.byteLength);
-  assert(text.subarray(0, HEAD.length).equals(HEAD), "the answer of a range query is a matrix");
+  assert(text.subarray(0, HEAD.length).equals(HEAD), "the result of a range query is a matrix");
   const matrix: SeriesText[] = [];
   // Searching the rest keeps offsets small: Buffer's indexOf wraps around at 2 GiB.
   let rest = text.subarray(HEAD.length);
@@ -62,7 +62,7 @@ export function writeMatrix(matrix: MatrixText): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Answers for times that follow each other, as one. */
+/** Concatenates the results of consecutive windows. */
 export function joinMatrices(matrices: readonly MatrixText[]): MatrixText {
   const [first = [], ...others] = matrices.filter(({ length }) => length > 0);
   if (others.length === 0) return first;
@@ -73,11 +73,11 @@ export function joinMatrices(matrices: readonly MatrixText[]): MatrixText {
     else pushAll(before, points);
   }
   const joined = [...pointsOf].map(([metric, points]) => ({ metric, points }));
-  // Series that were there from the beginning are in order.
+  // Without new series the first matrix's order holds.
   return joined.length === first.length ? joined : sortedByLabels(joined, ({ metric }) => metric);
 }
 
-/** What lies within the window; series without a point there are left out. */
+/** Keeps the points within the window, and drops series that have none. */
 export function clipMatrix(
   matrix: MatrixText,
   { startMs, endMs }: { readonly startMs: number; readonly endMs: number },
@@ -98,7 +98,7 @@ function withoutComma(run: Uint8Array): Uint8Array {
   return run.at(-1) === COMMA_BYTE ? run.subarray(0, -1) : run;
 }
 
-/** Where the first point begins that is not before `timeMs`; the length if there is none. */
+/** Offset of the first point at or after `timeMs`; the length if there is none. */
 function offsetOf(run: Uint8Array, timeMs: number): number {
   let low = 0;
   let high = run.length;
@@ -118,7 +118,6 @@ function nextPoint(run: Uint8Array, at: number): number {
   return next < 0 ? run.length : next;
 }
 
-/** Of the point that begins there. */
 function timeAt(run: Uint8Array, at: number): number {
   const end = run.indexOf(COMMA_BYTE, at);
   const seconds = Number(

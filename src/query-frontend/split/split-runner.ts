@@ -50,7 +50,7 @@ export class SplitRunner {
     );
   }
 
-  /** Each split keeps to the memory limit by itself; their results must do so together. */
+  /** Each split respects the memory limit; their combined results must too. */
   reserve(bytes: number): void {
     const { maxEstimatedMemoryConsumptionPerQueryBytes: bytesMax } = this.#parent.limits;
     this.#resultBytes += bytes;

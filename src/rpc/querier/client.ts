@@ -32,10 +32,9 @@ import {
   statsOfFailure,
 } from "./messages.ts";
 
-/** The deadline of a query is as long as the limit of a call, and must come first: a slow query is no fault of its querier. */
+/** The query's deadline must fire first, or a slow query looks like a failed querier. */
 const DEADLINE_GRACE_MS = 1000;
 
-/** A querier, wherever it runs. */
 export interface QuerierClient extends Omit<QueryService, "explain" | "query">, RemoteReadService {
   query: (
     tenant: string,
@@ -43,9 +42,9 @@ export interface QuerierClient extends Omit<QueryService, "explain" | "query">, 
     signal: AbortSignal,
     stats: QueryStats,
   ) => Promise<QueryResult>;
-  /** Calls under way may finish; later ones are refused. */
+  /** In-flight calls may finish; later ones are rejected. */
   close(): Promise<void>;
-  /** Calls under way fail with the error. Only `close` may follow. */
+  /** Fails in-flight calls with the error. Only `close` may follow. */
   abandon(error: OpError): void;
 }
 
@@ -54,7 +53,7 @@ export interface HttpQuerierClientDependencies {
   readonly metrics: CallMetrics;
 }
 
-/** A querier in another process. Its errors come back as they were; those of the way there name the querier. */
+/** A remote querier. Its errors pass through unchanged; transport errors name the querier. */
 export class HttpQuerierClient implements QuerierClient {
   readonly #options: RpcClientOptions;
   readonly #observer: CallObserver;

@@ -1,6 +1,6 @@
 /**
- * What frontends ask queriers of other processes, and what comes back (docs/rpc.md). A new field of a request or of its statistics
- * does not compile until it has a check here.
+ * Messages between frontends and remote queriers (docs/rpc.md). A new request or stats field does
+ * not compile until it has a schema here.
  */
 
 import { z } from "zod";
@@ -24,12 +24,12 @@ const count = z.int().nonnegative();
 
 const timeSlice = z.object({ index: count, count }).refine((slice) => slice.index < slice.count);
 
-/** More than clients may ask for, also after their step was rounded. Each costs memory before anything is read. */
+/** Above the API's limit, even after step rounding. Steps cost memory before any data is read. */
 const STEPS_MAX = 25_000;
 
 /**
- * Unknown fields are ignored here, and refused by 06bb0de. So a new field goes only to queriers that have a capability for it
- * (ring/capabilities.ts); one that changes the answer must not be left out for the others either.
+ * Unknown fields are ignored here but rejected by 06bb0de. Send a new field only to queriers with
+ * the capability (ring/capabilities.ts), and never drop one that changes the result.
  */
 const queryFields = z.object({
   startMs: z.number(),
@@ -53,11 +53,11 @@ const queryFields = z.object({
     .exactOptional(),
   shard: queryShard.optional(),
   slice: timeSlice.optional(),
-  /** Their sizes. */
+  /** The sizes of the partial results. */
   given: z.array(count).optional(),
 } satisfies Record<keyof QueryRequest, z.ZodType>);
 
-/** Compiled, as its answer is: every query waits for these two checks. */
+/** Compiled, like the response schema, because both are on every query's path. */
 const queryRequest = z.compile(
   queryFields.refine(
     ({ startMs, endMs, stepMs }) => stepMs === 0 || (endMs - startMs) / stepMs <= STEPS_MAX,
@@ -84,13 +84,13 @@ const readRequest = z.object({
   acceptedTypes: z.array(z.number()),
 } satisfies Record<keyof ReadRequest, z.ZodType>);
 
-/** Of another version of the program: what it does not count is 0. */
+/** Counters that another version does not send are 0. */
 const amount = z.number().nonnegative().default(0);
 const fetchedPart = z
   .object({ series: amount, chunks: amount, chunkBytes: amount })
   .default({ series: 0, chunks: 0, chunkBytes: 0 });
 
-/** What the frontend knows itself. */
+/** Stats that the frontend counts itself. */
 type FrontendStats =
   | "stage"
   | "pieces"
@@ -129,7 +129,7 @@ const readPreamble = z.object({ format: z.enum(["samples", "chunks"]), stats: qu
 const listStatus = z.object({ truncated: z.boolean(), warnings: texts });
 const listResult = listStatus.extend({ items: z.unknown() });
 
-/** JSON; after it, on a line of their own, the bytes of `given`, of which the JSON has the sizes. */
+/** A line of JSON, then the partial results of `given`, whose sizes are in the JSON. */
 export function encodeQueryRequest(request: QueryRequest): Uint8Array {
   const { given } = request;
   const json = only(queryFields, request);
@@ -150,7 +150,7 @@ export function encodeReadRequest(request: ReadRequest): string {
   return JSON.stringify(only(readRequest, request));
 }
 
-/** What the other side expects, whatever else the object has in it. */
+/** Picks the fields of the schema. */
 function only({ shape }: z.ZodObject, request: object): object {
   const known: Record<string, unknown> = {};
   for (const key in request) {
@@ -177,7 +177,10 @@ function cut(bytes: Buffer, sizes: readonly number[]): Uint8Array[] {
     return bytes.subarray(at - size, at);
   });
   if (at === bytes.length) return parts;
-  throw new OpError("rpc-malformed-request", `${at} bytes are announced, and ${bytes.length} came`);
+  throw new OpError(
+    "rpc-malformed-request",
+    `expected ${at} bytes of partial results, got ${bytes.length}`,
+  );
 }
 
 export function decodeLabelsQuery(body: Buffer): LabelsQuery {
@@ -196,7 +199,7 @@ export function decodeReadRequest(body: Buffer): ReadRequest {
   return parsed("request", readRequest, body);
 }
 
-/** What goes before the JSON of the answer, which nobody reads on the way. */
+/** Precedes the result body, which is passed on unparsed. */
 export function encodeQueryPreamble(
   { warnings, infos }: Omit<QueryResult, "body">,
   stats: QueryStats,
@@ -238,7 +241,7 @@ export function decodeListStatus(preamble: Buffer): ListStatus {
   return parsed("answer", listStatus, preamble);
 }
 
-/** Among the data of an error: what the query had cost until then. */
+/** Error data that carries the stats of a failed query. */
 export function statsForFailure(stats: QueryStats): Readonly<Record<string, unknown>> {
   return { stats: plain(stats) };
 }
@@ -247,7 +250,7 @@ export function statsOfFailure({ data }: OpError): ChildStats | undefined {
   return queryStats.safeParse(data["stats"]).data;
 }
 
-/** Without what is 0 or empty: of a small query that is most of it. */
+/** Omits zero and empty fields, which are most of a small query's stats. */
 function plain(stats: QueryStats): object {
   const sent: Record<string, unknown> = {};
   for (const name of SENT_STATS) {

@@ -1,4 +1,4 @@
-/** The querier's side of remote queries: what frontends of other processes ask for, answered by the querier of this one. */
+/** RPC routes through which remote frontends call this process's querier. */
 
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
@@ -79,7 +79,7 @@ export class QuerierServer {
     ];
   }
 
-  /** Refuses new calls, which frontends then send elsewhere. Resolves when those under way are answered, or their time is up. */
+  /** Rejects new calls, which frontends retry elsewhere, and drains those in flight. */
   async finish(timeoutMs: number): Promise<void> {
     this.#isFinishing = true;
     if (this.#inFlight === 0) return;
@@ -112,7 +112,7 @@ export class QuerierServer {
   }
 }
 
-/** A query that failed says what it cost, too. */
+/** Attaches the stats to the error of a failed query. */
 async function withStats(answer: (stats: QueryStats) => Promise<RpcAnswer>): Promise<RpcAnswer> {
   const stats = newQueryStats();
   try {

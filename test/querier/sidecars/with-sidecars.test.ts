@@ -154,7 +154,7 @@ test("a Prometheus that is away and a sidecar that hangs are errors or warnings;
   const answer = fixture.select({ partial: "accepted" });
   await fixture.clock.advance(16_000);
   assert.deepEqual((await answer).from, ["eu"]);
-  assert.match((await answer).warnings ?? "", /no answer within/);
+  assert.match((await answer).warnings ?? "", /no response within/);
   assert.equal(fixture.clock.timersWaiting, 0);
 });
 

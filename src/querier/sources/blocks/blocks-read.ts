@@ -1,6 +1,6 @@
 /**
- * Reads the blocks of a plan: each from one of the store-gateways that have it, and from the next one if that does not answer, does not
- * have it yet, or has let go of it. What nobody could read is told, with the reasons; nothing is left out in silence.
+ * Reads each block from one of its store-gateways, and from the next if that one fails or has not
+ * loaded it. Blocks that none could read are reported with the reasons.
  */
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
@@ -9,21 +9,20 @@ import type { BlocksAnswer, StoreGatewayClient } from "../../../rpc/store-gatewa
 import { isAborted, isClientError } from "../request-faults.ts";
 
 export interface StoreGateway {
-  /** For messages and metrics. */
   readonly id: string;
   readonly client: StoreGatewayClient;
 }
 
-/** What is asked of one gateway at once. Blocks of which only a part is to be used are asked for apart. */
+/** One call to one store-gateway. Partly used blocks get a call of their own. */
 export interface GatewayRequest extends ChosenRange {
   readonly blocks: readonly string[];
-  /** Samples outside of the range are read from other blocks. */
+  /** Samples outside the range are read from other blocks. */
   readonly isCut: boolean;
 }
 
 export interface BlocksReadRequest<Result> {
   readonly range: ChosenRange;
-  /** Those that have this block, best first. */
+  /** The block's owners, preferred first. */
   readonly gatewaysFor: (ulid: string) => readonly StoreGateway[];
   readonly fetch: (gateway: StoreGateway, request: GatewayRequest) => Promise<BlocksAnswer<Result>>;
 }
@@ -36,19 +35,18 @@ export interface MissingBlock extends ChosenRange {
 interface Wanted {
   readonly chosen: ChosenBlock<IndexedBlock>;
   readonly reasons: string[];
-  /** Ids of gateways. */
+  /** Store-gateway IDs. */
   readonly tried: Set<string>;
 }
 
-/** For one use. The results are complete once `run` has resolved. */
+/** Single use. The results are complete once `run` resolves. */
 export class BlocksRead<Result> {
   readonly #request: BlocksReadRequest<Result>;
   readonly results: Result[] = [];
   readonly missing: MissingBlock[] = [];
-  /** Those that are in the answers, by ULID. */
+  /** The blocks that were read, by ULID. */
   readonly blocks = new Map<string, IndexedBlock>();
   readonly gateways = new Set<string>();
-  /** Blocks that were asked for once more. */
   refetches = 0;
   bucketRequests = 0;
   bucketBytes = 0;
@@ -57,7 +55,7 @@ export class BlocksRead<Result> {
     this.#request = request;
   }
 
-  /** Rejects only with what is wrong with the request itself (a limit, a bad matcher), and when nobody waits any more. */
+  /** Store-gateway failures go to `missing`. Rejects on client errors and cancellation. */
   async run(blocks: readonly ChosenBlock<IndexedBlock>[]): Promise<void> {
     await this.#read(blocks.map((chosen) => ({ chosen, reasons: [], tried: new Set() })));
   }
@@ -91,7 +89,7 @@ export class BlocksRead<Result> {
     await this.#read(left);
   }
 
-  /** Those that are to be read elsewhere. */
+  /** Returns the blocks to retry on another store-gateway. */
   async #fetchFrom(gateway: StoreGateway, members: readonly Wanted[]): Promise<readonly Wanted[]> {
     const [first] = members;
     if (first === undefined) return [];
@@ -122,16 +120,16 @@ export class BlocksRead<Result> {
       return false;
     }
     const failure = found.failures.find(({ block }) => block === ulid);
-    wanted.reasons.push(`${gateway.id}: ${failure?.message ?? "does not have it"}`);
+    wanted.reasons.push(`${gateway.id}: ${failure?.message ?? "block not loaded"}`);
     if (failure === undefined) return true;
-    // Damage: it is the same bytes that others would read.
+    // Corrupt: other store-gateways would read the same bytes.
     this.#miss(wanted);
     return false;
   }
 
   #miss({ chosen, reasons }: Wanted): void {
     const { block, minTimeMs, maxTimeMs } = chosen;
-    const known = reasons.length === 0 ? ["no store-gateway has it"] : reasons;
+    const known = reasons.length === 0 ? ["no store-gateway owns the block"] : reasons;
     this.missing.push({ ulid: block.ulid, minTimeMs, maxTimeMs, reasons: known });
   }
 }

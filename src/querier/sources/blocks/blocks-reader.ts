@@ -1,9 +1,6 @@
 /**
- * What a tenant has in the bucket, read through store-gateways:
- *
- *     bucket index ──► plan: blocks, resolution ──► gateways by their ring ──► every block read? ──► one answer
- *                                                       ▲                        │ no: the index may be old
- *                                                       └──── what is new in it ─┘ still no: error or warning
+ * Reads a tenant's blocks through store-gateways and checks that every planned block was read. If
+ * one is missing, reloads the bucket index and reads its successors before failing or warning.
  */
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
@@ -46,24 +43,22 @@ import {
 export interface BlocksReaderDependencies {
   readonly indexes: {
     get(tenant: string): Promise<BucketIndex>;
-    /** Undefined: the bucket does not answer, and nothing is known. */
+    /** Undefined if the bucket is unavailable and no index is cached. */
     getSoon(tenant: string): Promise<BucketIndex | undefined>;
-    /** As the bucket has it now. */
+    /** Bypasses the cache. */
     reload(tenant: string): Promise<BucketIndex>;
   };
-  /** The store-gateways that have a block, best first. */
+  /** The block's owners, preferred first. */
   readonly gatewaysFor: (tenant: string, ulid: string) => readonly StoreGateway[];
   readonly metrics: BlocksReadMetrics;
 }
 
-/** Of one tenant, for one request. */
 export interface BlocksScope {
   readonly tenant: string;
   readonly range: ChosenRange;
   readonly choice: ResolutionChoice;
-  /** Blocks of which ingesters have had the samples are left out. */
+  /** Only blocks that were not shipped by ingesters. */
   readonly isUploads: boolean;
-  /** As in a SelectRequest. */
   readonly shard?: SeriesShard | undefined;
   readonly plan: BlocksPlan;
 }
@@ -85,7 +80,7 @@ export class BlocksReader {
     this.#deps = dependencies;
   }
 
-  /** Rejects if it is not known what the bucket has. */
+  /** Rejects if the bucket index is unavailable. */
   async plan(
     tenant: string,
     range: ChosenRange,
@@ -97,7 +92,7 @@ export class BlocksReader {
     return { tenant, range, choice, isUploads: false, shard, plan: ofShard };
   }
 
-  /** What others than ingesters have uploaded. Does not wait for long; undefined: that is not known. */
+  /** Plans blocks not shipped by ingesters. Undefined if the index is not available soon. */
   async planUploads(tenant: string, range: ChosenRange): Promise<BlocksScope | undefined> {
     const index = await this.#deps.indexes.getSoon(tenant);
     if (index === undefined) return undefined;
@@ -105,7 +100,7 @@ export class BlocksReader {
     return { tenant, range, choice: RAW, isUploads: true, plan };
   }
 
-  /** With all labels, whatever the request says. */
+  /** Always returns all labels. */
   async select(scope: BlocksScope, request: SelectRequest): Promise<EncodedSeriesSet> {
     const everyLabel = withEveryLabel(request);
     const { done, warnings } = await this.#read(scope, request.partial, async (client, part) => {
@@ -198,8 +193,8 @@ export class BlocksReader {
 }
 
 /**
- * A block that nobody has may have been compacted and deleted since the index was read: then others have its samples. Gives the blocks
- * that are missing after all.
+ * A missing block may have been compacted and deleted since the index was read. Reads its
+ * successors and returns the blocks that are still missing.
  */
 async function readSuccessors(
   plan: BlocksPlan,

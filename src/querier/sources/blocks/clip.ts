@@ -1,6 +1,6 @@
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 
-/** The same chunks, of which only samples in the range count (bounds inclusive). Nothing is decoded or copied. */
+/** Narrows chunk bounds to the inclusive range without decoding or copying chunks. */
 export function clipSeriesSet(
   set: EncodedSeriesSet,
   { minTimeMs, maxTimeMs }: { readonly minTimeMs: number; readonly maxTimeMs: number },

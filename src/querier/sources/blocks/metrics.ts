@@ -8,26 +8,26 @@ export function blocksReadMetrics(registry: Registry) {
   return {
     found: counter(
       "cortex_querier_blocks_found_total",
-      "Blocks that reads of the bucket were planned with.",
+      "Blocks selected from the bucket index for queries.",
     ),
-    queried: counter("cortex_querier_blocks_queried_total", "Blocks that were read."),
+    queried: counter("cortex_querier_blocks_queried_total", "Blocks read through store-gateways."),
     checks: counter(
       "cortex_querier_blocks_consistency_checks_total",
-      "Reads of the bucket, each of which is checked for blocks that are missing in the answer.",
+      "Consistency checks that a bucket read covered all expected blocks.",
     ),
     checksFailed: counter(
       "cortex_querier_blocks_consistency_checks_failed_total",
-      "Reads of the bucket that lacked a block after all replicas had been asked.",
+      "Consistency checks that failed because no store-gateway replica could read a block.",
     ),
     gateways: new Histogram({
       name: "cortex_querier_storegateway_instances_hit_per_query",
-      help: "Store-gateways asked by one read of the bucket.",
+      help: "Store-gateways queried per bucket read.",
       buckets: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
       registers,
     }),
     refetches: new Histogram({
       name: "cortex_querier_storegateway_refetches_per_query",
-      help: "Blocks that one read of the bucket asked another store-gateway for, because the first one did not have them.",
+      help: "Blocks retried on another store-gateway per bucket read.",
       buckets: [0, 1, 2],
       registers,
     }),

@@ -1,15 +1,15 @@
-/** What people are told about blocks that could not be read. */
+/** Errors and warnings about unreadable blocks. */
 import { OpError } from "../../../base/errors.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import type { MissingBlock } from "./blocks-read.ts";
 
-/** So many are named; the others are counted. */
+/** Further blocks are only counted. */
 const NAMED_MAX = 3;
 
 export function missingBlocksError(missing: readonly MissingBlock[]): OpError {
   return new OpError(
     "store-consistency-check-failed",
-    `blocks of the bucket could not be read, so samples ${describeTimes(missing)} would be missing: ${describeBlocks(missing)}; partial_response=true answers without them (err-mimir-store-consistency-check-failed)`,
+    `failed to read some blocks, so samples ${describeTimes(missing)} would be missing: ${describeBlocks(missing)}; set partial_response=true to accept an incomplete result (err-mimir-store-consistency-check-failed)`,
     { blocks: missing.map(({ ulid }) => ulid) },
   );
 }
@@ -33,7 +33,7 @@ function describeBlocks(missing: readonly MissingBlock[]): string {
   return `${named.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }
 
-/** Ranges that touch are one. */
+/** Merges adjacent and overlapping ranges. */
 function joined(ranges: readonly ChosenRange[]): readonly ChosenRange[] {
   const out: { minTimeMs: number; maxTimeMs: number }[] = [];
   for (const { minTimeMs, maxTimeMs } of ranges.toSorted((a, b) => a.minTimeMs - b.minTimeMs)) {
@@ -47,7 +47,7 @@ function joined(ranges: readonly ChosenRange[]): readonly ChosenRange[] {
   return out;
 }
 
-/** Dates end before the times that a query may name. */
+/** Query times can exceed the range of Date. */
 const DATE_MAX_MS = 8.64e15;
 
 function timeText(timeMs: number): string {

@@ -1,4 +1,4 @@
-/** From what a tenant has in the bucket to what a query reads there. Pure. */
+/** Chooses the blocks that a query reads from the bucket index. */
 import { maxOf } from "../../../base/arrays.ts";
 import { ulidTimeMs } from "../../../base/ulid.ts";
 import { isUpload } from "../../../blocks/block-source.ts";
@@ -10,9 +10,9 @@ import { haveCommonSeries, type SeriesShard } from "../../../storage/series-shar
 
 export interface BlocksPlan {
   readonly blocks: readonly ChosenBlock<IndexedBlock>[];
-  /** ULIDs of blocks that are going to be deleted and may be gone already: if they are, nothing is missing. */
+  /** ULIDs of blocks marked for deletion. It is no error if they are gone. */
   readonly leaving: ReadonlySet<string>;
-  /** May have samples of the range; nobody can tell. */
+  /** Corrupt blocks that may overlap the range. */
   readonly damaged: readonly DamagedBlock[];
   /** The last time for which only downsampled blocks are left; undefined if there is none. */
   readonly lacksRawUntilMs: number | undefined;
@@ -29,9 +29,8 @@ export interface ResolutionChoice {
 export const RAW: ResolutionChoice = { resolutionMaxMs: 0 };
 
 /**
- * A compacted block stays beside the one that has replaced it, marked for deletion, until nobody reads it any more. It is left out as
- * soon as its successor is in the index, and so is one that has expired and was downsampled. A marked block without a successor is
- * read for as long as it is there.
+ * A block marked for deletion is skipped once its successor (compacted or downsampled) is in the
+ * index. Without a successor it is read for as long as it exists.
  */
 export function planBlocks(
   { blocks, deletionMarks, damagedBlocks = [], updatedAtMs }: BucketIndex,
@@ -58,7 +57,7 @@ export function planBlocks(
     lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
     listedAtMs: updatedAtMs,
     leaving,
-    // Its name says when it was made, and its samples are older.
+    // A block's samples are older than the time in its ULID.
     damaged: damagedBlocks.filter(
       ({ ulid }) => !leaving.has(ulid) && ulidTimeMs(ulid) >= range.minTimeMs,
     ),
@@ -88,7 +87,10 @@ function withCopies(
   });
 }
 
-/** Without blocks that have no series of the shard. External labels count for a series, but not for how its block was split. */
+/**
+ * Drops blocks with no series of the shard. Blocks with external labels stay: those labels count in
+ * the query shard hash but not in the compactor's.
+ */
 export function onlyBlocksOf(plan: BlocksPlan, shard: SeriesShard | undefined): BlocksPlan {
   if (shard === undefined) return plan;
   const mayHave = ({ compactorShardId, labels }: IndexedBlock): boolean => {
@@ -119,7 +121,7 @@ function isSuccessor(other: IndexedBlock, block: IndexedBlock): boolean {
   );
 }
 
-/** A downsampled block that is made again keeps its level. */
+/** A block that is downsampled again keeps its level. */
 function isRemade(other: IndexedBlock, block: IndexedBlock): boolean {
   return (
     block.resolutionMs > 0 &&
@@ -137,7 +139,7 @@ function hasSameLabels({ labels }: IndexedBlock, other: IndexedBlock): boolean {
   );
 }
 
-/** What was read by one plan cannot be completed by the other: samples and the windows made of them would both count. */
+/** Whether mixing the two plans could count both raw samples and their aggregates. */
 export function areIncompatible(plan: BlocksPlan, other: BlocksPlan): boolean {
   const isRaw = [...plan.blocks, ...other.blocks].every(({ block }) => block.resolutionMs === 0);
   return !isRaw && textOf(plan) !== textOf(other);
@@ -150,7 +152,7 @@ function textOf({ blocks }: BlocksPlan): string {
     .join();
 }
 
-/** Until when downsampled data is read; undefined: raw samples only. */
+/** End of the downsampled data in the plan; undefined if it is all raw. */
 export function aggregatesUntilMs({ blocks }: Pick<BlocksPlan, "blocks">): number | undefined {
   const ends = blocks
     .filter(({ block }) => block.resolutionMs > 0)

@@ -1,6 +1,6 @@
 /**
- * Ingesters have all that was pushed lately, and nothing that came into the bucket another way: blocks of a sidecar, of promtool. Here these are
- * read beside whatever else is asked, for the time that is otherwise left to ingesters. Most tenants have none, and pay a look into a list.
+ * Adds blocks uploaded by sidecars or promtool for the recent range, which is otherwise read from
+ * ingesters only. For a tenant without such blocks this costs one scan of the index.
  */
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
@@ -15,9 +15,8 @@ import { mergedQueryable } from "../merged-queryable.ts";
 import type { BlocksReader, BlocksScope } from "./blocks-reader.ts";
 
 export interface RecentUploadsDependencies {
-  /** Reads everything else. */
   readonly others: Queryable;
-  /** From then on `others` asks only ingesters. */
+  /** From this time on, `others` reads only ingesters. */
   readonly completeSinceMs: () => number;
   readonly blocks: BlocksReader;
 }
@@ -65,7 +64,7 @@ export class RecentUploads implements Queryable {
     const scope = await blocks.planUploads(tenant, range);
     if (scope === undefined) {
       const warning =
-        "object storage does not answer: samples that did not come by remote write may be missing";
+        "object storage is unavailable: samples that did not come by remote write may be missing";
       return { queryable: others, warning };
     }
     if (scope.plan.blocks.length === 0) return { queryable: others };

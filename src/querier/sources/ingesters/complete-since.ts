@@ -1,11 +1,11 @@
-/** From when on the ingesters of a ring have every sample that was acknowledged. Older ones may be in the bucket only. */
+/** The time from which ingesters hold every acknowledged sample. */
 import { maxOf, minOf } from "../../../base/arrays.ts";
 import type { RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 
 /**
- * A sample may be stamped later than it came (creation_grace_period, 10 m by default), an ingester's clock may differ from ours, and
- * it drops what is too old while it is asked.
+ * Covers samples with future timestamps (creation_grace_period, 10m by default), clock skew, and
+ * retention advancing during the read.
  */
 const MARGIN_MS = 15 * 60_000;
 
@@ -13,8 +13,9 @@ const MARGIN_MS = 15 * 60_000;
 export const RETENTION_METADATA_KEY = "retention_seconds";
 
 /**
- * `retentionMs`: for members that do not say how long they keep samples; 0 is for ever. Before the first member began to live nothing can
- * have been acknowledged here; what a lost member had may be gone here, but not from the bucket. On the hour: see TieredDependencies.
+ * `retentionMs`: the default for ingesters that publish none; 0 is unlimited. Samples from before
+ * the first registration or the last loss of an ingester may be in the bucket only. Rounded up to
+ * the hour: see TieredDependencies.
  */
 export function completeSinceMs(
   { members, losses }: Pick<RingView, "members" | "losses">,
@@ -30,7 +31,6 @@ export function completeSinceMs(
   return Math.ceil(sinceMs / RESOLUTIONS_MS.hour) * RESOLUTIONS_MS.hour;
 }
 
-/** How long every ingester keeps samples, if it was there to take them. */
 export function shortestRetentionMs(members: RingView["members"], retentionMs: number): number {
   const holders = members.filter(({ instance }) => instance.hasData);
   const each = holders.map(({ instance: { versions } }) => {

@@ -1,4 +1,4 @@
-/** Questions to all ingesters of a ring. People ask them, so they are not hedged and not cached. */
+/** Sends a request to all ingesters of a ring, without hedging or caching. */
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { planReads } from "../../../ring/reads.ts";
@@ -10,7 +10,7 @@ import {
 } from "../../../ring/ring-view.ts";
 import { isClientError } from "../request-faults.ts";
 
-/** Once enough have answered, the rest get this long, or as long again as those took. A dead host never refuses. */
+/** After quorum, stragglers get this long or as long as the quorum took, whichever is more. */
 const STRAGGLER_WAIT_MS = 3000;
 
 export interface IngesterRing {
@@ -21,15 +21,15 @@ export interface IngesterRing {
 
 export interface IngesterResults<Result> {
   readonly results: readonly Result[];
-  /** In how many of the answers a series is, on average. Without a tenant, one that is spread over the whole ring. */
+  /** Average number of results that contain a series. No tenant: over the whole ring. */
   readonly copies: (tenant?: string) => number;
-  /** Names the ingesters that did not answer, which makes sums estimates. Empty if all did. */
+  /** Names the ingesters that did not respond, which makes sums estimates. */
   readonly warnings: readonly string[];
 }
 
 /**
- * As many ingesters may be missing as in a query. With more, some series would be in no answer: that is an OpError
- * "too-many-unhealthy-instances" that names them.
+ * Tolerates as many failures as a query does. With more, some series would be missing, so it throws
+ * OpError "too-many-unhealthy-instances".
  */
 export async function queryAllIngesters<Result>(
   ring: IngesterRing,
@@ -39,7 +39,7 @@ export async function queryAllIngesters<Result>(
   signal?.throwIfAborted();
   const view = ring.view();
   const { ask, missing, tolerated } = planReads(view);
-  const faults = new Map(missing.map((member) => [member, "not asked"]));
+  const faults = new Map(missing.map((member) => [member, "not queried"]));
   const results = new Map<Member, Result>();
   const isEnough = (absent: readonly Member[]): boolean =>
     view.countUnits(absent) <= tolerated && absent.length < ask.length + missing.length;
@@ -54,7 +54,7 @@ export async function queryAllIngesters<Result>(
     try {
       results.set(member, await call(member, either));
     } catch (error) {
-      // What is wrong with the question, each of them would say.
+      // Every ingester would return the same client error.
       if (isClientError(error)) refusal ??= error as OpError;
       faults.set(member, error instanceof OpError ? errorMessage(error) : "internal error");
     }
@@ -62,7 +62,7 @@ export async function queryAllIngesters<Result>(
       return;
     const waitMs = Math.max(STRAGGLER_WAIT_MS, ring.clock.monotonicMs() - startMs);
     timer = ring.clock.after(waitMs, () =>
-      stragglers.abort(new OpError("ingester-timeout", "no answer in time")),
+      stragglers.abort(new OpError("ingester-timeout", "request timed out")),
     );
   };
   await Promise.all(ask.map(callOne));
@@ -80,11 +80,11 @@ export async function queryAllIngesters<Result>(
   return {
     results: inOrder,
     copies: (tenant) => copiesAmong(ring.view(tenant), answered),
-    warnings: [`these figures are estimates, not every ingester answered - ${faultsText(faults)}`],
+    warnings: [`these figures are estimates, not every ingester responded - ${faultsText(faults)}`],
   };
 }
 
-/** Series of a member that the ring knows to be away have spilled over to the others. Those of one that only failed have not. */
+/** Series of an unhealthy ingester have moved to others; those of a failed call have not. */
 function copiesAmong(shard: RingView, answered: ReadonlySet<string>): number {
   const live = shard.members.filter(answersReads);
   const heard = live.filter(({ instance }) => answered.has(instance.id));
@@ -99,6 +99,6 @@ function faultsText(faults: ReadonlyMap<Member, string>): string {
 function incomplete(faults: ReadonlyMap<Member, string>): OpError {
   return new OpError(
     "too-many-unhealthy-instances",
-    `too many unhealthy instances in the ring: statistics need an answer from a replica of every series - ${faultsText(faults)}`,
+    `too many unhealthy instances in the ring: statistics need a response from a replica of every series - ${faultsText(faults)}`,
   );
 }

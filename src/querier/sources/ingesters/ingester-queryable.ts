@@ -1,6 +1,6 @@
 /**
- * The ingesters of a ring behind one Queryable. A request goes to as many of the tenant's shard as an answer needs, and what
- * they answer is merged, so that every sample that was acknowledged at quorum is in it (quorum-read.ts).
+ * A Queryable over the ingester ring. Reads a quorum of the tenant's shard and merges the results,
+ * so they contain every acknowledged sample (quorum-read.ts).
  */
 import { maxOf } from "../../../base/arrays.ts";
 import type { Clock } from "../../../base/clock.ts";
@@ -26,14 +26,14 @@ import { QuorumRead, type QuorumReadOptions } from "./quorum-read.ts";
 import { readUnits } from "./read-units.ts";
 
 export interface IngesterQueryableOptions extends QuorumReadOptions {
-  /** False: all ingesters are asked, not those of the tenant's shard. */
+  /** False: read all ingesters, not only the tenant's shard. */
   readonly shuffleShardingEnabled: boolean;
   /**
-   * How long ingesters keep samples that are nowhere else: who was in the tenant's shard since then is asked. A tenant's
+   * Ingesters that were in the tenant's shard within this period are read too. The tenant's
    * query_ingesters_within can only lengthen it.
    */
   readonly lookBackMs: number;
-  /** An ingester in this process, and the zone of this process: preferred. "": none. */
+  /** The in-process ingester and the local zone are preferred. "": none. */
   readonly localInstanceId: string;
   readonly localZone: string;
 }
@@ -41,8 +41,8 @@ export interface IngesterQueryableOptions extends QuorumReadOptions {
 export const INGESTER_QUERYABLE_DEFAULTS: IngesterQueryableOptions = {
   shuffleShardingEnabled: true,
   lookBackMs: 13 * 3600_000,
-  // Mimir waits 3 s, which whoever looks at a dashboard takes for a failure. A select takes an ingester milliseconds; only a
-  // sick or a frozen one, or a very heavy query, needs half a second, and what a hedge costs is one more of these.
+  // Mimir's 3 s looks like an outage on a dashboard. A select normally takes milliseconds, and a
+  // hedge costs only one more.
   hedgingDelayMs: 500,
   minimizeRequests: true,
   localInstanceId: "",
@@ -53,7 +53,10 @@ export interface IngesterQueryableDependencies {
   readonly ring: { shard(request: ShardRequest): RingView };
   /** Called for each request; throwing counts as a failure of the member. */
   readonly clientFor: (member: Member) => IngesterReads;
-  /** After an answer of the instance: true when our ring is at least as new as its own (ring-digest.ts). Absent: it always is. */
+  /**
+   * Called after a response: true if our ring is at least as new as the instance's
+   * (ring-digest.ts).
+   */
   readonly catchUpWith?: (instanceId: string) => Promise<boolean>;
   readonly limits: LimitsSource;
   readonly clock: Clock;
@@ -61,15 +64,15 @@ export interface IngesterQueryableDependencies {
 }
 
 export const RING_KEEPS_CHANGING =
-  "samples may be missing: the ring of ingesters kept changing during the query";
+  "samples may be missing: the ingester ring kept changing during the query";
 const RING_OUTDATED =
-  "samples may be missing: an ingester knows of changes to the ring that have not reached this querier; check that gossip works between them";
-/** A read is repeated if the ring has changed under it. */
+  "samples may be missing: this querier's view of the ring is older than an ingester's; check that gossip works between them";
+/** A read is retried if the ring changes during it. */
 const ATTEMPTS_MAX = 3;
 
 interface Read {
   readonly tenant: string;
-  /** As Mimir calls it, for the metric. */
+  /** Mimir's method name, for the metric. */
   readonly method: string;
   readonly signal: AbortSignal | undefined;
   readonly minTimeMs?: number;
@@ -77,13 +80,13 @@ interface Read {
 
 interface Results<Result> {
   readonly results: readonly Result[];
-  /** There is one ingester, so nothing has a replica. */
+  /** Only one ingester was read, so there is nothing to merge. */
   readonly isAlone: boolean;
-  /** Why the answer may be incomplete. */
+  /** Why the result may be incomplete. */
   readonly doubt: string | undefined;
 }
 
-/** `isAlone`: no other ingester will be asked the same. */
+/** `isAlone`: no other ingester gets the same request. */
 type IngesterCall<Result> = (
   source: IngesterReads,
   signal: AbortSignal,
@@ -148,7 +151,7 @@ export class IngesterQueryable implements IngesterReads {
       source.lateSamples(tenant, ending),
     );
     const merged = mergeLateSamples(results);
-    // Whoever did not answer, or has left, may know more.
+    // An ingester that did not respond, or has left, may know of more late samples.
     if (doubt !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
     const { losses } = this.#deps.ring.shard({ tenant, size: 0 });
     const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
@@ -191,7 +194,7 @@ export class IngesterQueryable implements IngesterReads {
     const units = readUnits(plan, {
       isLocal: (member) => this.#isLocal(member),
       expectedMs: (instanceId) => this.#latencies.expectedMs(instanceId),
-      // Who hung or failed is at this for one half-life of the averages: about a minute.
+      // An ingester that hung or failed stays above this for one half-life, about a minute.
       slowMs: this.#options.hedgingDelayMs / 2,
     });
     const isAlone = units.length === 1 && units[0]?.members.length === 1;
@@ -236,7 +239,7 @@ function boundsOf({ signal, minTimeMs }: Pick<SelectRequest, "signal" | "minTime
   return { signal, minTimeMs };
 }
 
-/** What a plan takes for granted about where samples are. */
+/** A plan's assumptions about where samples are. */
 function premisesOf({ ask, missing, lost, thin }: ReadPlan): Set<string> {
   return new Set([
     ...[...ask, ...missing].map(({ instance }) => `${instance.id} ${instance.registeredAtMs}`),

@@ -1,14 +1,14 @@
 /**
- * How long each ingester took to answer lately, to ask the quick ones first. A moving average that halves with each minute
- * in which nothing is heard: who was slow, and is therefore not asked, is tried again after a while.
+ * Moving average of each ingester's latency, to prefer the fast ones. It halves every idle minute,
+ * so a slow ingester is eventually tried again.
  */
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../../../base/clock.ts";
 
-/** Of the newest answer in the average: about five answers of memory, as in base/ewma-rate.ts. */
+/** Weight of the newest observation. */
 const WEIGHT = 0.2;
 const HALF_LIFE_MS = 60_000;
-/** Far more than a ring has; members that are gone fall out. */
+/** Far more than a ring has; departed instances are evicted. */
 const INSTANCES_MAX = 10_000;
 
 interface Estimate {
@@ -24,7 +24,7 @@ export class LatencyTracker {
     this.#clock = clock;
   }
 
-  /** 0 for an instance that has not answered yet: it is tried. */
+  /** 0 for an unknown instance, so it gets tried. */
   expectedMs(instanceId: string): number {
     const estimate = this.#estimates.get(instanceId);
     if (estimate === undefined) return 0;
@@ -38,7 +38,7 @@ export class LatencyTracker {
     this.#set(instanceId, expectedMs + WEIGHT * (tookMs - expectedMs));
   }
 
-  /** It failed, or was not waited for any longer: it is at least this slow. */
+  /** Records a lower bound, for a failed or abandoned request. */
   tookAtLeast(instanceId: string, ms: number): void {
     this.#set(instanceId, Math.max(ms, this.expectedMs(instanceId)));
   }

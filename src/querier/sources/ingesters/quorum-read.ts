@@ -1,12 +1,7 @@
 /**
- * One question to as many units of a ring as an answer needs (ring/reads.ts says when it is enough).
- *
- *     ask as few units as suffice ──► all of them answered ──► enough: the rest is aborted
- *          │            ▲
- *          │            └── one more: a unit failed, or the hedging delay passed without an end
- *          └──► more failed than may ──► OpError "too-many-unhealthy-instances"
- *
- * An error that is about the request (a limit, a bad matcher) is the same everywhere and ends the read at once.
+ * Sends a request to as few units as the quorum needs (ring/reads.ts), plus one more for each
+ * failure or hedging delay, and aborts the rest on quorum. Too many failures throw OpError
+ * "too-many-unhealthy-instances"; a client error ends the read at once.
  */
 import { BugError } from "../../../base/assert.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
@@ -17,23 +12,22 @@ import { isClientError } from "../request-faults.ts";
 import type { LatencyTracker } from "./latency-tracker.ts";
 import type { ReadUnit } from "./read-units.ts";
 
-/** Asks one member; may end as soon as the signal aborts. */
+/** May stop as soon as the signal aborts. */
 export type MemberCall<Result> = (member: Member, signal: AbortSignal) => Promise<Result>;
 
 export interface ReadRequest<Result> {
   readonly plan: ReadPlan;
-  /** Of the plan, best first (read-units.ts). */
+  /** Preferred first (read-units.ts). */
   readonly units: readonly ReadUnit[];
   readonly call: MemberCall<Result>;
 }
 
-/** Why a member was asked: with the first ones, because others were slow, because another failed. */
 export type RequestReason = "first" | "hedge" | "failure";
 
 export interface QuorumReadOptions {
-  /** One more unit is asked each time that this passes without an end. */
+  /** One more unit is called each time this passes without quorum. */
   readonly hedgingDelayMs: number;
-  /** False: all units are asked at once. */
+  /** False: call all units at once. */
   readonly minimizeRequests: boolean;
 }
 
@@ -48,9 +42,9 @@ interface Failure {
   readonly error: unknown;
 }
 
-const NOT_WAITED_FOR = new OpError("canceled", "the read has ended without this instance");
+const NOT_WAITED_FOR = new OpError("canceled", "the read finished without this instance");
 
-/** For one use. */
+/** Single use. */
 export class QuorumRead<Result> {
   readonly #plan: ReadPlan;
   readonly #call: MemberCall<Result>;
@@ -58,11 +52,11 @@ export class QuorumRead<Result> {
   readonly #deps: QuorumReadDependencies;
   readonly #quorum: ReadQuorum;
   readonly #unsent: ReadUnit[];
-  /** So many must be at work or done, as long as there are more. */
+  /** Units that must be in flight or done, while any are left to call. */
   readonly #unitsWanted: number;
   #unitsSent = 0;
   readonly #failedUnits = new Set<ReadUnit>();
-  /** When each was asked. */
+  /** Start time of each in-flight call. */
   readonly #pending = new Map<Member, number>();
   readonly #results = new Map<Member, Result>();
   readonly #failures: Failure[] = [];
@@ -79,7 +73,7 @@ export class QuorumRead<Result> {
     this.#call = call;
     this.#options = options;
     this.#deps = deps;
-    // Somebody must answer. (Where fewer members are left than a write needs, all of them may be missing by the numbers.)
+    // At least one unit must respond, even if the ring has fewer members than a write needs.
     const mayFail = Math.max(0, Math.min(plan.mayFail, units.length - 1));
     this.#quorum = new ReadQuorum({ ...plan, mayFail });
     this.#unsent = [...units];
@@ -87,7 +81,7 @@ export class QuorumRead<Result> {
     this.#unitsWanted = needsAll ? units.length : units.length - mayFail;
   }
 
-  /** Answers in the order of the plan. Rejects with the reason of the signal when that aborts. */
+  /** Results in plan order. Rejects with the signal's reason if it aborts. */
   async run(signal: AbortSignal | undefined): Promise<readonly Result[]> {
     signal?.throwIfAborted();
     const stop = (): void => this.#end.reject(signal?.reason);
@@ -106,12 +100,12 @@ export class QuorumRead<Result> {
       .map((member) => this.#results.get(member) as Result);
   }
 
-  /** Why the answer may be incomplete; undefined: it is not. */
+  /** Why the result may be incomplete. */
   get doubt(): string | undefined {
     return this.#quorum.doubt;
   }
 
-  /** Ids of the instances that answered. */
+  /** IDs of the instances that responded. */
   get responders(): string[] {
     return Array.from(this.#results.keys(), ({ instance }) => instance.id);
   }
@@ -166,7 +160,7 @@ export class QuorumRead<Result> {
       this.#end.reject(error);
       return;
     }
-    // As slow as one that was not waited for: whoever refuses quickly must not look quick.
+    // An instance that fails fast must not look fast.
     this.#deps.latencies.tookAtLeast(member.instance.id, this.#options.hedgingDelayMs);
     this.#failures.push({ member, error });
     this.#failedUnits.add(unit);
@@ -191,15 +185,15 @@ export class QuorumRead<Result> {
   #error(): OpError {
     const { fault, ask, missing, byZone } = this.#plan;
     if (ask.length === 0 && missing.length === 0) {
-      return new OpError("empty-ring", "empty ring: no ingester that may hold samples is in it");
+      return new OpError("empty-ring", "empty ring: no ingester with data is registered");
     }
-    if (fault !== undefined) return unhealthy(`${fault} - the answer would be incomplete`);
+    if (fault !== undefined) return unhealthy(`${fault} - the result would be incomplete`);
     const reasons = this.#failures.map(
       ({ member, error }) => `${describeMembers([member])}: ${publicText(error)}`,
     );
-    if (missing.length > 0) reasons.push(`${describeMembers(missing)}: not asked`);
+    if (missing.length > 0) reasons.push(`${describeMembers(missing)}: not queried`);
     return unhealthy(
-      `too many unhealthy instances in the ring: the answer would be incomplete without these ${byZone ? "zones" : "instances"} - ${reasons.join("; ")}`,
+      `too many unhealthy instances in the ring: the result would be incomplete without these ${byZone ? "zones" : "instances"} - ${reasons.join("; ")}`,
       this.#failures.at(-1)?.error,
     );
   }
@@ -209,7 +203,7 @@ function unhealthy(message: string, cause?: unknown): OpError {
   return new OpError("too-many-unhealthy-instances", message, {}, { cause });
 }
 
-/** Texts of unknown errors may hold anything; they stand in the log, as the cause. */
+/** Unknown errors may leak internals, so they are only logged, as the cause. */
 function publicText(error: unknown): string {
   return error instanceof OpError ? errorMessage(error) : "internal error";
 }

@@ -1,7 +1,7 @@
 /**
- * What a read asks as a whole: a zone where replicas span zones, else an instance. Units of which a part is missing from the
- * start are left out: they cannot answer for their rows. Not so while there are thin writes (ring/reads.ts), which any
- * member may have the last copy of.
+ * A read unit is a zone with zone-aware replication, otherwise an instance. Units with a missing
+ * member are skipped, except while there are thin writes (ring/reads.ts), of which any member may
+ * hold the last copy.
  */
 import { maxOf } from "../../../base/arrays.ts";
 import type { ReadPlan } from "../../../ring/reads.ts";
@@ -12,14 +12,14 @@ export interface ReadUnit {
 }
 
 export interface UnitPreferences {
-  /** A unit with such a member goes first, unless it is slow. */
+  /** A unit with a local member goes first, unless it is slow. */
   readonly isLocal: (member: Member) => boolean;
   readonly expectedMs: (instanceId: string) => number;
-  /** Whoever is expected to take this long is slow, near or not. */
+  /** Expected latency from which a unit counts as slow. */
   readonly slowMs: number;
 }
 
-/** Best first: the local one, then by how long its slowest member is expected to take. */
+/** The local unit first, then by the expected latency of the slowest member. */
 export function readUnits(
   plan: ReadPlan,
   { isLocal, expectedMs, slowMs }: UnitPreferences,

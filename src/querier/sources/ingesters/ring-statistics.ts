@@ -11,7 +11,7 @@ import {
 import { type IngesterRing, queryAllIngesters } from "./every-ingester.ts";
 import { allUserStats } from "./user-stats.ts";
 
-/** Of all ingesters of a ring; rejects as askEveryIngester does. */
+/** Statistics over all ingesters; rejects like queryAllIngesters. */
 export class RingStatistics implements TenantStatistics {
   readonly #ring: IngesterRing;
   readonly #clientFor: (member: Member) => IngesterClient;

@@ -1,19 +1,19 @@
-/** What the tenants have over all ingesters of a ring. */
+/** Per-tenant statistics over all ingesters. */
 import type { Member } from "../../../ring/ring-view.ts";
 import type { IngesterClient } from "../../../rpc/ingester.ts";
 import type { UserStats } from "../../../storage/label-statistics.ts";
 import { type IngesterRing, queryAllIngesters } from "./every-ingester.ts";
 
 export interface RingUserStats {
-  /** By tenant's name. Each series and each sample counts once, however many copies there are. */
+  /** Sorted by tenant. Replicas count once. */
   readonly stats: readonly UserStats[];
-  /** By which the sums over the ingesters were divided: the replication factor, or the ingesters if there are fewer. */
+  /** Divisor of the sums: the replication factor, or the number of ingesters if smaller. */
   readonly copies: number;
-  /** Not empty: the figures are estimates. */
+  /** If not empty, the figures are estimates. */
   readonly warnings: readonly string[];
 }
 
-/** Rejects as askEveryIngester does. */
+/** Rejects like queryAllIngesters. */
 export async function allUserStats(
   ring: IngesterRing,
   clientFor: (member: Member) => Pick<IngesterClient, "allUserStats">,

@@ -2,7 +2,7 @@ import type { DeletedTenants } from "../../../blocks/deleted-tenants.ts";
 import type { IngesterReads } from "../../../rpc/ingester.ts";
 import { emptySeriesSet } from "../../../storage/encoded-series.ts";
 
-/** Ingesters of other processes may learn of a deletion some seconds after this one, so they are not asked during it. */
+/** Hides a tenant under deletion, which remote ingesters may learn of seconds later. */
 export function withoutDeletedTenants(
   reads: IngesterReads,
   deleted: Pick<DeletedTenants, "isDeleting">,

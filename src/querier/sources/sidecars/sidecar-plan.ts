@@ -1,4 +1,4 @@
-/** Which sidecars a request has to hear, and from what time on. */
+/** Chooses the sidecars that a request reads, and from what time. */
 
 import { isUpload } from "../../../blocks/block-source.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
@@ -28,8 +28,8 @@ export function describeSidecar({ member, source }: KnownSidecar): string {
 }
 
 /**
- * `index`: the blocks that the same request reads; undefined: none are known. A sidecar uploads in order of time, so its Prometheus
- * is asked for all that follows its last block there, however late uploads or the index are.
+ * `index`: the bucket index that the same request reads, if known. A sidecar uploads in time order,
+ * so reading its Prometheus from its last indexed block on leaves no gap.
  */
 export function planSidecars(
   sidecars: readonly KnownSidecar[],
@@ -58,8 +58,8 @@ export function planSidecars(
 
 function leftOut(sidecar: KnownSidecar): string {
   const why = sidecar.source.isRefused
-    ? "is refused, because another Prometheus has the same labels"
-    : "was replaced by another Prometheus with the same labels, and what it had not uploaded is not read";
+    ? "is rejected because another Prometheus has the same labels"
+    : "was replaced by another Prometheus with the same labels, so samples that it did not upload are not queried";
   return `samples may be missing: ${describeSidecar(sidecar)} ${why}`;
 }
 

@@ -1,4 +1,4 @@
-/** The sidecars of each tenant, by the ring. */
+/** Indexes the sidecar ring by tenant. */
 import type { RingWatch } from "../../../ring/ring-watch.ts";
 import { type KnownSidecar, sourceOf } from "../../../rpc/sidecar.ts";
 
@@ -14,7 +14,7 @@ export class SidecarRing {
     this.#ring = ring;
   }
 
-  /** Stopped and dead ones too, until they are forgotten. */
+  /** Includes stopped and unhealthy sidecars until they are forgotten. */
   of(tenant: string): readonly KnownSidecar[] {
     const { view, descriptor } = this.#ring;
     if (view !== this.#view) {
@@ -23,7 +23,7 @@ export class SidecarRing {
       this.#view = view;
     }
     return (this.#byTenant.get(tenant) ?? []).map((entry) => {
-      // A view is not made again for a heartbeat.
+      // Heartbeats do not rebuild the view.
       const { heartbeatMs } = descriptor.get(entry.member.instance.id) ?? entry.member.instance;
       return { ...entry, heardAtMs: heartbeatMs };
     });

@@ -1,6 +1,6 @@
 /**
- * A source of series, plus every Prometheus behind a sidecar of the tenant. A sidecar has no replica: if one that may match does not
- * answer, the request fails, or warns if it accepts a partial answer.
+ * Adds the tenant's sidecars to another source. Sidecars have no replicas: if a matching one is
+ * unavailable, the request fails, or warns if it accepts a partial response.
  */
 import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
@@ -29,12 +29,12 @@ export interface WithSidecarsDependencies {
   readonly sidecars: { of(tenant: string): readonly KnownSidecar[] };
   readonly clientFor: (member: Member) => Queryable;
   readonly indexes: { get(tenant: string): Promise<BucketIndex> };
-  /** The sidecar of this process. It is in the ring only once its Prometheus has answered; `entered` rejects until then. */
+  /** The in-process sidecar. `entered` rejects until it has joined the ring. */
   readonly local: { readonly tenant: string; entered(): Promise<void> } | undefined;
   readonly clock: Clock;
 }
 
-/** More than a sidecar gives its Prometheus, and well below the query's timeout, so that a partial answer is still possible. */
+/** Above the sidecar's own timeout and well below the query's, to allow a partial response. */
 const SIDECAR_TIMEOUT_MS = 15_000;
 
 type Reads = SidecarPlan["reads"];
@@ -100,7 +100,7 @@ export class WithSidecars implements Queryable {
     }
     const known = sidecars.of(tenant);
     if (known.length === 0) return [];
-    // Blocks are planned after this, so with the same index or a later one. If there is none, that read says so.
+    // Blocks are planned later, with this index or a newer one. That read reports index errors.
     const index =
       request.minTimeMs < nowMs - RECENT_MS
         ? await indexes.get(tenant).catch(() => undefined)
@@ -120,10 +120,12 @@ export class WithSidecars implements Queryable {
     if (reads.length === 0) return await read(others);
     const ended = new AbortController();
     const timer = clock.after(SIDECAR_TIMEOUT_MS, () =>
-      ended.abort(new OpError("sidecar-unavailable", `no answer within ${SIDECAR_TIMEOUT_MS} ms`)),
+      ended.abort(
+        new OpError("sidecar-unavailable", `no response within ${SIDECAR_TIMEOUT_MS} ms`),
+      ),
     );
     const readOne = async ({ sidecar, minTimeMs }: Reads[number]): Promise<Result[]> => {
-      // One each, because Node warns of many listeners on a signal.
+      // One signal each, because Node warns about many listeners on one.
       const signal = AbortSignal.any([ended.signal, ...(request.signal ? [request.signal] : [])]);
       try {
         return [await read(this.#clientFor(sidecar.member), { minTimeMs, signal })];
@@ -147,20 +149,19 @@ export class WithSidecars implements Queryable {
     if (isServing(member)) return this.#deps.clientFor(member);
     throw new OpError(
       "sidecar-unavailable",
-      `it is ${shownState(member)} (if it is gone for good, forget it on /sidecar/ring)`,
+      `it is ${shownState(member)} (if it was permanently removed, forget it on /sidecar/ring)`,
     );
   }
 }
 
-const NOT_WAITED_FOR = new OpError("canceled", "the read has ended without this sidecar");
+const NOT_WAITED_FOR = new OpError("canceled", "the read finished without this sidecar");
 
-/** Warns, or throws. */
 function warnOrThrow(who: string, error: unknown, { signal, partial, warn }: MatchRequest): void {
   signal?.throwIfAborted();
   if (!(error instanceof OpError) || isClientError(error)) throw error;
   const why = `${who}: ${errorMessage(error)}`;
-  if (partial === "accepted") return warn?.(`samples of the last hours may be missing: ${why}`);
-  const message = `samples of the last hours would be missing: ${why}; partial_response=true answers without them`;
+  if (partial === "accepted") return warn?.(`recent samples may be missing: ${why}`);
+  const message = `recent samples would be missing: ${why}; set partial_response=true to accept an incomplete result`;
   if (error.code === "prometheus-unavailable") {
     throw new OpError("prometheus-unavailable", message, {}, { cause: error });
   }
