@@ -158,6 +158,6 @@ test("wrong and too large questions say what to change", async () => {
   );
   assert.match(
     await refusal("cardinality/active_series?selector=up"),
-    /^422 execution: the active series response exceeds 2000 bytes: narrow the selector, or raise -querier\.active-series/,
+    /^422 execution: the active series in the response have more than 2000 bytes: narrow the selector, or raise -querier\.active-series/,
   );
 });

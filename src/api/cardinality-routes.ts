@@ -95,7 +95,7 @@ async function activeSeries(
   if (limitBytes === 0 || lengthOf(compute) <= limitBytes) return { body: compute, warnings };
   throw new OpError(
     "execution",
-    `the active series response exceeds ${limitBytes} bytes: narrow the selector, or raise -querier.active-series-results-max-size-bytes`,
+    `the active series in the response have more than ${limitBytes} bytes: narrow the selector, or raise -querier.active-series-results-max-size-bytes`,
   );
 }
 

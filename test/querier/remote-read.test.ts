@@ -199,7 +199,7 @@ test("what is refused", async () => {
   await refused(
     Buffer.concat(Array.from({ length: 17 }, () => question)),
     400,
-    /may have 16 queries/,
+    /too many queries .*: 17 \(limit: 16\)/,
   );
   const metric = { type: "=", name: "__name__", value: "up" } as const;
   const ofJob = { type: "=~", name: "job", value: "a.*" } as const;

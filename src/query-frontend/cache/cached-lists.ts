@@ -38,7 +38,7 @@ export class CachedLists implements Lists {
     const { querier } = this.#deps;
     return await this.#list(signal, {
       ...{ tenant, query, about: "names" },
-      fetch: (part, signal) => querier.labelNames(tenant, part, signal),
+      load: (part, signal) => querier.labelNames(tenant, part, signal),
     });
   }
 
@@ -51,17 +51,16 @@ export class CachedLists implements Lists {
     const { querier } = this.#deps;
     return await this.#list(signal, {
       ...{ tenant, query, about: `values of ${name}` },
-      fetch: (part, signal) => querier.labelValues(tenant, name, part, signal),
+      load: (part, signal) => querier.labelValues(tenant, name, part, signal),
     });
   }
 
   async series(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<SeriesResult> {
     const { querier, cache } = this.#deps;
     if (cache === undefined) return await querier.series(tenant, query, signal);
-    const fetch: SeriesListRequest["fetch"] = (part, signal) =>
-      querier.series(tenant, part, signal);
+    const load: SeriesListRequest["load"] = (part, signal) => querier.series(tenant, part, signal);
     return await this.#withDeadline(tenant, signal, (now, signal) =>
-      this.#series.get({ ...now, tenant, query, fetch }, signal),
+      this.#series.get({ ...now, tenant, query, load }, signal),
     );
   }
 

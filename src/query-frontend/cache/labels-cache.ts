@@ -25,8 +25,8 @@ export interface ListRequest {
   readonly query: LabelsQuery;
   readonly limits: Limits;
   readonly nowMs: number;
-  readonly fetch: (query: LabelsQuery, signal: AbortSignal) => Promise<ListResult<string>>;
-  /** Merges and deduplicates lists returned by `fetch`. */
+  readonly load: (query: LabelsQuery, signal: AbortSignal) => Promise<ListResult<string>>;
+  /** Merges and deduplicates lists returned by `load`. */
   readonly join: (lists: readonly (readonly string[])[]) => readonly string[];
 }
 
@@ -57,17 +57,17 @@ export class LabelsCache {
 
   /** Identical concurrent requests are coalesced. */
   async get(request: ListRequest, signal: AbortSignal): Promise<ListResult<string>> {
-    const { tenant, about, query, fetch } = request;
-    if (query.noStore === true) return await fetch(query, signal);
+    const { tenant, about, query, load } = request;
+    if (query.noStore === true) return await load(query, signal);
     const key = JSON.stringify([tenant, about, query]);
     return await this.#inFlight.get(key, signal, (shared) => this.#find(request, shared));
   }
 
   async #find(request: ListRequest, signal: AbortSignal): Promise<ListResult<string>> {
-    const { query, limits, nowMs, fetch } = request;
+    const { query, limits, nowMs, load } = request;
     const window = labelsWindow(query, limits, nowMs);
     const middle = window && (await this.#middle(request, window, signal));
-    if (window === undefined || middle === undefined) return await fetch(query, signal);
+    if (window === undefined || middle === undefined) return await load(query, signal);
     const { minTimeMs, maxTimeMs } = middle.days;
     const ends = [
       { ...query, startMs: window.minTimeMs, endMs: minTimeMs - 1 },
@@ -75,7 +75,7 @@ export class LabelsCache {
     ].filter(({ startMs, endMs }) => startMs <= endMs);
     const lists = await Promise.all([
       this.#ofDays(request, middle, signal),
-      ...ends.map((end) => fetch(end, signal)),
+      ...ends.map((end) => load(end, signal)),
     ]);
     return joined(request, lists);
   }
@@ -99,7 +99,7 @@ export class LabelsCache {
     signal: AbortSignal,
   ): Promise<ListResult<string>> {
     const { lists, metrics } = cache;
-    const { query, limits, nowMs, fetch } = request;
+    const { query, limits, nowMs, load } = request;
     metrics.requests.inc(REQUEST);
     const key = keyOf(request, days);
     const [entry] = await lists.get([key]);
@@ -108,7 +108,7 @@ export class LabelsCache {
       metrics.hits.inc(REQUEST);
       return stored.list;
     }
-    const list = await fetch({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
+    const list = await load({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
     // A list with warnings may be incomplete.
     if (list.warnings.length === 0) {
       const blocks = state.blocksMark(days, 0);

@@ -10,7 +10,7 @@ import { joinSeriesLists, readSeriesList, writeSeriesList } from "./series-list.
 
 export interface SeriesListRequest
   extends Pick<ListRequest, "tenant" | "query" | "limits" | "nowMs"> {
-  readonly fetch: (query: LabelsQuery, signal: AbortSignal) => Promise<SeriesResult>;
+  readonly load: (query: LabelsQuery, signal: AbortSignal) => Promise<SeriesResult>;
 }
 
 /** About 3,000 series, which take 15 ms to merge. */
@@ -32,14 +32,14 @@ export class SeriesCache {
   }
 
   async get(request: SeriesListRequest, signal: AbortSignal): Promise<SeriesResult> {
-    const { tenant, query, limits, fetch } = request;
+    const { tenant, query, limits, load } = request;
     const lengthMs = query.endMs - query.startMs;
     const isCacheable = lengthMs >= CACHED_MIN_MS && limits.resultsCacheTtlForLabelsQueryMs > 0;
-    if (!isCacheable || query.noStore === true) return await fetch(query, signal);
+    if (!isCacheable || query.noStore === true) return await load(query, signal);
     const key = JSON.stringify([tenant, query.matcherSets, Math.round(lengthMs / CACHED_MIN_MS)]);
     const joined = this.#small.has(key) ? await this.#join(request, signal) : undefined;
     if (joined !== undefined) return joined;
-    const result = await fetch(query, signal);
+    const result = await load(query, signal);
     const isSmall = !result.truncated && result.body.length <= RESULT_MAX_BYTES;
     if (isSmall) this.#small.set(key, true);
     else this.#small.delete(key);
@@ -48,7 +48,7 @@ export class SeriesCache {
 
   /** Undefined if the result is too large. */
   async #join(request: SeriesListRequest, signal: AbortSignal): Promise<SeriesResult | undefined> {
-    const { query, limits, fetch } = request;
+    const { query, limits, load } = request;
     const { limit } = query;
     try {
       const { items, ...status } = await this.#lists.get(
@@ -58,7 +58,7 @@ export class SeriesCache {
           // Unlimited, so the total can be checked against the series limit.
           query: { ...query, limit: 0 },
           join: joinSeriesLists,
-          fetch: async (part, shared) => listed(await fetch(part, shared)),
+          load: async (part, shared) => listed(await load(part, shared)),
         },
         signal,
       );

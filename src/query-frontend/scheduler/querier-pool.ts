@@ -222,7 +222,7 @@ function isUnreached(error: unknown, { id }: Querier): boolean {
   return isUnreachable(error) && error.data["instance"] === id;
 }
 
-/** Another querier may answer the same request. */
+/** Another querier may succeed with the same request. */
 function isRetryable(error: unknown): boolean {
   if (!(error instanceof OpError) || error.code === "timeout") return false;
   return error.code === "too-many-requests" || answerFor(error).status >= 500;

@@ -168,7 +168,7 @@ test("of sidecars with one label set the latest owner is read, and the others ar
   fixture.add("twin", "eu", { isRefused: true, claimedAtMs: 0 });
   const withTwin = await fixture.select();
   assert.deepEqual(withTwin.from, ["new"]);
-  assert.match(withTwin.warnings ?? "", /sidecar twin .* is refused/);
+  assert.match(withTwin.warnings ?? "", /sidecar twin .* is rejected/);
 });
 
 test("cached answers are used for old times only, and not after a sidecar has come", async () => {

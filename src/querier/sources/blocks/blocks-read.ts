@@ -24,7 +24,7 @@ export interface BlocksReadRequest<Result> {
   readonly range: ChosenRange;
   /** The block's owners, preferred first. */
   readonly gatewaysFor: (ulid: string) => readonly StoreGateway[];
-  readonly fetch: (gateway: StoreGateway, request: GatewayRequest) => Promise<BlocksAnswer<Result>>;
+  readonly read: (gateway: StoreGateway, request: GatewayRequest) => Promise<BlocksAnswer<Result>>;
 }
 
 export interface MissingBlock extends ChosenRange {
@@ -99,7 +99,7 @@ export class BlocksRead<Result> {
     let found: BlocksAnswer<Result>;
     try {
       const request = { blocks, minTimeMs, maxTimeMs, isCut };
-      found = await this.#request.fetch(gateway, request);
+      found = await this.#request.read(gateway, request);
     } catch (error) {
       const isFinal = isClientError(error) || isAborted(error);
       if (!(error instanceof OpError) || isFinal) throw error;

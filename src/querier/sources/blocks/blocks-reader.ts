@@ -145,9 +145,9 @@ export class BlocksReader {
   async #list<Result>(
     scope: BlocksScope,
     { partial, warn }: MatchRequest,
-    fetch: Fetch<Result>,
+    read: Fetch<Result>,
   ): Promise<readonly Result[]> {
-    const { done, warnings } = await this.#read(scope, partial, fetch);
+    const { done, warnings } = await this.#read(scope, partial, read);
     for (const warning of warnings) warn?.(warning);
     return done.results;
   }
@@ -155,7 +155,7 @@ export class BlocksReader {
   async #read<Result>(
     scope: BlocksScope,
     partial: PartialAnswers | undefined,
-    fetch: Fetch<Result>,
+    read: Fetch<Result>,
   ): Promise<Read<Result>> {
     const { tenant, range, plan } = scope;
     const { metrics, gatewaysFor } = this.#deps;
@@ -163,7 +163,7 @@ export class BlocksReader {
       new BlocksRead<Result>({
         range,
         gatewaysFor: (ulid) => gatewaysFor(tenant, ulid),
-        fetch: ({ client }, part) => fetch(client, part),
+        read: ({ client }, part) => read(client, part),
       });
     let done = newRead();
     await done.run(plan.blocks);
