@@ -40,10 +40,7 @@ const OPEN = 0x7b;
 const CLOSE = 0x7d;
 const LIST_END = 0x5d;
 
-/**
- * The first `limit` series of a vector or matrix; undefined if nothing would be cut. Scans only the
- * part that it returns.
- */
+/** The first `limit` series of a vector or matrix; undefined if nothing would be cut. */
 export function firstSeries(data: Uint8Array, limit: number): JsonParts | undefined {
   const listStart = Buffer.from(data.buffer, data.byteOffset, data.byteLength).indexOf(LIST_START);
   if (listStart < 0) return undefined;

@@ -1,7 +1,4 @@
-/**
- * Label names in URL paths, in Prometheus' "values" escaping: the prefix `U__`, `_HEX_` for a
- * special character and `__` for an underscore.
- */
+/** Prometheus' "values" escaping of label names: prefix `U__`, then `_HEX_`, and `__` for `_`. */
 
 /** Undefined if the segment is not a valid label name. */
 export function labelNameOfPath(segment: string): string | undefined {

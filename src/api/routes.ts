@@ -1,7 +1,4 @@
-/**
- * The Prometheus query API (docs/http-api.md). Parameters are parsed in Prometheus' order, so a
- * request with two errors reports the same one.
- */
+/** The query API. Parameters are parsed in Prometheus' order, so the same error comes first. */
 
 import type { FastifyInstance, onRequestHookHandler } from "fastify";
 import { QueryEstimates, type QueryEstimatesDependencies } from "../query/estimates.ts";

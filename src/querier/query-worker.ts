@@ -1,7 +1,4 @@
-/**
- * Worker thread entry point for PromQL, remote read and `series` jobs. Results are marked with
- * `move`, so that piscina transfers them without a copy.
- */
+/** Worker thread entry point. Results are marked with `move`, so piscina does not copy them. */
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { freeBytes } from "../base/free-bytes.ts";
 import runQuery, { type QueryJob } from "../promql/engine/worker.ts";

@@ -47,16 +47,10 @@ export interface QueryRequest extends QueryWindow {
   readonly noStore?: boolean;
   /** The parent query, if this is a split, shard or slice. */
   readonly whole?: ParentQuery;
-  /**
-   * Evaluate only this shard, or this time slice of an instant query, and return a partial result
-   * (src/promql/plan/shardable.ts, sliceable.ts).
-   */
+  /** Return the partial result of this shard or time slice (promql/plan/shardable.ts). */
   readonly shard?: SeriesShard | undefined;
   readonly slice?: TimeSlice | undefined;
-  /**
-   * Partial results of all shards or slices, to merge instead of reading data. For slices, `slice`
-   * is any one of them.
-   */
+  /** Partial results to merge instead of reading data. For slices, `slice` is any one of them. */
   readonly given?: readonly Uint8Array[] | undefined;
 }
 

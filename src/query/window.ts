@@ -28,10 +28,7 @@ export function earliestMs(limits: Limits, nowMs: number): number {
   return limits.maxQueryLookbackMs > 0 ? nowMs - limits.maxQueryLookbackMs : TIME_MIN_MS;
 }
 
-/**
- * The steps within max_query_lookback; undefined if there are none. Unlike Mimir this keeps the
- * step grid, so a panel's points do not move.
- */
+/** The steps within max_query_lookback, if any. Unlike Mimir, this keeps the step grid. */
 export function clampWindow(window: QueryWindow, earliest: number): QueryWindow | undefined {
   if (window.startMs >= earliest) return window;
   if (window.endMs < earliest || window.stepMs === 0) return undefined;

@@ -19,10 +19,7 @@ export interface InvalidationState {
   readonly late: LateSamples;
   /** Time of the last deletion request; 0: never. */
   readonly deletedAtMs: number;
-  /**
-   * A digest that changes when block changes may change results for the range. `resolutionMaxMs`:
-   * the coarsest data that may be read.
-   */
+  /** A digest of the blocks that can change results for the range, up to the given resolution. */
   blocksMark(range: ChosenRange, resolutionMaxMs: number): string;
 }
 
@@ -47,10 +44,7 @@ export class InvalidationSource {
     this.#rounds = new SharedRounds(dependencies.clock);
   }
 
-  /**
-   * Undefined if the bucket is unavailable. Rejects without ingester quorum. `name` may be
-   * federated.
-   */
+  /** Undefined if the bucket is unavailable. Rejects without ingester quorum. */
   of(name: string, signal: AbortSignal): Promise<InvalidationState | undefined> {
     return this.#rounds.get(name, signal, (shared) => this.#fetch(name, shared));
   }

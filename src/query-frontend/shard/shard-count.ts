@@ -30,10 +30,7 @@ export function shardCountFor(
   return most < 2 ? 1 : 2 ** Math.floor(Math.log2(most));
 }
 
-/**
- * Delayed name removal checks for duplicates across all series, and replicas hash to different
- * shards.
- */
+/** Delayed name removal needs all series together, and replicas hash to different shards. */
 function isDivisible({ isWithinLookback, plan }: PlannedQuery): boolean {
   const { delayedNameRemoval, replicaLabels = [] } = plan.options;
   return isWithinLookback && !delayedNameRemoval && replicaLabels.length === 0;

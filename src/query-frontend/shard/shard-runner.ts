@@ -1,7 +1,4 @@
-/**
- * Runs a query's shards or time slices, then has a querier evaluate the rest on their partial
- * results.
- */
+/** Runs a query's shards or time slices, then has a querier merge their partial results. */
 import { mapConcurrently } from "../../base/map-concurrently.ts";
 import { toldNotes } from "../../promql/engine/annotations.ts";
 import { PARTIAL_RESULTS_MAX_BYTES } from "../../promql/partial/partial-result.ts";

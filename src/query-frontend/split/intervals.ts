@@ -1,7 +1,4 @@
-/**
- * Splits range queries at multiples of an interval (midnight UTC by default), so that queries with
- * different starts share cache entries.
- */
+/** Splits range queries at multiples of an interval, so overlapping ones share cache entries. */
 import { type Expr, inputsOf } from "../../promql/syntax/ast.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryRequest } from "../../query/service.ts";

@@ -1,7 +1,4 @@
-/**
- * Messages between frontends and remote queriers (docs/rpc.md). A new request or stats field does
- * not compile until it has a schema here.
- */
+/** Frontend-querier messages (docs/rpc.md). A new field does not compile without a schema here. */
 
 import { z } from "zod";
 import { OpError } from "../../base/errors.ts";

@@ -1,7 +1,4 @@
-/**
- * Reads each block from one of its store-gateways, and from the next if that one fails or has not
- * loaded it. Blocks that none could read are reported with the reasons.
- */
+/** Reads each block from its store-gateways in turn, and reports those that none could read. */
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";

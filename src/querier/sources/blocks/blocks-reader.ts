@@ -192,10 +192,7 @@ export class BlocksReader {
   }
 }
 
-/**
- * A missing block may have been compacted and deleted since the index was read. Reads its
- * successors and returns the blocks that are still missing.
- */
+/** Reads successors of blocks compacted since the index was read; returns those still missing. */
 async function readSuccessors(
   plan: BlocksPlan,
   done: BlocksRead<unknown>,

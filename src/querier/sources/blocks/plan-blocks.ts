@@ -28,10 +28,7 @@ export interface ResolutionChoice {
 
 export const RAW: ResolutionChoice = { resolutionMaxMs: 0 };
 
-/**
- * A block marked for deletion is skipped once its successor (compacted or downsampled) is in the
- * index. Without a successor it is read for as long as it exists.
- */
+/** A block marked for deletion is read until its successor is in the index. */
 export function planBlocks(
   { blocks, deletionMarks, damagedBlocks = [], updatedAtMs }: BucketIndex,
   range: ChosenRange,

@@ -3,10 +3,7 @@ import { maxOf, minOf } from "../../../base/arrays.ts";
 import type { RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 
-/**
- * Covers samples with future timestamps (creation_grace_period, 10m by default), clock skew, and
- * retention advancing during the read.
- */
+/** Covers future timestamps (creation_grace_period), clock skew and retention during the read. */
 const MARGIN_MS = 15 * 60_000;
 
 /** Entry of `Instance.versions`: the retention period of the ingester, in seconds. */

@@ -27,10 +27,7 @@ export interface IngesterResults<Result> {
   readonly warnings: readonly string[];
 }
 
-/**
- * Tolerates as many failures as a query does. With more, some series would be missing, so it throws
- * OpError "too-many-unhealthy-instances".
- */
+/** Tolerates as many failures as a query does; with more, some series would be missing. */
 export async function queryAllIngesters<Result>(
   ring: IngesterRing,
   call: (member: Member, signal: AbortSignal) => Promise<Result>,

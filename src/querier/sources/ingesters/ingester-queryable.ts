@@ -1,7 +1,4 @@
-/**
- * A Queryable over the ingester ring. Reads a quorum of the tenant's shard and merges the results,
- * so they contain every acknowledged sample (quorum-read.ts).
- */
+/** Reads a quorum of the tenant's ingesters, so results contain every acknowledged sample. */
 import { maxOf } from "../../../base/arrays.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { answerFor } from "../../../http/errors.ts";
@@ -28,10 +25,7 @@ import { readUnits } from "./read-units.ts";
 export interface IngesterQueryableOptions extends QuorumReadOptions {
   /** False: read all ingesters, not only the tenant's shard. */
   readonly shuffleShardingEnabled: boolean;
-  /**
-   * Ingesters that were in the tenant's shard within this period are read too. The tenant's
-   * query_ingesters_within can only lengthen it.
-   */
+  /** Also read past members of the tenant's shard; query_ingesters_within can only lengthen it. */
   readonly lookBackMs: number;
   /** The in-process ingester and the local zone are preferred. "": none. */
   readonly localInstanceId: string;
@@ -53,10 +47,7 @@ export interface IngesterQueryableDependencies {
   readonly ring: { shard(request: ShardRequest): RingView };
   /** Called for each request; throwing counts as a failure of the member. */
   readonly clientFor: (member: Member) => IngesterReads;
-  /**
-   * Called after a response: true if our ring is at least as new as the instance's
-   * (ring-digest.ts).
-   */
+  /** After a response: whether our ring is at least as new as the instance's (ring-digest.ts). */
   readonly catchUpWith?: (instanceId: string) => Promise<boolean>;
   readonly limits: LimitsSource;
   readonly clock: Clock;

@@ -1,7 +1,4 @@
-/**
- * Moving average of each ingester's latency, to prefer the fast ones. It halves every idle minute,
- * so a slow ingester is eventually tried again.
- */
+/** Moving average of ingester latency. It decays, so a slow ingester is eventually tried again. */
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../../../base/clock.ts";
 
