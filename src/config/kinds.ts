@@ -18,6 +18,8 @@ export interface Kind<T> {
   readonly parse: (text: string) => Parsed<T>;
   /** What the YAML of a structure must be. */
   readonly structure?: z.ZodType<T>;
+  /** In a list of mappings, the keys whose values are text as written: `1.0` is not `1`. */
+  readonly textKeys?: readonly string[];
   readonly print: (value: T) => unknown;
   /** A flag of this kind may stand alone: it then means this text. */
   readonly bareFlag?: string;

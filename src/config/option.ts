@@ -178,9 +178,10 @@ export function targets(texts: Texts<readonly Target[]>): Option<readonly Target
 export function structure<T>(
   name: string,
   check: z.ZodType<T>,
-  texts: Texts<T> & { readonly print?: (value: T) => unknown },
+  texts: Texts<T> & Partial<Pick<Kind<T>, "print" | "textKeys">>,
 ): Option<T> {
-  return option(structureKind(name, check, texts.print), { ...texts, flag: null }, texts.default);
+  const kind = { ...structureKind(name, check, texts.print), textKeys: texts.textKeys ?? [] };
+  return option(kind, { ...texts, flag: null }, texts.default);
 }
 
 /** Why a declared option does nothing; undefined if it works. */

@@ -121,6 +121,7 @@ class MappingReader {
 
   /** Undefined: the problems have been reported, each at its own place inside the value. */
   #structure(kind: Kind<unknown>, node: Node, name: string): { value: unknown } | undefined {
+    this.#keepAsText(node, kind.textKeys ?? []);
     const checked = kind.structure?.safeParse(node.toJS(this.#file.document));
     if (checked?.success) return { value: checked.data };
     for (const issue of checked?.error.issues ?? []) {
@@ -131,6 +132,17 @@ class MappingReader {
       );
     }
     return undefined;
+  }
+
+  #keepAsText(list: Node, keys: readonly string[]): void {
+    if (!isSeq(list)) return;
+    for (const item of list.items.map((one) => this.#file.resolve(one)).filter(isMap)) {
+      for (const { key, value } of this.#file.entries(item)) {
+        if (keys.includes(key) && isScalar(value) && value.value !== null) {
+          value.value = scalarText(value);
+        }
+      }
+    }
   }
 
   /** The deepest node on the way to a part of a value. */

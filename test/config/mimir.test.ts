@@ -288,6 +288,21 @@ blocks_storage:
   await good("", "-common.instrument-reference-leaks.percentage=1");
 });
 
+test("a relabel rule keeps text that looks like a number as it is written", async () => {
+  const { config } = await good(`
+limits:
+  metric_relabel_configs:
+    - { action: drop, source_labels: [le], regex: 1.0 }
+    - { target_label: a, <<: { regex: True, replacement: 007, separator: 0x10 } }
+    - { action: hashmod, target_label: b, modulus: 0x10, replacement: }
+`);
+  assert.deepEqual(config.limits.metricRelabelConfigs, [
+    { action: "drop", source_labels: ["le"], regex: "1.0" },
+    { target_label: "a", regex: "True", replacement: "007", separator: "0x10" },
+    { action: "hashmod", target_label: "b", modulus: 16, replacement: "" },
+  ]);
+});
+
 test("public files load, unless they need Consul or leave the bucket unnamed", {
   skip: MIMIR_CONFIGS.skip,
 }, async () => {

@@ -2,11 +2,8 @@
 import { z } from "zod";
 import type { MetricRelabelConfig } from "../../model/limits.ts";
 
-/** Prometheus reads `regex: 404` and `replacement: true` as text, and an empty value as "". */
-const text = z.preprocess(
-  (value) => (typeof value === "number" || typeof value === "boolean" ? `${value}` : (value ?? "")),
-  z.string(),
-);
+/** Prometheus reads an empty value as "". */
+const text = z.preprocess((value) => value ?? "", z.string());
 
 const action = z.preprocess(
   (value) => (typeof value === "string" ? value.toLowerCase() : value),

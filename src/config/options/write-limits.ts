@@ -110,6 +110,7 @@ export const writeLimits = {
   }),
   metricRelabelConfigs: structure("list of relabel rules", relabelConfigs, {
     yaml: "limits.metric_relabel_configs",
+    textKeys: ["separator", "regex", "replacement"],
     default: [],
     doc: "Prometheus relabel rules for every pushed series; see [write-limits.md](write-limits.md).",
   }),
