@@ -29,6 +29,14 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   repair: ["repair-time", "repair-bytes", "repair-p99-ratio"],
   recovery: ["recovery", "recovery-cpu"],
   blocks: ["block-bytes"],
+  cut: ["cut-cpu", "cut-time", "push-p99-under-cut"],
+  queries: ["query-rate-cpu", "query-series-cpu", "query-month-cpu", "query-peak-memory"],
+  "store-gateway": ["gateway-cold-gets", "gateway-warm-gets"],
+  frontend: ["frontend-cold", "frontend-warm", "dashboard-rate"],
+  "frontend-hop": ["hop-querier", "hop-cpu"],
+  shards: ["shards-whole", "shards", "shards-apart"],
+  "query-90d": ["query-90d-raw-cpu", "query-90d-cpu"],
+  compaction: ["merge-speed", "merge-memory"],
 };
 
 for (const [program, rows] of Object.entries(ROWS)) {
@@ -42,6 +50,7 @@ for (const [program, rows] of Object.entries(ROWS)) {
 test("the list of programs is the one above", () => {
   const { status, output } = run();
   assert.equal(status, 0, output);
-  for (const program of Object.keys(ROWS)) assert.match(output, new RegExp(`^  ${program} `, "m"));
+  const listed = [...output.matchAll(/^ {2}(\S+) /gm)].map(([, name]) => name);
+  assert.deepEqual(listed.sort(), [...Object.keys(ROWS), "all"].sort());
   assert.equal(run("nothing-like-that").status, 1);
 });
