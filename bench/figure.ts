@@ -1,8 +1,9 @@
 /** One number of one server, with the budget that it is measured against. */
 export interface Row {
-  /** Stable: rows of docs/performance.md are found by it. */
+  /** Stable: the docs refer to it. */
   readonly id: string;
-  readonly what: string;
+  /** Its label in docs/performance.md. A figure without one is only printed. */
+  readonly what?: string;
   readonly unit: string;
   /** At most this; absent where there is no budget of ours. */
   readonly budget?: number;
@@ -13,39 +14,23 @@ export interface Row {
 export interface Figure extends Row {
   /** By server name. */
   readonly values: ReadonlyMap<string, number>;
-  /** What other programs took of the machine meanwhile: above a few percent, latencies mean little. */
-  readonly othersPercent: number;
 }
 
 /** Puts what several servers measured for the same rows side by side. */
 export class FigureTable {
-  readonly #rows = new Map<
-    string,
-    { row: Row; values: Map<string, number>; othersPercent: number }
-  >();
+  readonly #rows = new Map<string, { row: Row; values: Map<string, number> }>();
 
   add(server: string, row: Row, value: number): void {
-    const entry = this.#rows.get(row.id) ?? {
-      row,
-      values: new Map<string, number>(),
-      othersPercent: Number.NaN,
-    };
+    const entry = this.#rows.get(row.id) ?? { row, values: new Map<string, number>() };
     entry.values.set(server, value);
     this.#rows.set(row.id, entry);
     console.log(`${row.id}: ${server}: ${format(value)} ${row.unit}`);
   }
 
-  /** For the rows that have none yet: those of the program that just ended. */
-  endProgram(othersPercent: number): void {
-    for (const entry of this.#rows.values()) {
-      if (Number.isNaN(entry.othersPercent)) entry.othersPercent = othersPercent;
-    }
-  }
-
   get figures(): Figure[] {
-    return [...this.#rows.values()].map(({ row, ...measured }) => {
-      const budget = row.budget ?? row.budgetBeside?.(measured.values);
-      return { ...row, ...measured, ...(budget === undefined ? {} : { budget }) };
+    return [...this.#rows.values()].map(({ row, values }) => {
+      const budget = row.budget ?? row.budgetBeside?.(values);
+      return { ...row, values, ...(budget === undefined ? {} : { budget }) };
     });
   }
 }

@@ -10,11 +10,12 @@
  * Every figure is CPU, memory or time of the server's process as the kernel counts it; the sender runs here, on the
  * same machine, with bodies made beforehand.
  */
-import { availableParallelism } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
+import { availableParallelism, cpus, totalmem } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { FigureTable, format } from "./figure.ts";
-import { updatePage } from "./performance-page.ts";
+import { type Figure, FigureTable, format } from "./figure.ts";
+import { withResults } from "./performance-page.ts";
 import { machineCpuSeconds, ownCpuSeconds } from "./process-usage.ts";
 import { auth } from "./programs/auth.ts";
 import { blocks } from "./programs/blocks.ts";
@@ -63,6 +64,7 @@ const PROGRAMS = [
   blocks,
   compaction,
 ];
+const PAGE = join(import.meta.dirname, "../docs/performance.md");
 const SMOKE_SCALE = 0.01;
 
 const { positionals, values } = parseArgs({
@@ -95,18 +97,21 @@ const missing = values.peers ? PEERS.filter((kind) => !Server.isInstalled(kind))
 for (const { name } of missing) console.log(`${name} is not installed: no figures of it`);
 
 const scale = values.smoke ? SMOKE_SCALE : Number(values.scale);
-const table = new FigureTable();
+if (values.write && scale !== 1) throw new Error("--write takes figures of full size only");
+const figures: Figure[] = [];
 for (const program of chosen) {
   console.log(`\n=== ${program.name}: ${program.what}`);
+  const table = new FigureTable();
   const others = watchOthers();
   await program.run({ servers: [MUNINN, ...peers], table, scale });
   const percent = others();
-  table.endProgram(percent);
+  figures.push(...table.figures);
   console.log(`other programs took ${format(percent)} % of the machine meanwhile`);
+  if (values.write) record(program.name, table.figures, percent);
 }
 
 console.log("");
-for (const { id, unit, budget, values: byServer } of table.figures) {
+for (const { id, unit, budget, values: byServer } of figures) {
   const ours = byServer.get(MUNINN.name) ?? Number.NaN;
   const verdict = budget === undefined ? "" : ours <= budget ? "  within budget" : "  OVER BUDGET";
   const all = [...byServer].map(([server, value]) => `${server} ${format(value)}`).join(" · ");
@@ -114,11 +119,19 @@ for (const { id, unit, budget, values: byServer } of table.figures) {
     `${id.padEnd(23)} ${all} ${unit}${budget === undefined ? "" : ` · budget ${format(budget)}`}${verdict}`,
   );
 }
-if (values.write) {
-  if (scale !== 1) throw new Error("--write takes figures of full size only");
-  const page = join(import.meta.dirname, "../docs/performance.md");
-  updatePage(page, table.figures, new Date().toISOString().slice(0, 10));
-  console.log(`\nwritten to ${page}`);
+
+function record(program: string, measured: readonly Figure[], othersPercent: number): void {
+  const model = cpus()[0]?.model.trim() ?? "unknown CPU";
+  const page = withResults(readFileSync(PAGE, "utf8"), {
+    program,
+    figures: measured,
+    peerVersions: new Map(peers.map((kind) => [kind.name, Server.versionOf(kind)])),
+    machine: `${cpus().length} × ${model}, ${Math.round(totalmem() / 2 ** 30)} GiB`,
+    date: new Date().toISOString().slice(0, 10),
+    othersPercent,
+  });
+  writeFileSync(PAGE, page);
+  console.log(`written to ${PAGE}`);
 }
 
 /** Call the result once all servers have ended: what others took since, in percent of all cores. */

@@ -1,58 +1,60 @@
-/** Keeps the table of results in docs/performance.md: new figures replace the rows of the same id, others stay. */
-import { readFileSync, writeFileSync } from "node:fs";
-import { cpus, totalmem } from "node:os";
+/** Writes a program's figures into its table in docs/performance.md. */
 import { type Figure, format } from "./figure.ts";
 
-const BEGIN = "<!-- results -->";
+/** One run of one program. */
+export interface Run {
+  readonly program: string;
+  readonly figures: readonly Figure[];
+  /** By peer name. */
+  readonly peerVersions: ReadonlyMap<string, string>;
+  readonly machine: string;
+  readonly date: string;
+  /** CPU that other processes used meanwhile. Above a few percent, latencies mean little. */
+  readonly othersPercent?: number;
+}
+
 const END = "<!-- /results -->";
 
-export function updatePage(path: string, figures: readonly Figure[], today: string): void {
-  const page = readFileSync(path, "utf8");
-  writeFileSync(path, replaceRows(page, figures, `${today}, ${machine()}`));
+/** Replaces the table between the program's markers, or appends a section if the page has none. */
+export function withResults(page: string, run: Run): string {
+  const figures = run.figures.filter(({ what }) => what !== undefined);
+  if (figures.length === 0) return page;
+  const begin = `<!-- results ${run.program} -->`;
+  const results = `${begin}\n${tableOf({ ...run, figures })}\n`;
+  const from = page.indexOf(begin);
+  if (from === -1) return `${page}\n## ${run.program}\n\n${results}${END}\n`;
+  const to = page.indexOf("<!--", from + begin.length);
+  if (to === -1 || !page.startsWith(END, to)) throw new Error(`${begin} has no ${END}`);
+  return page.slice(0, from) + results + page.slice(to);
 }
 
-/** The page with these figures in it. Rows look like: | id | what | Muninn | budget | Prometheus | VictoriaMetrics | measured | */
-export function replaceRows(page: string, figures: readonly Figure[], measured: string): string {
-  const begin = page.indexOf(BEGIN);
-  const end = page.indexOf(END);
-  if (begin === -1 || end < begin) throw new Error(`the page has no ${BEGIN} … ${END}`);
-  const lines = page
-    .slice(begin + BEGIN.length, end)
-    .trim()
-    .split("\n");
-  const [header = "", rule = "", ...rows] = lines;
-  const byId = new Map(rows.map((row) => [row.split("|")[1]?.trim() ?? "", row]));
-  for (const figure of figures) byId.set(`\`${figure.id}\``, rowOf(figure, measured));
-  const table = [header, rule, ...byId.values()].join("\n");
-  return `${page.slice(0, begin)}${BEGIN}\n${table}\n${page.slice(end)}`;
-}
-
-function rowOf(figure: Figure, measured: string): string {
-  const value = (server: string): string => {
-    const found = figure.values.get(server);
-    return found === undefined ? "–" : format(found);
-  };
-  const ours = figure.values.get("Muninn") ?? Number.NaN;
-  const missed = figure.budget !== undefined && ours > figure.budget;
-  const cells = [
+function tableOf(run: Run): string {
+  const { figures, othersPercent } = run;
+  const peers = [...run.peerVersions].filter(([name]) =>
+    figures.some(({ values }) => values.has(name)),
+  );
+  const hasBudgets = figures.some(({ budget }) => budget !== undefined);
+  const header = ["Figure", "What", "Muninn", ...peers.map((peer) => peer.join(" "))];
+  if (hasBudgets) header.push("Budget");
+  const rows = figures.map((figure) => [
     `\`${figure.id}\``,
-    `${figure.what} (${figure.unit})`,
-    `${value("Muninn")}${missed ? " **missed**" : ""}`,
-    figure.budget === undefined ? "–" : `≤ ${budgetText(figure.budget)}`,
-    value("Prometheus"),
-    value("VictoriaMetrics"),
-    `${measured}, others ${format(figure.othersPercent)} %`,
-  ];
-  return `| ${cells.join(" | ")} |`;
+    `${figure.what} (${figure.unit})`.replaceAll("|", "\\|"),
+    cellOf(figure, "Muninn"),
+    ...peers.map(([name]) => cellOf(figure, name)),
+    ...(hasBudgets ? [budgetOf(figure)] : []),
+  ]);
+  const lines = [header, header.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`);
+  const others = othersPercent === undefined ? "" : `, other load ${Math.round(othersPercent)} %`;
+  const method = `\`npm run bench -- ${run.program}\`, ${run.date}, ${run.machine}${others}.`;
+  return `${lines.join("\n")}\n\n${method}`;
 }
 
-/** As it was set, or to three digits where it was measured. */
-function budgetText(budget: number): string {
-  return Number.isInteger(budget * 100) ? String(budget) : format(budget);
+function cellOf({ values }: Figure, server: string): string {
+  return format(values.get(server) ?? Number.NaN);
 }
 
-function machine(): string {
-  const [cpu] = cpus();
-  const gibibytes = Math.round(totalmem() / 2 ** 30);
-  return `${cpus().length} × ${cpu?.model.trim() ?? "unknown CPU"}, ${gibibytes} GiB`;
+function budgetOf({ budget, values }: Figure): string {
+  if (budget === undefined) return "–";
+  const isMissed = (values.get("Muninn") ?? Number.NaN) > budget;
+  return `≤ ${Number(format(budget))}${isMissed ? ", **missed**" : ""}`;
 }

@@ -11,12 +11,12 @@ import type { BenchContext, BenchProgram } from "./program.ts";
 
 const CPU = {
   id: "auth-cpu",
-  what: "CPU of saturated ingest with a token, against the same without authentication",
+  what: "CPU of saturated ingest with a token ÷ without authentication",
   unit: "×",
 };
 const FLOODED = {
   id: "auth-flood",
-  what: "its duration while a wrong password arrives with every push, against refused requests without authentication",
+  what: "Ingest time with a wrong password per push ÷ with a tenantless request per push",
   unit: "×",
 };
 

@@ -29,8 +29,8 @@ const ULID = "01HZZZZZZZ0000000000000001";
 
 const ROW = {
   id: "block-bytes",
-  what: "block of 100,000 series × 60 samples, index and chunks",
-  unit: "bytes a sample",
+  what: "Index and chunk size per sample, block of 100,000 series × 60 samples",
+  unit: "B",
   budget: 4.7,
 };
 

@@ -21,11 +21,22 @@ const ROUNDS = 480;
 const START_MS = 1_765_994_400_000 - (1_765_994_400_000 % RANGE_MS);
 const CHILD = fileURLToPath(new URL("./compaction-child.ts", import.meta.url));
 
-const WHAT = "merge of 2 replicas × 3 ranges of 2 h, 100,000 series";
-const SPEED = { id: "merge-speed", what: `${WHAT}, read and written`, unit: "MB/s" };
-const CPU = { id: "merge-cpu", what: "the same, CPU for a GB read", unit: "s" };
-const MEMORY = { id: "merge-memory", what: "the same, memory at most", unit: "MiB" };
-const SMALL = { id: "merge-memory-small", what: "the same with 25,000 series", unit: "MiB" };
+const SPEED = {
+  id: "merge-speed",
+  what: "Data read and written, merge of 2 replicas × 3 blocks of 2 h with 100,000 series",
+  unit: "MB/s",
+};
+const CPU = { id: "merge-cpu", what: "CPU of a merge per GB read", unit: "s" };
+const MEMORY = {
+  id: "merge-memory",
+  what: "Peak memory of a merge of 100,000 series",
+  unit: "MiB",
+};
+const SMALL = {
+  id: "merge-memory-small",
+  what: "Peak memory of a merge of 25,000 series",
+  unit: "MiB",
+};
 
 export const compaction: BenchProgram = {
   name: "compaction",

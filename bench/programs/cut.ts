@@ -9,17 +9,26 @@ import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
 const CPU = {
   id: "cut-cpu",
-  what: "100 k series × 60 samples from the head into the bucket, CPU",
+  what: "CPU to compact and upload a head of 100,000 series × 60 samples",
   unit: "CPU-s",
   budget: 1,
 };
 const SECONDS = {
   id: "cut-time",
-  what: "1 M series × 30 samples from the head into the bucket, while 50 k samples/s are pushed",
+  what: "Time to compact and upload a head of a million series × 30 samples during ingest",
   unit: "s",
 };
-const MEMORY = { id: "cut-memory", what: "the same, peak memory beyond the head's", unit: "MiB" };
-const PUSH = { id: "push-p99-under-cut", what: "pushes meanwhile, p99", unit: "ms", budget: 10 };
+const MEMORY = {
+  id: "cut-memory",
+  what: "Extra memory to compact a head of a million series, peak",
+  unit: "MiB",
+};
+const PUSH = {
+  id: "push-p99-under-cut",
+  what: "Push latency at 50,000 samples/s during head compaction, p99",
+  unit: "ms",
+  budget: 10,
+};
 
 const SAMPLES_PER_SECOND = 50_000;
 const PUSH_ROUNDS = 150;

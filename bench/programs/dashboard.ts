@@ -55,11 +55,18 @@ const CONNECTIONS = 6;
 /** So long after samples came late (the whole load does) nobody trusts an answer that was kept; peers write their blocks meanwhile. */
 const SETTLE_MS = 65_000;
 
-const WHAT = `dashboard of ${GRAPHS.length + NUMBERS.length} panels over 24 h, ${USERS} users, every 30 s`;
 const ROWS = {
-  first: { id: "dashboard-first", what: `${WHAT}: the first of them`, unit: "ms" },
-  rate: { id: "dashboard-rate", what: "the others, queries for a second of CPU", unit: "1/s" },
-  latency: { id: "dashboard-p99", what: "the others, latency of a query, p99", unit: "ms" },
+  first: {
+    id: "dashboard-first",
+    what: "Time to load a dashboard of 20 panels over 24 h, cold cache",
+    unit: "ms",
+  },
+  rate: {
+    id: "dashboard-rate",
+    what: "Dashboard queries per CPU-second, 50 users refreshing every 30 s",
+    unit: "1/s",
+  },
+  latency: { id: "dashboard-p99", what: "Dashboard query latency with 50 users, p99", unit: "ms" },
 } as const satisfies Record<string, Row>;
 
 /** Before the first step: no window begins where the samples do, which each server fills differently. */

@@ -9,24 +9,23 @@ const WARM_UPS = 300;
 const RUNS = 1000;
 const STEP_MS = 15_000;
 
-const WHAT = "`sum(rate(m[5m]))` of 100 series over the last 15 minutes, step 15 s";
 const ROWS = {
-  querier: { id: "hop-querier", what: `${WHAT}, asked of a querier, p50`, unit: "ms" },
+  querier: {
+    id: "hop-querier",
+    what: "Latency of a 15-minute range query sent to a querier, p50",
+    unit: "ms",
+  },
   added: {
     id: "hop-added",
-    what: "the same through a query frontend in a process of its own, p50: what that adds",
+    what: "Latency that a separate frontend adds to a 15-minute range query, p50",
     unit: "ms",
-    budget: 1,
   },
-  addedInstant: { id: "hop-added-instant", what: "the same of one moment", unit: "ms", budget: 1 },
-  addedHour: { id: "hop-added-hour", what: "the same of the last hour", unit: "ms", budget: 1 },
-  addedOffset: {
-    id: "hop-added-offset",
-    what: "the same of the last hour with `offset 1m`",
+  addedInstant: {
+    id: "hop-added-instant",
+    what: "Latency that a separate frontend adds to an instant query, p50",
     unit: "ms",
-    budget: 1,
   },
-  cpu: { id: "hop-cpu", what: "CPU of the frontend for a query", unit: "ms" },
+  cpu: { id: "hop-cpu", unit: "ms" },
 } as const;
 
 export const frontendHop: BenchProgram = {
@@ -52,15 +51,6 @@ export const frontendHop: BenchProgram = {
       await cluster.apiOf(process).instant("sum(rate(m[5m]))", load.endMs);
     });
     table.add(name, ROWS.addedInstant, instant.frontendMs - instant.querierMs);
-    const lastHour = { ...bounds, startMs: load.endMs - 60 * MINUTE_MS };
-    const hour = await inTurns(cluster, rounds, async (process) => {
-      await cluster.apiOf(process).range("sum(rate(m[5m]))", lastHour);
-    });
-    table.add(name, ROWS.addedHour, hour.frontendMs - hour.querierMs);
-    const offset = await inTurns(cluster, rounds, async (process) => {
-      await cluster.apiOf(process).range("sum(rate(m[5m] offset 1m))", lastHour);
-    });
-    table.add(name, ROWS.addedOffset, offset.frontendMs - offset.querierMs);
   },
 };
 

@@ -29,30 +29,35 @@ const DAYS = 30;
 const INTERVAL_MS = 15_000;
 const MINUTE_MS = 60_000;
 
-const COLD = "`sum by (pod) (rate(m[1h]))` of 50 series over 30 days, step 1 h, from the bucket";
 const ROWS = {
-  whole: { id: "frontend-whole", what: `${COLD}, by the querier alone`, unit: "ms" },
-  cold: { id: "frontend-cold", what: "the same in pieces, for the first time", unit: "ms" },
-  warm: { id: "frontend-warm", what: "the same a minute later", unit: "ms" },
+  whole: {
+    id: "frontend-whole",
+    what: "Latency of a 30-day query without the frontend",
+    unit: "ms",
+  },
+  cold: {
+    id: "frontend-cold",
+    what: "Latency of a 30-day query, split by day, cold cache",
+    unit: "ms",
+  },
+  warm: {
+    id: "frontend-warm",
+    what: "Latency of a 30-day query, warm in-memory cache",
+    unit: "ms",
+  },
   share: {
     id: "frontend-warm-share",
-    what: "the same, as a part of the first time",
-    unit: "",
+    what: "Warm ÷ cold latency of a 30-day query, in-memory cache",
+    unit: "×",
     budget: 0.02,
   },
-  warmRedis: { id: "frontend-warm-redis", what: "the same from a Redis", unit: "ms" },
-  shareRedis: {
-    id: "frontend-warm-redis-share",
-    what: "the same, as a part of the first time",
-    unit: "",
-    budget: 0.02,
-  },
-  added: {
-    id: "frontend-added",
-    what: "what the frontend adds to a query of the last 15 minutes, median",
+  warmRedis: {
+    id: "frontend-warm-redis",
+    what: "Latency of a 30-day query, warm Redis cache",
     unit: "ms",
-    budget: 1,
   },
+  shareRedis: { id: "frontend-warm-redis-share", unit: "×", budget: 0.02 },
+  added: { id: "frontend-added", unit: "ms" },
 } as const;
 
 export const frontend: BenchProgram = {

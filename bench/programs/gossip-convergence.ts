@@ -23,23 +23,23 @@ const KEY = "ring/ingester";
 
 const CHANGE_MEDIAN = {
   id: "gossip-change-p50",
-  what: "gossip, 100 simulated nodes: a change of one is known to all, median of 20",
+  what: "Time for a change to reach all of 100 nodes, median of 20",
   unit: "s",
 };
-const CHANGE_WORST = { id: "gossip-change-max", what: "the same, worst of 20", unit: "s" };
-const PACKETS = {
-  id: "gossip-packets",
-  what: "the same, a heartbeat of each node every 5 s: packets a node sends",
-  unit: "1/s",
+const CHANGE_WORST = {
+  id: "gossip-change-max",
+  what: "Time for a change to reach all of 100 nodes, worst of 20",
+  unit: "s",
 };
+const PACKETS = { id: "gossip-packets", what: "Packets sent by one of 100 nodes", unit: "1/s" };
 const BYTES = {
   id: "gossip-bytes",
-  what: "the same, bytes a node sends, UDP and TCP",
+  what: "UDP and TCP traffic sent by one of 100 nodes",
   unit: "KiB/s",
 };
 const DEATH = {
   id: "gossip-death",
-  what: "the same, a killed node is known dead by all",
+  what: "Time until all of 100 nodes know that one was killed",
   unit: "s",
 };
 

@@ -9,17 +9,13 @@ import type { BenchContext, BenchProgram } from "./program.ts";
 
 const CPU = {
   id: "ingest-cpu",
-  what: "ingest, saturated, 100 k series × 60 rounds, CPU per million samples",
+  what: "CPU per million samples, saturated ingest of 100,000 series × 60 samples",
   unit: "CPU-s",
   budget: 0.5,
 };
-const STEADY = {
-  id: "ingest-cpu-steady",
-  what: "the same without the first round (no new series)",
-  unit: "CPU-s",
-};
-const RATE = { id: "ingest-rate", what: "the same, throughput", unit: "k samples/s" };
-const WAL = { id: "wal-bytes", what: "the same, bytes of WAL a sample", unit: "B", budget: 9 };
+const STEADY = { id: "ingest-cpu-steady", unit: "CPU-s" };
+const RATE = { id: "ingest-rate", what: "Throughput of saturated ingest", unit: "k samples/s" };
+const WAL = { id: "wal-bytes", what: "WAL size per sample", unit: "B", budget: 9 };
 
 export const ingest: BenchProgram = {
   name: "ingest",

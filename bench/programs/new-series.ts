@@ -8,13 +8,13 @@ import type { BenchContext, BenchProgram } from "./program.ts";
 
 const CPU = {
   id: "new-series-cpu",
-  what: "new series, 1 M, CPU per million",
+  what: "CPU to create a million series",
   unit: "CPU-s",
   budget: 4,
 };
 const MEMORY = {
   id: "memory-per-series",
-  what: "resident memory a series, 1 M series × 6 rounds, process as a whole",
+  what: "Resident memory of the process per series, a million series × 6 samples",
   unit: "B",
   budget: 1024,
 };

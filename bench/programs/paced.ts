@@ -8,12 +8,17 @@ import type { BenchContext, BenchProgram } from "./program.ts";
 const SAMPLES_PER_SECOND = 50_000;
 const CPU = {
   id: "paced-cpu",
-  what: "ingest paced at 50 k samples/s, CPU per million samples (no new series)",
+  what: "CPU per million samples at 50,000 samples/s, no new series",
   unit: "CPU-s",
   budget: 0.9,
 };
-const P50 = { id: "paced-p50", what: "the same, latency of a push, p50", unit: "ms" };
-const P99 = { id: "paced-p99", what: "the same, p99", unit: "ms", budget: 10 };
+const P50 = { id: "paced-p50", unit: "ms" };
+const P99 = {
+  id: "paced-p99",
+  what: "Push latency at 50,000 samples/s, p99",
+  unit: "ms",
+  budget: 10,
+};
 
 export const paced: BenchProgram = {
   name: "paced",

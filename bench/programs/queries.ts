@@ -14,11 +14,18 @@ import { expectSeries } from "./checks.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 import { DAY_QUESTIONS, MINUTE_MS, MONTH_QUESTIONS, type Question } from "./questions.ts";
 
+const PEAK_MEMORY: Row = {
+  id: "query-peak-memory",
+  what: "Peak resident memory of the process over all these queries",
+  unit: "MiB",
+};
+
 export const queries: BenchProgram = {
   name: "queries",
   what: "ten queries beside the peers",
   async run({ servers, table, scale }: BenchContext) {
     const expected = new Map<string, Summary>();
+    const peaksMib = new Map<string, number>();
     for (const { loads, questions } of [day(scale), month(scale)]) {
       for (const kind of servers) {
         await using server = await Server.start(kind);
@@ -35,20 +42,22 @@ export const queries: BenchProgram = {
           table.add(kind.name, cpu, measured.cpuMs);
           table.add(kind.name, latency, measured.latencyMs);
           table.add(kind.name, memory, measured.peakMib);
+          peaksMib.set(kind.name, Math.max(peaksMib.get(kind.name) ?? 0, measured.peakMib));
           const known = expected.get(id);
           if (known === undefined) expected.set(id, measured.summary);
           else assertSame(kind, id, measured.summary, known);
         }
       }
     }
+    for (const [name, peakMib] of peaksMib) table.add(name, PEAK_MEMORY, peakMib);
   },
 };
 
 function rowsOf(id: string, what: string): [Row, Row, Row] {
   return [
-    { id: `query-${id}-cpu`, what: `${what}, CPU a query`, unit: "ms", budgetBeside: goal },
-    { id: `query-${id}-p50`, what: "the same, latency p50", unit: "ms" },
-    { id: `query-${id}-memory`, what: "the same, resident memory at most", unit: "MiB" },
+    { id: `query-${id}-cpu`, what: `CPU of ${what}`, unit: "ms", budgetBeside: goal },
+    { id: `query-${id}-p50`, unit: "ms" },
+    { id: `query-${id}-memory`, unit: "MiB" },
   ];
 }
 

@@ -14,13 +14,8 @@ export const STEP_MS = 60_000;
 const WARM_UPS = 3;
 const RUNS = 20;
 
-const CPU = {
-  id: "query-24h-cpu",
-  what: `\`${QUERY}\`, 1,000 series, 24 h, step 60 s, warm, CPU a query`,
-  unit: "ms",
-  budget: 78,
-};
-const LATENCY = { id: "query-24h-p50", what: "the same, latency p50", unit: "ms" };
+const CPU = { id: "query-24h-cpu", unit: "ms", budget: 78 };
+const LATENCY = { id: "query-24h-p50", unit: "ms" };
 
 export const query24h: BenchProgram = {
   name: "query-24h",

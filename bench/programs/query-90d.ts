@@ -17,15 +17,18 @@ const BLOCK_DAYS = 30;
 const INTERVAL_MS = 15_000;
 const RUNS = 3;
 
-const WHAT = "`sum(rate(m[6h]))` of 50 series over 90 days, step 6 h, from the bucket";
 const ROWS = {
   "0s": [
-    { id: "query-90d-raw-cpu", what: `${WHAT}, raw, CPU`, unit: "ms" },
-    { id: "query-90d-raw-bytes", what: "the same, chunks read", unit: "MB" },
+    { id: "query-90d-raw-cpu", what: "CPU of a 90-day query over raw samples", unit: "ms" },
+    {
+      id: "query-90d-raw-bytes",
+      what: "Chunks read by a 90-day query over raw samples",
+      unit: "MB",
+    },
   ],
   auto: [
-    { id: "query-90d-cpu", what: "the same, windows of an hour, CPU", unit: "ms" },
-    { id: "query-90d-bytes", what: "the same, chunks read", unit: "MB" },
+    { id: "query-90d-cpu", what: "CPU of a 90-day query at 1 h resolution", unit: "ms" },
+    { id: "query-90d-bytes", what: "Chunks read by a 90-day query at 1 h resolution", unit: "MB" },
   ],
 } as const;
 

@@ -57,18 +57,18 @@ export const DAY_QUESTIONS: readonly Question[] = [
   instant(
     "alternation",
     'count({pod=~"(api-gateway|order-worker|session-store)-.+", namespace=~"payments|checkout|search"})',
-    "instant, the same",
+    "instant, 11,800 series",
   ),
   {
     id: "label-values",
-    what: "values of `instance`, 2 h",
+    what: "`/label/instance/values`, 2 h",
     path: "label/instance/values",
     range: { lengthMs: 2 * HOUR_MS, stepMs: 0 },
     parameters: {},
   },
   {
     id: "series",
-    what: "series of three regular expressions, 640 found, 2 h",
+    what: "`/series` with three regular expressions, 640 results, 2 h",
     path: "series",
     range: { lengthMs: 2 * HOUR_MS, stepMs: 0 },
     parameters: {

@@ -9,10 +9,10 @@ import type { BenchContext, BenchProgram } from "./program.ts";
 
 const TIME = {
   id: "recovery",
-  what: "an ingester of three with 1 M series × 6 samples, from its start after kill -9 until it is ACTIVE and has everything",
+  what: "From restart after `kill -9` until an ingester with a million series × 6 samples is ACTIVE",
   unit: "s",
 };
-const CPU = { id: "recovery-cpu", what: "the same, its CPU", unit: "CPU-s" };
+const CPU = { id: "recovery-cpu", unit: "CPU-s" };
 
 const SERIES = "cortex_ingester_memory_series";
 

@@ -10,22 +10,27 @@ import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
 const TIME = {
   id: "repair-time",
-  what: "repair of a lost disk, 1 M series × 6 samples, from ready until the next restart is safe",
+  what: "Repair of a lost disk with a million series × 6 samples, until the next restart is safe",
   unit: "s",
 };
 const BYTES = {
   id: "repair-bytes",
-  what: "the same, bytes that the empty ingester received from its two peers",
+  what: "Data that the empty ingester receives from its two peers",
   unit: "MiB",
 };
-const ALL_BYTES = { id: "repair-bytes-all", what: "the same, all three ingesters", unit: "MiB" };
-const P99_BEFORE = {
-  id: "repair-p99-before",
-  what: "the same, p99 of another tenant's pushes at 50 k samples/s before the loss",
+const ALL_BYTES = { id: "repair-bytes-all", unit: "MiB" };
+const P99_BEFORE = { id: "repair-p99-before", unit: "ms" };
+const P99 = {
+  id: "repair-p99",
+  what: "Another tenant's push latency at 50,000 samples/s during repair, p99",
   unit: "ms",
 };
-const P99 = { id: "repair-p99", what: "the same during repair", unit: "ms" };
-const RATIO = { id: "repair-p99-ratio", what: "the same, during ÷ before", unit: "×", budget: 2 };
+const RATIO = {
+  id: "repair-p99-ratio",
+  what: "Push p99 during repair ÷ push p99 before the loss",
+  unit: "×",
+  budget: 2,
+};
 
 const RECEIVED = "muninn_ingester_repair_received_bytes_total";
 const SAMPLES_PER_SECOND = 50_000;

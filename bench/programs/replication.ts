@@ -10,39 +10,31 @@ import type { BenchContext, BenchProgram } from "./program.ts";
 
 const CPU = {
   id: "replication-cpu",
-  what: "ingest, replication factor 3, saturated, 100 k series × 60 rounds, CPU of distributor and 3 ingesters per million samples",
+  what: "CPU of a distributor and three ingesters per million samples, saturated",
   unit: "CPU-s",
   budget: 1.5,
 };
-const STEADY = {
-  id: "replication-cpu-steady",
-  what: "the same without the first round (no new series)",
-  unit: "CPU-s",
-};
-const DISTRIBUTOR = {
-  id: "replication-cpu-distributor",
-  what: "of it (no new series) the distributor",
-  unit: "CPU-s",
-};
-const INGESTER = {
-  id: "replication-cpu-ingester",
-  what: "of it (no new series) one ingester",
-  unit: "CPU-s",
-};
-const RATE = { id: "replication-rate", what: "the same, throughput", unit: "k samples/s" };
+const STEADY = { id: "replication-cpu-steady", unit: "CPU-s" };
+const DISTRIBUTOR = { id: "replication-cpu-distributor", unit: "CPU-s" };
+const INGESTER = { id: "replication-cpu-ingester", unit: "CPU-s" };
+const RATE = { id: "replication-rate", unit: "k samples/s" };
 const BYTES = {
   id: "replica-bytes",
-  what: "the same (no new series), bytes from the distributor to one ingester a sample",
+  what: "Traffic from the distributor to one ingester per sample, no new series",
   unit: "B",
   budget: 32,
 };
 const PACED_CPU = {
   id: "replication-paced-cpu",
-  what: "the same paced at 50 k samples/s (no new series), CPU per million samples",
+  what: "CPU of a distributor and three ingesters per million samples at 50,000 samples/s",
   unit: "CPU-s",
 };
-const P50 = { id: "replication-p50", what: "the same, latency of a push, p50", unit: "ms" };
-const P99 = { id: "replication-p99", what: "the same, p99", unit: "ms" };
+const P50 = { id: "replication-p50", unit: "ms" };
+const P99 = {
+  id: "replication-p99",
+  what: "Replicated push latency at 50,000 samples/s, p99",
+  unit: "ms",
+};
 
 const REPLICA_BYTES = "muninn_distributor_replica_bytes_total";
 const SAMPLES_PER_SECOND = 50_000;

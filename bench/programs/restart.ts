@@ -8,7 +8,7 @@ import type { BenchContext, BenchProgram } from "./program.ts";
 
 const QUERYABLE = {
   id: "restart",
-  what: "restart after kill -9, 100 k series × 60 samples, until all is queryable",
+  what: "From `kill -9` until 100,000 series × 60 samples are queryable",
   unit: "s",
   budget: 1,
 };

@@ -13,20 +13,12 @@ const TOKENS = 512;
 
 const LOOKUP = {
   id: "ring-lookup",
-  what: "ring of 100 instances × 512 tokens, write set of a series, CPU",
+  what: "CPU to find the replicas of a series among 100 instances × 512 tokens",
   unit: "ns",
   budget: 1000,
 };
-const FIRST_LOOKUPS = {
-  id: "ring-new-view",
-  what: "the same, new view and the write sets of all its 51,200 ranges after an instance has died, CPU",
-  unit: "ms",
-};
-const PLACEMENT = {
-  id: "ring-placement",
-  what: "the same, placing the tokens of the 100th instance, CPU",
-  unit: "ms",
-};
+const FIRST_LOOKUPS = { id: "ring-new-view", unit: "ms" };
+const PLACEMENT = { id: "ring-placement", unit: "ms" };
 
 export const ringLookup: BenchProgram = {
   name: "ring-lookup",

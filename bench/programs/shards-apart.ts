@@ -16,17 +16,20 @@ const QUERIERS = 4;
 const RUNS = 10;
 const QUERY = "sum by (job) (rate(m[5m]))";
 
-const WHAT = `\`${QUERY}\` of 100,000 series over 25 minutes, four queriers`;
 const ROWS = {
-  whole: { id: "shards-apart-whole", what: `${WHAT}, whole: CPU of one of them`, unit: "ms" },
+  whole: {
+    id: "shards-apart-whole",
+    what: "CPU of the one querier that runs an unsharded query",
+    unit: "ms",
+  },
   busiest: {
     id: "shards-apart",
-    what: "the same in 4 shards: CPU of the busiest querier",
+    what: "CPU of the busiest of four queriers, 4 shards",
     unit: "ms",
   },
   ingesters: {
-    whole: { id: "shards-apart-ingesters-whole", what: "CPU of an ingester, whole", unit: "ms" },
-    sharded: { id: "shards-apart-ingesters", what: "the same in shards", unit: "ms" },
+    whole: { id: "shards-apart-ingesters-whole", unit: "ms" },
+    sharded: { id: "shards-apart-ingesters", unit: "ms" },
   },
 } as const satisfies Record<string, Row | Record<string, Row>>;
 

@@ -24,15 +24,14 @@ const RUNS = 5;
 const START_MS = Date.UTC(2026, 0, 5);
 const END_MS = START_MS + SAMPLES * INTERVAL_MS;
 
-const WHAT = "`sum by (job) (rate(m[5m]))` of 100,000 series over 25 minutes, step 60 s";
 const ROWS = {
   whole: {
-    wall: { id: "shards-whole", what: `${WHAT}, whole`, unit: "ms" },
-    cpu: { id: "shards-whole-cpu", what: "the same, CPU", unit: "ms" },
+    wall: { id: "shards-whole", what: "Latency in one process, unsharded", unit: "ms" },
+    cpu: { id: "shards-whole-cpu", what: "CPU in one process, unsharded", unit: "ms" },
   },
   sharded: {
-    wall: { id: "shards", what: "the same in 8 shards", unit: "ms" },
-    cpu: { id: "shards-cpu", what: "the same in 8 shards, CPU", unit: "ms" },
+    wall: { id: "shards", what: "Latency in one process, 8 shards", unit: "ms" },
+    cpu: { id: "shards-cpu", what: "CPU in one process, 8 shards", unit: "ms" },
   },
 } as const;
 

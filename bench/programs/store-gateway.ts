@@ -12,6 +12,7 @@ import { MemoryBucket } from "../../test/testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../../test/testkit/memory-file-system.ts";
 import { type ChunkFixture, cutChunks, type SeriesFixture } from "../../test/testkit/series-set.ts";
 import { columnsOf, encodeXor } from "../../test/testkit/xor.ts";
+import type { Row } from "../figure.ts";
 import { MUNINN } from "../servers/kinds.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
@@ -22,14 +23,29 @@ const CACHE_MAX_BYTES = 256 * 1024 * 1024;
 const WARM_RUNS = 20;
 const BLOCK = { tenant: "bench", ulid: "01HZZZZZZZ0000000000000001" };
 
-const WHAT = "store-gateway, 1 of 100 metrics of a day's block of 10,000 series";
-const COLD_GETS = { id: "gateway-cold-gets", what: `${WHAT}, first query, requests`, unit: "" };
-const COLD_BYTES = { id: "gateway-cold-bytes", what: "the same, read from the bucket", unit: "MB" };
-const COLD_CPU = { id: "gateway-cold-cpu", what: "the same, CPU", unit: "ms" };
-const NEXT_GETS = { id: "gateway-next-gets", what: "then another metric, requests", unit: "" };
-const NEXT_BYTES = { id: "gateway-next-bytes", what: "the same, read from the bucket", unit: "MB" };
-const WARM_GETS = { id: "gateway-warm-gets", what: "the first query again, requests", unit: "" };
-const WARM_CPU = { id: "gateway-warm-cpu", what: "the same, CPU a query", unit: "ms" };
+const COLD_GETS = {
+  id: "gateway-cold-gets",
+  what: "Bucket reads, first query of a block",
+  unit: "requests",
+};
+const COLD_BYTES = {
+  id: "gateway-cold-bytes",
+  what: "Data read from the bucket, first query of a block",
+  unit: "MB",
+};
+const COLD_CPU = { id: "gateway-cold-cpu", unit: "ms" };
+const NEXT_GETS = {
+  id: "gateway-next-gets",
+  what: "Bucket reads, another metric of a loaded block",
+  unit: "requests",
+};
+const NEXT_BYTES = { id: "gateway-next-bytes", unit: "MB" };
+const WARM_GETS = {
+  id: "gateway-warm-gets",
+  what: "Bucket reads, repeated query",
+  unit: "requests",
+};
+const WARM_CPU = { id: "gateway-warm-cpu", unit: "ms" };
 
 export const storeGateway: BenchProgram = {
   name: "store-gateway",
@@ -39,8 +55,7 @@ export const storeGateway: BenchProgram = {
     const seriesCount = scaled(10_000, scale, NAMES);
     await putBlock(bucket, BLOCK, seriesOfDay(seriesCount), { maxTimeMs: DAY_MS });
     const { gateway } = newComponent(bucket);
-    const add = (row: { id: string; what: string; unit: string }, value: number): void =>
-      table.add(MUNINN.name, row, value);
+    const add = (row: Row, value: number): void => table.add(MUNINN.name, row, value);
 
     const cold = await query(gateway, "metric_7");
     assert.equal(cold.series, seriesCount / NAMES);

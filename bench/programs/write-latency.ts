@@ -7,14 +7,22 @@ import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 import { buildDay, queryDay } from "./query-24h.ts";
 
 const SAMPLES_PER_SECOND = 50_000;
-const ALONE = { id: "push-p99", what: "push at 50 k samples/s, p99 without queries", unit: "ms" };
+const ALONE = {
+  id: "push-p99",
+  what: "Push latency at 50,000 samples/s without queries, p99",
+  unit: "ms",
+};
 const UNDER_QUERY = {
   id: "push-p99-under-query",
-  what: "the same while the 24 h query runs without pause, p99",
+  what: "Push latency at 50,000 samples/s while 24 h queries run back to back, p99",
   unit: "ms",
   budget: 10,
 };
-const QUERIES = { id: "queries-under-push", what: "queries answered meanwhile", unit: "1/s" };
+const QUERIES = {
+  id: "queries-under-push",
+  what: "24 h queries completed during ingest",
+  unit: "1/s",
+};
 
 export const writeLatencyUnderQuery: BenchProgram = {
   name: "write-latency-under-query",

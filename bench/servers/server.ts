@@ -1,4 +1,5 @@
 /** What a benchmark needs of a server, ours or a peer's. */
+import { spawnSync } from "node:child_process";
 import { temporaryFolder } from "../../e2e/harness/folder.ts";
 import { freePort } from "../../e2e/harness/free-port.ts";
 import { pollUntil } from "../../e2e/harness/poll.ts";
@@ -63,6 +64,12 @@ export class Server implements AsyncDisposable {
 
   static isInstalled(kind: ServerKind): boolean {
     return kind.program === process.execPath || findProgram(kind.program) !== undefined;
+  }
+
+  /** A peer's major and minor version. */
+  static versionOf(kind: ServerKind): string {
+    const { stdout, stderr } = spawnSync(kind.program, ["--version"], { encoding: "utf8" });
+    return /\d+\.\d+/.exec(stdout + stderr)?.[0] ?? "(version unknown)";
   }
 
   get url(): string {

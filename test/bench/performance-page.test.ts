@@ -1,54 +1,62 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replaceRows } from "../../bench/performance-page.ts";
+import type { Figure } from "../../bench/figure.ts";
+import { type Run, withResults } from "../../bench/performance-page.ts";
 
-const HEAD =
-  "| id | what | Muninn | budget | Prometheus | VictoriaMetrics | measured |\n|---|---|---|---|---|---|---|";
-const PAGE = `text\n<!-- results -->\n${HEAD}\n| \`old\` | kept | 1 | – | – | – | then |\n| \`cpu\` | stale | 9 | – | – | – | then |\n<!-- /results -->\nmore\n`;
+const OTHER = "<!-- results cut-short -->\nkept\n<!-- /results -->\n";
+const PAGE = `text\n${OTHER}<!-- results cut -->\nstale\n<!-- /results -->\nmore\n`;
 
-test("new figures replace their rows, others stay, the text around is untouched", () => {
-  const page = replaceRows(
-    PAGE,
-    [
-      {
-        id: "cpu",
-        what: "CPU",
-        unit: "s",
-        budget: 0.5,
-        values: new Map([
-          ["Muninn", 0.25],
-          ["Prometheus", 6.1],
-        ]),
-        othersPercent: 1.5,
-      },
-      {
-        id: "new",
-        what: "New",
-        unit: "ms",
-        values: new Map([["Muninn", 123.4]]),
-        othersPercent: 0,
-      },
-    ],
-    "today",
-  );
+function figure(id: string, values: Record<string, number>, rest: Partial<Figure> = {}): Figure {
+  return { id, unit: "s", values: new Map(Object.entries(values)), ...rest };
+}
+
+function run(program: string, ...figures: readonly Figure[]): Run {
+  const peerVersions = new Map([
+    ["Prometheus", "2.42"],
+    ["VictoriaMetrics", "1.79"],
+  ]);
+  return { program, figures, peerVersions, machine: "2 cores", date: "today", othersPercent: 1.6 };
+}
+
+test("a run replaces its program's table and nothing else", () => {
+  const cpu = figure("cpu", { Muninn: 0.25, Prometheus: 6.1 }, { what: "CPU", budget: 0.5 });
+  const time = figure("time", { Muninn: 123.4 }, { what: "`a|b`" });
+  const unlabelled = figure("detail", { Muninn: 1, VictoriaMetrics: 2 });
   assert.equal(
-    page,
-    `text\n<!-- results -->\n${HEAD}\n| \`old\` | kept | 1 | – | – | – | then |\n` +
-      "| `cpu` | CPU (s) | 0.25 | ≤ 0.5 | 6.10 | – | today, others 1.50 % |\n" +
-      "| `new` | New (ms) | 123 | – | – | – | today, others 0.00 % |\n<!-- /results -->\nmore\n",
+    withResults(PAGE, run("cut", cpu, time, unlabelled)),
+    `text\n${OTHER}<!-- results cut -->\n` +
+      "| Figure | What | Muninn | Prometheus 2.42 | Budget |\n" +
+      "| --- | --- | --- | --- | --- |\n" +
+      "| `cpu` | CPU (s) | 0.25 | 6.10 | ≤ 0.5 |\n" +
+      "| `time` | `a\\|b` (s) | 123 | – | – |\n\n" +
+      "`npm run bench -- cut`, today, 2 cores, other load 2 %.\n<!-- /results -->\nmore\n",
   );
 });
 
 test("a missed budget is marked as missed", () => {
-  const values = new Map([["Muninn", 0.75]]);
-  const page = replaceRows(
-    PAGE,
-    [{ id: "cpu", what: "CPU", unit: "s", budget: 0.5, values, othersPercent: 0 }],
-    "today",
-  );
-  assert.match(page, /\| 0\.75 \*\*missed\*\* \| ≤ 0\.5 \|/);
+  const cpu = figure("cpu", { Muninn: 0.75 }, { what: "CPU", budget: 0.5 });
+  assert.match(withResults(PAGE, run("cut", cpu)), /\| 0\.75 \| ≤ 0\.5, \*\*missed\*\* \|/);
 });
 
-test("a page without the marks is refused", () => {
-  assert.throws(() => replaceRows("no marks", [], "today"), /has no <!-- results -->/);
+test("a program without a table gets one, once", () => {
+  const first = run("new", figure("cpu", { Muninn: 1 }, { what: "CPU" }));
+  const page = withResults(PAGE, first);
+  assert.equal(
+    page,
+    `${PAGE}\n## new\n\n<!-- results new -->\n` +
+      "| Figure | What | Muninn |\n| --- | --- | --- |\n| `cpu` | CPU (s) | 1.00 |\n\n" +
+      "`npm run bench -- new`, today, 2 cores, other load 2 %.\n<!-- /results -->\n",
+  );
+  assert.equal(withResults(page, first), page);
+});
+
+test("a program without labelled figures leaves the page alone", () => {
+  assert.equal(withResults(PAGE, run("new", figure("cpu", { Muninn: 1 }))), PAGE);
+});
+
+test("a table without its end marker is refused", () => {
+  const cpu = run("cut", figure("cpu", { Muninn: 1 }, { what: "CPU" }));
+  for (const rest of ["", OTHER]) {
+    assert.throws(() => withResults(`<!-- results cut -->\n${rest}`, cpu), /has no <!-- \/results/);
+  }
 });
