@@ -36,7 +36,7 @@ export const queries: BenchProgram = {
         const seriesCount = loads.reduce((sum, each) => sum + each.seriesCount, 0);
         await expectSeries(server, { ...load, seriesCount });
         for (const question of questions) {
-          const measured = await measure(server, question, load);
+          const measured = await measure(server, question, load, scaled(BATCHES, scale, 1));
           const { id, what } = question;
           const [cpu, latency, memory] = rowsOf(id, what);
           table.add(kind.name, cpu, measured.cpuMs);
@@ -108,7 +108,12 @@ interface Measured {
 }
 
 /** Warm; the median of some batches. */
-async function measure(server: Server, question: Question, load: Load): Promise<Measured> {
+async function measure(
+  server: Server,
+  question: Question,
+  load: Load,
+  batches: number,
+): Promise<Measured> {
   const url = urlOf(server, question, load);
   let answer = "";
   for (let i = 0; i < WARM_UPS; i++) answer = await ask(server, url);
@@ -118,7 +123,7 @@ async function measure(server: Server, question: Question, load: Load): Promise<
   server.resetPeakMemory();
   const cpuMs: number[] = [];
   const latenciesMs: number[] = [];
-  for (let batch = 0; batch < BATCHES; batch++) {
+  for (let batch = 0; batch < batches; batch++) {
     const before = server.cpuSeconds();
     for (let i = 0; i < runs; i++) {
       const askedMs = performance.now();

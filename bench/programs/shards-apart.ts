@@ -36,10 +36,11 @@ const ROWS = {
 export async function measureShardsApart({ table, scale }: BenchContext): Promise<void> {
   const seriesCount = scaled(SERIES, scale, 2000);
   const load = buildLoad({ profile: `m:${seriesCount}`, rounds: 120, endMs: Date.now() });
-  const whole = await measured(load, []);
-  const sharded = await measured(load, [
+  const size = { queriers: scaled(QUERIERS, scale, 2), runs: scaled(RUNS, scale, 2) };
+  const whole = await measured(load, size, []);
+  const sharded = await measured(load, size, [
     "-query-frontend.parallelize-shardable-queries=true",
-    `-query-frontend.query-sharding-target-series-per-shard=${Math.ceil(seriesCount / QUERIERS)}`,
+    `-query-frontend.query-sharding-target-series-per-shard=${Math.ceil(seriesCount / size.queriers)}`,
   ]);
   // A query that is not in shards is answered by one querier, and the next by another one.
   table.add(
@@ -55,9 +56,10 @@ export async function measureShardsApart({ table, scale }: BenchContext): Promis
 /** CPU for a query. */
 async function measured(
   load: Load,
+  { queriers, runs }: { readonly queriers: number; readonly runs: number },
   flags: readonly string[],
 ): Promise<{ readonly queriersMs: readonly number[]; readonly ingesterMs: number }> {
-  await using cluster = await Cluster.start({ queriers: QUERIERS, frontends: 1, flags });
+  await using cluster = await Cluster.start({ queriers, frontends: 1, flags });
   await send(load, { url: cluster.writeUrl, tenant: cluster.kind.tenant });
   await expectSeries(cluster, load);
   const [frontend] = cluster.targets("query-frontend") as [ClusterProcess];
@@ -67,16 +69,16 @@ async function measured(
     for (let run = 0; run < times; run++) await api.range(QUERY, bounds);
   };
   // Each querier compiles what it runs.
-  await ask(3 * QUERIERS);
+  await ask(3 * queriers);
   const processes = [...cluster.targets("querier"), ...cluster.ingesters];
   const before = processes.map((process) => process.cpuSeconds());
-  await ask(RUNS);
+  await ask(runs);
   const spentMs = processes.map(
-    (process, i) => ((process.cpuSeconds() - (before[i] ?? 0)) * 1000) / RUNS,
+    (process, i) => ((process.cpuSeconds() - (before[i] ?? 0)) * 1000) / runs,
   );
-  const ingestersMs = spentMs.slice(QUERIERS);
+  const ingestersMs = spentMs.slice(queriers);
   return {
-    queriersMs: spentMs.slice(0, QUERIERS),
+    queriersMs: spentMs.slice(0, queriers),
     ingesterMs: ingestersMs.reduce((sum, ms) => sum + ms, 0) / ingestersMs.length,
   };
 }
