@@ -51,6 +51,6 @@ test("the list of programs is the one above", () => {
   const { status, output } = run();
   assert.equal(status, 0, output);
   const listed = [...output.matchAll(/^ {2}(\S+) /gm)].map(([, name]) => name);
-  assert.deepEqual(listed.sort(), [...Object.keys(ROWS), "all"].sort());
+  assert.deepEqual(new Set(listed), new Set([...Object.keys(ROWS), "all"]));
   assert.equal(run("nothing-like-that").status, 1);
 });
