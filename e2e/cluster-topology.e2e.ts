@@ -145,9 +145,9 @@ test("a single process becomes one of three, and joins last", async () => {
 
   await cp(join(dataDirectory, "blocks"), join(folder.path, "bucket"), { recursive: true });
   await rm(join(dataDirectory, "blocks"), { recursive: true });
-  await rm(join(folder.path, "bucket", TENANT, "bucket-index.json.gz"), { force: true });
   await first.start();
-  assert.deepEqual(await count(first.muninn, "old", oldMs), { count: SERIES, warnings: [] });
+  // The others have loaded the tenant's index before the blocks were moved.
+  await members.count("old", oldMs);
   await members.count("m", nowMs);
 });
 

@@ -159,7 +159,9 @@ function readsOf({ bucket, clock }: TestTenant): IngesterReads {
     {
       ...store,
       ingesters: new MemoryQueryable({}),
-      ingesterRing: { view: { members: [{ instance: holder, isAlive: true }], losses: [] } },
+      ingesterRing: {
+        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+      },
       gatewaysFor: onlyGateway(store.gateway),
     },
   );

@@ -7,7 +7,7 @@ import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { membersLacking } from "../ring/capabilities.ts";
-import { departuresOf } from "../ring/losses.ts";
+import { bucketChangesOf } from "../ring/losses.ts";
 import { StoreGatewayComponent } from "../store-gateway/component.ts";
 import { Caches } from "./caches.ts";
 import { compactorOptions } from "./compactor-options.ts";
@@ -57,7 +57,7 @@ export const blockModules: readonly Module<Parts>[] = [
           logger: machine.logger.child({ component: "bucket-index" }),
           registry,
           deletedTenants,
-          departures: () => departuresOf(rings.ingester.view.losses),
+          changes: () => bucketChangesOf(rings.ingester.view),
           bucket: bucket.bucketFor("querier"),
         },
       ),

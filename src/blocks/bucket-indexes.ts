@@ -3,7 +3,7 @@
  *
  *     first question   waits for the bucket
  *     later ones       are answered at once; when the knowledge is older than `refreshPeriodMs`, it is renewed meanwhile
- *     an ingester left   with a flush: the next question waits for a listing, as no index has its last blocks yet
+ *     blocks arrive    with an ingester that leaves or joins: the next question waits for a listing, as no index has them yet
  *     bucket down      the last knowledge serves until it is older than `stalePeriodMaxMs`; then questions fail
  *
  * Where the bucket has no index, or one that is damaged or that no compactor has renewed for too long, the index is made here from a
@@ -46,8 +46,8 @@ export interface BucketIndexesDependencies {
   readonly logger: Logger;
   readonly registry: Registry;
   readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs" | "isDeleting">;
-  /** Changes when an ingester has left its samples to the bucket; "": none has. */
-  readonly departures?: () => string;
+  /** Changes when the bucket may have blocks that no index lists yet; "" at first. */
+  readonly changes?: () => string;
 }
 
 /** Anybody can ask for a tenant that does not exist. */
@@ -66,7 +66,7 @@ interface Entry {
   /** When `index` was right, by our own clock. */
   loadedAtMs: number;
   /** Those that `index` has the blocks of. */
-  departures: string;
+  changes: string;
   triedAtMs: number;
   usedAtMs: number;
   loading: Promise<BucketIndex> | undefined;
@@ -83,7 +83,7 @@ export class BucketIndexes {
   /** Until then nobody who must not depend on the bucket waits for it. */
   #silentUntilMs = 0;
   /** As last seen, and when they were seen first. */
-  #departures = { text: "", sinceMs: 0 };
+  #changes = { text: "", sinceMs: Number.NEGATIVE_INFINITY };
 
   constructor(options: BucketIndexesOptions, deps: BucketIndexesDependencies) {
     this.#options = options;
@@ -126,10 +126,10 @@ export class BucketIndexes {
     entry.usedAtMs = nowMs;
     const { refreshPeriodMs, retryPeriodMs, stalePeriodMaxMs } = this.#options;
     const ageMs = nowMs - entry.loadedAtMs;
-    if (entry.index === undefined || this.#lacksDeparted(entry)) {
+    if (entry.index === undefined || this.#lacksChanges(entry)) {
       const index = await this.#load(tenant, entry);
-      // That load may have begun before the departure.
-      return this.#lacksDeparted(entry) ? this.#load(tenant, entry) : index;
+      // That load may have begun before the change.
+      return this.#lacksChanges(entry) ? this.#load(tenant, entry) : index;
     }
     const isDue =
       (ageMs >= refreshPeriodMs || entry.isDeleting) &&
@@ -141,12 +141,12 @@ export class BucketIndexes {
     return entry.index;
   }
 
-  #lacksDeparted(entry: Entry): boolean {
-    const text = this.#deps.departures?.() ?? "";
-    if (text !== this.#departures.text) {
-      this.#departures = { text, sinceMs: this.#deps.clock.nowMs() };
+  #lacksChanges(entry: Entry): boolean {
+    const text = this.#deps.changes?.() ?? "";
+    if (text !== this.#changes.text) {
+      this.#changes = { text, sinceMs: this.#deps.clock.nowMs() };
     }
-    return text !== "" && text !== entry.departures;
+    return text !== entry.changes;
   }
 
   /**
@@ -155,16 +155,18 @@ export class BucketIndexes {
    */
   async getSoon(tenant: string): Promise<BucketIndex | undefined> {
     const { clock } = this.#deps;
-    const known = this.#known(tenant)?.index;
-    if (known === undefined && clock.monotonicMs() < this.#silentUntilMs) return undefined;
+    const entry = this.#known(tenant);
+    const known = entry?.index && this.#queryable(entry.index);
+    const mustLoad = entry?.index === undefined || this.#lacksChanges(entry);
+    if (mustLoad && clock.monotonicMs() < this.#silentUntilMs) return known;
     const loaded = this.get(tenant).catch(() => undefined);
-    if (known !== undefined) return this.#queryable(known);
+    if (!mustLoad) return known;
     const { promise: late, resolve } = Promise.withResolvers<undefined>();
     const timer = clock.after(MOMENT_MS, () => resolve(undefined));
     const index = await Promise.race([loaded, late]);
     timer.cancel();
     if (index === undefined) this.#silentUntilMs = clock.monotonicMs() + SILENCE_MS;
-    return index;
+    return index ?? known;
   }
 
   /** What the bucket holds now: for whoever knows that it has changed, or misses a block. */
@@ -190,7 +192,7 @@ export class BucketIndexes {
       isDeleting: false,
       index: undefined,
       loadedAtMs: 0,
-      departures: "",
+      changes: "",
       triedAtMs: 0,
       usedAtMs: nowMs,
       loading: undefined,
@@ -222,10 +224,10 @@ export class BucketIndexes {
     const startMs = clock.monotonicMs();
     entry.triedAtMs = beganAtMs;
     this.#metrics.loads.inc();
-    const departures = this.#departures.text;
+    const changes = this.#changes.text;
     try {
       entry.index = await this.#read(tenant, entry, beganAtMs);
-      entry.departures = departures;
+      entry.changes = changes;
       entry.loadedAtMs = beganAtMs;
       return entry.index;
     } catch (error) {
@@ -246,9 +248,8 @@ export class BucketIndexes {
     const written = await this.#readWritten(tenant, entry);
     // Other writers do not see downsampled blocks, tombstones or Thanos' marks.
     const isComplete = written !== undefined && !written.lacksResolutions && !written.isOldFormat;
-    const { text, sinceMs } = this.#departures;
-    const hasDeparted = text === "" || (written?.updatedAtMs ?? 0) > sinceMs + CLOCK_MARGIN_MS;
-    if (isComplete && hasDeparted && this.#isCurrent(tenant, entry, written, nowMs)) {
+    const hasChanges = (written?.updatedAtMs ?? 0) > this.#changes.sinceMs + CLOCK_MARGIN_MS;
+    if (isComplete && hasChanges && this.#isCurrent(tenant, entry, written, nowMs)) {
       entry.complaint = undefined;
       return written;
     }

@@ -1,10 +1,16 @@
 /** Which acknowledged samples are no longer on the ingester that took them, and whether they are anywhere else. */
 import type { RingDescriptor } from "./descriptor.ts";
-import { GONE_FACT, LEFT_GONE_FACT, QUORUMS_FACT, REPLACED_BY_FACT } from "./facts.ts";
+import {
+  GONE_FACT,
+  LEFT_GONE_FACT,
+  LOCAL_BLOCKS_FACT,
+  QUORUMS_FACT,
+  REPLACED_BY_FACT,
+} from "./facts.ts";
 import { compareText, type Instance, isMember, lossAtMs } from "./instance.ts";
 import { isRepaired } from "./repair-facts.ts";
-import type { Loss } from "./ring-view.ts";
-import { parseQuorums } from "./write-quorums.ts";
+import type { Loss, RingView } from "./ring-view.ts";
+import { hasSingleCopies, parseQuorums } from "./write-quorums.ts";
 
 /** Longer than ingesters keep samples by default. */
 const DAY_MS = 86_400_000;
@@ -56,4 +62,20 @@ export function departuresOf(losses: readonly Loss[]): string {
   return flushedLosses(losses)
     .map(({ id, lostDataAtMs }) => `${id}@${lostDataAtMs}`)
     .join();
+}
+
+export type BucketChangesView = Pick<RingView, "members" | "losses" | "minSuccess">;
+
+/**
+ * Changes whenever the bucket may have blocks that no index lists yet: an ingester has left with a flush, a former single
+ * process has joined, or its local blocks have been moved.
+ */
+export function bucketChangesOf({ members, losses, minSuccess }: BucketChangesView): string {
+  let text = departuresOf(losses);
+  for (const { instance } of members) {
+    const { id, versions } = instance;
+    if (versions[LOCAL_BLOCKS_FACT] !== undefined) text += ` local:${id}`;
+    else if (minSuccess > 1 && hasSingleCopies(versions)) text += ` single:${id}`;
+  }
+  return text;
 }

@@ -59,6 +59,11 @@ export function quorumsText(quorums: readonly PastQuorum[]): string {
     .join();
 }
 
+/** Runs for every member in every query, so it does not parse. */
+export function hasSingleCopies(facts: Facts): boolean {
+  return facts[QUORUMS_FACT]?.includes("1/1@") ?? false;
+}
+
 export function parseQuorums(text: string): PastQuorum[] {
   return text.split(",").flatMap((part) => {
     const [name = "", time = ""] = part.split("@");

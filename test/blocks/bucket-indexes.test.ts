@@ -100,23 +100,28 @@ test("while the bucket is down the last index serves for an hour, and then quest
 
 test("after an ingester has left with a flush, its blocks are found at once and stay found", async () => {
   const { bucket, clock, compact } = fixture();
-  let departures = "";
+  let changes = "";
   const indexes = new BucketIndexes(BUCKET_INDEXES_DEFAULTS, {
     bucket,
     clock,
     logger: new MemoryLogger(),
     registry: new Registry(),
-    departures: () => departures,
+    changes: () => changes,
   });
   await putMeta(bucket, "t", ulid(1));
   await compact();
   assert.equal((await indexes.get("t")).blocks.length, 1);
   await putMeta(bucket, "t", ulid(2));
-  departures = "a@1";
+  changes = "a@1";
   assert.equal((await indexes.get("t")).blocks.length, 2);
   await clock.advance(20 * MINUTE_MS);
   assert.equal((await indexes.reload("t")).blocks.length, 2, "the written index is older");
   await compact();
   bucket.before = ({ operation }) => assert.notEqual(operation, "list");
   assert.equal((await indexes.reload("t")).blocks.length, 2);
+
+  bucket.before = () => undefined;
+  await putMeta(bucket, "t", ulid(3));
+  changes = "";
+  assert.equal((await indexes.getSoon("t"))?.blocks.length, 3, "a member's blocks were moved here");
 });

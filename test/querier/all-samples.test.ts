@@ -42,7 +42,9 @@ test("a bucket that nobody has indexed, and what ingesters have of the last hour
     { ingesterRetentionMs: 24 * HOUR_MS },
     {
       ingesters: new MemoryQueryable({ t: [testSeries(labels, nowMs - HOUR_MS, 60_000, values)] }),
-      ingesterRing: { view: { members: [{ instance: holder, isAlive: true }], losses: [] } },
+      ingesterRing: {
+        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+      },
       indexes,
       gatewaysFor: onlyGateway(gateway),
       clock,
@@ -80,7 +82,9 @@ test("a bucket that is down does not keep anybody from what ingesters have", asy
     { ingesterRetentionMs: 24 * HOUR_MS },
     {
       ingesters: new MemoryQueryable({ t: [testSeries(labels, nowMs - 10, 1, [1])] }),
-      ingesterRing: { view: { members: [{ instance: holder, isAlive: true }], losses: [] } },
+      ingesterRing: {
+        view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+      },
       indexes,
       gatewaysFor: onlyGateway(gateway),
       clock,

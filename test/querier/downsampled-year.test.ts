@@ -79,7 +79,9 @@ const samples = allSamples(
   {
     ...store,
     ingesters: new MemoryQueryable({}),
-    ingesterRing: { view: { members: [{ instance: holder, isAlive: true }], losses: [] } },
+    ingesterRing: {
+      view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+    },
     indexes: { get: index, getSoon: index, reload: index },
     gatewaysFor: onlyGateway(store.gateway),
   },

@@ -36,7 +36,9 @@ class Life {
       {
         ...gateway,
         ingesters: fixture.ingester,
-        ingesterRing: { view: { members: [{ instance: holder, isAlive: true }], losses: [] } },
+        ingesterRing: {
+          view: { members: [{ instance: holder, isAlive: true }], losses: [], minSuccess: 1 },
+        },
         gatewaysFor: onlyGateway(gateway.gateway),
       },
     );

@@ -5,7 +5,7 @@ import { reasonToKeep } from "../../src/ring/auto-forget.ts";
 import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
 import { firstEntry } from "../../src/ring/first-entry.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { departuresOf, lossesOf } from "../../src/ring/losses.ts";
+import { bucketChangesOf, departuresOf, lossesOf } from "../../src/ring/losses.ts";
 import { planReads, ReadQuorum } from "../../src/ring/reads.ts";
 import { lossMark } from "../../src/ring/repair-facts.ts";
 import { RingCatchUp, ringDigest } from "../../src/ring/ring-digest.ts";
@@ -37,6 +37,16 @@ test("the only copy of a former single process is waited for, until it is old", 
   assert.equal(outcome(view, [1, 2], [], NOW_MS), "enough");
   assert.match(reasonToKeep(view, view.members[0] as Member) ?? "", /replication factor/);
   assert.equal(reasonToKeep(view, view.members[0] as Member, NOW_MS), undefined);
+});
+
+test("the bucket is listed when a former single process joins, and when its blocks are moved", () => {
+  const [single, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
+  const changes = (facts: Instance["versions"]): string =>
+    bucketChangesOf(viewOf(alive(told(single, facts), ...others)));
+  const moved = { write_quorums: `1/1@${NOW_MS},2/1@${NOW_MS}` };
+  assert.equal(changes({ write_quorums: `2/1@${NOW_MS}` }), "");
+  assert.notEqual(changes(moved), "");
+  assert.notEqual(changes(moved), changes({ ...moved, local_blocks: `${NOW_MS} *` }));
 });
 
 test("a member of release 06bb0de with a lower replication factor is waited for", () => {

@@ -33,7 +33,7 @@ import type { LimitsSource } from "../../src/model/limits.ts";
 import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
 import { allSamples, gatewaysOfRing } from "../../src/querier/sources/all-samples.ts";
 import { IngesterQueryable } from "../../src/querier/sources/ingesters/ingester-queryable.ts";
-import { departuresOf } from "../../src/ring/losses.ts";
+import { bucketChangesOf } from "../../src/ring/losses.ts";
 import { ringDigest } from "../../src/ring/ring-digest.ts";
 import type { RingMember } from "../../src/ring/ring-member.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
@@ -304,7 +304,7 @@ export class SimProcess {
       ...machine,
       registry,
       bucket: this.#machine.bucket,
-      departures: () => departuresOf(this.rings.ingester.view.losses),
+      changes: () => bucketChangesOf(this.rings.ingester.view),
     });
   }
 

@@ -3,8 +3,7 @@
  * and its last blocks. Also warns about local blocks that no query reaches.
  */
 import { localBlocksWarning } from "../../ring/local-blocks.ts";
-import { departuresOf } from "../../ring/losses.ts";
-import type { RingView } from "../../ring/ring-view.ts";
+import { type BucketChangesView, bucketChangesOf } from "../../ring/losses.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type {
   LabelsRequest,
@@ -19,7 +18,7 @@ const ATTEMPTS_MAX = 3;
 
 export interface AcrossDeparturesDependencies {
   readonly samples: Queryable;
-  readonly ring: { readonly view: Pick<RingView, "members" | "losses"> };
+  readonly ring: { readonly view: BucketChangesView };
   /** Start of the ingesters' retention. */
   readonly retainedSinceMs: () => number;
 }
@@ -60,9 +59,9 @@ export class AcrossDepartures implements Queryable {
   ): Promise<Result> {
     const { samples, ring, retainedSinceMs } = this.#deps;
     for (let attempt = 1; ; attempt++) {
-      const before = departuresOf(ring.view.losses);
+      const before = bucketChangesOf(ring.view);
       const result = await read(samples);
-      const isSteady = departuresOf(ring.view.losses) === before;
+      const isSteady = bucketChangesOf(ring.view) === before;
       if (!isSteady && attempt < ATTEMPTS_MAX) continue;
       if (!isSteady) warn?.(RING_KEEPS_CHANGING);
       if (minTimeMs >= retainedSinceMs()) return result;

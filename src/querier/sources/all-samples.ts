@@ -2,7 +2,8 @@
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
 import type { BlockOwners } from "../../blocks/block-owners.ts";
-import type { Member, RingView } from "../../ring/ring-view.ts";
+import type { BucketChangesView } from "../../ring/losses.ts";
+import type { Member } from "../../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
 import type { Queryable } from "../../storage/queryable.ts";
 import { AcrossDepartures } from "./across-departures.ts";
@@ -16,7 +17,7 @@ import { TieredQueryable } from "./tiered-queryable.ts";
 export interface AllSamplesDependencies
   extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor"> {
   readonly ingesters: Queryable;
-  readonly ingesterRing: { readonly view: Pick<RingView, "members" | "losses"> };
+  readonly ingesterRing: { readonly view: BucketChangesView };
   readonly clock: Clock;
   readonly registry: Registry;
 }
