@@ -26,3 +26,12 @@ export function expandEnv(
 export function refersToEnv(text: string): boolean {
   return text.search(reference) >= 0;
 }
+
+/** Braces would end a plain scalar inside `[…]` or `{…}`, so private-use characters stand for them while YAML is parsed. */
+export function maskReferences(text: string): string {
+  return text.replace(reference, (found) => `$\uE000${found.slice(2, -1)}\uE001`);
+}
+
+export function unmaskReferences(text: string): string {
+  return text.replaceAll(/\$\uE000([^\uE001]*)\uE001/g, (_, inner: string) => `\${${inner}}`);
+}

@@ -17,6 +17,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { pushAll } from "../base/arrays.ts";
+import { maskReferences, unmaskReferences } from "./expand-env.ts";
 import { findIndentingTab, findOddSpace, type Oddity } from "./file-text.ts";
 
 const DEPTH_MAX = 32;
@@ -41,10 +42,16 @@ export class YamlFile {
     this.#name = name;
     // YAML counts a lone CR as a line end; the library does not.
     const text = rawText.replaceAll(/\r(?!\n)/g, "\n");
-    this.document = parseDocument(text, {
+    this.document = parseDocument(maskReferences(text), {
       lineCounter: this.#lines,
       prettyErrors: false,
       merge: true,
+    });
+    visit(this.document, {
+      Scalar(_key, node) {
+        if (typeof node.value === "string") node.value = unmaskReferences(node.value);
+        if (node.source !== undefined) node.source = unmaskReferences(node.source);
+      },
     });
     const { errors } = this.document;
     for (const error of errors) {

@@ -203,6 +203,16 @@ test("environment variables are expanded in values, and only when asked", async 
   assert.match(unset.warnings[0] ?? "", /NONE is not set/);
 });
 
+test("variables are expanded inside flow collections too", async () => {
+  const { config } = await good({
+    file: "server: {http_listen_port: ${PORT:9000}}\nmemberlist:\n  join_members: [${A}, b-${A}]",
+    env: { A: "a" },
+    argv: ["-config.expand-env"],
+  });
+  assert.equal(config.server.httpListenPort, 9000);
+  assert.deepEqual(config.memberlist.joinMembers, ["a", "b-a"]);
+});
+
 test("keys that wait for a feature are told, once for each feature, also when they say the default", async () => {
   const { warnings } = await good({
     file: "limits: {ruler_max_rules_per_rule_group: 20, ruler_max_rule_groups_per_tenant: 9,\n max_native_histogram_buckets: 0}",
