@@ -21,6 +21,7 @@ export interface TwinAnswer {
   readonly exemplars: number;
   readonly histograms: number;
   readonly metadata: number;
+  readonly droppedSamples: number;
   readonly decodedBytes: number;
 }
 
@@ -45,6 +46,8 @@ export function twinDecode(body: Uint8Array, limits: TwinLimits): TwinAnswer {
     exemplars: count(({ exemplars = [] }) => exemplars.length),
     histograms: count(({ histograms = [] }) => histograms.length),
     metadata: metadata.length,
+    // No relabel rules are in force.
+    droppedSamples: 0,
     decodedBytes: decoded.length,
   };
 }

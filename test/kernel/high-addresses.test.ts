@@ -15,8 +15,8 @@ interface Allocator {
 function startHigh(context: TestContext): void {
   const { Instance } = WebAssembly;
   class HighInstance extends Instance {
-    constructor(module: WebAssembly.Module) {
-      super(module, {});
+    constructor(...parts: ConstructorParameters<typeof Instance>) {
+      super(...parts);
       (this.exports as unknown as Allocator).alloc(3 * 2 ** 30);
     }
   }

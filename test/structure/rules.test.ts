@@ -60,7 +60,7 @@ test("layers: down is fine, up, sideways, out and unknown are not", () => {
   check(of("src/tsdb/deep/head.ts", "../wal.ts"), "none");
   check(of("src/tsdb/head.ts", "node:buffer"), "none");
   check(of("src/model/labels.ts", "../tsdb/head.ts"), /labels\.ts:1: .*upward import.*src\/app/);
-  check(of("src/promql/engine/engine.ts", "../tsdb/head.ts"), /siblings \(rank 3\).*lower folder/);
+  check(of("src/promql/engine.ts", "../tsdb/head.ts"), /siblings \(rank 3\).*lower folder/);
   check(of("src/base/x.ts", "../../test/testkit/fake.ts"), /imports nothing from test\//);
   check(of("src/helpers/x.ts", "./y.ts"), /src\/helpers has no rank/);
   check(of("e2e/kill.e2e.ts", "../src/model/labels.ts"), /speak HTTP/);

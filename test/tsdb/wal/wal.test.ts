@@ -244,7 +244,7 @@ test("more pending bytes than allowed are refused, and admit says so beforehand"
   await assert.rejects(wal.append("t", 1, new Uint8Array(5000)), (error: unknown) => {
     assert.ok(error instanceof OpError);
     assert.equal(error.code, "wal-overloaded");
-    assert.match(error.message, /at most 10000/);
+    assert.match(error.message, /the limit is 10000/);
     return true;
   });
   await first;
