@@ -27,6 +27,8 @@ export function ingesterHoldings(context: Context, parts: HoldingsParts): Holdin
   return new Holdings({
     member,
     clock: context.machine.clock,
+    ring: rings.ingester,
+    retentionPeriodMs: context.config.tsdb.retentionPeriodMs,
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
     localBlocks: async () =>

@@ -4,14 +4,21 @@
  */
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT } from "../ring/facts.ts";
+import type { Instance } from "../ring/instance.ts";
+import { goneBeforeMs } from "../ring/losses.ts";
+import { hasCopied, requestMarks, STILL_THIN, WANTED_FACT } from "../ring/repair-facts.ts";
 import type { RingMember } from "../ring/ring-member.ts";
+import type { RingView } from "../ring/ring-view.ts";
 import { mayHoldTenant, tenantFilter } from "../ring/tenant-filter.ts";
 import {
   AHEAD_MS,
+  isWeaker,
   type PastQuorum,
   parseQuorums,
   type Quorum,
+  quorumOf,
   quorumsText,
+  quorumText,
   SINGLE_COPY,
 } from "../ring/write-quorums.ts";
 
@@ -19,10 +26,14 @@ import {
 const STEP_MS = 3_600_000;
 /** How often closed tenants are dropped and local blocks are looked for. */
 const REFRESH_MS = 10 * 60_000;
+const THIN_CHECK_MS = 1000;
 
 export interface HoldingsDependencies {
   readonly member: Pick<RingMember, "instance" | "tellFacts">;
   readonly clock: Clock;
+  readonly ring: { readonly view: RingView };
+  /** 0: samples are kept for ever. */
+  readonly retentionPeriodMs: number;
   /** Those that have a head or blocks here. */
   readonly tenants: () => readonly string[];
   /** The weakest that a push may be acknowledged under now. */
@@ -37,7 +48,10 @@ export class Holdings {
   #tenants = new Map<string, Promise<void> | undefined>();
   #quorum: PastQuorum = { ...SINGLE_COPY, untilMs: 0 };
   #quorumTold: Promise<void> | undefined;
+  /** While a request to copy thin writes is open: no push since then had a weaker quorum than this. */
+  #requested: Quorum | undefined;
   #timer: Timer | undefined;
+  #thinTimer: Timer | undefined;
 
   constructor(deps: HoldingsDependencies) {
     this.#deps = deps;
@@ -51,11 +65,14 @@ export class Holdings {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
     }
     await this.#refresh();
+    await this.#checkThinWrites();
+    this.#thinTimer = every(clock, THIN_CHECK_MS, () => this.#checkThinWrites());
     this.#timer = every(clock, REFRESH_MS, () => this.#refresh());
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#thinTimer?.cancel();
   }
 
   /** What the answer to a push must wait for; undefined in the ordinary case. */
@@ -68,6 +85,8 @@ export class Holdings {
 
   #noteQuorum(): void {
     const { copies, zones } = this.#deps.quorum();
+    if (this.#requested && isWeaker({ copies, zones }, this.#requested))
+      this.#requested = undefined;
     const neededMs = this.#deps.clock.nowMs() + AHEAD_MS;
     const last = this.#quorum;
     const isSame = last.copies === copies && last.zones === zones;
@@ -101,6 +120,40 @@ export class Holdings {
     return this.#deps.member.tellFacts({ [QUORUMS_FACT]: quorumsText([...this.#quorums, quorum]) });
   }
 
+  /** Asks the others to copy the samples of weaker quorums. When all have, these count as written under the present one. */
+  async #checkThinWrites(): Promise<void> {
+    const { member, ring, clock, retentionPeriodMs, quorum } = this.#deps;
+    const own = member.instance;
+    if (own === undefined) return;
+    const present = quorumOf(ring.view);
+    const keptFromMs = Math.max(0, clock.nowMs() - (retentionPeriodMs || Infinity));
+    const isThin = (one: PastQuorum): boolean => one.untilMs > keptFromMs && isWeaker(one, present);
+    // What went with a lost disk cannot be copied.
+    const canCopy = this.#quorums.some(isThin) && goneBeforeMs(own) <= keptFromMs;
+    if (!canCopy || isWeaker(quorum(), present)) {
+      this.#requested = undefined;
+      return await member.tellFacts({ [WANTED_FACT]: canCopy ? STILL_THIN : undefined });
+    }
+    if (this.#requested === undefined || quorumText(this.#requested) !== quorumText(present)) {
+      this.#requested = present;
+      // The next push publishes its quorum again.
+      this.#quorum = { ...this.#quorum, untilMs: 0 };
+      return await member.tellFacts({ [WANTED_FACT]: String(own.heartbeatMs + 1) });
+    }
+    if (!isCopied(ring.view, own)) return;
+    this.#requested = undefined;
+    // The old quorum stays listed: queriers know a former single process by it.
+    const quorums = this.#quorums.flatMap((one) =>
+      isThin(one)
+        ? [
+            { ...one, untilMs: 0 },
+            { ...present, untilMs: one.untilMs },
+          ]
+        : [one],
+    );
+    await member.tellFacts({ [QUORUMS_FACT]: quorumsText(quorums), [WANTED_FACT]: undefined });
+  }
+
   async #refresh(): Promise<void> {
     const { member, tenants, localBlocks } = this.#deps;
     const blocks = await localBlocks();
@@ -108,4 +161,17 @@ export class Holdings {
     const filter = tenantFilter(new Set(this.#tenants.keys()));
     await member.tellFacts({ [TENANTS_FACT]: filter, [LOCAL_BLOCKS_FACT]: blocks });
   }
+}
+
+/** Whether every ingester has compared everything since this one's latest request, and they are enough for a quorum. */
+function isCopied(view: RingView, own: Instance): boolean {
+  const holders = view.members.filter(({ instance }) => instance.hasData);
+  const seen = holders.find(({ instance }) => instance.id === own.id)?.instance;
+  const mark = requestMarks(view).get(own.id);
+  if (mark === undefined || seen?.versions[WANTED_FACT] !== own.versions[WANTED_FACT]) return false;
+  const owners = holders.filter(({ instance }) => !instance.readOnly && instance.tokens.length > 0);
+  return (
+    view.countUnits(owners) >= view.minSuccess &&
+    holders.every(({ instance }) => hasCopied(instance, mark))
+  );
 }

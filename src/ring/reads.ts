@@ -81,7 +81,7 @@ export function thinWrites(view: RingView, sinceMs: number): ThinWrites[] {
   const gone = view.losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0);
   return [...holders, ...gone].flatMap(({ id, versions = {} }) =>
     quorumsOf(versions, present, Number.POSITIVE_INFINITY)
-      .filter((quorum) => quorum.untilMs > sinceMs && isWeaker(quorum, present))
+      .filter((quorum) => quorum.untilMs > Math.max(0, sinceMs) && isWeaker(quorum, present))
       .map((quorum) => ({ ...quorum, id })),
   );
 }

@@ -7,6 +7,10 @@ import type { Loss, RingView } from "./ring-view.ts";
 const STATE_FACT = "repair_state";
 const COPIED_FACT = "repair_copied";
 const CLOSED_FACT = "repair_closed";
+/** On an ingester with samples of a weaker quorum: a number that names its request to copy them, or STILL_THIN. */
+export const WANTED_FACT = "repair_wanted";
+/** More such samples may come, so it is too early to copy. */
+export const STILL_THIN = "0";
 
 /** Every heartbeat carries the facts, and a text in the ring has at most 1024 bytes. */
 const DETAIL_CHARACTERS_MAX = 240;
@@ -24,7 +28,7 @@ export interface RepairState {
 
 export interface RepairFacts {
   readonly state: RepairState;
-  /** Marks of the losses since which this ingester has compared everything with every peer. */
+  /** Marks of the losses and requests since which this ingester has compared everything with every peer. */
   readonly copied: readonly string[];
   /** Marks of the losses that it has seen all ingesters list as copied. */
   readonly closed: readonly string[];
@@ -51,8 +55,34 @@ export function repairStateOf({ versions }: Pick<Instance, "versions">): RepairS
   return phase && { phase, percent: Math.min(100, Number(percent)), detail };
 }
 
-export function hasCopied({ versions }: Pick<Instance, "versions">, loss: Loss): boolean {
-  return versions[COPIED_FACT]?.split(",").includes(lossMark(loss)) ?? false;
+export function hasCopied({ versions }: Pick<Instance, "versions">, mark: string): boolean {
+  return versions[COPIED_FACT]?.split(",").includes(mark) ?? false;
+}
+
+/**
+ * Marks of the open requests to copy thin writes, by the id of who asks. They cover what decides who owns a key, so copies that
+ * were made by another ring or replication factor do not count.
+ */
+export function requestMarks({ members, options, spansZones }: RingView): Map<string, string> {
+  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+  const asking = holders.filter(({ versions }) => Number(versions[WANTED_FACT]) > 0);
+  if (asking.length === 0) return new Map();
+  const owners = holders.map((one) => [
+    one.id,
+    one.zone,
+    one.registeredAtMs,
+    one.readOnly,
+    one.tokens.length,
+  ]);
+  const ring = hashText(
+    JSON.stringify([options.replicationFactor, options.zoneAware, spansZones, owners]),
+  );
+  return new Map(
+    asking.map(({ id, versions }) => [
+      id,
+      hashText(`${id}@${versions[WANTED_FACT]}@${ring}`).toString(36),
+    ]),
+  );
 }
 
 /** Names one loss without comparing the clocks of different machines. */

@@ -2,7 +2,7 @@
 import { hasCapability } from "./capabilities.ts";
 import type { RingDescriptor } from "./descriptor.ts";
 import type { Instance } from "./instance.ts";
-import { hasCopied, openLosses, repairStateOf } from "./repair-facts.ts";
+import { hasCopied, lossMark, openLosses, repairStateOf, WANTED_FACT } from "./repair-facts.ts";
 import { type Member, type RingView, shownState, takesWrites } from "./ring-view.ts";
 
 export interface RestartSafety {
@@ -34,7 +34,10 @@ export function restartSafety(
   const unrepairing = members.flatMap(({ instance }) => whyNoRepair(instance));
   if (unrepairing.length > 0) return { verdict: "unknown", reasons: unrepairing };
   const waiting = members.flatMap(({ instance }) => whileIn("waiting", instance));
-  const reasons = waiting.length > 0 ? waiting : uncopiedLosses(view, descriptor, members);
+  const reasons =
+    waiting.length > 0
+      ? waiting
+      : [...uncopiedLosses(view, descriptor, members), ...members.flatMap(whyThin)];
   return { verdict: reasons.length > 0 ? "wait" : "safe", reasons };
 }
 
@@ -58,12 +61,17 @@ function whyNoRepair(instance: Instance): string[] {
   return phase === "off" ? [`${instance.id} has repair turned off`] : [];
 }
 
+function whyThin({ instance: { id, versions } }: Member): string[] {
+  if (versions[WANTED_FACT] === undefined) return [];
+  return [`${id} has samples that were written with fewer copies and are not all copied yet`];
+}
+
 function uncopiedLosses(
   view: RingView,
   descriptor: RingDescriptor,
   members: readonly Member[],
 ): string[] {
   return openLosses(view, descriptor)
-    .filter((loss) => !members.every(({ instance }) => hasCopied(instance, loss)))
+    .filter((loss) => !members.every(({ instance }) => hasCopied(instance, lossMark(loss))))
     .map(({ id }) => `the samples that ${id} held are being copied again`);
 }

@@ -20,7 +20,9 @@ export function ringDigest(view: RingView): string {
     .filter(({ instance }) => instance.hasData)
     .map(({ instance: { id, zone, registeredAtMs, readOnly, versions } }) => [
       [id, zone, registeredAtMs, readOnly, versions[TENANTS_FACT], versions[LOCAL_BLOCKS_FACT]],
-      parseQuorums(versions[QUORUMS_FACT] ?? "").map(quorumText),
+      parseQuorums(versions[QUORUMS_FACT] ?? "")
+        .filter(({ untilMs }) => untilMs > 0)
+        .map(quorumText),
     ]);
   const losses = view.losses.map(({ id, lostDataAtMs }) => [id, lostDataAtMs]);
   const digest = hashText(JSON.stringify([holders, losses])).toString(16);

@@ -13,7 +13,7 @@ export interface Quorum {
 }
 
 export interface PastQuorum extends Quorum {
-  /** No sample written under it has a later timestamp. */
+  /** No sample written under it has a later timestamp. 0: repair has copied them all. */
   readonly untilMs: number;
 }
 

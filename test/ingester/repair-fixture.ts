@@ -117,7 +117,7 @@ export class RepairCluster {
       random: new SeededRandom(1000 + seed),
       logger: fixture.logger,
       writeCopies: cutHere(files).writeCopies,
-      member: this.#member(id),
+      member: this.member(id),
       unreachable: () => this.unreachable,
       connect: ({ instance }) => this.#connect(instance.id, id),
     });
@@ -178,7 +178,7 @@ export class RepairCluster {
     await this.clock.advance(1000);
   }
 
-  #member(id: string): ConstructorParameters<typeof ReplicaRepair>[1]["member"] {
+  member(id: string): ConstructorParameters<typeof ReplicaRepair>[1]["member"] {
     const own = (): Instance => must(this.#instances.get(id), `${id} is in the ring`);
     return {
       get instance(): Instance {

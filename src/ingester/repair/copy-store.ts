@@ -2,6 +2,7 @@
  * Turns copied samples into a local block of their tenant. A block, unlike the head, takes samples of any age and is subject to
  * no ingestion limit. It is written outside of the tenant's folder and moved in, so a crash leaves all of it or nothing.
  */
+import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
@@ -42,6 +43,8 @@ export interface CopyStoreDependencies {
 }
 
 export class CopyStore {
+  /** Set when a series deletion covered the time of copies: samples that were written again after it may have been left out. */
+  mayHaveLeftOut = false;
   readonly #staging: string;
   readonly #deps: CopyStoreDependencies;
 
@@ -66,7 +69,7 @@ export class CopyStore {
     }
     const deletedAtMs = deletedTenants.deletedAtMs(tenant);
     if (await deletedTenants.isDeleting(tenant)) return;
-    const cuts = await this.#seriesDeletions(tenant);
+    const cuts = await this.#seriesDeletions(tenant, copies);
     const sets: EncodedSeriesSet[] = [];
     for (const { set, createdAtMs } of copies) {
       if (createdAtMs <= (deletedAtMs ?? -1)) continue;
@@ -86,13 +89,15 @@ export class CopyStore {
   }
 
   /** Finished ones too: a peer that was frozen while one was in force still has its samples. */
-  async #seriesDeletions(tenant: string): Promise<SeriesCuts> {
+  async #seriesDeletions(tenant: string, copies: readonly Copy[]): Promise<SeriesCuts> {
     const history = await readDeletionHistory(this.#deps.bucket, tenant);
-    return new SeriesCuts(
-      history
-        .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
-        .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs),
-    );
+    const cuts = history
+      .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
+      .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs);
+    const fromMs = minOf(copies.map(({ set }) => minOf(set.chunkMinTimesMs)));
+    const toMs = maxOf(copies.map(({ set }) => maxOf(set.chunkMaxTimesMs)));
+    this.mayHaveLeftOut ||= cuts.some((cut) => cut.minTimeMs <= toMs && cut.maxTimeMs >= fromMs);
+    return new SeriesCuts(cuts);
   }
 
   async #publish(name: string, meta: BlockMeta, deletedAtMs: number | undefined): Promise<void> {

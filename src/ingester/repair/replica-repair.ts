@@ -11,6 +11,7 @@ import {
   MARKS_MAX,
   openLosses,
   type RepairState,
+  requestMarks,
 } from "../../ring/repair-facts.ts";
 import { restartSafety } from "../../ring/restart-safety.ts";
 import type { RingMember } from "../../ring/ring-member.ts";
@@ -58,6 +59,8 @@ export class ReplicaRepair {
   readonly #caughtUp = new Set<string>();
   /** Peers that fell silent without leaving. This ingester may have been the one that was cut off. */
   #silent: ReadonlySet<string> = new Set();
+  /** Marks of the requests to copy thin writes that were known when everything was last compared anew. Not kept over restarts. */
+  #requests: readonly string[] = [];
   #running: Running | undefined;
   #ended: Promise<void> = Promise.resolve();
   #failure: string | undefined;
@@ -139,16 +142,21 @@ export class ReplicaRepair {
     this.#notBeforeMs = Math.max(this.#notBeforeMs, this.#deps.clock.monotonicMs() + delayMs);
   }
 
-  /** After a loss any sample may be short of a copy, and keys may have new owners: everything is compared again. */
+  /** After a loss any sample may be short of a copy, and keys may have new owners: everything is compared again. So it is on request. */
   #noticeLosses(): void {
     const state = this.#state;
     const { view, descriptor } = this.#deps.ring;
     const marks = openLosses(view, descriptor)
       .map(lossMark)
       .filter((mark) => !state.closed.includes(mark));
-    const isNew = marks.some((mark) => !state.losses.includes(mark));
+    const requests = [...requestMarks(view).values()];
+    const isNew =
+      marks.some((mark) => !state.losses.includes(mark)) ||
+      requests.some((mark) => !this.#requests.includes(mark));
     state.losses = marks;
+    this.#requests = requests;
     if (!isNew) return;
+    this.#store.mayHaveLeftOut = false;
     state.comparedUntilMs.clear();
     state.resume = undefined;
     this.#running?.abort.abort();
@@ -171,7 +179,9 @@ export class ReplicaRepair {
       view.countUnits(gone.map((instance) => ({ instance }))) < view.minSuccess &&
       view.countUnits(holders.filter(({ instance }) => !instance.readOnly)) >= view.minSuccess;
     const closing = (canClose ? open : []).filter((loss) =>
-      holders.every(({ instance }) => hasCopied(descriptor.get(instance.id) ?? instance, loss)),
+      holders.every(({ instance }) =>
+        hasCopied(descriptor.get(instance.id) ?? instance, lossMark(loss)),
+      ),
     );
     // Each ingester repeats what others have closed, so that it outlives their disks.
     const known = allLosses(descriptor).filter((loss) => isRepaired(loss, descriptor));
@@ -257,7 +267,8 @@ export class ReplicaRepair {
     const { member, metrics, ring, unreachable } = this.#deps;
     const state = this.#shownState();
     const { losses, closed } = this.#state;
-    const copied = state.phase === "done" ? losses : [];
+    const requests = this.#store.mayHaveLeftOut ? [] : this.#requests;
+    const copied = state.phase === "done" ? [...losses, ...requests] : [];
     const facts = formatRepairFacts({ state, copied, closed });
     const told = member.instance?.versions ?? {};
     if (Object.entries(facts).some(([key, value]) => told[key] !== value)) member.setFacts(facts);
