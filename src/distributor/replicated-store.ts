@@ -7,27 +7,25 @@
  * a little later within the same timeout, then also of replicas that are left alone because they failed lately: a rolling restart
  * is nobody's error. Storing the same sample twice does no harm.
  */
-import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { hasCapability } from "../ring/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
-import { type Member, type RingView, shownState } from "../ring/ring-view.ts";
+import { type RingView, shownState } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
-import type { IngesterClient, PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
+import type { PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
 import { asFailoverFrame } from "../wire/push-frame.ts";
 import { mustKnow, renumbered } from "./direct-store.ts";
+import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
 import type { ReplicationMetrics } from "./metrics.ts";
 import { planReplicas, type Target } from "./replica-plan.ts";
 import { type DecodedPush, FINAL_REFUSALS, type PlacedRows, type RowStore } from "./row-store.ts";
 
-export interface ReplicatedStoreDependencies {
+export interface ReplicatedStoreDependencies extends LastSamplesDependencies {
   readonly ring: {
     shard(request: ShardRequest): RingView;
     /** True when the ring changes within the time. */
     changed(timeoutMs: number): Promise<boolean>;
   };
-  readonly clientFor: (member: Member) => Pick<IngesterClient, "pushFrame">;
-  readonly clock: Clock;
   readonly metrics: ReplicationMetrics;
   readonly remoteTimeoutMs: number;
 }
@@ -50,7 +48,7 @@ export class ReplicatedStore implements RowStore {
 
   async store(push: DecodedPush): Promise<readonly RejectedSamples[]> {
     const { clock, remoteTimeoutMs, ring, metrics } = this.#deps;
-    const untilMs = clock.monotonicMs() + remoteTimeoutMs;
+    const untilMs = clock.monotonicMs() + remoteTimeoutMs + (push.isFailover ? SHARING_MS_MAX : 0);
     for (let attempt = 0; ; attempt++) {
       const leftMs = untilMs - clock.monotonicMs();
       const rows = attempt === 0 ? push.rows : push.again();
@@ -81,6 +79,7 @@ export class ReplicatedStore implements RowStore {
     for (const { rows: numbers } of plan.targets) {
       if (!frames.has(numbers)) frames.set(numbers, push.frame(numbers));
     }
+    const shared = push.isFailover ? shareLastSamples(push, rows, plan, this.#deps) : undefined;
     const quorum = new WriteQuorum(plan.groups);
     const unanswered = new Set(plan.targets);
     return new Promise((resolve) => {
@@ -105,7 +104,9 @@ export class ReplicatedStore implements RowStore {
       });
       for (const target of plan.targets) {
         const frame = frames.get(target.rows) as Uint8Array;
-        this.#send(push, target, frame, { isAwaited: () => unanswered.has(target), isRetry }).then(
+        const send = (): Promise<readonly RejectedSamples[]> =>
+          this.#send(push, target, frame, { isAwaited: () => unanswered.has(target), isRetry });
+        (shared?.get(target)?.then(send) ?? send()).then(
           (rejected) => settle(target, rejected.length === 0 ? undefined : { rejected }),
           (error: unknown) => settle(target, failureOf(target, error)),
         );

@@ -9,7 +9,13 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { LocalIngester, PushAnswer, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
+import {
+  type LocalIngester,
+  NO_SAMPLE,
+  type PushAnswer,
+  type RejectedSamples,
+  type SeriesBatch,
+} from "../rpc/ingester.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import {
   type LabelStatistics,
@@ -447,6 +453,12 @@ export class Ingester implements LocalIngester {
       return new Promise((resolve) => void clock.after(0, resolve));
     };
     return await open.head.labelStatistics(request, pause);
+  }
+
+  async lastSamples(tenant: string, ids: Uint8Array): Promise<BigInt64Array> {
+    this.#mustRead();
+    const head = this.#tenants.getLive(tenant)?.head;
+    return head?.lastSamples(ids) ?? new BigInt64Array(ids.length / 8).fill(NO_SAMPLE);
   }
 
   async lateSamples(tenant: string): Promise<LateSamples> {

@@ -14,6 +14,8 @@ export const CAPABILITIES = [
   "downsampled-v2",
   // Accepts push frames with the failover flag.
   "ha-failover",
+  // Tells distributors the last sample of series.
+  "last-samples",
   // Serves its samples to ingesters that catch up.
   "repair",
   // Queries the sidecars of the ring.

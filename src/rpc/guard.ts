@@ -92,6 +92,10 @@ export class GuardedIngester implements IngesterClient {
     return this.readGuard.run(0, () => this.#ingester.labelStatistics(tenant, request));
   }
 
+  lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
+    return this.readGuard.run(ids.length, () => this.#ingester.lastSamples(tenant, ids, signal));
+  }
+
   lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {
     return this.readGuard.run(0, () => this.#ingester.lateSamples(tenant, signal));
   }

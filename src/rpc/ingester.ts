@@ -28,11 +28,15 @@ export interface IngesterClient extends IngesterReads {
     signal?: AbortSignal,
     isNeeded?: boolean,
   ): Promise<PushAnswer>;
+  /** For each SeriesId of 16 bytes: the time of its last sample in the head, or NO_SAMPLE, then the bits of the value. */
+  lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
   /** Of the head of the tenant there. */
   labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics>;
   /** Of each tenant that has a head there. */
   allUserStats(signal?: AbortSignal): Promise<readonly UserStats[]>;
 }
+
+export const NO_SAMPLE = -(2n ** 63n);
 
 /** An ingester in the same process takes rows as they lie in memory too. */
 export interface LocalIngester extends IngesterClient {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Ingester } from "../../src/ingester/ingester.ts";
 import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
 import type { TimeSeries } from "../../src/wire/remote-write.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
@@ -87,4 +88,105 @@ test("an ingester without the capability gets a frame without the failover flag"
   await cluster.push([sent("b", "ahead", scrapes("b", 9, 9))]);
   assert.equal((await stored(cluster, "ahead", "i-000")).length, 12);
   assert.equal((await stored(cluster, "ahead", "i-001")).length, 11);
+});
+
+const IDS = ["i-000", "i-001", "i-002"];
+const fails = (): Promise<never> => Promise.reject(new Error("down"));
+const hangs = (): Promise<never> => new Promise(() => undefined);
+
+/** Replaces calls of these ingesters until it is disposed. */
+function replace(
+  cluster: RealReplicas,
+  ids: readonly string[],
+  calls: Partial<Pick<Ingester, "pushFrame" | "lastSamples">>,
+): Disposable {
+  const ingesters = ids.map((id) => Object.assign(cluster.ingester(id).ingester, calls));
+  return {
+    [Symbol.dispose]() {
+      for (const one of ingesters) {
+        for (const name of Object.keys(calls)) Reflect.deleteProperty(one, name);
+      }
+    },
+  };
+}
+
+/** Then i-002 missed scrapes 7 to 10 of `behind`, and all of `unseen`. */
+async function afterMissedPush(oldIngesters = 0): Promise<RealReplicas> {
+  const cluster = await afterOutage(oldIngesters);
+  using _ = replace(cluster, ["i-002"], { pushFrame: fails });
+  const push = ["behind", "unseen"].map((name) => sent("a", name, scrapes("a", 7, 10)));
+  assert.equal((await cluster.push(push)).status, 200);
+  await cluster.clock.advance(31_000);
+  return cluster;
+}
+
+const LAGGING = ["ahead", "behind", "unseen"].map((name) => sent("b", name, scrapes("b", 6, 12)));
+const CONTINUED = [...scrapes("a", 10, 10), ...scrapes("b", 11, 12)];
+
+test("an ingester that missed the old replica's last samples drops the overlap too", async () => {
+  await using cluster = await afterMissedPush();
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+  assert.deepEqual(await stored(cluster, "unseen"), CONTINUED);
+  assert.deepEqual(await stored(cluster, "ahead"), [...scrapes("a", 0, 9), ...CONTINUED]);
+});
+
+for (const [does, lastSamples] of Object.entries({ fails, hangs })) {
+  test(`an ingester whose lookup ${does} is sent the newest sample anyway`, async () => {
+    await using cluster = await afterMissedPush();
+    using _ = replace(cluster, ["i-002"], { lastSamples });
+    assert.equal((await cluster.push(LAGGING)).status, 200);
+    await cluster.clock.advance(600);
+    assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+  });
+
+  test(`a push is stored if every lookup ${does}`, async () => {
+    await using cluster = await afterOutage();
+    using _ = replace(cluster, IDS, { lastSamples });
+    assert.equal((await cluster.push(LAGGING, 600)).status, 200);
+    assert.deepEqual(await stored(cluster, "ahead"), [...scrapes("a", 0, 9), ...CONTINUED]);
+  });
+}
+
+test("a dead ingester does not delay a push after a failover", async () => {
+  await using cluster = await afterMissedPush();
+  using _ = replace(cluster, ["i-000"], { pushFrame: hangs, lastSamples: hangs });
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+});
+
+for (const [shape, rows] of Object.entries({
+  "one row": [scrapes("b", 7, 9)],
+  "a row per sample": scrapes("b", 7, 9).map((sample) => [sample]),
+})) {
+  test(`a retry of a push that one ingester stored reaches the others whole: ${shape}`, async () => {
+    await using cluster = await afterOutage();
+    const push = rows.map((samples) => sent("b", "behind", samples));
+    {
+      using _ = replace(cluster, ["i-001", "i-002"], { pushFrame: fails });
+      assert.ok((await cluster.push(push)).status >= 500);
+    }
+    assert.equal((await cluster.push(push)).status, 200);
+    const all = [...scrapes("a", 0, 6), ...scrapes("b", 7, 9)];
+    for (const id of IDS) assert.deepEqual(await stored(cluster, "behind", id), all);
+  });
+}
+
+test("an old ingester is not asked for last samples, and the others still agree", async (t) => {
+  await using cluster = await afterMissedPush(1);
+  const asked = t.mock.method(cluster.ingester("i-000").ingester, "lastSamples");
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  assert.equal(asked.mock.callCount(), 0);
+  assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+});
+
+test("only a failover costs a lookup, and ingesters that agree get no extra push", async (t) => {
+  await using cluster = await afterOutage();
+  const { ingester } = cluster.ingester("i-002");
+  const spies = [t.mock.method(ingester, "lastSamples"), t.mock.method(ingester, "pushFrame")];
+  const calls = (): number[] => spies.map(({ mock }) => mock.callCount());
+  await cluster.push([sent("b", "ahead", scrapes("b", 9, 11))]);
+  assert.deepEqual(calls(), [1, 1]);
+  await cluster.push([sent("b", "ahead", scrapes("b", 20, 20))]);
+  assert.deepEqual(calls(), [1, 2]);
 });

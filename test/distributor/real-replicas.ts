@@ -60,9 +60,9 @@ export class RealReplicas implements AsyncDisposable {
   }
 
   /** Also waits for the replica that the quorum does not need. */
-  async push(series: readonly TimeSeries[]): Promise<PushOutcome> {
+  async push(series: readonly TimeSeries[], waitMs = 20): Promise<PushOutcome> {
     const pushed = this.#distributor.push("t", writeBody(...series));
-    await this.clock.advance(20);
+    await this.clock.advance(waitMs);
     return await pushed;
   }
 

@@ -31,6 +31,10 @@ export class Replica extends FakeIngester {
     this.#clock = clock;
   }
 
+  lastSamples(): Promise<BigInt64Array> {
+    return Promise.reject(new Error("this ring advertises no capabilities"));
+  }
+
   /** Of each call: whether the others did not suffice. */
   readonly needed: boolean[] = [];
 

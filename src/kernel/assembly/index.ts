@@ -85,7 +85,7 @@ export {
 export { listTokens } from "./ring-token";
 export { countActive, countChunks, listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
 export { decodeSeries } from "./series-decode";
-export { findRefs, listIds } from "./series-ids";
+export { findLastSamples, findRefs, listIds } from "./series-ids";
 export { snappyDecode } from "./snappy";
 export { runWindow } from "./window";
 export { allowRepeatedTimes } from "./xor-decode";

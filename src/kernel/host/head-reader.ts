@@ -55,6 +55,7 @@ export interface ReaderExports {
   countChunks(): number;
   listIds(fromRef: number, toRef: number, out: number): number;
   findRefs(ids: number, count: number): void;
+  findLastSamples(ids: number, count: number): void;
   seriesLive(): number;
   seriesEnd(): number;
   nameCount(): number;
@@ -142,6 +143,18 @@ export class HeadReader {
     const at = this.#memory.put(asBytes(ids, ids.byteLength));
     this.#kernel.findRefs(at, ids.length / 4);
     return new Int32Array(this.#memory.copy(at, ids.length));
+  }
+
+  /** For SeriesIds of 16 bytes each: the time of the last sample, or INT64_MIN, then the bits of its value. */
+  lastSamples(ids: Uint8Array): BigInt64Array {
+    const samples = new Uint8Array(ids.length);
+    for (let from = 0; from < ids.length; from += 16 * SLICE_IDS) {
+      const slice = ids.subarray(from, from + 16 * SLICE_IDS);
+      const at = this.#memory.put(slice);
+      this.#kernel.findLastSamples(at, slice.length / 16);
+      samples.set(this.#memory.slice(at, slice.length), from);
+    }
+    return new BigInt64Array(samples.buffer);
   }
 
   /** Goes through all series. */

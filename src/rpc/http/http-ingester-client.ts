@@ -11,6 +11,7 @@ import type { IngesterClient, PushAnswer } from "../ingester.ts";
 import type { CallMetrics } from "../metrics.ts";
 import { bodyOf, JSON_MAX_BYTES, seriesOf } from "./answers.ts";
 import {
+  decodeLastSamples,
   decodeLateSamples,
   decodePushAnswer,
   decodeStatistics,
@@ -102,6 +103,15 @@ export class HttpIngesterClient implements IngesterClient {
     );
   }
 
+  lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
+    const call = this.#read("lastSamples", tenant, ids, signal);
+    return this.#run(
+      "lastSamples",
+      () => this.#reads.call(call),
+      (response) => decodeLastSamples(bodyOf(response), ids),
+    );
+  }
+
   lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {
     const call = this.#read("lateSamples", tenant, "{}", signal);
     return this.#run(
@@ -142,7 +152,7 @@ export class HttpIngesterClient implements IngesterClient {
   #read(
     call: IngesterCall,
     tenant: string,
-    body: string,
+    body: Uint8Array | string,
     signal: AbortSignal | undefined,
   ): OutgoingCall {
     return {

@@ -4,6 +4,7 @@ import {
   decodeLabelsRequest,
   decodeLabelValuesRequest,
   decodeSelectRequest,
+  decodeSeriesIds,
   decodeSeriesRequest,
   decodeStatisticsRequest,
   encodePushAnswer,
@@ -43,6 +44,11 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
     forTenant("labelStatistics", async ({ tenant, body, signal }) =>
       jsonOf(await ingester.labelStatistics(tenant, decodeStatisticsRequest(body, signal))),
     ),
+    forTenant("lastSamples", async ({ tenant, body, signal }) => {
+      const last = await ingester.lastSamples(tenant, decodeSeriesIds(body), signal);
+      const bytes = new Uint8Array(last.buffer, last.byteOffset, last.byteLength);
+      return { kind: "bytes", bytes, preamble: "" };
+    }),
     forTenant("lateSamples", async ({ tenant, signal }) =>
       jsonOf(await ingester.lateSamples(tenant, signal)),
     ),

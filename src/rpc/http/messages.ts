@@ -241,6 +241,16 @@ export function decodeLateSamples(body: Buffer): LateSamples {
   return parsed("answer", lateSamples, body);
 }
 
+export function decodeSeriesIds(body: Buffer): Uint8Array {
+  if (body.length % 16 === 0) return body;
+  throw malformed("request", `${body.length} bytes are not a list of series ids`);
+}
+
+export function decodeLastSamples(body: Buffer, ids: Uint8Array): BigInt64Array {
+  if (body.length === ids.length) return new BigInt64Array(new Uint8Array(body).buffer);
+  throw malformed("answer", `expected ${ids.length} bytes of samples, got ${body.length}`);
+}
+
 export function decodeUserStats(body: Buffer): readonly UserStats[] {
   return parsed("answer", userStats, body);
 }

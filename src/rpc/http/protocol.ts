@@ -17,6 +17,7 @@ export const PATHS = {
   labelValues: `${INGESTER}/label-values`,
   series: `${INGESTER}/series`,
   labelStatistics: `${INGESTER}/label-statistics`,
+  lastSamples: `${INGESTER}/last-samples`,
   lateSamples: `${INGESTER}/late-samples`,
   userStats: `${INGESTER}/user-stats`,
 } as const;
@@ -29,6 +30,7 @@ export const OPERATIONS = {
   labelValues: "/cortex.Ingester/LabelValues",
   series: "/cortex.Ingester/MetricsForLabelMatchers",
   labelStatistics: "/cortex.Ingester/LabelValuesCardinality",
+  lastSamples: "/muninn.Ingester/LastSamples",
   lateSamples: "/muninn.Ingester/LateSamples",
   userStats: "/cortex.Ingester/AllUserStats",
 } as const;

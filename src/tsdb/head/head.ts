@@ -412,6 +412,11 @@ export class Head {
     };
   }
 
+  /** See IngesterClient. */
+  lastSamples(ids: Uint8Array): BigInt64Array {
+    return this.#kernel.reader.lastSamples(ids);
+  }
+
   #compileSets(request: MatchRequest) {
     return request.matcherSets.map((set) => this.#compile(set));
   }

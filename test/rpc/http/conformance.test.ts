@@ -151,6 +151,12 @@ function conformance(name: string, open: (ingester: MemoryIngester) => Promise<O
       assert.deepEqual(await opened.client.labelStatistics("t", request), ingester.statistics);
     });
 
+    test("last samples keep every bit", async () => {
+      await using opened = await open(new MemoryIngester());
+      const words = BigInt64Array.of(-(2n ** 63n), 0n, 1_700_000_000_000n, 0x7ff0000000000002n);
+      assert.deepEqual(await opened.client.lastSamples("t", new Uint8Array(words.buffer)), words);
+    });
+
     test("late samples", async () => {
       const ingester = new MemoryIngester();
       await using opened = await open(ingester);
@@ -168,6 +174,7 @@ function conformance(name: string, open: (ingester: MemoryIngester) => Promise<O
         () => client.labelNames("t", LABELS),
         () => client.labelValues("t", "job", LABELS),
         () => client.series("t", { ...LABELS, seriesMax: 5 }),
+        () => client.lastSamples("t", new Uint8Array(16)),
         () => client.lateSamples("t"),
         () => client.allUserStats(),
         () =>
