@@ -61,7 +61,9 @@ for (const [fixture, when] of [
       await check(muninn, "flushed", AFTER_UPGRADE);
       assert.equal((await muninn.stop()).code, 0);
     }
-    assert.deepEqual(await readTokens(), tokens);
+    const { write_quorums: quorums, ...identity } = await readTokens();
+    assert.deepEqual(identity, tokens);
+    assert.match(quorums, /^1\/1@\d+$/);
 
     await using empty = await temporaryFolder("upgrade-empty");
     const fromBucket = {
