@@ -101,10 +101,13 @@ test("A is down, B loses its disk, after repair C loses its disk: nothing is los
   await cluster.settled();
   await push(a, times[3] as number);
   await replaceDisk(cluster, b);
-  assert.equal((await ringAt(b)).restart.safe, false);
+  // The first "safe" must come after the copies.
+  await pollUntil("B to report a safe restart", TIMEOUT_MS, async () =>
+    (await ringAt(b)).restart.safe ? true : undefined,
+  );
+  assert.equal(await b.metric("muninn_ingester_repair_samples_total"), 4 * SERIES);
   await untilSafe(cluster);
   assert.ok((await a.metric("muninn_ingester_repair_samples_total")) >= 2 * SERIES);
-  assert.equal(await b.metric("muninn_ingester_repair_samples_total"), 4 * SERIES);
   assert.ok(
     (await ringAt(c)).events.some(({ text }) => text === "all-2 came back without its samples"),
   );

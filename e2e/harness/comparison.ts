@@ -32,7 +32,8 @@ export const QUERIES = [
   "quantile_over_time(0.7, app_temperature[20s])",
   "count_over_time(app_vanishing[12s])",
   "histogram_quantile(0.9, rate(app_latency_seconds_bucket[10s]))",
-  "histogram_quantile(0.5, sum by (le, job) (rate(prometheus_http_request_duration_seconds_bucket[30s])))",
+  // Not rate: these series begin above 0 within a window, which Prometheus 2 and 3 extrapolate differently.
+  "histogram_quantile(0.5, sum by (le, job) (irate(prometheus_http_request_duration_seconds_bucket[30s])))",
   'sum(rate(app_requests_total{code!="200"}[10s])) / sum(rate(app_requests_total[10s]))',
   "app_temperature * on (room) group_left (floor) app_room_info",
   'app_requests_total - ignoring (code) group_left app_requests_total{code="200"}',
