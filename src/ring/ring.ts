@@ -10,6 +10,7 @@ import { type Instance, isMember } from "./instance.ts";
 import { lossesOf } from "./losses.ts";
 import { type Loss, type Member, RingView, type RingViewOptions } from "./ring-view.ts";
 import { type ShardRequest, shuffleShard } from "./shuffle-shard.ts";
+import { untilReplaced } from "./succession.ts";
 
 export interface RingOptions extends RingViewOptions {
   readonly heartbeatTimeoutMs: number;
@@ -98,6 +99,7 @@ export class Ring {
   #members(nowMs: number): Member[] {
     const { heartbeatTimeoutMs } = this.#options;
     return [...this.#descriptor.values()]
+      .map((instance) => untilReplaced(instance, this.#descriptor))
       .filter(isMember)
       .sort((left, right) => (left.id < right.id ? -1 : 1))
       .map((instance) => ({

@@ -49,3 +49,13 @@ export function replacedBy(successorId: string, predecessor: Instance, nowMs: nu
     versions: withFacts(predecessor.versions, facts),
   };
 }
+
+/**
+ * The tombstone may arrive before the successor's entry. Until then the old name counts as stopped: otherwise its zone could
+ * vanish for a moment, and a write put both copies in another one.
+ */
+export function untilReplaced(instance: Instance, ring: RingDescriptor): Instance {
+  const successorId = isMember(instance) ? undefined : instance.versions[REPLACED_BY_FACT];
+  if (successorId === undefined || ring.has(successorId)) return instance;
+  return { ...instance, state: "LEAVING", serving: false, hasData: true };
+}

@@ -5,6 +5,7 @@ import { merge, ringOf, tombstone, withoutTokens } from "../../src/ring/descript
 import type { Instance } from "../../src/ring/instance.ts";
 import { Ring, type RingOptions } from "../../src/ring/ring.ts";
 import type { RingView } from "../../src/ring/ring-view.ts";
+import { replacedBy } from "../../src/ring/succession.ts";
 import { anyInstance, grow, ids, instance, NOW_MS } from "./fixture.ts";
 
 const OPTIONS: RingOptions = {
@@ -185,4 +186,20 @@ test("an empty ring answers all the same", () => {
   assert.equal(ring.view.writeSet(1).isEnough, false);
   assert.deepEqual(ring.shard({ tenant: "t", size: 3 }).members, []);
   assert.equal(ring.silenceMs("x", NOW_MS), Number.POSITIVE_INFINITY);
+});
+
+test("a zone stays while its only instance is renamed, whichever news comes first", () => {
+  const [a, b, c] = ["a", "b", "c"].map((zone) => ({ ...instance(zone), zone })) as [
+    Instance,
+    Instance,
+    Instance,
+  ];
+  const ring = new Ring({ ...OPTIONS, zoneAware: true });
+  ring.update(ringOf([a, b, c]), NOW_MS);
+  const seen = () => ring.view.members.map(({ instance: { id, state } }) => `${id} ${state}`);
+  tell(ring, replacedBy("d", c, NOW_MS + 1));
+  assert.deepEqual([ring.view.spansZones, seen()], [true, ["a ACTIVE", "b ACTIVE", "c LEAVING"]]);
+  assert.equal(ring.view, ring.refresh(NOW_MS));
+  tell(ring, { ...c, id: "d" });
+  assert.deepEqual([ring.view.spansZones, seen()], [true, ["a ACTIVE", "b ACTIVE", "d ACTIVE"]]);
 });
