@@ -12,8 +12,12 @@ import type { RingView } from "./ring-view.ts";
 export const CAPABILITIES = [
   // Reads and maintains downsampled blocks in `downsampled/`, with spans, and checks the error of `auto` resolution.
   "downsampled-v2",
+  // Stores and serves exemplars and metric metadata.
+  "exemplars",
   // Accepts push frames with the failover flag.
   "ha-failover",
+  // Stores, repairs, compacts and queries native histograms.
+  "histograms",
   // Tells distributors the last sample of series.
   "last-samples",
   // Serves its samples to ingesters that catch up.

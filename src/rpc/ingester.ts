@@ -1,3 +1,4 @@
+import type { HistogramColumn } from "../model/histogram.ts";
 import type {
   LabelStatistics,
   LabelStatisticsRequest,
@@ -59,6 +60,8 @@ export interface SeriesBatch {
   readonly sampleOffsets: Uint32Array;
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
+  /** Absent: all samples are floats. */
+  readonly histograms?: HistogramColumn | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
   /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates. */
   readonly isFailover?: boolean | undefined;
