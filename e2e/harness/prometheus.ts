@@ -1,4 +1,4 @@
-/** Debian's own Prometheus, with a configuration of the test. */
+/** The reference Prometheus, with a configuration of the test. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { request } from "undici";
@@ -6,6 +6,7 @@ import { stringify } from "yaml";
 import { freePort } from "./free-port.ts";
 import { pollUntil } from "./poll.ts";
 import { Program } from "./program.ts";
+import { findProgram } from "./requirements.ts";
 
 export interface PrometheusOptions {
   readonly folder: string;
@@ -18,6 +19,8 @@ export interface PrometheusOptions {
   /** Asked for all times, also for those that it has itself. */
   readonly remoteReadUrl?: string;
   readonly externalLabels?: Readonly<Record<string, string>>;
+  /** More top-level keys of the configuration, such as `otlp`. */
+  readonly configuration?: object;
   /** Beyond configuration, storage and address. */
   readonly flags?: readonly string[];
 }
@@ -32,12 +35,17 @@ export class Prometheus implements AsyncDisposable {
   }
 
   static async start(options: PrometheusOptions): Promise<Prometheus> {
+    const command = findProgram("prometheus");
+    if (command === undefined) throw new Error("no Prometheus 3.5: run tools/install-peers.sh");
     const port = await freePort();
     const configuration = join(options.folder, "prometheus.yml");
-    await writeFile(configuration, stringify(configurationOf(options, port)));
+    await writeFile(
+      configuration,
+      stringify({ ...configurationOf(options, port), ...options.configuration }),
+    );
     const program = new Program({
       name: "prometheus",
-      command: "prometheus",
+      command,
       arguments: [
         `--config.file=${configuration}`,
         `--storage.tsdb.path=${join(options.folder, "prometheus-data")}`,

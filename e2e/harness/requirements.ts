@@ -2,12 +2,28 @@
  * What a test needs of the machine. In CI everything must be there and the test runs (and fails) without it;
  * elsewhere it is skipped by name, and said so on stderr, so that nobody takes the run for a full one.
  */
+import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync } from "node:fs";
+import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { whyNoNamespaces } from "./cluster-network.ts";
 
-/** Path of a program on PATH. */
+const REFERENCE_VERSION = "3.5";
+const REFERENCE_PROGRAMS: readonly string[] = ["prometheus", "promtool"];
+
+// What tools/install-peers.sh has unpacked comes before the system's programs, also for child processes.
+const CACHE = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
+process.env["PATH"] = [join(CACHE, "muninn/peers/bin"), process.env["PATH"]].join(delimiter);
+
+/** Path of a program on PATH. Prometheus and promtool count only in the reference version. */
 export function findProgram(name: string): string | undefined {
+  const path = firstOnPath(name);
+  if (path === undefined || !REFERENCE_PROGRAMS.includes(name)) return path;
+  const { stdout, stderr } = spawnSync(path, ["--version"], { encoding: "utf8" });
+  return `${stdout}${stderr}`.includes(`version ${REFERENCE_VERSION}.`) ? path : undefined;
+}
+
+function firstOnPath(name: string): string | undefined {
   for (const folder of (process.env["PATH"] ?? "").split(delimiter)) {
     const path = join(folder, name);
     try {
@@ -23,7 +39,12 @@ export function findProgram(name: string): string | undefined {
 /** For the `skip` option of a test: false, or the reason. */
 export function unlessInstalled(...programs: readonly string[]): string | false {
   const missing = programs.filter((name) => findProgram(name) === undefined);
-  return skipUnless(missing.length === 0, `not installed: ${missing.join(", ")}`);
+  const names = missing.map((name) =>
+    REFERENCE_PROGRAMS.includes(name)
+      ? `${name} ${REFERENCE_VERSION} (run tools/install-peers.sh)`
+      : name,
+  );
+  return skipUnless(missing.length === 0, `not installed: ${names.join(", ")}`);
 }
 
 /** For packages without a program: `path` is something that they bring. */
