@@ -34,9 +34,11 @@ export interface EncodedSeriesSet {
 export const CHUNK_ENCODING = {
   /** Gorilla XOR, Prometheus' bit layout: u16 big-endian sample count, then the bit stream. */
   xor: 1,
-  /** Native histograms, of integers and of floats. Blocks of others have them; queries pass over them and say so. */
+  /** Native histograms, of integers and of floats. */
   histogram: 2,
   floatHistogram: 3,
+  /** Floats as newer Prometheus releases can write them. Read and copied; what is encoded again becomes XOR. */
+  xor2: 4,
   /** Samples as they lie in memory: (int64 little-endian timestamp ms, float64 little-endian value), sorted. */
   raw: 128,
   /**
@@ -47,6 +49,15 @@ export const CHUNK_ENCODING = {
   /** Thanos' aggregates in a downsampled block: count, sum, min, max, counter, each a chunk of its own. */
   aggregates: 255,
 } as const;
+
+export function isHistogramEncoding(encoding: number | undefined): boolean {
+  return encoding === CHUNK_ENCODING.histogram || encoding === CHUNK_ENCODING.floatHistogram;
+}
+
+/** Of the float samples in a block. */
+export function isFloatEncoding(encoding: number | undefined): boolean {
+  return encoding === CHUNK_ENCODING.xor || encoding === CHUNK_ENCODING.xor2;
+}
 
 /** Every ArrayBuffer of the set, for postMessage's transfer list. */
 export function transferList(set: EncodedSeriesSet): ArrayBuffer[] {

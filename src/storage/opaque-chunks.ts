@@ -1,16 +1,17 @@
 /**
- * Opaque chunks are those of other programs that this version cannot decode: native histograms, XOR2, any later encoding. They may
+ * Opaque chunks are those of other programs that this version cannot decode: native histograms, any later encoding. They may
  * be copied or dropped whole. Code that needs their samples must say so instead of skipping them.
  */
 import { OpError } from "../base/errors.ts";
 import { decodeText } from "../base/short-text.ts";
 import { formatLabels, type Label } from "../model/labels.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "./encoded-series.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet, isFloatEncoding } from "./encoded-series.ts";
 
 const ENCODING_NAMES: Readonly<Record<number, string>> = {
   2: "native histogram",
   3: "native float histogram",
-  4: "XOR2",
+  5: "native histogram with start times",
+  6: "native float histogram with start times",
 };
 
 /** Inclusive. */
@@ -24,6 +25,7 @@ export function opaqueEncoding(set: EncodedSeriesSet, chunk: number): number | u
   const encoding = set.chunkEncodings[chunk] as number;
   switch (encoding) {
     case CHUNK_ENCODING.xor:
+    case CHUNK_ENCODING.xor2:
     case CHUNK_ENCODING.raw:
     case CHUNK_ENCODING.windows:
       return undefined;
@@ -85,11 +87,11 @@ export function findOpaqueChunk(
   { minTimeMs, maxTimeMs }: TimeRange,
   ignored: readonly number[] = [],
 ): number | undefined {
-  const { xor, raw, windows } = CHUNK_ENCODING;
+  const { raw, windows } = CHUNK_ENCODING;
   const count = set.chunkOffsets[set.seriesCount] as number;
   for (let chunk = 0; chunk < count; chunk++) {
     const encoding = set.chunkEncodings[chunk] as number;
-    if (encoding === xor || encoding === raw || encoding === windows) continue;
+    if (isFloatEncoding(encoding) || encoding === raw || encoding === windows) continue;
     if (ignored.includes(encoding)) continue;
     const isOutside =
       (set.chunkMinTimesMs[chunk] as number) > maxTimeMs ||

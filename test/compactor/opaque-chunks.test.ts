@@ -168,7 +168,7 @@ test("a tombstone inside a histogram chunk keeps the block until the series expi
   assert.deepEqual(await sampleCounts(tenant), [2 * 468]);
 });
 
-for (const encoding of [0, 3, 4, 77]) {
+for (const encoding of [0, 3, 5, 77]) {
   test(`encoding ${encoding} is copied between floats, and refused where floats overlap it`, async () => {
     for (const floatMs of [15, 30]) {
       const tenant = new TestTenant();
@@ -197,7 +197,7 @@ test("failing jobs do not starve later ones", async () => {
   for (let day = 0; day < 10; day++) {
     const fromMs = day * DAY_MS;
     const columns = columnsOf([0, 1].map((ms) => [START_MS + fromMs + ms, 1]));
-    const chunks = [{ columns, encoding: day < 9 ? 4 : 1 }];
+    const chunks = [{ columns, encoding: day < 9 ? 5 : 1 }];
     await tenant.upload([{ labels: { __name__: "m" }, chunks }], {
       fromMs,
       toMs: fromMs + HOUR_MS,

@@ -8,11 +8,13 @@ import { GossipTarget } from "./gossip-target.ts";
 import { IntakeTarget } from "./intake-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
+import { Xor2Target } from "./xor2-target.ts";
 
 const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   intake: IntakeTarget,
   "push-frame": PushFrameTarget,
   gossip: GossipTarget,
+  xor2: Xor2Target,
 };
 const SLOW = ["gossip"];
 

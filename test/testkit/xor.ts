@@ -169,7 +169,7 @@ class BitWriter {
   }
 }
 
-class BitReader {
+export class BitReader {
   readonly #bytes: Uint8Array;
   #at = 0;
 

@@ -4,7 +4,7 @@
  */
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { type EncodedSeriesSet, isFloatEncoding } from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { shardOfSeries } from "../../storage/series-shard.ts";
 import type { Block } from "../../tsdb/block/block.ts";
@@ -158,7 +158,7 @@ class SampleCounter {
     if (areCopies && first.cutBy === undefined) {
       return (this.#downsamples ? samplesWithoutNaN : representedSamples)(first.set, first.chunk);
     }
-    const other = parts.find(({ set, chunk }) => set.chunkEncodings[chunk] !== CHUNK_ENCODING.xor);
+    const other = parts.find(({ set, chunk }) => !isFloatEncoding(set.chunkEncodings[chunk]));
     if (other === undefined) return this.#countDecoded(areCopies ? [first] : parts);
     const resolutionMs = other.block.meta.thanos?.resolutionMs ?? 0;
     const hasWindows = resolutionMs > 0 && opaqueEncoding(other.set, other.chunk) === undefined;
@@ -167,7 +167,7 @@ class SampleCounter {
     }
     this.#firstProblem ??= describeProblem(other);
     for (const { block, set, chunk } of parts) {
-      if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.xor) this.#unsupported.add(block.meta.ulid);
+      if (!isFloatEncoding(set.chunkEncodings[chunk])) this.#unsupported.add(block.meta.ulid);
     }
     return 0;
   }

@@ -2,7 +2,11 @@
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { SHARD_LABEL, shardNamed } from "../../blocks/own-labels.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  isFloatEncoding,
+} from "../../storage/encoded-series.ts";
 import { type SeriesShard, shardOfSeries } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { openLocalBlock } from "../../tsdb/block/local-block.ts";
@@ -84,7 +88,7 @@ function seriesProblem(
 function chunkProblem(set: EncodedSeriesSet, chunk: number, decodes: boolean): string | undefined {
   const encoding = set.chunkEncodings[chunk] as number;
   if (OWN_ENCODINGS.has(encoding)) return `a chunk has the encoding ${encoding}`;
-  if (!decodes || encoding !== CHUNK_ENCODING.xor) return undefined;
+  if (!decodes || !isFloatEncoding(encoding)) return undefined;
   const { times } = decodeXorChunk(set, chunk);
   if (times[0] !== set.chunkMinTimesMs[chunk] || times.at(-1) !== set.chunkMaxTimesMs[chunk]) {
     return "the samples of a chunk do not have the time range that the index gives it";

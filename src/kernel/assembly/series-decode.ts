@@ -18,11 +18,13 @@ import {
   tableBase,
 } from "./columns";
 import { decodeXor } from "./xor-decode";
+import { decodeXor2 } from "./xor2-decode";
 
 const ENCODING_XOR: u32 = 1;
 /** Native histograms are no floats: their chunks are passed over. */
 const ENCODING_HISTOGRAM: u32 = 2;
 const ENCODING_FLOAT_HISTOGRAM: u32 = 3;
+const ENCODING_XOR2: u32 = 4;
 const ENCODING_RAW: u32 = 128;
 const ENCODING_WINDOWS: u32 = 129;
 
@@ -50,6 +52,7 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
     const before = columnCount();
     let result: i32;
     if (encoding == ENCODING_XOR) result = decodeXor(input + offset, length);
+    else if (encoding == ENCODING_XOR2) result = decodeXor2(input + offset, length);
     else if (encoding == ENCODING_RAW) result = decodeRaw(input + offset, length);
     else if (encoding == ENCODING_WINDOWS) result = decodeAggregates(input + offset, length);
     else if (encoding == ENCODING_HISTOGRAM || encoding == ENCODING_FLOAT_HISTOGRAM) continue;

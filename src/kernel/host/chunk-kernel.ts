@@ -66,11 +66,11 @@ export class ChunkKernel {
   /**
    * As `decode`, of an XOR chunk in which times may repeat: the counters of downsampled data give their last one twice.
    */
-  decodePoints(data: Uint8Array): Columns {
+  decodePoints(data: Uint8Array, encoding = 1): Columns {
     this.#exports.allowRepeatedTimes(1);
     try {
       const all = { minTimeMs: -Infinity, maxTimeMs: Infinity };
-      return this.decode([{ ...all, encoding: 1, data, offset: 0, length: data.length }]);
+      return this.decode([{ ...all, encoding, data, offset: 0, length: data.length }]);
     } finally {
       this.#exports.allowRepeatedTimes(0);
     }

@@ -1,5 +1,9 @@
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  isFloatEncoding,
+} from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { readAggregates } from "../downsample/aggregate-chunk.ts";
 import { chunkSampleCount } from "./chunk-writer.ts";
@@ -18,7 +22,7 @@ export function representedSamples(set: EncodedSeriesSet, chunk: number): number
 
 /** The count that downsampling preserves: aggregates leave out NaNs and staleness markers. */
 export function samplesWithoutNaN(set: EncodedSeriesSet, chunk: number): number {
-  if (set.chunkEncodings[chunk] !== CHUNK_ENCODING.xor) return representedSamples(set, chunk);
+  if (!isFloatEncoding(set.chunkEncodings[chunk])) return representedSamples(set, chunk);
   const { values } = decodeXorChunk(set, chunk);
   let count = 0;
   for (let i = 0; i < values.length; i++) if (!Number.isNaN(values[i])) count++;
@@ -28,7 +32,7 @@ export function samplesWithoutNaN(set: EncodedSeriesSet, chunk: number): number 
 /** All its samples, whatever time range the set gives it. Valid until the next call. */
 export function decodeXorChunk(set: EncodedSeriesSet, chunk: number): Columns {
   kernel ??= new ChunkKernel();
-  return kernel.decodePoints(chunkBytes(set, chunk));
+  return kernel.decodePoints(chunkBytes(set, chunk), set.chunkEncodings[chunk]);
 }
 
 /** The `count` aggregate of a downsampled chunk. Valid until the next call. */

@@ -4,7 +4,7 @@ import { ChunkKernel, type EncodedChunk } from "../../../kernel/host/chunk-kerne
 import { formatFloat, quoteGo } from "../../../promql/syntax/go-text.ts";
 import { badData } from "../../../query/errors.ts";
 import { parseMatcherSets } from "../../../query/planning.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import { type EncodedSeriesSet, isFloatEncoding } from "../../../storage/encoded-series.ts";
 import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
@@ -70,7 +70,7 @@ function chunksOf(set: EncodedSeriesSet, series: number): EncodedChunk[] {
     length: set.chunkByteLengths[first + i] as number,
     minTimeMs: set.chunkMinTimesMs[first + i] as number,
     maxTimeMs: set.chunkMaxTimesMs[first + i] as number,
-  })).filter(({ encoding }) => encoding === CHUNK_ENCODING.xor);
+  })).filter(({ encoding }) => isFloatEncoding(encoding));
 }
 
 /** `{job="a", zone="b"}` */
