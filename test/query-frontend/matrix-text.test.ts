@@ -77,3 +77,55 @@ test("clipped to some of its steps, an answer is that of those steps", () => {
     }),
   );
 });
+
+const histogramValue = fc.constantFrom(
+  { count: "0", sum: "NaN" },
+  { count: "1", sum: "1", buckets: [[0, "1", "2", "1"]] },
+  {
+    count: "3",
+    sum: "-4",
+    buckets: [
+      [1, "-2", "-1", "1"],
+      [3, "-0.1", "0.1", "2"],
+    ],
+  },
+);
+const mixedSeries = fc.record({
+  job: fc.oneof(text, fc.constantFrom("},", '},"histograms":[', "}]]")),
+  values: fc.array(fc.oneof(fc.constantFrom(null, "1.5"), histogramValue), {
+    minLength: COUNT,
+    maxLength: COUNT,
+  }),
+});
+type MixedSeries = typeof mixedSeries extends fc.Arbitrary<infer Value> ? Value : never;
+
+function mixedAnswer(all: readonly MixedSeries[], from = 0, to = COUNT): Buffer {
+  const result = all.flatMap(({ job, values }, i) => {
+    const points = values.map((one, step) => [step * 10, one]).slice(from, to);
+    const floats = points.filter(([, one]) => typeof one === "string");
+    const histograms = points.filter(([, one]) => typeof one === "object" && one !== null);
+    if (floats.length + histograms.length === 0) return [];
+    return {
+      metric: { i: `${i}`, job },
+      ...(floats.length > 0 && { values: floats }),
+      ...(histograms.length > 0 && { histograms }),
+    };
+  });
+  return Buffer.from(JSON.stringify({ resultType: "matrix", result }));
+}
+
+test("series of histograms, and those that change type, are joined and clipped", () => {
+  const step = fc.nat(COUNT - 1);
+  fc.assert(
+    fc.property(fc.array(mixedSeries, { maxLength: 4 }), step, step, (all, one, other) => {
+      const [from, to] = [Math.min(one, other), Math.max(one, other) + 1];
+      const pieces = [mixedAnswer(all, 0, from), mixedAnswer(all, from, to), mixedAnswer(all, to)];
+      const joined = joinMatrices(pieces.map(readMatrix));
+      assert.equal(plain(writeMatrix(joined)), plain(mixedAnswer(all)));
+      const window = { startMs: from * 10_000, endMs: (to - 1) * 10_000 };
+      for (const whole of [joined, readMatrix(mixedAnswer(all))]) {
+        assert.equal(plain(writeMatrix(clipMatrix(whole, window))), plain(pieces[1]!));
+      }
+    }),
+  );
+});

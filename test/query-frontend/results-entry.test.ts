@@ -55,15 +55,33 @@ test("golden bytes of an extent that looked into the out-of-order window", () =>
   assert.equal(decodeExtents(entry)[0]?.provisionalSinceMs, 5);
 });
 
+test("golden bytes of an entry with histograms, which has version 3", async () => {
+  const histograms = [Buffer.from('[1,{"count":"0","sum":"0"}]')];
+  const { hasHistograms } = await compressMatrix([{ metric: "{}", points: [], histograms }]);
+  assert.ok(hasHistograms);
+  const extents = EXTENTS.map((one, i) =>
+    i === 0 ? one : { ...one, body: { ...one.body, hasHistograms } },
+  );
+  const golden = Buffer.concat([
+    Buffer.from("4d5203002a010000", "hex"),
+    Buffer.from(`${LIST.slice(0, -2)},"hasHistograms":true}]`),
+    Buffer.of(1, 2, 3),
+  ]);
+  assert.deepEqual(encodeExtents(extents), golden);
+  assert.deepEqual(encodeExtents(decodeExtents(golden)), golden);
+});
+
 test("another version, or no entry at all, has nothing", () => {
   const later = encodeExtents(EXTENTS);
-  later[2] = 3;
+  later[2] = 4;
   assert.deepEqual(decodeExtents(later), []);
   assert.deepEqual(decodeExtents(new Uint8Array(3)), []);
 });
 
 test("a matrix comes back as it was", async () => {
-  const matrix = [{ metric: '{"a":"b"}', points: [Buffer.from('[1,"2"],[3,"4"]')] }];
+  const matrix = [
+    { metric: '{"a":"b"}', points: [Buffer.from('[1,"2"],[3,"4"]')], histograms: [] },
+  ];
   const read = await decompressMatrix(await compressMatrix(matrix));
   assert.deepEqual(
     read.map(({ metric, points }) => [metric, points.map(String)]),

@@ -1,7 +1,7 @@
 /**
  * A results cache entry: the extents of one query in one interval (docs/formats/results-entry.md).
  *
- *     0  2  magic "MR"        2  1  version (2)        3  1  zero
+ *     0  2  magic "MR"        2  1  version            3  1  zero
  *     4  4  length of the list, little-endian
  *     8     list of extents, JSON, then their matrices in order, each compressed with Zstandard
  *
@@ -26,12 +26,12 @@ export interface CompressedMatrix {
   readonly bytes: Uint8Array;
   /** Uncompressed size. */
   readonly textBytes: number;
+  readonly hasHistograms?: true;
 }
 
 /** An extent in the JSON list, with the sizes of its body. */
-interface Listed extends Omit<StoredExtent, "body"> {
+interface Listed extends Omit<StoredExtent, "body">, Omit<CompressedMatrix, "bytes"> {
   readonly bytes: number;
-  readonly textBytes: number;
 }
 
 const compress = promisify(zstdCompress);
@@ -39,15 +39,18 @@ const decompress = promisify(zstdDecompress);
 
 const MAGIC = [0x4d, 0x52] as const;
 const VERSION = 2;
+/** A miss for release 06bb0de, which may share the cache and would misread histograms. */
+const VERSION_WITH_HISTOGRAMS = 3;
 const HEADER_BYTES = 8;
 
 export function encodeExtents(extents: readonly StoredExtent[]): Uint8Array {
-  const list = extents.map(({ body: { bytes, textBytes }, ...extent }): Listed => {
-    return { ...extent, bytes: bytes.length, textBytes };
+  const list = extents.map(({ body: { bytes, ...body }, ...extent }): Listed => {
+    return { ...extent, bytes: bytes.length, ...body };
   });
   const listBytes = Buffer.from(JSON.stringify(list));
   const header = Buffer.alloc(HEADER_BYTES);
-  header.set([...MAGIC, VERSION]);
+  const hasHistograms = list.some((listed) => listed.hasHistograms);
+  header.set([...MAGIC, hasHistograms ? VERSION_WITH_HISTOGRAMS : VERSION]);
   header.writeUInt32LE(listBytes.length, 4);
   return Buffer.concat([header, listBytes, ...extents.map(({ body }) => body.bytes)]);
 }
@@ -55,12 +58,17 @@ export function encodeExtents(extents: readonly StoredExtent[]): Uint8Array {
 /** Empty for another version. Throws if corrupt. */
 export function decodeExtents(entry: Uint8Array): StoredExtent[] {
   const bytes = Buffer.from(entry.buffer, entry.byteOffset, entry.byteLength);
-  const isKnown = bytes[0] === MAGIC[0] && bytes[1] === MAGIC[1] && bytes[2] === VERSION;
+  const isKnownVersion = bytes[2] === VERSION || bytes[2] === VERSION_WITH_HISTOGRAMS;
+  const isKnown = bytes[0] === MAGIC[0] && bytes[1] === MAGIC[1] && isKnownVersion;
   if (!isKnown || bytes.length < HEADER_BYTES) return [];
   let at = HEADER_BYTES + bytes.readUInt32LE(4);
   const list = JSON.parse(bytes.toString("utf8", HEADER_BYTES, at)) as readonly Listed[];
-  return list.map(({ bytes: length, textBytes, ...extent }) => {
-    const body = { bytes: bytes.subarray(at, at + length), textBytes };
+  return list.map(({ bytes: length, textBytes, hasHistograms, ...extent }) => {
+    const body = {
+      bytes: bytes.subarray(at, at + length),
+      textBytes,
+      ...(hasHistograms && { hasHistograms }),
+    };
     at += length;
     return { ...extent, body };
   });
@@ -70,7 +78,8 @@ export async function compressMatrix(matrix: MatrixText): Promise<CompressedMatr
   const text = writeMatrix(matrix);
   const options = { ...inOneGo(text.length), params: QUICKLY };
   const bytes = await compress(text, options);
-  return { bytes, textBytes: text.length };
+  const hasHistograms = matrix.some(({ histograms }) => histograms.length > 0);
+  return { bytes, textBytes: text.length, ...(hasHistograms && { hasHistograms }) };
 }
 
 /** Rejects if corrupt. */

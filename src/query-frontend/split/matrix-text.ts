@@ -5,6 +5,8 @@
  *     {"resultType":"matrix","result":[{"metric":{…},"values":[[1435781430.781,"1"],…]},…]}
  *                                                ╰┬╯           ╰────────┬────────╯
  *                                               metric                points
+ *
+ * A series has "values", "histograms" or both, in that order. A histogram point is `[1435781430.781,{…}]`.
  */
 import { Buffer } from "node:buffer";
 import { pushAll } from "../../base/arrays.ts";
@@ -16,49 +18,97 @@ export interface SeriesText {
   readonly metric: string;
   /** Runs of points in time order, without the enclosing brackets. */
   readonly points: readonly Uint8Array[];
+  readonly histograms: readonly Uint8Array[];
 }
 
 /** Sorted by labels. */
 export type MatrixText = readonly SeriesText[];
 
 const HEAD = Buffer.from('{"resultType":"matrix","result":[');
+const END = Buffer.from("]}");
 const SERIES_HEAD = Buffer.from('{"metric":');
-const SERIES_MIDDLE = Buffer.from(',"values":[');
-const SERIES_END = Buffer.from("]}");
+const SERIES_END = Buffer.from("}");
+const LIST_END = Buffer.from("]");
 const COMMA = Buffer.from(",");
-/** Cannot occur inside a label, where quotes are escaped. */
-const METRIC_END = Buffer.from('},"values":[');
+const METRIC_END = Buffer.from('},"');
+const NO_RUNS: readonly Uint8Array[] = [];
+
+/** How to find one's way in a list of points. */
+interface ListSyntax {
+  readonly head: Buffer;
+  /** The end of the last point, and the list's bracket. */
+  readonly end: Buffer;
+  /** A byte that each point has once, and its distance to the start of the next point. */
+  readonly mark: number;
+  readonly nextAfterMark: number;
+}
+
+const FLOATS: ListSyntax = {
+  head: Buffer.from(',"values":['),
+  end: Buffer.from("]]"),
+  mark: 0x5d,
+  nextAfterMark: "],".length,
+};
+
+const HISTOGRAMS: ListSyntax = {
+  head: Buffer.from(',"histograms":['),
+  end: Buffer.from("}]]"),
+  mark: 0x7d,
+  nextAfterMark: "}],".length,
+};
 
 export function readMatrix(json: Uint8Array): MatrixText {
   const text = Buffer.from(json.buffer, json.byteOffset, json.byteLength);
-  assert(text.subarray(0, HEAD.length).equals(HEAD), "the result of a range query is a matrix");
+  assert(isAt(text, 0, HEAD), "the result of a range query is a matrix");
   const matrix: SeriesText[] = [];
   // Searching the rest keeps offsets small: Buffer's indexOf wraps around at 2 GiB.
   let rest = text.subarray(HEAD.length);
-  while (rest.indexOf(SERIES_HEAD) === 0) {
-    const metricEnd = rest.indexOf(METRIC_END, SERIES_HEAD.length) + 1;
-    const pointsStart = metricEnd + SERIES_MIDDLE.length;
-    const pointsEnd = rest.indexOf(SERIES_END, pointsStart);
-    assert(metricEnd > 0 && pointsEnd > 0, "a series has labels and points");
-    const metric = rest.toString("latin1", SERIES_HEAD.length, metricEnd);
-    matrix.push({ metric, points: [rest.subarray(pointsStart, pointsEnd)] });
-    rest = rest.subarray(pointsEnd + SERIES_END.length + COMMA.length);
+  let at = 0;
+  const readList = ({ head, end }: ListSyntax): readonly Uint8Array[] => {
+    if (!isAt(rest, at, head)) return NO_RUNS;
+    const start = at + head.length;
+    const found = rest.indexOf(end, start);
+    assert(found > 0, "a list of points ends");
+    at = found + end.length;
+    return [rest.subarray(start, at - LIST_END.length)];
+  };
+  while (isAt(rest, 0, SERIES_HEAD)) {
+    at = endOfMetric(rest);
+    const metric = rest.toString("latin1", SERIES_HEAD.length, at);
+    matrix.push({ metric, points: readList(FLOATS), histograms: readList(HISTOGRAMS) });
+    rest = rest.subarray(at + SERIES_END.length + COMMA.length);
   }
   return matrix;
 }
 
+/** A label can end with `},`, but its closing quote is not followed by a key. */
+function endOfMetric(series: Buffer): number {
+  for (let at = SERIES_HEAD.length; ; ) {
+    at = series.indexOf(METRIC_END, at) + 1;
+    assert(at > 0, "a series has labels and points");
+    if (isAt(series, at, FLOATS.head) || isAt(series, at, HISTOGRAMS.head)) return at;
+  }
+}
+
+function isAt(text: Uint8Array, at: number, part: Uint8Array): boolean {
+  for (let i = 0; i < part.length; i++) if (text[at + i] !== part[i]) return false;
+  return true;
+}
+
 export function writeMatrix(matrix: MatrixText): Buffer {
   const parts: Uint8Array[] = [HEAD];
-  for (const [i, { metric, points }] of matrix.entries()) {
+  const writeList = ({ head }: ListSyntax, runs: readonly Uint8Array[]): void => {
+    for (const [i, run] of runs.entries()) parts.push(i === 0 ? head : COMMA, run);
+    if (runs.length > 0) parts.push(LIST_END);
+  };
+  for (const [i, { metric, points, histograms }] of matrix.entries()) {
     if (i > 0) parts.push(COMMA);
-    parts.push(SERIES_HEAD, Buffer.from(metric, "latin1"), SERIES_MIDDLE);
-    for (const [k, run] of points.entries()) {
-      if (k > 0) parts.push(COMMA);
-      parts.push(run);
-    }
+    parts.push(SERIES_HEAD, Buffer.from(metric, "latin1"));
+    writeList(FLOATS, points);
+    writeList(HISTOGRAMS, histograms);
     parts.push(SERIES_END);
   }
-  parts.push(SERIES_END);
+  parts.push(END);
   return Buffer.concat(parts);
 }
 
@@ -66,13 +116,17 @@ export function writeMatrix(matrix: MatrixText): Buffer {
 export function joinMatrices(matrices: readonly MatrixText[]): MatrixText {
   const [first = [], ...others] = matrices.filter(({ length }) => length > 0);
   if (others.length === 0) return first;
-  const pointsOf = new Map(first.map(({ metric, points }) => [metric, [...points]]));
-  for (const { metric, points } of others.flat()) {
-    const before = pointsOf.get(metric);
-    if (before === undefined) pointsOf.set(metric, [...points]);
-    else pushAll(before, points);
+  const byMetric = new Map<string, SeriesText & Record<"points" | "histograms", Uint8Array[]>>();
+  for (const { metric, points, histograms } of [first, ...others].flat()) {
+    const before = byMetric.get(metric);
+    if (before === undefined) {
+      byMetric.set(metric, { metric, points: [...points], histograms: [...histograms] });
+    } else {
+      pushAll(before.points, points);
+      pushAll(before.histograms, histograms);
+    }
   }
-  const joined = [...pointsOf].map(([metric, points]) => ({ metric, points }));
+  const joined = [...byMetric.values()];
   // Without new series the first matrix's order holds.
   return joined.length === first.length ? joined : sortedByLabels(joined, ({ metric }) => metric);
 }
@@ -82,16 +136,18 @@ export function clipMatrix(
   matrix: MatrixText,
   { startMs, endMs }: { readonly startMs: number; readonly endMs: number },
 ): MatrixText {
-  return matrix.flatMap(({ metric, points }) => {
-    const clipped = points
-      .map((run) => run.subarray(offsetOf(run, startMs), offsetOf(run, endMs + 1)))
+  const clip = (syntax: ListSyntax, runs: readonly Uint8Array[]): Uint8Array[] =>
+    runs
+      .map((run) => run.subarray(offsetOf(syntax, run, startMs), offsetOf(syntax, run, endMs + 1)))
       .filter(({ length }) => length > 0)
       .map(withoutComma);
-    return clipped.length === 0 ? [] : [{ metric, points: clipped }];
+  return matrix.flatMap((series) => {
+    const points = clip(FLOATS, series.points);
+    const histograms = clip(HISTOGRAMS, series.histograms);
+    return points.length + histograms.length === 0 ? [] : [{ ...series, points, histograms }];
   });
 }
 
-const OPEN = 0x5b;
 const COMMA_BYTE = 0x2c;
 
 function withoutComma(run: Uint8Array): Uint8Array {
@@ -99,23 +155,18 @@ function withoutComma(run: Uint8Array): Uint8Array {
 }
 
 /** Offset of the first point at or after `timeMs`; the length if there is none. */
-function offsetOf(run: Uint8Array, timeMs: number): number {
+function offsetOf({ mark, nextAfterMark }: ListSyntax, run: Uint8Array, timeMs: number): number {
   let low = 0;
   let high = run.length;
   // Points before `low` are too early, those from `high` on are not.
   while (low < high) {
-    const middle = (low + high) >>> 1;
-    const found = run.indexOf(OPEN, middle);
-    const at = found < 0 || found >= high ? run.lastIndexOf(OPEN, middle) : found;
+    const markMax = ((low + high) >>> 1) - nextAfterMark;
+    const before = markMax < 0 ? -1 : run.lastIndexOf(mark, markMax);
+    const at = before < 0 ? 0 : before + nextAfterMark;
     if (timeAt(run, at) >= timeMs) high = at;
-    else low = nextPoint(run, at);
+    else low = Math.min(run.length, run.indexOf(mark, at) + nextAfterMark);
   }
   return high;
-}
-
-function nextPoint(run: Uint8Array, at: number): number {
-  const next = run.indexOf(OPEN, at + 1);
-  return next < 0 ? run.length : next;
 }
 
 function timeAt(run: Uint8Array, at: number): number {
