@@ -3,15 +3,27 @@ import type { Labels } from "./labels.ts";
 
 export type Sample = readonly [timeS: number, value: string];
 
+/** The rule says which bounds are included: 0 the upper, 1 the lower, 2 neither, 3 both. */
+export type Bucket = readonly [rule: number, lower: string, upper: string, count: string];
+
+export interface HistogramValue {
+  readonly count: string;
+  readonly sum: string;
+  readonly buckets?: readonly Bucket[];
+}
+
+export type HistogramSample = readonly [timeS: number, value: HistogramValue];
+
 export interface VectorSeries {
   readonly metric: Labels;
-  /** Absent for a native histogram. */
   readonly value?: Sample;
+  readonly histogram?: HistogramSample;
 }
 
 export interface MatrixSeries {
   readonly metric: Labels;
   readonly values?: readonly Sample[];
+  readonly histograms?: readonly HistogramSample[];
 }
 
 export type QueryResult =

@@ -1,10 +1,11 @@
-/** The graph with its legend. Of very many series only the first are drawn, until asked for more. */
+/** The graph with its legend, and a heat map for native histograms. Of very many series only the first are drawn, until asked for more. */
 import { formatCount } from "../../format.ts";
 import type { MatrixSeries } from "./answers.ts";
 import { onColoursChanged, seriesColour } from "./colours.ts";
 import { button, element, nothingFound } from "./dom.ts";
 import { Graph } from "./graph.ts";
 import { type GraphData, graphData } from "./graph-data.ts";
+import { HeatMap } from "./heat-map.ts";
 import { pickLabels, seriesText, sortLabels } from "./labels.ts";
 import { Legend } from "./legend.ts";
 import type { Line } from "./pointed-value.ts";
@@ -14,7 +15,9 @@ const DRAWN_AT_FIRST = 100;
 
 interface Shown {
   readonly query: string;
+  /** Those with floats. */
   readonly series: readonly MatrixSeries[];
+  readonly histograms: readonly MatrixSeries[];
   readonly window: QueryWindow;
 }
 
@@ -24,6 +27,7 @@ export class GraphView {
   readonly #note = element("p", { className: "soft" });
   readonly #graph: Graph;
   readonly #legend: Legend;
+  readonly #heatMap: HeatMap;
   #shown: Shown | undefined;
   #drawnMax = DRAWN_AT_FIRST;
   /** Texts of series, so that they stay hidden when the graph refreshes itself. */
@@ -35,6 +39,7 @@ export class GraphView {
       onZoom,
       onPoint: (index) => this.#legend.showValuesAt(index),
     });
+    this.#heatMap = new HeatMap(onZoom);
     this.#legend = new Legend((hidden) => {
       this.#hidden = hidden;
       this.#graph.setShown(this.#lines().map(({ isShown }) => isShown));
@@ -48,27 +53,36 @@ export class GraphView {
       this.#hidden = new Set();
       this.#drawnMax = DRAWN_AT_FIRST;
     }
-    this.#shown = { query, series, window };
+    const floats = series.filter(({ values }) => values !== undefined);
+    const histograms = series.filter((one) => one.histograms !== undefined);
+    this.#shown = { query, series: floats, histograms, window };
     this.#draw();
   }
 
   clear(): void {
     this.#shown = undefined;
     this.#graph.clear();
+    this.#heatMap.clear();
     this.#place.replaceChildren();
   }
 
   #draw(): void {
     if (this.#shown === undefined) return;
-    const { series, window } = this.#shown;
+    const { query, series, histograms, window } = this.#shown;
+    const parts = [
+      ...(series.length > 0 ? [this.#canvas, this.#note, this.#legend.element] : []),
+      ...(histograms.length > 0 ? [this.#heatMap.element] : []),
+    ];
+    // In the page before they are drawn: a plot is as wide as its place.
+    if (parts.length === 0) this.#place.replaceChildren(nothingFound());
+    else if (parts.length !== this.#place.childElementCount || !parts.every(isInPage)) {
+      this.#place.replaceChildren(...parts);
+    }
+    if (histograms.length === 0) this.#heatMap.clear();
+    else this.#heatMap.show(query, histograms, window);
     if (series.length === 0) {
       this.#graph.clear();
-      this.#place.replaceChildren(nothingFound());
       return;
-    }
-    // In the page before it is drawn: the graph is as wide as its place.
-    if (!this.#canvas.isConnected) {
-      this.#place.replaceChildren(this.#canvas, this.#note, this.#legend.element);
     }
     const data: GraphData = graphData(series.slice(0, this.#drawnMax), window);
     const lines = this.#lines();
@@ -106,4 +120,8 @@ export class GraphView {
       }),
     );
   }
+}
+
+function isInPage(part: HTMLElement): boolean {
+  return part.isConnected;
 }

@@ -1,11 +1,10 @@
 /** Lines over time, drawn by uPlot. Dragging chooses a time, pointing shows the nearest line and its value. */
 
 import uPlot from "uplot";
-import { pageColour } from "./colours.ts";
 import { drawable, type GraphData, lonePoints } from "./graph-data.ts";
 import { formatValue } from "./numbers.ts";
+import { axisStyle, dragToZoom, plotSize, timeAxis, timeBounds, valueAxisWidth } from "./plot.ts";
 import { type Line, PointedValue } from "./pointed-value.ts";
-import { axisTimes } from "./time-texts.ts";
 
 export interface GraphEvents {
   readonly onZoom: (startMs: number, endMs: number) => void;
@@ -13,11 +12,6 @@ export interface GraphEvents {
   readonly onPoint: (index: number | undefined) => void;
 }
 
-const HEIGHT_PX = 380;
-const HEIGHT_NARROW_PX = 280;
-const NARROW_PX = 600;
-/** A drag shorter than this was a click. */
-const DRAG_MIN_PX = 6;
 /** As far from a line as it is still taken to be meant. */
 const NEAR_PX = 40;
 
@@ -34,7 +28,7 @@ export class Graph {
   constructor(place: HTMLElement, events: GraphEvents) {
     this.#place = place;
     this.#events = events;
-    new ResizeObserver(() => this.#plot?.setSize(this.#size())).observe(place);
+    new ResizeObserver(() => this.#plot?.setSize(plotSize(place))).observe(place);
   }
 
   /** A graph that refreshes itself stays as it is, with whoever points at it, and gets other data. */
@@ -65,69 +59,31 @@ export class Graph {
     });
   }
 
-  #size(): { width: number; height: number } {
-    const width = this.#place.clientWidth;
-    return { width, height: width < NARROW_PX ? HEIGHT_NARROW_PX : HEIGHT_PX };
-  }
-
   #options(): uPlot.Options {
-    const soft = pageColour("--soft");
-    const axis = {
-      stroke: soft,
-      font: "12px system-ui, sans-serif",
-      grid: { stroke: pageColour("--line"), width: 1 },
-      ticks: { show: false },
-    };
+    const zoom = dragToZoom(this.#events.onZoom);
     return {
-      ...this.#size(),
+      ...plotSize(this.#place),
       legend: { show: false },
       padding: [12, 12, 0, 0],
-      scales: { x: { range: () => this.#bounds() } },
-      axes: [
-        {
-          ...axis,
-          gap: 8,
-          space: 70,
-          values: (_plot, splits, _axis, _space, stepS) => axisTimes(splits, stepS),
-        },
-        { ...axis, size: valueAxisWidth, values: valueTexts },
-      ],
+      scales: { x: { range: () => timeBounds(this.#times) } },
+      axes: [timeAxis(), { ...axisStyle(), size: valueAxisWidth, values: valueTexts }],
       series: [{}, ...this.#lines.map(lineOptions)],
       // Dimming the others draws all lines again at each move from one to the next.
       focus: { alpha: this.#lines.length > DIMMED_MAX ? 1 : 0.25 },
-      cursor: {
-        y: false,
-        focus: { prox: NEAR_PX },
-        drag: { x: true, y: false, setScale: false, dist: DRAG_MIN_PX },
-        points: { size: 8, one: true },
-        bind: { dblclick: () => null },
-      },
+      cursor: { ...zoom.cursor, focus: { prox: NEAR_PX }, points: { size: 8, one: true } },
       hooks: {
         ready: [(plot) => plot.over.append(this.#pointed.element)],
-        setSelect: [(plot) => this.#zoom(plot)],
+        setSelect: [zoom.onSelect],
         setSeries: [(_plot, index) => this.#pointed.chooseLine(index === null ? -1 : index - 1)],
         setCursor: [(plot) => this.#point(plot)],
       },
     };
   }
 
-  /** All of the time that was asked for, also where nothing is. */
-  #bounds(): [first: number, last: number] {
-    const first = this.#times[0] ?? 0;
-    return [first, Math.max(this.#times.at(-1) ?? first, first + 1)];
-  }
-
   #point({ cursor, over }: uPlot): void {
     const { idx, left = -1, top = -1 } = cursor;
     this.#events.onPoint(idx ?? undefined);
     this.#pointed.show(idx ?? -1, { left, top, width: over.clientWidth });
-  }
-
-  #zoom(plot: uPlot): void {
-    const { left, width } = plot.select;
-    if (width < DRAG_MIN_PX) return;
-    const timeMs = (px: number): number => plot.posToVal(px, "x") * 1000;
-    this.#events.onZoom(timeMs(left), timeMs(left + width));
   }
 }
 
@@ -171,9 +127,4 @@ function valueTexts(
   const largest = Math.max(...splits.map(Math.abs));
   const digits = Math.min(15, Math.max(3, Math.ceil(Math.log10(largest / step)) + 1));
   return splits.map((value) => formatValue(value, digits));
-}
-
-function valueAxisWidth(_plot: uPlot, texts: string[] | null): number {
-  const longest = Math.max(0, ...(texts ?? []).map(({ length }) => length));
-  return 18 + 7 * longest;
 }

@@ -1,5 +1,6 @@
 /** The result of a query as rows and columns: a column for each label that differs, and the value. */
-import type { QueryResult, Sample } from "./answers.ts";
+import type { HistogramValue, QueryResult, Sample } from "./answers.ts";
+import { histogramText } from "./histograms.ts";
 import { type Labels, sortLabels } from "./labels.ts";
 import { parseValue } from "./numbers.ts";
 
@@ -15,6 +16,8 @@ export interface TableRow {
   readonly labels: Labels;
   /** As the server wrote it; several lines for a range of samples. */
   readonly value: string;
+  /** Of an instant vector; `value` then has its count and sum. */
+  readonly histogram?: HistogramValue;
 }
 
 export interface TableOrder {
@@ -35,15 +38,17 @@ export function tableData(answer: QueryResult): TableData {
 function rowsOf(answer: QueryResult): TableRow[] {
   switch (answer.resultType) {
     case "vector":
-      return answer.result.map(({ metric, value }) => ({
-        labels: metric,
-        value: value?.[1] ?? "histogram",
-      }));
+      return answer.result.map(({ metric, value, histogram }) =>
+        histogram === undefined
+          ? { labels: metric, value: value?.[1] ?? "" }
+          : { labels: metric, value: histogramText(histogram[1]), histogram: histogram[1] },
+      );
     case "matrix":
-      return answer.result.map(({ metric, values = [] }) => ({
-        labels: metric,
-        value: samplesText(values),
-      }));
+      return answer.result.map(({ metric, values = [], histograms = [] }) => {
+        const texts = histograms.map(([timeS, one]): Sample => [timeS, histogramText(one)]);
+        const samples = [...values, ...texts].sort(([left], [right]) => left - right);
+        return { labels: metric, value: samplesText(samples) };
+      });
     case "scalar":
     case "string":
       return [{ labels: {}, value: answer.result[1] }];
@@ -67,11 +72,15 @@ export function sortedRows(
   const { label, isDescending } = order;
   const compare =
     label === undefined
-      ? (left: TableRow, right: TableRow) => compareValues(left.value, right.value)
+      ? (left: TableRow, right: TableRow) => compareValues(sortValue(left), sortValue(right))
       : (left: TableRow, right: TableRow) =>
           COLLATOR.compare(left.labels[label] ?? "", right.labels[label] ?? "");
   const sign = isDescending ? -1 : 1;
   return [...rows].sort((left, right) => sign * compare(left, right));
+}
+
+function sortValue({ histogram, value }: TableRow): string {
+  return histogram?.count ?? value;
 }
 
 /** "node-2" before "node-10". */

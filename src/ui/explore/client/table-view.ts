@@ -2,8 +2,15 @@
 import { formatCount } from "../../format.ts";
 import type { QueryResult } from "./answers.ts";
 import { button, element, nothingFound } from "./dom.ts";
+import { bucketText } from "./histograms.ts";
 import { seriesText } from "./labels.ts";
-import { sortedRows, type TableData, type TableOrder, tableData } from "./table-rows.ts";
+import {
+  sortedRows,
+  type TableData,
+  type TableOrder,
+  type TableRow,
+  tableData,
+} from "./table-rows.ts";
 
 const ROWS_AT_ONCE = 200;
 
@@ -42,12 +49,12 @@ export class TableView {
     const headings = columns.map((label) =>
       this.#heading(label === "__name__" ? "metric" : label, label),
     );
-    const lines = shown.map(({ labels, value }) =>
+    const lines = shown.map((row) =>
       element(
         "tr",
         {},
-        ...columns.map((label) => element("td", { textContent: labels[label] ?? "" })),
-        element("td", { className: "number", textContent: value }),
+        ...columns.map((label) => element("td", { textContent: row.labels[label] ?? "" })),
+        element("td", { className: "number" }, cellContent(row)),
       ),
     );
     const table = element(
@@ -104,4 +111,23 @@ export class TableView {
       }),
     );
   }
+}
+
+/** A histogram opens to its buckets, which are rendered only then. */
+function cellContent({ value, histogram }: TableRow): Node | string {
+  const { buckets = [] } = histogram ?? {};
+  if (buckets.length === 0) return value;
+  const details = element("details", {}, element("summary", { textContent: value }));
+  const render = (): void => {
+    const list = element("dl", { className: "buckets" });
+    const countMax = buckets.reduce((max, bucket) => Math.max(max, Math.abs(Number(bucket[3]))), 0);
+    for (const bucket of buckets) {
+      const count = element("dd", { textContent: bucket[3] });
+      count.style.backgroundSize = `${(100 * Math.abs(Number(bucket[3]))) / countMax}% 100%`;
+      list.append(element("dt", { textContent: bucketText(bucket) }), count);
+    }
+    details.append(list);
+  };
+  details.addEventListener("toggle", render, { once: true });
+  return details;
 }
