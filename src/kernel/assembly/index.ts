@@ -16,6 +16,13 @@ export {
 export { crc32c } from "./crc32c";
 export { murmur3To } from "./hash";
 export {
+  decodeHistograms,
+  encodeHistograms,
+  histogramInput,
+  histogramOutput,
+  histogramTable,
+} from "./histogram-chunk-columns";
+export {
   appendBatch,
   closeIdleSlice,
   entriesAddress,
