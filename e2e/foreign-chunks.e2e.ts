@@ -1,23 +1,15 @@
-/** Blocks of Prometheus 3.5 with chunks that cannot be decoded (test/compactor/testdata/README.md), through the whole program. */
+/** Blocks of Prometheus 3.5 with native histograms, and with an encoding that cannot be decoded (test/compactor/testdata/README.md), through the whole program. */
 import assert from "node:assert/strict";
 import { cp, readdir, readFile, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { relabelHistograms } from "../test/testkit/relabel-chunks.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
 
 const TESTDATA = join(import.meta.dirname, "../test/compactor/testdata/histograms");
 const START_S = Date.UTC(2026, 0, 1) / 1000;
-
-function crc32c(bytes: Uint8Array): number {
-  let crc = ~0;
-  for (const byte of bytes) {
-    crc ^= byte;
-    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
-  }
-  return ~crc >>> 0;
-}
 
 /** Copies the first `count` replicas as if uploaded long ago, with their histogram chunks labelled as `encoding`. */
 async function adopt(tenant: string, count: number, encoding: number): Promise<void> {
@@ -26,23 +18,17 @@ async function adopt(tenant: string, count: number, encoding: number): Promise<v
     await utimes(join(tenant, ulid, "meta.json"), START_S, START_S);
     const path = join(tenant, ulid, "chunks/000001");
     const bytes = await readFile(path);
-    for (let at = 8; at < bytes.length; ) {
-      let length = bytes.readUInt8(at++);
-      if (length >= 128) length += 128 * (bytes.readUInt8(at++) - 1);
-      if (bytes[at] === 2) bytes[at] = encoding;
-      const end = at + 1 + length;
-      at = bytes.writeUInt32BE(crc32c(bytes.subarray(at, end)), end);
-    }
+    relabelHistograms(bytes, encoding);
     await writeFile(path, bytes);
   }
 }
 
-test("compaction keeps undecodable chunks, and queries report them at every resolution", async () => {
+test("compaction merges histograms and keeps undecodable chunks, at every resolution", async () => {
   await using folder = await temporaryFolder("foreign-chunks");
   const bucket = join(folder.path, "blocks");
-  await adopt(join(bucket, "differing"), 3, 2);
-  await adopt(join(bucket, "identical"), 2, 2);
-  await adopt(join(bucket, "xor2"), 2, 4);
+  await adopt(join(bucket, "differing"), 3, 5);
+  await adopt(join(bucket, "histograms"), 3, 2);
+  await adopt(join(bucket, "identical"), 2, 5);
   const filesOf = async (tenant: string, name: string) =>
     (await readdir(join(bucket, tenant), { recursive: true })).filter((path) =>
       path.endsWith(`/${name}`),
@@ -59,7 +45,8 @@ test("compaction keeps undecodable chunks, and queries report them at every reso
   assert.deepEqual(await filesOf("differing", "deletion-mark.json"), []);
   assert.equal((await filesOf("differing", "no-compact-mark.json")).length, 3);
   // Two sources, and the merged block at three resolutions.
-  assert.equal((await filesOf("xor2", "meta.json")).length, 5);
+  assert.equal((await filesOf("identical", "meta.json")).length, 5);
+  assert.equal((await filesOf("histograms", "meta.json")).length, 6);
 
   await using muninn = await Muninn.start({
     dataDirectory: folder.path,
@@ -75,17 +62,14 @@ test("compaction keeps undecodable chunks, and queries report them at every reso
         `/prometheus/api/v1/query_range?query=sum(count_over_time(${metric}[1d]))&start=${START_S + 21_600}&end=${START_S + 43_200}&step=6h&max_source_resolution=${resolution}`,
         { tenant },
       );
-    for (const tenant of ["differing", "identical", "xor2"]) {
+    for (const tenant of ["differing", "identical", "histograms"]) {
       const floats = await ask(tenant, "requests");
       assert.match(floats.body, /"468"/);
       assert.doesNotMatch(floats.body, /warnings/);
       for (const metric of ["latency", "mixed"]) {
         const { status, body } = await ask(tenant, metric);
-        assert.equal(status, tenant === "xor2" ? 422 : 200, body);
-        assert.match(
-          body,
-          tenant === "xor2" ? /unsupported encoding 4 \(XOR2\)/ : /"warnings":.*native histograms/,
-        );
+        assert.equal(status, tenant === "histograms" ? 200 : 422, body);
+        assert.match(body, tenant === "histograms" ? /"468"/ : /unsupported encoding 5 /);
       }
     }
   }

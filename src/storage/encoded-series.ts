@@ -59,6 +59,11 @@ export function isFloatEncoding(encoding: number | undefined): boolean {
   return encoding === CHUNK_ENCODING.xor || encoding === CHUNK_ENCODING.xor2;
 }
 
+/** Of the chunks in a raw block that can be decoded. */
+export function isSampleEncoding(encoding: number | undefined): boolean {
+  return isFloatEncoding(encoding) || isHistogramEncoding(encoding);
+}
+
 /** Every ArrayBuffer of the set, for postMessage's transfer list. */
 export function transferList(set: EncodedSeriesSet): ArrayBuffer[] {
   const buffers = new Set<ArrayBuffer>();

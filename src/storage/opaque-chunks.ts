@@ -1,15 +1,15 @@
 /**
- * Opaque chunks are those of other programs that this version cannot decode: native histograms, any later encoding. They may
- * be copied or dropped whole. Code that needs their samples must say so instead of skipping them.
+ * Opaque chunks are those of other programs that this version cannot decode: later encodings of Prometheus, and Thanos' aggregates
+ * of native histograms. They may be copied or dropped whole. Code that needs their samples must say so instead of skipping them.
  */
 import { OpError } from "../base/errors.ts";
 import { decodeText } from "../base/short-text.ts";
 import { formatLabels, type Label } from "../model/labels.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet, isFloatEncoding } from "./encoded-series.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet, isSampleEncoding } from "./encoded-series.ts";
 
 const ENCODING_NAMES: Readonly<Record<number, string>> = {
-  2: "native histogram",
-  3: "native float histogram",
+  2: "downsampled native histogram of Thanos",
+  3: "downsampled native histogram of Thanos",
   5: "native histogram with start times",
   6: "native float histogram with start times",
 };
@@ -23,17 +23,15 @@ interface TimeRange {
 /** The encoding that makes the chunk opaque; undefined if it can be decoded. */
 export function opaqueEncoding(set: EncodedSeriesSet, chunk: number): number | undefined {
   const encoding = set.chunkEncodings[chunk] as number;
-  switch (encoding) {
-    case CHUNK_ENCODING.xor:
-    case CHUNK_ENCODING.xor2:
-    case CHUNK_ENCODING.raw:
-    case CHUNK_ENCODING.windows:
-      return undefined;
-    case CHUNK_ENCODING.aggregates:
-      return opaqueAggregate(chunkBytes(set, chunk));
-    default:
-      return encoding;
-  }
+  if (isDecodable(encoding)) return undefined;
+  return encoding === CHUNK_ENCODING.aggregates
+    ? opaqueAggregate(chunkBytes(set, chunk))
+    : encoding;
+}
+
+function isDecodable(encoding: number): boolean {
+  const { raw, windows } = CHUNK_ENCODING;
+  return isSampleEncoding(encoding) || encoding === raw || encoding === windows;
 }
 
 export function chunkBytes(set: EncodedSeriesSet, chunk: number): Uint8Array {
@@ -81,18 +79,14 @@ function timeText(timeMs: number): string {
   return Number.isNaN(date.getTime()) ? `${timeMs} ms` : date.toISOString();
 }
 
-/** The first chunk in the time range that the kernel cannot turn into samples, other than those with an `ignored` encoding. */
+/** The first chunk in the time range that the kernel cannot turn into samples. */
 export function findOpaqueChunk(
   set: EncodedSeriesSet,
   { minTimeMs, maxTimeMs }: TimeRange,
-  ignored: readonly number[] = [],
 ): number | undefined {
-  const { raw, windows } = CHUNK_ENCODING;
   const count = set.chunkOffsets[set.seriesCount] as number;
   for (let chunk = 0; chunk < count; chunk++) {
-    const encoding = set.chunkEncodings[chunk] as number;
-    if (isFloatEncoding(encoding) || encoding === raw || encoding === windows) continue;
-    if (ignored.includes(encoding)) continue;
+    if (isDecodable(set.chunkEncodings[chunk] as number)) continue;
     const isOutside =
       (set.chunkMinTimesMs[chunk] as number) > maxTimeMs ||
       (set.chunkMaxTimesMs[chunk] as number) < minTimeMs;
@@ -101,13 +95,9 @@ export function findOpaqueChunk(
   return undefined;
 }
 
-/**
- * For PromQL, which skips native histograms with a warning. Any other encoding may hold floats, without which the result would be
- * wrong: throws OpError "execution".
- */
+/** For PromQL, whose result would be wrong without the samples of such a chunk. Throws OpError "execution". */
 export function refuseUnknownEncodings(set: EncodedSeriesSet, range: TimeRange): void {
-  const { histogram, floatHistogram } = CHUNK_ENCODING;
-  const chunk = findOpaqueChunk(set, range, [histogram, floatHistogram]);
+  const chunk = findOpaqueChunk(set, range);
   if (chunk === undefined) return;
   throw new OpError(
     "execution",

@@ -8,6 +8,7 @@
 import protobuf from "protobufjs/light.js";
 import { OpError } from "../base/errors.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
+import type { HistogramColumn } from "../model/histogram.ts";
 import type { Label } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 
@@ -26,7 +27,7 @@ export interface ReadSeries {
 export interface ReadChunk {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
-  /** 1: XOR; others are native histograms. */
+  /** As in a block. */
   readonly encoding: number;
   readonly data: Uint8Array;
 }
@@ -151,21 +152,36 @@ export function encodeReadFrame(series: ReadSeries, questionIndex: number): Uint
 const FIRST_FIELD = 0x0a;
 /** Of a sample: two bytes before it, nine of its value, at most eleven of its time. */
 const SAMPLE_MAX_BYTES = 22;
+const HISTOGRAMS_FIELD = 0x22;
+const HISTOGRAM_TIME_FIELD = 0x78;
 
 /** A TimeSeries. Values are copied bit by bit, so that staleness markers stay what they are. */
 export function encodeTimeSeries(
   labels: readonly Label[],
   times: Float64Array,
   values: Float64Array,
+  histograms?: HistogramColumn,
 ): Uint8Array {
   const writer = protobuf.Writer.create();
   for (const label of labels) writer.uint32(FIRST_FIELD).bytes(labelType.encode(label).finish());
+  const isFloat = (i: number): boolean => histograms?.offsets[i] === histograms?.offsets[i + 1];
+  for (let i = 0; histograms !== undefined && i < times.length; i++) {
+    if (isFloat(i)) continue;
+    const message = histograms.bytes.subarray(histograms.offsets[i], histograms.offsets[i + 1]);
+    // The last occurrence of a field counts, so the time can be appended.
+    const time = protobuf.Writer.create()
+      .uint32(HISTOGRAM_TIME_FIELD)
+      .int64(times[i] as number)
+      .finish();
+    writer.uint32(HISTOGRAMS_FIELD).bytes(Buffer.concat([message, time]));
+  }
   const head = writer.finish();
   const bytes = new Uint8Array(head.length + times.length * SAMPLE_MAX_BYTES);
   bytes.set(head);
   const valueBytes = new Uint8Array(values.buffer, values.byteOffset, values.byteLength);
   let at = head.length;
   for (let i = 0; i < times.length; i++) {
+    if (!isFloat(i)) continue;
     const begin = at;
     bytes[at] = 0x12;
     bytes[at + 2] = 0x09;

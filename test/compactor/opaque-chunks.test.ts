@@ -1,4 +1,4 @@
-/** Chunks that cannot be decoded survive every job. testdata/README.md describes the blocks of Prometheus. */
+/** Chunks that cannot be decoded survive every job. testdata/README.md describes the blocks of Prometheus, whose histograms are relabelled. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +8,7 @@ import { chunkBytes, opaqueEncoding } from "../../src/storage/opaque-chunks.ts";
 import { Block } from "../../src/tsdb/block/block.ts";
 import { parseBlockMeta } from "../../src/tsdb/block/block-meta-json.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
+import { relabelHistograms } from "../testkit/relabel-chunks.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { NO_LIMITS } from "../tsdb/block/fixtures.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
@@ -25,10 +26,9 @@ async function tenantWith(...ulids: string[]): Promise<TestTenant> {
   const tenant = new TestTenant();
   for (const ulid of ulids) {
     for (const file of ["chunks/000001", "index", "tombstones", "meta.json"]) {
-      await tenant.bucket.put(
-        `${TENANT}/${ulid}/${file}`,
-        readFileSync(join(TESTDATA, ulid, file)),
-      );
+      const bytes = readFileSync(join(TESTDATA, ulid, file));
+      if (file.startsWith("chunks/")) relabelHistograms(bytes, 5);
+      await tenant.bucket.put(`${TENANT}/${ulid}/${file}`, bytes);
     }
   }
   return tenant;
@@ -87,7 +87,7 @@ async function sampleCounts(tenant: TestTenant): Promise<number[]> {
   return (await liveBlocks(tenant)).map(({ meta }) => meta.stats.numSamples).sort((a, b) => a - b);
 }
 
-test("replicas whose histograms differ are kept, and the tenant's other work goes on", async () => {
+test("replicas whose opaque chunks differ are kept, and the tenant's other work goes on", async () => {
   const tenant = await tenantWith(FIRST, SECOND, WITH_GAP);
   for (const fromMs of [2 * HOUR_MS, 4 * HOUR_MS]) {
     const chunks = [{ columns: columnsOf([[START_MS + fromMs, 1]]) }];
@@ -101,7 +101,7 @@ test("replicas whose histograms differ are kept, and the tenant's other work goe
   assert.equal(unsupported, 1);
   assert.match(
     failures.join(),
-    /^block 01\w+: series .*latency.* encoding 2 \(native histogram\), and it overlaps/,
+    /^block 01\w+: series .*latency.* encoding 5 \(native histogram with start times\), and it overlaps/,
   );
   assert.deepEqual(await sampleCounts(tenant), [2, 3 * 464, 3 * 468, 3 * 468]);
   const why = await whyNotToCompact(tenant.bucket, `${TENANT}/${WITH_GAP}/no-compact-mark.json`);
@@ -117,7 +117,7 @@ test("replicas whose histograms differ are kept, and the tenant's other work goe
   assert.deepEqual(await opaqueChunks(tenant), before);
 });
 
-test("identical replicas are split, merged and downsampled with their histograms intact", async () => {
+test("identical replicas are split, merged and downsampled with their opaque chunks intact", async () => {
   const tenant = await tenantWith(FIRST, SECOND);
   const before = await opaqueChunks(tenant);
   tenant.limits = { ...tenant.limits, ...HOURLY_ONLY, compactorSplitAndMergeShards: 2 };
@@ -127,7 +127,7 @@ test("identical replicas are split, merged and downsampled with their histograms
   assert.deepEqual(await opaqueChunks(tenant), before);
 });
 
-test("deleting part of a histogram chunk fails by name until all of it is deleted", async () => {
+test("deleting part of an opaque chunk fails by name until all of it is deleted", async () => {
   const tenant = await tenantWith(FIRST);
   await deleteSeries(tenant, "mixed", 0, 0);
   assert.deepEqual((await observedRound(tenant)).failures, []);
@@ -143,7 +143,7 @@ test("deleting part of a histogram chunk fails by name until all of it is delete
   assert.deepEqual(await sampleCounts(tenant), [2 * 468 - 1]);
 });
 
-test("a tombstone inside a histogram chunk keeps the block until the series expires", async () => {
+test("a tombstone inside an opaque chunk keeps the block until the series expires", async () => {
   const tenant = await tenantWith(FIRST);
   const [block] = await liveBlocks(tenant);
   const [ref = 0] = await block!.refs([{ type: "=", name: "__name__", value: "latency" }]);
@@ -168,7 +168,7 @@ test("a tombstone inside a histogram chunk keeps the block until the series expi
   assert.deepEqual(await sampleCounts(tenant), [2 * 468]);
 });
 
-for (const encoding of [0, 3, 5, 77]) {
+for (const encoding of [0, 5, 77]) {
   test(`encoding ${encoding} is copied between floats, and refused where floats overlap it`, async () => {
     for (const floatMs of [15, 30]) {
       const tenant = new TestTenant();
@@ -215,8 +215,8 @@ test("queries read blocks that were left out of their day's merged block, at any
   for (const [i, [hour, encoding]] of (
     [
       [0, 1],
-      [2, 2],
-      [2, 2],
+      [2, 5],
+      [2, 5],
       [4, 1],
     ] as const
   ).entries()) {
@@ -239,7 +239,7 @@ test("queries read blocks that were left out of their day's merged block, at any
         hints: { resolutionMaxMs, aggregates: ["count"] },
       });
       assert.equal(
-        chunkEncodings.filter((encoding) => encoding === 2).length,
+        chunkEncodings.filter((encoding) => encoding === 5).length,
         2,
         `at ${resolutionMaxMs}`,
       );

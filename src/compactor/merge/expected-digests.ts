@@ -4,13 +4,17 @@
  */
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
-import { type EncodedSeriesSet, isFloatEncoding } from "../../storage/encoded-series.ts";
+import {
+  type EncodedSeriesSet,
+  isFloatEncoding,
+  isSampleEncoding,
+} from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { shardOfSeries } from "../../storage/series-shard.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { BlockDigest, seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import {
-  decodeXorChunk,
+  decodeWholeChunk,
   representedSamples,
   samplesWithoutNaN,
   windowCounts,
@@ -158,7 +162,7 @@ class SampleCounter {
     if (areCopies && first.cutBy === undefined) {
       return (this.#downsamples ? samplesWithoutNaN : representedSamples)(first.set, first.chunk);
     }
-    const other = parts.find(({ set, chunk }) => !isFloatEncoding(set.chunkEncodings[chunk]));
+    const other = parts.find(({ set, chunk }) => !isSampleEncoding(set.chunkEncodings[chunk]));
     if (other === undefined) return this.#countDecoded(areCopies ? [first] : parts);
     const resolutionMs = other.block.meta.thanos?.resolutionMs ?? 0;
     const hasWindows = resolutionMs > 0 && opaqueEncoding(other.set, other.chunk) === undefined;
@@ -167,7 +171,7 @@ class SampleCounter {
     }
     this.#firstProblem ??= describeProblem(other);
     for (const { block, set, chunk } of parts) {
-      if (!isFloatEncoding(set.chunkEncodings[chunk])) this.#unsupported.add(block.meta.ulid);
+      if (!isSampleEncoding(set.chunkEncodings[chunk])) this.#unsupported.add(block.meta.ulid);
     }
     return 0;
   }
@@ -177,14 +181,15 @@ class SampleCounter {
     let final = 0;
     let open: number[] = [];
     for (const part of parts) {
-      const { times, values } = decodeXorChunk(part.set, part.chunk);
+      const { times, values } = decodeWholeChunk(part.set, part.chunk);
+      const skipsNaN = this.#downsamples && isFloatEncoding(part.set.chunkEncodings[part.chunk]);
       const union: number[] = [];
       let at = 0;
       while (at < open.length && (open[at] as number) < part.minTimeMs) at++;
       final += at;
       for (let i = 0; i < times.length; i++) {
         const timeMs = times[i] as number;
-        const isSkipped = this.#downsamples && Number.isNaN(values[i]);
+        const isSkipped = skipsNaN && Number.isNaN(values[i]);
         if (isSkipped || timeMs < part.minTimeMs || timeMs > part.maxTimeMs) continue;
         while (at < open.length && (open[at] as number) < timeMs) union.push(open[at++] as number);
         if (at < open.length && open[at] === timeMs) at++;

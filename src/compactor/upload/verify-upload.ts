@@ -5,13 +5,13 @@ import { SHARD_LABEL, shardNamed } from "../../blocks/own-labels.ts";
 import {
   CHUNK_ENCODING,
   type EncodedSeriesSet,
-  isFloatEncoding,
+  isSampleEncoding,
 } from "../../storage/encoded-series.ts";
 import { type SeriesShard, shardOfSeries } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { openLocalBlock } from "../../tsdb/block/local-block.ts";
 import { PostingsCheck } from "../../tsdb/block/postings-check.ts";
-import { decodeXorChunk, representedSamples } from "../../tsdb/block/sample-counts.ts";
+import { decodeWholeChunk, representedSamples } from "../../tsdb/block/sample-counts.ts";
 import { StructureCheck } from "../jobs/verify-block.ts";
 
 export interface VerifyTask {
@@ -88,8 +88,8 @@ function seriesProblem(
 function chunkProblem(set: EncodedSeriesSet, chunk: number, decodes: boolean): string | undefined {
   const encoding = set.chunkEncodings[chunk] as number;
   if (OWN_ENCODINGS.has(encoding)) return `a chunk has the encoding ${encoding}`;
-  if (!decodes || !isFloatEncoding(encoding)) return undefined;
-  const { times } = decodeXorChunk(set, chunk);
+  if (!decodes || !isSampleEncoding(encoding)) return undefined;
+  const { times } = decodeWholeChunk(set, chunk);
   if (times[0] !== set.chunkMinTimesMs[chunk] || times.at(-1) !== set.chunkMaxTimesMs[chunk]) {
     return "the samples of a chunk do not have the time range that the index gives it";
   }

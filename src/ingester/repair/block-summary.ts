@@ -3,14 +3,16 @@
  * so looking each of them up in the block itself would read all of the block again for every page.
  */
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
-import type { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
-import { chunksOf } from "./series-chunks.ts";
+import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
+import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 
 /** About a millisecond of work. */
 const SLICE_SERIES = 256;
 const SLICE_CHUNKS = 512;
+/** Chunks of histograms are many times larger than those of floats. */
+const SLICE_BYTES = 128 * 1024;
 
 export class BlockSummary {
   /** Samples outside of it are not described. */
@@ -32,17 +34,19 @@ export class BlockSummary {
   static async of(
     block: Block,
     span: TimeSpan,
-    { kernel, pause }: { readonly kernel: ChunkKernel; readonly pause: () => Promise<void> },
+    { codec, pause }: { readonly codec: SampleCodec; readonly pause: () => Promise<void> },
   ): Promise<BlockSummary> {
     const all = await block.refs([]);
     const summary = new BlockSummary(span, all.length);
     const { numSeries, numChunks } = block.meta.stats;
-    const size = Math.min(SLICE_SERIES, Math.ceil((SLICE_CHUNKS * numSeries) / numChunks) || 1);
+    const chunkBytes = block.segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const slices = Math.max(numChunks / SLICE_CHUNKS, chunkBytes / SLICE_BYTES);
+    const size = Math.min(SLICE_SERIES, Math.ceil(numSeries / slices) || 1);
     for (let from = 0; from < all.length; from += size) {
       if (from > 0) await pause();
       const { refs, set } = await block.selectRefs(all.subarray(from, from + size), span);
       for (let series = 0; series < set.seriesCount; series++) {
-        const { times } = kernel.decode(chunksOf(set, series, span));
+        const { times } = codec.decode(chunksOf(set, series, span));
         if (times.length > 0) summary.#add(seriesIdOf(set, series), refs[series] as number, times);
       }
     }

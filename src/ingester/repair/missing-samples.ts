@@ -1,16 +1,17 @@
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
-import { ChunkKernel, type EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { ChunkList } from "../../tsdb/block/merge-chunks.ts";
-import { chunksOf } from "./series-chunks.ts";
+import { SampleCodec, type TypedChunk } from "../../tsdb/block/sample-codec.ts";
+import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 
 /** Subtracts this ingester's samples from a peer's, by timestamp: where the values differ, each keeps its own. */
 export class MissingSamples {
-  readonly #theirs = new ChunkKernel();
+  readonly #theirs = new SampleCodec();
   /** Free for other uses between calls. */
-  readonly kernel = new ChunkKernel();
+  readonly codec = new SampleCodec();
 
-  /** The samples of `page` within `span` that are not in `own`, as XOR chunks in buffers of their own. Undefined: there are none. */
+  /** The samples of `page` within `span` that are not in `own`, as chunks in buffers of their own. Undefined: there are none. */
   of(
     page: EncodedSeriesSet,
     own: readonly EncodedChunk[][],
@@ -21,10 +22,10 @@ export class MissingSamples {
     const labelOffsets = [0];
     const labels = new Uint32Array(page.labels.length);
     for (let series = 0; series < page.seriesCount; series++) {
-      const count = this.#subtract(chunksOf(page, series, span), own[series] ?? []);
-      if (count === 0) continue;
-      for (const { minTimeMs, maxTimeMs, bytes } of this.#theirs.encode(count)) {
-        chunks.add(minTimeMs, maxTimeMs, CHUNK_ENCODING.xor, bytes);
+      const missing = this.#subtract(chunksOf(page, series, span), own[series] ?? []);
+      if (missing.length === 0) continue;
+      for (const { minTimeMs, maxTimeMs, encoding, bytes } of missing) {
+        chunks.add(minTimeMs, maxTimeMs, encoding, bytes);
       }
       chunkOffsets.push(chunks.count);
       let to = 2 * (labelOffsets.at(-1) as number);
@@ -46,27 +47,13 @@ export class MissingSamples {
     };
   }
 
-  /** Leaves the missing samples at the start of the columns of `#theirs`, and returns their number. */
-  #subtract(theirs: readonly EncodedChunk[], ours: EncodedChunk[]): number {
+  /** Valid until the next call. */
+  #subtract(theirs: readonly EncodedChunk[], ours: EncodedChunk[]): TypedChunk[] {
     // Replicas mostly hold the same bytes.
     const differing = theirs.filter((chunk) => !ours.some((other) => isSame(chunk, other)));
-    if (differing.length === 0) return 0;
-    const { times, values } = this.#theirs.decode(differing);
-    if (ours.length === 0) return times.length;
-    const known = this.kernel.decode(ours.sort((a, b) => a.minTimeMs - b.minTimeMs)).times;
-    // As integers, because copying a staleness marker as a number may change its bits.
-    const bits = new Uint32Array(values.buffer, values.byteOffset, 2 * values.length);
-    let count = 0;
-    for (let at = 0, other = 0; at < times.length; at++) {
-      const timeMs = times[at] as number;
-      while (other < known.length && (known[other] as number) < timeMs) other++;
-      if (known[other] === timeMs) continue;
-      times[count] = timeMs;
-      bits[2 * count] = bits[2 * at] as number;
-      bits[2 * count + 1] = bits[2 * at + 1] as number;
-      count++;
-    }
-    return count;
+    if (differing.length === 0) return [];
+    const known = this.codec.decode(ours.sort((a, b) => a.minTimeMs - b.minTimeMs)).times;
+    return this.#theirs.encode(this.#theirs.decode(differing, known));
   }
 }
 

@@ -1,12 +1,13 @@
 /** Finds what this ingester has of the series in a peer's page. */
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
-import type { ChunkKernel, EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
+import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
+import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
+import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 import type { Tenant } from "../tenants.ts";
 import { BlockSummary } from "./block-summary.ts";
-import { chunksOf } from "./series-chunks.ts";
 
 /** Series that lie closer together in an index are read at once, with what is between them. A ref counts 16 bytes. */
 const NEAR_REFS = 1024;
@@ -21,12 +22,12 @@ interface Search {
 
 /** For one block range of one tenant. It keeps a summary of each block there. */
 export class OwnSamples {
-  readonly #kernel: ChunkKernel;
+  readonly #codec: SampleCodec;
   readonly #pause: () => Promise<void>;
   readonly #summaries = new Map<string, BlockSummary>();
 
-  constructor(kernel: ChunkKernel, pause: () => Promise<void>) {
-    this.#kernel = kernel;
+  constructor(codec: SampleCodec, pause: () => Promise<void>) {
+    this.#codec = codec;
     this.#pause = pause;
   }
 
@@ -58,7 +59,7 @@ export class OwnSamples {
       const theirs = chunksOf(page, series, summary.spanAt(row));
       if (theirs.length === 0) continue;
       // With the same timestamps, the peer's chunks can stand for ours.
-      const isSame = summary.hasExactly(row, this.#kernel.decode(theirs).times);
+      const isSame = summary.hasExactly(row, this.#codec.decode(theirs).times);
       if (isSame) for (const chunk of theirs) found[series]?.push(chunk);
       else seriesByRef.set(summary.refAt(row), series);
     }
@@ -79,7 +80,7 @@ export class OwnSamples {
       return known;
     }
     const summary = await BlockSummary.of(block, span, {
-      kernel: this.#kernel,
+      codec: this.#codec,
       pause: this.#pause,
     });
     this.#summaries.set(meta.ulid, summary);

@@ -125,7 +125,7 @@ export class RepairRound {
 
   async #step({ tenant, startMs, tasks }: Step): Promise<void> {
     const { state, signal } = this.#deps;
-    const own = new OwnSamples(this.#deps.missing.kernel, () => this.#pause());
+    const own = new OwnSamples(this.#deps.missing.codec, () => this.#pause());
     let hasCopied = false;
     for (const { source, task } of tasks) {
       const doneAfter = this.#series.done + task.seriesCount;

@@ -6,11 +6,12 @@
 import snappy from "snappyjs";
 import { concatBytes } from "../../base/concat-bytes.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
-import { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
 import { SetReader } from "../../promql/engine/set-reader.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, findOpaqueChunk } from "../../storage/opaque-chunks.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
+import { SampleCodec } from "../../tsdb/block/sample-codec.ts";
+import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 import {
   encodeList,
   encodeReadFrame,
@@ -39,6 +40,8 @@ export type ReadJobResult =
 
 /** As in Prometheus, a larger series continues in the next frame. */
 const FRAME_BYTES = 1024 * 1024;
+/** Towards the limit of a response, so many bytes of histograms count as one more sample. */
+const SAMPLE_BYTES = 16;
 
 export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobResult {
   try {
@@ -106,7 +109,8 @@ class FrameList {
 class ResultList {
   samples = 0;
   readonly #samplesMax: number;
-  readonly #kernel = new ChunkKernel();
+  #histogramBytes = 0;
+  readonly #codec = new SampleCodec();
 
   constructor(samplesMax: number) {
     this.#samplesMax = samplesMax;
@@ -117,30 +121,20 @@ class ResultList {
     const reader = new SetReader(set, undefined, { minTimeMs, maxTimeMs });
     const all: Uint8Array[] = [];
     for (const series of reader.sorted()) {
-      const chunks = [];
-      const end = set.chunkOffsets[series + 1] as number;
-      for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-        chunks.push({
-          encoding: set.chunkEncodings[chunk] as number,
-          data: set.data,
-          offset: set.chunkByteOffsets[chunk] as number,
-          length: set.chunkByteLengths[chunk] as number,
-          minTimeMs: Math.max(minTimeMs, set.chunkMinTimesMs[chunk] as number),
-          maxTimeMs: Math.min(maxTimeMs, set.chunkMaxTimesMs[chunk] as number),
-        });
-      }
-      const { times, values } = this.#kernel.decode(
-        chunks.filter((chunk) => chunk.minTimeMs <= chunk.maxTimeMs),
+      const { times, values, histograms } = this.#codec.decode(
+        chunksOf(set, series, { minTimeMs, maxTimeMs }),
       );
-      this.#count(times.length);
-      if (times.length > 0) all.push(encodeTimeSeries(reader.labels(series), times, values));
+      this.#count(times.length, histograms?.bytes.length ?? 0);
+      if (times.length === 0) continue;
+      all.push(encodeTimeSeries(reader.labels(series), times, values, histograms));
     }
     return encodeList(all);
   }
 
-  #count(samples: number): void {
+  #count(samples: number, histogramBytes: number): void {
     this.samples += samples;
-    if (this.samples <= this.#samplesMax) return;
+    this.#histogramBytes += histogramBytes;
+    if (this.samples + this.#histogramBytes / SAMPLE_BYTES <= this.#samplesMax) return;
     throw new OpError(
       "execution",
       `the response exceeds ${this.#samplesMax} samples: narrow the request, or use STREAMED_XOR_CHUNKS`,

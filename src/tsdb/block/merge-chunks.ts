@@ -1,10 +1,11 @@
 import { Buffer } from "node:buffer";
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { OpError } from "../../base/errors.ts";
-import { ChunkKernel, type EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
+import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { checkAddressable } from "../../storage/select-limits.ts";
+import { SampleCodec } from "./sample-codec.ts";
 
 export interface MergeOptions {
   /** Inclusive: samples outside of them are left out. */
@@ -15,7 +16,7 @@ export interface MergeOptions {
 }
 
 /**
- * Makes the chunks of series what a block wants: ascending, without overlap, XOR. Sets come from replicas, out-of-order samples, or
+ * Makes the chunks of series what a block wants: ascending, without overlap, none raw. Sets come from replicas, out-of-order samples, or
  * several blocks, with the chunks of each series sorted by minimum time.
  *
  * A chunk that is there twice is dropped without decoding. One that overlaps no other is copied as it is. Only what is left is decoded,
@@ -23,7 +24,7 @@ export interface MergeOptions {
  * Prometheus does in its vertical compaction.
  */
 export class ChunkMerger {
-  readonly #kernel = new ChunkKernel();
+  readonly #codec = new SampleCodec();
 
   /** The set itself where nothing is to be done. Series may lose all of their chunks. Throws OpError "corruption" or "unsupported-chunk-encoding". */
   merge(set: EncodedSeriesSet, options: MergeOptions = {}): EncodedSeriesSet {
@@ -82,11 +83,11 @@ export class ChunkMerger {
       const message = `${describeOpaqueChunk(set, opaque)}, which cannot be merged or cut`;
       throw new OpError("unsupported-chunk-encoding", message);
     }
-    const { times } = this.#kernel.decode(
+    const samples = this.#codec.decode(
       group.map((chunk) => describe(set, chunk, minTimeMs, maxTimeMs)),
     );
-    for (const chunk of this.#kernel.encode(times.length)) {
-      output.add(chunk.minTimeMs, chunk.maxTimeMs, CHUNK_ENCODING.xor, chunk.bytes);
+    for (const chunk of this.#codec.encode(samples)) {
+      output.add(chunk.minTimeMs, chunk.maxTimeMs, chunk.encoding, chunk.bytes);
     }
   }
 }

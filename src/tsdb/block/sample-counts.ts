@@ -1,8 +1,10 @@
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
+import { decodeHistogramChunk } from "../../kernel/host/histogram-chunks.ts";
 import {
   CHUNK_ENCODING,
   type EncodedSeriesSet,
   isFloatEncoding,
+  isHistogramEncoding,
 } from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { readAggregates } from "../downsample/aggregate-chunk.ts";
@@ -20,19 +22,24 @@ export function representedSamples(set: EncodedSeriesSet, chunk: number): number
   return windowCounts(set, chunk).values.reduce((sum, count) => sum + count, 0);
 }
 
-/** The count that downsampling preserves: aggregates leave out NaNs and staleness markers. */
+/** The count that downsampling preserves: aggregates leave out NaNs and staleness markers, histograms are copied. */
 export function samplesWithoutNaN(set: EncodedSeriesSet, chunk: number): number {
   if (!isFloatEncoding(set.chunkEncodings[chunk])) return representedSamples(set, chunk);
-  const { values } = decodeXorChunk(set, chunk);
+  const { values } = decodeWholeChunk(set, chunk);
   let count = 0;
   for (let i = 0; i < values.length; i++) if (!Number.isNaN(values[i])) count++;
   return count;
 }
 
-/** All its samples, whatever time range the set gives it. Valid until the next call. */
-export function decodeXorChunk(set: EncodedSeriesSet, chunk: number): Columns {
+/** All its samples, whatever time range the set gives it; the value of a histogram is its sum. Valid until the next call. */
+export function decodeWholeChunk(set: EncodedSeriesSet, chunk: number): Columns {
+  const encoding = set.chunkEncodings[chunk] as number;
+  if (isHistogramEncoding(encoding)) {
+    const { timestampsMs, values } = decodeHistogramChunk(encoding, chunkBytes(set, chunk));
+    return { times: Float64Array.from(timestampsMs, Number), values };
+  }
   kernel ??= new ChunkKernel();
-  return kernel.decodePoints(chunkBytes(set, chunk), set.chunkEncodings[chunk]);
+  return kernel.decodePoints(chunkBytes(set, chunk), encoding);
 }
 
 /** The `count` aggregate of a downsampled chunk. Valid until the next call. */

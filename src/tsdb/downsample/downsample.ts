@@ -1,6 +1,10 @@
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  isHistogramEncoding,
+} from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { ChunkList } from "../block/merge-chunks.ts";
 import type { SeriesSource } from "../block/series-source.ts";
@@ -21,7 +25,7 @@ const WINDOWS_PER_CHUNK = 120;
 /**
  * The same series with their samples summed up in windows of `toMs`, in chunks that Thanos reads: docs/downsampling.md. One series is
  * held at a time, and one batch. Series without samples lose all of their chunks. Batches reject with OpError "corruption" for chunks
- * that are malformed. Chunks that aggregates cannot represent (NaN samples, unknown encodings) are copied.
+ * that are malformed. Chunks that aggregates cannot represent (native histograms, NaN samples, unknown encodings) are copied.
  */
 export function downsample(
   source: SeriesSource,
@@ -90,7 +94,7 @@ class Downsampler {
     const length = set.chunkByteLengths[chunk] as number;
     const minTimeMs = set.chunkMinTimesMs[chunk] as number;
     const maxTimeMs = set.chunkMaxTimesMs[chunk] as number;
-    if (opaqueEncoding(set, chunk) !== undefined) {
+    if (isHistogramEncoding(encoding) || opaqueEncoding(set, chunk) !== undefined) {
       this.#flush(output);
       output.add(minTimeMs, maxTimeMs, encoding, chunkBytes(set, chunk));
       this.#copiedUntilMs = maxTimeMs;
@@ -105,7 +109,10 @@ class Downsampler {
   }
 
   #readSamples(samples: Columns, output: ChunkList): void {
-    const numbers = withoutMarkers(samples);
+    // Copied samples have no span to end them, so the marker that follows them is kept.
+    const followsCopy = this.#table.count === 0 && this.#copiedUntilMs > -Infinity;
+    const numbers =
+      followsCopy && Number.isNaN(samples.values[0]) ? undefined : withoutMarkers(samples);
     if (numbers !== undefined) {
       this.#table.addSamples(numbers);
       this.#spans.addSamples(numbers);

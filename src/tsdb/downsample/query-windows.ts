@@ -27,11 +27,8 @@ export function queryWindows(
       const bytes = set.data.subarray(offset, offset + (set.chunkByteLengths[chunk] as number));
       const begin = output.length;
       chunkByteOffsets[chunk] = begin;
-      const opaque = opaqueEncoding(set, chunk);
-      if (opaque !== undefined) {
-        // A query only reports such a chunk, and needs none of its bytes.
-        chunkEncodings[chunk] = opaque;
-      } else if (chunkEncodings[chunk] === CHUNK_ENCODING.aggregates) {
+      const isAggregates = chunkEncodings[chunk] === CHUNK_ENCODING.aggregates;
+      if (isAggregates && opaqueEncoding(set, chunk) === undefined) {
         const parts = readAggregates(bytes);
         const pointMs =
           firstTimeMs(parts.count ?? parts.sum ?? parts.min ?? parts.max) ??

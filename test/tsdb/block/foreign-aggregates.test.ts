@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runTask } from "../../../src/compactor/jobs/task.ts";
-import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
+import { chunkBytes, refuseUnknownEncodings } from "../../../src/storage/opaque-chunks.ts";
 import { writeBlock } from "../../../src/tsdb/block/block-writer.ts";
 import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
 import { formatTombstones } from "../../../src/tsdb/block/tombstones.ts";
@@ -56,7 +56,7 @@ test("a tombstone removes the windows it touches, in queries and in jobs", async
   assert.deepEqual(await counts(1000), [39]);
 });
 
-test("aggregates of native histograms are reported as histograms and copied intact", async () => {
+test("aggregates of native histograms fail a query by name and are copied intact", async () => {
   const disk = new MemoryFileSystem();
   const columns = columnsOf([[99, 5]]);
   const count = encodeXor(columns);
@@ -67,6 +67,9 @@ test("aggregates of native histograms are reported as histograms and copied inta
   ]);
   await writeBlock(disk, "in", source, describedAt(100));
   const found = await (await openLocalBlock(disk, "in")).block.select(EVERYTHING);
-  assert.deepEqual([...found.chunkEncodings], [3]);
+  assert.throws(
+    () => refuseUnknownEncodings(found, RANGE),
+    /series {a="b"} has .* \(downsampled native histogram of Thanos\)/,
+  );
   for (const toMs of [0, 1000]) assert.deepEqual(chunkBytes(await afterJob(disk, toMs), 0), bytes);
 });

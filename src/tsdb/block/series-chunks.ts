@@ -1,12 +1,12 @@
-import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type { TimeRange } from "./tombstones.ts";
 
 /** Adds the chunks of a series, narrowed to a span, to `chunks` and returns these. */
 export function chunksOf(
   set: EncodedSeriesSet,
   series: number,
-  span: TimeSpan,
+  span: TimeRange,
   chunks: EncodedChunk[] = [],
 ): EncodedChunk[] {
   const end = set.chunkOffsets[series + 1] as number;

@@ -1,0 +1,161 @@
+import { ByteWriter } from "../../base/byte-writer.ts";
+import {
+  ChunkKernel,
+  type Columns,
+  type EncodedChunk,
+  type NewChunk,
+} from "../../kernel/host/chunk-kernel.ts";
+import { decodeHistogramChunk, encodeHistogramChunks } from "../../kernel/host/histogram-chunks.ts";
+import type { HistogramColumn } from "../../model/histogram.ts";
+import { CHUNK_ENCODING, isHistogramEncoding } from "../../storage/encoded-series.ts";
+
+/** Samples of one series by ascending time. Without `histograms`, all are floats. */
+export interface Samples extends Columns {
+  readonly histograms?: HistogramColumn | undefined;
+}
+
+export interface TypedChunk extends NewChunk {
+  readonly encoding: number;
+}
+
+/** A decoded chunk. */
+interface Source extends Samples {
+  readonly isGauge?: boolean;
+}
+
+interface Row {
+  readonly timeMs: number;
+  readonly source: Source;
+  readonly index: number;
+}
+
+/** `reset_hint = UNKNOWN`. Appended to a message, it overrides the hint in it. */
+const UNKNOWN_HINT = Uint8Array.of(14 << 3, 0);
+/** In the third byte of a histogram chunk. */
+const GAUGE_HEADER = 0b1100_0000;
+
+/** Decodes and encodes series that may hold both floats and native histograms. Results are valid until the next call. */
+export class SampleCodec {
+  readonly #kernel = new ChunkKernel();
+
+  /**
+   * Merges chunks that are sorted by minimum time. Of two samples with one timestamp, that of the earlier chunk stays, whatever
+   * their types. Samples at the ascending times `except` are left out. Throws OpError "corruption".
+   */
+  decode(chunks: readonly EncodedChunk[], except?: Float64Array): Samples {
+    const isWanted = except === undefined ? undefined : absentFrom(except);
+    if (!chunks.some(({ encoding }) => isHistogramEncoding(encoding))) {
+      const floats = this.#kernel.decode(chunks);
+      return isWanted === undefined ? floats : filterInPlace(floats, isWanted);
+    }
+    const rows = chunks.flatMap((chunk) => this.#rowsOf(chunk)).sort((a, b) => a.timeMs - b.timeMs);
+    return samplesOfRows(
+      rows.filter(
+        ({ timeMs }, i) => timeMs !== rows[i - 1]?.timeMs && (isWanted?.(timeMs) ?? true),
+      ),
+    );
+  }
+
+  /** The histogram encoder finds counter resets by comparing neighbours, and begins a chunk at each. */
+  encode({ times, values, histograms }: Samples): TypedChunk[] {
+    if (histograms === undefined) return this.#encodeFloats({ times, values });
+    const { offsets } = histograms;
+    const isFloat = (i: number): boolean => offsets[i] === offsets[i + 1];
+    const chunks: TypedChunk[] = [];
+    for (let from = 0, to = 0; from < times.length; from = to) {
+      while (to < times.length && isFloat(to) === isFloat(from)) to++;
+      const run = { times: times.subarray(from, to), values: values.subarray(from, to) };
+      const encoded = isFloat(from)
+        ? this.#encodeFloats(run)
+        : encodeHistogramChunks({
+            timestampsMs: BigInt64Array.from(run.times, BigInt),
+            histograms: { offsets: offsets.subarray(from, to + 1), bytes: histograms.bytes },
+          });
+      for (const chunk of encoded) chunks.push({ ...chunk, bytes: chunk.bytes.slice() });
+    }
+    return chunks;
+  }
+
+  #encodeFloats(floats: Columns): TypedChunk[] {
+    return this.#kernel.encodeSamples(floats).map(({ minTimeMs, maxTimeMs, bytes }) => ({
+      minTimeMs,
+      maxTimeMs,
+      encoding: CHUNK_ENCODING.xor,
+      bytes,
+    }));
+  }
+
+  #rowsOf(chunk: EncodedChunk): Row[] {
+    const source = this.#sourceOf(chunk);
+    const rows: Row[] = [];
+    source.times.forEach((timeMs, index) => {
+      if (timeMs >= chunk.minTimeMs && timeMs <= chunk.maxTimeMs) {
+        rows.push({ timeMs, source, index });
+      }
+    });
+    return rows;
+  }
+
+  #sourceOf(chunk: EncodedChunk): Source {
+    if (!isHistogramEncoding(chunk.encoding)) {
+      const { times, values } = this.#kernel.decode([chunk]);
+      return { times: times.slice(), values: values.slice() };
+    }
+    const bytes = chunk.data.subarray(chunk.offset, chunk.offset + chunk.length);
+    const { timestampsMs, values, histograms } = decodeHistogramChunk(chunk.encoding, bytes);
+    const isGauge = ((bytes[2] ?? 0) & GAUGE_HEADER) === GAUGE_HEADER;
+    return { times: Float64Array.from(timestampsMs, Number), values, histograms, isGauge };
+  }
+}
+
+/** The message of a sample; undefined for a float. */
+export function histogramAt({ histograms }: Samples, index: number): Uint8Array | undefined {
+  const message = histograms?.bytes.subarray(
+    histograms.offsets[index],
+    histograms.offsets[index + 1],
+  );
+  return message?.length === 0 ? undefined : message;
+}
+
+function samplesOfRows(rows: readonly Row[]): Samples {
+  const times = new Float64Array(rows.length);
+  const values = new Float64Array(rows.length);
+  const offsets = new Uint32Array(rows.length + 1);
+  const messages = new ByteWriter();
+  rows.forEach(({ timeMs, source, index }, i) => {
+    times[i] = timeMs;
+    // As bytes, because copying a staleness marker as a number may change its bits.
+    values.set(source.values.subarray(index, index + 1), i);
+    const message = histogramAt(source, index);
+    if (message !== undefined) {
+      messages.append(message);
+      // "No reset" holds only against the sample before it in its own chunk.
+      const hasNeighbour = rows[i - 1]?.source === source && rows[i - 1]?.index === index - 1;
+      if (!hasNeighbour && source.isGauge !== true) messages.append(UNKNOWN_HINT);
+    }
+    offsets[i + 1] = messages.length;
+  });
+  return { times, values, histograms: { offsets, bytes: messages.written } };
+}
+
+/** The test must be given ascending times. */
+function absentFrom(timesMs: Float64Array): (timeMs: number) => boolean {
+  let at = 0;
+  return (timeMs) => {
+    while (at < timesMs.length && (timesMs[at] as number) < timeMs) at++;
+    return timesMs[at] !== timeMs;
+  };
+}
+
+function filterInPlace({ times, values }: Columns, isWanted: (timeMs: number) => boolean): Columns {
+  const bits = new Uint32Array(values.buffer, values.byteOffset, 2 * values.length);
+  let count = 0;
+  for (let at = 0; at < times.length; at++) {
+    if (!isWanted(times[at] as number)) continue;
+    times[count] = times[at] as number;
+    bits[2 * count] = bits[2 * at] as number;
+    bits[2 * count + 1] = bits[2 * at + 1] as number;
+    count++;
+  }
+  return { times: times.subarray(0, count), values: values.subarray(0, count) };
+}

@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { MissingSamples } from "../../src/ingester/repair/missing-samples.ts";
+import { writeCopies } from "../../src/ingester/repair/write-copies.ts";
+import { openLocalBlock } from "../../src/tsdb/block/local-block.ts";
+import { chunksOf } from "../../src/tsdb/block/series-chunks.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import {
+  meanings,
+  mixedChunks,
+  mixedSeries,
+  replica,
+  storedSamples,
+  withoutGaps,
+} from "../testkit/mixed-series.ts";
+import { seriesSet } from "../testkit/series-set.ts";
+import { ULID } from "../tsdb/block/fixtures.ts";
+
+test("repair stores exactly the floats and histograms that two peers have and this replica lacks", async () => {
+  const missing = new MissingSamples();
+  const span = { minTimeMs: 15, maxTimeMs: 350 };
+  await fc.assert(
+    fc.asyncProperty(mixedSeries, fc.tuple(replica, replica, replica), async (truth, replicas) => {
+      const [own, ...pages] = replicas.map(({ gaps, samplesMax }) =>
+        seriesSet([
+          { labels: { a: "b" }, chunks: mixedChunks(withoutGaps(truth, gaps), samplesMax) },
+        ]),
+      );
+      const sets = pages.flatMap((page) => missing.of(page, [chunksOf(own!, 0, span)], span) ?? []);
+      const expected = truth.filter(([timeMs], i) => {
+        const [isMissing, ...peersLack] = replicas.map(({ gaps }) => gaps.includes(i));
+        return isMissing && peersLack.includes(false) && timeMs >= 15 && timeMs <= 350;
+      });
+      assert.equal(sets.length === 0, expected.length === 0);
+      if (sets.length === 0) return;
+      const disk = new MemoryFileSystem();
+      await writeCopies({ sets, isClipped: false, ulid: ULID, directory: "block" }, disk);
+      const [set] = await Array.fromAsync((await openLocalBlock(disk, "block")).block.batches());
+      assert.deepEqual(meanings(storedSamples(set)), meanings(expected));
+    }),
+    { numRuns: 60 },
+  );
+});
