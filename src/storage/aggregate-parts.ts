@@ -16,7 +16,7 @@ export type AggregateParts = Partial<Record<Aggregate | (typeof SPAN_PARTS)[numb
 
 const PARTS = [...AGGREGATES, ...SPAN_PARTS];
 
-/** Throws OpError "corruption" for malformed chunks, and for parts that hold native histograms. */
+/** Throws OpError "corruption" for malformed chunks, and for parts that hold Thanos' native histograms. */
 export function readAggregates(chunk: Uint8Array): AggregateParts {
   const parts: AggregateParts = {};
   let at = 0;

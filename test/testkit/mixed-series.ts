@@ -84,7 +84,7 @@ export function assertHintsHold(samples: readonly MixedSample[]): void {
 
 function hasShrunk(before: Histogram, after: Histogram): boolean {
   const [old, now] = [meaningOf(before), meaningOf(after)];
-  if (old === "stale" || now === "stale") return true;
+  if (typeof old === "string" || typeof now === "string") return true;
   const isLess = (side: "positive" | "negative") =>
     old[side].some(([index, count]) => (new Map(now[side]).get(index) ?? 0) < count);
   return now.zeroCount < old.zeroCount || isLess("positive") || isLess("negative");

@@ -37,6 +37,6 @@ export const BLOCK_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "unsupported-chunk-encoding": rule(
     422,
     "execution",
-    "The operation would have to decode a chunk in an encoding that Muninn cannot read, such as a native histogram. The chunk is kept.",
+    "The operation would have to decode a chunk in an encoding that Muninn cannot read. The chunk is kept.",
   ),
 };
