@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
+import { encodeHistogram } from "../src/wire/histogram.ts";
+import { histogram } from "../test/testkit/histograms.ts";
+import { namedSeries, writeBody } from "../test/testkit/remote-write.ts";
 import {
   accessibilityFaults,
   keepScreenshot,
@@ -35,6 +38,22 @@ function many(nowMs: number): Series[] {
     labels: { __name__: "many", pod: `<img src="/pod-${index}">` },
     samples: [{ timestampMs: nowMs, value: index }],
   }));
+}
+
+/** Two native histograms whose most common latency moves over time. */
+function latencies(nowMs: number): Uint8Array {
+  const series = ["a", "b"].map((pod, shift) => {
+    let counts = new Array<number>(16).fill(0);
+    const histograms = Array.from({ length: RANGE_MS / STEP_MS + 1 }, (_, n) => {
+      const peak = 7 + 4 * Math.sin(n / 15 + shift);
+      counts = counts.map((count, i) => count + Math.ceil(40 * Math.exp(-((i - peak) ** 2) / 5)));
+      const positiveSpans = [{ offset: -12, length: counts.length }];
+      const value = histogram({ schema: 1, sum: 20 * n, positiveSpans, positiveBuckets: counts });
+      return encodeHistogram(value, nowMs - RANGE_MS + n * STEP_MS);
+    });
+    return { ...namedSeries("latency_seconds", { pod }, []), histograms };
+  });
+  return writeBody(...series);
 }
 
 describe("Explore in Chromium", { skip: unlessBrowser }, () => {
@@ -124,6 +143,26 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
       ]);
       await keepScreenshot(page, "explore-table");
     }));
+
+  test("native histograms are a heat map, and open to their buckets in the table", async () => {
+    assert.equal((await muninn.pushBody("team-h", latencies(Date.now()))).status, 200);
+    await visit("?tenant=team-h&range=30m&query=increase(latency_seconds[1m])", async (page) => {
+      await page.getByRole("img", { name: /^Heat map of \{pod="a"\}/ }).waitFor();
+      assert.ok(await hasColouredPixels(page), "cells are drawn");
+      await page.getByLabel("Histogram").selectOption('{pod="b"}');
+      await page.getByRole("img", { name: /^Heat map of \{pod="b"\}/ }).hover();
+      await page.getByText(/: [\d.]+ in \([\d.]+, [\d.]+\]$/).waitFor();
+      assert.deepEqual(await accessibilityFaults(page), []);
+      await keepScreenshot(page, "explore-heat-map");
+      await page.getByRole("tab", { name: "Table" }).click();
+      await page
+        .getByText(/^count [\d.]+, sum /)
+        .first()
+        .click();
+      await page.getByText("(0.5, 0.7071]").waitFor();
+      await keepScreenshot(page, "explore-buckets");
+    });
+  });
 
   test("an error is shown where it is", () =>
     visit(

@@ -16,10 +16,13 @@ export class Target implements AsyncDisposable {
   }
 
   /** `page(n)` is the answer to scrape number n, counted from 0. */
-  static async start(page: (scrape: number) => string): Promise<Target> {
+  static async start(
+    page: (scrape: number) => string | Uint8Array,
+    contentType = "text/plain; version=0.0.4",
+  ): Promise<Target> {
     let scrapes = 0;
     const server = createServer((_request, response) => {
-      response.setHeader("content-type", "text/plain; version=0.0.4");
+      response.setHeader("content-type", contentType);
       response.end(page(scrapes++));
     });
     server.listen(0, "127.0.0.1");
