@@ -11,6 +11,17 @@ export interface Row {
   readonly budgetBeside?: (values: ReadonlyMap<string, number>) => number | undefined;
 }
 
+/** A budget of at most these multiples of the peers' values in the same run. */
+export function timesPeers(
+  factors: Readonly<Record<string, number>>,
+): NonNullable<Row["budgetBeside"]> {
+  return (values) => {
+    const budgets = [...values].map(([name, value]) => value * (factors[name] ?? Infinity));
+    const budget = Math.min(...budgets.filter(Number.isFinite));
+    return Number.isFinite(budget) ? budget : undefined;
+  };
+}
+
 export interface Figure extends Row {
   /** By server name. */
   readonly values: ReadonlyMap<string, number>;

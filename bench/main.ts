@@ -19,6 +19,7 @@ import { withResults } from "./performance-page.ts";
 import { machineCpuSeconds, ownCpuSeconds } from "./process-usage.ts";
 import { auth } from "./programs/auth.ts";
 import { blocks } from "./programs/blocks.ts";
+import { clusterSize } from "./programs/cluster-size.ts";
 import { compaction } from "./programs/compaction.ts";
 import { cut } from "./programs/cut.ts";
 import { frontend } from "./programs/frontend.ts";
@@ -35,6 +36,7 @@ import { repair } from "./programs/repair.ts";
 import { replication } from "./programs/replication.ts";
 import { restart } from "./programs/restart.ts";
 import { ringLookup } from "./programs/ring-lookup.ts";
+import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
@@ -43,6 +45,7 @@ import { Server } from "./servers/server.ts";
 
 const PROGRAMS = [
   ingest,
+  senders,
   paced,
   auth,
   newSeries,
@@ -53,6 +56,7 @@ const PROGRAMS = [
   writeLatencyUnderQuery,
   ringLookup,
   replication,
+  clusterSize,
   repair,
   recovery,
   gossipConvergence,

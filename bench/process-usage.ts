@@ -7,7 +7,17 @@ const TICKS_PER_SECOND = 100;
 
 /** User and system time of all threads, in seconds. */
 export function cpuSeconds(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+  return cpuSecondsIn(`/proc/${pid}`);
+}
+
+/** By thread id. */
+export function threadCpuSeconds(pid: number): Map<string, number> {
+  const folder = `/proc/${pid}/task`;
+  return new Map(readdirSync(folder).map((id) => [id, cpuSecondsIn(join(folder, id))]));
+}
+
+function cpuSecondsIn(folder: string): number {
+  const stat = readFileSync(join(folder, "stat"), "utf8");
   // The name of the program, in brackets, may hold spaces: count the fields from its end.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;

@@ -17,6 +17,8 @@ function run(...args: readonly string[]): { status: number | null; output: strin
 
 const ROWS: Readonly<Record<string, readonly string[]>> = {
   ingest: ["ingest-cpu", "ingest-rate", "wal-bytes"],
+  senders: ["senders-cpu", "senders-busiest-thread"],
+  "cluster-size": ["cluster-cpu-3", "cluster-cpu-growth"],
   auth: ["auth-flood"],
   paced: ["paced-cpu", "paced-p99"],
   "new-series": ["new-series-cpu", "memory-per-series"],

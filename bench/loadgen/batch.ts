@@ -11,7 +11,7 @@ import { hash2 } from "./hash.ts";
 import type { LoadSeries } from "./profile.ts";
 import { valueAt } from "./value.ts";
 
-const SAMPLE_BYTES = 18;
+export const SAMPLE_BYTES = 18;
 const SCRAPE_OFFSET_MAX_MS = 14_000;
 
 export interface Timing {
@@ -37,15 +37,14 @@ export class Batch {
     this.samplesPerSeries = samplesPerSeries;
     this.#seed = seed;
     this.#series = series.map(({ kind, id, bucket }) => ({ kind, id, bucket }));
-    this.#offsetsMs = series.map(({ target }) => hash2(target, 99, seed) % SCRAPE_OFFSET_MAX_MS);
+    this.#offsetsMs = series.map(({ target }) => scrapeOffsetMs(target, seed));
     const pieces: Buffer[] = [];
     const places: number[] = [];
     let sizeBytes = 0;
     let labelBytes = 0;
     for (const { labels } of series) {
-      const encoded = encodeLabels(labels);
       const samplesBytes = SAMPLE_BYTES * samplesPerSeries;
-      const head = Buffer.concat([field(1, encoded.length + samplesBytes), encoded]);
+      const head = seriesHead(labels, samplesPerSeries);
       pieces.push(head, Buffer.alloc(samplesBytes));
       places.push(sizeBytes + head.length);
       sizeBytes += head.length + samplesBytes;
@@ -77,16 +76,30 @@ export class Batch {
       let at = this.#places[i] as number;
       const offsetMs = this.#offsetsMs[i] as number;
       for (let r = round; r < round + this.samplesPerSeries; r++, at += SAMPLE_BYTES) {
-        bytes[at] = 0x12;
-        bytes[at + 1] = SAMPLE_BYTES - 2;
-        bytes[at + 2] = 0x09;
-        bytes.writeDoubleLE(valueAt(series, r, this.#seed), at + 3);
-        bytes[at + 11] = 0x10;
-        writeTimestamp(bytes, at + 12, startMs + r * intervalMs + offsetMs);
+        writeSample(bytes, at, startMs + r * intervalMs + offsetMs, valueAt(series, r, this.#seed));
       }
     }
     return bytes;
   }
+}
+
+export function scrapeOffsetMs(target: number, seed: number): number {
+  return hash2(target, 99, seed) % SCRAPE_OFFSET_MAX_MS;
+}
+
+/** A series up to its samples. */
+export function seriesHead(labels: LoadSeries["labels"], samples: number): Buffer {
+  const encoded = encodeLabels(labels);
+  return Buffer.concat([field(1, encoded.length + SAMPLE_BYTES * samples), encoded]);
+}
+
+export function writeSample(bytes: Buffer, at: number, timeMs: number, value: number): void {
+  bytes[at] = 0x12;
+  bytes[at + 1] = SAMPLE_BYTES - 2;
+  bytes[at + 2] = 0x09;
+  bytes.writeDoubleLE(value, at + 3);
+  bytes[at + 11] = 0x10;
+  writeTimestamp(bytes, at + 12, timeMs);
 }
 
 function writeTimestamp(bytes: Buffer, at: number, timeMs: number): void {

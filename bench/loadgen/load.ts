@@ -23,6 +23,8 @@ export interface LoadOptions {
 export interface LoadRequest {
   readonly body: Uint8Array;
   readonly sampleCount: number;
+  /** Absent: the requests of a step take turns. */
+  readonly connection?: number;
 }
 
 export interface Load {
@@ -30,15 +32,15 @@ export interface Load {
   readonly endMs: number;
   readonly seriesCount: number;
   readonly sampleCount: number;
-  readonly wireBytes: number;
-  readonly rawBytes: number;
-  readonly labelBytes: number;
-  readonly labelCount: number;
+  /** Absent: four. */
+  readonly connections?: number;
   /** By step (one or more rounds), then by batch. A step holds every series once. */
   readonly steps: readonly (readonly LoadRequest[])[];
 }
 
-export function buildLoad(options: LoadOptions): Load {
+type LoadSizes = Readonly<Record<"wireBytes" | "rawBytes" | "labelBytes" | "labelCount", number>>;
+
+export function buildLoad(options: LoadOptions): Load & LoadSizes {
   const samplesPerSeries = options.samplesPerSeries ?? 1;
   const intervalMs = options.intervalMs ?? 15_000;
   const stepCount = Math.ceil(options.rounds / samplesPerSeries);

@@ -43,24 +43,28 @@ export interface SendResult {
 export async function send(load: Load, options: SendOptions): Promise<SendResult> {
   const url = new URL(options.url);
   const steps = load.steps.slice(options.from ?? 0, options.to ?? load.steps.length);
+  const { connections = CONNECTIONS } = load;
   const pace = new Pace(options.samplesPerSecond ?? 0);
   const latenciesMs: number[] = [];
   let sampleCount = 0;
 
   const clients = Array.from(
-    { length: CONNECTIONS },
+    { length: connections },
     () => new Client(url.origin, { pipelining: 1, headersTimeout: 120_000 }),
   );
   /** All requests of these steps, each connection at its own pace. */
   const sendSteps = async (some: Load["steps"]): Promise<void> => {
+    const queues = clients.map((): LoadRequest[] => []);
+    for (const requests of some) {
+      for (const [b, request] of requests.entries()) {
+        queues[request.connection ?? b % connections]?.push(request);
+      }
+    }
     const sendAll = async (client: Client, connection: number): Promise<void> => {
-      for (const requests of some) {
-        for (let b = connection; b < requests.length; b += CONNECTIONS) {
-          const request = requests[b] as LoadRequest;
-          await pace.wait(request.sampleCount);
-          latenciesMs.push(await post(client, url.pathname, request, options));
-          sampleCount += request.sampleCount;
-        }
+      for (const request of queues[connection] ?? []) {
+        await pace.wait(request.sampleCount);
+        latenciesMs.push(await post(client, url.pathname, request, options));
+        sampleCount += request.sampleCount;
       }
     };
     await Promise.all(clients.map(sendAll));

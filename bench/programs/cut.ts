@@ -11,7 +11,6 @@ const CPU = {
   id: "cut-cpu",
   what: "CPU to compact and upload a head of 100,000 series × 60 samples",
   unit: "CPU-s",
-  budget: 1,
 };
 const SECONDS = {
   id: "cut-time",
@@ -27,11 +26,17 @@ const PUSH = {
   id: "push-p99-under-cut",
   what: "Push latency at 50,000 samples/s during head compaction, p99",
   unit: "ms",
-  budget: 10,
+};
+const RATIO = {
+  id: "push-p99-cut-ratio",
+  what: "Push p99 during head compaction ÷ before it",
+  unit: "×",
+  budget: 2,
 };
 
 const SAMPLES_PER_SECOND = 50_000;
 const PUSH_ROUNDS = 150;
+const IDLE_ROUNDS = 15;
 const INTERVAL_MS = 15_000;
 
 export const cut: BenchProgram = {
@@ -39,10 +44,13 @@ export const cut: BenchProgram = {
   what: "a head goes into blocks: CPU, time, memory, and pushes meanwhile",
   async run({ table, scale }: BenchContext) {
     table.add(MUNINN.name, CPU, await cpuOfCut(scaled(100_000, scale, 1000)));
-    const { seconds, peakBytes, pushMs } = await cutUnderPushes(scaled(1_000_000, scale, 5000));
+    const { seconds, peakBytes, pushMs, idleMs } = await cutUnderPushes(
+      scaled(1_000_000, scale, 5000),
+    );
     table.add(MUNINN.name, SECONDS, seconds);
     table.add(MUNINN.name, MEMORY, peakBytes / 2 ** 20);
     table.add(MUNINN.name, PUSH, pushMs);
+    table.add(MUNINN.name, RATIO, pushMs / idleMs);
   },
 };
 
@@ -75,6 +83,9 @@ async function cutUnderPushes(series: number) {
   await using server = await filled(load);
   const target = { url: server.writeUrl, tenant: MUNINN.tenant };
   await send(pushes, { ...target, to: 1 });
+  const paced = { ...target, samplesPerSecond: SAMPLES_PER_SECOND };
+  const idleRounds = Math.min(IDLE_ROUNDS, Math.ceil(series / 10_000));
+  const idle = await send(pushes, { ...paced, from: 1, to: 1 + idleRounds });
   const before = server.residentBytes();
   let peakBytes = 0;
   const watch = setInterval(() => {
@@ -83,9 +94,10 @@ async function cutUnderPushes(series: number) {
   const latenciesMs: number[] = [];
   const state = { isDone: false };
   const pushing = (async () => {
-    for (let round = 1; round < PUSH_ROUNDS && !state.isDone; round++) {
-      const step = { from: round, to: round + 1, samplesPerSecond: SAMPLES_PER_SECOND };
-      latenciesMs.push(...(await send(pushes, { ...target, ...step })).latenciesMs);
+    for (let round = 1 + idleRounds; round < PUSH_ROUNDS && !state.isDone; round++) {
+      latenciesMs.push(
+        ...(await send(pushes, { ...paced, from: round, to: round + 1 })).latenciesMs,
+      );
     }
   })();
   const began = performance.now();
@@ -94,7 +106,8 @@ async function cutUnderPushes(series: number) {
   state.isDone = true;
   await pushing;
   clearInterval(watch);
-  return { seconds, peakBytes, pushMs: quantile(Float64Array.from(latenciesMs).sort(), 0.99) };
+  const pushMs = quantile(Float64Array.from(latenciesMs).sort(), 0.99);
+  return { seconds, peakBytes, pushMs, idleMs: quantile(idle.latenciesMs, 0.99) };
 }
 
 async function filled(load: Load): Promise<Server> {

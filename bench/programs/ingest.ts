@@ -1,5 +1,7 @@
 /** Saturated ingest of 100,000 series for 60 rounds: CPU and log bytes a sample. */
+
 import { join } from "node:path";
+import { timesPeers } from "../figure.ts";
 import { send } from "../loadgen/sender.ts";
 import { folderBytes } from "../process-usage.ts";
 import { Server } from "../servers/server.ts";
@@ -11,11 +13,16 @@ const CPU = {
   id: "ingest-cpu",
   what: "CPU per million samples, saturated ingest of 100,000 series × 60 samples",
   unit: "CPU-s",
-  budget: 0.5,
+  budgetBeside: timesPeers({ Prometheus: 1 / 12 }),
 };
 const STEADY = { id: "ingest-cpu-steady", unit: "CPU-s" };
 const RATE = { id: "ingest-rate", what: "Throughput of saturated ingest", unit: "k samples/s" };
-const WAL = { id: "wal-bytes", what: "WAL size per sample", unit: "B", budget: 9 };
+const WAL = {
+  id: "wal-bytes",
+  what: "WAL size per sample",
+  unit: "B",
+  budgetBeside: timesPeers({ Prometheus: 1 }),
+};
 
 export const ingest: BenchProgram = {
   name: "ingest",

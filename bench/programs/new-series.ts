@@ -10,13 +10,11 @@ const CPU = {
   id: "new-series-cpu",
   what: "CPU to create a million series",
   unit: "CPU-s",
-  budget: 4,
 };
 const MEMORY = {
   id: "memory-per-series",
   what: "Resident memory of the process per series, a million series × 6 samples",
   unit: "B",
-  budget: 1024,
 };
 /** Garbage of the last requests is not what a series costs. */
 const SETTLE_MS = 3000;

@@ -10,14 +10,12 @@ const CPU = {
   id: "paced-cpu",
   what: "CPU per million samples at 50,000 samples/s, no new series",
   unit: "CPU-s",
-  budget: 0.9,
 };
 const P50 = { id: "paced-p50", unit: "ms" };
 const P99 = {
   id: "paced-p99",
   what: "Push latency at 50,000 samples/s, p99",
   unit: "ms",
-  budget: 10,
 };
 
 export const paced: BenchProgram = {

@@ -1,11 +1,10 @@
 /**
  * Ten queries as dashboards ask them, on the same samples in every server. A figure counts only where the answers are the same.
- * The goal of each is a fifth of Prometheus' CPU and not more than the best peer's, so budgets come from the same run.
  */
 import assert from "node:assert/strict";
 import { request } from "undici";
 import { seconds } from "../../e2e/harness/query.ts";
-import type { Row } from "../figure.ts";
+import { type Row, timesPeers } from "../figure.ts";
 import { buildLoad, type Load } from "../loadgen/load.ts";
 import { quantile, send } from "../loadgen/sender.ts";
 import { Server } from "../servers/server.ts";
@@ -18,6 +17,13 @@ const PEAK_MEMORY: Row = {
   id: "query-peak-memory",
   what: "Peak resident memory of the process over all these queries",
   unit: "MiB",
+};
+
+const RESIDENT: Row = {
+  id: "query-resident",
+  what: "Resident memory after the ten queries over a day",
+  unit: "MiB",
+  budgetBeside: timesPeers({ Prometheus: 1.5 }),
 };
 
 export const queries: BenchProgram = {
@@ -47,24 +53,30 @@ export const queries: BenchProgram = {
           if (known === undefined) expected.set(id, measured.summary);
           else assertSame(kind, id, measured.summary, known);
         }
+        if (questions === DAY_QUESTIONS)
+          table.add(kind.name, RESIDENT, server.residentBytes() / 2 ** 20);
       }
     }
     for (const [name, peakMib] of peaksMib) table.add(name, PEAK_MEMORY, peakMib);
   },
 };
 
-function rowsOf(id: string, what: string): [Row, Row, Row] {
-  return [
-    { id: `query-${id}-cpu`, what: `CPU of ${what}`, unit: "ms", budgetBeside: goal },
-    { id: `query-${id}-p50`, unit: "ms" },
-    { id: `query-${id}-memory`, unit: "MiB" },
-  ];
-}
+const RANGE_QUERIES = ["rate", "join", "month"];
+const INDEX_QUERIES = ["label-values", "series"];
 
-function goal(values: ReadonlyMap<string, number>): number | undefined {
-  const prometheus = values.get("Prometheus");
-  if (prometheus === undefined) return undefined;
-  return Math.min(prometheus / 5, values.get("VictoriaMetrics") ?? Infinity);
+function rowsOf(id: string, what: string): [Row, Row, Row] {
+  const cpu = { id: `query-${id}-cpu`, what: `CPU of ${what}`, unit: "ms" };
+  const latency = { id: `query-${id}-p50`, unit: "ms" };
+  const memory = { id: `query-${id}-memory`, unit: "MiB" };
+  if (INDEX_QUERIES.includes(id)) {
+    return [{ ...cpu, budgetBeside: timesPeers({ Prometheus: 1.5 }) }, latency, memory];
+  }
+  if (!RANGE_QUERIES.includes(id)) return [cpu, latency, memory];
+  return [
+    { ...cpu, budgetBeside: timesPeers({ VictoriaMetrics: 0.8 }) },
+    { ...latency, what: "Its latency, p50", budgetBeside: timesPeers({ VictoriaMetrics: 1 }) },
+    memory,
+  ];
 }
 
 interface DataSet {

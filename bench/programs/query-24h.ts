@@ -1,7 +1,9 @@
 /** The panel that everybody has: a rate over a day, summed by job. CPU of a warm query, results checked to be equal. */
+
 import assert from "node:assert/strict";
 import type { MatrixResult } from "../../e2e/harness/query.ts";
 import { difference, seconds } from "../../e2e/harness/query.ts";
+import { timesPeers } from "../figure.ts";
 import { buildLoad, type Load } from "../loadgen/load.ts";
 import { quantile, send } from "../loadgen/sender.ts";
 import { Server } from "../servers/server.ts";
@@ -14,7 +16,7 @@ export const STEP_MS = 60_000;
 const WARM_UPS = 3;
 const RUNS = 20;
 
-const CPU = { id: "query-24h-cpu", unit: "ms", budget: 78 };
+const CPU = { id: "query-24h-cpu", unit: "ms", budgetBeside: timesPeers({ VictoriaMetrics: 0.8 }) };
 const LATENCY = { id: "query-24h-p50", unit: "ms" };
 
 export const query24h: BenchProgram = {

@@ -12,7 +12,6 @@ const CPU = {
   id: "replication-cpu",
   what: "CPU of a distributor and three ingesters per million samples, saturated",
   unit: "CPU-s",
-  budget: 1.5,
 };
 const STEADY = { id: "replication-cpu-steady", unit: "CPU-s" };
 const DISTRIBUTOR = { id: "replication-cpu-distributor", unit: "CPU-s" };

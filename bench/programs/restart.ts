@@ -1,5 +1,7 @@
 /** Killed with SIGKILL right after the last acknowledgement: how long until every series can be queried again. */
+
 import { pollUntil } from "../../e2e/harness/poll.ts";
+import { timesPeers } from "../figure.ts";
 import { send } from "../loadgen/sender.ts";
 import { Server } from "../servers/server.ts";
 import { expectSeries, seriesCount } from "./checks.ts";
@@ -10,7 +12,7 @@ const QUERYABLE = {
   id: "restart",
   what: "From `kill -9` until 100,000 series × 60 samples are queryable",
   unit: "s",
-  budget: 1,
+  budgetBeside: timesPeers({ Prometheus: 0.6 }),
 };
 
 export const restart: BenchProgram = {

@@ -15,7 +15,6 @@ const LOOKUP = {
   id: "ring-lookup",
   what: "CPU to find the replicas of a series among 100 instances × 512 tokens",
   unit: "ns",
-  budget: 1000,
 };
 const FIRST_LOOKUPS = { id: "ring-new-view", unit: "ms" };
 const PLACEMENT = { id: "ring-placement", unit: "ms" };

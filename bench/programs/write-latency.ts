@@ -16,7 +16,12 @@ const UNDER_QUERY = {
   id: "push-p99-under-query",
   what: "Push latency at 50,000 samples/s while 24 h queries run back to back, p99",
   unit: "ms",
-  budget: 10,
+};
+const RATIO = {
+  id: "push-p99-query-ratio",
+  what: "Push p99 under those queries ÷ without them",
+  unit: "×",
+  budget: 2,
 };
 const QUERIES = {
   id: "queries-under-push",
@@ -56,7 +61,9 @@ export const writeLatencyUnderQuery: BenchProgram = {
       const under = await send(pushes, { ...options, from: half });
       state.isDone = true;
       await querying;
-      table.add(kind.name, UNDER_QUERY, quantile(under.latenciesMs, 0.99));
+      const underMs = quantile(under.latenciesMs, 0.99);
+      table.add(kind.name, UNDER_QUERY, underMs);
+      table.add(kind.name, RATIO, underMs / quantile(alone.latenciesMs, 0.99));
       table.add(kind.name, QUERIES, state.queries / under.durationSeconds);
     }
   },

@@ -89,6 +89,7 @@ export class ClusterProcess {
 }
 
 export interface ClusterOptions {
+  readonly ingesters?: number;
   readonly queriers?: number;
   /** 0 or 1. */
   readonly frontends?: number;
@@ -96,7 +97,7 @@ export interface ClusterOptions {
   readonly flags?: readonly string[];
 }
 
-/** Replication factor 3, so each of its three ingesters has every series. */
+/** Replication factor 3, so with three ingesters each has every series. */
 export class Cluster implements AsyncDisposable {
   readonly kind: ServerKind = MUNINN;
   readonly #processes: readonly ClusterProcess[];
@@ -108,6 +109,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   static async start({
+    ingesters = REPLICAS,
     queriers = 1,
     frontends = 0,
     flags = [],
@@ -142,7 +144,7 @@ export class Cluster implements AsyncDisposable {
     };
     const counts = { distributor: 1, querier: queriers, "query-frontend": frontends };
     const processes: ClusterProcess[] = [];
-    for (const [target, count] of Object.entries({ ...counts, ingester: REPLICAS })) {
+    for (const [target, count] of Object.entries({ ...counts, ingester: ingesters })) {
       for (let number = 1; number <= count; number++) {
         processes.push(await start(target as Target, number));
       }
@@ -186,7 +188,7 @@ export class Cluster implements AsyncDisposable {
     for (const one of this.#processes) await one.ready();
     await pollUntil("all ingesters to be in the ring", READY_TIMEOUT_MS, async () => {
       const active = await this.distributor.metric(ACTIVE_INGESTERS);
-      return active === REPLICAS ? true : undefined;
+      return active === this.ingesters.length ? true : undefined;
     });
   }
 

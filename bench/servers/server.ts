@@ -11,6 +11,7 @@ import {
   peakResidentBytes,
   resetPeakResident,
   residentBytes,
+  threadCpuSeconds,
 } from "../process-usage.ts";
 
 export interface ServerKind {
@@ -86,6 +87,10 @@ export class Server implements AsyncDisposable {
 
   cpuSeconds(): number {
     return cpuSeconds(this.#program.pid);
+  }
+
+  threadCpuSeconds(): Map<string, number> {
+    return threadCpuSeconds(this.#program.pid);
   }
 
   residentBytes(): number {

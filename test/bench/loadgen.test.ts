@@ -5,7 +5,9 @@ import { Reader } from "protobufjs";
 import { uncompressSync } from "snappy";
 import { buildLoad, type Load } from "../../bench/loadgen/load.ts";
 import { seriesOf } from "../../bench/loadgen/profile.ts";
+import { buildRealisticLoad } from "../../bench/loadgen/realistic-load.ts";
 import { quantile } from "../../bench/loadgen/sender.ts";
+import { decodeWriteRequest } from "../../src/wire/remote-write.ts";
 
 const END_MS = 1_800_000_000_000;
 
@@ -127,4 +129,27 @@ test("quantiles of a sorted list", () => {
   assert.equal(quantile(list, 0.5), 3);
   assert.equal(quantile(list, 0.99), 4);
   assert.ok(Number.isNaN(quantile(new Float64Array(0), 0.5)));
+});
+
+test("realistic senders: each series once a round on its own connection, in batches of 100 to 500", () => {
+  const load = buildRealisticLoad({ seriesCount: 3000, rounds: 3, connections: 4, endMs: 1.7e12 });
+  const connectionOf = new Map<string, number | undefined>();
+  const firsts = new Set<string>();
+  for (const step of load.steps) {
+    const seen = new Set<string>();
+    for (const { body, sampleCount, connection } of step) {
+      const { timeseries } = decodeWriteRequest(uncompressSync(Buffer.from(body)) as Buffer);
+      assert.equal(timeseries.length, sampleCount);
+      assert.ok(sampleCount >= 100 && sampleCount <= 500, `${sampleCount} samples`);
+      for (const { labels } of timeseries) {
+        const key = labels.map(({ value }) => String(value)).join();
+        if (seen.size === 0) firsts.add(key);
+        seen.add(key);
+        assert.equal(connectionOf.get(key) ?? connection, connection);
+        connectionOf.set(key, connection);
+      }
+    }
+    assert.equal(seen.size, 3000);
+  }
+  assert.equal(firsts.size, 3, "the order changes");
 });
