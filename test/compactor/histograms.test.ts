@@ -217,3 +217,16 @@ test("XOR2 chunks are copied, merged with XOR, cut and downsampled", async () =>
     finite.columns.values.reduce((a, b) => a + b),
   );
 });
+
+test("an upload's histogram chunks are decoded and checked against the index", async () => {
+  const [chunk] = mixedChunks([counter(10, 1), counter(20, 2)]) as [ChunkFixture];
+  const verify = async (one: ChunkFixture) => {
+    const blocks = new Blocks();
+    await blocks.write("upload", [one]);
+    const answer = await runTask(blocks.disk, { verify: "upload", decodesChunks: true });
+    return answer.ok ? answer.blocks[0]?.stats.numSamples : answer.message;
+  };
+  assert.equal(await verify(chunk), 2);
+  assert.match(`${await verify({ ...chunk, columns: columnsOf([[10, 0]]) })}`, /time range/);
+  assert.match(`${await verify({ ...chunk, bytes: chunk.bytes!.subarray(0, 9) })}`, /ends early/);
+});

@@ -48,6 +48,8 @@ const ALL_TIME = { minTimeMs: Number.NEGATIVE_INFINITY, maxTimeMs: Number.POSITI
 const SERIES_PER_BATCH = 4096;
 /** So that a batch of a long block takes no more memory than one of a short block: some megabytes. */
 const CHUNKS_PER_BATCH = 16_384;
+/** A chunk of native histograms can be a hundred times the size of one of floats. */
+const BYTES_PER_BATCH = 8 * 1024 * 1024;
 /** Of downsampled data, for whoever does not say what is needed. */
 const MEAN = ["count", "sum"] as const;
 /** What an entry of a series takes in an index, about. */
@@ -210,8 +212,16 @@ export class Block implements SeriesSource {
     // Others may not say how many there are.
     const chunksPerSeries = Math.max(1, numChunks / Math.max(1, numSeries));
     const batchSize = Math.min(SERIES_PER_BATCH, Math.ceil(CHUNKS_PER_BATCH / chunksPerSeries));
-    for (let from = 0; from < refs.length; from += batchSize) {
-      const entries = await this.#entries(refs.subarray(from, from + batchSize), ALL_TIME);
+    for (let from = 0, size = batchSize; from < refs.length; ) {
+      let slice = refs.subarray(from, from + size);
+      let entries = await this.#entries(slice, ALL_TIME);
+      const firstLeftOut = entries.refs[seriesWithin(entries, BYTES_PER_BATCH)];
+      if (firstLeftOut !== undefined) {
+        slice = slice.subarray(0, slice.indexOf(firstLeftOut));
+        entries = await this.#entries(slice, ALL_TIME);
+      }
+      from += slice.length;
+      size = Math.min(batchSize, 2 * slice.length);
       const batch = await this.#withChunks(entries, {
         symbolBytes: texts.bytes,
         symbolOffsets: texts.offsets,
@@ -301,6 +311,18 @@ export class Block implements SeriesSource {
   #compileSets(sets: readonly (readonly Matcher[])[]): CompiledMatcher[][] {
     return sets.map((set) => set.map((matcher) => compileMatcher(matcher, this.#patterns)));
   }
+}
+
+/** How many of the first series have about so many bytes of chunks; at least one. A chunk is taken to end where the next begins. */
+function seriesWithin({ refs, chunkOffsets, chunkRefs }: SeriesEntries, bytesMax: number): number {
+  let bytes = 0;
+  for (let chunk = 1; chunk < chunkRefs.length; chunk++) {
+    const distance = (chunkRefs[chunk] as number) - (chunkRefs[chunk - 1] as number);
+    // The next chunk may be in another segment, or behind deleted series.
+    bytes += Math.max(0, Math.min(distance, bytesMax / 16));
+    if (bytes > bytesMax) return chunkOffsets.findIndex((offset) => offset >= chunk);
+  }
+  return refs.length;
 }
 
 /** A window stands in the index with its end. */

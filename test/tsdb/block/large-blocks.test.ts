@@ -8,7 +8,7 @@ import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 import { readSeriesSet } from "../../testkit/read-series-set.ts";
 import { seriesSet } from "../../testkit/series-set.ts";
 import { columnsOf } from "../../testkit/xor.ts";
-import { description, NO_LIMITS } from "./fixtures.ts";
+import { blockOf, description, NO_LIMITS } from "./fixtures.ts";
 
 test("a block with 4.3 million symbols is written and queried", async () => {
   const disk = new MemoryFileSystem();
@@ -38,4 +38,21 @@ test("label pairs keep their values past 2^21 label names", () => {
     [sorted.pairs[last], sorted.names[last], sorted.values[last]],
     [last, last, 2 ** 31 + 1],
   );
+});
+
+test("a scan reads large chunks a few megabytes at a time, wherever they are in the block", async () => {
+  const columns = columnsOf([[1, 7]]);
+  const large = { columns, encoding: 3, bytes: new Uint8Array(100_000) };
+  const ids = Array.from({ length: 1200 }, (_, i) => `${1000 + i}`);
+  const block = await blockOf(
+    ids.map((id, i) => ({ labels: { id }, chunks: [i >= 500 && i < 700 ? large : { columns }] })),
+    { batchSize: 100 },
+  );
+  const batches = await Array.fromAsync(block.scan());
+  assert.deepEqual(
+    batches.flatMap(({ refs }) => [...refs]),
+    [...(await block.refs([]))],
+  );
+  const sizes = batches.map(({ set }) => set.chunkByteLengths.reduce((a, b) => a + b));
+  assert.ok(Math.max(...sizes) < 9e6 && sizes.length < 8, sizes.join());
 });
