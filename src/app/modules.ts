@@ -250,6 +250,7 @@ export const modules: readonly Module<Parts>[] = [
         limits,
         instanceLimits: () => limits.instanceLimits.distributor,
         store,
+        oldMembers: () => rings.lackingHistograms,
         healthyDistributors: () => healthyMembers(rings.distributor),
         ...(haTracker === undefined ? {} : { haTracker }),
       });

@@ -6,7 +6,7 @@ import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
 import { RETENTION_METADATA_KEY } from "../querier/sources/ingesters/complete-since.ts";
 import { CONCURRENCY_METADATA_KEY } from "../query-frontend/scheduler/querier-pool.ts";
-import { OWN_CAPABILITIES } from "../ring/capabilities.ts";
+import { membersLacking, OWN_CAPABILITIES } from "../ring/capabilities.ts";
 import { DISTRIBUTOR_QUORUM_FACT } from "../ring/facts.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
 import { RingCatchUp } from "../ring/ring-digest.ts";
@@ -44,6 +44,7 @@ export class Rings {
   readonly #cluster: Cluster;
   readonly #logger: Logger;
   readonly #metrics: RingMetrics;
+  #lacking: { readonly version: number; readonly members: readonly string[] } | undefined;
   #weakest: { readonly version: number; readonly quorum: Quorum } | undefined;
 
   constructor(context: Context, cluster: Cluster) {
@@ -111,6 +112,19 @@ export class Rings {
       this.compactor,
       this.sidecar,
     ];
+  }
+
+  /**
+   * Members that cannot handle native histograms: an old compactor loses them, and no old ingester can open a WAL that has them.
+   * Asked for every push.
+   */
+  get lackingHistograms(): readonly string[] {
+    const rings = this.all.filter((ring) => ring !== this.sidecar);
+    const version = rings.reduce((sum, ring) => sum + ring.version, 0);
+    if (this.#lacking?.version !== version) {
+      this.#lacking = { version, members: membersLacking(rings, "histograms") };
+    }
+    return this.#lacking.members;
   }
 
   /** Under which a push may be acknowledged now. Asked for every push. */

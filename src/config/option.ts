@@ -34,7 +34,6 @@ export type Feature =
   | "object storage"
   | "query frontend"
   | "metadata and exemplars"
-  | "native histograms"
   | "OTLP"
   | "counts by label"
   | "ruler"

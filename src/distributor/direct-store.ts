@@ -37,7 +37,10 @@ export class DirectStore implements RowStore {
   }
 
   /** Gives up waiting after the remote timeout; whatever comes later is ignored. */
-  #send({ tenant, isFailover }: DecodedPush, batch: SeriesBatch): Promise<PushAnswer> {
+  #send(
+    { tenant, isFailover, isInOrderOnly }: DecodedPush,
+    batch: SeriesBatch,
+  ): Promise<PushAnswer> {
     const { clock, remoteTimeoutMs, ingester } = this.#deps;
     return new Promise((resolve, reject) => {
       const timer = clock.after(remoteTimeoutMs, () => {
@@ -45,7 +48,7 @@ export class DirectStore implements RowStore {
         reject(new OpError("ingester-timeout", text));
       });
       ingester
-        .push(tenant, isFailover ? { ...batch, isFailover } : batch)
+        .push(tenant, isFailover || isInOrderOnly ? { ...batch, isFailover, isInOrderOnly } : batch)
         .then(resolve, reject)
         .finally(() => timer.cancel());
     });

@@ -5,7 +5,8 @@
  *   decode     snappy, protobuf, relabelling, validation, all in the kernel (kernel/host/intake.ts); bad series fall out here
  *   elect      rows of HA pairs whose other replica is elected are left out (ha-tracker/)
  *   rate       ingestion rate over the samples that are left: all or nothing
- *   store      rows without labels, to the ingester of this process or to replicas (row-store.ts)
+ *   store      zeros at new created timestamps; then rows without labels, to the ingester of this process or to replicas (row-store.ts)
+ *   extras     exemplars and metadata (extras-store.ts)
  *   answer     a failure of the ingester before anything, then what it did not store, then what was invalid
  *
  * The rows are views of kernel memory: valid until the next push is decoded, which may be during any await.
@@ -18,30 +19,20 @@ import { EwmaRate } from "../base/ewma-rate.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { answerFor } from "../http/errors.ts";
-import {
-  type IntakeAnswer,
-  IntakeKernel,
-  type IntakeLimits,
-  type IntakeRows,
-} from "../kernel/host/intake.ts";
-import type { IntakeFailure } from "../kernel/host/intake-layout.ts";
+import { type IntakeAnswer, IntakeKernel, type IntakeRows } from "../kernel/host/intake.ts";
+import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
-import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
+import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";
+import { countDiscardedExtras, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
-import { HaDedup, type KeptRows } from "./ha-dedup.ts";
+import { copiedPush } from "./copied-push.ts";
+import type { ExtrasStore } from "./extras-store.ts";
+import { HaDedup } from "./ha-dedup.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
 import { intakeLimits, seriesRules } from "./intake-limits.ts";
 import { isLarge, storeInPieces } from "./large-push.ts";
-import {
-  ingestionRateText,
-  instanceLimitText,
-  problemText,
-  requestRateText,
-  seriesText,
-  summaryText,
-  writeMessageSizeText,
-} from "./messages.ts";
+import { ingestionRateText, instanceLimitText, requestRateText, seriesText } from "./messages.ts";
 import {
   addTo,
   type DistributorMetrics,
@@ -49,19 +40,15 @@ import {
   newDistributorMetrics,
 } from "./metrics.ts";
 import type { DistributorOptions, InstanceLimits } from "./options.ts";
-import {
-  DEDUPLICATED,
-  invalid,
-  type PushOutcome,
-  type PushOutcomeKind,
-  STORED,
-} from "./push-outcome.ts";
+import { NO_EXTRAS, storeExtras } from "./push-extras.ts";
+import { invalid, type PushOutcome, type PushOutcomeKind } from "./push-outcome.ts";
+import { countsOf, type Intake, outcomeOf, type Stored, unreadable } from "./push-result.ts";
 import { requestBurst } from "./rate-limiter.ts";
-import { refusalsOf } from "./refusals.ts";
 import { Relabelling } from "./relabelling.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
 import { type DecodedPush, FINAL_REFUSALS, type RowStore } from "./row-store.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
+import { zeroRows } from "./zero-samples.ts";
 
 export interface DistributorDependencies {
   readonly clock: Clock;
@@ -72,6 +59,10 @@ export interface DistributorDependencies {
   /** Read on every push. */
   readonly instanceLimits: () => InstanceLimits;
   readonly store: RowStore;
+  /** Absent: exemplars and metadata are counted as discarded. */
+  readonly extras?: ExtrasStore;
+  /** Members of the cluster that cannot handle native histograms. Read on every push. */
+  readonly oldMembers?: () => readonly string[];
   /** Distributors that share the tenants' rate limits, this one included; 1 when absent. */
   readonly healthyDistributors?: () => number;
   /** Absent: pairs are not followed, whatever the tenants' limits say. */
@@ -83,32 +74,13 @@ export interface PushContext {
   readonly admission?: Admission;
   /** The `Retry-Attempt` header. */
   readonly retryAttempt?: string | undefined;
+  /** Absent: "1.0". */
+  readonly format?: IntakeFormat;
 }
 
 const TICK_MS = 1_000;
 /** Idle tenants and oversized buffers are looked for once a minute. */
 const TICKS_PER_CLEANUP = 60;
-
-/** Reasons of `cortex_discarded_samples_total` as Mimir's ingester has them. */
-const DISCARD_REASONS: Readonly<Record<RejectReason, string>> = {
-  "sample-out-of-order": "sample-out-of-order",
-  "sample-timestamp-too-old": "sample-timestamp-too-old",
-  "sample-duplicate-timestamp": "new-value-for-timestamp",
-  "max-series-per-user": "per_user_series_limit",
-  "max-series-per-metric": "per_metric_series_limit",
-  "ingester-max-series": "ingester_max_series",
-};
-
-/** What is known of a request after decoding; holds no view of kernel memory. */
-interface Intake extends KeptRows {
-  readonly tenant: string;
-  readonly body: Uint8Array;
-  readonly limits: Limits;
-  readonly limitsVersion: number;
-  readonly intakeLimits: IntakeLimits;
-  readonly problems: IntakeRows["problems"];
-  readonly rejections: IntakeRows["rejections"];
-}
 
 export class Distributor {
   readonly #options: DistributorOptions;
@@ -188,11 +160,11 @@ export class Distributor {
 
   /** `body` must not change until the promise is settled. Never rejects for what a sender or an ingester does. */
   async push(tenant: string, body: Uint8Array, context: PushContext = {}): Promise<PushOutcome> {
-    if (context.admission !== undefined) return this.#push(tenant, body, context.retryAttempt);
+    if (context.admission !== undefined) return this.#push(tenant, body, context);
     const admitted = this.admit(tenant, body.length, context.retryAttempt);
     if ("status" in admitted) return admitted;
     try {
-      return await this.#push(tenant, body, context.retryAttempt);
+      return await this.#push(tenant, body, context);
     } finally {
       admitted.release();
     }
@@ -201,70 +173,117 @@ export class Distributor {
   async #push(
     tenant: string,
     body: Uint8Array,
-    retryAttempt: string | undefined,
+    { retryAttempt, format = "1.0" }: PushContext,
   ): Promise<PushOutcome> {
     const state = this.#tenants.touch(tenant, this.#clock.monotonicMs());
     state.counts.requestsIn++;
     const limits = this.#dependencies.limits.forTenant(tenant);
     this.#forgetSeriesOnNewRules(tenant, state, limits);
+    const oldMembers = this.#dependencies.oldMembers?.() ?? [];
     const forKernel = intakeLimits(limits, {
       nowMs: this.#clock.nowMs(),
       decodedBytesMax: this.#options.maxRecvMsgSizeBytes,
       hasHaTracker: this.#dependencies.haTracker !== undefined,
       relabel: this.#relabelling.of(tenant, limits),
+      format,
+      hasOldMembers: oldMembers.length > 0,
     });
     let rows = this.#kernel.decode(tenant, body, forKernel);
     // The kernel has restarted with an empty memory: what does not fit now never will.
     if (rows.kind === "out-of-memory") rows = this.#kernel.decode(tenant, body, forKernel);
-    if (rows.kind !== "rows") return this.#unreadable(rows);
-    this.#largestRequestBytes = Math.max(this.#largestRequestBytes, rows.counts.decodedBytes);
+    if (rows.kind === "out-of-memory") {
+      const text = "the distributor's Wasm kernel ran out of memory and was restarted";
+      this.#dependencies.logger.error({}, text);
+    }
+    if (rows.kind !== "rows") return unreadable(rows, format, this.#options.maxRecvMsgSizeBytes);
     this.#account(tenant, state, rows);
-    const kept = this.#haDedup.elect(tenant, state, limits, rows);
-    const { samples } = kept;
-    const { problems, rejections } = rows;
     const intake: Intake = {
       tenant,
       body,
       limits,
       limitsVersion: this.#dependencies.limits.version,
       intakeLimits: forKernel,
-      ...kept,
-      problems,
-      rejections,
+      problems: rows.problems,
+      rejections: rows.rejections,
+      counts: rows.counts,
+      rowSamples: rows.timestampsMs.length,
+      oldMembers,
+      ...this.#haDedup.elect(tenant, state, limits, rows),
     };
-    if (!this.#takeSamples(state, limits, samples)) {
-      addTo(state.counts.discardedSamples, "rate_limited", samples);
-      const burst = this.#ingestionBurst(limits);
-      const text = ingestionRateText(limits, burst, samples);
-      // No wait makes this push fit. It gets 429 as in Mimir, and a sender that retries it is stopped.
-      const isHopeless = burst > 0 && samples > burst && Number(retryAttempt) > 0;
-      const outcome = isHopeless
-        ? invalid(text, 413)
-        : this.#rateLimited(limits, text, retryAttempt);
-      const example = (): string => (samples === 0 ? "" : this.#rowText(intake, 0));
-      return {
-        ...outcome,
-        refusals: [{ id: "tenant-max-ingestion-rate", samples, text, example }],
-      };
-    }
-    this.#accept(state, samples);
-    const keptCount = kept.kept?.length ?? rows.seriesCount;
-    if (keptCount === 0) return this.#outcome(intake, state, [], retryAttempt);
+    const hasNews = rows.zeros !== undefined || (rows.extras?.metadata.length ?? 0) > 0;
+    const outcome =
+      this.#overRateLimit(intake, state, retryAttempt) ??
+      (await this.#storeAll(intake, state, rows, retryAttempt));
+    if (hasNews && outcome.status > 400) this.#kernel.repeatNews(tenant);
+    return outcome;
+  }
+
+  #overRateLimit(
+    intake: Intake,
+    state: TenantState,
+    retryAttempt: string | undefined,
+  ): PushOutcome | undefined {
+    const { limits, samples, extras } = intake;
+    const [exemplars, metadata] = [extras?.exemplars.length ?? 0, extras?.metadata.length ?? 0];
+    const items = samples + exemplars + metadata;
+    if (this.#takeSamples(state, limits, items)) return undefined;
+    addTo(state.counts.discardedSamples, "rate_limited", samples);
+    if (exemplars > 0) addTo(state.counts.discardedExemplars, "rate_limited", exemplars);
+    if (metadata > 0) addTo(state.counts.discardedMetadata, "rate_limited", metadata);
+    const burst = this.#ingestionBurst(limits);
+    const text = ingestionRateText(limits, burst, items);
+    // No wait makes this push fit. It gets 429 as in Mimir, and a sender that retries it is stopped.
+    const isHopeless = burst > 0 && items > burst && Number(retryAttempt) > 0;
+    const outcome = isHopeless ? invalid(text, 413) : this.#rateLimited(limits, text, retryAttempt);
+    const example = (): string => (samples === 0 ? "" : this.#rowText(intake, 0));
+    return { ...outcome, refusals: [{ id: "tenant-max-ingestion-rate", samples, text, example }] };
+  }
+
+  async #storeAll(
+    intake: Intake,
+    state: TenantState,
+    rows: IntakeRows,
+    retryAttempt: string | undefined,
+  ): Promise<PushOutcome> {
+    this.#accept(state, intake.samples);
+    let stored: Stored | undefined;
+    let outcome: PushOutcome;
     try {
-      const whole = this.#decodedPush(intake, rows);
-      const isInPieces = isLarge(rows, this.#options);
-      const rejected: RejectedSamples[] = [];
-      for (const [at, group] of kept.groups.entries()) {
-        const push = { ...whole, ...group, rows: at === 0 ? rows : whole.again() };
-        const storing = isInPieces
-          ? storeInPieces(push, this.#options, this.#dependencies)
-          : this.#store.store(push);
-        for (const one of await storing) rejected.push(one);
+      stored = { rejected: await this.#storeRows(intake, rows), extras: NO_EXTRAS };
+      countRejected(state.counts, stored.rejected);
+      if (intake.extras !== undefined) {
+        const extras = await storeExtras(this.#dependencies.extras, intake, intake.extras);
+        countDiscardedExtras(state.counts, extras.discarded);
+        stored = { ...stored, extras };
       }
-      return this.#outcome(intake, state, rejected, retryAttempt);
+      outcome = outcomeOf(intake, stored, (row) => this.#rowText(intake, row));
+      // A full ingester may have room later: the sender is to come back, and what is stored already is no harm.
+      if (stored.rejected.some(({ reason }) => reason === "ingester-max-series")) {
+        outcome = { ...outcome, ...this.#refuse("failed", 500, outcome.message, retryAttempt) };
+      }
     } catch (error) {
-      return this.#failed(error, retryAttempt);
+      outcome = this.#failed(error, retryAttempt);
     }
+    if (stored === undefined || intake.intakeLimits.format === "1.0") return outcome;
+    return { ...outcome, counts: countsOf(intake, stored) };
+  }
+
+  /** `rows` are fresh. */
+  async #storeRows(intake: Intake, rows: IntakeRows): Promise<RejectedSamples[]> {
+    const rejected: RejectedSamples[] = [];
+    if ((intake.kept?.length ?? rows.seriesCount) === 0) return rejected;
+    const isInPieces = isLarge(rows, this.#options);
+    const store = (push: DecodedPush): Promise<readonly RejectedSamples[]> =>
+      isInPieces ? storeInPieces(push, this.#options, this.#dependencies) : this.#store.store(push);
+    const whole = this.#decodedPush(intake, rows);
+    const zeros = zeroRows(rows, intake.kept);
+    // The sender did not ask for these, so it is not told of those that are rejected.
+    if (zeros) await store(copiedPush({ ...whole, isInOrderOnly: true }, zeros, () => zeros));
+    for (const [at, group] of intake.groups.entries()) {
+      const fresh = at === 0 && zeros === undefined ? rows : whole.again();
+      for (const one of await store({ ...whole, ...group, rows: fresh })) rejected.push(one);
+    }
+    return rejected;
   }
 
   /** One tenant at a time, and only if need be: relabelling every series again can take many seconds. */
@@ -275,27 +294,12 @@ export class Distributor {
       this.#kernel.forgetTenant(tenant);
   }
 
-  /** What came in, and what fell out in the kernel. */
   #account(tenant: string, state: TenantState, rows: IntakeRows): void {
-    const { counts } = state;
-    const { samples, exemplars, histograms, metadata, decodedBytes, unknownToTable } = rows.counts;
-    counts.samplesIn += samples + histograms;
-    counts.exemplarsIn += exemplars;
-    counts.metadataIn += metadata;
-    counts.relabelDroppedSamples += rows.counts.droppedSamples;
-    // Passed over by the kernel until their features come; counted, so that nobody misses them silently.
-    if (histograms > 0)
-      addTo(counts.discardedSamples, "native_histograms_not_supported", histograms);
-    if (exemplars > 0) addTo(counts.discardedExemplars, "exemplars_not_supported", exemplars);
-    if (metadata > 0) addTo(counts.discardedMetadata, "metadata_not_supported", metadata);
-    for (const { code, samples: count } of rows.rejections) {
-      addTo(counts.discardedSamples, code.replaceAll("-", "_"), count);
-    }
-    if (rows.latestTimeMs !== undefined) {
-      counts.latestSampleSeconds = Math.max(counts.latestSampleSeconds, rows.latestTimeMs / 1000);
-    }
+    const { samples, histograms, exemplars, decodedBytes, unknownToTable } = rows.counts;
+    this.#largestRequestBytes = Math.max(this.#largestRequestBytes, decodedBytes);
+    countIntake(state.counts, rows);
     const user = { user: tenant };
-    this.#metrics.samplesPerRequest.observe(user, samples);
+    this.#metrics.samplesPerRequest.observe(user, samples + histograms);
     this.#metrics.exemplarsPerRequest.observe(user, exemplars);
     this.#metrics.uncompressedBodySize.observe(user, decodedBytes);
     if (unknownToTable > 0) this.#metrics.seriesChecked.inc(unknownToTable);
@@ -347,7 +351,7 @@ export class Distributor {
       frame: (numbers) => Buffer.from(this.#kernel.encodeFrame(numbers)),
       again: () => {
         this.#mustHaveSameLimits(intake);
-        return mustDecode(this.#kernel.decode(tenant, body, intakeLimits));
+        return mustDecode(this.#kernel.decodeAgain(tenant, body, intakeLimits));
       },
       withLabels: (wanted) => this.#withLabels(intake, wanted),
     };
@@ -367,62 +371,10 @@ export class Distributor {
     return rows;
   }
 
-  #outcome(
-    intake: Intake,
-    state: TenantState,
-    rejected: readonly RejectedSamples[],
-    retryAttempt: string | undefined,
-  ): PushOutcome {
-    const [problem] = intake.problems;
-    const { refusedSamples } = intake;
-    if (rejected.length === 0 && problem === undefined && refusedSamples === 0) {
-      return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
-    }
-    let storedSamples = intake.samples;
-    for (const { reason, count } of rejected) {
-      addTo(state.counts.discardedSamples, DISCARD_REASONS[reason], count);
-      storedSamples -= count;
-    }
-    const refusals = refusalsOf(intake, rejected, (row) => this.#rowText(intake, row));
-    // A full ingester may have room later: the sender is to come back, and what is stored already is no harm.
-    const full = refusals.find(({ id }) => id === "ingester-max-series");
-    const text =
-      rejected.length === 0 && problem !== undefined
-        ? problemText(problem, intake.limits)
-        : ((full ?? refusals[0])?.text ?? "");
-    const message = `${text.replace(/\.$/, "")}. ${summaryText(refusals, storedSamples)}`;
-    const outcome =
-      full === undefined ? invalid(message) : this.#refuse("failed", 500, message, retryAttempt);
-    return { ...outcome, refusals, storedSamples };
-  }
-
   /** Labels of a row, for a message. */
   #rowText(intake: Intake, row: number): string {
     const { labels } = this.#withLabels(intake, Uint32Array.of(row));
     return labels === undefined ? "" : seriesText(decodeCanonicalLabels(labels.bytes));
-  }
-
-  #unreadable(failure: IntakeFailure): PushOutcome {
-    switch (failure.kind) {
-      case "bad-snappy":
-        return invalid("the body is not a snappy block, or it is truncated");
-      case "too-large":
-        return invalid(
-          writeMessageSizeText(failure.declaredBytes, this.#options.maxRecvMsgSizeBytes),
-        );
-      case "malformed":
-        return invalid(
-          `the body is not a remote write 1.0 request: malformed protobuf in the field at byte ${failure.offsetBytes}`,
-        );
-      case "too-many-samples":
-        return invalid("the body has too many samples for its size: most have no timestamp");
-      case "out-of-memory":
-        this.#dependencies.logger.error(
-          {},
-          "the distributor's Wasm kernel ran out of memory and was restarted",
-        );
-        return invalid("the request is too large to decode; send smaller batches", 413);
-    }
   }
 
   #rateLimited(limits: Limits, message: string, retryAttempt: string | undefined): PushOutcome {

@@ -1,10 +1,11 @@
 /** The step of a push that leaves out what replicas send that are not elected, with its counts and its housekeeping. */
-import type { HaPair } from "../kernel/host/ha-pairs.ts";
+import { HA_PAIR_REFUSED, type HaPair } from "../kernel/host/ha-pairs.ts";
 import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
+import type { IntakeExtras } from "../kernel/host/intake-extras.ts";
 import type { Limits } from "../model/limits.ts";
 import { electedRows } from "./ha-tracker/elected-rows.ts";
 import { type RowGroup, rowGroups } from "./ha-tracker/failover-rows.ts";
-import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
+import type { HaTracker, HaVerdict } from "./ha-tracker/ha-tracker.ts";
 import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
 import type { TenantState, Tenants } from "./tenants.ts";
@@ -18,6 +19,11 @@ export interface KeptRows {
   readonly samples: number;
   /** Samples of HA clusters that are too many. */
   readonly refusedSamples: number;
+  /** The histograms among those. */
+  readonly refusedHistograms: number;
+  /** Without the exemplars of rows that are not kept. */
+  readonly extras: IntakeExtras | undefined;
+  readonly dedupedExemplars: number;
 }
 
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
@@ -44,11 +50,26 @@ export class HaDedup {
         groups: ALL_ROWS,
         samples: rows.timestampsMs.length,
         refusedSamples: 0,
+        refusedHistograms: 0,
+        extras: rows.extras,
+        dedupedExemplars: 0,
       };
     }
     const overlapEndsMs = new Map<HaPair, number>();
+    const { pairs } = rows.ha;
+    const verdicts = new Map<HaPair, HaVerdict>();
+    const decide = (pair: HaPair): HaVerdict => {
+      const verdict = verdicts.get(pair) ?? tracker.decide(tenant, pair, limits);
+      verdicts.set(pair, verdict);
+      return verdict;
+    };
+    const verdictOf = (number: number): HaVerdict => {
+      const pair = pairs[number - 1];
+      if (pair !== undefined) return decide(pair);
+      return number === HA_PAIR_REFUSED ? "too-many-clusters" : "accept";
+    };
     const elected = electedRows(rows, rows.ha, (pair) => {
-      const verdict = tracker.decide(tenant, pair, limits);
+      const verdict = decide(pair);
       if (verdict !== "accept") return verdict;
       const endMs = tracker.accepted(tenant, pair.cluster, rows.latestTimeMs ?? 0);
       if (endMs !== undefined) overlapEndsMs.set(pair, endMs);
@@ -65,7 +86,22 @@ export class HaDedup {
       addTo(counts.discardedSamples, "too_many_ha_clusters", refusedSamples);
     }
     const groups = rowGroups(rows, rows.ha, kept, overlapEndsMs);
-    return { kept, groups, samples: keptSamples, refusedSamples };
+    const exemplars = Object.groupBy(rows.extras?.exemplars ?? [], (one) =>
+      verdictOf(one.haNumber),
+    );
+    const refusedExemplars = exemplars["too-many-clusters"]?.length ?? 0;
+    if (refusedExemplars > 0) {
+      addTo(counts.discardedExemplars, "too_many_ha_clusters", refusedExemplars);
+    }
+    return {
+      kept,
+      groups,
+      samples: keptSamples,
+      refusedSamples,
+      refusedHistograms: refusedSamples === 0 ? 0 : refusedHistogramsOf(rows, verdictOf),
+      extras: rows.extras && { ...rows.extras, exemplars: exemplars.accept ?? [] },
+      dedupedExemplars: exemplars.drop?.length ?? 0,
+    };
   }
 
   /** Once a minute: counts of clusters that are followed no more go, and pairs, where they have become too many over time. */
@@ -81,4 +117,18 @@ export class HaDedup {
       this.#kernel.forgetTenant(tenant);
     }
   }
+}
+
+function refusedHistogramsOf(
+  { ha, histograms, sampleOffsets }: IntakeRows,
+  verdictOf: (number: number) => HaVerdict,
+): number {
+  let count = 0;
+  ha?.numbers.forEach((number, row) => {
+    if (histograms === undefined || verdictOf(number) !== "too-many-clusters") return;
+    for (let at = sampleOffsets[row] ?? 0; at < (sampleOffsets[row + 1] ?? 0); at++) {
+      if (histograms.offsets[at] !== histograms.offsets[at + 1]) count++;
+    }
+  });
+  return count;
 }

@@ -1,5 +1,6 @@
 import type { HaLabels } from "../kernel/host/ha-pairs.ts";
-import type { IntakeLimits } from "../kernel/host/intake.ts";
+import type { HistogramLimits, IntakeLimits } from "../kernel/host/intake.ts";
+import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Relabel } from "../model/relabel.ts";
 import { clustersMax } from "./ha-tracker/ha-tracker.ts";
@@ -21,9 +22,19 @@ export function intakeLimits(
     /** The process follows pairs at all. */
     readonly hasHaTracker: boolean;
     readonly relabel: Relabel | undefined;
+    readonly format?: IntakeFormat;
+    /** The cluster has members that cannot handle native histograms. */
+    readonly hasOldMembers?: boolean;
   },
 ): IntakeLimits {
-  const { nowMs, decodedBytesMax, hasHaTracker, relabel } = request;
+  const {
+    nowMs,
+    decodedBytesMax,
+    hasHaTracker,
+    relabel,
+    format = "1.0",
+    hasOldMembers = false,
+  } = request;
   const { pastGracePeriodMs, outOfOrderTimeWindowMs, creationGracePeriodMs } = limits;
   return {
     decodedBytesMax,
@@ -37,16 +48,37 @@ export function intakeLimits(
       pastGracePeriodMs > 0
         ? Math.max(-TIME_MS_MAX, nowMs - pastGracePeriodMs - outOfOrderTimeWindowMs)
         : -TIME_MS_MAX,
+    format,
+    histograms: {
+      mode: histogramMode(limits, format, hasOldMembers),
+      bucketsMax: asUint32(limits.maxNativeHistogramBuckets),
+      reduces: limits.reduceNativeHistogramOverMaxBuckets,
+    },
+    // A translated body has created timestamps only if its own protocol's option asks for them.
+    wantsZeros: !hasOldMembers && (format !== "2.0" || limits.createdTimestampZeroIngestionEnabled),
+    minute: Math.floor(nowMs / 60_000) % 2 ** 16,
     ...(hasHaTracker && limits.acceptHaSamples ? { ha: haLabels(limits) } : {}),
     ...(relabel === undefined ? {} : { relabel }),
   };
+}
+
+function histogramMode(
+  limits: Limits,
+  format: IntakeFormat,
+  hasOldMembers: boolean,
+): HistogramLimits["mode"] {
+  // Mimir drops them with a 200, which remote write 2.0 forbids.
+  if (!limits.nativeHistogramsIngestionEnabled) {
+    return format === "2.0" ? "native-histograms-disabled" : "ignore";
+  }
+  return hasOldMembers ? "native-histograms-await-upgrade" : "accept";
 }
 
 /** The limits on which the table of known series depends, as one text to compare. */
 export function seriesRules(limits: Limits): string {
   const request = { nowMs: 0, decodedBytesMax: 0, hasHaTracker: true, relabel: undefined };
   const { dropLabels, metricRelabelConfigs, metricRelabelingEnabled } = limits;
-  const ofLabels = { ...intakeLimits(limits, request), minTimeMs: 0, maxTimeMs: 0 };
+  const ofLabels = { ...intakeLimits(limits, request), minTimeMs: 0, maxTimeMs: 0, histograms: 0 };
   return JSON.stringify([ofLabels, dropLabels, metricRelabelConfigs, metricRelabelingEnabled]);
 }
 

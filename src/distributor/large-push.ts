@@ -9,15 +9,17 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
-import { encodePushFrame } from "../wire/push-frame.ts";
+import { copiedPush } from "./copied-push.ts";
 import type { DistributorOptions } from "./options.ts";
 import type { DecodedPush, PlacedRows, RowStore } from "./row-store.ts";
-import { idsOf, labelsOf, subset } from "./subset.ts";
+import { histogramsOf, idsOf, labelsOf } from "./subset.ts";
 
 /** Upper bounds in a push frame, without labels. */
 const FRAME_BYTES = 24;
 const SERIES_BYTES = 26;
 const SAMPLE_BYTES = 18;
+/** Of a message's length, which each sample has in a push with histograms. */
+const LENGTH_BYTES = 5;
 
 /** Splitting costs copies, so ordinary pushes stay whole. */
 const WHOLE_BYTES_MAX = 8 * 2 ** 20;
@@ -35,9 +37,16 @@ const BACKPRESSURE_WAIT_MS = 10_000;
 
 type Options = Pick<DistributorOptions, "frameBytesMax" | "blockRangeMs">;
 
-export function isLarge({ counts }: IntakeRows, { frameBytesMax }: Options): boolean {
-  const { decodedBytes, series, samples } = counts;
-  const bytes = FRAME_BYTES + decodedBytes + SERIES_BYTES * series + SAMPLE_BYTES * samples;
+export function isLarge(rows: IntakeRows, { frameBytesMax }: Options): boolean {
+  const { decodedBytes, series, samples, histograms } = rows.counts;
+  // In remote write 2.0 the labels may be far larger than the body.
+  const content = Math.max(
+    decodedBytes,
+    rows.counts.labelBytes + (rows.histograms?.bytes.length ?? 0),
+  );
+  const sampleBytes = SAMPLE_BYTES + (histograms === 0 ? 0 : LENGTH_BYTES);
+  const bytes =
+    FRAME_BYTES + content + SERIES_BYTES * series + sampleBytes * (samples + histograms);
   return bytes > Math.min(WHOLE_BYTES_MAX, frameBytesMax);
 }
 
@@ -55,11 +64,12 @@ export async function storeInPieces(
   for (const piece of splitter.pieces(options)) {
     if (piece.numbers.length === 1 && tooLargeRows.has(piece.numbers[0])) continue;
     try {
-      for (const one of await storePatiently(piecePush(push, piece), deps)) {
+      for (const one of await storePatiently(copiedPush(push, piece.rows, piece.labelled), deps)) {
         const first = rejected.get(one.reason);
         const seriesIndex = kept[piece.numbers[one.seriesIndex] ?? 0] ?? 0;
         const count = (first?.count ?? 0) + one.count;
-        rejected.set(one.reason, { ...one, seriesIndex, ...first, count });
+        const histograms = (first?.histograms ?? 0) + (one.histograms ?? 0);
+        rejected.set(one.reason, { ...one, seriesIndex, ...first, count, histograms });
       }
     } catch (error) {
       // The sender will not retry this one, so the other series must be stored now.
@@ -89,29 +99,6 @@ async function storePatiently(
   }
 }
 
-function piecePush(
-  { tenant, limits, isFailover }: DecodedPush,
-  { rows, labelled }: Piece,
-): DecodedPush {
-  let last = rows;
-  return {
-    tenant,
-    limits,
-    rows,
-    kept: undefined,
-    isFailover,
-    frame: (numbers) => encodePushFrame(numbers === undefined ? last : subset(last, numbers)),
-    again() {
-      last = rows;
-      return last;
-    },
-    withLabels(wanted) {
-      last = { ...subset(labelled(), wanted), tokens: wanted.map((row) => rows.tokens[row] ?? 0) };
-      return last;
-    },
-  };
-}
-
 interface Piece {
   /** Of its rows in the whole. */
   readonly numbers: Uint32Array;
@@ -137,6 +124,10 @@ class Splitter {
       sampleOffsets: sampleOffsets.slice(),
       timestampsMs: rows.timestampsMs.slice(),
       values: rows.values.slice(),
+      histograms: rows.histograms && {
+        bytes: rows.histograms.bytes.slice(),
+        offsets: rows.histograms.offsets.slice(),
+      },
     };
     this.#rowOfSample = new Uint32Array(rows.values.length);
     for (let row = 0; row < seriesCount; row++) {
@@ -148,12 +139,15 @@ class Splitter {
     const bytesMax = Math.min(PIECE_BYTES_MAX, frameBytesMax) - FRAME_BYTES;
     const order = byWindow(this.#rows.timestampsMs, blockRangeMs / 4);
     const { offsets } = this.#labels;
+    const messages = this.#rows.histograms?.offsets;
     const lastPiece = new Uint32Array(this.#rows.seriesCount);
     for (let piece = 1, end = 0; end < order.length; piece++) {
       const start = end;
       let hasNewSeries = false;
       for (let bytes = 0; end < order.length; end++) {
-        const row = this.#rowOfSample[order[end] ?? 0] ?? 0;
+        const sample = order[end] ?? 0;
+        const row = this.#rowOfSample[sample] ?? 0;
+        if (messages) bytes += LENGTH_BYTES + (messages[sample + 1] ?? 0) - (messages[sample] ?? 0);
         const labelBytes = (offsets[row + 1] ?? 0) - (offsets[row] ?? 0);
         bytes += SAMPLE_BYTES + (lastPiece[row] === piece ? 0 : SERIES_BYTES + labelBytes);
         if (bytes > bytesMax && end > start) break;
@@ -191,6 +185,7 @@ class Splitter {
       sampleOffsets: Uint32Array.from([...starts, samples.length]),
       timestampsMs,
       values: new Float64Array(bits.buffer),
+      histograms: whole.histograms && histogramsOf(whole.histograms, samples),
     };
     const labelled = (): PlacedRows => ({ ...rows, labels: labelsOf(this.#labels, numbers) });
     return { numbers, rows: hasNewSeries ? labelled() : rows, labelled };

@@ -132,6 +132,7 @@ function newestFrame(
     sampleOffsets: new Uint32Array(wanted.length + 1).map((_, at) => at),
     timestampsMs: column(0),
     values: new Float64Array(column(1).buffer),
+    histograms: undefined,
   });
   return asFailoverFrame(frame);
 }

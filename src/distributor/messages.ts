@@ -4,11 +4,13 @@
  * contract, the words are ours.
  */
 
-import type { RejectCode, SeriesProblem } from "../kernel/host/intake.ts";
+import type { SeriesProblem } from "../kernel/host/intake-answer.ts";
+import type { RejectCode } from "../kernel/host/intake-layout.ts";
 import { formatLabels, type Label, METRIC_NAME } from "../model/labels.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeSeriesLabels } from "../wire/remote-write.ts";
+import { HISTOGRAM_CAUSES, type HistogramCode } from "./histogram-messages.ts";
 import { requestBurst } from "./rate-limiter.ts";
 
 /** Series in a text are cut here: a series may be megabytes. */
@@ -58,9 +60,13 @@ function onlyAscii(text: string): string {
   return text.replace(/[^\x20-\x7e]/g, "");
 }
 
-type ProblemText = (problem: SeriesProblem, limits: Limits) => string;
+type ProblemText = (
+  problem: SeriesProblem,
+  limits: Limits,
+  oldMembers: readonly string[],
+) => string;
 
-const PROBLEM_TEXTS: Readonly<Record<RejectCode, ProblemText>> = {
+const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, ProblemText>> = {
   "missing-metric-name": (problem) =>
     withId(
       `received a series without a metric name, series: '${problemSeriesText(problem)}'`,
@@ -132,10 +138,45 @@ const PROBLEM_TEXTS: Readonly<Record<RejectCode, ProblemText>> = {
       `received more than one sample with the same timestamp in one series, the first of each was kept, timestamp: ${timeText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`,
       problem.code,
     ),
+  "native-histograms-disabled": (problem) =>
+    withLimit(
+      `received a native histogram, but the tenant does not accept them, series: '${problemSeriesText(problem)}'`,
+      problem.code,
+      "ingester.native-histograms-ingestion-enabled",
+    ),
+  "native-histograms-await-upgrade": (problem, _, oldMembers) =>
+    withId(
+      `received a native histogram, but these members of the cluster must be upgraded or forgotten first: ${cut(oldMembers.join(", "))}; series: '${problemSeriesText(problem)}'`,
+      problem.code,
+    ),
+  "symbol-reference-invalid": (problem) => {
+    const [ref, count] = problem.details;
+    const cause =
+      ref < 0
+        ? `an odd number of label references (${count})`
+        : `a reference to symbol ${ref}, but the request has ${count} symbols`;
+    return withId(
+      `received a series with ${cause}, series: '${problemSeriesText(problem)}'`,
+      problem.code,
+    );
+  },
 };
 
-export function problemText(problem: SeriesProblem, limits: Limits): string {
-  return PROBLEM_TEXTS[problem.code](problem, limits);
+export function problemText(
+  problem: SeriesProblem,
+  limits: Limits,
+  oldMembers: readonly string[] = [],
+): string {
+  const { code } = problem;
+  if (!isHistogramCode(code)) return PROBLEM_TEXTS[code](problem, limits, oldMembers);
+  const text = `received a native histogram ${HISTOGRAM_CAUSES[code](...problem.details)}, timestamp: ${timeText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`;
+  return code.startsWith("max-") || code.includes("not-reducible")
+    ? withLimit(text, code, "validation.max-native-histogram-buckets")
+    : withId(text, code);
+}
+
+function isHistogramCode(code: RejectCode): code is HistogramCode {
+  return code in HISTOGRAM_CAUSES;
 }
 
 /** What an ingester did not store. `series` is its first series, as text. */
@@ -246,11 +287,20 @@ export function writeMessageSizeText(sizeBytes: number, limitBytes: number): str
   );
 }
 
+export function expandedSizeText(limitBytes: number): string {
+  return withInstanceLimit(
+    `the request's labels have more than the limit of ${limitBytes} bytes when their symbols are resolved`,
+    "distributor-max-write-message-size",
+    "distributor.max-recv-msg-size",
+  );
+}
+
 /** `3 samples of 2 series (label-invalid), 1 sample (sample-out-of-order)`. */
 export function summaryText(
   refused: readonly { readonly id: string; readonly samples: number; readonly series?: number }[],
   storedSamples: number,
 ): string {
+  if (refused.length === 0) return `Stored: ${counted(storedSamples, "sample", "samples")}.`;
   const parts = refused.map(({ id, samples, series }) => {
     const ofSeries = series === undefined ? "" : ` of ${counted(series, "series", "series")}`;
     return `${counted(samples, "sample", "samples")}${ofSeries} (${id})`;

@@ -14,6 +14,7 @@ export interface TenantCounts {
   requestsReceived: number;
   samplesReceived: number;
   relabelDroppedSamples: number;
+  reducedHistograms: number;
   latestSampleSeconds: number;
   /** From tenants with HA: samples of no pair, and by cluster those of replicas that are not elected. */
   nonHaSamples: number;
@@ -34,6 +35,7 @@ export function newTenantCounts(): TenantCounts {
     requestsReceived: 0,
     samplesReceived: 0,
     relabelDroppedSamples: 0,
+    reducedHistograms: 0,
     latestSampleSeconds: 0,
     nonHaSamples: 0,
     dedupedSamples: new Map(),
@@ -84,6 +86,11 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
     "muninn_distributor_relabel_dropped_samples_total",
     "relabelDroppedSamples",
     "Samples of series that the tenant's relabel rules drop.",
+  ],
+  [
+    "muninn_distributor_reduced_histograms_total",
+    "reducedHistograms",
+    "Native histograms whose resolution was lowered to fit the bucket limit.",
   ],
   [
     "cortex_distributor_received_requests_total",

@@ -12,6 +12,20 @@ export interface PushOutcome {
   /** Of a push that was decoded and lost samples. */
   readonly refusals?: readonly Refusal[];
   readonly storedSamples?: number;
+  /** Once the samples are stored, unless the format is "1.0". Absent: nothing counts as written. */
+  readonly counts?: PushCounts;
+}
+
+export interface PushCounts {
+  /** Floats and histograms together. What the tenant's configuration drops is in neither number. */
+  readonly storedSamples: number;
+  readonly refusedSamples: number;
+  /** For the headers of remote write 2.0: what was accepted, which includes what relabelling and HA deduplication drop. */
+  readonly written: {
+    readonly samples: number;
+    readonly histograms: number;
+    readonly exemplars: number;
+  };
 }
 
 export type PushOutcomeKind =

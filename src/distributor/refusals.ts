@@ -21,11 +21,12 @@ interface Checked extends Pick<IntakeRows, "problems" | "rejections"> {
   readonly limits: Limits;
   /** Of HA clusters beyond the limit. */
   readonly refusedSamples: number;
+  readonly oldMembers: readonly string[];
 }
 
 /** Those of the ingesters first, in the order of `rejected`. */
 export function refusalsOf(
-  { tenant, limits, problems, rejections, refusedSamples }: Checked,
+  { tenant, limits, problems, rejections, refusedSamples, oldMembers }: Checked,
   rejected: readonly RejectedSamples[],
   rowText: (row: number) => string,
 ): Refusal[] {
@@ -38,7 +39,7 @@ export function refusalsOf(
   }
   for (const { code: id, samples, series } of rejections) {
     const problem = problems.find(({ code }) => code === id);
-    const text = problem === undefined ? "" : problemText(problem, limits);
+    const text = problem === undefined ? "" : problemText(problem, limits, oldMembers);
     refusals.push({
       id,
       samples,

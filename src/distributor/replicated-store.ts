@@ -13,7 +13,7 @@ import { WriteQuorum } from "../ring/quorum.ts";
 import { type RingView, shownState } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
 import type { PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
-import { asFailoverFrame } from "../wire/push-frame.ts";
+import { asFailoverFrame, asInOrderFrame, hasHistograms } from "../wire/push-frame.ts";
 import { mustKnow, renumbered } from "./direct-store.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
 import type { ReplicationMetrics } from "./metrics.ts";
@@ -128,13 +128,20 @@ export class ReplicatedStore implements RowStore {
     try {
       const client = clientFor(member);
       const isFlagged = push.isFailover === true && hasCapability(member.instance, "ha-failover");
-      const send = (bytes: Uint8Array): Promise<PushAnswer> =>
-        client.pushFrame(
+      const send = (bytes: Uint8Array): Promise<PushAnswer> => {
+        const isNew = push.isInOrderOnly === true || hasHistograms(bytes);
+        // It has joined since the push was decoded. If the others are no quorum, the sender's retry is told so.
+        if (isNew && !hasCapability(member.instance, "histograms")) {
+          throw new OpError("unavailable", "it must be upgraded to store native histograms");
+        }
+        const flagged = push.isInOrderOnly ? asInOrderFrame(bytes) : bytes;
+        return client.pushFrame(
           push.tenant,
-          isFlagged ? asFailoverFrame(bytes) : bytes,
+          isFlagged ? asFailoverFrame(flagged) : flagged,
           undefined,
           isRetry,
         );
+      };
       const first = await send(frame);
       const rowOf = (index: number): number => (rows === undefined ? index : (rows[index] ?? 0));
       const rejected = renumbered(first.rejected, rowOf);

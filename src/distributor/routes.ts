@@ -1,5 +1,5 @@
 /**
- * `POST /api/v1/push` and `POST /api/v1/write`: remote write 1.0.
+ * `POST /api/v1/push` and `POST /api/v1/write`: remote write 1.0 and 2.0, chosen by the Content-Type.
  *
  * Type, encoding, instance limits and request rate are checked when the head of the request is there, before a
  * byte of the body is read.
@@ -8,11 +8,16 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
 import type { Admission } from "./admission.ts";
 import type { Distributor } from "./distributor.ts";
-import type { PushOutcome } from "./push-outcome.ts";
+import type { PushCounts, PushOutcome } from "./push-outcome.ts";
 
 const PATHS = ["/api/v1/push", "/api/v1/write"];
 const SUPPORTED =
-  "only remote write 1.0 is supported: Content-Type application/x-protobuf (proto=prometheus.WriteRequest), Content-Encoding snappy";
+  "supported are Content-Encoding snappy and Content-Type application/x-protobuf with proto=prometheus.WriteRequest (remote write 1.0, the default) or proto=io.prometheus.write.v2.Request (2.0)";
+const FORMATS = new Map<string, "1.0" | "2.0">([
+  ["prometheus.WriteRequest", "1.0"],
+  ["io.prometheus.write.v2.Request", "2.0"],
+]);
+const NOTHING_WRITTEN = { samples: 0, histograms: 0, exemplars: 0 };
 
 export function registerDistributorRoutes(
   app: FastifyInstance,
@@ -48,20 +53,37 @@ export function registerDistributorRoutes(
       url,
       bodyLimit: maxRecvMsgSizeBytes,
       config: { access: "write", bodyLimitFlag: "-distributor.max-recv-msg-size" },
-      onRequest: [app.requireTenant, admit],
+      onRequest: [announce, app.requireTenant, admit],
       handler: async (request, reply) => {
         const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
         const admission = admissions.get(request);
         admission?.resize(body.length);
+        const format = formatOf(request) ?? "1.0";
         const outcome = await distributor.push(request.tenant, body, {
           ...(admission === undefined ? {} : { admission }),
           retryAttempt: retryAttempt(request),
+          format,
         });
+        if (outcome.counts !== undefined) setWritten(reply, outcome.counts.written);
         if (outcome.status >= 300) throw errorOf(outcome);
         return reply.code(outcome.status).send();
       },
     });
   }
+}
+
+/** Every response to a 2.0 request has the headers, also one that refuses it before its body is read. */
+function announce(request: FastifyRequest, reply: FastifyReply, done: () => void): void {
+  if (formatOf(request) === "2.0") setWritten(reply, NOTHING_WRITTEN);
+  done();
+}
+
+function setWritten(reply: FastifyReply, written: PushCounts["written"]): void {
+  void reply.headers({
+    "X-Prometheus-Remote-Write-Samples-Written": written.samples,
+    "X-Prometheus-Remote-Write-Histograms-Written": written.histograms,
+    "X-Prometheus-Remote-Write-Exemplars-Written": written.exemplars,
+  });
 }
 
 function retryAttempt(request: FastifyRequest): string | undefined {
@@ -91,7 +113,7 @@ function errorOf(outcome: PushOutcome): Error {
 function whyUnsupported(request: FastifyRequest): string | undefined {
   const type = request.headers["content-type"];
   const encoding = request.headers["content-encoding"];
-  if (type !== undefined && !isRemoteWrite1(type))
+  if (type !== undefined && formatOf(request) === undefined)
     return `the Content-Type ${quoted(type)} is not supported`;
   if (encoding !== undefined && encoding.trim().toLowerCase() !== "snappy") {
     return `the Content-Encoding ${quoted(encoding)} is not supported`;
@@ -99,13 +121,20 @@ function whyUnsupported(request: FastifyRequest): string | undefined {
   return undefined;
 }
 
-function isRemoteWrite1(contentType: string): boolean {
-  const [media = "", ...parameters] = contentType.split(";").map((part) => part.trim());
-  if (media.toLowerCase() !== "application/x-protobuf") return false;
-  return parameters.every((parameter) => {
-    const [name = "", value = ""] = parameter.split("=").map((part) => part.trim());
-    return name.toLowerCase() !== "proto" || unquoted(value) === "prometheus.WriteRequest";
-  });
+/** Undefined: the Content-Type is not supported. */
+function formatOf({ headers }: FastifyRequest): "1.0" | "2.0" | undefined {
+  const type = headers["content-type"];
+  if (type === undefined || type === "application/x-protobuf") return "1.0";
+  const [media = "", ...parameters] = type.split(";").map((part) => part.trim());
+  if (media.toLowerCase() !== "application/x-protobuf") return undefined;
+  const formats = new Set(
+    parameters.flatMap((parameter) => {
+      const [name = "", value = ""] = parameter.split("=").map((part) => part.trim());
+      return name.toLowerCase() === "proto" ? [FORMATS.get(unquoted(value))] : [];
+    }),
+  );
+  if (formats.size === 0) return "1.0";
+  return formats.size === 1 ? [...formats][0] : undefined;
 }
 
 function unquoted(value: string): string {

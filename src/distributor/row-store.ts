@@ -30,6 +30,7 @@ export interface DecodedPush {
   readonly kept: Uint32Array | undefined;
   /** See SeriesBatch. */
   readonly isFailover?: boolean | undefined;
+  readonly isInOrderOnly?: boolean | undefined;
   /** A push frame of these rows (undefined: all) of those decoded last: a copy. */
   frame(rows: Uint32Array | undefined): Uint8Array;
   /** The same rows once more. */

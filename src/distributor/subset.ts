@@ -1,3 +1,4 @@
+import type { HistogramColumn } from "../model/histogram.ts";
 import type { SeriesBatch } from "../rpc/ingester.ts";
 
 /** These rows of the batch, copied; `rows` rise. */
@@ -13,7 +14,36 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
   });
   const kept = { seriesCount: rows.length, ids, sampleOffsets: samples.offsets };
   const labels = batch.labels === undefined ? {} : { labels: labelsOf(batch.labels, rows) };
-  return { ...kept, timestampsMs, values, ...labels };
+  const histograms = batch.histograms && histogramsOf(batch.histograms, samplesOf(batch, rows));
+  return { ...kept, timestampsMs, values, ...labels, ...(histograms && { histograms }) };
+}
+
+function samplesOf({ sampleOffsets }: SeriesBatch, rows: Uint32Array): Uint32Array {
+  const { offsets, total } = spansOf(sampleOffsets, rows);
+  const samples = new Uint32Array(total);
+  rows.forEach((row, index) => {
+    let sample = sampleOffsets[row] ?? 0;
+    for (let at = offsets[index] ?? 0; at < (offsets[index + 1] ?? 0); at++) samples[at] = sample++;
+  });
+  return samples;
+}
+
+/** The column of these samples, copied; undefined if all are floats. */
+export function histogramsOf(
+  column: HistogramColumn,
+  samples: Uint32Array,
+): HistogramColumn | undefined {
+  const kept = labelsOf(column, samples);
+  return kept.bytes.length === 0 ? undefined : kept;
+}
+
+/** From each sample's message, which is empty for a float. */
+export function columnOf(messages: readonly Uint8Array[]): HistogramColumn | undefined {
+  const offsets = new Uint32Array(messages.length + 1);
+  messages.forEach((message, at) => {
+    offsets[at + 1] = (offsets[at] ?? 0) + message.length;
+  });
+  return offsets.at(-1) === 0 ? undefined : { offsets, bytes: Buffer.concat(messages) };
 }
 
 export function idsOf(ids: Uint8Array, rows: Uint32Array): Uint8Array {

@@ -6,6 +6,7 @@ import type { AppendLimits, Head } from "../tsdb/head/head.ts";
 import {
   decodePushFrame,
   isFailoverFrame,
+  isInOrderFrame,
   type PushFrameHeader,
   type PushFrameMalformed,
   readPushFrameHeader,
@@ -22,7 +23,7 @@ export interface PushRows {
 
 /** The arrays may be views of a kernel memory. */
 export function batchRows(batch: SeriesBatch): PushRows {
-  return {
+  const rows: PushRows = {
     size: {
       seriesCount: batch.seriesCount,
       sampleCount: batch.sampleOffsets[batch.seriesCount] ?? 0,
@@ -31,6 +32,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
     kept: () => batchRows(copyBatch(batch)),
   };
+  return batch.isInOrderOnly ? inOrderOnly(rows) : rows;
 }
 
 /** The frame must not change. Throws "push-frame-malformed", here or, where only its content is wrong, in `append`. */
@@ -49,7 +51,19 @@ export function frameRows(frame: Uint8Array): PushRows {
     },
     kept: () => rows,
   };
-  return rows;
+  return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
+}
+
+/** See `SeriesBatch.isInOrderOnly`. */
+function inOrderOnly(rows: PushRows): PushRows {
+  return {
+    size: rows.size,
+    append: (head, limits) => ({
+      ...rows.append(head, { ...limits, outOfOrderWindowMs: 0 }),
+      refused: [],
+    }),
+    kept: () => inOrderOnly(rows.kept()),
+  };
 }
 
 function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError {
@@ -61,10 +75,11 @@ function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError
 }
 
 function copyBatch(batch: SeriesBatch): SeriesBatch {
-  const { seriesCount, labels, isFailover } = batch;
+  const { seriesCount, labels, isFailover, isInOrderOnly } = batch;
   return {
     seriesCount,
     isFailover,
+    isInOrderOnly,
     ids: batch.ids.slice(),
     sampleOffsets: batch.sampleOffsets.slice(),
     timestampsMs: batch.timestampsMs.slice(),

@@ -39,6 +39,7 @@ export interface WriteLimits {
   readonly enforceMetadataMetricName: boolean;
   readonly maxNativeHistogramBuckets: number;
   readonly reduceNativeHistogramOverMaxBuckets: boolean;
+  readonly createdTimestampZeroIngestionEnabled: boolean;
   readonly maxExemplarsPerSeriesPerRequest: number;
   /** Samples further than this in the future are refused. */
   readonly creationGracePeriodMs: number;

@@ -65,6 +65,8 @@ export interface SeriesBatch {
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
   /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates. */
   readonly isFailover?: boolean | undefined;
+  /** Zeros at created timestamps: a sample that cannot be appended in order is dropped, and none is listed as rejected. */
+  readonly isInOrderOnly?: boolean | undefined;
 }
 
 /**
@@ -81,6 +83,8 @@ export interface PushAnswer {
 export interface RejectedSamples {
   readonly reason: RejectReason;
   readonly count: number;
+  /** How many of them are native histograms; absent: none. */
+  readonly histograms?: number;
   /** The first of them, for the message: which series of the batch, and when. */
   readonly seriesIndex: number;
   readonly timestampMs: number;

@@ -1,4 +1,5 @@
 import { crc32c } from "../kernel/host/crc32c.ts";
+import type { HistogramColumn } from "../model/histogram.ts";
 
 /**
  * Push frames (docs/formats/push-frame.md), which carry samples from distributors to ingesters, in plain TypeScript: for
@@ -13,6 +14,7 @@ export interface PushFrameBatch {
   readonly sampleOffsets: Uint32Array;
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
+  readonly histograms?: HistogramColumn | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
 }
 
@@ -33,8 +35,10 @@ export interface PushFrameMalformed {
 /** "MNPF" */
 const MAGIC = 0x46504e4d;
 const VERSION = 1;
+const VERSION_HISTOGRAMS = 2;
 const FLAG_ONE_SAMPLE = 1;
 const FLAG_FAILOVER = 2;
+const FLAG_IN_ORDER = 4;
 const HEADER_BYTES = 20;
 const CRC_BYTES = 4;
 const LABELS_MAX = 65_535;
@@ -47,10 +51,11 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
   const labelBytes = labels?.bytes.subarray(0, labels.offsets[seriesCount]) ?? new Uint8Array(0);
   const counts = differences(sampleOffsets, seriesCount);
   const oneSampleEach = counts.every((count) => count === 1);
+  const histograms = batch.histograms?.offsets[sampleCount] ? batch.histograms : undefined;
 
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(MAGIC, 0);
-  header.writeUInt16LE(VERSION, 4);
+  header.writeUInt16LE(histograms ? VERSION_HISTOGRAMS : VERSION, 4);
   header.writeUInt16LE(oneSampleEach ? FLAG_ONE_SAMPLE : 0, 6);
   header.writeUInt32LE(seriesCount, 8);
   header.writeUInt32LE(sampleCount, 12);
@@ -73,6 +78,13 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
     Buffer.from(varints),
     labelBytes,
   ];
+  if (histograms) {
+    const lengths: number[] = [];
+    for (const length of differences(histograms.offsets, sampleCount)) {
+      putVarint(lengths, BigInt(length));
+    }
+    parts.push(Buffer.from(lengths), histograms.bytes.subarray(0, histograms.offsets[sampleCount]));
+  }
   const crc = Buffer.alloc(CRC_BYTES);
   crc.writeUInt32LE(crc32c(Buffer.concat(parts)));
   return new Uint8Array(Buffer.concat([...parts, crc]));
@@ -80,10 +92,19 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
 
 /** A copy with the failover flag, which only ingesters with the capability "ha-failover" accept. */
 export function asFailoverFrame(frame: Uint8Array): Uint8Array {
+  return withFlag(frame, FLAG_FAILOVER);
+}
+
+/** A copy with the in-order flag, which only ingesters with the capability "histograms" accept. */
+export function asInOrderFrame(frame: Uint8Array): Uint8Array {
+  return withFlag(frame, FLAG_IN_ORDER);
+}
+
+function withFlag(frame: Uint8Array, flag: number): Uint8Array {
   const copy = new Uint8Array(frame);
   const view = viewOf(copy);
   const end = copy.length - CRC_BYTES;
-  view.setUint16(6, view.getUint16(6, true) | FLAG_FAILOVER, true);
+  view.setUint16(6, view.getUint16(6, true) | flag, true);
   view.setUint32(end, crc32c(copy.subarray(0, end)), true);
   return copy;
 }
@@ -91,6 +112,14 @@ export function asFailoverFrame(frame: Uint8Array): Uint8Array {
 /** Of a frame whose header was read. */
 export function isFailoverFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_FAILOVER) !== 0;
+}
+
+export function isInOrderFrame(frame: Uint8Array): boolean {
+  return ((frame[6] ?? 0) & FLAG_IN_ORDER) !== 0;
+}
+
+export function hasHistograms(frame: Uint8Array): boolean {
+  return frame[4] === VERSION_HISTOGRAMS;
 }
 
 function differences(offsets: Uint32Array, count: number): number[] {
@@ -128,9 +157,12 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
   const view = viewOf(bytes);
   if (view.getUint32(0, true) !== MAGIC) return fault('it does not begin with "MNPF"', 0);
   const version = view.getUint16(4, true);
-  if (version !== VERSION) return fault(`version ${version} is unknown, only ${VERSION} is`, 4);
+  if (version !== VERSION && version !== VERSION_HISTOGRAMS) {
+    return fault(`version ${version} is unknown, only ${VERSION} and ${VERSION_HISTOGRAMS} are`, 4);
+  }
   const flags = view.getUint16(6, true);
-  if ((flags & ~(FLAG_ONE_SAMPLE | FLAG_FAILOVER)) !== 0) return fault(`unknown flags ${flags}`, 6);
+  if ((flags & ~(FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER)) !== 0)
+    return fault(`unknown flags ${flags}`, 6);
   const seriesCount = view.getUint32(8, true);
   const sampleCount = view.getUint32(12, true);
   const labelBytes = view.getUint32(16, true);
@@ -139,7 +171,9 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
     return fault(`one sample each, but ${seriesCount} series and ${sampleCount} samples`, 8);
   }
   const perSeries = 16 + (oneSampleEach ? 0 : 1) + (labelBytes > 0 ? 1 : 0);
-  const least = HEADER_BYTES + perSeries * seriesCount + 9 * sampleCount + labelBytes + CRC_BYTES;
+  const perSample = version === VERSION ? 9 : 10;
+  const least =
+    HEADER_BYTES + perSeries * seriesCount + perSample * sampleCount + labelBytes + CRC_BYTES;
   if (least > bytes.length) {
     const claim = `${seriesCount} series, ${sampleCount} samples and ${labelBytes} label bytes`;
     return fault(`${claim} do not fit into ${bytes.length} bytes`, 8);
@@ -172,20 +206,50 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
   if (!sampleOffsets) return fault("the sample counts do not match the header", cursor.at);
   const timestampsMs = readTimes(cursor, sampleCount);
   if (!timestampsMs) return fault("a timestamp is truncated or too long", cursor.at);
+  const labels = labelBytes === 0 ? undefined : readLabels(cursor, seriesCount, labelBytes);
+  if (labels && "malformed" in labels) return labels;
+  const histograms = hasHistograms(bytes) ? readHistograms(cursor, sampleCount) : undefined;
+  if (histograms && "malformed" in histograms) return histograms;
+  if (cursor.at !== end) return fault("bytes are left over", cursor.at);
   const batch = { seriesCount, ids, sampleOffsets, timestampsMs, values };
-  if (labelBytes === 0) return cursor.at === end ? batch : fault("bytes are left over", cursor.at);
+  return { ...batch, ...(labels && { labels }), ...(histograms && { histograms }) };
+}
 
+function readLabels(
+  cursor: Cursor,
+  seriesCount: number,
+  labelBytes: number,
+): NonNullable<PushFrameBatch["labels"]> | PushFrameMalformed {
   const offsets = readOffsets(cursor, seriesCount, labelBytes);
   if (!offsets) return fault("the label lengths do not match the header", cursor.at);
-  if (end - cursor.at !== labelBytes)
+  const left = cursor.end - cursor.at;
+  if (hasHistograms(cursor.bytes) ? left < labelBytes : left !== labelBytes) {
     return fault("the size of the labels does not match the header", cursor.at);
-  const labels = { bytes: bytes.slice(cursor.at, end), offsets };
+  }
+  const bytes = cursor.bytes.slice(cursor.at, cursor.at + labelBytes);
   for (let i = 0; i < seriesCount; i++) {
     const [from, to] = [offsets[i] ?? 0, offsets[i + 1] ?? 0];
-    if (areLabels(labels.bytes.subarray(from, to))) continue;
+    if (areLabels(bytes.subarray(from, to))) continue;
     return fault(`the labels of series ${i} are truncated or too many`, cursor.at + from);
   }
-  return { ...batch, labels };
+  cursor.at += labelBytes;
+  return { bytes, offsets };
+}
+
+/** Does not look into the messages. */
+function readHistograms(cursor: Cursor, sampleCount: number): HistogramColumn | PushFrameMalformed {
+  const offsets = new Uint32Array(sampleCount + 1);
+  let sum = 0;
+  for (let i = 1; i <= sampleCount; i++) {
+    const length = readVarint(cursor);
+    if (length === undefined || length > cursor.end - cursor.at - sum) {
+      return fault("the histogram lengths exceed the frame", cursor.at);
+    }
+    sum += Number(length);
+    offsets[i] = sum;
+  }
+  cursor.at += sum;
+  return { offsets, bytes: cursor.bytes.slice(cursor.at - sum, cursor.at) };
 }
 
 interface Cursor {

@@ -7,7 +7,7 @@ import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { limitsTree } from "../../src/config/print.ts";
 import { placedOptions } from "../../src/config/schema.ts";
-import { REJECT_CODES } from "../../src/kernel/host/intake.ts";
+import { REJECT_CODES } from "../../src/kernel/host/intake-layout.ts";
 import { adviceFor } from "../../src/ui/tenants/rejection-advice.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";

@@ -55,8 +55,7 @@ export const seriesLimits = {
     yaml: "limits.native_histograms_ingestion_enabled",
     flag: "ingester.native-histograms-ingestion-enabled",
     default: true,
-    waitsFor: "native histograms",
-    doc: "Ingest native histograms.",
+    doc: "Ingest native histograms. If false, remote write 1.0 and OTLP drop them, and 2.0 gets a 400.",
   }),
   activeSeriesCustomTrackers: structure(
     "map of tracker name to series selector",

@@ -162,15 +162,19 @@ export const writeLimits = {
     yaml: "limits.max_native_histogram_buckets",
     flag: "validation.max-native-histogram-buckets",
     default: 0,
-    waitsFor: "native histograms",
     doc: "Maximum number of buckets of a native histogram. 0 means no limit.",
   }),
   reduceNativeHistogramOverMaxBuckets: bool({
     yaml: "limits.reduce_native_histogram_over_max_buckets",
     flag: "validation.reduce-native-histogram-over-max-buckets",
     default: true,
-    waitsFor: "native histograms",
     doc: "Merge the buckets of a histogram that has too many, instead of rejecting it.",
+  }),
+  createdTimestampZeroIngestionEnabled: bool({
+    yaml: "limits.created_timestamp_zero_ingestion_enabled",
+    flag: "distributor.created-timestamp-zero-ingestion-enabled",
+    default: true,
+    doc: "Store a zero at the created timestamp of a remote write 2.0 counter or histogram.",
   }),
   maxExemplarsPerSeriesPerRequest: int({
     yaml: "limits.max_exemplars_per_series_per_request",

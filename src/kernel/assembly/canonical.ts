@@ -27,7 +27,7 @@ export const LABEL_NAME_TOO_LONG: i32 = 6;
 export const LABEL_VALUE_INVALID: i32 = 7;
 export const LABEL_VALUE_TOO_LONG: i32 = 8;
 export const LABEL_DUPLICATE: i32 = 9;
-/** 10 to 12 concern samples: remote-write.ts. */
+/** 10 to 12 concern samples (intake-series.ts); from 15 on, histograms (intake-histograms.ts) and symbols. */
 export const HA_VALUE_TOO_LONG: i32 = 13;
 /** No error: the tenant's relabel rules drop it. */
 export const SERIES_DROPPED: i32 = 14;
@@ -403,7 +403,7 @@ function checkLabels(slots: usize, utf8Names: bool, nameMax: u32, valueMax: u32)
   return SERIES_VALID;
 }
 
-function writeVarint(p: usize, value: u32): usize {
+export function writeVarint(p: usize, value: u32): usize {
   while (value >= 128) {
     store<u8>(p++, <u8>(value | 128));
     value >>= 7;

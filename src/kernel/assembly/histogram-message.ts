@@ -17,6 +17,9 @@ const FIXED32: u32 = 5;
 /** The timestamp of the message parsed last. */
 export let messageTime: i64 = 0;
 
+/** Whether that message was well-formed but had an invalid layout. Its record then lies after the buffer's end. */
+export let hadInvalidLayout = false;
+
 let varint: u64 = 0;
 
 /** The address after the varint, or 0. */
@@ -203,6 +206,7 @@ function spansField(side: u32): u32 {
  * is malformed or its layout is invalid (`hasValidLayout`). The counts are not validated.
  */
 export function parseHistogram(p: usize, end: usize, buffer: usize): usize {
+  hadInvalidLayout = false;
   const start = bufferLength(buffer);
   let record = reserve(buffer, H.HEADER_BYTES);
   if (!readScalars(p, end, record)) return 0;
@@ -220,7 +224,9 @@ export function parseHistogram(p: usize, end: usize, buffer: usize): usize {
   let isValid = items <= H.ITEMS_MAX;
   if (isValid) {
     record = reserve(buffer, items << 3) - H.HEADER_BYTES;
-    isValid = readRepeated(p, end, record) && H.hasValidLayout(record);
+    isValid = readRepeated(p, end, record);
+    hadInvalidLayout = isValid && !H.hasValidLayout(record);
+    if (hadInvalidLayout) isValid = false;
   }
   setBufferLength(buffer, isValid ? start + H.HEADER_BYTES + (items << 3) : start);
   return isValid ? record : 0;

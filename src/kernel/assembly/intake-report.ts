@@ -1,7 +1,7 @@
 /**
  * What the host tells the intake about a request and what it hears back, beside the rows.
  *
- * Control block (address from intakeControl; the host writes 0..63, the kernel 64..):
+ * Control block (address from intakeControl; the host writes 0..63 and 448..511, the kernel the rest):
  *
  *      0 decoded bytes allowed u32   4 tenant number u32 (> 0)  8 tenant name bytes u32   12 UTF-8 names u32
  *     16 latest timestamp f64       24 earliest timestamp f64 (both inclusive, within ±2^53)
@@ -14,30 +14,83 @@
  *     96 series not in table u32   100 decoded bytes u32       104 error records u32      108 new HA pairs u32
  *    112 latest accepted timestamp i64 (i64.MIN without samples)
  *    120 malformed at u32 (offset in decoded)                   124 samples dropped by relabelling u32
- *    128 by code 0..15: series u32, samples u32
- *    256 error records, 8 at most, the first ones: 512 bytes
+ *    128 by code 0..31: series u32, samples u32
+ *    384 to 511: see the constants below
+ *    512 error records, 8 at most, the first ones: 512 bytes
  *          0 code u32 · 4 number of the series u32 · 8, 12 series offset, length in decoded · 16 label count u32
  *         20, 24 length of the name and of the value of the label concerned · 32 timestamp i64
  *         48 start of that name, 200 bytes at most · 256 start of that value, 200 bytes at most
+ *        456, 464 two numbers that explain the code, f64
  */
 import { LABEL_DUPLICATE, labelCount } from "./canonical";
 import { alloc } from "./memory";
 
-const RECORDS_AT: usize = 256;
+/** Results, u32 each. */
+export const ROW_HISTOGRAMS: usize = 384;
+export const DROPPED_HISTOGRAMS: usize = 388;
+export const IGNORED_HISTOGRAMS: usize = 392;
+export const REDUCED_HISTOGRAMS: usize = 396;
+export const EXEMPLAR_LIST_BYTES: usize = 400;
+export const METADATA_LISTED: usize = 404;
+export const ZEROS_LISTED: usize = 408;
+export const EXCESS_EXEMPLARS: usize = 412;
+export const EXCESS_METADATA: usize = 416;
+export const SYMBOL_COUNT: usize = 420;
+export const DROPPED_EXEMPLARS: usize = 424;
+export const LABEL_BYTES: usize = 428;
+
+/** Settings, u32 each. The histogram mode is 0 (accept), 1 (ignore) or the code to reject with. */
+export const FORMAT: usize = 448;
+export const HISTOGRAM_MODE: usize = 452;
+export const BUCKETS_MAX: usize = 456;
+export const REDUCES_BUCKETS: usize = 460;
+export const IS_FIRST_PASS: usize = 464;
+export const GENERATION: usize = 468;
+export const MINUTE: usize = 472;
+export const WANTS_ZEROS: usize = 476;
+
+const RECORDS_AT: usize = 512;
 const RECORDS_MAX: u32 = 8;
 const RECORD_BYTES: usize = 512;
 const RECORD_TEXT_BYTES: u32 = 200;
 const CONTROL_BYTES: usize = RECORDS_AT + <usize>RECORDS_MAX * RECORD_BYTES;
 
+const CODES: usize = 32;
+
 export let control: usize = 0;
+/** By code, the number + 1 of the last series counted: several histograms of one series may be rejected. */
+let lastBlamed: usize = 0;
+let firstDetail: f64 = 0;
+let secondDetail: f64 = 0;
 
 export function newControl(): void {
   control = alloc(CONTROL_BYTES);
+  lastBlamed = alloc(CODES * 4);
 }
 
 /** Before each request. The records need no clearing: their count says how many there are. */
 export function clearReport(): void {
-  memory.fill(control + 64, 0, RECORDS_AT - 64);
+  memory.fill(control + 64, 0, FORMAT - 64);
+  memory.fill(lastBlamed, 0, CODES * 4);
+}
+
+// @ts-ignore: decorator
+@inline
+export function setting(offset: usize): u32 {
+  return load<u32>(control + offset);
+}
+
+// @ts-ignore: decorator
+@inline
+export function add(offset: usize, count: u32): void {
+  store<u32>(control + offset, load<u32>(control + offset) + count);
+}
+
+/** Sets the two numbers of the next record and returns `code`. */
+export function explained(code: i32, first: f64, second: f64): i32 {
+  firstDetail = first;
+  secondDetail = second;
+  return code;
 }
 
 // @ts-ignore: decorator
@@ -47,8 +100,9 @@ export function bump(offset: usize): void {
 }
 
 /** Returns 0: the request goes on. */
-export function countDropped(samples: u32): i32 {
-  store<u32>(control, load<u32>(control, 124) + samples, 124);
+export function countDropped(floats: u32, histograms: u32): i32 {
+  add(124, floats + histograms);
+  add(DROPPED_HISTOGRAMS, histograms);
   return 0;
 }
 
@@ -62,8 +116,11 @@ export function blame(
   slot: usize,
 ): void {
   const counter = control + 128 + ((<usize>code) << 3);
-  store<u32>(counter, load<u32>(counter) + 1);
   store<u32>(counter, load<u32>(counter, 4) + samples, 4);
+  const last = lastBlamed + ((<usize>code) << 2);
+  if (load<u32>(last) == load<u32>(control, 72)) return;
+  store<u32>(last, load<u32>(control, 72));
+  store<u32>(counter, load<u32>(counter) + 1);
   const records = load<u32>(control, 104);
   if (records >= RECORDS_MAX) return;
   store<u32>(control, records + 1, 104);
@@ -78,6 +135,8 @@ export function blame(
   store<u32>(record, nameLength, 20);
   store<u32>(record, valueLength, 24);
   store<i64>(record, time, 32);
+  store<f64>(record, firstDetail, 456);
+  store<f64>(record, secondDetail, 464);
   if (nameLength > 0) {
     memory.copy(record + 48, load<u32>(slot), min<u32>(nameLength, RECORD_TEXT_BYTES));
   }

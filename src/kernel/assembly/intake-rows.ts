@@ -5,6 +5,7 @@
  *     ids 16 B/row · tokens u32/row · offsets u32/row + 1 · times i64/sample · values f64/sample
  *     haPairs u32/row, while HA is on: number of the row's pair (ha-pairs.ts), 0 = none, 0xffffffff = one too many
  *     labels, labelOffsets u32/row + 1 (in the first pass a row has labels if its series is new to the table)
+ *     histogramBytes, histogramOffsets u32/sample + 1: the HistogramColumn, written only if the request has a histogram
  *     seen      u32 slots of a hash table over the timestamps of one series, for duplicates
  */
 import { canonical, canonicalLength } from "./canonical";
@@ -18,12 +19,17 @@ export let values: usize = 0;
 export let haPairs: usize = 0;
 export let labels: usize = 0;
 export let labelOffsets: usize = 0;
+export let histogramBytes: usize = 0;
+export let histogramOffsets: usize = 0;
 let seen: usize = 0;
 
 export let rowCount: u32 = 0;
 export let sampleCount: u32 = 0;
 let samplesMax: u32 = 0;
 let labelBytes: u32 = 0;
+export let histogramBytesLength: u32 = 0;
+/** Samples that have their entry in `histogramOffsets`. */
+let offsetsWritten: u32 = 0;
 /** Of the samples that `dropDuplicates` dropped, the first one's. */
 export let firstDuplicate: i64 = 0;
 
@@ -36,6 +42,8 @@ export function newRowBuffers(): void {
   haPairs = newBuffer();
   labels = newBuffer();
   labelOffsets = newBuffer();
+  histogramBytes = newBuffer();
+  histogramOffsets = newBuffer();
   seen = newBuffer();
 }
 
@@ -49,6 +57,8 @@ export function rowGuardsIntact(): bool {
     guardIntact(haPairs) &&
     guardIntact(labels) &&
     guardIntact(labelOffsets) &&
+    guardIntact(histogramBytes) &&
+    guardIntact(histogramOffsets) &&
     guardIntact(seen)
   );
 }
@@ -57,6 +67,8 @@ export function beginRows(decodedBytes: u32): void {
   rowCount = 0;
   sampleCount = 0;
   labelBytes = 0;
+  histogramBytesLength = 0;
+  offsetsWritten = 0;
   // A sample with a timestamp takes 9 bytes or more: only a body made to fill memory has more than this.
   samplesMax = max<u32>(decodedBytes >> 3, 65536);
   reserve(ids, 0, 16 * 256);
@@ -71,6 +83,22 @@ export function beginRows(decodedBytes: u32): void {
 export function endRows(): void {
   store<u32>(addressOf(offsets) + ((<usize>rowCount) << 2), sampleCount);
   store<u32>(addressOf(labelOffsets) + ((<usize>rowCount) << 2), labelBytes);
+  if (histogramBytesLength != 0) writeOffsets(sampleCount);
+}
+
+/** Gives a sample its message. Samples come in rising order; those left out are floats. */
+export function appendMessage(sample: u32, at: usize, length: u32): void {
+  writeOffsets(sample);
+  const used = histogramBytesLength;
+  memory.copy(reserve(histogramBytes, used, used + length) + used, at, length);
+  histogramBytesLength += length;
+}
+
+/** Up to and including the start of `sample`. */
+function writeOffsets(sample: u32): void {
+  const at = reserve(histogramOffsets, offsetsWritten << 2, (sample + 1) << 2);
+  for (let i = offsetsWritten; i <= sample; i++) store<u32>(at + ((<usize>i) << 2), histogramBytesLength);
+  offsetsWritten = sample + 1;
 }
 
 /** Samples that fit before the buffers must grow or the request is refused. */
@@ -120,10 +148,10 @@ export function appendLabels(withLabels: bool): void {
 
 /**
  * Removes samples of [sampleCount, count) whose timestamp came before in the series; the first stays. Returns the
- * new end.
+ * new end. `extra`, unless 0, has a u64 for each sample of the series, which moves with it.
  * Open addressing over sample numbers, so that a series with a million samples stays linear.
  */
-export function dropDuplicates(count: u32): u32 {
+export function dropDuplicates(count: u32, extra: usize): u32 {
   const first = sampleCount;
   const samples = count - first;
   const bits = 32 - clz<u32>(samples * 2 - 1);
@@ -153,6 +181,9 @@ export function dropDuplicates(count: u32): u32 {
     store<u32>(table + ((<usize>position) << 2), kept + 1);
     store<i64>(timesAt + ((<usize>kept) << 3), time);
     store<u64>(valuesAt + ((<usize>kept) << 3), load<u64>(valuesAt + ((<usize>i) << 3)));
+    if (extra != 0) {
+      store<u64>(extra + ((<usize>(kept - first)) << 3), load<u64>(extra + ((<usize>(i - first)) << 3)));
+    }
     kept++;
   }
   return kept;

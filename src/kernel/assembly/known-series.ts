@@ -6,7 +6,8 @@
  *                the home of a slot is mark & mask, so growing and deleting never look at entries
  *     entries    in segments of 16,384 × 48 bytes, addressed through a directory (they never move):
  *                0 raw h1 u64 · 8 raw h2 u64 · 16 id h1 u64 · 24 id h2 u64 · 32 ring token u32
- *                36 tenant u32 (0 = free) · 40 touched u32 · 44 HA pair u32 (ha-pairs.ts; 0 = none), or DROPPED
+ *                36 tenant u32 (0 = free) · 40 touched u8, then 24 bits for intake-extras.ts
+ *                44 HA pair u32 (ha-pairs.ts; 0 = none), or DROPPED
  *                in a free entry: 16 next free entry + 1 u32
  *
  * Entries lie in order of insertion, and senders repeat their series in the same order, so the entry after the
@@ -66,7 +67,7 @@ export function findSeries(low: u64, high: u64, tenant: u32): usize {
     const at = entryAt(nextGuess);
     if (isEntry(at, low, high, tenant)) {
       nextGuess++;
-      store<u32>(at, 1, 40);
+      store<u8>(at, 1, 40);
       return at;
     }
   }
@@ -82,7 +83,7 @@ export function findSeries(low: u64, high: u64, tenant: u32): usize {
       const at = entryAt(entry);
       if (isEntry(at, low, high, tenant)) {
         nextGuess = entry + 1;
-        store<u32>(at, 1, 40);
+        store<u8>(at, 1, 40);
         return at;
       }
     }
@@ -90,7 +91,7 @@ export function findSeries(low: u64, high: u64, tenant: u32): usize {
   }
 }
 
-/** Remembers a series that `findSeries` did not find. Nothing happens when the table is full. */
+/** Remembers a series that `findSeries` did not find. Returns its entry, or 0 when the table is full. */
 export function insertSeries(
   low: u64,
   high: u64,
@@ -99,8 +100,8 @@ export function insertSeries(
   idHigh: u64,
   token: u32,
   haPair: u32,
-): void {
-  if (liveCount >= entriesMax) return;
+): usize {
+  if (liveCount >= entriesMax) return 0;
   if ((<u64>liveCount + 1) * 4 > (<u64>slotCount) * 3) growSlots();
   const entry = takeEntry();
   const at = entryAt(entry);
@@ -115,6 +116,7 @@ export function insertSeries(
   placeSlot((<u64>(<u32>(low >> 32)) << 32) | (entry + 1));
   liveCount++;
   nextGuess = entry + 1;
+  return at;
 }
 
 function takeEntry(): u32 {
@@ -166,8 +168,8 @@ export function sweepKnownSeries(part: u32, parts: u32): u32 {
   for (let entry = <u32>((<u64>entryEnd * part) / parts); entry < end; entry++) {
     const at = entryAt(entry);
     if (load<u32>(at, 36) == 0) continue;
-    if (load<u32>(at, 40) != 0) {
-      store<u32>(at, 0, 40);
+    if (load<u8>(at, 40) != 0) {
+      store<u8>(at, 0, 40);
       continue;
     }
     removeSlot(<u32>(load<u64>(at) >> 32), entry);

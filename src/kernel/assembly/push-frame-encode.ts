@@ -5,9 +5,21 @@
  */
 import { crc32c } from "./crc32c";
 import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "./guarded-buffer";
-import { ids, labelOffsets, labels, offsets, rowCount, times, values } from "./intake-rows";
+import {
+  histogramBytes,
+  histogramBytesLength,
+  histogramOffsets,
+  ids,
+  labelOffsets,
+  labels,
+  offsets,
+  rowCount,
+  times,
+  values,
+} from "./intake-rows";
 import { CRC_BYTES, FLAG_ONE_SAMPLE, HEADER_BYTES, MAGIC, VERSION } from "./push-frame";
 
+const VERSION_HISTOGRAMS: u32 = 2;
 const COUNT_BYTES_MAX: u64 = 5;
 const TIME_BYTES_MAX: u64 = 10;
 const FRAME_BYTES_MAX: u64 = 0x7fffff00;
@@ -19,6 +31,7 @@ let chosen: usize = 0;
 let rows: u32 = 0;
 let samples: u32 = 0;
 let labelBytes: u32 = 0;
+let messageBytes: u32 = 0;
 let oneSampleEach: bool = false;
 
 /** Where the host writes the row numbers; room for `count`. */
@@ -72,6 +85,7 @@ function encodeRows(choice: usize, count: u32): u32 {
     at = putCounts(at, choice, labelOffsets);
     at = putLabels(at, choice);
   }
+  if (messageBytes != 0) at = putMessages(putMessageLengths(at, choice), choice);
   store<u32>(at, crc32c(start, <u32>(at - start), 0));
   return <u32>(at - start) + CRC_BYTES;
 }
@@ -112,19 +126,33 @@ function measure(choice: usize): void {
   samples = <u32>sampleSum;
   labelBytes = <u32>labelSum;
   oneSampleEach = other == 0;
+  messageBytes = histogramBytesLength == 0 ? 0 : measureMessages(choice);
+}
+
+function measureMessages(choice: usize): u32 {
+  const offsetsAt = addressOf(offsets);
+  const messagesAt = addressOf(histogramOffsets);
+  let sum: u64 = 0;
+  for (let i: u32 = 0; i < rows; i++) {
+    const row = rowAt(choice, i);
+    sum += startOf(messagesAt, endOf(offsetsAt, row)) - startOf(messagesAt, startOf(offsetsAt, row));
+  }
+  if (sum > FRAME_BYTES_MAX) unreachable();
+  return <u32>sum;
 }
 
 /** No frame of these rows is longer. */
 function bytesMax(): u32 {
   const perRow: u64 = 16 + (oneSampleEach ? 0 : COUNT_BYTES_MAX) + (labelBytes == 0 ? 0 : COUNT_BYTES_MAX);
-  const bytes = HEADER_BYTES + perRow * rows + (8 + TIME_BYTES_MAX) * samples + labelBytes + CRC_BYTES;
+  const perSample: u64 = 8 + TIME_BYTES_MAX + (messageBytes == 0 ? 0 : COUNT_BYTES_MAX);
+  const bytes = HEADER_BYTES + perRow * rows + perSample * samples + labelBytes + messageBytes + CRC_BYTES;
   if (bytes > FRAME_BYTES_MAX) unreachable();
   return <u32>bytes;
 }
 
 function putHeader(at: usize): usize {
   store<u32>(at, MAGIC);
-  store<u16>(at, <u16>VERSION, 4);
+  store<u16>(at, <u16>(messageBytes == 0 ? VERSION : VERSION_HISTOGRAMS), 4);
   store<u16>(at, <u16>(oneSampleEach ? FLAG_ONE_SAMPLE : 0), 6);
   store<u32>(at, rows, 8);
   store<u32>(at, samples, 12);
@@ -204,6 +232,38 @@ function putLabels(at: usize, choice: usize): usize {
     const length = <usize>(endOf(offsetsAt, row) - start);
     if (length == 0) continue;
     memory.copy(at, labelsAt + start, length);
+    at += length;
+  }
+  return at;
+}
+
+function putMessageLengths(at: usize, choice: usize): usize {
+  const offsetsAt = addressOf(offsets);
+  const messagesAt = addressOf(histogramOffsets);
+  for (let i: u32 = 0; i < rows; i++) {
+    const row = rowAt(choice, i);
+    const end = endOf(offsetsAt, row);
+    for (let s = startOf(offsetsAt, row); s < end; s++) {
+      at = putVarint(at, endOf(messagesAt, s) - startOf(messagesAt, s));
+    }
+  }
+  return at;
+}
+
+function putMessages(at: usize, choice: usize): usize {
+  const bytesAt = addressOf(histogramBytes);
+  if (choice == 0) {
+    memory.copy(at, bytesAt, messageBytes);
+    return at + messageBytes;
+  }
+  const offsetsAt = addressOf(offsets);
+  const messagesAt = addressOf(histogramOffsets);
+  for (let i: u32 = 0; i < rows; i++) {
+    const row = rowAt(choice, i);
+    const start = startOf(messagesAt, startOf(offsetsAt, row));
+    const length = <usize>(startOf(messagesAt, endOf(offsetsAt, row)) - start);
+    if (length == 0) continue;
+    memory.copy(at, bytesAt + start, length);
     at += length;
   }
   return at;

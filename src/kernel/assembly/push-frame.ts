@@ -13,7 +13,9 @@ export const VERSION: u32 = 1;
 export const FLAG_ONE_SAMPLE: u32 = 1;
 /** The host reads this one, and calls `setFailover`. */
 const FLAG_FAILOVER: u32 = 2;
-export const FLAGS_KNOWN: u32 = FLAG_ONE_SAMPLE | FLAG_FAILOVER;
+/** The host reads this one too. */
+const FLAG_IN_ORDER: u32 = 4;
+export const FLAGS_KNOWN: u32 = FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER;
 
 export const HEADER_BYTES: u32 = 20;
 export const CRC_BYTES: u32 = 4;

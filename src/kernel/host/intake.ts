@@ -1,21 +1,23 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import { HA_OFF, type HaControl, type HaLabels, type HaPair, readHaPairs } from "./ha-pairs.ts";
+import { type IntakeRows, readRows } from "./intake-answer.ts";
 import {
   CONTROL_BYTES,
-  COUNTERS_AT,
   FAILURES,
+  FIELD,
+  FORMATS,
   INPUT,
   type IntakeExports,
   type IntakeFailure,
-  NO_TIME,
+  type IntakeFormat,
   OUTPUT,
-  RECORD_BYTES,
-  RECORD_TEXT_BYTES,
-  RECORDS_AT,
+  REJECT_CODES,
 } from "./intake-layout.ts";
 import { instantiateKernel } from "./module.ts";
 import { type RelabelSeries, relabelSlots } from "./relabel.ts";
+
+export type { IntakeRows };
 
 /**
  * Remote write bodies into rows by SeriesId: the host side of kernel/assembly/remote-write.ts, which has the
@@ -48,99 +50,40 @@ export interface IntakeLimits {
   readonly ha?: HaLabels;
   /** Runs between HA and validation. Outcomes are remembered until `forgetTenant`. */
   readonly relabel?: RelabelSeries;
+  /** Absent: "1.0". */
+  readonly format?: IntakeFormat;
+  /** Absent: they are accepted without a limit. */
+  readonly histograms?: HistogramLimits;
+  /** Whether created timestamps are listed in `IntakeRows.zeros`. */
+  readonly wantsZeros?: boolean;
+  /** Any number that changes once a minute: the metadata of 2.0 is handed over again when it does. */
+  readonly minute?: number;
+}
+
+export interface HistogramLimits {
+  /** A code rejects all of them with it. */
+  readonly mode:
+    | "accept"
+    | "ignore"
+    | "native-histograms-disabled"
+    | "native-histograms-await-upgrade";
+  readonly bucketsMax: number;
+  /** Whether one with more buckets gets a lower resolution instead of being rejected. */
+  readonly reduces: boolean;
 }
 
 export type IntakeAnswer = IntakeRows | IntakeFailure;
-
-/** The shape of rpc's SeriesBatch, and what else is known about the request. */
-export interface IntakeRows {
-  readonly kind: "rows";
-  readonly seriesCount: number;
-  readonly ids: Uint8Array;
-  readonly sampleOffsets: Uint32Array;
-  readonly timestampsMs: BigInt64Array;
-  readonly values: Float64Array;
-  /** Ring token of each series. */
-  readonly tokens: Uint32Array;
-  /**
-   * With HA on: of each row the number of its pair, which is `pairs[number - 1]`; 0 for a row of no pair, HA_PAIR_REFUSED for
-   * one of a pair that is one too many.
-   */
-  readonly ha?: { readonly numbers: Uint32Array; readonly pairs: readonly HaPair[] };
-  /** Of series that were new to the table of known series; the others' are empty. */
-  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
-  readonly counts: IntakeCounts;
-  /** Newest timestamp among the rows; undefined without samples. */
-  readonly latestTimeMs: number | undefined;
-  /** By reason, only those that occurred, in order of the codes. */
-  readonly rejections: readonly Rejection[];
-  /** The first series with something wrong, at most eight. */
-  readonly problems: readonly SeriesProblem[];
-}
-
-export interface IntakeCounts {
-  /** As they came, valid or not. */
-  readonly series: number;
-  readonly samples: number;
-  readonly exemplars: number;
-  readonly histograms: number;
-  readonly metadata: number;
-  /** Series that the table did not know. */
-  readonly unknownToTable: number;
-  /** Of series that `relabel` drops. */
-  readonly droppedSamples: number;
-  readonly decodedBytes: number;
-}
-
-export const REJECT_CODES = [
-  "",
-  "missing-metric-name",
-  "metric-name-invalid",
-  "max-label-names-per-series",
-  "max-label-names-per-info-series",
-  "label-invalid",
-  "label-name-too-long",
-  "label-value-invalid",
-  "label-value-too-long",
-  "duplicate-label-names",
-  "too-far-in-future",
-  "too-far-in-past",
-  "sample-duplicate-timestamp",
-  "ha-label-value-too-long",
-] as const;
-
-export type RejectCode = Exclude<(typeof REJECT_CODES)[number], "">;
-
-export interface Rejection {
-  readonly code: RejectCode;
-  readonly series: number;
-  /** Of rejected series all; of "sample-duplicate-timestamp" those dropped, the series itself is kept. */
-  readonly samples: number;
-}
-
-/** Strings here are made from at most 200 bytes; bytes that are no UTF-8 show as U+FFFD. */
-export interface SeriesProblem {
-  readonly code: RejectCode;
-  readonly seriesIndex: number;
-  /** The TimeSeries message: a copy. */
-  readonly series: Uint8Array;
-  readonly labelCount: number;
-  readonly labelName: string;
-  readonly labelValue: string;
-  readonly timestampMs: bigint;
-}
-
-/** Enough of a series for its message (200 characters of text), and a bound on what is copied. */
-const PROBLEM_SERIES_BYTES_MAX = 1 << 20;
-
-const utf8 = new TextDecoder();
 
 interface KnownTenant {
   readonly number: number;
   readonly name: Uint8Array;
   /** By number - 1. */
   pairs: HaPair[];
+  /** See `repeatNews`. */
+  generation: number;
 }
+
+const ALL_HISTOGRAMS: HistogramLimits = { mode: "accept", bucketsMax: 0xffff_ffff, reduces: false };
 
 export class IntakeKernel {
   readonly #options: IntakeOptions;
@@ -161,7 +104,20 @@ export class IntakeKernel {
 
   /** Decodes a body, up to the labels of known series, which stay bytes. */
   decode(tenant: string, body: Uint8Array, limits: IntakeLimits): IntakeAnswer {
-    return this.#guarded(() => this.#run(tenant, body, limits, undefined));
+    const answer = this.#guarded(() => this.#run(tenant, body, limits, "first"));
+    if (answer.kind !== "rows") this.repeatNews(tenant);
+    return answer;
+  }
+
+  /** The rows of a body that `decode` has read with the same limits, without extras and zeros. */
+  decodeAgain(tenant: string, body: Uint8Array, limits: IntakeLimits): IntakeAnswer {
+    return this.#guarded(() => this.#run(tenant, body, limits, "again"));
+  }
+
+  /** Zeros and the metadata of 2.0 are handed over once. Call this if they were not stored, and they come with the next requests. */
+  repeatNews(tenant: string): void {
+    const known = this.#tenants.get(tenant);
+    if (known !== undefined) known.generation++;
   }
 
   /**
@@ -282,12 +238,14 @@ export class IntakeKernel {
     tenant: string,
     body: Uint8Array,
     limits: IntakeLimits,
-    wanted: Uint32Array | undefined,
+    pass: "first" | "again" | Uint32Array,
   ): IntakeAnswer {
     this.#hasRows = false;
+    const wanted = typeof pass === "string" ? undefined : pass;
     const known = this.#tenant(tenant);
     // All room first: each may grow the memory, which detaches views.
-    const bodyAt = this.#kernel.intakeInput(INPUT.body, body.length);
+    const input = limits.format === "1.0-uncompressed" ? INPUT.decoded : INPUT.body;
+    const bodyAt = this.#kernel.intakeInput(input, body.length);
     const tenantAt = this.#kernel.intakeInput(INPUT.tenant, known.name.length);
     const wantedAt =
       wanted === undefined ? 0 : this.#kernel.intakeInput(INPUT.wanted, 4 * wanted.length);
@@ -298,6 +256,7 @@ export class IntakeKernel {
     if (wanted !== undefined) new Uint32Array(memory, wantedAt, wanted.length).set(wanted);
     this.#refresh();
     this.#writeControl(known, limits, wanted);
+    this.#writeSettings(known, limits, pass === "first");
     this.#writeHaControl(known.pairs.length, ha);
     this.#relabel = limits.relabel ?? this.#relabel;
     this.#kernel.setRelabels(limits.relabel !== undefined);
@@ -306,7 +265,11 @@ export class IntakeKernel {
     for (const pair of this.#newPairs()) known.pairs.push(pair);
     if (code < 0) return this.#failure(code);
     this.#hasRows = true;
-    return this.#rows(ha === undefined ? undefined : known.pairs);
+    return readRows(this.#control, {
+      output: (which) => this.#kernel.intakeOutput(which),
+      pairs: ha === undefined ? undefined : known.pairs,
+      hasSymbols: limits.format === "2.0",
+    });
   }
 
   #tenant(name: string): KnownTenant {
@@ -314,7 +277,7 @@ export class IntakeKernel {
     if (known === undefined) {
       this.#lastTenantNumber++;
       assert(this.#lastTenantNumber < 2 ** 32, "tenant numbers used up");
-      known = { number: this.#lastTenantNumber, name: Buffer.from(name), pairs: [] };
+      known = { number: this.#lastTenantNumber, name: Buffer.from(name), pairs: [], generation: 0 };
       this.#tenants.set(name, known);
     }
     return known;
@@ -340,6 +303,22 @@ export class IntakeKernel {
     control.setUint32(52, wanted === undefined ? 0 : 1, true);
   }
 
+  #writeSettings({ generation }: KnownTenant, limits: IntakeLimits, isFirstPass: boolean): void {
+    const { mode, bucketsMax, reduces } = limits.histograms ?? ALL_HISTOGRAMS;
+    const set = (at: number, value: number): void => this.#control.setUint32(at, value, true);
+    set(FIELD.format, FORMATS.indexOf(limits.format ?? "1.0"));
+    set(
+      FIELD.histogramMode,
+      mode === "accept" ? 0 : mode === "ignore" ? 1 : REJECT_CODES.indexOf(mode),
+    );
+    set(FIELD.bucketsMax, bucketsMax);
+    set(FIELD.reducesBuckets, Number(reduces));
+    set(FIELD.isFirstPass, Number(isFirstPass));
+    set(FIELD.generation, generation);
+    set(FIELD.minute, limits.minute ?? 0);
+    set(FIELD.wantsZeros, Number(isFirstPass && limits.wantsZeros === true));
+  }
+
   /** May grow the memory. */
   #writeHaLabels({ clusterLabel, replicaLabel, pairsMax }: HaLabels): HaControl {
     const names = Buffer.from(clusterLabel + replicaLabel);
@@ -360,7 +339,8 @@ export class IntakeKernel {
   #newPairs(): HaPair[] {
     const count = this.#control.getUint32(108, true);
     if (count === 0) return [];
-    return readHaPairs(this.#kernel.memory.buffer, this.#output(OUTPUT.newHaPairs), count);
+    const at = this.#kernel.intakeOutput(OUTPUT.newHaPairs);
+    return readHaPairs(this.#kernel.memory.buffer, at, count);
   }
 
   #failure(code: number): IntakeFailure {
@@ -371,99 +351,5 @@ export class IntakeKernel {
       declaredBytes: this.#control.getUint32(100, true),
       offsetBytes: this.#control.getUint32(120, true),
     };
-  }
-
-  #rows(pairs: readonly HaPair[] | undefined): IntakeRows {
-    const control = this.#control;
-    const memory = this.#kernel.memory.buffer;
-    const rows = control.getUint32(64, true);
-    const samples = control.getUint32(68, true);
-    const latest = control.getBigInt64(112, true);
-    const problems = this.#problems();
-    const labels = this.#labels(rows);
-    return {
-      kind: "rows",
-      seriesCount: rows,
-      ids: new Uint8Array(memory, this.#output(OUTPUT.ids), 16 * rows),
-      sampleOffsets: new Uint32Array(memory, this.#output(OUTPUT.offsets), rows + 1),
-      timestampsMs: new BigInt64Array(memory, this.#output(OUTPUT.times), samples),
-      values: new Float64Array(memory, this.#output(OUTPUT.values), samples),
-      tokens: new Uint32Array(memory, this.#output(OUTPUT.tokens), rows),
-      ...(pairs === undefined ? {} : { ha: { numbers: this.#haNumbers(rows), pairs } }),
-      ...(labels.bytes.length > 0 ? { labels } : {}),
-      counts: {
-        series: control.getUint32(72, true),
-        samples: control.getUint32(76, true),
-        exemplars: control.getUint32(80, true),
-        histograms: control.getUint32(84, true),
-        metadata: control.getUint32(88, true),
-        unknownToTable: control.getUint32(96, true),
-        droppedSamples: control.getUint32(124, true),
-        decodedBytes: control.getUint32(100, true),
-      },
-      latestTimeMs: latest === NO_TIME ? undefined : Number(latest),
-      rejections: problems.length === 0 ? [] : this.#rejections(),
-      problems,
-    };
-  }
-
-  #haNumbers(rows: number): Uint32Array {
-    const memory = this.#kernel.memory.buffer;
-    return rows === 0
-      ? new Uint32Array(0)
-      : new Uint32Array(memory, this.#output(OUTPUT.haPairs), rows);
-  }
-
-  #labels(rows: number): { bytes: Uint8Array; offsets: Uint32Array } {
-    const memory = this.#kernel.memory.buffer;
-    const offsets = new Uint32Array(memory, this.#output(OUTPUT.labelOffsets), rows + 1);
-    const bytes = new Uint8Array(memory, this.#output(OUTPUT.labels), offsets[rows] ?? 0);
-    return { bytes, offsets };
-  }
-
-  #output(which: number): number {
-    return this.#kernel.intakeOutput(which);
-  }
-
-  #rejections(): Rejection[] {
-    const found: Rejection[] = [];
-    REJECT_CODES.forEach((code, index) => {
-      const at = COUNTERS_AT + 8 * index;
-      const series = this.#control.getUint32(at, true);
-      if (code === "" || series === 0) return;
-      found.push({ code, series, samples: this.#control.getUint32(at + 4, true) });
-    });
-    return found;
-  }
-
-  #problems(): SeriesProblem[] {
-    const count = this.#control.getUint32(104, true);
-    return Array.from({ length: count }, (_, index) =>
-      this.#problem(RECORDS_AT + RECORD_BYTES * index),
-    );
-  }
-
-  #problem(at: number): SeriesProblem {
-    const control = this.#control;
-    const memory = this.#kernel.memory.buffer;
-    const code = REJECT_CODES[control.getUint32(at, true)];
-    assert(code !== undefined && code !== "", "unknown code of a rejected series");
-    const seriesAt = this.#output(OUTPUT.decoded) + control.getUint32(at + 8, true);
-    const seriesBytes = control.getUint32(at + 12, true);
-    const whole = seriesBytes <= PROBLEM_SERIES_BYTES_MAX;
-    return {
-      code,
-      seriesIndex: control.getUint32(at + 4, true),
-      series: new Uint8Array(memory, seriesAt, whole ? seriesBytes : 0).slice(),
-      labelCount: control.getUint32(at + 16, true),
-      labelName: this.#recordText(at + 48, control.getUint32(at + 20, true)),
-      labelValue: this.#recordText(at + 256, control.getUint32(at + 24, true)),
-      timestampMs: control.getBigInt64(at + 32, true),
-    };
-  }
-
-  #recordText(at: number, lengthBytes: number): string {
-    const kept = Math.min(lengthBytes, RECORD_TEXT_BYTES);
-    return utf8.decode(new Uint8Array(this.#kernel.memory.buffer, this.#controlAt + at, kept));
   }
 }

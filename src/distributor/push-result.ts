@@ -1,0 +1,118 @@
+/** What a sender is told about a push that was decoded, or could not be. */
+import type { IntakeLimits, IntakeRows } from "../kernel/host/intake.ts";
+import type { IntakeFailure, IntakeFormat } from "../kernel/host/intake-layout.ts";
+import type { Limits } from "../model/limits.ts";
+import type { RejectedSamples } from "../rpc/ingester.ts";
+import type { ExtrasOutcome } from "./extras-store.ts";
+import type { KeptRows } from "./ha-dedup.ts";
+import { expandedSizeText, problemText, summaryText, writeMessageSizeText } from "./messages.ts";
+import {
+  DEDUPLICATED,
+  invalid,
+  type PushCounts,
+  type PushOutcome,
+  STORED,
+} from "./push-outcome.ts";
+import { refusalsOf } from "./refusals.ts";
+
+/** What is known of a request after decoding; holds no view of kernel memory. */
+export interface Intake extends KeptRows, Pick<IntakeRows, "problems" | "rejections" | "counts"> {
+  readonly tenant: string;
+  readonly body: Uint8Array;
+  readonly limits: Limits;
+  readonly limitsVersion: number;
+  readonly intakeLimits: IntakeLimits;
+  /** Samples in all rows, kept or not. */
+  readonly rowSamples: number;
+  /** Members of the cluster that cannot handle native histograms. */
+  readonly oldMembers: readonly string[];
+}
+
+export interface Stored {
+  readonly rejected: readonly RejectedSamples[];
+  readonly extras: ExtrasOutcome;
+}
+
+/** Stored, deduplicated or invalid. */
+export function outcomeOf(
+  intake: Intake,
+  { rejected, extras }: Stored,
+  rowText: (row: number) => string,
+): PushOutcome {
+  const [problem] = intake.problems;
+  const lostSamples = rejected.length > 0 || problem !== undefined || intake.refusedSamples > 0;
+  if (!lostSamples && extras.refusals.length === 0) {
+    return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
+  }
+  const storedSamples = intake.samples - sum(rejected, ({ count }) => count);
+  const ofSamples = refusalsOf(intake, rejected, rowText);
+  const full = ofSamples.find(({ id }) => id === "ingester-max-series");
+  const text =
+    rejected.length === 0 && problem !== undefined
+      ? problemText(problem, intake.limits, intake.oldMembers)
+      : (full ?? ofSamples[0])?.text;
+  const sentences = [text, extras.refusals[0]?.text].flatMap((one) =>
+    one === undefined ? [] : `${one.replace(/\.$/, "")}. `,
+  );
+  const message = sentences.join("") + summaryText(ofSamples, storedSamples);
+  return { ...invalid(message), refusals: [...ofSamples, ...extras.refusals], storedSamples };
+}
+
+export function countsOf(intake: Intake, { rejected, extras }: Stored): PushCounts {
+  const { counts } = intake;
+  const rejectedSamples = sum(rejected, ({ count }) => count);
+  const accepted =
+    intake.rowSamples + counts.droppedSamples - intake.refusedSamples - rejectedSamples;
+  const rowHistograms = counts.rowHistograms - intake.refusedHistograms;
+  const rowFloats = intake.rowSamples - intake.refusedSamples - rowHistograms;
+  // An ingester of release 06bb0de does not say how many were histograms, and gets none.
+  const told = sum(rejected, ({ histograms }) => histograms ?? 0);
+  const rejectedHistograms = Math.min(rowHistograms, Math.max(told, rejectedSamples - rowFloats));
+  const histograms = rowHistograms + counts.droppedHistograms - rejectedHistograms;
+  return {
+    storedSamples: intake.samples - rejectedSamples,
+    refusedSamples: counts.samples + counts.histograms - counts.ignoredHistograms - accepted,
+    written: {
+      samples: accepted - histograms,
+      histograms,
+      exemplars: extras.exemplarsWritten + counts.droppedExemplars + intake.dedupedExemplars,
+    },
+  };
+}
+
+function sum<Item>(items: readonly Item[], count: (item: Item) => number): number {
+  return items.reduce((total, item) => total + count(item), 0);
+}
+
+export function unreadable(
+  failure: IntakeFailure,
+  format: IntakeFormat,
+  sizeBytesMax: number,
+): PushOutcome {
+  const [version, other] = format === "2.0" ? ["2.0", "1.0"] : ["1.0", "2.0"];
+  const notRequest = `the body is not a remote write ${version} request`;
+  switch (failure.kind) {
+    case "bad-snappy":
+      return invalid("the body is not a snappy block, or it is truncated");
+    case "too-large":
+      return invalid(writeMessageSizeText(failure.declaredBytes, sizeBytesMax));
+    case "labels-too-large":
+      return invalid(expandedSizeText(sizeBytesMax));
+    case "malformed":
+      return invalid(
+        `${notRequest}: malformed protobuf in the field at byte ${failure.offsetBytes}`,
+      );
+    case "wrong-version":
+      return invalid(
+        `${notRequest}, but has the fields of ${other}: check the proto parameter of the Content-Type`,
+      );
+    case "first-symbol-not-empty":
+      return invalid(`${notRequest}: its first symbol must be the empty string`);
+    case "too-many-symbols":
+      return invalid("the body has too many symbols for its size: most are repeated or unused");
+    case "too-many-samples":
+      return invalid("the body has too many samples for its size: most have no timestamp");
+    case "out-of-memory":
+      return invalid("the request is too large to decode; send smaller batches", 413);
+  }
+}

@@ -1,0 +1,230 @@
+/** What the intake kernel made of a request, read from its control block and buffers (kernel/assembly/intake-report.ts). */
+import { assert } from "../../base/assert.ts";
+import type { HaPair } from "./ha-pairs.ts";
+import { type IntakeExtras, readExtras } from "./intake-extras.ts";
+import {
+  COUNTERS_AT,
+  FIELD,
+  NO_TIME,
+  OUTPUT,
+  RECORD_BYTES,
+  RECORD_TEXT_BYTES,
+  RECORDS_AT,
+  REJECT_CODES,
+  type RejectCode,
+} from "./intake-layout.ts";
+import { Symbols } from "./intake-symbols.ts";
+
+/** The shape of rpc's SeriesBatch, and what else is known about the request. */
+export interface IntakeRows {
+  readonly kind: "rows";
+  readonly seriesCount: number;
+  readonly ids: Uint8Array;
+  readonly sampleOffsets: Uint32Array;
+  readonly timestampsMs: BigInt64Array;
+  readonly values: Float64Array;
+  /** Absent if all samples are floats. */
+  readonly histograms?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
+  /** Ring token of each series. */
+  readonly tokens: Uint32Array;
+  /**
+   * With HA on: of each row the number of its pair, which is `pairs[number - 1]`; 0 for a row of no pair, HA_PAIR_REFUSED for
+   * one of a pair that is one too many.
+   */
+  readonly ha?: { readonly numbers: Uint32Array; readonly pairs: readonly HaPair[] };
+  /** Of series that were new to the table of known series; the others' are empty. */
+  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
+  /** Absent if there are none. */
+  readonly extras?: IntakeExtras | undefined;
+  /** Rows whose series has a new created timestamp, rising; they have their labels. Absent if there are none. */
+  readonly zeros?: readonly { readonly row: number; readonly timeMs: number }[] | undefined;
+  readonly counts: IntakeCounts;
+  /** Newest timestamp among the rows; undefined without samples. */
+  readonly latestTimeMs: number | undefined;
+  /** By reason, only those that occurred, in order of the codes. */
+  readonly rejections: readonly Rejection[];
+  /** The first series with something wrong, at most eight. */
+  readonly problems: readonly SeriesProblem[];
+}
+
+export interface IntakeCounts {
+  /** As they came, valid or not. */
+  readonly series: number;
+  /** Floats only. */
+  readonly samples: number;
+  readonly exemplars: number;
+  readonly histograms: number;
+  readonly metadata: number;
+  /** Series that the table did not know. */
+  readonly unknownToTable: number;
+  /** Of series that `relabel` drops: samples of both kinds, the histograms among them, and exemplars. */
+  readonly droppedSamples: number;
+  readonly droppedHistograms: number;
+  readonly droppedExemplars: number;
+  /** Histograms in the rows, passed over in the mode "ignore", and reduced in resolution. */
+  readonly rowHistograms: number;
+  readonly ignoredHistograms: number;
+  readonly reducedHistograms: number;
+  readonly decodedBytes: number;
+  /** In 2.0, an upper bound of the canonical label bytes of all series, unless relabelling adds some. */
+  readonly labelBytes: number;
+}
+
+export interface Rejection {
+  readonly code: RejectCode;
+  readonly series: number;
+  /** Of rejected series all; of "sample-duplicate-timestamp" those dropped, the series itself is kept. */
+  readonly samples: number;
+}
+
+/** Strings here are made from at most 200 bytes; bytes that are no UTF-8 show as U+FFFD. */
+export interface SeriesProblem {
+  readonly code: RejectCode;
+  readonly seriesIndex: number;
+  /** A TimeSeries message of 1.0 with the labels: a copy. */
+  readonly series: Uint8Array;
+  readonly labelCount: number;
+  readonly labelName: string;
+  readonly labelValue: string;
+  readonly timestampMs: bigint;
+  /** Of a code about a histogram or a symbol: the two numbers that its message shows. */
+  readonly details: readonly [number, number];
+}
+
+/** Enough of a series for its message (200 characters of text), and a bound on what is copied. */
+const PROBLEM_SERIES_BYTES_MAX = 1 << 20;
+
+const utf8 = new TextDecoder();
+
+interface Decoded {
+  /** The address of a buffer of OUTPUT. */
+  readonly output: (which: number) => number;
+  /** Undefined: HA is off. */
+  readonly pairs: readonly HaPair[] | undefined;
+  readonly hasSymbols: boolean;
+}
+
+/** `control` is a view of the kernel's memory. */
+export function readRows(control: DataView, decoded: Decoded): IntakeRows {
+  const { output, pairs } = decoded;
+  const memory = control.buffer;
+  const rows = control.getUint32(64, true);
+  const samples = control.getUint32(68, true);
+  const latest = control.getBigInt64(112, true);
+  const counts = countsOf(control);
+  const problems = Array.from({ length: control.getUint32(104, true) }, (_, index) =>
+    problemOf(control, RECORDS_AT + RECORD_BYTES * index, decoded),
+  );
+  const column = (bytesAt: number, offsetsAt: number, count: number): IntakeRows["labels"] => {
+    const offsets = new Uint32Array(memory, output(offsetsAt), count + 1);
+    if (offsets[count] === 0) return undefined;
+    return { bytes: new Uint8Array(memory, output(bytesAt), offsets[count]), offsets };
+  };
+  const labels = column(OUTPUT.labels, OUTPUT.labelOffsets, rows);
+  return {
+    kind: "rows",
+    seriesCount: rows,
+    ids: new Uint8Array(memory, output(OUTPUT.ids), 16 * rows),
+    sampleOffsets: new Uint32Array(memory, output(OUTPUT.offsets), rows + 1),
+    timestampsMs: new BigInt64Array(memory, output(OUTPUT.times), samples),
+    values: new Float64Array(memory, output(OUTPUT.values), samples),
+    histograms:
+      counts.rowHistograms === 0
+        ? undefined
+        : column(OUTPUT.histogramBytes, OUTPUT.histogramOffsets, samples),
+    tokens: new Uint32Array(memory, output(OUTPUT.tokens), rows),
+    extras: extrasOf(control, decoded),
+    zeros: zerosOf(control, decoded),
+    counts,
+    latestTimeMs: latest === NO_TIME ? undefined : Number(latest),
+    rejections: problems.length === 0 ? [] : rejectionsOf(control),
+    problems,
+    ...(pairs === undefined
+      ? {}
+      : { ha: { numbers: new Uint32Array(memory, output(OUTPUT.haPairs), rows), pairs } }),
+    ...(labels === undefined ? {} : { labels }),
+  };
+}
+
+function countsOf(control: DataView): IntakeCounts {
+  const count = (at: number): number => control.getUint32(at, true);
+  return {
+    series: count(72),
+    samples: count(76),
+    exemplars: count(80),
+    histograms: count(84),
+    metadata: count(88),
+    unknownToTable: count(96),
+    droppedSamples: count(124),
+    droppedHistograms: count(FIELD.droppedHistograms),
+    droppedExemplars: count(FIELD.droppedExemplars),
+    rowHistograms: count(FIELD.rowHistograms),
+    ignoredHistograms: count(FIELD.ignoredHistograms),
+    reducedHistograms: count(FIELD.reducedHistograms),
+    decodedBytes: count(100),
+    labelBytes: count(FIELD.labelBytes),
+  };
+}
+
+function symbolsOf(control: DataView, { output, hasSymbols }: Decoded): Symbols | undefined {
+  if (!hasSymbols) return undefined;
+  const count = control.getUint32(FIELD.symbolCount, true);
+  return new Symbols(Buffer.from(control.buffer), output(OUTPUT.symbols), count);
+}
+
+function extrasOf(control: DataView, decoded: Decoded): IntakeExtras | undefined {
+  const bytes = control.getUint32(FIELD.exemplarListBytes, true);
+  const count = control.getUint32(FIELD.metadataListed, true);
+  const excessExemplars = control.getUint32(FIELD.excessExemplars, true);
+  const excessMetadata = control.getUint32(FIELD.excessMetadata, true);
+  if (bytes + count + excessExemplars + excessMetadata === 0) return undefined;
+  return readExtras({
+    memory: Buffer.from(control.buffer),
+    symbols: symbolsOf(control, decoded),
+    exemplars: { at: decoded.output(OUTPUT.exemplars), bytes, excess: excessExemplars },
+    metadata: { at: decoded.output(OUTPUT.metadata), count, excess: excessMetadata },
+  });
+}
+
+function zerosOf(control: DataView, { output }: Decoded): IntakeRows["zeros"] {
+  const length = control.getUint32(FIELD.zerosListed, true);
+  if (length === 0) return undefined;
+  const list = new Float64Array(control.buffer, output(OUTPUT.zeros), 2 * length);
+  return Array.from({ length }, (_, at) => ({
+    row: list[2 * at] ?? 0,
+    timeMs: list[2 * at + 1] ?? 0,
+  }));
+}
+
+function rejectionsOf(control: DataView): Rejection[] {
+  return REJECT_CODES.flatMap((code, index) => {
+    const at = COUNTERS_AT + 8 * index;
+    const series = control.getUint32(at, true);
+    if (code === "" || series === 0) return [];
+    return { code, series, samples: control.getUint32(at + 4, true) };
+  });
+}
+
+function problemOf(control: DataView, at: number, decoded: Decoded): SeriesProblem {
+  const memory = control.buffer;
+  const code = REJECT_CODES[control.getUint32(at, true)];
+  assert(code !== undefined && code !== "", "unknown code of a rejected series");
+  const seriesAt = decoded.output(OUTPUT.decoded) + control.getUint32(at + 8, true);
+  const seriesBytes = control.getUint32(at + 12, true);
+  const whole = seriesBytes <= PROBLEM_SERIES_BYTES_MAX;
+  const series = new Uint8Array(memory, seriesAt, whole ? seriesBytes : 0);
+  const text = (start: number, lengthAt: number): string => {
+    const kept = Math.min(control.getUint32(at + lengthAt, true), RECORD_TEXT_BYTES);
+    return utf8.decode(new Uint8Array(memory, control.byteOffset + at + start, kept));
+  };
+  return {
+    code,
+    seriesIndex: control.getUint32(at + 4, true),
+    series: symbolsOf(control, decoded)?.asVersion1(series) ?? series.slice(),
+    labelCount: control.getUint32(at + 16, true),
+    labelName: text(48, 20),
+    labelValue: text(256, 24),
+    timestampMs: control.getBigInt64(at + 32, true),
+    details: [control.getFloat64(at + 456, true), control.getFloat64(at + 464, true)],
+  };
+}

@@ -1,0 +1,201 @@
+/** Exemplars and metric metadata of a request, from the lists that kernel/assembly/intake-extras.ts draws. */
+import protobuf from "protobufjs/light.js";
+import type { Symbols } from "./intake-symbols.ts";
+
+/** Copies, the same for either protocol version. */
+export interface IntakeExtras {
+  /** Of valid series, with or without samples. */
+  readonly exemplars: readonly IntakeExemplar[];
+  /** Each once. That of 2.0 is left out if a request had it in the same minute. */
+  readonly metadata: readonly IntakeMetadata[];
+  /** What could not be handed over. */
+  readonly skipped: readonly SkippedExtras[];
+}
+
+export interface IntakeExemplar {
+  readonly seriesId: Uint8Array;
+  /** Ring token of the series. */
+  readonly token: number;
+  /** As in `IntakeRows.ha`. */
+  readonly haNumber: number;
+  /** Canonical label bytes, after relabelling. */
+  readonly seriesLabels: Uint8Array;
+  /** As they came; U+FFFD for bytes that are no UTF-8. */
+  readonly labels: readonly { readonly name: string; readonly value: string }[];
+  readonly value: number;
+  readonly timestampMs: number;
+}
+
+export interface IntakeMetadata {
+  readonly metricFamily: string;
+  /** As `/api/v1/metadata` shows it. */
+  readonly type: string;
+  readonly help: string;
+  readonly unit: string;
+}
+
+export interface SkippedExtras {
+  readonly kind: "exemplars" | "metadata";
+  readonly cause: "malformed" | "symbol-reference" | "too-long" | "too-many";
+  readonly count: number;
+}
+
+export interface ExtrasLists {
+  readonly memory: Buffer;
+  /** Undefined in 1.0. */
+  readonly symbols: Symbols | undefined;
+  readonly exemplars: { readonly at: number; readonly bytes: number; readonly excess: number };
+  readonly metadata: { readonly at: number; readonly count: number; readonly excess: number };
+}
+
+const TYPES = [
+  "unknown",
+  "counter",
+  "gauge",
+  "histogram",
+  "gaugehistogram",
+  "summary",
+  "info",
+  "stateset",
+];
+
+/** Series of these types carry their family's name with a suffix. */
+const SUFFIXES: Readonly<Record<string, RegExp>> = {
+  histogram: /(?<=.)_(?:bucket|count|sum)$/,
+  gaugehistogram: /(?<=.)_(?:bucket|gcount|gsum|count|sum)$/,
+  summary: /(?<=.)_(?:count|sum)$/,
+};
+
+/** Well above the 128 characters that an exemplar's labels may have. Bounds what references to long symbols expand to. */
+const EXEMPLAR_LABEL_BYTES_MAX = 4096;
+
+const valueAndTime = { value: { type: "double", id: 2 }, timestamp: { type: "int64", id: 3 } };
+const root = protobuf.Root.fromJSON({
+  nested: {
+    Label: { fields: { name: { type: "bytes", id: 1 }, value: { type: "bytes", id: 2 } } },
+    Exemplar: { fields: { labels: { rule: "repeated", type: "Label", id: 1 }, ...valueAndTime } },
+    ExemplarV2: { fields: { refs: { rule: "repeated", type: "uint32", id: 1 }, ...valueAndTime } },
+    Metadata: {
+      fields: {
+        type: { type: "int32", id: 1 },
+        name: { type: "bytes", id: 2 },
+        help: { type: "bytes", id: 4 },
+        unit: { type: "bytes", id: 5 },
+      },
+    },
+  },
+});
+const exemplarType = root.lookupType("Exemplar");
+const exemplarV2Type = root.lookupType("ExemplarV2");
+const metadataType = root.lookupType("Metadata");
+
+interface ExemplarMessage {
+  readonly labels: readonly { readonly name: Buffer; readonly value: Buffer }[];
+  readonly refs: readonly number[];
+  readonly value: number;
+  readonly timestamp: Parameters<typeof protobuf.util.LongBits.from>[0];
+}
+
+type MetadataMessage = Readonly<Record<"name" | "help" | "unit", Buffer>> & { type: number };
+
+type Skip = (kind: SkippedExtras["kind"], cause: SkippedExtras["cause"], count?: number) => void;
+
+export function readExtras(lists: ExtrasLists): IntakeExtras {
+  const skipped = new Map<string, SkippedExtras>();
+  const skip: Skip = (kind, cause, count = 1) => {
+    const before = skipped.get(kind + cause)?.count ?? 0;
+    if (count > 0) skipped.set(kind + cause, { kind, cause, count: before + count });
+  };
+  skip("exemplars", "too-many", lists.exemplars.excess);
+  skip("metadata", "too-many", lists.metadata.excess);
+  const exemplars = readExemplars(lists, skip);
+  const metadata = readMetadata(lists, skip);
+  return { exemplars, metadata, skipped: [...skipped.values()] };
+}
+
+function readExemplars({ memory, symbols, exemplars }: ExtrasLists, skip: Skip): IntakeExemplar[] {
+  const list = Buffer.from(memory.subarray(exemplars.at, exemplars.at + exemplars.bytes));
+  const found: IntakeExemplar[] = [];
+  for (let at = 0; at < list.length; ) {
+    const seriesId = list.subarray(at, at + 16);
+    const [token, haNumber] = [list.readUInt32LE(at + 16), list.readUInt32LE(at + 20)];
+    const seriesLabels = list.subarray(at + 32, at + 32 + list.readUInt32LE(at + 24));
+    let left = list.readUInt32LE(at + 28);
+    for (at += 32 + seriesLabels.length; left > 0; left--, at += 8) {
+      const start = list.readUInt32LE(at);
+      const bytes = memory.subarray(start, start + list.readUInt32LE(at + 4));
+      const message = tryDecode(symbols ? exemplarV2Type : exemplarType, bytes) as
+        | ExemplarMessage
+        | undefined;
+      const labels = message === undefined ? "malformed" : labelsOf(message, symbols);
+      if (typeof labels === "string") skip("exemplars", labels);
+      else if (message !== undefined) {
+        const { value, timestamp } = message;
+        const timestampMs = protobuf.util.LongBits.from(timestamp).toNumber();
+        found.push({ seriesId, token, haNumber, seriesLabels, labels, value, timestampMs });
+      }
+    }
+  }
+  return found;
+}
+
+function labelsOf(
+  { labels, refs }: ExemplarMessage,
+  symbols: Symbols | undefined,
+): IntakeExemplar["labels"] | SkippedExtras["cause"] {
+  // An absent field is an empty array, whose text is empty too.
+  if (symbols === undefined) {
+    return labels.map(({ name, value }) => ({ name: name.toString(), value: value.toString() }));
+  }
+  if (refs.length % 2 !== 0 || refs.some((ref) => ref >= symbols.count)) return "symbol-reference";
+  const bytes = refs.reduce((sum, ref) => sum + 1 + symbols.byteLength(ref), 0);
+  if (bytes > EXEMPLAR_LABEL_BYTES_MAX) return "too-long";
+  return Array.from({ length: refs.length / 2 }, (_, pair) => ({
+    name: symbols.text(refs[2 * pair] ?? 0),
+    value: symbols.text(refs[2 * pair + 1] ?? 0),
+  }));
+}
+
+function readMetadata({ memory, symbols, metadata }: ExtrasLists, skip: Skip): IntakeMetadata[] {
+  const found = new Map<string, IntakeMetadata>();
+  for (let index = 0; index < metadata.count; index++) {
+    const word = (at: number): number => memory.readUInt32LE(metadata.at + 16 * index + 4 * at);
+    const one =
+      symbols === undefined
+        ? metadataOfMessage(memory.subarray(word(0), word(0) + word(1)))
+        : metadataOfSeries(
+            symbols.text(word(0)),
+            word(3),
+            symbols.text(word(1)),
+            symbols.text(word(2)),
+          );
+    if (one === undefined) skip("metadata", "malformed");
+    else found.set(JSON.stringify(one), one);
+  }
+  return [...found.values()];
+}
+
+function metadataOfMessage(bytes: Buffer): IntakeMetadata | undefined {
+  const message = tryDecode(metadataType, bytes) as MetadataMessage | undefined;
+  if (message === undefined) return undefined;
+  return {
+    metricFamily: message.name.toString(),
+    type: TYPES[message.type] ?? "unknown",
+    help: message.help.toString(),
+    unit: message.unit.toString(),
+  };
+}
+
+function metadataOfSeries(name: string, code: number, help: string, unit: string): IntakeMetadata {
+  const type = TYPES[code] ?? "unknown";
+  const suffix = SUFFIXES[type];
+  return { metricFamily: suffix ? name.replace(suffix, "") : name, type, help, unit };
+}
+
+function tryDecode(type: protobuf.Type, bytes: Buffer): unknown {
+  try {
+    return type.decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
