@@ -29,7 +29,6 @@ import type { AppendLimits } from "../tsdb/head/head.ts";
 import type { HeadChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import { type ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
-import type { PushFrameHeader } from "../wire/push-frame.ts";
 import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { headGauges } from "./head-gauges.ts";
@@ -335,7 +334,7 @@ export class Ingester implements LocalIngester {
     throw new OpError("starting", `the ingester is starting (${this.#state}); retry in a moment`);
   }
 
-  #askLog(size: PushFrameHeader): void {
+  #askLog(size: PushRows["size"]): void {
     const refused = this.#wal?.admit(logBytes(size, this.#options.wal.pendingBytesMax));
     if (refused) throw refused;
   }

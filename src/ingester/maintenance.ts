@@ -238,6 +238,8 @@ export class Maintenance {
       metrics.seriesRemoved,
       metrics.outOfOrderSamples,
       metrics.activeSeries,
+      metrics.activeHistogramSeries,
+      metrics.activeHistogramBuckets,
     ]) {
       metric.remove({ user });
     }
@@ -246,6 +248,9 @@ export class Maintenance {
   #countActive(tenant: Tenant): void {
     const sinceMs = this.#deps.clock.nowMs() - this.#options.activeSeriesIdleTimeoutMs;
     this.#deps.metrics.activeSeries.set({ user: tenant.name }, tenant.head.countActive(sinceMs));
+    const { series, buckets } = tenant.head.countActiveHistograms(sinceMs);
+    this.#deps.metrics.activeHistogramSeries.set({ user: tenant.name }, series);
+    this.#deps.metrics.activeHistogramBuckets.set({ user: tenant.name }, buckets);
   }
 
   /** Lets requests that wait go first. */

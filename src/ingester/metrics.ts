@@ -100,6 +100,18 @@ function samplesMetrics(registers: Registry[]) {
       labelNames: user,
       registers,
     }),
+    activeHistogramSeries: new Gauge({
+      name: "cortex_ingester_active_native_histogram_series",
+      help: "Active series whose last sample is a native histogram.",
+      labelNames: user,
+      registers,
+    }),
+    activeHistogramBuckets: new Gauge({
+      name: "cortex_ingester_active_native_histogram_buckets",
+      help: "Buckets of the active native histogram series.",
+      labelNames: user,
+      registers,
+    }),
   };
 }
 

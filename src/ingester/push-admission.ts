@@ -1,7 +1,7 @@
 import { OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
-import type { PushFrameHeader } from "../wire/push-frame.ts";
 import type { IngesterInstanceLimits } from "./options.ts";
+import type { PushSize } from "./push-rows.ts";
 
 /**
  * Counts the pushes under way and the samples that come in, and refuses pushes by the instance limits, which protect
@@ -38,7 +38,7 @@ export class PushAdmission {
   }
 
   /** Throws if a limit is reached. `leave` with what this answers. */
-  enter(size: PushFrameHeader): number {
+  enter(size: PushSize): number {
     this.#check();
     const sizeBytes = memoryBytes(size);
     this.#requests++;
@@ -84,8 +84,8 @@ export class PushAdmission {
 }
 
 /** What the rows take in memory, give or take a few bytes. */
-function memoryBytes({ seriesCount, sampleCount, labelBytes }: PushFrameHeader): number {
-  return 20 * seriesCount + 16 * sampleCount + labelBytes;
+function memoryBytes({ seriesCount, sampleCount, labelBytes, messageBytes }: PushSize): number {
+  return 20 * seriesCount + 16 * sampleCount + labelBytes + messageBytes;
 }
 
 const LOG_OVERHEAD_BYTES = 64 * 1024;
@@ -96,15 +96,21 @@ const LOG_LABEL_IDS_BYTES_MAX = 2 ** 20;
 
 /** The most that a push can add to the log, which is asked before the head is touched. Throws if it can never fit. */
 export function logBytes(
-  { seriesCount, sampleCount, labelBytes }: PushFrameHeader,
+  { seriesCount, sampleCount, labelBytes, messageBytes }: PushSize,
   pendingBytesMax: number,
 ): number {
   // A short new label takes more for its ids than for its text.
   const idBytes = Math.min(3 * labelBytes, seriesCount * LOG_LABEL_IDS_BYTES_MAX);
   const entryBytes = labelBytes === 0 ? 0 : labelBytes + idBytes + seriesCount * LOG_SERIES_BYTES;
-  const bytes = LOG_OVERHEAD_BYTES + sampleCount * LOG_SAMPLE_BYTES + entryBytes;
+  const bytes = LOG_OVERHEAD_BYTES + sampleCount * LOG_SAMPLE_BYTES + entryBytes + messageBytes;
   // The log adds a frame header and the tenant's name.
   if (bytes + 1024 <= pendingBytesMax) return bytes;
+  if (messageBytes > entryBytes) {
+    throw new OpError(
+      "push-too-large",
+      `${sampleCount} samples with ${messageBytes} bytes of histograms do not fit the ${pendingBytesMax} bytes that the write-ahead log accepts in one write; send fewer samples per request`,
+    );
+  }
   throw new OpError(
     "push-too-large",
     `${seriesCount} series with ${labelBytes} bytes of labels and ${sampleCount} samples do not fit the ${pendingBytesMax} bytes that the write-ahead log accepts in one write; send shorter labels (see -validation.max-length-label-value)`,

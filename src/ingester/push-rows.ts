@@ -5,6 +5,7 @@ import type { SeriesBatch } from "../rpc/ingester.ts";
 import type { AppendLimits, Head } from "../tsdb/head/head.ts";
 import {
   decodePushFrame,
+  hasHistograms,
   isFailoverFrame,
   isInOrderFrame,
   type PushFrameHeader,
@@ -12,10 +13,15 @@ import {
   readPushFrameHeader,
 } from "../wire/push-frame.ts";
 
+export interface PushSize extends PushFrameHeader {
+  /** An upper bound on the bytes of all histogram messages. */
+  readonly messageBytes: number;
+}
+
 /** Rows of a push, whatever they came as. */
 export interface PushRows {
   /** For admission, before anything is decoded. */
-  readonly size: PushFrameHeader;
+  readonly size: PushSize;
   append(head: Head, limits: AppendLimits): AppendReport;
   /** The same rows in arrays that stay as they are over an await. */
   kept(): PushRows;
@@ -23,10 +29,12 @@ export interface PushRows {
 
 /** The arrays may be views of a kernel memory. */
 export function batchRows(batch: SeriesBatch): PushRows {
+  const sampleCount = batch.sampleOffsets[batch.seriesCount] ?? 0;
   const rows: PushRows = {
     size: {
       seriesCount: batch.seriesCount,
-      sampleCount: batch.sampleOffsets[batch.seriesCount] ?? 0,
+      sampleCount,
+      messageBytes: batch.histograms?.offsets[sampleCount] ?? 0,
       labelBytes: batch.labels?.bytes.length ?? 0,
     },
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
@@ -39,15 +47,17 @@ export function batchRows(batch: SeriesBatch): PushRows {
 export function frameRows(frame: Uint8Array): PushRows {
   const size = readPushFrameHeader(frame);
   if ("malformed" in size) throw malformedError(size);
+  const otherBytes = 16 * size.seriesCount + 9 * size.sampleCount + size.labelBytes;
   const rows: PushRows = {
-    size,
+    size: { ...size, messageBytes: hasHistograms(frame) ? frame.length - otherBytes : 0 },
     append(head, limits) {
       const report = head.appendFrame(frame, { ...limits, isFailover: isFailoverFrame(frame) });
       if (report) return report;
       // The kernel says no more than that; its twin says why.
       const decoded = decodePushFrame(frame);
-      assert("malformed" in decoded, "the kernel refused a push frame that its twin can read");
-      throw malformedError(decoded);
+      if ("malformed" in decoded) throw malformedError(decoded);
+      assert(hasHistograms(frame), "the kernel refused a push frame that its twin can read");
+      throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
     kept: () => rows,
   };
@@ -75,7 +85,7 @@ function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError
 }
 
 function copyBatch(batch: SeriesBatch): SeriesBatch {
-  const { seriesCount, labels, isFailover, isInOrderOnly } = batch;
+  const { seriesCount, labels, histograms, isFailover, isInOrderOnly } = batch;
   return {
     seriesCount,
     isFailover,
@@ -84,6 +94,7 @@ function copyBatch(batch: SeriesBatch): SeriesBatch {
     sampleOffsets: batch.sampleOffsets.slice(),
     timestampsMs: batch.timestampsMs.slice(),
     values: batch.values.slice(),
+    histograms: histograms && { bytes: histograms.bytes.slice(), offsets: histograms.offsets.slice() },
     ...(labels ? { labels: { bytes: labels.bytes.slice(), offsets: labels.offsets.slice() } } : {}),
   };
 }

@@ -34,3 +34,9 @@ function crossesRange(start: i64, time: i64): bool {
   rangeEnd = rangeStart + chunkRange;
   return time >= rangeEnd;
 }
+
+/** The first time after the range that `time` is in. */
+export function rangeEndOf(time: i64): i64 {
+  if (time < rangeStart || time >= rangeEnd) crossesRange(time, time);
+  return rangeEnd;
+}

@@ -5,24 +5,29 @@
  *     closed chunk record (32 bytes)
  *      0  i64 min time      16  u32 file             24  u16 data length
  *      8  i64 max time      20  u32 data offset      26  u8 flags (bit 0 = out-of-order, bit 1 = in a block being cut)
- *                                                    27  u8 encoding      28  u32 -
+ *                                                    27  u8 encoding      28  u32 data length >> 16
  *
  * The records of a series lie in one area of 2, 4, 8, … records, in the order in which they were closed.
  * The host says before each call where the next frame will lie (`setFramePosition`) and takes the frames after it.
  */
 import { bufferAddress, bufferLength, newBuffer, reserve, resetBuffer, setBufferLength } from "./buffer";
 import { crc32c } from "./crc32c";
+import { lastRecord, lastTime } from "./histogram-chunk-state";
+import { chunkAddress, chunkLength } from "./histogram-chunk-write";
+import { encodingOf } from "./histogram-record";
 import { allocArea, releaseArea } from "./memory";
+import { lastFingerprint, openHistograms, releaseOpen } from "./open-histograms";
 import * as S from "./series";
-import { openChunkBytes, releaseOpenChunk, sealOpenChunk } from "./xor-append";
+import { openChunkBytes, sealOpenChunk } from "./xor-append";
 
 export const CLOSED_BYTES: usize = 32;
 const MAX_TIME: usize = 8;
 export const FILE: usize = 16;
 export const DATA_OFFSET: usize = 20;
-export const DATA_LENGTH: usize = 24;
+const DATA_LENGTH: usize = 24;
 export const CHUNK_FLAGS: usize = 26;
 const ENCODING: usize = 27;
+const DATA_LENGTH_HIGH: usize = 28;
 
 const FRAME_HEADER_BYTES: usize = 24;
 const FRAME_CRC_BYTES: usize = 4;
@@ -58,13 +63,52 @@ function closedArea(count: u32): usize {
   return CLOSED_BYTES * (count <= 2 ? 2 : <usize>1 << (32 - clz<u32>(count - 1)));
 }
 
+// @ts-ignore: decorator
+@inline
+export function closedLength(closed: usize): u32 {
+  return <u32>load<u16>(closed, DATA_LENGTH) | (load<u32>(closed, DATA_LENGTH_HIGH) << 16);
+}
+
+export function hasClosedHistograms(record: usize): bool {
+  const at = <usize>load<u32>(record, S.CLOSED);
+  for (let i: u32 = 0; i < load<u32>(record, S.CLOSED_COUNT); i++) {
+    if (load<u8>(at + <usize>i * CLOSED_BYTES, ENCODING) != ENCODING_XOR) return true;
+  }
+  return false;
+}
+
 /** Moves the open chunk of `holder` out: a frame, and a closed record on `record` (the same but for side buffers). */
 export function closeChunk(record: usize, holder: usize, flags: u8): void {
-  const data = sealOpenChunk(holder);
-  const length = openChunkBytes(holder);
   const minTime = load<i64>(holder, S.OPEN_MIN_TIME);
-  const maxTime = load<i64>(holder, S.LAST_TIME);
-  putFrame(load<u32>(record, S.WAL_ID), minTime, maxTime, flags, data, length);
+  const state = openHistograms(holder);
+  if (state != 0) {
+    putClosedHistograms(record, state, minTime, flags);
+    store<u64>(holder, lastFingerprint(holder), S.LAST_DELTA);
+  } else {
+    putClosed(record, minTime, load<i64>(holder, S.LAST_TIME), ENCODING_XOR, flags, sealOpenChunk(holder), openChunkBytes(holder));
+  }
+  releaseOpen(holder);
+}
+
+/** A frame and a closed record for the chunk of a histogram state, which stays as it is. */
+export function putClosedHistograms(record: usize, state: usize, minTime: i64, flags: u8): void {
+  putClosed(record, minTime, lastTime(state), <u8>encodingOf(lastRecord(state)), flags, chunkAddress(state), chunkLength(state));
+}
+
+function putClosed(record: usize, minTime: i64, maxTime: i64, encoding: u8, flags: u8, data: usize, length: usize): void {
+  if (frames == 0) frames = newBuffer();
+  const size = FRAME_HEADER_BYTES + length + FRAME_CRC_BYTES;
+  const at = reserve(frames, size);
+  store<u32>(at, load<u32>(record, S.WAL_ID));
+  store<i64>(at, minTime, 4);
+  store<i64>(at, maxTime, 12);
+  store<u8>(at, encoding, 20);
+  store<u8>(at, flags | <u8>((length >> 16) << 1), 21);
+  store<u16>(at, <u16>length, 22);
+  memory.copy(at + FRAME_HEADER_BYTES, data, length);
+  store<u32>(at + FRAME_HEADER_BYTES + length, crc32c(at, <u32>(FRAME_HEADER_BYTES + length), 0));
+  setBufferLength(frames, bufferLength(frames) + size);
+
   const closed = addClosed(record);
   store<i64>(closed, minTime);
   store<i64>(closed, maxTime, MAX_TIME);
@@ -72,25 +116,9 @@ export function closeChunk(record: usize, holder: usize, flags: u8): void {
   store<u32>(closed, frameOffset + <u32>FRAME_HEADER_BYTES, DATA_OFFSET);
   store<u16>(closed, <u16>length, DATA_LENGTH);
   store<u8>(closed, flags, CHUNK_FLAGS);
-  store<u8>(closed, ENCODING_XOR, ENCODING);
-  store<u32>(closed, 0, 28);
-  frameOffset += <u32>(FRAME_HEADER_BYTES + length + FRAME_CRC_BYTES);
-  releaseOpenChunk(holder);
-}
-
-function putFrame(ref: u32, minTime: i64, maxTime: i64, flags: u8, data: usize, length: usize): void {
-  if (frames == 0) frames = newBuffer();
-  const size = FRAME_HEADER_BYTES + length + FRAME_CRC_BYTES;
-  const at = reserve(frames, size);
-  store<u32>(at, ref);
-  store<i64>(at, minTime, 4);
-  store<i64>(at, maxTime, 12);
-  store<u8>(at, ENCODING_XOR, 20);
-  store<u8>(at, flags, 21);
-  store<u16>(at, <u16>length, 22);
-  memory.copy(at + FRAME_HEADER_BYTES, data, length);
-  store<u32>(at + FRAME_HEADER_BYTES + length, crc32c(at, <u32>(FRAME_HEADER_BYTES + length), 0));
-  setBufferLength(frames, bufferLength(frames) + size);
+  store<u8>(closed, encoding, ENCODING);
+  store<u32>(closed, <u32>(length >> 16), DATA_LENGTH_HIGH);
+  frameOffset += <u32>size;
 }
 
 /** Room for one more record, its fields not set. */

@@ -24,7 +24,10 @@ import {
   putU8,
   resetBuffer,
 } from "./buffer";
-import { CLOSED_BYTES, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
+import { CLOSED_BYTES, closedLength, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
+import { lastRecord, lastTime } from "./histogram-chunk-state";
+import { chunkAddress, chunkLength } from "./histogram-chunk-write";
+import { encodingOf } from "./histogram-record";
 import {
   NAME_LENGTH,
   NAME_SYMBOL,
@@ -37,8 +40,10 @@ import {
   pairEnd,
   pairRecord,
 } from "./label-index";
+import { encodeLate, lateChunk } from "./late-histograms";
 import { alloc } from "./memory";
-import { lateCount, lateSamples, OOO_SAMPLE } from "./out-of-order";
+import { endsInHistogram, openHistograms } from "./open-histograms";
+import { hasLateHistograms, lateCount, lateSamples, OOO_SAMPLE } from "./out-of-order";
 import * as S from "./series";
 import { isOfShard } from "./series-shard";
 import { openChunkBytes, sealOpenChunk } from "./xor-append";
@@ -208,7 +213,8 @@ function putNewest(record: usize, minTime: i64, maxTime: i64): bool {
   // A series that has slept takes samples as late ones until it has caught up with the others.
   if (overlaps(record, time + 1, i64.MAX_VALUE)) return false;
   // Time and value lie side by side, as a raw sample has them.
-  putHere(time, time, ENCODING_RAW, record + S.LAST_TIME, 16);
+  if (!endsInHistogram(record)) putHere(time, time, ENCODING_RAW, record + S.LAST_TIME, 16);
+  else putHistograms(openHistograms(record), load<i64>(record, S.OPEN_MIN_TIME));
   return true;
 }
 
@@ -220,8 +226,9 @@ function putChunks(record: usize, minTime: i64, maxTime: i64): void {
     load<i64>(record, S.OPEN_MIN_TIME) <= maxTime &&
     load<i64>(record, S.LAST_TIME) >= minTime
   ) {
-    const length = openChunkBytes(record);
-    putHere(load<i64>(record, S.OPEN_MIN_TIME), load<i64>(record, S.LAST_TIME), ENCODING_XOR, sealOpenChunk(record), length);
+    const start = load<i64>(record, S.OPEN_MIN_TIME);
+    if (endsInHistogram(record)) putHistograms(openHistograms(record), start);
+    else putHere(start, load<i64>(record, S.LAST_TIME), ENCODING_XOR, sealOpenChunk(record), openChunkBytes(record));
   }
   const inOrder = chunks;
   // In-order chunks before late ones: the sort below is stable, so they win where both begin at the same time.
@@ -231,9 +238,24 @@ function putChunks(record: usize, minTime: i64, maxTime: i64): void {
     const samples = lateSamples(record);
     const start = load<i64>(samples);
     const end = load<i64>(samples + <usize>(late - 1) * OOO_SAMPLE);
-    if (start <= maxTime && end >= minTime) putHere(start, end, ENCODING_RAW, samples, <usize>late * OOO_SAMPLE);
+    if (start <= maxTime && end >= minTime) {
+      if (hasLateHistograms(record)) putLateHistograms(samples, late);
+      else putHere(start, end, ENCODING_RAW, samples, <usize>late * OOO_SAMPLE);
+    }
   }
   if (chunks > inOrder && chunks - first > 1) sortChunks(first - drainedChunks);
+}
+
+function putHistograms(state: usize, start: i64): void {
+  putHere(start, lastTime(state), encodingOf(lastRecord(state)), chunkAddress(state), chunkLength(state));
+}
+
+function putLateHistograms(samples: usize, count: u32): void {
+  for (let from: u32 = 0; from < count; ) {
+    const start = load<i64>(samples + <usize>from * OOO_SAMPLE);
+    from = encodeLate(samples, from, count);
+    putHistograms(lateChunk, start);
+  }
 }
 
 function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): void {
@@ -244,7 +266,7 @@ function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): void 
     const start = load<i64>(chunk);
     const end = load<i64>(chunk, 8);
     if (start > maxTime || end < minTime || <u32>(load<u8>(chunk, 26) & OUT_OF_ORDER_CHUNK) != flags) continue;
-    const length = <u32>load<u16>(chunk, 24);
+    const length = closedLength(chunk);
     putChunk(start, end, load<u8>(chunk, 27), load<u32>(chunk, 16), load<u32>(chunk, 20), length);
   }
 }

@@ -17,8 +17,8 @@ import {
   closeChunk,
   CHUNK_FLAGS,
   CLOSED_BYTES,
+  closedLength,
   CUT_CHUNK,
-  DATA_LENGTH,
   DATA_OFFSET,
   dropCut,
   FILE,
@@ -26,14 +26,18 @@ import {
 } from "./closed-chunks";
 import { entriesBuffer, ENTRY_REMOVE } from "./head";
 import { dropSeries } from "./head-series";
+import { chunkLength } from "./histogram-chunk-write";
+import { messageBytes } from "./late-histograms";
 import { alloc } from "./memory";
-import { closeLateBefore, lateCount } from "./out-of-order";
+import { openHistograms } from "./open-histograms";
+import { closeLateBefore, hasLateHistograms, lateCount, lateSamples } from "./out-of-order";
 import * as S from "./series";
 import { findByWalId, SERIES } from "./wal-ids";
 
 export const ENTRY_CUT: u32 = 5;
 export const ENTRY_TRIM: u32 = 6;
 const COLUMNS: usize = 8;
+const SLICE_BYTES: usize = 4 << 20;
 
 /** Marks what is older than `before` in series [fromRef, toRef). Returns how many chunks have the mark. */
 export function cutSlice(before: i64, fromRef: u32, toRef: u32): u32 {
@@ -131,7 +135,7 @@ function putMarked(record: usize): u32 {
     putF64(cutColumn(3), <f64>load<i64>(closed));
     putU32(cutColumn(4), load<u32>(closed, FILE));
     putU32(cutColumn(5), load<u32>(closed, DATA_OFFSET));
-    putU32(cutColumn(6), load<u16>(closed, DATA_LENGTH));
+    putU32(cutColumn(6), closedLength(closed));
     found++;
   }
   return found;
@@ -167,4 +171,34 @@ export function trimAll(): bool {
   const end = S.seriesEnd();
   for (let ref = S.nextLive(0, end); ref < end; ref = S.nextLive(ref + 1, end)) dropCut(S.recordOf(ref));
   return true;
+}
+
+/**
+ * Closes the open chunks of series [fromRef, toRef) whose last sample is older than `before`: their bytes leave as
+ * frames, and the series goes on with a new chunk. Nothing of it is logged: a replay builds the open chunk again, and
+ * a state entry says what is closed. Returns how many there were.
+ */
+export function closeIdleSlice(before: i64, fromRef: u32, toRef: u32): u32 {
+  let closed: u32 = 0;
+  const end = min<u32>(toRef, S.seriesEnd());
+  for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
+    const record = S.recordOf(ref);
+    if (load<u32>(record, S.OPEN_CHUNK) == 0 || load<i64>(record, S.LAST_TIME) >= before) continue;
+    closeChunk(record, record, 0);
+    closed++;
+  }
+  return closed;
+}
+
+/** Where a slice from `fromRef` on must end so that closing its histograms makes no more than a few MiB of frames. */
+export function closingSliceEnd(fromRef: u32, toRef: u32): u32 {
+  let bytes: usize = 0;
+  const end = min<u32>(toRef, S.seriesEnd());
+  for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
+    const record = S.recordOf(ref);
+    if (openHistograms(record) != 0) bytes += chunkLength(openHistograms(record));
+    if (hasLateHistograms(record)) bytes += messageBytes(lateSamples(record), lateCount(record));
+    if (bytes >= SLICE_BYTES) return ref + 1;
+  }
+  return toRef;
 }

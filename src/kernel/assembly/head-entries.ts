@@ -10,17 +10,32 @@
  *     4 remove   varint ref
  *     5 cut      i64 time, varint first ref, varint ref after the last: what is older is going into a block  (head-cut.ts)
  *     6 trim     that block is durable, and the head forgets what went into it
+ *     7 state    of a series with histograms: as 3 with histogram flags, then varint length and bytes of the open histogram chunk,
+ *                u8 late histograms, each i64 time, varint length, message
  *
  * Refs and pair ids in entries are WAL ids (wal-ids.ts).
  */
 import { bufferLength, putBytes, putU8, putVarint, reserve, setBufferLength } from "./buffer";
-import { CLOSED_BYTES, maxClosedTime, minClosedTime, restoreClosed } from "./closed-chunks";
+import { CLOSED_BYTES, hasClosedHistograms, maxClosedTime, minClosedTime, restoreClosed } from "./closed-chunks";
 import { ENTRY_CUT, ENTRY_TRIM, replayCut, trimAll } from "./head-cut";
 import { CHUNK_SAMPLES, ENTRY_REMOVE, noteTimes } from "./head";
+import { parseMessage } from "./head-histograms";
 import { createFromPairs, dropSeries, putSeriesHead } from "./head-series";
+import { chunkAddress, chunkLength } from "./histogram-chunk-write";
 import { definePair, ENTRY_PAIR, ENTRY_SERIES, logPair, pairEnd, pairExists, pairWalId } from "./label-index";
+import { messageAt, messageLength } from "./late-histograms";
 import { allocArea, releaseArea } from "./memory";
-import { lateCount, lateSamples, lateIsWhole, OOO_SAMPLE, restoreLate } from "./out-of-order";
+import { endsInHistogram, openHistograms, releaseOpen, restoreOpenHistograms, setHistogramFlags } from "./open-histograms";
+import {
+  addLateMessage,
+  FULL_OF_HISTOGRAMS,
+  hasLateHistograms,
+  lateCount,
+  lateIsWhole,
+  lateSamples,
+  OOO_SAMPLE,
+  restoreLate,
+} from "./out-of-order";
 import * as R from "./reader";
 import { Reader } from "./reader";
 import * as S from "./series";
@@ -28,6 +43,9 @@ import { findByWalId, PAIRS, SERIES, WAL_IDS_MAX } from "./wal-ids";
 import { openChunkBytes, openChunkIsWhole, releaseOpenChunk, sealOpenChunk } from "./xor-append";
 
 const ENTRY_STATE: u32 = 3;
+/** A tag of its own, so that a release without histograms refuses the WAL. */
+const ENTRY_HISTOGRAM_STATE: u32 = 7;
+const FLAGS_SHIFT: u32 = 3;
 /** A chunk area has this much slack behind its bytes (xor-append.ts). */
 const CHUNK_SLACK: usize = 9;
 
@@ -40,7 +58,7 @@ export function replayEntries(at: usize, length: usize): i32 {
     let good = false;
     if (tag == ENTRY_PAIR) good = readPair(reader);
     else if (tag == ENTRY_SERIES) good = readSeries(reader) != MALFORMED;
-    else if (tag == ENTRY_STATE) good = readSeriesState(reader);
+    else if (tag == ENTRY_STATE || tag == ENTRY_HISTOGRAM_STATE) good = readSeriesState(reader, tag != ENTRY_STATE);
     else if (tag == ENTRY_REMOVE) good = readRemoval(reader);
     else if (tag == ENTRY_CUT) good = readCut(reader);
     else if (tag == ENTRY_TRIM) good = trimAll();
@@ -135,14 +153,15 @@ export function exportSeries(log: usize, from: u32, bytesMax: usize): u32 {
 }
 
 function putState(log: usize, record: usize): void {
-  putU8(log, ENTRY_STATE);
+  const hasHistograms = endsInHistogram(record) || hasLateHistograms(record) || hasClosedHistograms(record);
+  putU8(log, hasHistograms ? ENTRY_HISTOGRAM_STATE : ENTRY_STATE);
   putSeriesHead(log, record);
   const closed: u32 = load<u32>(record, S.CLOSED_COUNT);
   putVarint(log, closed);
   putBytes(log, load<u32>(record, S.CLOSED), <usize>closed * CLOSED_BYTES);
-  putU8(log, 0);
+  putU8(log, (load<u8>(record, S.FLAGS) & S.HISTOGRAM_FLAGS) >> FLAGS_SHIFT);
   putBytes(log, record + S.LAST_TIME, 24);
-  const samples: u32 = load<u32>(record, S.OPEN_CHUNK) == 0 ? 0 : load<u8>(record, S.OPEN_SAMPLES);
+  const samples: u32 = load<u32>(record, S.OPEN_CHUNK) == 0 || endsInHistogram(record) ? 0 : load<u8>(record, S.OPEN_SAMPLES);
   putU8(log, samples);
   if (samples != 0) {
     putBytes(log, record + S.OPEN_MIN_TIME, 8);
@@ -153,37 +172,73 @@ function putState(log: usize, record: usize): void {
     setBufferLength(log, bufferLength(log) + 2);
     putBytes(log, sealOpenChunk(record), openChunkBytes(record));
   }
-  const late = lateCount(record);
+  const late = hasLateHistograms(record) ? 0 : lateCount(record);
   putU8(log, late);
   if (late != 0) putBytes(log, lateSamples(record), <usize>late * OOO_SAMPLE);
+  if (hasHistograms) putHistograms(log, record);
+}
+
+function putHistograms(log: usize, record: usize): void {
+  const state = openHistograms(record);
+  putVarint(log, state == 0 ? 0 : chunkLength(state));
+  if (state != 0) putBytes(log, chunkAddress(state), chunkLength(state));
+  const late = hasLateHistograms(record) ? lateCount(record) : 0;
+  const samples = lateSamples(record);
+  putU8(log, late);
+  for (let i: u32 = 0; i < late; i++) {
+    putBytes(log, samples + <usize>i * OOO_SAMPLE, 8);
+    putVarint(log, messageLength(samples, i));
+    putBytes(log, messageAt(samples, i), messageLength(samples, i));
+  }
+}
+
+function readHistograms(reader: Reader, record: usize): bool {
+  const length = <u32>R.readSlice(reader);
+  if (length != 0 && !(endsInHistogram(record) && restoreOpenHistograms(record, R.sliceAddress, length))) return false;
+  const late = R.readU8(reader);
+  if (late > FULL_OF_HISTOGRAMS || (late != 0 && lateCount(record) != 0)) return false;
+  let previous: i64 = 0;
+  for (let i: u32 = 0; i < late; i++) {
+    const time = load<i64>(R.readFixed(reader, 8));
+    const bytes = R.readSlice(reader);
+    if (bytes == 0 || (i != 0 && time <= previous) || parseMessage(R.sliceAddress, bytes) == 0) return false;
+    addLateMessage(record, time, R.sliceAddress, bytes);
+    previous = time;
+  }
+  return !R.failed(reader);
 }
 
 /** Puts a series into the state it was exported in, whatever it was before. */
-function readSeriesState(reader: Reader): bool {
+function readSeriesState(reader: Reader, hasHistograms: bool): bool {
   const found = readSeries(reader);
   if (found < 0) return false;
   const record = S.recordOf(<u32>found);
   const closed = <u32>R.readVarint(reader);
   if (R.failed(reader) || <usize>closed > R.left(reader) / CLOSED_BYTES) return false;
   const closedAt = R.readFixed(reader, <usize>closed * CLOSED_BYTES);
-  R.readU8(reader);
+  const flags = (R.readU8(reader) << FLAGS_SHIFT) & (hasHistograms ? u32.MAX_VALUE : 0);
   const last = R.readFixed(reader, 24);
   const samples = R.readU8(reader);
-  if (R.failed(reader) || samples > CHUNK_SAMPLES) return false;
+  if (R.failed(reader) || samples > CHUNK_SAMPLES || (flags & ~S.HISTOGRAM_FLAGS) != 0) return false;
+  if (flags != 0 && samples != 0) return false;
   restoreClosed(record, closedAt, closed);
-  if (load<u32>(record, S.OPEN_CHUNK) != 0) releaseOpenChunk(record);
+  releaseOpen(record);
+  setHistogramFlags(record, flags);
   memory.copy(record + S.LAST_TIME, last, 24);
   if (samples != 0 && !readOpenChunk(reader, record, samples)) return false;
   const late = R.readU8(reader);
   const lateAt = R.readFixed(reader, <usize>late * OOO_SAMPLE);
   if (R.failed(reader) || !lateIsWhole(lateAt, late)) return false;
   restoreLate(record, lateAt, late);
+  if (hasHistograms && !readHistograms(reader, record)) return false;
   let first = minClosedTime(record, i64.MAX_VALUE);
-  if (samples != 0) first = min<i64>(first, load<i64>(record, S.OPEN_MIN_TIME));
-  if (late != 0) first = min<i64>(first, load<i64>(lateAt));
-  // A series may have nothing but out-of-order samples.
+  if (load<u32>(record, S.OPEN_CHUNK) != 0) first = min<i64>(first, load<i64>(record, S.OPEN_MIN_TIME));
   let newest = maxClosedTime(record, load<i64>(record, S.LAST_TIME));
-  if (late != 0) newest = max<i64>(newest, load<i64>(lateAt + <usize>(late - 1) * OOO_SAMPLE));
+  // A series may have nothing but out-of-order samples.
+  if (lateCount(record) != 0) {
+    first = min<i64>(first, load<i64>(lateSamples(record)));
+    newest = max<i64>(newest, load<i64>(lateSamples(record) + <usize>(lateCount(record) - 1) * OOO_SAMPLE));
+  }
   noteTimes(newest, first);
   return true;
 }

@@ -3,11 +3,11 @@ import { putBytes, putU8, putVarint } from "./buffer";
 import { releaseClosed } from "./closed-chunks";
 import { addPosting, ENTRY_SERIES, indexGrowth, internPair, pairRecord, pairWalId, POSTINGS } from "./label-index";
 import { allocArea, hasRoom, releaseArea } from "./memory";
+import { releaseOpen } from "./open-histograms";
 import { releaseLate } from "./out-of-order";
 import { postingsGrowth } from "./postings";
 import * as R from "./reader";
 import * as S from "./series";
-import { releaseOpenChunk } from "./xor-append";
 
 /** Labels in canonical label bytes, or -1 if they are malformed. */
 export function countLabels(at: usize, end: usize): i32 {
@@ -71,9 +71,18 @@ export function putSeriesHead(log: usize, record: usize): void {
 
 /** A series and everything it holds goes; its postings stay until `purgePostings`. */
 export function dropSeries(record: usize, ref: u32): void {
-  if (load<u32>(record, S.OPEN_CHUNK) != 0) releaseOpenChunk(record);
+  releaseOpen(record);
   releaseClosed(record);
   releaseLate(record);
   releaseArea(load<u32>(record, S.PAIRS), <usize>load<u16>(record, S.PAIR_COUNT) << 2);
   S.removeSeries(ref);
+}
+
+export function labelsAreWhole(seriesCount: u32, labels: usize, labelOffsets: usize): bool {
+  for (let i: u32 = 0; i < seriesCount; i++) {
+    const start = load<u32>(labelOffsets + (<usize>i << 2));
+    const end = load<u32>(labelOffsets + (<usize>i << 2), 4);
+    if (countLabels(labels + start, labels + end) < 0) return false;
+  }
+  return true;
 }

@@ -2,7 +2,8 @@
  * The head of one tenant: takes samples, decides what becomes of each, and says what must go to the WAL.
  *
  *     input of appendBatch       ids 16*i, sample offsets u32 (count + 1), times i64, values f64 (see rpc/ingester.ts),
- *                                optionally canonical label bytes with offsets (none for a series: not sent)
+ *                                optionally canonical label bytes with offsets (none for a series: not sent),
+ *                                optionally histogram messages with offsets (none for a sample: a float)
  *     rows buffer                WAL rows of the accepted samples (wal-rows.ts)
  *     entries buffer             WAL entries: new pairs, new series, removals (label-index.ts, entries below)
  *     frames buffer              closed chunks for the head-chunk file (closed-chunks.ts)
@@ -24,17 +25,20 @@
  */
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./buffer";
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
-import { closeChunk, markFiles, minClosedTime } from "./closed-chunks";
+import { closeChunk, framesLength, markFiles, minClosedTime } from "./closed-chunks";
 import { isCovered } from "./failover";
-import { countLabels, createFromLabels } from "./head-series";
+import { appendHistogram, messagesAreValid, parseMessage, staleMarkerFor } from "./head-histograms";
+import { createFromLabels, labelsAreWhole } from "./head-series";
+import { fingerprint, STALE_SUM, SUM } from "./histogram-record";
 import { purgePostings } from "./label-index";
 import { alloc, hasRoom } from "./memory";
 import { isMetricFull } from "./metric-limit";
-import { CONFLICT, insertLate, lateCount, lateSamples, SAME } from "./out-of-order";
+import { endsInHistogram, findOpenHistogram, lastFingerprint, setHistogramFlags } from "./open-histograms";
+import { compareToHistogram, CONFLICT, insertLate, insertLateHistogram, lateCount, lateSamples, SAME } from "./out-of-order";
 import { BLOCK, blockRecord, blockRow, initBlock, setBlockRecord, warmBlock } from "./row-block";
 import * as S from "./series";
 import { findByWalId, SERIES } from "./wal-ids";
-import { beginRows, nextRow, openRows, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
+import { beginRows, nextRow, openRows, putHistogramRow, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
 import { appendSample, findInOpenChunk, openChunk } from "./xor-append";
 
 export const ENTRY_REMOVE: u32 = 4;
@@ -51,6 +55,8 @@ const FULL: usize = 120;
 
 const NO_TIME: i64 = i64.MIN_VALUE;
 export const CHUNK_SAMPLES: u32 = 120;
+/** A byte of a message can be a bucket, which takes 16 in an area up to twice as large, and more while it is written. */
+const HISTOGRAM_MEMORY_FACTOR: u64 = 64;
 
 let rows: usize = 0;
 let entries: usize = 0;
@@ -65,6 +71,9 @@ let lateWindow: i64 = 0;
 /** Accepted samples before this are told in the report. */
 let toldBefore: i64 = NO_TIME;
 let isFailover = false;
+/** Of the histogram that is being appended. */
+let message: usize = 0;
+let messageLength: usize = 0;
 
 export function initHead(rangeMs: i64): void {
   rows = newBuffer();
@@ -130,8 +139,8 @@ export function resetOutput(): void {
 }
 
 /**
- * Appends a batch. `labels` and `labelOffsets` are 0 when labels did not come along.
- * Returns 0, or -1 if the offsets or label bytes are malformed (then nothing was appended).
+ * Appends a batch. `labels` and `labelOffsets` are 0 when labels did not come along, `messageOffsets` when all samples are floats.
+ * Returns 0, -1 if the label bytes are malformed or -2 if a message is (then nothing was appended).
  */
 export function appendBatch(
   seriesCount: u32,
@@ -141,10 +150,13 @@ export function appendBatch(
   values: usize,
   labels: usize,
   labelOffsets: usize,
+  messages: usize,
+  messageOffsets: usize,
   seriesMax: u32,
   lateWindowMs: i64,
 ): i32 {
   if (labels != 0 && !labelsAreWhole(seriesCount, labels, labelOffsets)) return -1;
+  if (messageOffsets != 0 && !messagesAreValid(load<u32>(offsets + (<usize>seriesCount << 2)), messages, messageOffsets)) return -2;
   memory.fill(report, 0, REPORT_BYTES);
   store<i64>(report, NO_TIME, 16);
   store<i64>(report, i64.MAX_VALUE, OLDEST_TOLD);
@@ -179,8 +191,15 @@ export function appendBatch(
       const to = load<u32>(offsets + (<usize>i << 2), 4);
       for (let s = load<u32>(offsets + (<usize>i << 2)); s < to; s++) {
         const time = load<i64>(times + (<usize>s << 3));
-        const value = load<u64>(values + (<usize>s << 3));
-        if (!appendOne(record, i, time, value)) continue;
+        if (messageOffsets != 0 && takeMessage(messages, messageOffsets + (<usize>s << 2))) {
+          if (!hasRoom(HISTOGRAM_MEMORY_FACTOR * <u64>messageLength + 2 * <u64>(framesLength() + rowsLength()))) {
+            // The rest is left out too: after a later sample, the retry of this one would be out of order.
+            count(FULL, 1);
+            i = end;
+            break;
+          }
+          if (!appendMessage(record, i, time)) continue;
+        } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)))) continue;
         newest = max<i64>(newest, time);
         if (time < toldBefore) tell(time);
       }
@@ -266,7 +285,7 @@ function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32): void {
 // @ts-ignore: decorator
 @inline
 function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool {
-  if (isFailover && isCovered(record, time, value)) {
+  if (isFailover && isCovered(record, time, value, 0)) {
     count(4, 1);
     return false;
   }
@@ -277,16 +296,56 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool
     count(0, 1);
     return true;
   }
-  return appendLate(record, seriesIndex, time, value, last);
+  return appendLate(record, seriesIndex, time, value, 0);
 }
 
-function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, last: i64): bool {
-  if (time == last) {
-    if (load<u64>(record, S.LAST_VALUE) == value) count(4, 1);
-    else refuse(REASON_DUPLICATE, seriesIndex, time, 1);
+/** False if the sample is a float. */
+// @ts-ignore: decorator
+@inline
+function takeMessage(messages: usize, offset: usize): bool {
+  message = messages + load<u32>(offset);
+  messageLength = load<u32>(offset, 4) - load<u32>(offset);
+  return messageLength != 0;
+}
+
+function appendMessage(record: usize, seriesIndex: u32, time: i64): bool {
+  const histogram = parseMessage(message, messageLength);
+  if (isFailover && isCovered(record, time, 0, histogram)) {
+    count(4, 1);
     return false;
   }
-  const found = time < last ? findInOpenChunk(record, time, value) : 0;
+  if (time <= load<i64>(record, S.LAST_TIME) || time < inOrderFloor) {
+    return appendLate(record, seriesIndex, time, load<u64>(histogram, SUM), histogram);
+  }
+  headMinTime = min<i64>(headMinTime, time);
+  appendHistogram(record, time, histogram);
+  putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, message, messageLength);
+  count(0, 1);
+  return true;
+}
+
+/** SAME or CONFLICT if the last sample or the open chunk has the time, or else 0. `histogram` is 0 for a float, or `value` is its sum. */
+function findInOrder(record: usize, time: i64, value: u64, histogram: usize): u32 {
+  const last = load<i64>(record, S.LAST_TIME);
+  if (time > last) return 0;
+  if (!endsInHistogram(record)) {
+    const found = time < last ? findInOpenChunk(record, time, value) : load<u64>(record, S.LAST_VALUE) == value ? SAME : CONFLICT;
+    return found == SAME && histogram != 0 && value != STALE_SUM ? CONFLICT : found;
+  }
+  if (time < last) {
+    const stored = findOpenHistogram(record, time);
+    return stored == 0 ? 0 : compareToHistogram(stored, value, histogram);
+  }
+  if (load<u64>(record, S.LAST_VALUE) != value) return CONFLICT;
+  return value == STALE_SUM || (histogram != 0 && fingerprint(histogram) == lastFingerprint(record)) ? SAME : CONFLICT;
+}
+
+function putLate(record: usize, time: i64, value: u64, histogram: usize): u32 {
+  return histogram == 0 ? insertLate(record, time, value) : insertLateHistogram(record, time, histogram, message, messageLength);
+}
+
+function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, histogram: usize): bool {
+  const found = findInOrder(record, time, value, histogram);
   if (found != 0) {
     if (found == SAME) count(4, 1);
     else refuse(REASON_DUPLICATE, seriesIndex, time, 1);
@@ -297,12 +356,13 @@ function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, last
     refuse(merelyLate ? REASON_OUT_OF_ORDER : REASON_TOO_OLD, seriesIndex, time, 1);
     return false;
   }
-  const outcome = insertLate(record, time, value);
+  const outcome = putLate(record, time, value, histogram);
   if (outcome == SAME) count(4, 1);
   else if (outcome == CONFLICT) refuse(REASON_DUPLICATE, seriesIndex, time, 1);
   if (outcome != 0) return false;
   headMinTime = min<i64>(headMinTime, time);
-  putRow(rows, load<u64>(record, S.WAL_ID), time, value);
+  if (histogram == 0) putRow(rows, load<u64>(record, S.WAL_ID), time, value);
+  else putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, message, messageLength);
   count(0, 1);
   count(8, 1);
   return true;
@@ -311,28 +371,21 @@ function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, last
 // @ts-ignore: decorator
 @inline
 function appendInOrder(record: usize, time: i64, value: u64): void {
-  if (load<u32>(record, S.OPEN_CHUNK) != 0) {
-    if (<u32>load<u8>(record, S.OPEN_SAMPLES) >= CHUNK_SAMPLES || leavesRange(record, time)) {
-      closeChunk(record, record, 0);
-      openChunk(record, time, value);
-    } else {
-      appendSample(record, time, value);
-    }
+  if (load<u32>(record, S.OPEN_CHUNK) == 0 || <u32>load<u8>(record, S.OPEN_SAMPLES) >= CHUNK_SAMPLES || leavesRange(record, time)) {
+    startFloats(record, time, value);
   } else {
-    if (time < headMinTime) headMinTime = time;
-    openChunk(record, time, value);
+    appendSample(record, time, value);
   }
   store<i64>(record, time, S.LAST_TIME);
   store<u64>(record, value, S.LAST_VALUE);
 }
 
-function labelsAreWhole(seriesCount: u32, labels: usize, labelOffsets: usize): bool {
-  for (let i: u32 = 0; i < seriesCount; i++) {
-    const start = load<u32>(labelOffsets + (<usize>i << 2));
-    const end = load<u32>(labelOffsets + (<usize>i << 2), 4);
-    if (countLabels(labels + start, labels + end) < 0) return false;
-  }
-  return true;
+function startFloats(record: usize, time: i64, value: u64): void {
+  headMinTime = min<i64>(headMinTime, time);
+  if (value == STALE_SUM && endsInHistogram(record)) return appendHistogram(record, time, staleMarkerFor(record));
+  if (load<u32>(record, S.OPEN_CHUNK) != 0) closeChunk(record, record, 0);
+  setHistogramFlags(record, 0);
+  openChunk(record, time, value);
 }
 
 // ------------------------------------------------------------------------------------------------- replay
@@ -361,12 +414,13 @@ export function replayRows(at: usize, length: usize): i32 {
       if (state <= 0) break;
       const ref = rowRef < S.nextSeriesWalId() ? findByWalId(SERIES, rowRef) : -1;
       setBlockRecord(filled, ref < 0 ? 0 : S.recordOf(ref));
+      store<u32>(blockRow(filled), state - 1, 4);
       store<i64>(blockRow(filled), rowTime, 8);
       store<u64>(blockRow(filled), rowValue, 16);
       filled++;
     }
     warmBlock(filled);
-    replayBlock(filled);
+    if (!replayBlock(filled)) return -1;
     read += filled;
   }
   headMaxTime = max<i64>(headMaxTime, replayNewest);
@@ -376,52 +430,45 @@ export function replayRows(at: usize, length: usize): i32 {
 /** Floors stay those of the record while its rows are appended; the newest time counts from the next one on. */
 let replayNewest: i64 = NO_TIME;
 
-function replayBlock(rowCount: u32): void {
+/** False at an invalid message. */
+function replayBlock(rowCount: u32): bool {
   for (let i: u32 = 0; i < rowCount; i++) {
     const record = blockRecord(i);
     const time = load<i64>(blockRow(i), 8);
     replayNewest = max<i64>(replayNewest, time);
     if (record == 0) skippedRows++;
-    else replayOne(record, time, load<u64>(blockRow(i), 16));
+    else if (load<u32>(blockRow(i), 4) == 0) replayOne(record, time, load<u64>(blockRow(i), 16));
+    else if (!replayMessage(record, time, load<u32>(blockRow(i), 16), load<u32>(blockRow(i), 20))) return false;
   }
+  return true;
+}
+
+function replayMessage(record: usize, time: i64, at: usize, length: usize): bool {
+  const histogram = parseMessage((message = at), (messageLength = length));
+  if (histogram == 0) return false;
+  headMinTime = min<i64>(headMinTime, time);
+  if (time > load<i64>(record, S.LAST_TIME) && time >= inOrderFloor) appendHistogram(record, time, histogram);
+  else replayLate(record, time, load<u64>(histogram, SUM), histogram);
+  return true;
+}
+
+function replayLate(record: usize, time: i64, value: u64, histogram: usize): void {
+  if (findInOrder(record, time, value, histogram) != 0) return;
+  putLate(record, time, value, histogram);
+  headMinTime = min<i64>(headMinTime, time);
 }
 
 // @ts-ignore: decorator
 @inline
 function replayOne(record: usize, time: i64, value: u64): void {
-  const last = load<i64>(record, S.LAST_TIME);
-  if (time > last && time >= inOrderFloor) {
-    appendInOrder(record, time, value);
-  } else if (time != last) {
-    if (time < last && findInOpenChunk(record, time, value) != 0) return;
-    insertLate(record, time, value);
-    if (time < headMinTime) headMinTime = time;
-  }
+  if (time > load<i64>(record, S.LAST_TIME) && time >= inOrderFloor) appendInOrder(record, time, value);
+  else replayLate(record, time, value, 0);
 }
 
 /** After replay: what only the samples tell. */
 export function noteTimes(lastTime: i64, firstTime: i64): void {
   headMaxTime = max<i64>(headMaxTime, lastTime);
   headMinTime = min<i64>(headMinTime, firstTime);
-}
-
-// ---------------------------------------------------------------------------------------- idle open chunks
-
-/**
- * Closes the open chunks of series [fromRef, toRef) whose last sample is older than `before`: their bytes leave as
- * frames, and the series goes on with a new chunk. Nothing of it is logged: a replay builds the open chunk again, and
- * a state entry says what is closed. Returns how many there were.
- */
-export function closeIdleSlice(before: i64, fromRef: u32, toRef: u32): u32 {
-  let closed: u32 = 0;
-  const end = min<u32>(toRef, S.seriesEnd());
-  for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
-    const record = S.recordOf(ref);
-    if (load<u32>(record, S.OPEN_CHUNK) == 0 || load<i64>(record, S.LAST_TIME) >= before) continue;
-    closeChunk(record, record, 0);
-    closed++;
-  }
-  return closed;
 }
 
 // --------------------------------------------------------------------------------------------- truncation

@@ -24,7 +24,7 @@ const AFTER_GAUGE: u32 = 64;
 /** Beyond this, the gap between two buckets may not fit a span's offset. */
 const INDEX_MAX: i64 = (1 << 30) - 1;
 /** Samples times buckets of a chunk that is written again; bounds the time and memory of one append. */
-const RECODED_COUNTS_MAX: u64 = 1 << 20;
+const RECODED_COUNTS_MAX: u64 = 1 << 18;
 
 /** The counter reset header for the chunk of the sample that `tryAppend` refused. */
 export let refusedHeader: u32 = 0;

@@ -5,7 +5,9 @@ import * as H from "./histogram-record";
 import { allocArea, releaseArea } from "./memory";
 
 /** What a reader may load after the chunk's end. */
-const SLACK_BYTES: u32 = 8;
+export const SLACK_BYTES: u32 = 8;
+/** A head adds no sample to a chunk of this size, however few it has. */
+export const HEAD_CHUNK_BYTES_MAX: u32 = 1 << 18;
 
 /** A sample is written here first, so that a chunk's area grows by the real size and not by the worst case. */
 let scratch: usize = 0;

@@ -40,8 +40,8 @@ export const STALE_SUM: u64 = 0x7ff0000000000002;
 export const ENCODING_INTEGER: u32 = 2;
 export const ENCODING_FLOAT: u32 = 3;
 
-/** Spans, bounds and buckets of one histogram together. Keeps every size within 32 bits. */
-export const ITEMS_MAX: u32 = 1 << 22;
+/** Spans, bounds and buckets of one histogram together. Keeps a head chunk below the 8 MiB that its frame can hold. */
+export const ITEMS_MAX: u32 = 1 << 19;
 
 export function isFloat(record: usize): bool {
   return load<u8>(record, IS_FLOAT) != 0;
@@ -157,32 +157,35 @@ export function sameBounds(a: usize, b: usize): bool {
   return true;
 }
 
-/** Whether two records are the same sample. Hints and empty buckets do not count, because a chunk changes both. */
-export function sameHistogram(a: usize, b: usize): bool {
-  if (load<u64>(a, SUM) != load<u64>(b, SUM)) return false;
-  if (isStaleRecord(a)) return true;
-  const float = isFloat(a);
-  if (float != isFloat(b) || load<i32>(a, SCHEMA) != load<i32>(b, SCHEMA)) return false;
-  if (load<u64>(a, COUNT) != load<u64>(b, COUNT) || load<u64>(a, ZERO_COUNT) != load<u64>(b, ZERO_COUNT)) return false;
-  if (!sameNumber(a + ZERO_THRESHOLD, b + ZERO_THRESHOLD) || !sameBounds(a, b)) return false;
+function mixed(hash: u64, word: u64): u64 {
+  const product = (hash ^ word) * 0x9e3779b97f4a7c15;
+  return product ^ (product >> 32);
+}
+
+/** A chunk stores -0 as 0 in these places. */
+function boundBits(at: usize): u64 {
+  return load<f64>(at) == 0 ? 0 : load<u64>(at);
+}
+
+/**
+ * A hash that tells a repeated sample from a conflicting one. Hints and empty buckets do not count, because a chunk changes both.
+ * Checkpoints store it (docs/formats/wal-records.md).
+ */
+export function fingerprint(record: usize): u64 {
+  let hash = mixed(0, load<u64>(record, SUM));
+  if (isStaleRecord(record)) return hash;
+  const float = isFloat(record);
+  hash = mixed(mixed(hash, float ? 1 : 0), <u64>(<i64>load<i32>(record, SCHEMA)));
+  hash = mixed(mixed(hash, load<u64>(record, COUNT)), load<u64>(record, ZERO_COUNT));
+  hash = mixed(hash, boundBits(record + ZERO_THRESHOLD));
+  for (let at = boundsOf(record); at < bucketsOf(record, POSITIVE); at += 8) hash = mixed(hash, boundBits(at));
   for (let side: u32 = 0; side < 2; side++) {
-    const ours = bucketIndexes(a, side, 0);
-    const theirs = bucketIndexes(b, side, 1);
-    for (let i: usize = 0, j: usize = 0; ; ) {
-      const index = min<i64>(load<i64>(ours + i), load<i64>(theirs + j));
-      if (index == i64.MAX_VALUE) break;
-      let x: u64 = 0;
-      let y: u64 = 0;
-      if (load<i64>(ours + i) == index) {
-        x = load<u64>(bucketsOf(a, side) + i);
-        i += 8;
-      }
-      if (load<i64>(theirs + j) == index) {
-        y = load<u64>(bucketsOf(b, side) + j);
-        j += 8;
-      }
-      if (x != y && !(isEmptyCount(x, float) && isEmptyCount(y, float))) return false;
+    const indexes = bucketIndexes(record, side, 0);
+    const buckets = bucketsOf(record, side);
+    for (let at: u32 = 0, end = bucketCount(record, side) << 3; at < end; at += 8) {
+      const count = load<u64>(buckets + at);
+      if (!isEmptyCount(count, float)) hash = mixed(mixed(hash, (load<u64>(indexes + at) << 1) | side), count);
     }
   }
-  return true;
+  return hash;
 }

@@ -24,7 +24,6 @@ export {
 } from "./histogram-chunk-columns";
 export {
   appendBatch,
-  closeIdleSlice,
   entriesAddress,
   entriesLength,
   finishTruncate,
@@ -45,7 +44,7 @@ export {
 } from "./head";
 export { forgetHaPairs } from "./ha-pairs";
 export { beginCollect, collect, collectLabels, columnAddress, columnLength, drainColumns, endCollect } from "./head-collect";
-export { collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
+export { closeIdleSlice, closingSliceEnd, collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
 export { exportPairs, exportSeries, replayEntries } from "./head-entries";
 export {
   knownSeriesCount,
@@ -70,6 +69,7 @@ export {
 export { alloc, allocArea, memoryUsed, releaseArea, setSoftLimit } from "./memory";
 export { limitSeriesPerMetric } from "./metric-limit";
 export { powersOfTen } from "./number-text";
+export { activeHistogramBuckets, countActiveHistograms } from "./open-histograms";
 export { headsArea, pointsArea, writePoints } from "./points-json";
 export { appendFrame, appendFrameGuardsIntact } from "./push-frame-decode";
 export {

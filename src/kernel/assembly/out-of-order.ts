@@ -1,10 +1,16 @@
 /**
  * Samples that came late: a sorted side buffer per series, which becomes chunks of its own when it is full or its time is cut into a block.
  *
- *     buffer   0 u8 samples   1 u8 log2 of the area   16 + 16*i: i64 time, u64 value bits; ascending, unique times
+ *     buffer   0 u8 samples   1 u8 log2 of the area   2 u8 they are histograms (late-histograms.ts)
+ *              16 + 16*i: i64 time, u64 value bits; ascending, unique times
+ *
+ * A buffer holds one type: a sample of the other closes it.
  */
 import { leavesRange } from "./chunk-range";
-import { closeChunk, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
+import { closeChunk, OUT_OF_ORDER_CHUNK, putClosedHistograms } from "./closed-chunks";
+import { HEAD_CHUNK_BYTES_MAX } from "./histogram-chunk-write";
+import { fingerprint, isStaleRecord, STALE_SUM, SUM } from "./histogram-record";
+import { encodeLate, keepMessage, lateChunk, lateHistogram, messageBytes, releaseMessages } from "./late-histograms";
 import { alloc, allocArea, releaseArea } from "./memory";
 import * as S from "./series";
 import { appendSample, openChunk } from "./xor-append";
@@ -12,6 +18,11 @@ import { appendSample, openChunk } from "./xor-append";
 export const OOO_HEADER: usize = 16;
 export const OOO_SAMPLE: usize = 16;
 const FULL: u32 = 120;
+/** Fewer, because every read encodes them. */
+export const FULL_OF_HISTOGRAMS: u32 = 32;
+const HOLDS_HISTOGRAMS: usize = 2;
+/** `Histogram { sum: STALE_SUM }` */
+const STALE_MESSAGE = memory.data<u8>([0x19, 2, 0, 0, 0, 0, 0, 0xf0, 0x7f]);
 const FIRST_AREA_LOG2: u32 = 6;
 
 export const STORED: u32 = 0;
@@ -34,26 +45,81 @@ export function lateSamples(record: usize): usize {
   return <usize>load<u32>(record, S.OUT_OF_ORDER) + OOO_HEADER;
 }
 
-/** STORED, SAME (time and value are there) or CONFLICT (the time is there with another value). */
-export function insertLate(record: usize, time: i64, value: u64): u32 {
-  if (lateCount(record) == FULL) closeEarliest(record, FULL);
-  const buffer = roomForOne(record);
-  const samples = buffer + OOO_HEADER;
-  const count: u32 = load<u8>(buffer);
+export function hasLateHistograms(record: usize): bool {
+  return lateCount(record) != 0 && load<u8>(load<u32>(record, S.OUT_OF_ORDER), HOLDS_HISTOGRAMS) != 0;
+}
+
+/** The index of the first sample that is not before `time`. */
+function placeOf(record: usize, time: i64): u32 {
+  const samples = lateSamples(record);
   let low: u32 = 0;
-  let high = count;
+  let high = lateCount(record);
   while (low < high) {
     const middle = (low + high) >> 1;
     if (load<i64>(samples + <usize>middle * OOO_SAMPLE) < time) low = middle + 1;
     else high = middle;
   }
-  const at = samples + <usize>low * OOO_SAMPLE;
-  if (low < count && load<i64>(at) == time) return load<u64>(at, 8) == value ? SAME : CONFLICT;
-  memory.copy(at + OOO_SAMPLE, at, <usize>(count - low) * OOO_SAMPLE);
+  return low;
+}
+
+/** SAME or CONFLICT if the buffer has the time, or else STORED. `histogram` is 0 for a float; otherwise `value` is its sum. */
+function compareLate(record: usize, time: i64, value: u64, histogram: usize): u32 {
+  const place = placeOf(record, time);
+  const at = lateSamples(record) + <usize>place * OOO_SAMPLE;
+  if (place == lateCount(record) || load<i64>(at) != time) return STORED;
+  if (!hasLateHistograms(record)) return load<u64>(at, 8) == value && (histogram == 0 || value == STALE_SUM) ? SAME : CONFLICT;
+  return compareToHistogram(lateHistogram(lateSamples(record), place), value, histogram);
+}
+
+/** SAME or CONFLICT. Staleness markers of all types are the same sample. */
+export function compareToHistogram(stored: usize, value: u64, histogram: usize): u32 {
+  if (histogram == 0) return value == STALE_SUM && isStaleRecord(stored) ? SAME : CONFLICT;
+  return fingerprint(stored) == fingerprint(histogram) ? SAME : CONFLICT;
+}
+
+/** STORED, SAME (time and value are there) or CONFLICT (the time is there with another value). */
+export function insertLate(record: usize, time: i64, value: u64): u32 {
+  if (lateCount(record) == FULL) closeEarliest(record, FULL);
+  const outcome = compareLate(record, time, value, 0);
+  if (outcome != STORED) return outcome;
+  if (hasLateHistograms(record)) {
+    if (value == STALE_SUM) return insertMessage(record, time, STALE_MESSAGE, 9);
+    closeEarliest(record, lateCount(record));
+  }
+  insert(record, time, value);
+  return STORED;
+}
+
+/** As `insertLate`; `histogram` is the record of the message. */
+export function insertLateHistogram(record: usize, time: i64, histogram: usize, message: usize, length: usize): u32 {
+  const outcome = compareLate(record, time, load<u64>(histogram, SUM), histogram);
+  return outcome == STORED ? insertMessage(record, time, message, length) : outcome;
+}
+
+function insertMessage(record: usize, time: i64, message: usize, length: usize): u32 {
+  const count = lateCount(record);
+  const isFull =
+    !hasLateHistograms(record) || count == FULL_OF_HISTOGRAMS || messageBytes(lateSamples(record), count) >= HEAD_CHUNK_BYTES_MAX;
+  if (isFull) closeEarliest(record, count);
+  addLateMessage(record, time, message, length);
+  return STORED;
+}
+
+/** The buffer has room, no floats and not this time, and the message is valid. */
+export function addLateMessage(record: usize, time: i64, message: usize, length: usize): void {
+  insert(record, time, keepMessage(message, length));
+  store<u8>(load<u32>(record, S.OUT_OF_ORDER), 1, HOLDS_HISTOGRAMS);
+}
+
+function insert(record: usize, time: i64, value: u64): void {
+  const buffer = roomForOne(record);
+  const count: u32 = load<u8>(buffer);
+  const place = placeOf(record, time);
+  const at = buffer + OOO_HEADER + <usize>place * OOO_SAMPLE;
+  memory.copy(at + OOO_SAMPLE, at, <usize>(count - place) * OOO_SAMPLE);
   store<i64>(at, time);
   store<u64>(at, value, 8);
   store<u8>(buffer, <u8>(count + 1));
-  return STORED;
 }
 
 function roomForOne(record: usize): usize {
@@ -87,6 +153,21 @@ export function closeLateBefore(record: usize, before: i64): void {
 
 function closeEarliest(record: usize, count: u32): void {
   if (count == 0) return;
+  if (hasLateHistograms(record)) closeHistograms(record, count);
+  else closeFloats(record, count);
+  dropEarliest(record, count);
+}
+
+function closeHistograms(record: usize, count: u32): void {
+  const samples = lateSamples(record);
+  for (let from: u32 = 0; from < count; ) {
+    const start = load<i64>(samples + <usize>from * OOO_SAMPLE);
+    from = encodeLate(samples, from, count);
+    putClosedHistograms(record, lateChunk, start, OUT_OF_ORDER_CHUNK);
+  }
+}
+
+function closeFloats(record: usize, count: u32): void {
   if (scratch == 0) scratch = alloc(S.RECORD_BYTES);
   const samples = lateSamples(record);
   for (let i: u32 = 0; i < count; i++) {
@@ -103,19 +184,20 @@ function closeEarliest(record: usize, count: u32): void {
     store<u64>(scratch, value, S.LAST_VALUE);
   }
   closeChunk(record, scratch, OUT_OF_ORDER_CHUNK);
-  dropEarliest(record, count);
 }
 
 function dropEarliest(record: usize, count: u32): void {
   const left = lateCount(record) - count;
   if (left == 0) return releaseLate(record);
   const samples = lateSamples(record);
+  if (hasLateHistograms(record)) releaseMessages(samples, count);
   memory.copy(samples, samples + <usize>count * OOO_SAMPLE, <usize>left * OOO_SAMPLE);
   store<u8>(load<u32>(record, S.OUT_OF_ORDER), <u8>left);
 }
 
 export function releaseLate(record: usize): void {
   const buffer = <usize>load<u32>(record, S.OUT_OF_ORDER);
+  if (hasLateHistograms(record)) releaseMessages(lateSamples(record), lateCount(record));
   if (buffer != 0) releaseArea(buffer, <usize>1 << load<u8>(buffer, 1));
   store<u32>(record, 0, S.OUT_OF_ORDER);
 }

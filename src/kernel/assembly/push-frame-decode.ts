@@ -2,7 +2,7 @@
  * A push frame (push-frame.ts) into a head. The frame lies in the memory as it came: ids, values and label bytes are used
  * where they are; the columns of varints are decoded into
  *
- *     sampleOffsets u32/series + 1 · times i64/sample · labelOffsets u32/series + 1
+ *     sampleOffsets u32/series + 1 · times i64/sample · labelOffsets u32/series + 1 · messageOffsets u32/sample + 1
  *
  * The bytes may come from anybody: everything is checked before the first sample is appended.
  */
@@ -11,27 +11,32 @@ import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "./guar
 import { appendBatch } from "./head";
 import { CRC_BYTES, FLAG_ONE_SAMPLE, FLAGS_KNOWN, HEADER_BYTES, MAGIC, VERSION } from "./push-frame";
 
+const VERSION_HISTOGRAMS: u32 = 2;
 const KEEP_BYTES: u32 = 1 << 18;
 
 let sampleOffsets: usize = 0;
 let times: usize = 0;
 let labelOffsets: usize = 0;
+let messageOffsets: usize = 0;
 
 /** Of the frame that `decode` has read. */
 let series: u32 = 0;
 let samples: u32 = 0;
 let labelBytes: u32 = 0;
 let labels: usize = 0;
+/** 0 in a frame of version 1. */
+let messages: usize = 0;
 
 /**
  * Appends the rows of the frame of `length` bytes at `at`. Eight readable bytes follow it.
- * Returns 0, or -1 if it is malformed (then nothing was appended).
+ * Returns 0, -1 if it is malformed or -2 if a histogram in it is (then nothing was appended).
  */
 export function appendFrame(at: usize, length: u32, seriesMax: u32, lateWindowMs: i64): i32 {
   if (sampleOffsets == 0) {
     sampleOffsets = newBuffer();
     times = newBuffer();
     labelOffsets = newBuffer();
+    messageOffsets = newBuffer();
   }
   if (!decode(at, length)) return -1;
   const ids = at + HEADER_BYTES;
@@ -44,25 +49,29 @@ export function appendFrame(at: usize, length: u32, seriesMax: u32, lateWindowMs
     values,
     labelBytes == 0 ? 0 : labels,
     labelBytes == 0 ? 0 : addressOf(labelOffsets),
+    messages,
+    messages == 0 ? 0 : addressOf(messageOffsets),
     seriesMax,
     lateWindowMs,
   );
   releaseLarge(sampleOffsets, KEEP_BYTES);
   releaseLarge(times, KEEP_BYTES);
   releaseLarge(labelOffsets, KEEP_BYTES);
+  releaseLarge(messageOffsets, KEEP_BYTES);
   return result;
 }
 
 /** 1 when no guard around the buffers was written. */
 export function appendFrameGuardsIntact(): u32 {
   if (sampleOffsets == 0) return 1;
-  return guardIntact(sampleOffsets) && guardIntact(times) && guardIntact(labelOffsets) ? 1 : 0;
+  return guardIntact(sampleOffsets) && guardIntact(times) && guardIntact(labelOffsets) && guardIntact(messageOffsets) ? 1 : 0;
 }
 
 function decode(at: usize, length: u32): bool {
   if (length < HEADER_BYTES + CRC_BYTES) return false;
   const flags: u32 = load<u16>(at, 6);
-  if (load<u32>(at) != MAGIC || <u32>load<u16>(at, 4) != VERSION || (flags & ~FLAGS_KNOWN) != 0) return false;
+  const version: u32 = load<u16>(at, 4);
+  if (load<u32>(at) != MAGIC || (version != VERSION && version != VERSION_HISTOGRAMS) || (flags & ~FLAGS_KNOWN) != 0) return false;
   series = load<u32>(at, 8);
   samples = load<u32>(at, 12);
   labelBytes = load<u32>(at, 16);
@@ -84,7 +93,24 @@ function decode(at: usize, length: u32): bool {
     if (p == 0) return false;
   }
   labels = p;
-  return <u32>(end - p) == labelBytes;
+  messages = 0;
+  if (version == VERSION) return <u32>(end - p) == labelBytes;
+  return <u32>(end - p) >= labelBytes && readMessages(p + labelBytes, end);
+}
+
+/** The length of each sample's message, then the messages up to `end`. */
+function readMessages(p: usize, end: usize): bool {
+  const offsetsAt = reserve(messageOffsets, 0, (samples + 1) << 2);
+  let sum: u64 = 0;
+  store<u32>(offsetsAt, 0);
+  for (let i: u32 = 1; i <= samples; i++) {
+    p = readVarint(p, end);
+    if (p == 0 || varint > <u64>(end - p)) return false;
+    sum += varint;
+    store<u32>(offsetsAt + ((<usize>i) << 2), <u32>sum);
+  }
+  messages = p;
+  return sum == <u64>(end - p);
 }
 
 /** No frame with this header is shorter: what a header claims cannot make us take more memory than its frame did. */

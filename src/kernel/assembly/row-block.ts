@@ -7,7 +7,7 @@ import { alloc } from "./memory";
 import { OPEN_BITS, OPEN_CHUNK, WAL_ID } from "./series";
 
 export const BLOCK: u32 = 64;
-/** Per row of the block: 0 u32 record, 8 i64 time, 16 u64 value. */
+/** Per row of the block: 0 u32 record, 4 u32 is a histogram, 8 i64 time, 16 u64 value. */
 const BLOCK_ROW_BYTES: usize = 24;
 let block: usize = 0;
 /** Keeps the touching loads from being optimised away. */

@@ -1,4 +1,5 @@
 /** Between refs and SeriesIds, many at a time. */
+import { endsInHistogram } from "./open-histograms";
 import { findSeries, ID_HIGH, LAST_TIME, LAST_VALUE, recordOf, tryRecord } from "./series";
 
 /** Writes 20 bytes for each live series in [fromRef, toRef): its id, then its ref. Returns how many. */
@@ -24,12 +25,13 @@ export function findRefs(ids: usize, count: u32): void {
   }
 }
 
-/** Replaces each of `count` ids by the time and value of its last sample. The time is i64.MIN_VALUE if there is none. */
+/** Replaces each of `count` ids by the time and value of its last sample. The time is i64.MIN_VALUE if there is none, or it is a histogram. */
 export function findLastSamples(ids: usize, count: u32): void {
   for (let i: usize = 0; i < <usize>count; i++) {
     const id = ids + (i << 4);
     const ref = findSeries(load<u64>(id), load<u64>(id, 8));
-    store<i64>(id, ref < 0 ? i64.MIN_VALUE : load<i64>(recordOf(ref), LAST_TIME));
-    store<u64>(id, ref < 0 ? 0 : load<u64>(recordOf(ref), LAST_VALUE), 8);
+    const isFloat = ref >= 0 && !endsInHistogram(recordOf(ref));
+    store<i64>(id, !isFloat ? i64.MIN_VALUE : load<i64>(recordOf(ref), LAST_TIME));
+    store<u64>(id, !isFloat ? 0 : load<u64>(recordOf(ref), LAST_VALUE), 8);
   }
 }

@@ -11,7 +11,8 @@
  *     24  u64 last value (bits)      47  u8  leading zeros of the last XOR window (0xff = none)
  *     32  i64 last time delta        48  u8  trailing zeros of it
  *                                    49  u8  log2 of the open chunk's area
- *                                    50  u8  flags (bit 0 = live, bit 1 = has in-order samples, bit 2 = its shard is known)
+ *                                    50  u8  flags (bit 0 = live, bit 1 = has in-order samples, bit 2 = its shard is known,
+ *                                            bits 3-5 = HISTOGRAM_FLAGS)
  *                                    51  u8  low byte of the hash by which series are sharded
  *                                    52  u32 label pair ids address
  *     56  i64 open chunk min time    64  u16 label count
@@ -53,6 +54,11 @@ export const WAL_ID: usize = 80;
 export const FLAG_LIVE: u32 = 1;
 export const FLAG_HAS_SAMPLES: u32 = 2;
 export const FLAG_HAS_SHARD: u32 = 4;
+/** The last in-order sample is a histogram, which changes the meaning of some fields: see open-histograms.ts. */
+export const FLAG_HISTOGRAM: u32 = 8;
+export const FLAG_FLOAT_HISTOGRAM: u32 = 16;
+export const FLAG_END_PLANNED: u32 = 32;
+export const HISTOGRAM_FLAGS: u32 = FLAG_HISTOGRAM | FLAG_FLOAT_HISTOGRAM | FLAG_END_PLANNED;
 
 let directory: usize = 0;
 let directoryCapacity: u32 = 0;

@@ -8,16 +8,17 @@
  *     value code   0-7    integer >= 0 in n little-endian bytes      8 + n (1-7)   integer < 0, its magnitude
  *                  16 + n (0-7) integer / 100                        24 + n (0-7)  integer / 1000
  *                  32 + n (1-8) the n highest bytes of the IEEE 754 bits, the rest is zero
- *                  48     Prometheus' staleness marker
+ *                  48     Prometheus' staleness marker      49     a histogram: varint length, protobuf message
  *
  * A ref here is the WAL id of a series (wal-ids.ts).
  * Before the first row of a record, ref is -1 and time is 0. Every value survives bit for bit: an integer form is
  * used only where it gives the same bits back.
  */
-import { bufferLength, reserve, setBufferLength } from "./buffer";
+import { bufferLength, putBytes, putVarint, reserve, setBufferLength } from "./buffer";
 
 const STALE_NAN: u64 = 0x7ff0000000000002;
 const EXACT_LIMIT: f64 = 9007199254740992;
+const CODE_HISTOGRAM: u32 = 49;
 const SAME_TIME: u32 = 64;
 const NEXT_REF: u32 = 128;
 /** Control byte, ref and time varints, eight bytes of value and the slack of an 8-byte store. */
@@ -33,7 +34,23 @@ export function beginRows(): void {
 
 export function putRow(log: usize, ref: u64, time: i64, value: u64): void {
   const start = reserve(log, ROW_BYTES_MAX);
-  let at = start + 1;
+  const control = putPlace(start + 1, ref, time);
+  store<u8>(start, <u8>(control | putValue(valueEnd, value)));
+  setBufferLength(log, bufferLength(log) + (valueEnd - start));
+}
+
+export function putHistogramRow(log: usize, ref: u64, time: i64, message: usize, length: usize): void {
+  const start = reserve(log, ROW_BYTES_MAX);
+  store<u8>(start, <u8>(putPlace(start + 1, ref, time) | CODE_HISTOGRAM));
+  setBufferLength(log, bufferLength(log) + (valueEnd - start));
+  putVarint(log, length);
+  putBytes(log, message, length);
+}
+
+/** Writes ref and time up to `valueEnd`, and returns their control bits. */
+// @ts-ignore: decorator
+@inline
+function putPlace(at: usize, ref: u64, time: i64): u32 {
   let control: u32 = 0;
   if (ref == previousRef + 1) control |= NEXT_REF;
   else at = putZigzag(at, <i64>ref - <i64>previousRef - 1);
@@ -41,8 +58,8 @@ export function putRow(log: usize, ref: u64, time: i64, value: u64): void {
   else at = putZigzag(at, time - previousTime);
   previousRef = ref;
   previousTime = time;
-  store<u8>(start, <u8>(control | putValue(at, value)));
-  setBufferLength(log, bufferLength(log) + (valueEnd - start));
+  valueEnd = at;
+  return control;
 }
 
 let valueEnd: usize = 0;
@@ -103,6 +120,7 @@ let readEnd: usize = 0;
 /** The row that `nextRow` read. */
 export let rowRef: u64 = 0;
 export let rowTime: i64 = 0;
+/** Of a histogram: the length of its message << 32 | its address. */
 export let rowValue: u64 = 0;
 
 export function openRows(at: usize, length: usize): void {
@@ -112,7 +130,7 @@ export function openRows(at: usize, length: usize): void {
   rowTime = 0;
 }
 
-/** 1 = a row was read, 0 = the end, -1 = malformed. The bytes need 8 readable bytes behind them. */
+/** 1 = a float was read, 2 = a histogram, 0 = the end, -1 = malformed. The bytes need 8 readable bytes behind them. */
 export function nextRow(): i32 {
   if (readAt == readEnd) return 0;
   const control: u32 = load<u8>(readAt++);
@@ -124,19 +142,35 @@ export function nextRow(): i32 {
     if (<i64>rowRef < 0) rowRef += 0x100000000;
   }
   if ((control & SAME_TIME) == 0) rowTime += readZigzag();
-  return readValue(control & 63) ? 1 : -1;
+  if (readValue(control & 63)) return 1;
+  return (control & 63) == CODE_HISTOGRAM && readMessage() ? 2 : -1;
+}
+
+function readMessage(): bool {
+  const length = readVarint();
+  if (readAt > readEnd || length == 0 || length > <u64>(readEnd - readAt)) return false;
+  rowValue = (length << 32) | <u64>readAt;
+  readAt += <usize>length;
+  return true;
+}
+
+// @ts-ignore: decorator
+@inline
+function readZigzag(): i64 {
+  const value = readVarint();
+  return <i64>(value >> 1) ^ -(<i64>(value & 1));
 }
 
 /** Past the end it gives zeros and leaves readAt behind readEnd, which readValue then reports. */
 // @ts-ignore: decorator
 @inline
-function readZigzag(): i64 {
+function readVarint(): u64 {
   let value: u64 = 0;
   let shift: u64 = 0;
   while (readAt < readEnd && shift < 64) {
     const byte = <u64>load<u8>(readAt++);
     value |= (byte & 0x7f) << shift;
-    if (byte < 0x80) return <i64>(value >> 1) ^ -(<i64>(value & 1));
+    if (byte < 0x80) return value;
     shift += 7;
   }
   readAt = readEnd + 1;

@@ -14,6 +14,8 @@ export interface HeadExports {
     values: number,
     labels: number,
     labelOffsets: number,
+    messages: number,
+    messageOffsets: number,
     seriesMax: number,
     lateWindowMs: bigint,
   ): number;
@@ -46,6 +48,9 @@ export interface HeadExports {
   trimSlice(fromRef: number, toRef: number): number;
   finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
   closeIdleSlice(before: bigint, fromRef: number, toRef: number): number;
+  closingSliceEnd(fromRef: number, toRef: number): number;
+  countActiveHistograms(since: bigint): number;
+  activeHistogramBuckets(): number;
   exportPairs(log: number, from: number, bytesMax: number, dense: number): number;
   exportSeries(log: number, from: number, bytesMax: number): number;
   pairEnd(): number;

@@ -19,6 +19,7 @@ export interface HeadBatch {
   readonly sampleOffsets: Uint32Array;
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
+  readonly histograms?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
 }
 
@@ -192,7 +193,13 @@ export class HeadKernel {
     return time === INT64_MAX ? undefined : Number(time);
   }
 
-  /** undefined: the batch's label bytes or offsets are malformed and nothing was appended. */
+  /** Series whose last sample is a histogram since that time, and the buckets of their open chunks. */
+  countActiveHistograms(sinceMs: number): { series: number; buckets: number } {
+    const series = this.#kernel.countActiveHistograms(toInt64(sinceMs));
+    return { series, buckets: this.#kernel.activeHistogramBuckets() };
+  }
+
+  /** undefined: the batch's label bytes, histograms or offsets are malformed and nothing was appended. */
   append(batch: HeadBatch, options: AppendOptions): AppendReport | undefined {
     const kernel = this.#kernel;
     const count = batch.seriesCount;
@@ -201,15 +208,21 @@ export class HeadKernel {
     if (!offsetsAscend(batch.sampleOffsets, count, batch.timestampsMs.length)) return undefined;
     const labels = batch.labels;
     if (labels && !offsetsAscend(labels.offsets, count, labels.bytes.length)) return undefined;
+    const { histograms } = batch;
+    if (histograms && !offsetsAscend(histograms.offsets, samples, histograms.bytes.length)) return undefined;
+    const messages = histograms?.bytes.subarray(0, histograms.offsets[samples]);
+    const histogramBytes = messages ? (samples + 1) * 4 + messages.length : 0;
     const idsAt = this.#memory.input(
-      count * 16 + samples * 16 + (count + 1) * 8 + (labels?.bytes.length ?? 0),
+      count * 16 + samples * 16 + (count + 1) * 8 + histogramBytes + (labels?.bytes.length ?? 0),
     );
     const memory = this.#memory.bytes;
     const timesAt = idsAt + count * 16;
     const valuesAt = timesAt + samples * 8;
     const offsetsAt = valuesAt + samples * 8;
     const labelOffsetsAt = offsetsAt + (count + 1) * 4;
-    const labelsAt = labelOffsetsAt + (count + 1) * 4;
+    const messageOffsetsAt = labelOffsetsAt + (count + 1) * 4;
+    const messagesAt = messageOffsetsAt + (samples + 1) * 4;
+    const labelsAt = messageOffsetsAt + histogramBytes;
     memory.set(batch.ids.subarray(0, count * 16), idsAt);
     memory.set(asBytes(batch.timestampsMs, samples * 8), timesAt);
     memory.set(asBytes(batch.values, samples * 8), valuesAt);
@@ -217,6 +230,10 @@ export class HeadKernel {
     if (labels) {
       memory.set(asBytes(labels.offsets, (count + 1) * 4), labelOffsetsAt);
       memory.set(labels.bytes, labelsAt);
+    }
+    if (histograms && messages) {
+      memory.set(asBytes(histograms.offsets, (samples + 1) * 4), messageOffsetsAt);
+      memory.set(messages, messagesAt);
     }
     this.#beginAppend(options);
     const result = kernel.appendBatch(
@@ -227,6 +244,8 @@ export class HeadKernel {
       valuesAt,
       labels ? labelsAt : 0,
       labels ? labelOffsetsAt : 0,
+      messagesAt,
+      histograms ? messageOffsetsAt : 0,
       toUint32(options.seriesMax),
       BigInt(options.outOfOrderWindowMs),
     );
@@ -337,6 +356,11 @@ export class HeadKernel {
     const { fromRef, toRef } = slice;
     const chunkCount = this.#kernel.cutSlice(toInt64(beforeMs), fromRef, toRef);
     return { chunkCount, entries: this.#entries(), frames: this.frames };
+  }
+
+  /** At most `seriesMax` series from `fromRef` on; fewer if closing their histogram chunks would take much memory. */
+  closingSlice(fromRef: number, seriesMax: number): RefSlice {
+    return { fromRef, toRef: this.#kernel.closingSliceEnd(fromRef, fromRef + seriesMax) };
   }
 
   /** The series of [fromRef, toRef) that have marked chunks, and where these lie. */

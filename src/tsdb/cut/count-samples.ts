@@ -1,5 +1,6 @@
 import type { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
-import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { decodeHistogramChunk } from "../../kernel/host/histogram-chunks.ts";
+import { type EncodedSeriesSet, isHistogramEncoding } from "../../storage/encoded-series.ts";
 import { chunkSampleCount } from "../block/chunk-writer.ts";
 
 /**
@@ -32,9 +33,11 @@ function countDecoded(
   const all = new Float64Array(total);
   for (let chunk = from, at = 0; chunk < to; chunk++) {
     const offset = set.chunkByteOffsets[chunk] as number;
-    const { times } = kernel.decodePoints(
-      set.data.subarray(offset, offset + (set.chunkByteLengths[chunk] as number)),
-    );
+    const bytes = set.data.subarray(offset, offset + (set.chunkByteLengths[chunk] as number));
+    const encoding = set.chunkEncodings[chunk] as number;
+    const times = isHistogramEncoding(encoding)
+      ? Float64Array.from(decodeHistogramChunk(encoding, bytes).timestampsMs, Number)
+      : kernel.decodePoints(bytes).times;
     all.set(times, at);
     at += times.length;
   }

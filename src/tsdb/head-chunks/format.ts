@@ -12,9 +12,9 @@ import { crc32c } from "../../kernel/host/crc32c.ts";
  *     frame    0  4  series ref
  *              4  8  minimum time, int64 milliseconds
  *             12  8  maximum time, int64 milliseconds
- *             20  1  encoding (1 = XOR)
- *             21  1  flags (bit 0: out of order)
- *             22  2  n, length of the data
+ *             20  1  encoding (1 = XOR, 2 and 3 = histograms)
+ *             21  1  bit 0: out of order; bits 1-7: n >> 16
+ *             22  2  the low 16 bits of n, the length of the data
  *             24  n  data
  *           24+n  4  CRC-32C of bytes 0..24+n
  */
@@ -75,7 +75,11 @@ export interface HeadChunk {
 
 /** The length of the frame whose header is at `at`. */
 export function frameLength(view: DataView, at: number): number {
-  return FRAME_HEADER_BYTES + view.getUint16(at + 22, true) + FRAME_TRAILER_BYTES;
+  return FRAME_HEADER_BYTES + dataLength(view, at) + FRAME_TRAILER_BYTES;
+}
+
+function dataLength(view: DataView, at: number): number {
+  return view.getUint16(at + 22, true) | ((view.getUint8(at + 21) >> 1) << 16);
 }
 
 export function frameMaxTimeMs(view: DataView, at: number): number {
@@ -93,7 +97,7 @@ export function readFrameHeader(view: DataView, at: number): FrameHeader {
     minTimeMs: timeMsAt(view, at + 4),
     maxTimeMs: timeMsAt(view, at + 12),
     encoding: view.getUint8(at + 20),
-    dataBytes: view.getUint16(at + 22, true),
+    dataBytes: dataLength(view, at),
   };
 }
 
@@ -119,7 +123,7 @@ export function decodeFrame(
     minTimeMs: Number(view.getBigInt64(4, true)),
     maxTimeMs: Number(view.getBigInt64(12, true)),
     encoding: view.getUint8(20),
-    flags: view.getUint8(21),
+    flags: view.getUint8(21) & 1,
     offsetBytes,
     data: bytes.slice(at + FRAME_HEADER_BYTES, at + dataEnd),
   };
@@ -134,7 +138,7 @@ export function encodeFrame(chunk: Omit<HeadChunk, "offsetBytes">): Uint8Array {
   view.setBigInt64(4, BigInt(chunk.minTimeMs), true);
   view.setBigInt64(12, BigInt(chunk.maxTimeMs), true);
   view.setUint8(20, chunk.encoding);
-  view.setUint8(21, chunk.flags);
+  view.setUint8(21, chunk.flags | ((chunk.data.length >> 16) << 1));
   view.setUint16(22, chunk.data.length, true);
   bytes.set(chunk.data, FRAME_HEADER_BYTES);
   view.setUint32(dataEnd, crc32c(bytes.subarray(0, dataEnd)), true);

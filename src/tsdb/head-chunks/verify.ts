@@ -10,7 +10,7 @@ import {
 } from "./format.ts";
 
 /** Larger than any frame, so that at most two blocks are in memory. */
-const BLOCK_BYTES = 1024 * 1024;
+const BLOCK_BYTES = 9 * 1024 * 1024;
 
 export interface FileToVerify {
   readonly path: string;

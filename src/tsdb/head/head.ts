@@ -123,6 +123,10 @@ export class Head {
     return this.#kernel.reader.countActive(sinceMs);
   }
 
+  countActiveHistograms(sinceMs: number): { series: number; buckets: number } {
+    return this.#kernel.countActiveHistograms(sinceMs);
+  }
+
   /** Ring tokens of all series, in slices between which the caller may pause. */
   *ringTokens(tenant: string): Generator<Uint32Array> {
     for (let from = 0; ; from += TRIM_SLICE_SERIES) {
@@ -135,12 +139,13 @@ export class Head {
   /** The report's byte arrays are views, good until the next call of any method. */
   append(batch: HeadBatch, limits: AppendLimits): AppendReport {
     const samples = batch.sampleOffsets[batch.seriesCount] ?? 0;
-    const sizeBytes = 24 * batch.seriesCount + 16 * samples + (batch.labels?.bytes.length ?? 0);
+    const textBytes = (batch.labels?.bytes.length ?? 0) + (batch.histograms?.offsets[samples] ?? 0);
+    const sizeBytes = 24 * batch.seriesCount + 16 * samples + textBytes;
     const report = this.#append(limits, sizeBytes, (options) =>
       this.#kernel.append(batch, options),
     );
     if (report) return report;
-    throw new OpError("malformed-batch", "a pushed batch has offsets or label bytes out of range");
+    throw new OpError("malformed-batch", "a pushed batch has offsets or label bytes out of range, or an invalid histogram");
   }
 
   /** As `append`, from a push frame; undefined: it is malformed and nothing was appended. */
@@ -242,9 +247,10 @@ export class Head {
     const series: CutSeries[] = [];
     const end = this.#kernel.refEnd;
     let isPartial = false;
-    for (let fromRef = 0; fromRef < end; fromRef += CLOSE_SLICE_SERIES) {
+    for (let fromRef = 0; fromRef < end; ) {
       if (this.#files.admit(0) !== undefined) await this.#files.flush();
-      const slice = { fromRef, toRef: Math.min(end, fromRef + CLOSE_SLICE_SERIES) };
+      const slice = this.#kernel.closingSlice(fromRef, Math.min(end - fromRef, CLOSE_SLICE_SERIES));
+      fromRef = slice.toRef;
       // Closing chunks takes memory.
       isPartial ||= series.length > 0 && !this.#hasRoom(0);
       if (!isPartial) {
@@ -341,13 +347,11 @@ export class Head {
   async closeIdleChunks(beforeMs: number, pause: () => Promise<void>): Promise<number> {
     let closed = 0;
     const end = this.#kernel.refEnd;
-    for (let fromRef = 0; fromRef < end; fromRef += CLOSE_SLICE_SERIES) {
+    for (let fromRef = 0; fromRef < end; ) {
       if (this.#files.admit(0) !== undefined || this.#isNearlyFull) break;
-      closed += this.#kernel.closeIdleSlice(
-        beforeMs,
-        { fromRef, toRef: fromRef + CLOSE_SLICE_SERIES },
-        this.#place(),
-      );
+      const slice = this.#kernel.closingSlice(fromRef, CLOSE_SLICE_SERIES);
+      fromRef = slice.toRef;
+      closed += this.#kernel.closeIdleSlice(beforeMs, slice, this.#place());
       this.#files.append(this.#kernel.frames);
       await pause();
     }
