@@ -94,7 +94,10 @@ function copyBatch(batch: SeriesBatch): SeriesBatch {
     sampleOffsets: batch.sampleOffsets.slice(),
     timestampsMs: batch.timestampsMs.slice(),
     values: batch.values.slice(),
-    histograms: histograms && { bytes: histograms.bytes.slice(), offsets: histograms.offsets.slice() },
+    histograms: histograms && {
+      bytes: histograms.bytes.slice(),
+      offsets: histograms.offsets.slice(),
+    },
     ...(labels ? { labels: { bytes: labels.bytes.slice(), offsets: labels.offsets.slice() } } : {}),
   };
 }

@@ -209,7 +209,8 @@ export class HeadKernel {
     const labels = batch.labels;
     if (labels && !offsetsAscend(labels.offsets, count, labels.bytes.length)) return undefined;
     const { histograms } = batch;
-    if (histograms && !offsetsAscend(histograms.offsets, samples, histograms.bytes.length)) return undefined;
+    if (histograms && !offsetsAscend(histograms.offsets, samples, histograms.bytes.length))
+      return undefined;
     const messages = histograms?.bytes.subarray(0, histograms.offsets[samples]);
     const histogramBytes = messages ? (samples + 1) * 4 + messages.length : 0;
     const idsAt = this.#memory.input(

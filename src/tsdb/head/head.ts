@@ -145,7 +145,10 @@ export class Head {
       this.#kernel.append(batch, options),
     );
     if (report) return report;
-    throw new OpError("malformed-batch", "a pushed batch has offsets or label bytes out of range, or an invalid histogram");
+    throw new OpError(
+      "malformed-batch",
+      "a pushed batch has offsets or label bytes out of range, or an invalid histogram",
+    );
   }
 
   /** As `append`, from a push frame; undefined: it is malformed and nothing was appended. */
