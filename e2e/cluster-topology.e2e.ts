@@ -130,9 +130,11 @@ test("a single process becomes one of three, and joins last", async () => {
   await asOfRelease(dataDirectory);
 
   const [a, b, c] = await threePlaces();
-  await using members = new Members(folder.path, [b, c]);
+  await using members = new Members(folder.path, [a, b, c]);
   const [second] = await Promise.all([members.start("b", "b", b), members.start("c", "c", c)]);
   await push(second.muninn, "before_it_joined", nowMs);
+  const early = await count(second.muninn, "m", nowMs);
+  assert.match(early.warnings.join(), /of -memberlist\.join has never joined/);
   const first = await members.start("a", "a", a);
   await members.count("m", nowMs);
   await members.count("before_it_joined", nowMs);
@@ -155,7 +157,7 @@ test("disks come back under new names, a copy joins as a new member, and all old
   await using folder = await temporaryFolder("topology");
   const [a, b, c] = await threePlaces();
   const [d, e, f] = await threePlaces();
-  await using members = new Members(folder.path, [a, b, c, e]);
+  await using members = new Members(folder.path, [a, b, c]);
   const [first, second, third] = await Promise.all([
     members.start("a", "a", a),
     members.start("b", "b", b),

@@ -196,7 +196,7 @@ export const modules: readonly Module<Parts>[] = [
         part: life,
         start: () => life.ready(),
         stop: () => life.leave(),
-        progress: () => "joining the ring",
+        progress: () => life.progress,
       };
     },
   ),

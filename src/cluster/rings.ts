@@ -17,6 +17,7 @@ import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
 import { instanceId, RING_KEYS, type RingName, tokensFile } from "./ring-names.ts";
+import { SeedWatch } from "./seed-watch.ts";
 
 /** A tenant's shard takes some kilobytes for each instance in it. */
 const SHARDS_MAX = 2_000;
@@ -45,6 +46,7 @@ export class Rings {
   readonly #logger: Logger;
   readonly #metrics: RingMetrics;
   #lacking: { readonly version: number; readonly members: readonly string[] } | undefined;
+  #seedWatch: SeedWatch | undefined;
   #weakest: { readonly version: number; readonly quorum: Quorum } | undefined;
 
   constructor(context: Context, cluster: Cluster) {
@@ -142,13 +144,16 @@ export class Rings {
   }
 
   stop(): void {
+    this.#seedWatch?.stop();
     for (const ring of this.all) ring.stop();
   }
 
   /** The membership of this process's ingester. */
   ingesterMember(): RingMember {
-    const { ring } = this.#context.config;
-    return this.#member("ingester", {
+    const { ring, memberlist } = this.#context.config;
+    const { gossip, store } = this.#cluster;
+    const member = this.#member("ingester", {
+      seeds: gossip && memberlist.joinMembers,
       heartbeatPeriodMs: ring.heartbeatPeriodMs,
       // Nobody can join a process that is alone: there is nothing to see.
       observePeriodMs: this.#cluster.isAlone ? 0 : ring.observePeriodMs,
@@ -163,6 +168,9 @@ export class Rings {
       tokensFile: tokensFile(this.#context.config),
       finalSleepMs: ring.finalSleepMs,
     });
+    const deps = { store, member, clock: this.#context.machine.clock, logger: this.#logger };
+    this.#seedWatch = gossip && new SeedWatch(memberlist.joinMembers, { ...deps, gossip });
+    return member;
   }
 
   /** The membership of a component without data: others count it. */
@@ -253,6 +261,7 @@ export class Rings {
         metrics: this.#metrics,
         announce: (instance) => this.#cluster.announce(RING_KEYS[name], instance),
         tell: (instance) => this.#cluster.tell(RING_KEYS[name], instance),
+        exchangeWith: (id) => this.#cluster.fetchFrom(id),
       },
     );
   }

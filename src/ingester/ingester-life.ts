@@ -6,6 +6,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import { admissionText } from "../ring/admission.ts";
 import type { RingMember } from "../ring/ring-member.ts";
 import type { Holdings } from "./holdings.ts";
 import type { Ingester } from "./ingester.ts";
@@ -123,6 +124,12 @@ export class IngesterLife {
   /** Since when it has kept its samples; undefined before `enter`. Callers say which life they mean (rpc/other-life.ts). */
   get beganAtMs(): number | undefined {
     return this.#deps.member.instance?.registeredAtMs;
+  }
+
+  /** What `ready` is waiting for. */
+  get progress(): string {
+    const { instance } = this.#deps.member;
+    return (instance && admissionText(instance)) ?? "joining the ring";
   }
 
   /** Why the process is not ready though all of it runs. */

@@ -19,6 +19,22 @@ export const REPLACED_BY_FACT = "replaced_by";
  */
 export const GONE_FACT = "gone_ms";
 export const LEFT_GONE_FACT = "left_gone_ms";
+/** On an ingester that takes no writes until others know it (admission.ts): "new", or "renamed" if they know its old name. */
+export const ADMISSION_FACT = "admission_as";
+/** The ingesters that it is waiting for, for people. */
+export const AWAITED_FACT = "awaited_ingesters";
+/** When the cluster started, a space, and the seeds that have never joined it: unheard-seeds.ts. */
+export const UNHEARD_FACT = "unheard_seeds";
+
+const NAMES_MAX = 3;
+const NAME_LENGTH_MAX = 80;
+
+/** A list for people that is short enough for a heartbeat. */
+export function namesText(names: readonly string[]): string {
+  const shown = names.slice(0, NAMES_MAX).map((name) => name.slice(0, NAME_LENGTH_MAX));
+  const more = names.length - shown.length;
+  return shown.join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
 
 export type Facts = Readonly<Record<string, string>>;
 

@@ -1,18 +1,22 @@
 /** The entry with which an instance enters the ring: what it takes over from its disk, its earlier entry and its predecessor. */
 import { maxOf } from "../base/arrays.ts";
+import { isUnadmitted } from "./admission.ts";
 import type { RingDescriptor } from "./descriptor.ts";
 import {
+  ADMISSION_FACT,
   type Facts,
   GONE_FACT,
   LEFT_GONE_FACT,
   QUORUMS_FACT,
   TENANTS_FACT,
+  UNHEARD_FACT,
   withFacts,
 } from "./facts.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "./instance.ts";
 import { goneBeforeMs } from "./losses.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import type { KeptTokens } from "./token-file.ts";
+import { seedWaitStartMs, unheardFact } from "./unheard-seeds.ts";
 import {
   AHEAD_MS,
   parseQuorums,
@@ -33,6 +37,8 @@ export interface Arrival {
   readonly isCopy?: boolean;
   /** The present one; absent in rings whose members hold no samples. */
   readonly quorum?: Quorum;
+  /** Of an ingester in a cluster: `memberlist.join_members`. */
+  readonly seeds?: readonly string[] | undefined;
 }
 
 interface Inherited {
@@ -61,7 +67,10 @@ export function firstEntry(
   const loss: Inherited = hasLostDisk
     ? { lostDataAtMs: stamp }
     : inheritedLoss(known, predecessor, kept);
+  // Tokens in a file tell of a life in which it was ACTIVE.
+  const hasData = member?.hasData === true || keptTokens.length > 0;
   const facts = {
+    ...joiningFacts(ring, { member, hasData }, nowMs, arrival),
     ...inheritedFacts(self, [known, predecessor], nowMs, arrival),
     [GONE_FACT]: loss.goneBeforeMs?.toString(),
   };
@@ -76,12 +85,27 @@ export function firstEntry(
     readOnly: before?.readOnly ?? false,
     readOnlyUpdatedAtMs: before?.readOnlyUpdatedAtMs ?? 0,
     serving: false,
-    // Tokens in a file tell of a life in which it was ACTIVE.
-    hasData: member?.hasData === true || keptTokens.length > 0,
+    hasData,
     lostDataAtMs: loss.lostDataAtMs,
     firstDataAtMs: known?.firstDataAtMs ?? kept?.registeredAtMs ?? 0,
     tokens,
     tokensUpdatedAtMs: tokens === member?.tokens ? member.tokensUpdatedAtMs : stamp,
+  };
+}
+
+function joiningFacts(
+  ring: RingDescriptor,
+  { member, hasData }: { readonly member: Instance | undefined; readonly hasData: boolean },
+  nowMs: number,
+  { seeds, predecessor }: Arrival,
+): Record<string, string | undefined> {
+  if (seeds === undefined) return {};
+  const startMs = seedWaitStartMs(ring, hasData, nowMs);
+  const wasAdmitted = predecessor?.hasData === true && !isUnadmitted(predecessor);
+  const asStranger = wasAdmitted ? "renamed" : "new";
+  return {
+    [ADMISSION_FACT]: member?.hasData === true ? member.versions[ADMISSION_FACT] : asStranger,
+    [UNHEARD_FACT]: startMs === 0 ? undefined : unheardFact(startMs, seeds),
   };
 }
 

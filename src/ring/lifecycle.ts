@@ -10,11 +10,14 @@
  * tokens from what it sees, waits for the observe period, and plans again: if that changes them, because others joined at the
  * same time, it observes once more. One that has held data never moves; it only replaces tokens that it lost to another.
  *
- * An ACTIVE instance that finds itself forgotten was forgotten by mistake: it registers again with its next step.
+ * An ingester that others do not know yet stays JOINING until it is admitted (admission.ts).
+ *
+ * An ACTIVE instance that finds itself forgotten was forgotten by mistake: it registers again with its next step, and
+ * an ingester is admitted again.
  */
 import { assert, must } from "../base/assert.ts";
 import { type RingDescriptor, tombstone } from "./descriptor.ts";
-import { LEFT_GONE_FACT, withFacts } from "./facts.ts";
+import { ADMISSION_FACT, AWAITED_FACT, LEFT_GONE_FACT, withFacts } from "./facts.ts";
 import { type Arrival, firstEntry } from "./first-entry.ts";
 import { type Instance, isMember } from "./instance.ts";
 import { goneBeforeMs } from "./losses.ts";
@@ -32,6 +35,9 @@ export interface LifecycleOptions {
   readonly tokens: TokenPlanOptions;
 }
 
+/** How far a JOINING instance may go: nowhere, to answering queries, or to ACTIVE. */
+export type Clearance = "none" | "reads" | "writes";
+
 export class Lifecycle {
   readonly #options: LifecycleOptions;
   #own: Instance | undefined;
@@ -39,6 +45,7 @@ export class Lifecycle {
   #publishedAtMs = 0;
   #isReady = false;
   #isLeaving = false;
+  #needsAdmission = false;
   /** Until when the ring is observed; undefined for an instance that keeps its tokens. */
   #observedAtMs: number | undefined;
   #observations = 0;
@@ -57,6 +64,11 @@ export class Lifecycle {
     return this.#own?.state === "ACTIVE";
   }
 
+  /** Only its admission keeps it from becoming ACTIVE. */
+  get isPrepared(): boolean {
+    return this.#isReady && this.#observedAtMs === undefined && this.#own?.state === "JOINING";
+  }
+
   /** When `step` has something to say at the latest. */
   get nextDueMs(): number {
     const heartbeatMs = this.#publishedAtMs + this.#options.heartbeatPeriodMs;
@@ -69,6 +81,7 @@ export class Lifecycle {
     const own = firstEntry(ring, this.#options, nowMs, arrival);
     const { tokens, heartbeatMs: stamp } = own;
     this.#own = own;
+    this.#needsAdmission = arrival.seeds !== undefined;
     this.#publishedAtMs = nowMs;
     const others = new Map([...ring].filter(([id]) => id !== arrival.predecessor?.id));
     const mended = mendTokens(others, own, this.#options.tokens);
@@ -83,12 +96,14 @@ export class Lifecycle {
   }
 
   /** To be called whenever the ring changed, and when `nextDueMs` is there. Returns what to publish, if anything. */
-  step(ring: RingDescriptor, nowMs: number): Instance | undefined {
+  step(ring: RingDescriptor, nowMs: number, clearance: Clearance = "writes"): Instance | undefined {
     const before = this.#entered;
     if (!this.#isLeaving) {
       this.#returnIfForgotten(ring, nowMs);
+      const isBack = this.#own !== before;
       this.#lookAtTokens(ring, nowMs);
-      this.#becomeActive(nowMs);
+      // The clearance dates from before it was known to be forgotten.
+      this.#becomeActive(nowMs, isBack ? "none" : clearance);
     }
     if (this.#own !== before) return this.#own;
     if (nowMs < this.#publishedAtMs + this.#options.heartbeatPeriodMs) return undefined;
@@ -154,6 +169,9 @@ export class Lifecycle {
     const changes = { heartbeatMs: stamp, tokensUpdatedAtMs: stamp, readOnlyUpdatedAtMs: nowMs };
     this.#own = { ...own, ...changes };
     this.#publishedAtMs = nowMs;
+    if (!this.#needsAdmission || own.state !== "ACTIVE") return;
+    const versions = withFacts(own.versions, { [ADMISSION_FACT]: "new" });
+    this.#own = { ...this.#own, state: "JOINING", versions };
   }
 
   #lookAtTokens(ring: RingDescriptor, nowMs: number): void {
@@ -181,15 +199,20 @@ export class Lifecycle {
     return true;
   }
 
-  #becomeActive(nowMs: number): void {
-    const isWaiting = !this.#isReady || this.#observedAtMs !== undefined;
-    const { state, hasData, registeredAtMs } = this.#entered;
-    if (isWaiting || state !== "JOINING") return;
+  #becomeActive(nowMs: number, clearance: Clearance): void {
+    const { hasData, registeredAtMs, serving, versions } = this.#entered;
+    if (!this.isPrepared || clearance === "none" || (clearance === "reads" && serving)) return;
     // Shards are looked back to by when their instances began to take writes.
     const sinceMs = hasData ? registeredAtMs : Math.max(nowMs, registeredAtMs);
     const firstDataAtMs = this.#entered.firstDataAtMs || sinceMs;
     const life = { registeredAtMs: sinceMs, firstDataAtMs, hasData: true };
-    this.#change({ ...life, state: "ACTIVE", serving: true }, nowMs);
+    this.#change({ ...life, serving: true }, nowMs);
+    if (clearance === "reads") return;
+    const admitted = withFacts(versions, {
+      [ADMISSION_FACT]: undefined,
+      [AWAITED_FACT]: undefined,
+    });
+    this.#own = { ...this.#entered, state: "ACTIVE", versions: admitted };
   }
 }
 

@@ -8,11 +8,12 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
+import { Admission } from "./admission.ts";
 import { ringOf, withoutTokens } from "./descriptor.ts";
-import { QUORUMS_FACT } from "./facts.ts";
+import { ADMISSION_FACT, AWAITED_FACT, QUORUMS_FACT } from "./facts.ts";
 import type { Arrival } from "./first-entry.ts";
 import type { Instance } from "./instance.ts";
-import { Lifecycle, type LifecycleOptions } from "./lifecycle.ts";
+import { type Clearance, Lifecycle, type LifecycleOptions } from "./lifecycle.ts";
 import type { RingMetrics } from "./metrics.ts";
 import { RING_VALUE } from "./ring-value.ts";
 import type { RingWatch } from "./ring-watch.ts";
@@ -31,6 +32,8 @@ export interface RingMemberOptions extends LifecycleOptions {
   readonly tokensFile: string | undefined;
   /** From LEAVING, told, to the last words: for callers that still hold the old ring. */
   readonly finalSleepMs: number;
+  /** Of an ingester in a cluster: `memberlist.join_members`. Without it, the instance needs no admission. */
+  readonly seeds?: readonly string[] | undefined;
 }
 
 export interface RingMemberDependencies {
@@ -44,6 +47,8 @@ export interface RingMemberDependencies {
   readonly announce: (published: Instance) => Promise<void>;
   /** The same without waiting for gossip; absent: `announce`. */
   readonly tell?: (published: Instance) => Promise<void>;
+  /** Exchanges the ring with that instance; false if it cannot be reached. */
+  readonly exchangeWith: (id: string) => Promise<boolean>;
 }
 
 export class RingMember {
@@ -51,6 +56,7 @@ export class RingMember {
   readonly #deps: RingMemberDependencies;
   readonly #lifecycle: Lifecycle;
   readonly #activeWaiters = new Set<() => void>();
+  #admitting: Admission | undefined;
   #listening: Watch | undefined;
   #timer: Timer | undefined;
   #onDisk: KeptTokens | undefined;
@@ -60,7 +66,7 @@ export class RingMember {
   /** Begins when `#telling` ends. */
   #nextTelling: Promise<void> | undefined;
   #writing: Promise<void> = Promise.resolve();
-  #hasBeenActive = false;
+  #hasServed = false;
   #isGone = false;
   /** When the timer fires. */
   #dueMs = Number.POSITIVE_INFINITY;
@@ -107,7 +113,7 @@ export class RingMember {
     const kept = await readTokenFile(files, tokensFile);
     this.#onDisk = kept;
     if (!watch.holdsData) return { address, kept };
-    const arrival = { address, kept, quorum: quorumOf(watch.view) };
+    const arrival = { address, kept, quorum: quorumOf(watch.view), seeds: this.#options.seeds };
     const found = kept && predecessorOf(watch.descriptor, id, kept);
     if (kept === undefined || found === undefined) return arrival;
     const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
@@ -169,7 +175,7 @@ export class RingMember {
     if (Object.entries(facts).every(([key, value]) => instance.versions[key] === value)) return;
     this.setFacts(facts);
     // `ready` announces whatever was set before.
-    if (!this.#hasBeenActive) return;
+    if (!this.#hasServed) return;
     const late = Promise.withResolvers<void>();
     const timer = this.#deps.clock.after(TELL_WAIT_MS, late.resolve);
     await Promise.all([this.#writing, Promise.race([this.#tell(), late.promise])]);
@@ -224,6 +230,7 @@ export class RingMember {
     }
     const isFlushed = drain !== undefined && (await drain());
     this.#isGone = true;
+    this.#admitting?.stop();
     this.#timer?.cancel();
     this.#listening?.cancel();
     this.#publish(this.#lifecycle.lastWords(watch.nowMs(), { unregister, isFlushed }));
@@ -244,13 +251,35 @@ export class RingMember {
   #step(nowMs = this.#deps.watch.nowMs()): void {
     if (this.#isGone) return;
     const { watch } = this.#deps;
-    const news = this.#lifecycle.step(watch.descriptor, nowMs);
+    const news = this.#lifecycle.step(watch.descriptor, nowMs, this.#clearance);
     if (news !== undefined) this.#publish(news);
+    if (this.#lifecycle.isPrepared) this.#seekAdmission();
     if (this.#lifecycle.isActive) {
+      this.#admitting?.stop();
+      this.#admitting = undefined;
       for (const resolve of this.#activeWaiters) resolve();
       this.#activeWaiters.clear();
     }
     this.#arm();
+  }
+
+  get #admission(): Admission {
+    const onAnswer = (): void => this.#onRing();
+    this.#admitting ??= new Admission({ ...this.#deps, ring: this.#deps.watch, onAnswer });
+    return this.#admitting;
+  }
+
+  get #clearance(): Clearance {
+    const own = this.instance;
+    if (own?.versions[ADMISSION_FACT] === undefined) return "writes";
+    if (this.#admission.awaited(own).length === 0) return "writes";
+    return own.hasData || this.#admission.dead(own).length === 0 ? "reads" : "none";
+  }
+
+  #seekAdmission(): void {
+    const own = must(this.instance, "an instance enters the ring first");
+    const awaited = this.#admission.pursue(own);
+    if (awaited !== own.versions[AWAITED_FACT]) this.setFacts({ [AWAITED_FACT]: awaited });
   }
 
   #publish(instance: Instance, ...others: readonly Instance[]): void {
@@ -267,12 +296,12 @@ export class RingMember {
     this.#timer = this.#deps.clock.after(delayMs, () => this.#step());
   }
 
-  /** On disk only once it is ACTIVE: a file says that there may be data. One that unregisters loses its claim. */
-  #keepTokens({ tokens, state, registeredAtMs, versions }: Instance): void {
+  /** On disk only once it serves: a file says that there may be data. One that unregisters loses its claim. */
+  #keepTokens({ tokens, state, serving, registeredAtMs, versions }: Instance): void {
     const { tokensFile } = this.#options;
-    if (state === "ACTIVE") this.#hasBeenActive = true;
+    if (serving) this.#hasServed = true;
     const hasLeft = state === "LEFT";
-    if (tokensFile === undefined || (!hasLeft && !this.#hasBeenActive)) return;
+    if (tokensFile === undefined || (!hasLeft && !this.#hasServed)) return;
     const kept = hasLeft ? undefined : { tokens, registeredAtMs, quorums: versions[QUORUMS_FACT] };
     if (isSameFile(kept, this.#onDisk)) return;
     this.#onDisk = kept;

@@ -10,6 +10,7 @@
  * every ingester that says it has samples of the tenant: the shard may have been larger, or the ingester had another name.
  */
 import { minOf } from "../base/arrays.ts";
+import { isUnadmitted } from "./admission.ts";
 import { TENANTS_FACT } from "./facts.ts";
 import { hashText } from "./hash-text.ts";
 import { compareText } from "./instance.ts";
@@ -69,7 +70,7 @@ function mayBeIn({ instance }: Member, sinceMs: number | undefined): boolean {
   if (!instance.hasData) return false;
   // News of its tokens may come later than news of itself, and its samples are there all the same.
   if (sinceMs !== undefined) return !instance.readOnly || instance.readOnlyUpdatedAtMs >= sinceMs;
-  return !instance.readOnly && instance.tokens.length > 0;
+  return !instance.readOnly && instance.tokens.length > 0 && !isUnadmitted(instance);
 }
 
 /** It took writes all the time since then. */
@@ -77,6 +78,7 @@ function isSteady({ instance }: Member, sinceMs: number | undefined): boolean {
   if (sinceMs === undefined) return true;
   return (
     !instance.readOnly &&
+    !isUnadmitted(instance) &&
     instance.registeredAtMs < sinceMs &&
     instance.readOnlyUpdatedAtMs < sinceMs
   );

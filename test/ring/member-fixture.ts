@@ -32,6 +32,8 @@ export class RingNode {
   readonly said: string[] = [];
   /** How much was said each time that others were told. */
   readonly toldAt: number[] = [];
+  /** Those that acknowledge it when it asks. */
+  readonly reaches = new Set<string>();
   isCut = false;
 
   constructor(
@@ -95,6 +97,7 @@ export class RingNode {
         logger,
         metrics,
         announce: async () => void this.toldAt.push(this.said.length),
+        exchangeWith: async (other) => this.reaches.has(other),
       },
     );
     kv.watchKey(KEY, RING_VALUE, (ring) => {

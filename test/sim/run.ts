@@ -17,7 +17,6 @@ import {
 } from "./plan.ts";
 import { Acknowledged } from "./record.ts";
 import { HEARTBEAT_TIMEOUT_MS, SimCluster, type SimNode, TOKENS_FILE } from "./sim-cluster.ts";
-import { hasJoinedUnheard } from "./unknowable.ts";
 import { type Push, pushOf, TENANT } from "./workload.ts";
 
 export interface RunReport {
@@ -144,7 +143,9 @@ class Simulation {
     if (isOldRelease && kept !== undefined) {
       await writeTokenFile(node.disk, TOKENS_FILE, { ...kept, quorums: undefined });
     }
-    if (joinsLast) await Promise.all(cluster.nodes.slice(1).map((other) => cluster.start(other)));
+    if (!joinsLast) return;
+    await Promise.all(cluster.nodes.slice(1).map((other) => cluster.start(other)));
+    await this.#read();
   }
 
   async #operate(operations: readonly Operation[]): Promise<void> {
@@ -213,7 +214,6 @@ class Simulation {
     for (const node of this.#cluster.up("querier")) {
       const { clock } = this.#cluster;
       const beganMs = clock.monotonicMs();
-      const mayMiss = this.#mayMiss || hasJoinedUnheard(this.#cluster, node);
       const answer = await this.#select(node);
       if (answer === undefined) continue;
       this.#reads++;
@@ -222,7 +222,7 @@ class Simulation {
         this.#log(`a query warned: ${answer.warnings.join("; ")}`);
       }
       // An answer that says that it may be incomplete may be.
-      if (mayMiss || this.#mayMiss || answer.warnings !== undefined) continue;
+      if (this.#mayMiss || answer.warnings !== undefined) continue;
       this.#report(this.#acknowledged.faultsOf(readSeriesSet(answer), beganMs), "a query");
     }
   }

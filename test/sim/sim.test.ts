@@ -84,9 +84,27 @@ test("two lost disks of three are noticed: the simulator can fail", async () => 
   assert.match(report.faults.join("\n"), /was acknowledged and is missing/);
 });
 
+test("two new members warn until the former single process has joined, and no longer", async () => {
+  const single = { isFlushed: false, isOldRelease: true, joinsLast: true };
+  const report = await runPlan({ ...PEACE, chaosMs: 6_000, single }, SILENT);
+  assert.deepEqual(report.faults, []);
+  assert.deepEqual([report.failedReads, report.warnedReads], [0, 1]);
+});
+
+test("an ingester that starts during a partition takes no writes that the other side would miss", async () => {
+  // The querier is with two of the three ingesters, the distributor with the third and the new one.
+  const faults = [
+    { atMs: 1_000, kind: "partition", nodes: [0, 3, 6], oneWay: false, forMs: 15_000 },
+  ] as const;
+  const operations = [{ kind: "scale-up", zones: [0], pauseMs: 500 }] as const;
+  const report = await runPlan({ ...PEACE, isAged: true, faults, operations }, SILENT);
+  assert.deepEqual(report.faults, []);
+  assert.ok(report.reads > report.warnedReads);
+});
+
 const CHANGES: Readonly<Record<string, Partial<RunPlan>>> = {
-  "a single process joins two new members": {
-    single: { isFlushed: false, isOldRelease: true, joinsLast: true },
+  "a single process starts with two new members": {
+    single: { isFlushed: false, isOldRelease: true, joinsLast: false },
   },
   "every ingester is replaced": {
     operations: [{ kind: "replace-all", how: "prepare-shutdown", pauseMs: 1_000 }],

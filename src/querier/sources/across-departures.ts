@@ -1,9 +1,10 @@
 /**
  * Retries a read if an ingester left the ring during it: the read may have missed both the ingester
- * and its last blocks. Also warns about local blocks that no query reaches.
+ * and its last blocks. Also warns about local blocks and unheard seeds, which no query reaches.
  */
 import { localBlocksWarning } from "../../ring/local-blocks.ts";
 import { type BucketChangesView, bucketChangesOf } from "../../ring/losses.ts";
+import { unheardSeedsWarning } from "../../ring/unheard-seeds.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type {
   LabelsRequest,
@@ -60,10 +61,13 @@ export class AcrossDepartures implements Queryable {
     const { samples, ring, retainedSinceMs } = this.#deps;
     for (let attempt = 1; ; attempt++) {
       const before = bucketChangesOf(ring.view);
+      const unheardBefore = unheardSeedsWarning(ring.view.members, minTimeMs);
       const result = await read(samples);
       const isSteady = bucketChangesOf(ring.view) === before;
       if (!isSteady && attempt < ATTEMPTS_MAX) continue;
       if (!isSteady) warn?.(RING_KEEPS_CHANGING);
+      const unheard = unheardBefore ?? unheardSeedsWarning(ring.view.members, minTimeMs);
+      if (unheard !== undefined) warn?.(unheard);
       if (minTimeMs >= retainedSinceMs()) return result;
       const warning = localBlocksWarning(ring.view.members, tenant, minTimeMs);
       if (warning !== undefined) warn?.(warning);

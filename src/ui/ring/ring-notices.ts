@@ -1,4 +1,5 @@
-/** What differs between instances and should not: clocks, versions, replication factors. */
+/** Ingesters that wait for admission, and what differs between instances and should not: clocks, versions, replication factors. */
+import { admissionText } from "../../ring/admission.ts";
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
 import { formatDuration, formatSome } from "../format.ts";
 
@@ -15,6 +16,7 @@ export function isVersion(key: string): boolean {
 export function ringNotices(status: RingStatus): string[] {
   const alive = status.instances.filter(({ isAlive }) => isAlive);
   return [
+    ...alive.flatMap((instance) => admissionText(instance) ?? []).map((text) => `${text}.`),
     ...clockNotice(alive, status.nowMs),
     ...replicationNotice(alive, status.replicationFactor),
     ...versionNotices(alive),

@@ -1,0 +1,122 @@
+/** Keeps the list of unheard seeds in an ingester's entry (ring/unheard-seeds.ts) current, until it is empty or has expired. */
+import { type Clock, every } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Gossip } from "../gossip/gossip.ts";
+import type { KvStore } from "../gossip/kv/kv-store.ts";
+import { UNHEARD_FACT } from "../ring/facts.ts";
+import type { RingMember } from "../ring/ring-member.ts";
+import { RING_VALUE } from "../ring/ring-value.ts";
+import { SEED_WAIT_MS, unheardFact, unheardSinceMs } from "../ring/unheard-seeds.ts";
+import { isLiveAt, metaTexts, others } from "./members.ts";
+import { RING_KEYS } from "./ring-names.ts";
+
+const PROBE_MS = 5_000;
+
+export interface SeedWatchDependencies {
+  readonly gossip: Gossip;
+  readonly store: KvStore;
+  readonly member: Pick<RingMember, "instance" | "tellFacts">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class SeedWatch {
+  readonly #deps: SeedWatchDependencies;
+  /** By seed: the seed itself, or those of its addresses that have not answered. */
+  readonly #unheard: Map<string, readonly string[]>;
+  readonly #heard = new Set<string>();
+  readonly #probing = new Set<string>();
+  /** Ingesters that gossip has shown and the ring has not: whether they have samples is not known yet. */
+  readonly #entering = new Set<string>();
+  readonly #subscriptions: { cancel(): void }[];
+  #hasBegun = false;
+  #isStopped = false;
+  #logged = "";
+
+  constructor(seeds: readonly string[], deps: SeedWatchDependencies) {
+    this.#deps = deps;
+    this.#unheard = new Map(seeds.map((seed) => [seed, [seed]]));
+    this.#subscriptions = [
+      deps.store.watchKey(RING_KEYS.ingester, RING_VALUE, () => this.#update()),
+    ];
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const subscription of this.#subscriptions) subscription.cancel();
+  }
+
+  #update(): void {
+    const { gossip, store, member, clock } = this.#deps;
+    if (member.instance === undefined || this.#isStopped) return;
+    const startMs = unheardSinceMs(member.instance.versions);
+    if (startMs === 0) return this.stop();
+    if (!this.#hasBegun) this.#begin(startMs);
+    for (const { meta } of others(gossip)) {
+      const id = metaTexts(meta)["ingester"];
+      if (id !== undefined) this.#entering.add(id);
+    }
+    for (const id of store.get(RING_KEYS.ingester, RING_VALUE).keys()) this.#entering.delete(id);
+    const silent = [...this.#unheard.values()].flat().filter((one) => !this.#isHeard(one));
+    const isOver = clock.nowMs() >= startMs + SEED_WAIT_MS;
+    const names = isOver ? [] : [...new Set([...silent, ...this.#entering])];
+    void member.tellFacts({ [UNHEARD_FACT]: unheardFact(startMs, names) });
+  }
+
+  #begin(startMs: number): void {
+    const { gossip, clock } = this.#deps;
+    this.#hasBegun = true;
+    this.#subscriptions.push(
+      // Outside the step of gossip that reports the change.
+      gossip.onMemberChange(() => queueMicrotask(() => this.#probe())),
+      every(clock, PROBE_MS, () => {
+        this.#log(startMs);
+        this.#probe();
+      }),
+    );
+    this.#probe();
+  }
+
+  #isHeard(address: string): boolean {
+    if (isLiveAt(this.#deps.gossip, address)) this.#heard.add(address);
+    return this.#heard.has(address);
+  }
+
+  #probe(): void {
+    if (this.#isStopped) return;
+    for (const [seed, silent] of this.#unheard) {
+      if (silent.length > 0 && !this.#probing.has(seed)) void this.#probeSeed(seed);
+    }
+    this.#update();
+  }
+
+  /** Resolves the name again, so an address that has left DNS no longer counts. */
+  async #probeSeed(seed: string): Promise<void> {
+    const { gossip } = this.#deps;
+    const isIpv6 = gossip.address.host.includes(":");
+    this.#probing.add(seed);
+    const { failures } = await gossip.join([seed], {
+      // A name may have an address of each family for one member.
+      skips: (address) => address.startsWith("[") !== isIpv6 || this.#isHeard(address),
+      onJoined: (address) => this.#heard.add(address),
+    });
+    this.#probing.delete(seed);
+    this.#unheard.set(
+      seed,
+      failures.map(({ target }) => target),
+    );
+    this.#update();
+  }
+
+  #log(startMs: number): void {
+    const seeds = [...this.#unheard]
+      .filter(([, silent]) => silent.length > 0)
+      .map(([seed]) => seed);
+    if (seeds.length === 0 || seeds.join() === this.#logged) return;
+    this.#logged = seeds.join();
+    this.#deps.logger.warn(
+      { seeds, until: new Date(startMs + SEED_WAIT_MS).toISOString() },
+      "seeds of this new cluster have never joined; queries that reach back to its start warn until they do",
+    );
+  }
+}
