@@ -2,9 +2,11 @@
 
 import type { FastifyInstance } from "fastify";
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { namesText } from "../ring/facts.ts";
 import { blocksLeft, readTenantDeletion, writeTenantDeletion } from "./cleaner/tenant-deletion.ts";
 
 const BODY_BYTES_MAX = 4096;
@@ -14,11 +16,13 @@ export interface CompactorRoutesDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly deletedTenants?: Pick<DeletedTenants, "record">;
+  /** Members of release 06bb0de. */
+  readonly oldMembers?: () => readonly string[];
 }
 
 export function registerCompactorRoutes(
   app: FastifyInstance,
-  { bucket, clock, logger, deletedTenants }: CompactorRoutesDependencies,
+  { bucket, clock, logger, deletedTenants, oldMembers }: CompactorRoutesDependencies,
 ): void {
   const options = { config: { access: "admin" }, onRequest: app.requireTenant } as const;
 
@@ -26,6 +30,8 @@ export function registerCompactorRoutes(
     "/compactor/delete_tenant",
     { ...options, bodyLimit: BODY_BYTES_MAX },
     async ({ tenant }, reply) => {
+      const old = oldMembers?.() ?? [];
+      if (old.length > 0) throw upgradeIncomplete(old);
       // Asked again, it is still the first wish.
       const earlier = await readTenantDeletion(bucket, tenant);
       const requestedAtMs = earlier?.requestedAtMs ?? clock.nowMs();
@@ -42,4 +48,12 @@ export function registerCompactorRoutes(
     tenant_id: tenant,
     blocks_deleted: (await blocksLeft(bucket, tenant)).length === 0,
   }));
+}
+
+/** Old ingesters would learn of the deletion only when they are upgraded, and then drop what the tenant has pushed since. */
+function upgradeIncomplete(old: readonly string[]): OpError {
+  return new OpError(
+    "upgrade-incomplete",
+    `a tenant cannot be deleted while members of release 0.1.0 are in a ring: upgrade ${namesText(old)}, or forget them on their ring page if they are gone. Nothing was deleted`,
+  );
 }

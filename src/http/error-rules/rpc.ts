@@ -5,7 +5,7 @@ export const RPC_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "ingester-unreachable": rule(
     500,
     "unavailable",
-    "An ingester is unreachable: it is down, its address in the ring is wrong, a firewall blocks it, or the TLS settings do not match. The message names the instance and the cause.",
+    "Another member is unreachable; despite the id it may be a querier, store-gateway or sidecar. It is down, its address in the ring is wrong, a firewall blocks it, or the TLS settings do not match. The message names its role, the instance and the cause.",
   ),
   "ingester-overloaded": rule(
     500,

@@ -34,6 +34,11 @@ export const STORAGE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "Series deletion is disabled for the tenant. Enable it with the limit `admin_api_enabled`.",
     "debug",
   ),
+  "upgrade-incomplete": rule(
+    409,
+    "bad_data",
+    "A tenant cannot be deleted while a ring has a member of release 0.1.0. The message names them: finish the upgrade, or forget those that are gone.",
+  ),
   "block-incomplete": rule(
     500,
     "internal",
