@@ -205,11 +205,16 @@ export const modules: readonly Module<Parts>[] = [
     membership("distributor", rings.serviceMember("distributor"), context, rpc),
   ),
 
-  module("haTracker", ["limits", "cluster"], ({ config, machine, registry }, parts) => {
+  module("haTracker", ["limits", "cluster", "rings"], ({ config, machine, registry }, parts) => {
     if (!config.distributor.haTracker.enable) return { part: undefined };
-    const { limits, cluster } = parts;
-    const { store } = cluster;
-    const part = new HaTracker(HA_TRACKER_DEFAULTS, { ...machine, registry, limits, store });
+    const { limits, cluster, rings } = parts;
+    const part = new HaTracker(HA_TRACKER_DEFAULTS, {
+      ...machine,
+      registry,
+      limits,
+      store: cluster.store,
+      storedSinceMs: () => rings.storedSinceMs,
+    });
     return { part, start: async () => part.start(), stop: async () => part.stop() };
   }),
 

@@ -1,6 +1,7 @@
 /** The rings that a process follows, and those of which it is a member. */
 
 import manifest from "../../package.json" with { type: "json" };
+import { minOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
@@ -137,6 +138,12 @@ export class Rings {
       this.#weakest = { version, quorum: weakestQuorum(ingester.view, distributor.view) };
     }
     return this.#weakest.quorum;
+  }
+
+  /** When the first of the present ingesters began to take samples; infinite if none has. */
+  get storedSinceMs(): number {
+    const holders = this.ingester.view.members.filter(({ instance }) => instance.hasData);
+    return minOf(holders.map(({ instance }) => instance.firstDataAtMs || instance.registeredAtMs));
   }
 
   start(): void {

@@ -136,17 +136,75 @@ for (const [does, lastSamples] of Object.entries({ fails, hangs })) {
     await using cluster = await afterMissedPush();
     using _ = replace(cluster, ["i-002"], { lastSamples });
     assert.equal((await cluster.push(LAGGING)).status, 200);
-    await cluster.clock.advance(600);
+    await cluster.clock.advance(2100);
     assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
   });
 
-  test(`a push is stored if every lookup ${does}`, async () => {
-    await using cluster = await afterOutage();
-    using _ = replace(cluster, IDS, { lastSamples });
-    assert.equal((await cluster.push(LAGGING, 600)).status, 200);
-    assert.deepEqual(await stored(cluster, "ahead"), [...scrapes("a", 0, 9), ...CONTINUED]);
+  test(`a push is to be retried if the lookup ${does} on two of three`, async () => {
+    await using cluster = await afterMissedPush();
+    {
+      using _ = replace(cluster, ["i-000", "i-001"], { lastSamples });
+      assert.ok((await cluster.push(LAGGING, 4000)).status >= 500);
+    }
+    assert.equal((await cluster.push(LAGGING)).status, 200);
+    assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
   });
 }
+
+test("an ingester that could not be sent the newest sample does not get the push", async (t) => {
+  await using cluster = await afterMissedPush();
+  const { mock } = t.mock.method(cluster.ingester("i-002").ingester, "pushFrame");
+  mock.mockImplementationOnce(fails);
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  assert.deepEqual(await stored(cluster, "behind"), scrapes("a", 0, 6));
+});
+
+test("a failed forwarding is repeated if the quorum needs that ingester", async (t) => {
+  await using cluster = await afterMissedPush();
+  using _ = replace(cluster, ["i-000"], { pushFrame: fails, lastSamples: fails });
+  const { mock } = t.mock.method(cluster.ingester("i-002").ingester, "pushFrame");
+  mock.mockImplementationOnce(fails);
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+});
+
+for (const [missing, expected] of [
+  [["i-002"], [...scrapes("a", 0, 6), ...scrapes("b", 12, 12)]],
+  [
+    ["i-001", "i-002"],
+    [...scrapes("a", 0, 6), ...CONTINUED],
+  ],
+] as const) {
+  test(`a retry leaves no overlap where the first attempt missed ${missing.join(" and ")}`, async () => {
+    await using cluster = await afterMissedPush();
+    {
+      using _ = replace(cluster, missing, { pushFrame: fails });
+      await cluster.push(LAGGING);
+    }
+    assert.equal((await cluster.push(LAGGING)).status, 200);
+    assert.deepEqual(await stored(cluster, "behind"), expected);
+  });
+}
+
+test("the overlap is dropped after a restart that forgot the election", async () => {
+  await using cluster = await afterOutage();
+  cluster.restartDistributor();
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  assert.deepEqual(await stored(cluster, "ahead"), [...scrapes("a", 0, 9), ...CONTINUED]);
+});
+
+test("the first election in a new store drops no late sample", async () => {
+  await using cluster = new RealReplicas();
+  await cluster.setRing(
+    viewOf(
+      alive(
+        ...grow({ count: 3, tokenCount: 8 }).map((one) => ({ ...one, versions: OWN_CAPABILITIES })),
+      ),
+    ),
+  );
+  for (const at of [9, 8]) await cluster.push([sent("a", "late", scrapes("a", at, at))]);
+  assert.deepEqual(await stored(cluster, "late"), scrapes("a", 8, 9));
+});
 
 test("a dead ingester does not delay a push after a failover", async () => {
   await using cluster = await afterMissedPush();

@@ -4,6 +4,8 @@ import { localSeriesMax } from "../../src/app/ring-shares.ts";
 import { must } from "../../src/base/assert.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
+import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
+import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
 import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
@@ -13,20 +15,31 @@ import type { RingView } from "../../src/ring/ring-view.ts";
 import type { RingWatch } from "../../src/ring/ring-watch.ts";
 import type { TimeSeries } from "../../src/wire/remote-write.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
+import { NOW_MS } from "../ring/fixture.ts";
 import { writeBody } from "../testkit/remote-write.ts";
 import { newFixture } from "./fixture.ts";
+import { newKv } from "./ha-tracker/fixture.ts";
 
 export class RealReplicas implements AsyncDisposable {
   readonly #base = newFixture({}, { ha: true });
   readonly clock = this.#base.clock;
   readonly ingesters = new Map<string, IngesterFixture>();
   readonly #limits: Limits;
-  readonly #distributor: Distributor;
+  #distributor: Distributor;
   #view: RingView | undefined;
   readonly #ring = { shard: () => must(this.#view, "a ring was set"), changed: async () => false };
 
   constructor(limits: Partial<Limits> = {}) {
     this.#limits = { ...defaultConfig().limits, outOfOrderTimeWindowMs: 1_800_000, ...limits };
+    this.#distributor = this.#newDistributor();
+  }
+
+  /** With an empty key-value store, as after a restart of all processes. */
+  restartDistributor(): void {
+    this.#distributor = this.#newDistributor(NOW_MS - 86_400_000);
+  }
+
+  #newDistributor(storedSinceMs = this.clock.nowMs()): Distributor {
     const registry = new Registry();
     const store = new ReplicatedStore({
       ring: this.#ring,
@@ -35,8 +48,13 @@ export class RealReplicas implements AsyncDisposable {
       metrics: newReplicationMetrics(registry),
       remoteTimeoutMs: 2000,
     });
-    const deps = { ...this.#base.dependencies, registry, store };
-    this.#distributor = new Distributor(DISTRIBUTOR_DEFAULTS, deps);
+    const deps = { ...this.#base.dependencies, registry };
+    const haTracker = new HaTracker(HA_TRACKER_DEFAULTS, {
+      ...deps,
+      store: newKv(this.clock),
+      storedSinceMs: () => storedSinceMs,
+    });
+    return new Distributor(DISTRIBUTOR_DEFAULTS, { ...deps, store, haTracker });
   }
 
   ingester(id: string): IngesterFixture {

@@ -47,6 +47,11 @@ export class Cluster {
     return this.#overlapEndMs;
   }
 
+  /** The same if an election from before this process started may have been forgotten. */
+  overlapEndAfterRestartMs(startedAtMs: number): number {
+    return Math.min(this.#elected.electedAtMs, startedAtMs) + OVERLAP_MARGIN_MS;
+  }
+
   noteAccepted(latestSampleMs: number): void {
     this.#latestSampleMs = Math.max(this.#latestSampleMs, latestSampleMs);
   }

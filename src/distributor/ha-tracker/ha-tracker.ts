@@ -35,6 +35,8 @@ export interface HaTrackerDependencies {
   readonly registry: Registry;
   readonly limits: LimitsSource;
   readonly store: HaStore;
+  /** Since when the ingesters may have samples. Absent: they are no older than this process. */
+  readonly storedSinceMs?: () => number;
 }
 
 /** For the page /distributor/ha_tracker. */
@@ -72,6 +74,9 @@ export class HaTracker {
   readonly #tenants = new Map<string, Map<string, Tracked>>();
   /** In -1 .. 1. Distributors write at different times: the first one spares the others. */
   readonly #jitter: number;
+  readonly #startedAtMs: number;
+  readonly #storedSinceMs: (() => number) | undefined;
+  #hasOlderSamples = false;
   #watch: Watch | undefined;
   #timer: Timer | undefined;
 
@@ -82,6 +87,8 @@ export class HaTracker {
     this.#limits = dependencies.limits;
     this.#store = dependencies.store;
     this.#metrics = newHaTrackerMetrics(dependencies.registry, () => this.#all());
+    this.#startedAtMs = dependencies.clock.nowMs();
+    this.#storedSinceMs = dependencies.storedSinceMs;
     this.#jitter = 2 * this.#random.float() - 1;
   }
 
@@ -131,7 +138,11 @@ export class HaTracker {
   accepted(tenant: string, cluster: string, latestSampleMs: number): number | undefined {
     const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
     known?.noteAccepted(latestSampleMs);
-    return known?.overlapEndMs;
+    if (known === undefined || known.overlapEndMs !== undefined) return known?.overlapEndMs;
+    // Elections are kept in memory only, so what looks like the first may follow a restart of all processes.
+    this.#hasOlderSamples ||=
+      (this.#storedSinceMs?.() ?? Number.POSITIVE_INFINITY) < this.#startedAtMs;
+    return this.#hasOlderSamples ? known.overlapEndAfterRestartMs(this.#startedAtMs) : undefined;
   }
 
   /** Whether the cluster is followed: what is kept about others can go. */
