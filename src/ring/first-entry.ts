@@ -13,7 +13,8 @@ import {
   withFacts,
 } from "./facts.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "./instance.ts";
-import { goneBeforeMs } from "./losses.ts";
+import { goneBeforeMs, lossesOf } from "./losses.ts";
+import { isRepaired } from "./repair-facts.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import type { KeptTokens } from "./token-file.ts";
 import { seedWaitStartMs, unheardFact } from "./unheard-seeds.ts";
@@ -66,7 +67,7 @@ export function firstEntry(
   const lifeMs = predecessor === undefined ? member?.registeredAtMs : undefined;
   const loss: Inherited = hasLostDisk
     ? { lostDataAtMs: stamp }
-    : inheritedLoss(known, predecessor, kept);
+    : (repairedLoss(ring, known, kept) ?? inheritedLoss(known, predecessor, kept));
   // Tokens in a file tell of a life in which it was ACTIVE.
   const hasData = member?.hasData === true || keptTokens.length > 0;
   const facts = {
@@ -113,6 +114,18 @@ function joiningFacts(
 function isDiskOf(known: Instance, kept: KeptTokens | undefined): boolean {
   if (kept === undefined || kept.tokens.length === 0) return false;
   return (kept.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
+}
+
+/** An empty disk under a forgotten name loses nothing more if repair has made up for the old one. */
+function repairedLoss(
+  ring: RingDescriptor,
+  known: Instance | undefined,
+  kept: KeptTokens | undefined,
+): Inherited | undefined {
+  if (known === undefined || isMember(known) || kept !== undefined) return undefined;
+  if (!isRepaired({ ...known, lostDataAtMs: lossAtMs(known) }, ring)) return undefined;
+  const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
+  return isOpen ? undefined : { lostDataAtMs: lossAtMs(known), goneBeforeMs: 0 };
 }
 
 function inheritedLoss(

@@ -142,3 +142,17 @@ test("a querier whose digest differs fetches the ring once, and says when it can
   assert.equal(await catchUp.with("i-000"), true);
   assert.equal(fetches, 2);
 });
+
+test("an empty disk under a forgotten name is a new loss only if the old one was not repaired", () => {
+  const [old, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
+  const forgotten = tombstone({ ...old, firstDataAtMs: old.registeredAtMs }, NOW_MS + 1);
+  const goneAfter = (rest: readonly Instance[]): number[] => {
+    const ring = ringOf([forgotten, ...rest]);
+    const entry = firstEntry(ring, old, NOW_MS + 60_000, { address: "new:9095" });
+    const losses = lossesOf(ringOf([...ring.values(), entry]));
+    return losses.map(({ lostDataAtMs, goneBeforeMs = lostDataAtMs }) => goneBeforeMs);
+  };
+  assert.deepEqual(goneAfter(others), [NOW_MS + 60_000]);
+  const repaired = others.map((one) => told(one, { repair_closed: lossMark(forgotten) }));
+  assert.deepEqual(goneAfter(repaired), [0]);
+});
