@@ -16,9 +16,6 @@ const SCRIPTS = new URL("../test/promql/", import.meta.url).pathname;
 const OWN = path.join(SCRIPTS, "scripts");
 /** Prometheus' own scripts, where they are at hand: an extra. */
 const UPSTREAM = PROMQL_SCRIPTS.folder;
-const PENDING = JSON.parse(
-  readFileSync(path.join(SCRIPTS, "upstream-expected-failures.json"), "utf8"),
-) as Readonly<Record<string, unknown>>;
 
 /** Time 0 of scripts is 1970, and what a script loads later may be older. */
 const FLAGS = [
@@ -55,12 +52,11 @@ for (const isDelayed of [false, true]) {
       const name = path.basename(file, ".test");
       const isUpstream = path.dirname(file) === UPSTREAM;
       test(isUpstream ? `Prometheus' ${name}` : name, async () => {
-        const lines = new Set(isUpstream ? (PENDING[name] as number[] | undefined) : []);
         const client = new ScriptClient(muninn, isUpstream ? `upstream-${name}` : name);
         const commands = parseScript(readFileSync(file, "utf8"));
-        const { evals, problems } = await client.run(commands, ({ line, startMs, endMs }) => {
+        const { evals, problems } = await client.run(commands, ({ startMs, endMs }) => {
           // The API refuses a range that ends before it begins; the engine gives nothing.
-          return lines.has(line) || endMs < startMs;
+          return endMs < startMs;
         });
         assert.ok(evals > 0, "a script evaluates something");
         assert.equal(problems.join("\n"), "");

@@ -11,7 +11,6 @@ import {
   rangeProblem,
 } from "../../test/promql/script-runner.ts";
 import type { Muninn } from "./muninn.ts";
-import { parseValue, type QueryResult } from "./query.ts";
 import type { Series } from "./remote-write.ts";
 
 type LoadCommand = Extract<Command, { kind: "load" }>;
@@ -57,7 +56,7 @@ export class ScriptClient {
     const last = new Map(series.map((one) => [labelText(one.labels), one]));
     const rows = [...last.values()].map(({ labels, values }): Series => {
       const samples = values.flatMap((value, i) =>
-        value === undefined || value === "histogram"
+        value === undefined || typeof value === "object"
           ? []
           : [{ timestampMs: i * gapMs, value: value === "stale" ? STALE_MARKER : value }],
       );
@@ -93,7 +92,7 @@ export class ScriptClient {
       },
     );
     const body = JSON.parse(answer.body) as {
-      data?: QueryResult;
+      data?: Answer["data"];
       error?: string;
       warnings?: string[];
       infos?: string[];
@@ -102,42 +101,6 @@ export class ScriptClient {
       return new Error((body.error ?? "").replace(/^invalid parameter "query": /, ""));
     }
     const { warnings = [], infos = [] } = body;
-    return { data: dataOf(body.data, { startMs, stepMs }), warnings, infos };
-  }
-}
-
-/** As the engine gives it. */
-function dataOf(
-  { resultType, result }: QueryResult,
-  { startMs, stepMs }: { startMs: number; stepMs: number },
-): Answer["data"] {
-  const labelsOf = (metric: Readonly<Record<string, string>>) =>
-    Object.entries(metric).map(([name, value]) => ({ name, value }));
-  switch (resultType) {
-    case "scalar":
-      return { kind: "scalar", timeMs: startMs, value: parseValue(result[1]) };
-    case "string":
-      return { kind: "string", timeMs: startMs, value: result[1] };
-    case "vector": {
-      const samples = result.map(({ metric, value }) => ({
-        labels: labelsOf(metric),
-        value: parseValue(value[1]),
-      }));
-      return { kind: "vector", timeMs: startMs, samples };
-    }
-    case "matrix": {
-      const rows = result.map(({ metric, values }) => ({
-        labels: labelsOf(metric),
-        timesMs: Float64Array.from(values, ([seconds]) => Math.round(seconds * 1000)),
-        values: Float64Array.from(values, ([, value]) => parseValue(value)),
-      }));
-      if (stepMs === 0) return { kind: "matrix", series: rows };
-      const series = rows.map(({ labels, timesMs, values }) => ({
-        labels,
-        steps: Uint32Array.from(timesMs, (timeMs) => (timeMs - startMs) / stepMs),
-        values,
-      }));
-      return { kind: "grid", grid: { startMs, stepMs, count: 0 }, series };
-    }
+    return { data: body.data, warnings, infos };
   }
 }

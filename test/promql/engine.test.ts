@@ -126,7 +126,7 @@ test("a range query gives at each step what an instant query gives there", () =>
       const instant = ask(text, series, { ...INSTANT, startMs: timeMs, endMs: timeMs }).data;
       assert.ok(instant.kind === "vector");
       const wanted = new Map(
-        instant.samples.map(({ labels, value }) => [JSON.stringify(labels), value]),
+        instant.samples.map(({ labels, value }) => [JSON.stringify(labels), Number(value)]),
       );
       const got: Map<string, number> = new Map(
         range.series

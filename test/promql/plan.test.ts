@@ -91,8 +91,10 @@ test("labels are left out where nothing can tell", () => {
   assert.deepEqual(wanted("sum by (a) (m * on (b) n)"), [undefined, undefined]);
   // No name is dropped on the way: series stay different by their names.
   assert.deepEqual(wanted('count({cluster=~".+"})'), [[]]);
-  assert.deepEqual(wanted('sum by (a) ({job="x"} > 5)'), [["a"]]);
-  assert.deepEqual(wanted('sum by (a) (last_over_time({job="x"}[5m]))'), [["a"]]);
+  assert.deepEqual(wanted('max by (a) ({job="x"} > 5)'), [["a"]]);
+  assert.deepEqual(wanted('max by (a) (last_over_time({job="x"}[5m]))'), [["a"]]);
+  // A warning about histograms that cannot be added names their metric.
+  assert.deepEqual(wanted('sum by (a) ({job="x"} > 5)'), [["__name__", "a"]]);
   // Without a fixed name two series may become equal, which is an error that must be seen.
   assert.deepEqual(wanted('sum by (a) (rate({__name__=~"m|n"}[5m]))'), all);
   assert.deepEqual(wanted('sum by (a) (rate({job="x"}[5m]))'), all);

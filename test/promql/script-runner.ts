@@ -1,57 +1,43 @@
 /** Runs script commands against the engine in this process: parse, plan, select from memory, evaluate. */
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import { compileMatcher } from "../../src/model/compiled-matcher.ts";
-import { evaluate, type QueryResult, type ResultData } from "../../src/promql/engine/engine.ts";
+import { evaluate } from "../../src/promql/engine/engine.ts";
+import { resultJson } from "../../src/promql/engine/result-json.ts";
 import { planQuery, type QueryPlan } from "../../src/promql/plan/plan.ts";
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
+import { parseFloatGo } from "../../src/promql/syntax/go-text.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
-import { cutChunks, type SeriesFixture, seriesSet } from "../testkit/series-set.ts";
-import { columnsOf } from "../testkit/xor.ts";
+import { type AnySample, mixedChunks } from "../testkit/encoded-series.ts";
+import { type SeriesFixture, seriesSet } from "../testkit/series-set.ts";
 import type { Command, EvalCommand, LabelMap, ScriptSeries, ScriptValue } from "./script.ts";
+import { expectedNumbers, type ShownHistogram, shownNumbers } from "./script-histograms.ts";
 
 export interface EngineSettings {
   readonly delayedNameRemoval: boolean;
 }
 
-type Sample = [number, number | "stale"];
-
 /** Series that `load` made, encoded when they are first selected. */
 export class ScriptStorage {
   readonly #samples = new Map<
     string,
-    { labels: LabelMap; samples: Sample[]; fixture?: SeriesFixture }
+    { labels: LabelMap; samples: AnySample[]; fixture?: SeriesFixture }
   >();
 
-  /** Of series with native histograms, which are not loaded. */
-  readonly #histograms: LabelMap[] = [];
-
-  load(gapMs: number, series: readonly ScriptSeries[], withHistograms = false): void {
-    for (const { labels, values } of series) {
-      const { le, __name__: name = "", ...rest } = labels;
-      if (values.includes("histogram")) this.#histograms.push(labels);
-      if (withHistograms && le !== undefined) {
-        this.#histograms.push({ ...rest, __name__: name.replace(/_bucket$/, "") });
-      }
-    }
+  load(gapMs: number, series: readonly ScriptSeries[]): void {
     // A series that comes twice in one load: the later one counts.
     const last = new Map(series.map((one) => [labelText(one.labels), one]));
     for (const [key, { labels, values }] of last) {
-      const added: Sample[] = [];
+      const added: AnySample[] = [];
       values.forEach((value, i) => {
-        if (value !== undefined && value !== "histogram") added.push([i * gapMs, value]);
+        if (value !== undefined) added.push([i * gapMs, value]);
       });
       if (added.length === 0) continue;
       const known = this.#samples.get(key)?.samples ?? [];
-      const byTime = new Map<number, number | "stale">([...known, ...added]);
+      const byTime = new Map([...known, ...added]);
       const samples = [...byTime].sort((a, b) => a[0] - b[0]);
       this.#samples.set(key, { labels, samples });
     }
-  }
-
-  /** Whether a selector would find native histograms. */
-  hasHistograms(plan: SelectorPlan): boolean {
-    return this.#histograms.some((labels) => isSelected(plan, labels));
   }
 
   select(plan: SelectorPlan): EncodedSeriesSet {
@@ -62,7 +48,7 @@ export class ScriptStorage {
         ([time]) => time >= plan.minTimeMs && time <= plan.maxTimeMs,
       );
       if (!matches || !inside) continue;
-      entry.fixture ??= { labels: entry.labels, chunks: cutChunks(columnsOf(entry.samples)) };
+      entry.fixture ??= { labels: entry.labels, chunks: mixedChunks(entry.samples) };
       found.push(narrowed(entry.fixture, plan.labelsWanted));
     }
     // In the order of their labels, as blocks have them.
@@ -96,8 +82,6 @@ export interface Report {
   readonly command: EvalCommand;
   /** undefined: it is as it should be. */
   readonly problem: string | undefined;
-  /** It selects native histograms. */
-  readonly needsHistograms: boolean;
 }
 
 /** Runs commands in order and reports each eval. */
@@ -110,17 +94,8 @@ export function runScript(
   let storage = new ScriptStorage();
   for (const command of commands) {
     if (command.kind === "clear") storage = new ScriptStorage();
-    else if (command.kind === "load") {
-      storage.load(command.gapMs, command.series, command.withHistograms);
-    } else {
-      const problem = runEval(command, storage, kernel, settings);
-      const plan = problem === undefined ? undefined : planned(command, settings);
-      const needsHistograms =
-        plan !== undefined &&
-        !(plan instanceof Error) &&
-        plan.selectors.some((selector) => storage.hasHistograms(selector));
-      report({ command, problem, needsHistograms });
-    }
+    else if (command.kind === "load") storage.load(command.gapMs, command.series);
+    else report({ command, problem: runEval(command, storage, kernel, settings) });
   }
 }
 
@@ -150,13 +125,21 @@ function ask(
   storage: ScriptStorage,
   kernel: QueryKernel,
   settings: EngineSettings,
-): QueryResult | Error {
+): Answer | Error {
   const plan = planned(command, settings);
   if (plan instanceof Error) return plan;
   const sets = plan.selectors.map((selector) => storage.select(selector));
-  return failuresAsValues(() =>
-    evaluate(command.expr, plan, sets, kernel, { samplesMax: 50_000_000 }),
-  );
+  return failuresAsValues(() => {
+    const { data, warnings, infos } = evaluate(command.expr, plan, sets, kernel, {
+      samplesMax: 50_000_000,
+    });
+    // Text that is no UTF-8 would not survive JSON.
+    const shown =
+      data.kind === "string"
+        ? { resultType: "string", result: [0, data.value] }
+        : JSON.parse(Buffer.from(resultJson(data)).toString());
+    return { data: shown as Answer["data"], warnings, infos };
+  });
 }
 
 function failuresAsValues<Result>(run: () => Result): Result | Error {
@@ -182,7 +165,28 @@ function runEval(
 }
 
 /** What a query answers, here or over HTTP. */
-export type Answer = Pick<QueryResult, "data" | "warnings" | "infos">;
+export interface Answer {
+  /** As in the API's JSON. */
+  readonly data:
+    | { readonly resultType: "scalar" | "string"; readonly result: readonly [number, string] }
+    | { readonly resultType: "vector" | "matrix"; readonly result: readonly ShownSeries[] };
+  readonly warnings: readonly string[];
+  readonly infos: readonly string[];
+}
+
+type Point = readonly [seconds: number, value: string | ShownHistogram];
+
+interface ShownSeries {
+  readonly metric: LabelMap;
+  readonly value?: Point;
+  readonly histogram?: Point;
+  readonly values?: readonly Point[];
+  readonly histograms?: readonly Point[];
+}
+
+function pointsOf({ value, histogram, values = [], histograms = [] }: ShownSeries): Point[] {
+  return [value, histogram, ...values, ...histograms].filter((point) => point !== undefined);
+}
 
 /** What is wrong with the answer to an eval. */
 export function answerProblem(command: EvalCommand, result: Answer | Error): string | undefined {
@@ -199,7 +203,7 @@ export function answerProblem(command: EvalCommand, result: Answer | Error): str
 /** The expression of an instant query as the middle step of a range query, which must give the same; undefined where it cannot be one. */
 export function inRange(command: EvalCommand, result: Answer | Error): Question | undefined {
   if (command.stepMs !== 0 || result instanceof Error) return undefined;
-  if (result.data.kind === "matrix" || result.data.kind === "string") return undefined;
+  if (result.data.resultType === "matrix" || result.data.resultType === "string") return undefined;
   const { expr, startMs } = command;
   return { expr, startMs: startMs - 60_000, endMs: startMs + 60_000, stepMs: 60_000 };
 }
@@ -208,15 +212,16 @@ export function inRange(command: EvalCommand, result: Answer | Error): Question 
 export function rangeProblem(command: EvalCommand, result: Answer | Error): string | undefined {
   const { startMs } = command;
   if (result instanceof Error) return `as a range query: ${result.message}`;
-  if (result.data.kind !== "grid") return `as a range query: a ${result.data.kind}`;
-  const samples = result.data.series.flatMap(({ labels, steps, values }) => {
-    const value = values[steps.indexOf(1)];
-    return value === undefined ? [] : [{ labels, value }];
+  if (result.data.resultType !== "matrix") return `as a range query: a ${result.data.resultType}`;
+  const samples = result.data.result.flatMap((series) => {
+    const value = pointsOf(series).find(([seconds]) => Math.round(seconds * 1000) === startMs);
+    return value === undefined ? [] : [{ metric: series.metric, value }];
   });
-  const data: ResultData =
+  const scalar = samples[0]?.value[1];
+  const data: Answer["data"] =
     command.scalar !== undefined
-      ? { kind: "scalar", timeMs: startMs, value: samples[0]?.value ?? Number.NaN }
-      : { kind: "vector", timeMs: startMs, samples };
+      ? { resultType: "scalar", result: [0, typeof scalar === "string" ? scalar : "NaN"] }
+      : { resultType: "vector", result: samples };
   // The order of an instant result has no meaning in a range query.
   const problem = resultProblem({ ...command, expectations: [] }, data);
   return problem === undefined ? undefined : `as a range query: ${problem}`;
@@ -251,34 +256,25 @@ function annotationProblem(command: EvalCommand, result: Answer): string | undef
   return undefined;
 }
 
-function resultProblem(command: EvalCommand, data: ResultData): string | undefined {
-  switch (data.kind) {
+function resultProblem(command: EvalCommand, data: Answer["data"]): string | undefined {
+  switch (data.resultType) {
     case "string":
-      return data.value === command.string ? undefined : `string ${JSON.stringify(data.value)}`;
+      return data.result[1] === command.string
+        ? undefined
+        : `string ${JSON.stringify(data.result[1])}`;
     case "scalar":
       if (command.scalar === undefined) return "a scalar, wanted series";
-      return almostEqual(data.value, command.scalar)
+      return isExpected(data.result[1], command.scalar)
         ? undefined
-        : `${data.value}, wanted ${command.scalar}`;
-    case "vector": {
-      const got = data.samples.map(({ labels, value }) => ({
-        key: labelText(Object.fromEntries(labels.map((label) => [label.name, label.value]))),
-        points: new Map([[0, value]]),
-      }));
-      return seriesProblem(command, got);
-    }
-    case "grid": {
-      const got = data.series.map(({ labels, steps, values }) => ({
-        key: labelText(Object.fromEntries(labels.map((label) => [label.name, label.value]))),
-        points: new Map([...values].map((value, i) => [steps[i]!, value])),
-      }));
-      return seriesProblem(command, got);
-    }
-    case "matrix": {
-      const { startMs, stepMs } = command.rangeVector ?? { startMs: 0, stepMs: 1 };
-      const got = data.series.map(({ labels, timesMs, values }) => ({
-        key: labelText(Object.fromEntries(labels.map((label) => [label.name, label.value]))),
-        points: new Map([...values].map((value, i) => [(timesMs[i]! - startMs) / stepMs, value])),
+        : `${data.result[1]}, wanted ${command.scalar}`;
+    default: {
+      const { startMs, stepMs } =
+        command.stepMs > 0 ? command : (command.rangeVector ?? { startMs: 0, stepMs: 1 });
+      const stepOf = (seconds: number): number =>
+        data.resultType === "vector" ? 0 : (Math.round(seconds * 1000) - startMs) / stepMs;
+      const got = data.result.map((series) => ({
+        key: labelText(series.metric),
+        points: new Map(pointsOf(series).map(([seconds, value]) => [stepOf(seconds), value])),
       }));
       return seriesProblem(command, got);
     }
@@ -287,7 +283,7 @@ function resultProblem(command: EvalCommand, data: ResultData): string | undefin
 
 function seriesProblem(
   command: EvalCommand,
-  got: readonly { key: string; points: ReadonlyMap<number, number> }[],
+  got: readonly { key: string; points: ReadonlyMap<number, Point[1]> }[],
 ): string | undefined {
   if (command.scalar !== undefined) return "series, wanted a scalar";
   const wanted = new Map(command.series.map(({ labels, values }) => [labelText(labels), values]));
@@ -307,19 +303,29 @@ function seriesProblem(
 }
 
 function pointsProblem(
-  points: ReadonlyMap<number, number>,
+  points: ReadonlyMap<number, Point[1]>,
   values: readonly ScriptValue[],
 ): string | undefined {
   for (let i = 0; i < values.length; i++) {
     const wanted = values[i];
     const have = points.get(i);
     if (wanted === undefined && have === undefined) continue;
-    if (typeof wanted !== "number") return `point ${i} is ${have}, wanted ${wanted}`;
-    if (have === undefined || !almostEqual(have, wanted))
-      return `point ${i} is ${have}, wanted ${wanted}`;
+    if (have !== undefined && isExpected(have, wanted)) continue;
+    const shown = typeof wanted === "object" ? expectedNumbers(wanted).join(" ") : wanted;
+    return `point ${i} is ${JSON.stringify(have)}, wanted ${shown}`;
   }
   const more = [...points.keys()].find((step) => step >= values.length || !Number.isInteger(step));
   return more === undefined ? undefined : `unexpected point ${more}`;
+}
+
+function isExpected(have: Point[1], wanted: ScriptValue): boolean {
+  if (typeof have === "string")
+    return typeof wanted === "number" && almostEqual(parseFloatGo(have)!, wanted);
+  if (typeof wanted !== "object") return false;
+  const [numbers, expected] = [shownNumbers(have), expectedNumbers(wanted)];
+  return (
+    numbers.length === expected.length && numbers.every((one, i) => almostEqual(one, expected[i]!))
+  );
 }
 
 /** Prometheus' own tolerance. */

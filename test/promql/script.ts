@@ -3,20 +3,21 @@
  *
  *     load 5m                                  series and their values at 0, 5m, 10m, ...
  *       metric{a="b"} 1 2x3 _ stale 0+10x10    n x repeats, _ is no sample, a+bxn counts up
+ *       native {{sum:5 count:3 buckets:[1 2]}}+{{count:1 buckets:[1]}}x4
  *     clear
  *     eval instant at 50m EXPR                 also eval_fail, eval_ordered, eval_warn, eval_info
  *       expect warn msg: TEXT                  and ordered, fail, info, no_warn, no_info, string, range vector
  *       {a="b"} 10
  *     eval range from 0 to 10m step 5m EXPR
- *
- * Native histograms ({{...}}) are read past: the engine does not have them, and no sample is loaded in their place.
  */
+import type { Histogram } from "../../src/model/histogram.ts";
 import { parseFloatGo, unquote } from "../../src/promql/syntax/go-text.ts";
+import { asCustomBuckets, expandHistograms } from "./script-histograms.ts";
 
 export type LabelMap = Readonly<Record<string, string>>;
 
 /** undefined: no sample. */
-export type ScriptValue = number | "stale" | "histogram" | undefined;
+export type ScriptValue = number | "stale" | Histogram | undefined;
 
 export interface ScriptSeries {
   readonly labels: LabelMap;
@@ -52,8 +53,6 @@ export type Command =
       readonly line: number;
       readonly gapMs: number;
       readonly series: ScriptSeries[];
-      /** load_with_nhcb: buckets are also loaded as native histograms. */
-      readonly withHistograms: boolean;
     }
   | EvalCommand;
 
@@ -79,13 +78,9 @@ function parseCommand(line: string, number: number, body: string[]): Command {
   if (line === "clear") return { kind: "clear", line: number };
   const load = /^load(_with_nhcb)?\s+(\S+)$/.exec(line);
   if (load !== null) {
-    return {
-      kind: "load",
-      line: number,
-      gapMs: durationMs(load[2]!),
-      series: body.map(parseSeries),
-      withHistograms: load[1] !== undefined,
-    };
+    const series = body.map(parseSeries);
+    if (load[1] !== undefined) series.push(...asCustomBuckets(series));
+    return { kind: "load", line: number, gapMs: durationMs(load[2]!), series };
   }
   const instant = /^eval(?:_(fail|warn|ordered|info))?\s+instant\s+at\s+(\S+)\s+(.+)$/.exec(line);
   if (instant !== null) {
@@ -213,7 +208,7 @@ function expand(token: string): ScriptValue[] {
   const repeat = /^(.+?)x(\d+)$/.exec(token);
   const base = repeat?.[1] ?? token;
   const times = repeat === null ? 0 : Number(repeat[2]);
-  if (token.startsWith("{{")) return Array.from({ length: times + 1 }, () => "histogram" as const);
+  if (token.startsWith("{{")) return expandHistograms(token);
   // _x3 is three missing samples, 1x3 is four ones.
   if (base === "_")
     return Array.from({ length: Math.max(times, repeat === null ? 1 : 0) }, () => undefined);

@@ -11,14 +11,6 @@ import { type Report, runScript } from "./script-runner.ts";
 const OWN = new URL("./scripts/", import.meta.url).pathname;
 const UPSTREAM = PROMQL_SCRIPTS.folder;
 
-/**
- * Evals of Prometheus' scripts that wait for native histograms: how many, and their lines by file. What is listed must fail, and must select
- * native histograms: the list only shrinks.
- */
-const PENDING = JSON.parse(
-  readFileSync(new URL("./upstream-expected-failures.json", import.meta.url), "utf8"),
-) as { readonly pending: string } & Readonly<Record<string, number[]>>;
-
 for (const file of readdirSync(OWN).filter((name) => name.endsWith(".test"))) {
   test(`script ${file}`, () => {
     const reports = run(path.join(OWN, file), file.includes("delayed"));
@@ -28,24 +20,11 @@ for (const file of readdirSync(OWN).filter((name) => name.endsWith(".test"))) {
 }
 
 test("Prometheus' scripts", { skip: PROMQL_SCRIPTS.skip }, async (t) => {
-  const waiting: string[] = [];
   for (const file of readdirSync(UPSTREAM).filter((name) => name.endsWith(".test"))) {
     await t.test(file, () => {
-      const listed = new Set(PENDING[file.replace(/\.test$/, "")] ?? []);
-      const reports = run(path.join(UPSTREAM, file), true);
-      const pending = reports.filter(({ command }) => listed.has(command.line));
-      waiting.push(...pending.map(({ command }) => `${file}:${command.line} ${command.expr}`));
-      const rest = reports.filter((report) => !pending.includes(report));
-      const wrong = pending.flatMap(({ command, problem, needsHistograms }) => {
-        if (problem === undefined) return `${command.line} passes: take it off the list`;
-        return needsHistograms ? [] : `${command.line} needs no native histogram: ${problem}`;
-      });
-      assert.equal([...problemsOf(rest), ...wrong].join("\n"), "");
+      assert.equal(problemsOf(run(path.join(UPSTREAM, file), true)).join("\n"), "");
     });
   }
-  const pending = `${waiting.length} evals that need native histograms`;
-  t.diagnostic([`pending: ${pending}`, ...waiting].join("\n"));
-  assert.equal(PENDING.pending, pending);
 });
 
 function run(file: string, delayedNameRemoval: boolean): Report[] {

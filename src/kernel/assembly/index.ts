@@ -14,6 +14,30 @@ export {
   tableArea,
 } from "./columns";
 export { crc32c } from "./crc32c";
+export { registerBytes } from "./float-histogram";
+export { listBuckets, listedBuckets } from "./float-histogram-buckets";
+export { decodeHistogramSamples } from "./float-histogram-decode";
+export { histogramText, recordArea, writeHistogram } from "./float-histogram-json";
+export {
+  addToSums,
+  areHistogramsFull,
+  limitHistogramBytes,
+  newSums,
+  operandArea,
+  releaseSums,
+  resultRow,
+  resultRowBytes,
+  runRowOperator,
+  sumsToRow,
+} from "./float-histogram-rows";
+export {
+  countTransitions,
+  entryOf,
+  recordAtOffset,
+  sampleEntries,
+  sampleRecords,
+  spliceSamples,
+} from "./float-histogram-samples";
 export { murmur3To } from "./hash";
 export {
   decodeHistograms,
@@ -95,6 +119,7 @@ export { decodeSeries } from "./series-decode";
 export { findLastSamples, findRefs, listIds } from "./series-ids";
 export { snappyDecode } from "./snappy";
 export { runWindow } from "./window";
+export { runHistogramWindow } from "./window-histograms";
 export { allowRepeatedTimes } from "./xor-decode";
 export { xxhash64Modulo } from "./xxhash";
 export { encodeColumns, encodedBuffer, encodedTable } from "./xor-encode";

@@ -21,7 +21,7 @@ import { decodeXor } from "./xor-decode";
 import { decodeXor2 } from "./xor2-decode";
 
 const ENCODING_XOR: u32 = 1;
-/** Native histograms are no floats: their chunks are passed over. */
+/** Skipped here: see float-histogram-decode.ts. */
 const ENCODING_HISTOGRAM: u32 = 2;
 const ENCODING_FLOAT_HISTOGRAM: u32 = 3;
 const ENCODING_XOR2: u32 = 4;

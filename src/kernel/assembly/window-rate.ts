@@ -67,7 +67,7 @@ export function extrapolated(isCounter: bool, isRate: bool): u32 {
 }
 
 /** `first` is negative where zero is no bound. Times in milliseconds. */
-function extrapolationFactor(
+export function extrapolationFactor(
   toStartMs: f64,
   toEndMs: f64,
   sampledMs: f64,

@@ -41,35 +41,35 @@ import {
 import { average, slidingSums, slidingVariances, sum, varianceOf } from "./window-sums";
 
 /** Numbers are known to src/kernel/host/query-kernel.ts. */
-const FN_RATE: u32 = 0;
-const FN_INCREASE: u32 = 1;
-const FN_DELTA: u32 = 2;
-const FN_IRATE: u32 = 3;
-const FN_IDELTA: u32 = 4;
-const FN_SUM: u32 = 5;
-const FN_AVG: u32 = 6;
+export const FN_RATE: u32 = 0;
+export const FN_INCREASE: u32 = 1;
+export const FN_DELTA: u32 = 2;
+export const FN_IRATE: u32 = 3;
+export const FN_IDELTA: u32 = 4;
+export const FN_SUM: u32 = 5;
+export const FN_AVG: u32 = 6;
 const FN_MIN: u32 = 7;
 const FN_MAX: u32 = 8;
-const FN_COUNT: u32 = 9;
-const FN_LAST: u32 = 10;
-const FN_FIRST: u32 = 11;
-const FN_PRESENT: u32 = 12;
+export const FN_COUNT: u32 = 9;
+export const FN_LAST: u32 = 10;
+export const FN_FIRST: u32 = 11;
+export const FN_PRESENT: u32 = 12;
 const FN_STDDEV: u32 = 13;
 const FN_STDVAR: u32 = 14;
-const FN_CHANGES: u32 = 15;
-const FN_RESETS: u32 = 16;
+export const FN_CHANGES: u32 = 15;
+export const FN_RESETS: u32 = 16;
 const FN_DERIV: u32 = 17;
 const FN_PREDICT_LINEAR: u32 = 18;
 const FN_QUANTILE: u32 = 19;
-const FN_TIME_OF_LAST: u32 = 20;
+export const FN_TIME_OF_LAST: u32 = 20;
 const FN_TIME_OF_MIN: u32 = 21;
 const FN_TIME_OF_MAX: u32 = 22;
 const FN_MAD: u32 = 23;
 /** Instant vector selectors: the last sample of the window, absent if it is a staleness marker. */
-const FN_INSTANT: u32 = 24;
+export const FN_INSTANT: u32 = 24;
 /** The same, giving the time of the sample in seconds. */
-const FN_INSTANT_TIME: u32 = 25;
-const FN_TIME_OF_FIRST: u32 = 26;
+export const FN_INSTANT_TIME: u32 = 25;
+export const FN_TIME_OF_FIRST: u32 = 26;
 
 /** Windows that overlap more than this many times share partial sums. It must not depend on how many steps there are. */
 const DIRECT_OVERLAP_MAX: f64 = 4;
@@ -122,7 +122,7 @@ function instant(fn: u32): u32 {
 
 // @ts-ignore: decorator
 @inline
-function isTransition(values: usize, i: u32, resetsOnly: bool): u32 {
+export function isTransition(values: usize, i: u32, resetsOnly: bool): u32 {
   const before = timeAt(values, i - 1);
   const value = timeAt(values, i);
   if (resetsOnly) return value < before ? 1 : 0;

@@ -1,3 +1,4 @@
+import type { HistogramRecord } from "./histogram-row.ts";
 import { instantiateKernel } from "./module.ts";
 
 /** Points that the kernel writes at once: its memory stays small however long a series is. */
@@ -43,6 +44,15 @@ export class PointsJson {
       yield new Uint8Array(buffer, at + 12 * count, sizeBytes - (isLast ? 1 : 0));
     }
   }
+
+  /** The text of a histogram, valid until the next call. */
+  histogram(record: HistogramRecord): Uint8Array {
+    const kernel = this.#kernel;
+    const at = kernel.recordArea(record.length);
+    new Uint8Array(kernel.memory.buffer).set(record, at);
+    const sizeBytes = kernel.writeHistogram(at);
+    return new Uint8Array(kernel.memory.buffer, kernel.histogramText(), sizeBytes);
+  }
 }
 
 /** High and low half of 10^k, scaled so that it has 128 bits, rounded up. */
@@ -68,4 +78,7 @@ interface PointsExports {
   headsArea(sizeBytes: number): number;
   pointsArea(points: number, headBytesMax: number): number;
   writePoints(points: number): number;
+  recordArea(sizeBytes: number): number;
+  writeHistogram(recordAt: number): number;
+  histogramText(): number;
 }

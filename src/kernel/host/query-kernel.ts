@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import { instantiateKernel } from "./module.ts";
+import { type HistogramExports, QueryHistograms, type RowResult } from "./query-histograms.ts";
 
 /**
  * The query side of the kernel: decodes the chunks of one series at a time into columns and runs functions over
@@ -9,13 +10,16 @@ import { instantiateKernel } from "./module.ts";
  *     load(chunks of a series) ─► columns ─► run(function, windows) ─► values and presence of every step
  *
  * Views that methods give are of kernel memory: they are valid until the next call of any method that may grow
- * it (`load`, `loadColumns`, `prepare`, `run`), and the caller may write to them.
+ * it (`load`, `loadColumns`, `prepare`, `run`, those of `histograms`), and the caller may write to them.
  */
 export class QueryKernel {
   readonly #exports = instantiateKernel<QueryExports>();
+  /** The histogram samples of the loaded series are here, not in the columns. */
+  readonly histograms = new QueryHistograms(this.#exports, () => this.#refresh());
   readonly #held = new Map<Uint8Array, HeldBytes>();
   #heldBytes = 0;
   #decodedSamples = 0;
+  #hasHistogramChunks = false;
   #steps = 0;
   #outputAt = 0;
   #bytes: Uint8Array;
@@ -44,7 +48,7 @@ export class QueryKernel {
 
   /**
    * Decodes chunks [fromChunk, toChunk) that may hold samples in [minTimeMs, maxTimeMs] and gives the number of
-   * samples. Staleness markers are dropped unless `keepStale`. Throws OpError "corruption" on malformed chunks.
+   * samples, floats and histograms together. Staleness markers are dropped unless `keepStale`. Throws OpError "corruption" on malformed chunks.
    */
   load(source: ChunkSource, range: ChunkRange): number {
     const { shown = "mean", spacingMs = Infinity, windows = NO_WINDOWS } = range;
@@ -56,6 +60,7 @@ export class QueryKernel {
       windows.rangeMs,
       this.#steps,
     );
+    this.#hasHistogramChunks = false;
     const held = this.#hold(source.data);
     return held === undefined
       ? this.#loadCopied(source, range)
@@ -66,6 +71,7 @@ export class QueryKernel {
   release(): void {
     this.#decodedSamples = 0;
     for (const { at, sizeBytes } of this.#held.values()) this.#exports.releaseArea(at, sizeBytes);
+    this.histograms.release();
     this.#held.clear();
     this.#heldBytes = 0;
   }
@@ -98,7 +104,7 @@ export class QueryKernel {
       this.#describe(tableAt, chunks++, source, chunk, chunkByteOffsets[chunk]!);
     }
     // The kernel checks that each chunk lies inside of the data.
-    return this.#decode(held.at, data.length, chunks, range.keepStale);
+    return this.#decode(held.at, data.length, chunks, range);
   }
 
   #loadCopied(source: ChunkSource, range: ChunkRange): number {
@@ -127,7 +133,7 @@ export class QueryKernel {
       this.#describe(tableAt, described++, source, chunk, copied);
       copied += length;
     }
-    return this.#decode(inputAt, total, chunks, range.keepStale);
+    return this.#decode(inputAt, total, chunks, range);
   }
 
   /** Entry `index` of the table of chunks (src/kernel/assembly/columns.ts). */
@@ -141,15 +147,23 @@ export class QueryKernel {
     const word = (tableAt >>> 2) + 8 * index;
     this.#words[word] = offset;
     this.#words[word + 1] = source.chunkByteLengths[chunk]!;
-    this.#words[word + 2] = source.chunkEncodings[chunk]!;
+    const encoding = source.chunkEncodings[chunk]!;
+    this.#words[word + 2] = encoding;
+    if (isHistogramEncoding(encoding)) this.#hasHistogramChunks = true;
     const double = (tableAt >>> 3) + 4 * index;
     this.#doubles[double + 2] = source.chunkMinTimesMs[chunk]!;
     this.#doubles[double + 3] = source.chunkMaxTimesMs[chunk]!;
   }
 
-  #decode(inputAt: number, inputLength: number, chunks: number, keepStale: boolean): number {
-    const samples = this.#exports.decodeSeries(inputAt, inputLength, chunks, keepStale ? 1 : 0);
+  #decode(inputAt: number, inputLength: number, chunks: number, range: ChunkRange): number {
+    const { keepStale, keepsRecords = false } = range;
+    let samples = this.#exports.decodeSeries(inputAt, inputLength, chunks, keepStale ? 1 : 0);
     this.#refresh();
+    this.histograms.clear();
+    if (samples >= 0 && this.#hasHistogramChunks) {
+      samples = this.histograms.decode(inputAt, chunks, keepStale, keepsRecords);
+      if (samples >= 0) samples += this.sampleCount;
+    }
     if (samples < 0) throw malformed(DECODE_ERRORS[samples] ?? `error ${samples}`);
     this.#decodedSamples += samples;
     return samples;
@@ -164,6 +178,7 @@ export class QueryKernel {
 
   /** Fills the columns with samples made elsewhere (a subquery's points); times must grow strictly. */
   loadColumns(timesMs: ArrayLike<number>, values: Float64Array, count: number): void {
+    this.histograms.clear();
     this.#exports.reserveColumns(count);
     this.#exports.setColumnCount(count);
     this.#refresh();
@@ -213,6 +228,11 @@ export class QueryKernel {
     return present;
   }
 
+  /** After `run`, for a series with histograms: corrects the steps whose windows hold any, and gives the histogram results. */
+  runOverHistograms(fn: WindowFunction, windows: Windows): RowResult {
+    return this.histograms.window(FUNCTION_NUMBERS[fn], this.#steps, windows);
+  }
+
   /** Values of the last run, by step. Meaningless where `presence` is 0. */
   get values(): Float64Array {
     return this.#values;
@@ -249,6 +269,8 @@ interface ChunkRange extends WindowView {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
   readonly keepStale: boolean;
+  /** The histogram records of the series loaded before stay valid. */
+  readonly keepsRecords?: boolean;
 }
 
 /** How downsampled data becomes samples; see the head of src/kernel/assembly/aggregates.ts. */
@@ -286,6 +308,10 @@ export interface ChunkSource {
   readonly chunkByteOffsets: Uint32Array;
   readonly chunkByteLengths: Uint32Array;
   readonly data: Uint8Array;
+}
+
+export function isHistogramEncoding(encoding: number): boolean {
+  return encoding === 2 || encoding === 3;
 }
 
 function isOutside(
@@ -351,13 +377,14 @@ const DECODE_ERRORS: Readonly<Record<number, string>> = {
   [-2]: "its timestamps do not increase",
   [-3]: "its encoding is not supported",
   [-4]: "a value has more than 64 bits",
+  [-20]: "its schema, spans or buckets are invalid",
 };
 
 function malformed(why: string): OpError {
   return new OpError("corruption", `malformed chunk: ${why}`);
 }
 
-interface QueryExports {
+interface QueryExports extends HistogramExports {
   showAggregates(
     shown: number,
     spacingMs: number,

@@ -40,16 +40,20 @@ export function mergeReplicas(
   { isCounter, nearMs }: MergeOptions,
 ): ReplicaSamples {
   const tracks = replicas.map(splitMarkers);
-  const interval = new ScrapeInterval(tracks, nearMs);
-  const picks = tracks.reduce<Picks>(
-    (merged, { times }, replica) => fillHoles(merged, times, replica, interval),
-    new Picks(0),
-  );
+  const picks = pickSamples(tracks, nearMs);
   const times = picks.times.slice(0, picks.count);
   const values = isCounter
     ? new CounterSplice(tracks, nearMs).values(picks)
     : rawValues(tracks, picks);
-  return withMarkers({ times, values }, endsOfAll(tracks, interval));
+  return withMarkers({ times, values }, lastingMarkers(tracks, nearMs));
+}
+
+export function pickSamples(tracks: readonly Pick<Track, "times">[], nearMs: number): Picks {
+  const interval = new ScrapeInterval(tracks, nearMs);
+  return tracks.reduce<Picks>(
+    (merged, { times }, replica) => fillHoles(merged, times, replica, interval),
+    new Picks(0),
+  );
 }
 
 function rawValues(tracks: readonly Track[], picks: Picks): Float64Array {
@@ -110,7 +114,11 @@ function isInHole(
  * When the last replica said that the series has ended: one that failed to scrape does not hide what another one sees. Staleness markers of
  * all of them that stay.
  */
-function endsOfAll(tracks: readonly Track[], interval: ScrapeInterval): Float64Array {
+export function lastingMarkers(
+  tracks: readonly Omit<Track, "values">[],
+  nearMs: number,
+): Float64Array {
+  const interval = new ScrapeInterval(tracks, nearMs);
   const ends = new Set(tracks.flatMap(({ markers }) => [...markers]));
   const lasting = [...ends].filter((timeMs) => {
     const sinceMs = timeMs - Math.min(interval.nearMs, HOLE_INTERVALS * interval.at(timeMs));
@@ -120,7 +128,11 @@ function endsOfAll(tracks: readonly Track[], interval: ScrapeInterval): Float64A
 }
 
 /** It has a sample since then, and has not ended after it. */
-function isAlive({ times, markers }: Track, timeMs: number, sinceMs: number): boolean {
+function isAlive(
+  { times, markers }: Omit<Track, "values">,
+  timeMs: number,
+  sinceMs: number,
+): boolean {
   const sampleMs = lastBefore(times, timeMs + 1);
   return sampleMs > sinceMs && sampleMs > lastBefore(markers, timeMs + 1);
 }

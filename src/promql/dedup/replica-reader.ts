@@ -1,4 +1,5 @@
 /** The series of a set, where those that differ in replica labels only are one. */
+
 import { compareText } from "../../base/text-order.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import type { Labels } from "../../model/labels.ts";
@@ -6,9 +7,10 @@ import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { dropLabels } from "../engine/label-ops.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../engine/set-reader.ts";
 import { type CountedSamples, takeFullerWindows } from "./fuller-windows.ts";
+import { type LoadedReplica, setMergedHistograms } from "./histogram-replicas.ts";
 import { withDedupMargin } from "./margin.ts";
 import { mergeReplicas } from "./merge-replicas.ts";
-import type { ReplicaSamples } from "./track.ts";
+import { type ReplicaSamples, splitMarkers } from "./track.ts";
 
 export class ReplicaReader implements SeriesReader {
   readonly #reader: SetReader;
@@ -37,10 +39,6 @@ export class ReplicaReader implements SeriesReader {
     return this.#groups[series]!;
   }
 
-  get hasHistograms(): boolean {
-    return this.#reader.hasHistograms;
-  }
-
   get resolutionMs(): number {
     return this.#reader.resolutionMs;
   }
@@ -54,24 +52,33 @@ export class ReplicaReader implements SeriesReader {
     if (group.length === 1) return this.#reader.load(kernel, group[0]!, range);
     const nearMs = this.#nearMs;
     const wide = withDedupMargin(range, nearMs);
-    const replicas = this.#columnsOf(kernel, group, wide);
+    const loaded = this.#columnsOf(kernel, group, wide);
+    const hasHistograms = loaded.some(({ histograms }) => histograms !== undefined);
+    const replicas = hasHistograms ? loaded.map(splitMarkers) : loaded;
     const [only] = replicas;
     if (only === undefined) return 0;
     const options = { isCounter: range.isCounter === true, nearMs };
     const merged = replicas.length === 1 ? only : mergeReplicas(replicas, options);
     if (replicas.length > 1 && isOfCounts(range) && this.resolutionMs > 0) {
-      takeFullerWindows(merged, this.#withCounts(kernel, group, wide, replicas));
+      const keeping = { ...wide, keepsRecords: hasHistograms };
+      takeFullerWindows(merged, this.#withCounts(kernel, group, keeping, replicas));
     }
     kernel.loadColumns(merged.times, merged.values, merged.times.length);
-    return merged.times.length;
+    if (hasHistograms) setMergedHistograms(kernel.histograms, loaded, options);
+    return merged.times.length + kernel.histograms.sampleCount;
   }
 
   /** Of those that have samples there. */
-  #columnsOf(kernel: QueryKernel, group: readonly number[], range: LoadRange): ReplicaSamples[] {
-    return group.flatMap((member) => {
-      if (this.#reader.load(kernel, member, range) === 0) return [];
+  #columnsOf(kernel: QueryKernel, group: readonly number[], range: LoadRange): LoadedReplica[] {
+    let memberRange = range;
+    return group.flatMap((member): LoadedReplica[] => {
+      if (this.#reader.load(kernel, member, memberRange) === 0) return [];
       const { times, values } = kernel.columns();
-      return [{ times: times.slice(), values: values.slice() }];
+      const floats = { times: times.slice(), values: values.slice() };
+      if (kernel.histograms.sampleCount === 0) return [floats];
+      memberRange = { ...range, keepsRecords: true };
+      const counters = range.isCounter === true ? kernel.histograms.counters() : undefined;
+      return [{ ...floats, histograms: { ...kernel.histograms.entries(), counters } }];
     });
   }
 

@@ -8,13 +8,13 @@ const SAMPLES_MAX = 7;
  * their spaces, of that replica where it is least. So neither a hole nor a replica that misses every second scrape makes it longer.
  */
 export class ScrapeInterval {
-  readonly #tracks: readonly Track[];
+  readonly #tracks: readonly Pick<Track, "times">[];
   /** Samples that are further away have no say. */
   readonly nearMs: number;
   /** By period. Each replica asks for all of them, and there may be thousands of replicas. */
   readonly #intervalsMs = new Map<number, number>();
 
-  constructor(tracks: readonly Track[], nearMs: number) {
+  constructor(tracks: readonly Pick<Track, "times">[], nearMs: number) {
     this.#tracks = tracks;
     this.nearMs = nearMs;
   }

@@ -1,4 +1,6 @@
+import { recordAt } from "../../kernel/host/histogram-row.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
+import { histogramText } from "../functions/native-histogram.ts";
 import { quantileOfSorted, sortValues } from "../functions/quantile.ts";
 import type { Grid } from "../plan/grid.ts";
 import type { Aggregate } from "../syntax/ast.ts";
@@ -7,13 +9,15 @@ import { formatFloat, formatShort, quoteGo } from "../syntax/go-text.ts";
 import {
   type EvalContext,
   executionError,
+  ignoringHistograms,
   materialized,
   notImplemented,
   releaseAll,
-  withMaterialized,
 } from "./eval-context.ts";
 import { FOLDS, finishGroup, type Group, newGroup } from "./group.ts";
 import { byLabels, grouped, groupKey, groupLabels } from "./grouping.ts";
+import { addHistogramNotes } from "./histogram-notes.ts";
+import { HistogramTotals } from "./histogram-totals.ts";
 import { setLabel } from "./label-ops.ts";
 import { type Emit, type Series, SeriesMerger } from "./series.ts";
 import { bestK, ChosenSeries, isClearInOrder } from "./top-k.ts";
@@ -53,8 +57,9 @@ function foldGroups(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
   const groups = context.groupsOf(expr, () => gatheredGroups(context, expr, grid));
   for (const group of byLabels([...groups])) {
     finishGroup(expr.op, group);
-    const { labels, dropName, values, present } = group;
-    emit({ labels, dropName, values, present });
+    const { labels, dropName, values, present, histograms } = group;
+    if (present.includes(1)) emit({ labels, dropName, values, present, histograms });
+    context.budget.releaseHistograms(histograms);
   }
   context.budget.release(groups.length * grid.count);
 }
@@ -65,7 +70,9 @@ function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Grou
   const fold = FOLDS[op];
   if (fold === undefined) throw notImplemented(op);
   const groups = new Map<string, Group>();
-  context.vector(expr.expr, grid, (series) => {
+  const isTotal = op === "sum" || op === "avg";
+  const totals = new HistogramTotals(context.kernel.histograms, context.budget, op === "avg");
+  const add: Emit = (series) => {
     const key = groupKey(expr, series.labels);
     let group = groups.get(key);
     if (group === undefined) {
@@ -75,9 +82,29 @@ function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Grou
       group = newGroup(op, grid.count, { labels, dropName: series.dropName && keepsName });
       groups.set(key, group);
     }
-    fold(group, series.values, series.present);
-  });
+    if (series.histograms === undefined || !isTotal) {
+      fold(group, series.values, series.present);
+      return;
+    }
+    const { floatSteps, notes } = totals.add(group, series);
+    addHistogramNotes(context.annotations, notes, series.labels, expr.expr);
+    fold(group, series.values, floatSteps);
+  };
+  const takesHistograms = isTotal || op === "count" || op === "group";
+  const inform = (): void => informOfIgnored(context, op, expr.expr);
+  context.vector(expr.expr, grid, takesHistograms ? add : ignoringHistograms(add, inform));
+  totals.finish(true);
+  if (totals.hasMixedTypes) {
+    const message = "encountered a mix of histograms and floats for aggregation";
+    context.annotations.warn(message, expr.expr);
+  }
+  // The other shards must not give a result at these steps either.
+  context.needsWhole ||= totals.hasMixedTypes || totals.hasIncompatible;
   return [...groups.values()];
+}
+
+function informOfIgnored(context: EvalContext, op: string, at: { readonly from: number }): void {
+  context.annotations.inform(`ignored histogram in ${op} aggregation`, at);
 }
 
 /** topk, bottomk and limitk: the series themselves, present at the steps where they are among the k. */
@@ -85,7 +112,13 @@ function selectK(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit):
   const counts = context.scalar(expr.param!, grid);
   // A count that is out of range is an error only if another one asks for something.
   const isAsked = Number.isNaN(greatestOf(counts)) || greatestOf(counts) >= 1;
-  const all = context.candidatesOf(expr, () => materialized(context, expr.expr, grid));
+  const inform = (steps: Uint8Array): void => {
+    const isSeen = counts.some((count, s) => count >= 1 && steps[s] === 1);
+    if (isSeen) informOfIgnored(context, expr.op, expr);
+  };
+  const filter = (keep: Emit): Emit =>
+    expr.op === "limitk" ? keep : ignoringHistograms(keep, inform);
+  const all = context.candidatesOf(expr, () => materialized(context, expr.expr, grid, filter));
   if (isAsked) chooseK(context, expr, grid, { all, counts }, emit);
   releaseAll(context, all);
 }
@@ -181,29 +214,31 @@ function limitRatio(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
 
 function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit): void {
   const quantiles = context.scalar(expr.param!, grid);
-  withMaterialized(context, expr.expr, grid, (all) => {
-    for (const q of quantileExtremes(quantiles)) {
-      context.annotations.warn(
-        `quantile value should be between 0 and 1, got ${formatShort(q)}`,
-        unwrapParens(expr.param!),
-      );
+  const all = materialized(context, expr.expr, grid, (keep) =>
+    ignoringHistograms(keep, () => informOfIgnored(context, expr.op, expr.expr)),
+  );
+  for (const q of quantileExtremes(quantiles)) {
+    context.annotations.warn(
+      `quantile value should be between 0 and 1, got ${formatShort(q)}`,
+      unwrapParens(expr.param!),
+    );
+  }
+  for (const group of grouped(expr, all)) {
+    const first = group[0]!;
+    const values = new Float64Array(grid.count);
+    const present = new Uint8Array(grid.count);
+    const row = new Float64Array(group.length);
+    for (let s = 0; s < grid.count; s++) {
+      context.budget.checkStop();
+      let size = 0;
+      for (const series of group) if (series.present[s] === 1) row[size++] = series.values[s]!;
+      if (size === 0) continue;
+      present[s] = 1;
+      values[s] = quantileOfSorted(quantiles[s]!, sortValues(row.subarray(0, size)));
     }
-    for (const group of grouped(expr, all)) {
-      const first = group[0]!;
-      const values = new Float64Array(grid.count);
-      const present = new Uint8Array(grid.count);
-      const row = new Float64Array(group.length);
-      for (let s = 0; s < grid.count; s++) {
-        context.budget.checkStop();
-        let size = 0;
-        for (const series of group) if (series.present[s] === 1) row[size++] = series.values[s]!;
-        if (size === 0) continue;
-        present[s] = 1;
-        values[s] = quantileOfSorted(quantiles[s]!, sortValues(row.subarray(0, size)));
-      }
-      emit({ labels: groupLabels(expr, first.labels), dropName: false, values, present });
-    }
-  });
+    emit({ labels: groupLabels(expr, first.labels), dropName: false, values, present });
+  }
+  releaseAll(context, all);
 }
 
 /** The parameters that Prometheus warns of: NaN, the greatest above 1, the least below 0. */
@@ -238,12 +273,15 @@ function countValues(context: EvalContext, expr: Aggregate, grid: Grid, emit: Em
   context.vector(expr.expr, grid, (series) => {
     for (let s = 0; s < grid.count; s++) {
       if (series.present[s] === 0) continue;
-      const labels = setLabel(series.labels, label, formatFloat(series.values[s]!));
+      const record = recordAt(series.histograms, s);
+      const text = record ? histogramText(context, record) : formatFloat(series.values[s]!);
+      const labels = setLabel(series.labels, label, text);
       const key = groupKey(counted, labels);
       let row = rows.get(key);
       if (row === undefined) {
         context.budget.hold(grid.count);
         held += grid.count;
+        if (record !== undefined) context.budget.holdText(2 * text.length);
         row = {
           labels: groupLabels(counted, labels),
           dropName: false,

@@ -10,6 +10,7 @@ import {
   type VectorMatching,
 } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
+import { combineHistograms } from "./binary-histograms.ts";
 import {
   droppingNames,
   type EvalContext,
@@ -27,7 +28,7 @@ import {
   setLabel,
 } from "./label-ops.ts";
 import { newRow, type Row } from "./rows.ts";
-import { countPresent, type Emit, type Series, SeriesMerger } from "./series.ts";
+import { copySeries, countPresent, type Emit, type Series, SeriesMerger } from "./series.ts";
 
 /** Operators between a vector and a scalar, and between two vectors. */
 export function evaluateBinary(context: EvalContext, expr: Binary, grid: Grid, emit: Emit): void {
@@ -66,15 +67,27 @@ function withScalar(
   const dropping = droppingNames(context, vectorSide, emit);
   context.vector(vectorSide, grid, (series) => {
     const { values, present } = series;
+    const operand = series.histograms && copySeries(series);
     for (let s = 0; s < present.length; s++) {
       if (present[s] === 0) continue;
       values[s] = scalarIsLeft
         ? calculate(scalars[s]!, values[s]!)
         : calculate(values[s]!, scalars[s]!);
     }
-    dropping.emit(series);
+    if (operand === undefined) {
+      dropping.emit(series);
+      return;
+    }
+    const sides = scalarSides(operand, scalars, scalarIsLeft);
+    const histograms = combineHistograms(context, expr, sides, series);
+    if (present.includes(1)) dropping.emit({ ...series, histograms });
   });
   dropping.finish();
+}
+
+function scalarSides(vector: Row, scalars: Float64Array, scalarIsLeft: boolean): [Row, Row] {
+  const scalar = { values: scalars, present: vector.present };
+  return scalarIsLeft ? [scalar, vector] : [vector, scalar];
 }
 
 function compareWithScalar(
@@ -87,7 +100,14 @@ function compareWithScalar(
   const { vectorSide, scalars, scalarIsLeft } = sides;
   const compare = comparison(expr.op);
   const dropping = expr.returnBool ? droppingNames(context, vectorSide, emit) : undefined;
-  context.vector(vectorSide, grid, (series) => {
+  context.vector(vectorSide, grid, (operand) => {
+    let series = operand;
+    if (operand.histograms !== undefined) {
+      // No histogram can be compared with a number, so this only drops them and says so.
+      series = { ...copySeries(operand), histograms: undefined };
+      combineHistograms(context, expr, scalarSides(operand, scalars, scalarIsLeft), series);
+      if (!series.present.includes(1)) return;
+    }
     const { values, present } = series;
     for (let s = 0; s < present.length; s++) {
       if (present[s] === 0) continue;
@@ -241,7 +261,7 @@ function matchGroup(
   const taken = new Map<string, Uint8Array>();
   for (const many of group.manys) {
     for (const one of group.ones) {
-      const result = combine(expr, many, one, swapped, grid.count);
+      const result = combine(context, expr, many, one, swapped, grid.count);
       if (result === undefined) continue;
       const labels = resultLabels(context, expr, matching, many.labels, one.labels);
       const key = isOneToOne ? "" : labelKey(labels);
@@ -268,6 +288,7 @@ function matchGroup(
 
 /** undefined if no step has a result. */
 function combine(
+  context: EvalContext,
   expr: Binary,
   many: Series,
   one: Series,
@@ -294,7 +315,11 @@ function combine(
     present[s] = 1;
     any = true;
   }
-  return any ? { values, present } : undefined;
+  if (left.histograms === undefined && right.histograms === undefined) {
+    return any ? { values, present } : undefined;
+  }
+  const histograms = combineHistograms(context, expr, [left, right], { values, present });
+  return present.includes(1) ? { values, present, histograms } : undefined;
 }
 
 function resultLabels(

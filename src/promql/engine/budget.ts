@@ -1,5 +1,7 @@
 import { OpError } from "../../base/errors.ts";
 import { isStopRaised, type StopFlag } from "../../base/stop-flag.ts";
+import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
+import type { Row } from "./rows.ts";
 
 export interface EvaluateLimits {
   /** Samples that may be held in memory at a time; 0 = unlimited. Series that only stream through are not held. */
@@ -14,6 +16,9 @@ export interface EvaluateLimits {
 
 /** A number, and whether it is there. */
 const BYTES_PER_SAMPLE = 9;
+
+/** Histograms count as a sample per so many bytes, which is never more than Prometheus counts. */
+const HISTOGRAM_BYTES_PER_SAMPLE = 32;
 
 /** Of a series that is held, beside its samples: labels, their key, and the objects around them. */
 const ROW_BYTES = 1000;
@@ -50,7 +55,12 @@ export class QueryBudget {
 
   /** Most samples that were held at once. */
   get peak(): number {
-    return this.#peak;
+    return Math.ceil(this.#peak);
+  }
+
+  /** What the limit on memory leaves beside the chunks. */
+  get memoryBytes(): number {
+    return this.#samplesByMemory * BYTES_PER_SAMPLE;
   }
 
   /** To be called in loops that can take long, every millisecond or so. Throws OpError "canceled", or what `checkHeap` throws. */
@@ -78,6 +88,31 @@ export class QueryBudget {
   releaseRow(steps: number): void {
     this.#rowBytes -= ROW_BYTES;
     this.release(steps);
+  }
+
+  holdSeries({ values, histograms }: Row): void {
+    this.holdRow(values.length);
+    this.holdHistograms(histograms);
+  }
+
+  releaseSeries({ values, histograms }: Row): void {
+    this.releaseRow(values.length);
+    this.releaseHistograms(histograms);
+  }
+
+  holdHistograms(row: HistogramRow | undefined): void {
+    if (row !== undefined) this.holdHistogramBytes(row.bytes.length);
+  }
+
+  releaseHistograms(row: HistogramRow | undefined): void {
+    if (row !== undefined) this.holdHistogramBytes(-row.bytes.length);
+  }
+
+  /** A negative number releases. */
+  holdHistogramBytes(bytes: number): void {
+    const samples = bytes / HISTOGRAM_BYTES_PER_SAMPLE;
+    this.#rowBytes += bytes - samples * BYTES_PER_SAMPLE;
+    this.hold(samples);
   }
 
   /** For as long as the query runs. */
@@ -112,6 +147,11 @@ export class QueryBudget {
   checkSteps(steps: number): void {
     if (steps > this.#samplesMax || steps > STEPS_MAX) throw tooManySamples();
   }
+}
+
+/** The memory of a row, in samples. */
+export function samplesIn({ values, histograms }: Row): number {
+  return values.length + Math.ceil((histograms?.bytes.length ?? 0) / BYTES_PER_SAMPLE);
 }
 
 export function tooManySamples(): OpError<"execution"> {

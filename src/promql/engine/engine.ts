@@ -1,4 +1,5 @@
 import { assert } from "../../base/assert.ts";
+import { type HistogramRecord, recordAt } from "../../kernel/host/histogram-row.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import { compareLabels, type Labels } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
@@ -12,6 +13,7 @@ import { valueType } from "../syntax/signatures.ts";
 import type { EvaluateLimits, QueryBudget } from "./budget.ts";
 import { Evaluator } from "./evaluator.ts";
 import type { Group } from "./group.ts";
+import { floatsOf } from "./histogram-steps.ts";
 import { dropMetadata } from "./label-ops.ts";
 import { countPresent, DuplicateGuard, type Series } from "./series.ts";
 
@@ -27,7 +29,12 @@ export type ResultData =
 
 export interface VectorSample {
   readonly labels: Labels;
-  readonly value: number;
+  readonly value: number | HistogramRecord;
+}
+
+export interface HistogramPoint {
+  readonly timeMs: number;
+  readonly record: HistogramRecord;
 }
 
 /** Points of a range query: values[i] stands at step steps[i] of the grid. */
@@ -35,12 +42,14 @@ export interface GridSeries {
   readonly labels: Labels;
   readonly steps: Uint32Array;
   readonly values: Float64Array;
+  readonly histograms?: readonly HistogramPoint[];
 }
 
 export interface MatrixSeries {
   readonly labels: Labels;
   readonly timesMs: Float64Array;
   readonly values: Float64Array;
+  readonly histograms?: readonly HistogramPoint[];
 }
 
 export interface QueryResult extends Outcome {
@@ -56,13 +65,13 @@ interface Outcome {
 }
 
 export interface RestResult extends Outcome {
-  /** undefined: topk chooses between equal series, and that depends on those that it was not given. */
+  /** undefined: topk chooses between equal series, or histograms of different parts conflict. The query has to be evaluated whole. */
   readonly data: ResultData | undefined;
 }
 
 export interface PartResult extends Outcome {
   readonly groups: readonly (readonly Group[])[];
-  /** Its negative values could cancel the approximate rates of another shard: the query has to be evaluated whole. */
+  /** Its negative values could cancel the approximate rates of another shard, or its histograms conflict: the query has to be evaluated whole. */
   readonly needsWhole: boolean;
 }
 
@@ -96,8 +105,9 @@ export function evaluatePart(
   const parts = queryParts(plan);
   for (const { expr, grid } of parts) evaluator.vector(expr, grid, () => {});
   const needsWhole =
-    evaluator.hasNegative &&
-    plan.selectors.some(({ hints }) => hints.aggregates.includes("counter"));
+    evaluator.needsWhole ||
+    (evaluator.hasNegative &&
+      plan.selectors.some(({ hints }) => hints.aggregates.includes("counter")));
   return {
     groups: parts.map(({ expr }) => kept.keptOf(expr)),
     needsWhole,
@@ -114,10 +124,10 @@ export function evaluateRest(
   limits: EvaluateLimits,
 ): RestResult {
   const evaluator = new Evaluator(query, plan, [], kernel, limits);
-  const given = new MergedGroups(plan, answers, evaluator.budget);
+  const given = new MergedGroups(plan, answers, kernel.histograms, evaluator.budget);
   evaluator.groups = given;
   const data = evaluateData(evaluator);
-  return { data: given.hasTies ? undefined : data, ...outcomeOf(evaluator) };
+  return { data: given.needsWhole ? undefined : data, ...outcomeOf(evaluator) };
 }
 
 function outcomeOf({ annotations, budget }: Evaluator): Outcome {
@@ -144,7 +154,10 @@ function evaluateData(evaluator: Evaluator): ResultData {
     case "vector": {
       const series = finished(evaluator, expr, grid);
       if (!plan.isInstant) return { kind: "grid", grid, series };
-      const samples = series.map(({ labels, values }) => ({ labels, value: values[0]! }));
+      const samples = series.map(({ labels, values, histograms }) => ({
+        labels,
+        value: histograms?.[0]?.record ?? values[0]!,
+      }));
       return { kind: "vector", timeMs, samples };
     }
   }
@@ -166,7 +179,10 @@ function finished(evaluator: Evaluator, expr: Expr, grid: Grid): GridSeries[] {
     const labels =
       delayedNameRemoval && series.dropName ? dropMetadata(series.labels) : series.labels;
     guard?.check(labels);
-    if (points === grid.count)
+    if (series.histograms !== undefined) {
+      evaluator.budget.holdHistograms(series.histograms);
+      all.push({ labels, ...pointsByType(series, grid) });
+    } else if (points === grid.count)
       all.push({ labels, steps: everyStep, values: series.values.slice() });
     else all.push({ labels, ...packed(series, points) });
   });
@@ -178,6 +194,16 @@ function finished(evaluator: Evaluator, expr: Expr, grid: Grid): GridSeries[] {
 
 function allSteps(count: number): Uint32Array {
   return Uint32Array.from({ length: count }, (_, step) => step);
+}
+
+function pointsByType(series: Series, grid: Grid): Omit<GridSeries, "labels"> {
+  const histograms: HistogramPoint[] = [];
+  for (let s = 0; s < grid.count; s++) {
+    const record = series.present[s] === 1 ? recordAt(series.histograms, s) : undefined;
+    if (record !== undefined) histograms.push({ timeMs: grid.startMs + s * grid.stepMs, record });
+  }
+  const floats = floatsOf(series) ?? { ...series, present: new Uint8Array(0) };
+  return { ...packed(floats, countPresent(floats.present)), histograms };
 }
 
 function packed(series: Series, points: number): { steps: Uint32Array; values: Float64Array } {
@@ -208,16 +234,36 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
   const all: MatrixSeries[] = [];
   const guard = new DuplicateGuard();
   overColumns(evaluator, input, grid, (full, dropName) => {
+    const histograms = storedHistograms(evaluator, afterMs, ends.firstEndMs);
     const { times, values } = evaluator.kernel.columns();
     let low = 0;
     let high = times.length;
     while (low < high && times[low]! <= afterMs) low++;
     while (high > low && times[high - 1]! > ends.firstEndMs) high--;
-    if (low === high) return;
+    if (low === high && histograms.length === 0) return;
     evaluator.budget.hold(high - low);
     const labels = dropName ? dropMetadata(full) : full;
     guard.check(labels);
-    all.push({ labels, timesMs: times.slice(low, high), values: values.slice(low, high) });
+    const floats = { labels, timesMs: times.slice(low, high), values: values.slice(low, high) };
+    all.push(histograms.length === 0 ? floats : { ...floats, histograms });
   });
   return all.sort((a, b) => compareLabels(a.labels, b.labels));
+}
+
+/** Those of the loaded series in (afterMs, untilMs]. */
+function storedHistograms(
+  { kernel, budget }: Evaluator,
+  afterMs: number,
+  untilMs: number,
+): HistogramPoint[] {
+  const points: HistogramPoint[] = [];
+  if (kernel.histograms.sampleCount === 0) return points;
+  const { times, offsets } = kernel.histograms.entries();
+  for (const [i, timeMs] of times.entries()) {
+    if (timeMs <= afterMs || timeMs > untilMs) continue;
+    const record = kernel.histograms.record(offsets[i]!);
+    budget.holdHistogramBytes(record.length);
+    points.push({ timeMs, record });
+  }
+  return points;
 }

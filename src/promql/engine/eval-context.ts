@@ -8,6 +8,7 @@ import type { Aggregate, Call, Expr, VectorSelector } from "../syntax/ast.ts";
 import type { Annotations } from "./annotations.ts";
 import type { QueryBudget } from "./budget.ts";
 import type { Group } from "./group.ts";
+import { floatsOf } from "./histogram-steps.ts";
 import { dropMetadata } from "./label-ops.ts";
 import { copySeries, type Emit, type Series, SeriesMerger } from "./series.ts";
 import type { SeriesReader } from "./set-reader.ts";
@@ -18,6 +19,8 @@ export interface EvalContext {
   readonly kernel: QueryKernel;
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
+  /** Set where a shard or slice cannot give its part of the result, so that the query is evaluated whole. */
+  needsWhole: boolean;
   readerOf(selector: VectorSelector): SeriesReader;
   hintsOf(selector: VectorSelector): SelectHints;
   /** Call with each result of a range function, to detect values that downsampled data cannot bound. */
@@ -42,6 +45,14 @@ export function notImplemented(name: string): OpError<"not-implemented"> {
   return new OpError("not-implemented", `not implemented: ${name}`);
 }
 
+/** Passes on only the floats of each series. */
+export function ignoringHistograms(emit: Emit, onHistograms?: (steps: Uint8Array) => void): Emit {
+  return (series) => {
+    const floats = floatsOf(series, onHistograms);
+    if (floats !== undefined) emit(floats);
+  };
+}
+
 /** Runs `use` on all series of an expression, held in memory for that long. */
 export function withMaterialized<Result>(
   context: EvalContext,
@@ -56,18 +67,24 @@ export function withMaterialized<Result>(
 }
 
 /** All series of an expression, for the caller to release. */
-export function materialized(context: EvalContext, expr: Expr, grid: Grid): Series[] {
+export function materialized(
+  context: EvalContext,
+  expr: Expr,
+  grid: Grid,
+  filter: (emit: Emit) => Emit = (emit) => emit,
+): Series[] {
   const all: Series[] = [];
-  context.vector(expr, grid, (series) => {
+  const keep: Emit = (series) => {
     // Rows are held whole, whatever is present in them.
-    context.budget.holdRow(grid.count);
+    context.budget.holdSeries(series);
     all.push(copySeries(series));
-  });
+  };
+  context.vector(expr, grid, filter(keep));
   return all;
 }
 
 export function releaseAll({ budget }: Pick<EvalContext, "budget">, all: readonly Series[]): void {
-  for (const { values } of all) budget.releaseRow(values.length);
+  for (const series of all) budget.releaseSeries(series);
 }
 
 export function stepTimesMs(grid: Grid): Float64Array {

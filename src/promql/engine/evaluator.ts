@@ -1,5 +1,6 @@
 import { must } from "../../base/assert.ts";
 import type { QueryKernel, Windows } from "../../kernel/host/query-kernel.ts";
+import { METRIC_NAME } from "../../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { SelectHints } from "../../storage/queryable.ts";
 import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
@@ -25,17 +26,16 @@ import { valueType } from "../syntax/signatures.ts";
 import { evaluateAggregate } from "./aggregate.ts";
 import { Annotations } from "./annotations.ts";
 import { evaluateBinary } from "./binary.ts";
-import { type EvaluateLimits, QueryBudget } from "./budget.ts";
+import { type EvaluateLimits, QueryBudget, tooMuchMemory } from "./budget.ts";
 import { droppingNames, type EvalContext, notImplemented, stepTimesMs } from "./eval-context.ts";
 import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
+import { isHistogramAt, repeatedHistogram, stepsByType } from "./histogram-steps.ts";
 import { MemoizedResults } from "./memoized-results.ts";
-import type { Emit, Series } from "./series.ts";
+import { copySeries, type Emit, type Series } from "./series.ts";
 import { type SeriesReader, SetReader } from "./set-reader.ts";
 
 const COARSER =
   "this is approximate, finer data is no longer stored for some of the time: downsampled data is used";
-
-const HISTOGRAMS = "native histograms are not evaluated yet, their samples are left out";
 
 /**
  * Walks the tree of one query. Vectors are pushed series by series, each with all of its steps; scalars are rows of
@@ -49,6 +49,7 @@ export class Evaluator implements EvalContext {
   groups: GroupSource = LOCAL_GROUPS;
   /** A range function gave a negative value, for which the plan's tolerance does not hold. */
   hasNegative = false;
+  needsWhole = false;
   readonly #sets: readonly EncodedSeriesSet[];
   readonly #readers = new Map<string, SeriesReader>();
   readonly #kept: MemoizedResults;
@@ -67,6 +68,9 @@ export class Evaluator implements EvalContext {
       limits,
       sets.reduce((sum, { data }) => sum + data.length, 0),
     );
+    kernel.histograms.limit(this.budget.memoryBytes, () =>
+      tooMuchMemory(limits.memoryBytesMax ?? 0),
+    );
     this.#sets = sets;
     this.#kept = new MemoizedResults(this.annotations, this.budget);
   }
@@ -77,7 +81,6 @@ export class Evaluator implements EvalContext {
     const wantedMs =
       this.plan.options.lacksRaw === true ? 0 : this.hintsOf(selector).resolutionMaxMs;
     if (reader.resolutionMs > wantedMs) this.annotations.inform(COARSER, selector);
-    if (reader.hasHistograms) this.annotations.warn(HISTOGRAMS, selector);
     return reader;
   }
 
@@ -104,13 +107,15 @@ export class Evaluator implements EvalContext {
     const key = `${part.index} ${part.minTimeMs} ${part.maxTimeMs}`;
     let reader = this.#readers.get(key);
     if (reader === undefined) {
-      const { labelsWanted, hints } = must(this.plan.selectors[part.index], "the read was planned");
+      const read = must(this.plan.selectors[part.index], "the read was planned");
+      const { labelsWanted, hints, matchers } = read;
       const { replicaLabels = [] } = this.plan.options;
       const set = must(this.#sets[part.index], "one set per read");
       const hasReplicas = replicaLabels.length > 0;
       const nearMs = dedupMarginMs(hints);
       const times = hasReplicas ? withDedupMargin(part, nearMs) : part;
-      const plain = new SetReader(set, labelsWanted, times);
+      const named = matchers.find(({ name, type }) => name === METRIC_NAME && type === "=");
+      const plain = new SetReader(set, labelsWanted, times, named?.value);
       // Where finer data has expired, windows are longer than the plan asked for.
       const foundNearMs = dedupMarginMs({ ...hints, resolutionMaxMs: plain.resolutionMs });
       reader = hasReplicas
@@ -192,7 +197,7 @@ export class Evaluator implements EvalContext {
     const counts = new Uint32Array(grid.count);
     this.vector(expr, grid, (series) => {
       for (let s = 0; s < grid.count; s++) {
-        if (series.present[s] === 0) continue;
+        if (series.present[s] === 0 || isHistogramAt(series, s)) continue;
         counts[s]! += 1;
         values[s] = series.values[s]!;
       }
@@ -208,6 +213,7 @@ export class Evaluator implements EvalContext {
         ...series,
         values: new Float64Array(grid.count).fill(series.values[0]!),
         present: new Uint8Array(grid.count).fill(1),
+        histograms: repeatedHistogram(series, grid.count),
       });
     });
   }
@@ -233,17 +239,20 @@ export class Evaluator implements EvalContext {
       lookbackMs: rangeMs,
       ...view,
     };
+    const fn = wantTimes ? "instant_time" : "instant";
     kernel.prepare(grid.count);
     for (let i = 0; i < reader.seriesCount; i++) {
       this.budget.checkStop();
       if (reader.load(kernel, i, range) === 0) continue;
-      if (kernel.run(wantTimes ? "instant_time" : "instant", windows) === 0) continue;
-      emit({
-        labels: reader.labels(i),
-        dropName: false,
-        values: kernel.values,
-        present: kernel.presence,
-      });
+      const count = kernel.run(fn, windows);
+      const hasHistograms = kernel.histograms.sampleCount > 0;
+      const histograms = hasHistograms
+        ? kernel.runOverHistograms(fn, windows).histograms
+        : undefined;
+      const { values, presence: present } = kernel;
+      if (hasHistograms ? !present.includes(1) : count === 0) continue;
+      const series = { labels: reader.labels(i), dropName: false, values, present };
+      emit(histograms === undefined ? series : copySeries({ ...series, histograms }));
     }
   }
 
@@ -266,9 +275,15 @@ export class Evaluator implements EvalContext {
     }
     const dropping = droppingNames(this, input, emit);
     this.vector(input, grid, (series) => {
-      const { values } = series;
+      const { values, histograms: left } = series;
       for (let s = 0; s < values.length; s++) values[s] = -values[s]!;
-      dropping.emit(series);
+      if (left === undefined) {
+        dropping.emit(series);
+        return;
+      }
+      const mask = stepsByType(series).histogramSteps;
+      const { histograms } = this.kernel.histograms.calculate("negate", { mask, left });
+      dropping.emit({ ...series, histograms });
     });
     dropping.finish();
   }
@@ -279,8 +294,9 @@ export class Evaluator implements EvalContext {
       if (op === "avg") return averageGroups(this, call, grid);
       const gathered: Group[] = [];
       this.#call(call, grid, (series) => {
-        this.budget.holdRow(grid.count);
+        this.budget.holdSeries(series);
         const group = newGroup(op, grid.count, series);
+        group.histograms = series.histograms;
         group.values.set(series.values);
         group.present.set(series.present);
         gathered.push(group);

@@ -2,6 +2,7 @@
  * What sum, avg and the like know of a group while series stream by: a row of steps per quantity. Groups of parts of the series can be put
  * together before they are finished.
  */
+import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { AggregateOp } from "../syntax/ast.ts";
 
@@ -18,6 +19,8 @@ export interface Group {
   readonly counts: Float64Array;
   /** avg: 1 where the sum would overflow and the mean is kept instead. */
   readonly incremental: Uint8Array;
+  /** As in a Row: the sums, means or last values of histograms. */
+  histograms?: HistogramRow | undefined;
 }
 
 type Fold = (group: Group, values: Float64Array, present: Uint8Array) => void;
@@ -29,7 +32,8 @@ export function newGroup(
 ): Group {
   const hasCounts = op === "avg" || op === "stddev" || op === "stdvar";
   return {
-    ...named,
+    labels: named.labels,
+    dropName: named.dropName,
     values: new Float64Array(steps),
     present: new Uint8Array(steps),
     second: new Float64Array(hasCounts || op === "sum" ? steps : 0),

@@ -1,7 +1,7 @@
 import type { SharedExpr } from "../plan/shared.ts";
 import { type Expr, inputsOf } from "../syntax/ast.ts";
 import { type Annotations, NOWHERE, type Note } from "./annotations.ts";
-import type { QueryBudget } from "./budget.ts";
+import { type QueryBudget, samplesIn } from "./budget.ts";
 import { copySeries, type Emit, type Series } from "./series.ts";
 
 interface Memo {
@@ -40,7 +40,7 @@ export class MemoizedResults {
     const notes = this.#annotations.overhear(() =>
       evaluate((one) => {
         if (series !== undefined) {
-          if (this.#budget.tryHold(one.values.length)) series.push(copySeries(one));
+          if (this.#budget.tryHold(samplesIn(one))) series.push(copySeries(one));
           else series = this.#drop(series);
         }
         emit(one);
@@ -50,7 +50,7 @@ export class MemoizedResults {
   }
 
   #drop(series: readonly Series[]): undefined {
-    for (const { values } of series) this.#budget.release(values.length);
+    for (const one of series) this.#budget.release(samplesIn(one));
   }
 
   #repeat(memo: Memo, occurrence: Expr, emit: Emit): void {
@@ -62,7 +62,7 @@ export class MemoizedResults {
     const { series = [] } = memo;
     if (isLast) memo.series = undefined;
     for (const one of series) {
-      if (isLast) this.#budget.release(one.values.length);
+      if (isLast) this.#budget.release(samplesIn(one));
       emit(isLast ? one : copySeries(one));
     }
   }

@@ -2,7 +2,13 @@ import { PointsJson } from "../../kernel/host/points-json.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { Grid } from "../plan/grid.ts";
 import { formatFloat } from "../syntax/go-text.ts";
-import type { GridSeries, MatrixSeries, ResultData, VectorSample } from "./engine.ts";
+import type {
+  GridSeries,
+  HistogramPoint,
+  MatrixSeries,
+  ResultData,
+  VectorSample,
+} from "./engine.ts";
 
 /**
  * The `data` object of Prometheus' query API, as UTF-8 bytes. A range query over a thousand series answers with a
@@ -78,7 +84,13 @@ function writeVector(out: ByteBuilder, timeMs: number, samples: readonly VectorS
   out.text('{"resultType":"vector","result":[');
   samples.forEach(({ labels, value }, i) => {
     if (i > 0) out.text(",");
-    out.text(`${metricJson(labels)}"value":[${time},"${formatSample(value)}"]}`);
+    if (typeof value === "number") {
+      out.text(`${metricJson(labels)}"value":[${time},"${formatSample(value)}"]}`);
+      return;
+    }
+    out.text(`${metricJson(labels)}"histogram":[${time},`);
+    out.append((points ??= new PointsJson()).histogram(value));
+    out.text("]}");
   });
   out.text("]}");
 }
@@ -93,29 +105,41 @@ function writeGrid(out: ByteBuilder, grid: Grid, series: readonly GridSeries[]):
     const times = Array.from({ length: grid.count }, (_, s) => grid.startMs + s * grid.stepMs);
     points.setHeads(times.map((timeMs) => `[${formatTimestamp(timeMs)},"`));
   }
-  series.forEach(({ labels, steps, values }, i) => {
+  series.forEach(({ labels, steps, values, histograms = [] }, i) => {
     if (i > 0) out.text(",");
     out.text(metricJson(labels));
-    out.text('"values":[');
+    const hasFloats = values.length > 0 || histograms.length === 0;
+    if (hasFloats) out.text('"values":[');
     for (const text of points?.write(steps, values) ?? []) out.append(text);
-    out.text("]}");
+    endSeries(out, hasFloats, histograms);
   });
   out.text("]}");
 }
 
 function writeMatrix(out: ByteBuilder, series: readonly MatrixSeries[]): void {
   out.text('{"resultType":"matrix","result":[');
-  series.forEach(({ labels, timesMs, values }, i) => {
+  series.forEach(({ labels, timesMs, values, histograms = [] }, i) => {
     if (i > 0) out.text(",");
     out.text(metricJson(labels));
-    out.text('"values":[');
+    const hasFloats = values.length > 0 || histograms.length === 0;
+    if (hasFloats) out.text('"values":[');
     for (let s = 0; s < timesMs.length; s++) {
       out.text(`${s > 0 ? "," : ""}[${formatTimestamp(timesMs[s]!)},"`);
       out.sample(values[s]!);
     }
-    out.text("]}");
+    endSeries(out, hasFloats, histograms);
   });
   out.text("]}");
+}
+
+/** Closes the list of floats, if there is one, and writes the list of histograms. */
+function endSeries(out: ByteBuilder, hasFloats: boolean, all: readonly HistogramPoint[]): void {
+  if (all.length > 0) out.text(hasFloats ? '],"histograms":[' : '"histograms":[');
+  for (const [i, { timeMs, record }] of all.entries()) {
+    out.text(`${i > 0 ? "]," : ""}[${formatTimestamp(timeMs)},`);
+    out.append((points ??= new PointsJson()).histogram(record));
+  }
+  out.text(all.length > 0 ? "]]}" : "]}");
 }
 
 const ZERO = 48;

@@ -1,7 +1,14 @@
+import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
+
 /** A row of steps: a value where `present` is 1. */
 export interface Row {
   readonly values: Float64Array;
   readonly present: Uint8Array;
+  /**
+   * Where `present` is 1 and this has a record, the value is that histogram. The arrays of such a row are never views of the kernel's
+   * memory, which an operator on histograms may grow.
+   */
+  readonly histograms?: HistogramRow | undefined;
 }
 
 /** Joins hold thousands of rows. Memory for each by itself takes as long as calculating them, so rows are cut from pieces. */

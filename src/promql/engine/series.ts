@@ -1,6 +1,7 @@
 import { OpError } from "../../base/errors.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { QueryBudget } from "./budget.ts";
+import { overlaidHistograms } from "./histogram-steps.ts";
 import { labelKey } from "./label-ops.ts";
 import { newRow, type Row } from "./rows.ts";
 
@@ -50,17 +51,17 @@ export class SeriesMerger {
     const key = labelKey(series.labels);
     const known = this.#byKey.get(key);
     if (known === undefined) {
-      this.#budget.holdRow(series.values.length);
+      this.#budget.holdSeries(series);
       this.#byKey.set(key, series);
       return;
     }
     // Whether the name goes is decided by what comes first in time.
-    if (
-      series.dropName !== known.dropName &&
-      series.present.indexOf(1) < known.present.indexOf(1)
-    ) {
-      this.#byKey.set(key, { ...known, dropName: series.dropName });
-    }
+    const isFirst =
+      series.dropName !== known.dropName && series.present.indexOf(1) < known.present.indexOf(1);
+    const histograms = overlaidHistograms(known, series);
+    this.#budget.releaseHistograms(known.histograms);
+    this.#budget.holdHistograms(histograms);
+    this.#byKey.set(key, { ...known, dropName: (isFirst ? series : known).dropName, histograms });
     for (let step = 0; step < series.present.length; step++) {
       if (series.present[step] === 0) continue;
       if (known.present[step] === 1) throw duplicateLabels();
@@ -73,7 +74,7 @@ export class SeriesMerger {
   emitTo(emit: Emit): void {
     for (const [key, series] of this.#byKey) {
       this.#byKey.delete(key);
-      this.#budget.releaseRow(series.values.length);
+      this.#budget.releaseSeries(series);
       emit(series);
     }
   }

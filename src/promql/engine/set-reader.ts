@@ -1,9 +1,10 @@
 import type { QueryKernel, WindowView } from "../../kernel/host/query-kernel.ts";
-import { compareLabels, type Label, type Labels } from "../../model/labels.ts";
+import { compareLabels, type Label, type Labels, METRIC_NAME } from "../../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { refuseUnknownEncodings } from "../../storage/opaque-chunks.ts";
 import { trimToLifetimes } from "../functions/spans/lifetimes.ts";
 import { hasWindows, readSpans } from "../functions/spans/read-spans.ts";
+import { setLabel } from "./label-ops.ts";
 
 const NO_LABELS: Labels = [];
 
@@ -16,6 +17,8 @@ export interface LoadRange extends WindowView {
   readonly isCounter?: boolean;
   /** Of an instant selector. */
   readonly lookbackMs?: number;
+  /** The histogram records of the series loaded before stay valid. */
+  readonly keepsRecords?: boolean;
 }
 
 /** The series that a selector has found. */
@@ -24,8 +27,6 @@ export interface SeriesReader {
   readonly seriesCount: number;
   /** Of the coarsest downsampled data; 0: there are raw samples only. */
   readonly resolutionMs: number;
-  /** Some samples are native histograms, which are not loaded. */
-  readonly hasHistograms: boolean;
   labels(series: number): Labels;
   /** The series of the set that make up this one: its replicas, in order of preference. */
   members(series: number): readonly number[];
@@ -40,12 +41,15 @@ export class SetReader implements SeriesReader {
   readonly #symbols: (string | undefined)[];
   readonly #wanted: ReadonlySet<string> | undefined;
   readonly #text: Buffer;
+  /** Annotations about histograms name the metric, so their series get it back where it was left out. */
+  readonly #omittedName: string | undefined;
 
   /** With `labelsWanted`, other labels are left out even if the set has them. Only samples in `times` will be loaded. */
   constructor(
     set: EncodedSeriesSet,
     labelsWanted: readonly string[] | undefined,
     times: TimeBounds,
+    metricName?: string,
   ) {
     refuseUnknownEncodings(set, times);
     this.set = set;
@@ -54,12 +58,11 @@ export class SetReader implements SeriesReader {
     this.#wanted = labelsWanted === undefined ? undefined : new Set(labelsWanted);
     const { buffer, byteOffset, length } = set.symbolBytes;
     this.#text = Buffer.from(buffer, byteOffset, length);
-  }
-
-  get hasHistograms(): boolean {
-    const { chunkEncodings } = this.set;
     const { histogram, floatHistogram } = CHUNK_ENCODING;
-    return chunkEncodings.includes(histogram) || chunkEncodings.includes(floatHistogram);
+    const isOmitted =
+      this.#wanted?.has(METRIC_NAME) === false &&
+      (set.chunkEncodings.includes(histogram) || set.chunkEncodings.includes(floatHistogram));
+    this.#omittedName = isOmitted ? metricName : undefined;
   }
 
   get seriesCount(): number {
@@ -94,6 +97,12 @@ export class SetReader implements SeriesReader {
   }
 
   labels(series: number): Labels {
+    const labels = this.#wantedLabels(series);
+    const name = this.#omittedName;
+    return name === undefined ? labels : setLabel(labels, METRIC_NAME, name);
+  }
+
+  #wantedLabels(series: number): Labels {
     if (this.#wanted?.size === 0) return NO_LABELS;
     const { labelOffsets, labels } = this.set;
     const out: Label[] = [];

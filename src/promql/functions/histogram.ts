@@ -1,11 +1,14 @@
 import { must } from "../../base/assert.ts";
 import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
-import { type EvalContext, withMaterialized } from "../engine/eval-context.ts";
+import { type EvalContext, materialized, releaseAll } from "../engine/eval-context.ts";
+import { addHistogramNotes } from "../engine/histogram-notes.ts";
+import { floatsOf } from "../engine/histogram-steps.ts";
 import { dropLabels, dropMetadata, labelKey } from "../engine/label-ops.ts";
 import { type Emit, type Series, SeriesMerger } from "../engine/series.ts";
 import type { Grid } from "../plan/grid.ts";
 import { type Call, unwrapParens } from "../syntax/ast.ts";
 import { formatShort, parseFloatGo, quoteGo } from "../syntax/go-text.ts";
+import { measured } from "./native-histogram.ts";
 import { type Bucket, bucketFraction, bucketQuantile } from "./quantile.ts";
 
 /** Series of one classic histogram, by upper bound. */
@@ -15,7 +18,7 @@ interface ClassicHistogram {
   readonly buckets: { readonly upperBound: number; readonly series: Series }[];
 }
 
-/** histogram_quantile and histogram_fraction over classic histograms. */
+/** histogram_quantile and histogram_fraction over classic and native histograms. */
 export function evaluateHistogramFunction(
   context: EvalContext,
   call: Call,
@@ -29,37 +32,77 @@ export function evaluateHistogramFunction(
   const input = unwrapParens(must(call.args.at(-1), "a vector argument"));
   const delayed = context.plan.options.delayedNameRemoval;
   const merger = new SeriesMerger(context.budget);
-  withMaterialized(context, input, grid, (all) => {
-    if (isQuantile) warnOfQuantiles(context, call, quantiles);
-    for (const histogram of classicHistograms(context, input, all)) {
-      const values = new Float64Array(grid.count);
-      const present = new Uint8Array(grid.count);
-      let { name } = histogram;
-      for (let s = 0; s < grid.count; s++) {
-        const buckets = bucketsAt(histogram, s);
-        if (buckets.length === 0) continue;
-        present[s] = 1;
-        if (!isQuantile) {
-          values[s] = bucketFraction(quantiles[s]!, must(second, "two bounds")[s]!, buckets);
-          continue;
-        }
-        const { value, forced } = bucketQuantile(quantiles[s]!, buckets);
-        values[s] = value;
-        if (forced) {
-          context.annotations.inform(
-            "input to histogram_quantile needed to be fixed for monotonicity (see https://prometheus.io/docs/" +
-              `prometheus/latest/querying/functions/#histogram_quantile) for metric name ${quoteGo(name)}`,
-            input,
-          );
-        }
-        // Prometheus has dropped the name when it comes to the next step.
-        if (!delayed) name = "";
-      }
-      const labels = delayed ? histogram.labels : dropMetadata(histogram.labels);
-      merger.add({ labels, dropName: true, values, present });
+  const resultLabels = (labels: Labels): Labels => (delayed ? labels : dropMetadata(labels));
+  // Native histograms are measured as they stream by; only the results are held.
+  const natives: Series[] = [];
+  const fn = isQuantile ? "histogram_quantile" : "histogram_fraction";
+  const all = materialized(context, input, grid, (keep) => (series) => {
+    const native = measured(context, fn, series, scalars);
+    if (native !== undefined) {
+      const at = unwrapParens(must(call.args[0], "a scalar argument"));
+      addHistogramNotes(context.annotations, native.notes, resultLabels(series.labels), at);
+      context.budget.holdSeries(native.series);
+      natives.push(native.series);
     }
+    const floats = floatsOf(series);
+    if (floats !== undefined) keep(floats);
   });
+  if (isQuantile) warnOfQuantiles(context, call, quantiles);
+  const classics = classicHistograms(context, input, all);
+  for (const native of natives) {
+    const classic = classics.size === 0 ? undefined : classics.get(labelKey(native.labels));
+    if (classic !== undefined) dropCommonSteps(context, input, native, classic);
+    context.budget.releaseSeries(native);
+    if (!native.present.includes(1)) continue;
+    merger.add({ ...native, labels: resultLabels(native.labels), dropName: true });
+  }
+  for (const histogram of classics.values()) {
+    const values = new Float64Array(grid.count);
+    const present = new Uint8Array(grid.count);
+    let { name } = histogram;
+    for (let s = 0; s < grid.count; s++) {
+      const buckets = bucketsAt(histogram, s);
+      if (buckets.length === 0) continue;
+      present[s] = 1;
+      if (!isQuantile) {
+        values[s] = bucketFraction(quantiles[s]!, must(second, "two bounds")[s]!, buckets);
+        continue;
+      }
+      const { value, forced } = bucketQuantile(quantiles[s]!, buckets);
+      values[s] = value;
+      if (forced) {
+        context.annotations.inform(
+          "input to histogram_quantile needed to be fixed for monotonicity (see https://prometheus.io/docs/" +
+            `prometheus/latest/querying/functions/#histogram_quantile) for metric name ${quoteGo(name)}`,
+          input,
+        );
+      }
+      // Prometheus has dropped the name when it comes to the next step.
+      if (!delayed) name = "";
+    }
+    if (!present.includes(1)) continue;
+    merger.add({ labels: resultLabels(histogram.labels), dropName: true, values, present });
+  }
+  releaseAll(context, all);
   merger.emitTo(emit);
+}
+
+/** Where a classic and a native histogram have the same labels, neither has a result. */
+function dropCommonSteps(
+  context: EvalContext,
+  input: { readonly from: number },
+  { present }: Series,
+  classic: ClassicHistogram,
+): void {
+  for (let s = 0; s < present.length; s++) {
+    if (present[s] === 0 || bucketsAt(classic, s).length === 0) continue;
+    present[s] = 0;
+    for (const { series } of classic.buckets) series.present[s] = 0;
+    context.annotations.warn(
+      `vector contains a mix of classic and native histograms for metric name ${quoteGo(classic.name)}`,
+      input,
+    );
+  }
 }
 
 function warnOfQuantiles(context: EvalContext, call: Call, quantiles: Float64Array): void {
@@ -76,7 +119,7 @@ function classicHistograms(
   context: EvalContext,
   input: { readonly from: number },
   all: readonly Series[],
-): ClassicHistogram[] {
+): Map<string, ClassicHistogram> {
   const histograms = new Map<string, ClassicHistogram>();
   for (const series of all) {
     const name = labelValue(series.labels, METRIC_NAME);
@@ -98,7 +141,7 @@ function classicHistograms(
     }
     histogram.buckets.push({ upperBound, series });
   }
-  return [...histograms.values()];
+  return histograms;
 }
 
 function bucketsAt(histogram: ClassicHistogram, step: number): Bucket[] {

@@ -2,7 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";
 import { type Label, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import { type EvalContext, executionError, withMaterialized } from "../engine/eval-context.ts";
-import { keyOf, setLabel } from "../engine/label-ops.ts";
+import { keyOf, printLabels, setLabel } from "../engine/label-ops.ts";
 import { type Emit, type Series, SeriesMerger } from "../engine/series.ts";
 import type { Grid } from "../plan/grid.ts";
 import type { Call, SelectorMatcher, VectorSelector } from "../syntax/ast.ts";
@@ -66,6 +66,11 @@ function infoMetrics(
   const metrics = new Map<string, Map<string, Current>>();
   context.sampleTimes(selector, grid, ({ labels, values, present }) => {
     if (!known.every(({ name, values: wanted }) => wanted.has(labelValue(labels, name)))) return;
+    if (context.kernel.histograms.sampleCount > 0) {
+      throw executionError(
+        `this should be an info metric, with float samples: ${printLabels(labels)}`,
+      );
+    }
     const name = labelValue(labels, METRIC_NAME);
     const metric = metrics.get(name) ?? new Map<string, Current>();
     metrics.set(name, metric);
@@ -112,7 +117,7 @@ function enrich(
         let { labels } = series;
         for (const { name, value } of added) labels = setLabel(labels, name, value);
         const present = new Uint8Array(series.present.length);
-        part = { labels, dropName: false, values: series.values.slice(), present };
+        part = { ...series, labels, dropName: false, values: series.values.slice(), present };
       }
       found = { from, part };
       parts.push(found);

@@ -14,6 +14,7 @@ import {
   stepTimesMs,
 } from "../engine/eval-context.ts";
 import { type Group, newGroup } from "../engine/group.ts";
+import { floatsOf } from "../engine/histogram-steps.ts";
 import { dropMetadata } from "../engine/label-ops.ts";
 import {
   copySeries,
@@ -35,6 +36,7 @@ import {
 } from "../syntax/ast.ts";
 import { formatShort, quoteGo } from "../syntax/go-text.ts";
 import { valueType } from "../syntax/signatures.ts";
+import { histogramAverage, loadPoints, runOverHistograms } from "./range-histograms.ts";
 import { checkWholeWindows, ErrorBudget } from "./spans/accuracy.ts";
 import { SpanRate } from "./spans/span-rate.ts";
 import { absentLabels } from "./vector-functions.ts";
@@ -71,17 +73,25 @@ export function evaluateRangeFunction(
   const isCounterFunction = call.name === "rate" || call.name === "increase";
   const informOfGauge = isCounterFunction ? gaugeNotice(evaluator, input) : undefined;
   const isWeighted = isDownsampled && call.name === "avg_over_time";
+  const { kernel } = evaluator;
+  const windows = windowsOf(input, grid);
   const emitResult = (full: Labels): void => {
-    evaluator.checkSigns(evaluator.kernel);
+    const hasHistograms = kernel.histograms.sampleCount > 0;
+    const row = hasHistograms
+      ? runOverHistograms(evaluator, call, windows, full)
+      : { values: kernel.values, present: kernel.presence };
+    if (row === undefined) return;
+    evaluator.checkSigns(kernel);
     const labels = keepsName || delayed ? full : dropMetadata(full);
     guard?.check(labels);
-    informOfGauge?.(full);
+    if (!hasHistograms || floatsOf(row) !== undefined) informOfGauge?.(full);
     emit({
       labels,
       // Also of the results of a subquery whose names were to go.
       dropName: !keepsName,
-      values: evaluator.kernel.values,
-      present: evaluator.kernel.presence,
+      values: row.values,
+      present: row.present,
+      histograms: row.histograms,
     });
   };
   if (isDownsampled && use.check === "rate") {
@@ -89,7 +99,7 @@ export function evaluateRangeFunction(
     return;
   }
   const each: UseColumns = (full, _dropName, reload) => {
-    if (run() === 0) return;
+    if (run() === 0 && kernel.histograms.sampleCount === 0) return;
     if (isWeighted) divideByCounts(evaluator, run, reload);
     emitResult(full);
   };
@@ -125,7 +135,7 @@ function overSpans(
     rate.run(i, () => {
       if (reader.load(kernel, i, range) === 0 || run() === 0) kernel.presence.fill(0);
     });
-    if (!kernel.presence.includes(1)) continue;
+    if (!kernel.presence.includes(1) && kernel.histograms.sampleCount === 0) continue;
     const labels = reader.labels(i);
     allowed?.add(labels, kernel, rate.errors);
     use(labels);
@@ -155,6 +165,11 @@ export function averageGroups(evaluator: EvalContext, call: Call, grid: Grid): G
   const windows = windowsOf(input, grid);
   const groups: Group[] = [];
   const gather: UseColumns = (labels, dropName, reload) => {
+    if (kernel.histograms.sampleCount > 0) {
+      const group = histogramAverage(evaluator, call, windows, labels);
+      if (group !== undefined) groups.push(group);
+      return;
+    }
     if (kernel.run("sum_over_time", windows) === 0) return;
     budget.holdRow(grid.count);
     const group = newGroup("avg", grid.count, { labels: dropMetadata(labels), dropName });
@@ -278,25 +293,18 @@ function overSubquery(evaluator: EvalContext, input: Subquery, grid: Grid, use: 
   const rows: Series[] = [];
   // The inner evaluation uses the kernel itself, so all of its series are made before the first window runs.
   evaluator.vector(input.expr, inner, (series) => {
-    budget.holdRow(inner.count);
+    budget.holdSeries(series);
     rows.push(copySeries(series));
   });
   const times = stepTimesMs(inner);
-  const pointTimes = new Float64Array(inner.count);
-  const pointValues = new Float64Array(inner.count);
+  const points = { times: new Float64Array(inner.count), values: new Float64Array(inner.count) };
   kernel.prepare(grid.count);
-  for (const { labels, dropName, values, present } of rows) {
+  for (const row of rows) {
     budget.checkStop();
-    let points = 0;
-    for (let s = 0; s < inner.count; s++) {
-      if (present[s] === 0) continue;
-      pointTimes[points] = times[s]!;
-      pointValues[points++] = values[s]!;
-    }
-    kernel.loadColumns(pointTimes, pointValues, points);
-    use(labels, dropName, () => assert(false, "points of a subquery are not downsampled"));
+    loadPoints(kernel, row, times, points);
+    use(row.labels, row.dropName, () => assert(false, "points of a subquery are not downsampled"));
   }
-  for (const { values } of rows) budget.releaseRow(values.length);
+  for (const row of rows) budget.releaseSeries(row);
 }
 
 function absentOverTime(
@@ -314,6 +322,7 @@ function absentOverTime(
     grid,
     () => {
       kernel.run("present_over_time", windows);
+      if (kernel.histograms.sampleCount > 0) kernel.runOverHistograms("present_over_time", windows);
       const { presence } = kernel;
       for (let s = 0; s < present.length; s++) if (presence[s] === 1) present[s] = 0;
     },

@@ -6,7 +6,10 @@ import {
   droppingNames,
   type EvalContext,
   executionError,
+  ignoringHistograms,
+  materialized,
   notImplemented,
+  releaseAll,
   stepTimesMs,
   withMaterialized,
 } from "../engine/eval-context.ts";
@@ -20,6 +23,7 @@ import { coshGo, maxGo, minGo, sinhGo } from "./go-math.ts";
 import { sortGo } from "./go-sort.ts";
 import { evaluateHistogramFunction } from "./histogram.ts";
 import { evaluateInfo } from "./info.ts";
+import { evaluateMeasure } from "./native-histogram.ts";
 import { comesBefore } from "./natural-order.ts";
 import { compileAnchored } from "./regex.ts";
 
@@ -79,8 +83,7 @@ export function evaluateVectorFunction(
     case "histogram_sum":
     case "histogram_stddev":
     case "histogram_stdvar":
-      // They pass over floats, and there are no native histograms yet.
-      return context.vector(args[0]!, grid, () => {});
+      return evaluateMeasure(context, name, args[0]!, grid, emit);
     default:
       throw notImplemented(name);
   }
@@ -120,11 +123,12 @@ function mapValues(
   map: (value: number, step: number) => number,
 ): void {
   const dropping = droppingNames(context, input, emit);
-  context.vector(input, grid, (series) => {
+  const apply: Emit = (series) => {
     const { values, present } = series;
     for (let s = 0; s < present.length; s++) if (present[s] === 1) values[s] = map(values[s]!, s);
     dropping.emit(series);
-  });
+  };
+  context.vector(input, grid, ignoringHistograms(apply));
   dropping.finish();
 }
 
@@ -165,7 +169,7 @@ function clamp(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
   if (call.name === "clamp") greatest = context.scalar(must(second, "clamp has two bounds"), grid);
   const vector = must(input, "clamp has a vector");
   const dropping = droppingNames(context, vector, emit);
-  context.vector(vector, grid, (series) => {
+  const apply: Emit = (series) => {
     const { values, present } = series;
     for (let s = 0; s < present.length; s++) {
       if (present[s] === 0) continue;
@@ -174,13 +178,20 @@ function clamp(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
       else values[s] = maxGo(least[s]!, minGo(greatest[s]!, values[s]!));
     }
     if (countPresent(present) > 0) dropping.emit(series);
-  });
+  };
+  context.vector(vector, grid, ignoringHistograms(apply));
   dropping.finish();
 }
 
 /** The time of the sample for a plain selector (see evaluator.ts), the evaluation time for everything else. */
 function timestamp(context: EvalContext, input: Expr, grid: Grid, emit: Emit): void {
-  mapValues(context, input, grid, emit, (_, step) => (grid.startMs + step * grid.stepMs) / 1000);
+  const dropping = droppingNames(context, input, emit);
+  const seconds = stepTimesMs(grid).map((timeMs) => timeMs / 1000);
+  context.vector(input, grid, ({ labels, dropName, values, present }) => {
+    values.set(seconds);
+    dropping.emit({ labels, dropName, values, present });
+  });
+  dropping.finish();
 }
 
 function absent(context: EvalContext, input: Expr, grid: Grid, emit: Emit): void {
@@ -216,17 +227,17 @@ export function absentLabels(input: Expr): Labels {
 function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
   const input = must(call.args[0], "sort has an argument");
   if (!context.plan.isInstant || grid.count !== 1) {
-    context.vector(input, grid, emit);
+    context.vector(input, grid, ignoringHistograms(emit));
     return;
   }
   const sign = call.name === "sort_desc" ? -1 : 1;
-  withMaterialized(context, input, grid, (all) => {
-    all.sort((a, b) => compareLabels(a.labels, b.labels));
-    // NaN comes last in both directions, and before itself.
-    const isBefore = (a: Series, b: Series): boolean =>
-      Number.isNaN(b.values[0]!) || a.values[0]! * sign < b.values[0]! * sign;
-    for (const series of sortGo(all, isBefore)) emit(series);
-  });
+  const all = materialized(context, input, grid, ignoringHistograms);
+  all.sort((a, b) => compareLabels(a.labels, b.labels));
+  // NaN comes last in both directions, and before itself.
+  const isBefore = (a: Series, b: Series): boolean =>
+    Number.isNaN(b.values[0]!) || a.values[0]! * sign < b.values[0]! * sign;
+  for (const series of sortGo(all, isBefore)) emit(series);
+  releaseAll(context, all);
 }
 
 function sortByLabel(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {

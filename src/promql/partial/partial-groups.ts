@@ -6,8 +6,11 @@
  *     once                       all groups ──► the rest of the query
  */
 
+import type { QueryHistograms } from "../../kernel/host/query-histograms.ts";
 import type { QueryBudget } from "../engine/budget.ts";
 import { addToGroup, type Group, type GroupOp, newGroup } from "../engine/group.ts";
+import { overlaidHistograms } from "../engine/histogram-steps.ts";
+import { HistogramTotals } from "../engine/histogram-totals.ts";
 import { labelKey } from "../engine/label-ops.ts";
 import type { Series } from "../engine/series.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
@@ -81,13 +84,20 @@ interface GivenPart {
 
 /** Merges partial results. Time slices must be in time order. */
 export class MergedGroups implements GroupSource {
-  /** The candidates tie, so the choice needs the other series. */
-  hasTies = false;
+  /** The candidates tie, so the choice needs the other series; or histograms conflict, and the annotation names a series. */
+  needsWhole = false;
+  readonly #kernel: QueryHistograms;
   readonly #given = new Map<Expr, GivenPart>();
   readonly #isInstant: boolean;
   readonly #budget: QueryBudget;
 
-  constructor(plan: QueryPlan, results: readonly Uint8Array[], budget: QueryBudget) {
+  constructor(
+    plan: QueryPlan,
+    results: readonly Uint8Array[],
+    kernel: QueryHistograms,
+    budget: QueryBudget,
+  ) {
+    this.#kernel = kernel;
     const parts = queryParts(plan);
     const decoded = results.map((result) => decodePartialResult(result, parts));
     for (const [i, { expr, op }] of parts.entries()) {
@@ -106,16 +116,25 @@ export class MergedGroups implements GroupSource {
     // An aggregation of such aggregations.
     if (given === undefined) return gather();
     const groups = new Map<string, Group>();
+    const { op } = given;
+    const totals = new HistogramTotals(this.#kernel, this.#budget, op === "avg");
     for (const part of given.groups) {
       const key = labelKey(part.labels);
       let group = groups.get(key);
       if (group === undefined) {
         this.#budget.hold(part.values.length);
-        group = newGroup(given.op, part.values.length, part);
+        group = newGroup(op, part.values.length, part);
         groups.set(key, group);
       }
-      addToGroup(given.op, group, part);
+      if (op === "last") group.histograms = overlaidHistograms(group, part);
+      if (op === "last" || part.histograms === undefined) addToGroup(op, group, part);
+      else {
+        const { floatSteps } = totals.add(group, part, op === "avg" ? part.counts : undefined);
+        addToGroup(op, group, { ...part, present: floatSteps });
+      }
     }
+    totals.finish(expr.kind === "aggregate");
+    this.needsWhole ||= totals.hasMixedTypes || totals.hasIncompatible;
     return [...groups.values()];
   }
 
@@ -124,7 +143,7 @@ export class MergedGroups implements GroupSource {
     if (given === undefined) return gather();
     const candidates = [...given.groups];
     for (const { values } of candidates) this.#budget.holdRow(values.length);
-    if (!isDecided(expr, candidates, this.#isInstant, this.#budget)) this.hasTies = true;
+    if (!isDecided(expr, candidates, this.#isInstant, this.#budget)) this.needsWhole = true;
     return candidates;
   }
 }

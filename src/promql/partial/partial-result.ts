@@ -2,21 +2,25 @@
  * Encodes the unfinished groups of one shard or slice, per partitioned subexpression
  * (plan/shardable.ts; docs/formats/part-answer.md). Little-endian.
  *
- *     0  4  magic "MGR1"
+ *     0  4  magic "MGR1", or "MGR2" if a group has histograms
  *     4  4  length of the list
  *     8     group labels per subexpression, JSON
- *           rows of each Group: values, second, counts (f64), present, incremental (u8)
+ *           rows of each Group: values, second, counts (f64), present, incremental (u8), histograms
  */
+
 import { Buffer } from "node:buffer";
 import { joinBytes } from "../../base/concat-bytes.ts";
 import { OpError } from "../../base/errors.ts";
+import { histogramRow, isWellFormedRow } from "../../kernel/host/histogram-row.ts";
 import type { Label } from "../../model/labels.ts";
 import { type Group, newGroup } from "../engine/group.ts";
 import type { QueryPart } from "../plan/shardable.ts";
 
-type Named = Pick<Group, "labels" | "dropName">;
+type Named = Pick<Group, "labels" | "dropName"> & { readonly histogramBytes?: number | undefined };
 
 const MAGIC = Buffer.from("MGR1");
+/** Release 06bb0de refuses it, where it would otherwise take histograms for zeros. */
+const HISTOGRAMS_MAGIC = Buffer.from("MGR2");
 const HEADER_BYTES = 8;
 const LABEL_JSON_BYTES = '{"name":"","value":""}'.length;
 
@@ -25,7 +29,12 @@ export const PARTIAL_RESULTS_MAX_BYTES = 64 * 2 ** 20;
 
 /** Empty if the result alone exceeds the limit. */
 export function encodePartialResult(aggregations: readonly (readonly Group[])[]): Uint8Array {
-  const rows = aggregations.flat().flatMap(rowBytesOf);
+  const rows = aggregations
+    .flat()
+    .flatMap((group) => [
+      ...rowBytesOf(group),
+      ...(group.histograms ? [group.histograms.bytes] : []),
+    ]);
   let sizeBytes = sizeOf(rows);
   for (const { labels } of aggregations.flat()) {
     for (const { name, value } of labels)
@@ -33,11 +42,18 @@ export function encodePartialResult(aggregations: readonly (readonly Group[])[])
   }
   if (sizeBytes > PARTIAL_RESULTS_MAX_BYTES) return new Uint8Array(0);
   const named = aggregations.map((groups) =>
-    groups.map(({ labels, dropName }): Named => ({ labels, dropName })),
+    groups.map(
+      ({ labels, dropName, histograms }): Named => ({
+        labels,
+        dropName,
+        histogramBytes: histograms?.bytes.length,
+      }),
+    ),
   );
   const list = Buffer.from(JSON.stringify(named));
   const header = Buffer.alloc(HEADER_BYTES);
-  header.set(MAGIC);
+  const hasHistograms = aggregations.flat().some(({ histograms }) => histograms !== undefined);
+  header.set(hasHistograms ? HISTOGRAMS_MAGIC : MAGIC);
   header.writeUInt32LE(list.length, MAGIC.length);
   return joinBytes([header, list, ...rows]);
 }
@@ -48,13 +64,18 @@ export function decodePartialResult(
   parts: readonly QueryPart[],
 ): readonly (readonly Group[])[] {
   const bytes = Buffer.from(result.buffer, result.byteOffset, result.length);
-  const isOurs = bytes.length >= HEADER_BYTES && MAGIC.equals(bytes.subarray(0, MAGIC.length));
+  const magic = bytes.subarray(0, MAGIC.length);
+  const isOurs =
+    bytes.length >= HEADER_BYTES && (MAGIC.equals(magic) || HISTOGRAMS_MAGIC.equals(magic));
   if (!isOurs) throw malformed();
   let at = HEADER_BYTES + bytes.readUInt32LE(MAGIC.length);
   const named = parsedList(bytes.subarray(HEADER_BYTES, at));
   const sizes = parts.map(({ op, grid }, i) => {
     const groupBytes = sizeOf(rowBytesOf(newGroup(op, 1, NAMELESS))) * grid.count;
-    return groupBytes * (named[i]?.length ?? 0);
+    return (named[i] ?? []).reduce(
+      (sum, { histogramBytes = 0 }) => sum + groupBytes + histogramBytes,
+      0,
+    );
   });
   const expected = sizes.reduce((sum, size) => sum + size, at);
   if (named.length !== parts.length || expected !== bytes.length) throw malformed();
@@ -65,7 +86,14 @@ export function decodePartialResult(
         row.set(bytes.subarray(at, at + row.length));
         at += row.length;
       }
-      return group;
+      const { histogramBytes = 0 } = names;
+      if (histogramBytes === 0) return group;
+      // A copy, because rows are aligned.
+      const copy = new Uint8Array(bytes.subarray(at, at + histogramBytes));
+      at += histogramBytes;
+      const histograms = histogramRow(copy, grid.count);
+      if (histograms === undefined || !isWellFormedRow(histograms)) throw malformed();
+      return { ...group, histograms };
     }),
   );
 }
@@ -98,7 +126,9 @@ function isListOf(value: unknown, isItem: (item: unknown) => boolean): boolean {
 }
 
 function isNamed(group: unknown): boolean {
-  return isListOf((group as Partial<Named> | null)?.labels, (label) => {
+  const { labels, histogramBytes = 0 } = (group ?? {}) as Partial<Named>;
+  if (!Number.isSafeInteger(histogramBytes) || histogramBytes < 0) return false;
+  return isListOf(labels, (label) => {
     const { name, value } = (label ?? {}) as Partial<Label>;
     return typeof name === "string" && typeof value === "string";
   });

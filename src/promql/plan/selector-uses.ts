@@ -2,6 +2,7 @@
  * What each selector of a query has to read: which samples can change the result, which labels the operators above look at, and how coarse
  * downsampled data may be.
  */
+
 import { compareText } from "../../base/text-order.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type VectorSelector,
 } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
+import { isDistinctWithoutNames } from "./distinct.ts";
 import { askedHints, autoHints, selectorUse, type WindowUse, windowUse } from "./downsampled.ts";
 import { type Grid, subqueryGrid, windowEnds } from "./grid.ts";
 import type { SelectorUse } from "./reads.ts";
@@ -44,6 +46,10 @@ const NAME_KEEPING_FUNCTIONS = new Set(
 );
 
 const COUNTER_FUNCTIONS = new Set(["rate", "increase"]);
+
+function withName(labels: readonly string[]): string[] {
+  return [...new Set([METRIC_NAME, ...labels])].sort(compareText);
+}
 
 function isSubquery(expr: Expr): boolean {
   return unwrapParens(expr).kind === "subquery";
@@ -131,7 +137,10 @@ class UsePlanner {
       !expr.without &&
       !expr.grouping.includes(METRIC_NAME);
     const rawValues = rawWanted || expr.op === "count_values";
-    const labels = blind ? { labels: expr.grouping, namesDropped: false } : ALL_LABELS;
+    // A warning about incompatible histograms names their metric.
+    const isNamed = (expr.op === "sum" || expr.op === "avg") && !isDistinctWithoutNames(expr.expr);
+    const wanted = isNamed ? withName(expr.grouping) : expr.grouping;
+    const labels = blind ? { labels: wanted, namesDropped: false } : ALL_LABELS;
     this.visit(expr.expr, grid, { ...labels, rawValues });
   }
 
@@ -145,7 +154,7 @@ class UsePlanner {
       else if (!NAME_KEEPING_FUNCTIONS.has(expr.name)) labels = { ...needs, namesDropped: true };
       // Metrics that are no counters are told of by name; a selector knows its own, a subquery passes on that of its series.
       if (COUNTER_FUNCTIONS.has(expr.name) && labels.labels !== undefined && isSubquery(arg)) {
-        labels = { ...labels, labels: [METRIC_NAME, ...labels.labels].sort(compareText) };
+        labels = { ...labels, labels: withName(labels.labels) };
       }
       const range = valueType(arg) === "matrix" ? { range: windowUse(expr.name) } : {};
       this.visit(arg, grid, { ...labels, rawValues, ...range });

@@ -4,7 +4,7 @@ import type { Labels } from "../../../model/labels.ts";
 import { groupKey } from "../../engine/grouping.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
 import type { Aggregate } from "../../syntax/ast.ts";
-import { rangeSpans, readSpans } from "./read-spans.ts";
+import { hasHistograms, hasWindows, rangeSpans, readSpans } from "./read-spans.ts";
 
 /** Not a failure: the querier selects again at a finer resolution. */
 export class NeedsFinerData extends Error {}
@@ -57,6 +57,8 @@ export function checkWholeWindows(
   }
   const request = { ...rangeSpans(windows, steps), needsGrowth: false };
   for (const member of reader.members(series)) {
+    // Histograms are never downsampled.
+    if (hasHistograms(reader.set, member) && !hasWindows(reader.set, member)) continue;
     const found = readSpans(kernel, reader.set, member, request);
     if (found === undefined || found.isEstimated) throw new NeedsFinerData("there are no spans");
     for (const span of found.spans) {

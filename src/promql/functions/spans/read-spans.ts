@@ -1,6 +1,10 @@
 /** Reads one series of a set as spans, whether its chunks are downsampled or raw. */
 import { pushAll } from "../../../base/arrays.ts";
-import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
+import {
+  isHistogramEncoding,
+  type QueryKernel,
+  type Windows,
+} from "../../../kernel/host/query-kernel.ts";
 import { malformedAggregates, readAggregates } from "../../../storage/aggregate-parts.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { chunkBytes } from "../../../storage/opaque-chunks.ts";
@@ -39,9 +43,18 @@ export function hasWindows(
     .includes(CHUNK_ENCODING.windows);
 }
 
+export function hasHistograms(
+  { chunkEncodings, chunkOffsets }: EncodedSeriesSet,
+  series: number,
+): boolean {
+  return chunkEncodings
+    .subarray(chunkOffsets[series], chunkOffsets[series + 1])
+    .some(isHistogramEncoding);
+}
+
 /**
- * Undefined if spans cannot describe the series: a downsampled chunk overlaps other data, or part of it is deleted. Overwrites the
- * kernel's columns.
+ * Undefined if spans cannot describe the series: it has histograms, a downsampled chunk overlaps other data, or part of it is deleted.
+ * Overwrites the kernel's columns.
  */
 export function readSpans(
   kernel: QueryKernel,
@@ -49,6 +62,7 @@ export function readSpans(
   series: number,
   request: SpanRequest,
 ): SeriesSpans | undefined {
+  if (hasHistograms(set, series)) return undefined;
   const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = set;
   const { minTimeMs, maxTimeMs } = request;
   const found: SeriesSpans = { spans: [], raw: new Set(), isEstimated: false };

@@ -72,6 +72,7 @@ export class SpanRate {
   #evaluate({ spans, isEstimated }: SeriesSpans): void {
     const { windows, steps, isBounded, lacksRaw } = this.#options;
     if (isBounded && isEstimated && !lacksRaw) throw new NeedsFinerData("there are no spans");
+    this.#kernel.histograms.clear();
     const { values, presence } = this.#kernel;
     const increases = new SpanIncrease(spans);
     for (let s = 0; s < steps; s++) {

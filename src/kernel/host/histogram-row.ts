@@ -1,0 +1,78 @@
+/** Histograms of a query outside of the kernel. The layouts are in assembly/float-histogram.ts and float-histogram-rows.ts. */
+
+/** One histogram. Only the kernel looks at its buckets. */
+export type HistogramRecord = Uint8Array;
+
+/** The histograms at the steps of a series. Never changed, so rows may be shared. */
+export interface HistogramRow {
+  readonly bytes: Uint8Array;
+  /** A view of the first bytes: where each step's record begins, or 0. */
+  readonly offsets: Uint32Array;
+}
+
+const HEADER_BYTES = 56;
+const CUSTOM_SCHEMA = -53;
+
+/** `bytes` must be aligned to 8. Undefined if there is no record. */
+export function histogramRow(bytes: Uint8Array, steps: number): HistogramRow | undefined {
+  if (bytes.length <= tableBytes(steps)) return undefined;
+  return { bytes, offsets: new Uint32Array(bytes.buffer, bytes.byteOffset, steps) };
+}
+
+function tableBytes(steps: number): number {
+  return 8 * Math.ceil(steps / 2);
+}
+
+export function recordAtOffset(bytes: Uint8Array, offset: number): HistogramRecord {
+  return bytes.subarray(offset, offset + recordBytes(bytes, offset));
+}
+
+export function recordAt(row: HistogramRow | undefined, step: number): HistogramRecord | undefined {
+  const offset = row?.offsets[step] ?? 0;
+  return row === undefined || offset === 0 ? undefined : recordAtOffset(row.bytes, offset);
+}
+
+function wordAt(bytes: Uint8Array, at: number): number {
+  return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
+}
+
+function recordBytes(bytes: Uint8Array, at: number): number {
+  const buckets = (wordAt(bytes, at + 8) >>> 0) + (wordAt(bytes, at + 12) >>> 0);
+  return HEADER_BYTES + 8 * (buckets + Math.ceil(buckets / 2) + (wordAt(bytes, at + 16) >>> 0));
+}
+
+/** A record that is repeated at consecutive steps is stored once. */
+export function rowOfRecords(
+  records: readonly (HistogramRecord | undefined)[],
+): HistogramRow | undefined {
+  const offsets = new Uint32Array(records.length);
+  let size = tableBytes(records.length);
+  for (const [step, record] of records.entries()) {
+    if (record === undefined) continue;
+    const isRepeated = record === records[step - 1];
+    offsets[step] = isRepeated ? offsets[step - 1]! : size;
+    if (!isRepeated) size += record.length;
+  }
+  const bytes = new Uint8Array(size);
+  bytes.set(new Uint8Array(offsets.buffer));
+  for (const [step, record] of records.entries()) {
+    if (record !== undefined && record !== records[step - 1]) bytes.set(record, offsets[step]);
+  }
+  return histogramRow(bytes, records.length);
+}
+
+/** Whether the kernel can safely read a row that came from another process. */
+export function isWellFormedRow({ bytes, offsets }: HistogramRow): boolean {
+  return offsets.every((at) => {
+    if (at === 0) return true;
+    if (at % 8 !== 0 || at < offsets.byteLength || at + HEADER_BYTES > bytes.length) return false;
+    const schema = wordAt(bytes, at);
+    const isKnown = schema === CUSTOM_SCHEMA || (schema >= -4 && schema <= 8);
+    return isKnown && at + recordBytes(bytes, at) <= bytes.length;
+  });
+}
+
+export function countAndSumOf(record: HistogramRecord): [count: number, sum: number] {
+  const view = new DataView(record.buffer, record.byteOffset, HEADER_BYTES);
+  return [view.getFloat64(32, true), view.getFloat64(40, true)];
+}

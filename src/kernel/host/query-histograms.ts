@@ -1,0 +1,311 @@
+/**
+ * The native histogram side of a QueryKernel: the histogram samples of the loaded series, and operators on rows of histograms
+ * (assembly/float-histogram-*.ts). Every method may grow the kernel's memory, and every result is a copy.
+ */
+import { Buffer } from "node:buffer";
+import { OpError } from "../../base/errors.ts";
+import {
+  type HistogramRecord,
+  type HistogramRow,
+  histogramRow,
+  recordAtOffset,
+} from "./histogram-row.ts";
+
+/** Bits of what an operation reports; the same numbers as in assembly/float-histogram-math.ts. */
+export const HISTOGRAM_NOTE = {
+  mixedSchemas: 1,
+  otherBounds: 2,
+  mixedTypes: 4,
+  notCounter: 8,
+  notGauge: 16,
+  ignored: 32,
+  nanResult: 64,
+  nanSkew: 128,
+  nanFraction: 256,
+} as const;
+
+/** The same numbers as in assembly/float-histogram-rows.ts. */
+const OPERAND = { left: 0, right: 1, mask: 2, first: 3, second: 4 } as const;
+const CALCULATIONS = { "+": 0, "-": 1, "*": 2, "/": 3, negate: 4 } as const;
+const MEASURES = {
+  equal: 5,
+  histogram_count: 6,
+  histogram_sum: 7,
+  histogram_avg: 8,
+  histogram_stddev: 9,
+  histogram_stdvar: 10,
+  histogram_quantile: 11,
+  histogram_fraction: 12,
+} as const;
+
+export type HistogramMeasure = keyof typeof MEASURES;
+
+/** Buffers of the kernel hold at most 2 GiB. */
+const BYTES_MAX = 2 ** 30;
+
+export interface Operands {
+  /** 1 at the steps to work at. */
+  readonly mask: Uint8Array;
+  readonly left: HistogramRow;
+  readonly right?: HistogramRow | undefined;
+  readonly first?: Float64Array | undefined;
+  readonly second?: Float64Array | undefined;
+}
+
+export interface RowResult {
+  readonly histograms: HistogramRow | undefined;
+  /** HISTOGRAM_NOTE bits. */
+  readonly notes: number;
+}
+
+/** The histogram samples of a series. An offset names a record in the kernel; 0 is a staleness marker. */
+export interface HistogramEntries {
+  readonly times: Float64Array;
+  readonly offsets: Uint32Array;
+}
+
+export interface HistogramSums {
+  readonly at: number;
+  readonly steps: number;
+}
+
+export class QueryHistograms {
+  readonly #exports: HistogramExports;
+  readonly #onGrowth: () => void;
+  readonly #sums = new Set<HistogramSums>();
+  #tooLarge: (() => Error) | undefined;
+  #bytesMax = BYTES_MAX;
+  #sampleCount = 0;
+
+  /** `onGrowth` is called whenever the memory may have grown. */
+  constructor(exports: HistogramExports, onGrowth: () => void) {
+    this.#exports = exports;
+    this.#onGrowth = onGrowth;
+    this.limit(Infinity, undefined);
+  }
+
+  /** Of the loaded series. */
+  get sampleCount(): number {
+    return this.#sampleCount;
+  }
+
+  /** The memory of all sums, and of a few histograms that are being worked on. */
+  get sumBytes(): number {
+    return this.#exports.registerBytes();
+  }
+
+  /** Limits the samples of one series, and one result. Beyond that, methods throw what `tooLarge` gives. */
+  limit(bytes: number, tooLarge: (() => Error) | undefined): void {
+    this.#bytesMax = Math.max(0, Math.min(bytes, BYTES_MAX));
+    this.#exports.limitHistogramBytes(this.#bytesMax);
+    this.#tooLarge = bytes <= BYTES_MAX ? tooLarge : undefined;
+  }
+
+  /** Frees the sums that a failed query has left. */
+  release(): void {
+    for (const sums of this.#sums) this.#free(sums);
+  }
+
+  /** The loaded series has no histograms. */
+  clear(): void {
+    this.#sampleCount = 0;
+  }
+
+  /** For QueryKernel.load. Gives the number of samples, or a negative error code. */
+  decode(inputAt: number, chunks: number, keepStale: boolean, keepsRecords: boolean): number {
+    const count = this.#exports.decodeHistogramSamples(inputAt, chunks, +keepStale, +keepsRecords);
+    this.#check();
+    this.#sampleCount = Math.max(0, count);
+    return count;
+  }
+
+  entries(): HistogramEntries {
+    const count = this.#sampleCount;
+    const at = this.#exports.entryOf(0);
+    const doubles = new Float64Array(this.#buffer, at, 2 * count);
+    const words = new Uint32Array(this.#buffer, at, 4 * count);
+    const entries = { times: new Float64Array(count), offsets: new Uint32Array(count) };
+    for (let i = 0; i < count; i++) {
+      entries.times[i] = doubles[2 * i]!;
+      entries.offsets[i] = words[4 * i + 2]!;
+    }
+    return entries;
+  }
+
+  /** Replaces the samples by others whose records are loaded, or are those of `row`. Times must grow strictly. */
+  setEntries({ times, offsets }: HistogramEntries, row?: HistogramRow): void {
+    if (row !== undefined) this.#copy(row.bytes, this.#exports.sampleRecords(row.bytes.length));
+    const at = this.#exports.sampleEntries(times.length);
+    const doubles = new Float64Array(this.#buffer, at, 2 * times.length);
+    const words = new Uint32Array(this.#buffer, at, 4 * times.length);
+    for (let i = 0; i < times.length; i++) {
+      doubles[2 * i] = times[i]!;
+      words[4 * i + 2] = offsets[i]!;
+    }
+    this.#sampleCount = times.length;
+    this.#check();
+  }
+
+  record(offset: number): HistogramRecord {
+    const records = new Uint8Array(this.#buffer, this.#exports.recordAtOffset(0));
+    return recordAtOffset(records, offset).slice();
+  }
+
+  /** Each sample's count, and the number of resets up to it. There must be no staleness markers. */
+  counters(): { counts: Float64Array; resets: Uint32Array } {
+    this.#exports.countTransitions(1);
+    this.#check();
+    const count = this.#sampleCount;
+    const words = new Uint32Array(this.#buffer, this.#exports.entryOf(0), 4 * count);
+    const records = new Float64Array(this.#buffer, this.#exports.recordAtOffset(0));
+    const counters = { counts: new Float64Array(count), resets: new Uint32Array(count) };
+    for (let i = 0; i < count; i++) {
+      counters.counts[i] = records[words[4 * i + 2]! / 8 + 4]!;
+      counters.resets[i] = words[4 * i + 3]!;
+    }
+    return counters;
+  }
+
+  /** See `spliceSamples` in assembly/float-histogram-samples.ts. */
+  splice(steps: Float64Array): void {
+    this.#exports.spliceSamples(this.#put(OPERAND.first, steps));
+    this.#check();
+  }
+
+  /** For QueryKernel.runOverHistograms. */
+  window(
+    fn: number,
+    steps: number,
+    windows: { readonly firstEndMs: number; readonly endStepMs: number; readonly rangeMs: number },
+  ): RowResult {
+    const { firstEndMs, endStepMs, rangeMs } = windows;
+    const notes = this.#exports.runHistogramWindow(fn, steps, firstEndMs, endStepMs, rangeMs);
+    return { histograms: this.#takeRow(steps), notes };
+  }
+
+  /** `left` plus or minus `right`, or times or divided by `first`. Steps with incompatible histograms have no result. */
+  calculate(op: keyof typeof CALCULATIONS, operands: Operands): RowResult {
+    const steps = operands.mask.length;
+    this.#putAll(operands);
+    const notes = this.#exports.runRowOperator(CALCULATIONS[op], steps);
+    return { histograms: this.#takeRow(steps), notes };
+  }
+
+  /** A number for each histogram of `left`. `first` and `second` are the function's scalar arguments. */
+  measure(op: HistogramMeasure, operands: Operands): { values: Float64Array; notes: number } {
+    const steps = operands.mask.length;
+    const at = this.#exports.operandArea(OPERAND.first, 8 * steps);
+    this.#putAll(operands);
+    const notes = this.#exports.runRowOperator(MEASURES[op], steps);
+    this.#check();
+    return { values: new Float64Array(this.#buffer, at, steps).slice(), notes };
+  }
+
+  newSums(steps: number): HistogramSums {
+    const sums = { at: this.#exports.newSums(steps), steps };
+    this.#sums.add(sums);
+    this.#check();
+    return sums;
+  }
+
+  /** Adds `left`; `first` says how many histograms each one is the mean of. Gives HISTOGRAM_NOTE bits. */
+  addToSums({ at, steps }: HistogramSums, isMean: boolean, operands: Operands): number {
+    this.#putAll(operands);
+    const notes = this.#exports.addToSums(at, steps, +isMean, +(operands.first !== undefined));
+    this.#check();
+    return notes;
+  }
+
+  /** Frees the sums. `counts`: how many histograms were added at each step, or -1 if some were incompatible. */
+  takeSums(
+    sums: HistogramSums,
+    isCompact: boolean,
+  ): { histograms: HistogramRow | undefined; counts: Float64Array } {
+    const at = this.#exports.operandArea(OPERAND.first, 8 * sums.steps);
+    this.#exports.sumsToRow(sums.at, sums.steps, +isCompact);
+    this.#free(sums);
+    const histograms = this.#takeRow(sums.steps);
+    return { histograms, counts: new Float64Array(this.#buffer, at, sums.steps).slice() };
+  }
+
+  /** Lower bound, upper bound, count and boundary rule of each bucket, ascending. */
+  buckets(record: HistogramRecord): Float64Array {
+    const end = this.#exports.listBuckets(this.#put(OPERAND.left, record), 1);
+    this.#check();
+    return new Float64Array(this.#buffer.slice(this.#exports.listedBuckets(), end));
+  }
+
+  get #buffer(): ArrayBuffer {
+    return this.#exports.memory.buffer;
+  }
+
+  #free(sums: HistogramSums): void {
+    this.#exports.releaseSums(sums.at, sums.steps);
+    this.#sums.delete(sums);
+  }
+
+  #putAll({ mask, left, right, first, second }: Operands): void {
+    this.#put(OPERAND.mask, mask);
+    this.#put(OPERAND.left, left.bytes);
+    if (right !== undefined) this.#put(OPERAND.right, right.bytes);
+    if (first !== undefined) this.#put(OPERAND.first, first);
+    if (second !== undefined) this.#put(OPERAND.second, second);
+  }
+
+  #put(which: number, source: Uint8Array | Float64Array): number {
+    const at = this.#exports.operandArea(which, source.byteLength);
+    this.#copy(new Uint8Array(source.buffer, source.byteOffset, source.byteLength), at);
+    return at;
+  }
+
+  #copy(bytes: Uint8Array, at: number): void {
+    new Uint8Array(this.#buffer).set(bytes, at);
+  }
+
+  #takeRow(steps: number): HistogramRow | undefined {
+    this.#check();
+    const size = this.#exports.resultRowBytes();
+    // Not zeroed first, which would take as long as the copy.
+    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer, 0, size);
+    bytes.set(new Uint8Array(this.#buffer, this.#exports.resultRow(), size));
+    return histogramRow(bytes, steps);
+  }
+
+  #check(): void {
+    this.#onGrowth();
+    if (this.#exports.areHistogramsFull() === 0) return;
+    this.#exports.limitHistogramBytes(this.#bytesMax);
+    throw (
+      this.#tooLarge?.() ??
+      new OpError(
+        "execution",
+        "the query is too large (the histograms of one series need more than 1 GiB): select a shorter time range",
+      )
+    );
+  }
+}
+
+export interface HistogramExports {
+  readonly memory: WebAssembly.Memory;
+  limitHistogramBytes(size: number): void;
+  areHistogramsFull(): number;
+  registerBytes(): number;
+  decodeHistogramSamples(at: number, chunks: number, keepStale: number, keeps: number): number;
+  entryOf(sample: number): number;
+  recordAtOffset(offset: number): number;
+  sampleEntries(count: number): number;
+  sampleRecords(size: number): number;
+  countTransitions(resetsOnly: number): void;
+  spliceSamples(stepsAt: number): void;
+  runHistogramWindow(fn: number, steps: number, end: number, step: number, range: number): number;
+  operandArea(which: number, size: number): number;
+  runRowOperator(op: number, steps: number): number;
+  resultRow(): number;
+  resultRowBytes(): number;
+  newSums(steps: number): number;
+  addToSums(at: number, steps: number, isMean: number, isWeighted: number): number;
+  sumsToRow(at: number, steps: number, isCompact: number): void;
+  releaseSums(at: number, steps: number): void;
+  listBuckets(record: number, isRaw: number): number;
+  listedBuckets(): number;
+}
