@@ -29,6 +29,13 @@ class Members implements AsyncDisposable {
   }
 
   async start(name: string, disk: string, place: NodePlace): Promise<ClusterNode> {
+    const node = await this.launch(name, disk, place);
+    await node.muninn.ready();
+    return node;
+  }
+
+  /** Does not wait until it is ready. */
+  async launch(name: string, disk: string, place: NodePlace): Promise<ClusterNode> {
     const dataDirectory = join(this.#root, disk);
     await mkdir(dataDirectory, { recursive: true });
     const flags = [
@@ -42,7 +49,7 @@ class Members implements AsyncDisposable {
     ];
     const node = new ClusterNode({ name, target: "all", dataDirectory, place, flags });
     this.#nodes.push(node);
-    await node.start();
+    await node.launch();
     return node;
   }
 
@@ -195,4 +202,32 @@ test("disks come back under new names, a copy joins as a new member, and all old
   await members.count("m", nowMs);
   const ring = await ringOf(copy.muninn);
   assert.deepEqual(ring.map(({ id }) => id).sort(), ["copy", "f", "g"]);
+});
+
+test("a new member waits while two of three are dead, says so, and joins when they are forgotten", async () => {
+  await using folder = await temporaryFolder("topology");
+  const [a, b, c] = await threePlaces();
+  await using members = new Members(folder.path, [a]);
+  const [first, ...dead] = await Promise.all([
+    members.start("a", "a", a),
+    members.start("b", "b", b),
+    members.start("c", "c", c),
+  ]);
+  await members.are("a", "b", "c");
+  await Promise.all(dead.map((node) => node.kill()));
+  const added = await members.launch("d", "d", await ClusterNode.freePlace());
+  for (const [{ muninn }, path] of [
+    [added, "/ready"],
+    [first, "/ingester/ring"],
+  ] as const) {
+    await pollUntil(`${path} to name the dead`, 60_000, async () => {
+      const { body } = await muninn.request(path, { headers: { accept: "text/html" } });
+      return /d takes no writes .* waiting for b, c\./.test(body) ? true : undefined;
+    });
+  }
+  for (const { name } of dead) {
+    await first.muninn.request(`/ingester/ring?forget=${name}&force=true`, { method: "POST" });
+  }
+  await added.muninn.ready();
+  await members.are("a", "d");
 });
