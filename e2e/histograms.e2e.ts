@@ -27,6 +27,8 @@ const RUNS = Number(process.env["RUNS"] ?? 150);
 const SCRAPES = 150;
 const PROTOCOLS = { v1: "prometheus.WriteRequest", v2: "io.prometheus.write.v2.Request" };
 const TENANTS = Object.keys(PROTOCOLS);
+/** Prometheus 3.5 sends custom buckets without their bounds in 1.0, so only 2.0 gets this metric. */
+const CUSTOM = "app_custom";
 const ALL = '{job="app"}';
 
 interface Question {
@@ -53,12 +55,15 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
   );
   target.stop();
   const endMs = Date.now();
-  const everything = { path: "query", parameters: { query: `${ALL}[10m]`, time: seconds(endMs) } };
+  const everything = ['{job="app", __name__!~".*_custom"}', CUSTOM].map((selector) => ({
+    path: "query",
+    parameters: { query: `${selector}[10m]`, time: seconds(endMs) },
+  }));
 
   const differences = async (muninn: Muninn, question: Question): Promise<string[]> => {
     const theirs = await ask(prometheus.url, question);
     const found: string[] = [];
-    for (const tenant of TENANTS) {
+    for (const tenant of JSON.stringify(question).includes(CUSTOM) ? ["v2"] : TENANTS) {
       const ours = await ask(`${muninn.url}/prometheus`, question, tenant);
       const text = responseDifference(ours, theirs);
       if (text !== undefined) found.push(`${tenant} ${JSON.stringify(question)} ${text}`);
@@ -76,7 +81,7 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
   let stage = 0;
   const queriesAgree = async (muninn: Muninn): Promise<void> => {
     const found: string[] = [];
-    for (const question of [everything, ...questions(startMs, endMs, SEED + stage++)]) {
+    for (const question of [...everything, ...questions(startMs, endMs, SEED + stage++)]) {
       found.push(...(await differences(muninn, question)));
     }
     assert.equal(found.length, 0, found.slice(0, 20).join("\n"));
@@ -90,7 +95,9 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
   };
 
   await t.test("from the head", async () => {
-    const all = JSON.stringify(await ask(prometheus.url, everything));
+    const all = JSON.stringify(
+      await Promise.all(everything.map((one) => ask(prometheus.url, one))),
+    );
     for (const name of ["latency", "weighted", "queue", "custom", "changing"]) {
       assert.match(all, new RegExp(`"app_${name}"[^}]*}(,"values":[^}]*)?,"histograms":`));
     }
@@ -164,6 +171,8 @@ function startPrometheus(folder: string, target: Target, muninn: Muninn): Promis
         protobuf_message: message,
         send_native_histograms: true,
         send_exemplars: true,
+        write_relabel_configs:
+          tenant === "v1" ? [{ action: "drop", source_labels: ["__name__"], regex: CUSTOM }] : [],
         metadata_config: { send_interval: "2s" },
         queue_config: { batch_send_deadline: "300ms", max_shards: 1 },
       })),
