@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
-import { encodeHistogram } from "../src/wire/histogram.ts";
-import { histogram } from "../test/testkit/histograms.ts";
+import { histogram, histogramMessage } from "../test/testkit/histograms.ts";
 import { namedSeries, writeBody } from "../test/testkit/remote-write.ts";
 import {
   accessibilityFaults,
@@ -49,7 +48,7 @@ function latencies(nowMs: number): Uint8Array {
       counts = counts.map((count, i) => count + Math.ceil(40 * Math.exp(-((i - peak) ** 2) / 5)));
       const positiveSpans = [{ offset: -12, length: counts.length }];
       const value = histogram({ schema: 1, sum: 20 * n, positiveSpans, positiveBuckets: counts });
-      return encodeHistogram(value, nowMs - RANGE_MS + n * STEP_MS);
+      return histogramMessage(value, nowMs - RANGE_MS + n * STEP_MS);
     });
     return { ...namedSeries("latency_seconds", { pod }, []), histograms };
   });

@@ -29,6 +29,9 @@ export function histogram(fields: Partial<Histogram> = {}): Histogram {
   };
 }
 
+/** For end-to-end tests, which import nothing from src/. */
+export const histogramMessage = encodeHistogram;
+
 export const STALE_HISTOGRAM = histogram({ sum: Number.NaN, isStale: true });
 
 export type MixedSample = readonly [timeMs: number, value: number | Histogram];
