@@ -83,6 +83,14 @@ test("late samples of other senders, and those from after the failover, are stor
   assert.deepEqual(await stored(cluster, "ahead"), scrapes("a", 0, 10));
 });
 
+test("a backfill is stored once the new replica has long caught up", async () => {
+  await using cluster = await afterOutage();
+  await cluster.push([sent("b", "gaps", [...scrapes("b", 2, 2), ...scrapes("b", 14, 14)])]);
+  await cluster.clock.advance(11 * 60_000);
+  assert.equal((await cluster.push([sent("b", "gaps", scrapes("b", 3, 13))])).status, 200);
+  assert.deepEqual(await stored(cluster, "gaps"), scrapes("b", 2, 14));
+});
+
 test("an ingester without the capability gets a frame without the failover flag", async () => {
   await using cluster = await afterOutage(1);
   await cluster.push([sent("b", "ahead", scrapes("b", 9, 9))]);

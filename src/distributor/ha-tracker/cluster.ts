@@ -22,6 +22,9 @@ const OTHERS_MAX = 16;
 /** Other distributors may have accepted slightly newer samples, and the new replica scrapes at other moments. */
 const OVERLAP_MARGIN_MS = 10_000;
 
+/** The shards of a sender do not drift this far apart, so older samples that come later are a backfill. */
+const CATCH_UP_GRACE_MS = 10 * 60_000;
+
 export class Cluster {
   #elected: ElectedReplica;
   /** When the elected replica was last written down, by whomever. */
@@ -33,6 +36,8 @@ export class Cluster {
   /** Newest sample time that was accepted here, from any replica. */
   #latestSampleMs = Number.NEGATIVE_INFINITY;
   #overlapEndMs: number | undefined;
+  /** When the elected replica first sent a sample from after the overlap. */
+  #caughtUpMs: number | undefined;
 
   /** All times of a cluster but those of `elected` are monotonic. */
   constructor(elected: ElectedReplica, nowMs: number) {
@@ -42,18 +47,23 @@ export class Cluster {
     if (elected.electedChanges > 0) this.#overlapEndMs = elected.electedAtMs + OVERLAP_MARGIN_MS;
   }
 
-  /** Earlier replicas may have sent samples up to this time. Undefined: there was no failover. */
-  get overlapEndMs(): number | undefined {
-    return this.#overlapEndMs;
-  }
-
-  /** The same if an election from before this process started may have been forgotten. */
-  overlapEndAfterRestartMs(startedAtMs: number): number {
-    return Math.min(this.#elected.electedAtMs, startedAtMs) + OVERLAP_MARGIN_MS;
-  }
-
-  noteAccepted(latestSampleMs: number): void {
+  /**
+   * Notes samples of the elected replica. Returns the time up to which they may overlap those of another, if they may.
+   * `restartedAtMs`: the start of this process, if an election from before it may have been forgotten.
+   */
+  accepted(
+    latestSampleMs: number,
+    restartedAtMs: number | undefined,
+    nowMs: number,
+  ): number | undefined {
     this.#latestSampleMs = Math.max(this.#latestSampleMs, latestSampleMs);
+    let endMs = this.#overlapEndMs;
+    if (endMs === undefined && restartedAtMs !== undefined) {
+      endMs = Math.min(this.#elected.electedAtMs, restartedAtMs) + OVERLAP_MARGIN_MS;
+    }
+    if (endMs === undefined) return undefined;
+    if (latestSampleMs > endMs) this.#caughtUpMs ??= nowMs;
+    return nowMs - (this.#caughtUpMs ?? nowMs) > CATCH_UP_GRACE_MS ? undefined : endMs;
   }
 
   get elected(): ElectedReplica {
@@ -83,6 +93,7 @@ export class Cluster {
       this.#changes++;
       // The clock of the old replica may have been ahead of ours.
       this.#overlapEndMs = Math.max(elected.electedAtMs, this.#latestSampleMs) + OVERLAP_MARGIN_MS;
+      this.#caughtUpMs = undefined;
       this.#others.delete(elected.replica);
       this.#note(before.replica, this.#aliveMs);
     }

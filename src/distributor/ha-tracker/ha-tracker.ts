@@ -137,12 +137,11 @@ export class HaTracker {
   /** Notes samples of the elected replica. Returns the time up to which they may overlap those of an earlier one, if there was one. */
   accepted(tenant: string, cluster: string, latestSampleMs: number): number | undefined {
     const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
-    known?.noteAccepted(latestSampleMs);
-    if (known === undefined || known.overlapEndMs !== undefined) return known?.overlapEndMs;
     // Elections are kept in memory only, so what looks like the first may follow a restart of all processes.
     this.#hasOlderSamples ||=
       (this.#storedSinceMs?.() ?? Number.POSITIVE_INFINITY) < this.#startedAtMs;
-    return this.#hasOlderSamples ? known.overlapEndAfterRestartMs(this.#startedAtMs) : undefined;
+    const restartedAtMs = this.#hasOlderSamples ? this.#startedAtMs : undefined;
+    return known?.accepted(latestSampleMs, restartedAtMs, this.#clock.monotonicMs());
   }
 
   /** Whether the cluster is followed: what is kept about others can go. */
