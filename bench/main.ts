@@ -5,11 +5,13 @@
  *   --scale=N     size of the load, 1 = the size of the budgets (default)
  *   --smoke       a size of seconds, to see that everything works; the figures mean nothing
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
+ *   --baseline=D  a built checkout of another revision, which `isolation` measures too
  *   --write       put the figures into docs/performance.md
  *
  * Every figure is CPU, memory or time of the server's process as the kernel counts it; the sender runs here, on the
  * same machine, with bodies made beforehand.
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus, totalmem } from "node:os";
 import { join } from "node:path";
@@ -26,6 +28,7 @@ import { frontend } from "./programs/frontend.ts";
 import { frontendHop } from "./programs/frontend-hop.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
 import { ingest } from "./programs/ingest.ts";
+import { isolation } from "./programs/isolation.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { paced } from "./programs/paced.ts";
 import { queries } from "./programs/queries.ts";
@@ -54,6 +57,7 @@ const PROGRAMS = [
   query24h,
   queries,
   writeLatencyUnderQuery,
+  isolation,
   ringLookup,
   replication,
   clusterSize,
@@ -78,6 +82,7 @@ const { positionals, values } = parseArgs({
     scale: { type: "string", default: "1" },
     smoke: { type: "boolean", default: false },
     peers: { type: "boolean", default: true },
+    baseline: { type: "string" },
     write: { type: "boolean", default: false },
   },
 });
@@ -107,7 +112,7 @@ for (const program of chosen) {
   console.log(`\n=== ${program.name}: ${program.what}`);
   const table = new FigureTable();
   const others = watchOthers();
-  await program.run({ servers: [MUNINN, ...peers], table, scale });
+  await program.run({ servers: [MUNINN, ...peers], table, scale, baseline: values.baseline });
   const percent = others();
   figures.push(...table.figures);
   console.log(`other programs took ${format(percent)} % of the machine meanwhile`);

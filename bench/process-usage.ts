@@ -39,6 +39,10 @@ export function machineCpuSeconds(): number {
   return ticks / TICKS_PER_SECOND;
 }
 
+export function mainThreadCpuMs(pid: number): number {
+  return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8"), 10) / 1e6;
+}
+
 export function residentBytes(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   return Number(/^VmRSS:\s+(\d+)/m.exec(status)?.[1]) * 1024;

@@ -26,6 +26,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "query-24h": ["query-24h-cpu", "query-24h-p50"],
   "write-latency-under-query": ["push-p99", "push-p99-under-query"],
   "gossip-convergence": ["gossip-change-p50", "gossip-packets", "gossip-bytes", "gossip-death"],
+  isolation: ["stall-values", "values-cpu", "stall-series-20", "stall-push", "stall-metrics"],
   "ring-lookup": ["ring-lookup", "ring-placement"],
   replication: ["replication-cpu", "replica-bytes", "replication-p99"],
   repair: ["repair-time", "repair-bytes", "repair-p99-ratio"],

@@ -77,6 +77,10 @@ export class Server implements AsyncDisposable {
     return `http://127.0.0.1:${this.#port}`;
   }
 
+  get pid(): number {
+    return this.#program.pid;
+  }
+
   get writeUrl(): string {
     return this.url + this.kind.writePath;
   }

@@ -1,10 +1,13 @@
 /** Common handling of API requests: metrics, `Server-Timing`, query log and cancellation. */
+
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { UNCOUNTED_BYTES } from "../base/memory-budget.ts";
+import type { Turns } from "../base/turns.ts";
 import { bodyOf, lengthOf } from "../http/long-body.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { routeName } from "../http/route-names.ts";
@@ -33,6 +36,7 @@ export interface ApiServerDependencies {
   readonly metrics: QueryApiMetrics;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly turns?: Turns;
 }
 
 export class ApiServer {
@@ -54,7 +58,7 @@ export class ApiServer {
     route: ApiRoute,
     url: string,
   ): Promise<Buffer | Readable> {
-    const { clock, metrics, overview } = this.#deps;
+    const { clock, metrics, overview, turns } = this.#deps;
     const startMs = clock.monotonicMs();
     const { tenant } = request;
     metrics.queries.inc({ op: route.op, user: tenant });
@@ -66,6 +70,7 @@ export class ApiServer {
       labelName: (request.params as { name?: string }).name ?? "",
       noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
       signal: end.signal,
+      share: turns?.shareOf(tenant, end.signal),
       stats: newQueryStats(),
       request: undefined,
     };
@@ -81,6 +86,9 @@ export class ApiServer {
       const { parts, headers } = toResponse(result);
       outcome.responseBytes = lengthOf(parts);
       void reply.headers({ ...headers, "content-length": outcome.responseBytes });
+      if (turns !== undefined && outcome.responseBytes > UNCOUNTED_BYTES) {
+        whenClosed(reply, turns.hold(tenant, outcome.responseBytes));
+      }
       return bodyOf(parts);
     } catch (error) {
       outcome.error = error;

@@ -1,11 +1,12 @@
 /** Which series there are: `labels`, `label/…/values` and `series`. */
 import type { OpError } from "../base/errors.ts";
+import { perform } from "../base/work.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
 import { quoteGo } from "../promql/syntax/go-text.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
-import { listJson } from "../query/list-json.ts";
 import { parseMatcherSets } from "../query/planning.ts";
 import type { LabelsQuery, ListResult, ListStatus } from "../query/service.ts";
+import { listJson } from "../wire/list-json.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 import { type JsonParts, type ResponseAnnotations, success, TRUNCATED } from "./json.ts";
@@ -21,7 +22,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       op,
       handle: async (call) => {
         const { tenant, signal } = call;
-        return listed(await querier.labelNames(tenant, labelsQuery(call), signal));
+        return await listed(call, await querier.labelNames(tenant, labelsQuery(call), signal));
       },
     },
     {
@@ -32,7 +33,10 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
         const { tenant, signal, labelName } = call;
         const name = labelNameOfPath(labelName);
         if (name === undefined) throw badData(`invalid label name: ${quoteGo(labelName)}`);
-        return listed(await querier.labelValues(tenant, name, labelsQuery(call), signal));
+        return await listed(
+          call,
+          await querier.labelValues(tenant, name, labelsQuery(call), signal),
+        );
       },
     },
     {
@@ -65,8 +69,8 @@ function labelsQuery(
   return { limit, startMs, endMs, matcherSets, partialResponse, noStore };
 }
 
-function listed(found: ListResult<string>): JsonParts {
-  return success(listJson(found.items), annotationsOf(found));
+async function listed({ share }: Call, found: ListResult<string>): Promise<JsonParts> {
+  return success(await perform(listJson(found.items), share), annotationsOf(found));
 }
 
 function annotationsOf({ truncated, warnings }: ListStatus): ResponseAnnotations {

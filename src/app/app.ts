@@ -2,6 +2,7 @@
  * One Muninn process without the process: everything built, started and stopped, on the machine it is given. Tests
  * run several of them side by side.
  */
+
 import type { Registry } from "prom-client";
 import type { Config } from "../config/config.ts";
 import type { Readiness, ServiceView, TenantView } from "../ui/views.ts";
@@ -11,6 +12,7 @@ import { newRegistry } from "./metrics.ts";
 import { type BuiltModule, buildModules, inOrderOfNeed, type Overview } from "./module.ts";
 import { modules, TARGETS } from "./modules.ts";
 import type { Parts } from "./parts.ts";
+import { requestResources } from "./request-resources.ts";
 
 export class App implements Overview {
   readonly registry: Registry;
@@ -43,7 +45,7 @@ export class App implements Overview {
     const { built, parts } = buildModules(inOrderOfNeed(modules, wanted), {
       config,
       explicit,
-      machine,
+      machine: { ...machine, ...requestResources(config, machine, this.registry) },
       registry: this.registry,
       overview: this,
     });

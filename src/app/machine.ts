@@ -3,8 +3,10 @@
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Network } from "../base/network.ts";
 import type { Random } from "../base/random.ts";
+import type { Turns } from "../base/turns.ts";
 import type { Workshop } from "../compactor/jobs/workshop.ts";
 import type { CutThread } from "../ingester/cut-thread.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -22,6 +24,11 @@ export interface Machine {
   readonly hostName: string;
   /** WebAssembly instances that fit in the process; absent: unknown. */
   readonly wasmInstancesMax?: number;
+  /** What the process may use: the limit of its cgroup, or else the machine's memory. Absent: unknown. */
+  readonly memoryBytes?: number;
+  /** The App adds these two for its modules. */
+  readonly turns?: Turns;
+  readonly bodyBudget?: MemoryBudget;
   /** Absent: unknown. */
   readonly diskSpace?: (path: string) => Promise<DiskSpace>;
   readonly logger: Logger;

@@ -1,5 +1,7 @@
 /** Metrics of the process as such. Those of the components are made by the components. */
+
 import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
+import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { BuildView } from "../ui/views.ts";
 
 /** Every App has a registry of its own: two of them can live in one process. */
@@ -22,4 +24,35 @@ export function newRegistry(build: BuildView, target: string): Registry {
     1,
   );
   return registry;
+}
+
+export function budgetMetrics(
+  registry: Registry,
+  budgets: Readonly<Record<string, MemoryBudget>>,
+): void {
+  const gauge = (name: string, help: string, of: (budget: MemoryBudget) => number): Gauge =>
+    new Gauge({
+      name,
+      help,
+      labelNames: ["use"],
+      registers: [registry],
+      collect() {
+        for (const [use, budget] of Object.entries(budgets)) this.set({ use }, of(budget));
+      },
+    });
+  gauge(
+    "muninn_request_memory_bytes",
+    "Memory that requests hold of the budget, for `queries` and for request `bodies`.",
+    ({ usedBytes }) => usedBytes,
+  );
+  gauge(
+    "muninn_request_memory_limit_bytes",
+    "The two parts of -server.request-memory-budget-bytes.",
+    ({ limitBytes }) => limitBytes,
+  );
+  gauge(
+    "muninn_request_memory_waiting_requests",
+    "Requests waiting for the memory budget.",
+    ({ waitingCount }) => waitingCount,
+  );
 }

@@ -325,6 +325,7 @@ export const modules: readonly Module<Parts>[] = [
           ...overview,
           targets: config.target,
           registry,
+          clock: context.machine.clock,
           configText: (mode) => printConfig(config, mode),
           flags: () => flagTexts(config),
           runtimeConfigText: (mode) => limits.page(mode),

@@ -103,6 +103,7 @@ export const queryModules: readonly Module<Parts>[] = [
       });
       const part = new QuerierComponent(querierOptions(config), {
         sources: [new WithoutDeleted(withSidecars, deletions)],
+        turns: machine.turns,
         limits,
         clock: machine.clock,
         registry,
@@ -162,6 +163,7 @@ export const queryModules: readonly Module<Parts>[] = [
           queue: queriers.newQueue(),
           limits: federatedLimits(limits),
           clock: machine.clock,
+          turns: machine.turns,
           cache,
           estimates,
           shardingMetrics: shardingMetrics(registry),

@@ -20,7 +20,7 @@ import { createLogger } from "../sys/logger.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { NodeNetwork } from "../sys/node-network.ts";
 import { type EndSignal, ProcessHost, SIGNAL_EXIT_CODES } from "../sys/process-host.ts";
-import { wasmInstancesMax } from "../sys/process-limits.ts";
+import { memoryBytes, wasmInstancesMax } from "../sys/process-limits.ts";
 import { SystemClock } from "../sys/system-clock.ts";
 import { SystemRandom } from "../sys/system-random.ts";
 import { App } from "./app.ts";
@@ -68,6 +68,7 @@ export async function runApp({
         network: new NodeNetwork(),
         hostName: host.name,
         wasmInstancesMax: wasmInstancesMax(),
+        memoryBytes: memoryBytes(),
         httpClient: new UndiciClient(),
         diskSpace,
         lockDirectory: lockDataDirectory,

@@ -6,10 +6,17 @@ export interface Clock {
   monotonicMs(): number;
   /** Runs `run` once after `delayMs`; the handle cancels it. Timers do not keep the process alive. */
   after(delayMs: number, run: () => void): Timer;
+  /** Runs `run` once pending I/O has been handled, without a timer's minimum delay. Absent: a timer does it. */
+  afterIo?(run: () => void): void;
 }
 
 export interface Timer {
   cancel(): void;
+}
+
+export function afterIo(clock: Clock, run: () => void): void {
+  if (clock.afterIo === undefined) clock.after(0, run);
+  else clock.afterIo(run);
 }
 
 /** Runs `tick` every `periodMs`, never two at once; a slow tick delays the next. `cancel` stops it. */

@@ -5,18 +5,26 @@
  * it arrives and dropped at the first byte too many. In both cases the answer goes out at once, while the client
  * may still be sending: see `lingerAfter`.
  */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { FastifyRequest } from "fastify";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import type { MemoryBudget } from "../base/memory-budget.ts";
 
 type Done = (error: Error | null, body?: Buffer) => void;
+
+const SMALL_BODY_BYTES = 64 * 1024;
 
 /** Emitted on the request when a client that sent "Expect: 100-continue" may start to send the body. */
 export const BODY_WANTED = "muninn-body-wanted";
 
-/** A Fastify content-type parser for any type. */
-export function readBody(request: FastifyRequest, _payload: unknown, done: Done): void {
+/** For bodies of any content type. Past the budget a body waits in its socket, which slows its sender down and loses nothing. */
+export function readBody(
+  request: FastifyRequest,
+  budget: MemoryBudget | undefined,
+  done: Done,
+): void {
   const source = request.raw;
   const limitBytes = request.routeOptions.bodyLimit;
   const announcedBytes = Number(request.headers["content-length"]);
@@ -29,7 +37,10 @@ export function readBody(request: FastifyRequest, _payload: unknown, done: Done)
 
   const chunks: Buffer[] = [];
   let sizeBytes = 0;
+  let isStopped = false;
   const stop = (error: Error | null, body?: Buffer): void => {
+    if (isStopped) return;
+    isStopped = true;
     source.off("data", onData);
     source.off("end", onEnd);
     source.off("error", onBroken);
@@ -38,8 +49,15 @@ export function readBody(request: FastifyRequest, _payload: unknown, done: Done)
   };
   const onData = (chunk: Buffer): void => {
     sizeBytes += chunk.length;
-    if (sizeBytes > limitBytes) stop(tooLarge(request, limitBytes, undefined));
-    else chunks.push(chunk);
+    if (sizeBytes > limitBytes) return stop(tooLarge(request, limitBytes, undefined));
+    chunks.push(chunk);
+    if (budget === undefined || sizeBytes <= SMALL_BODY_BYTES) return;
+    // What has arrived counts, not what was announced: an idle sender must not hold the budget. Joining copies the chunks.
+    request.bodyMemory ??= budget.open(request.tenant);
+    const reserved = request.bodyMemory.reserve(2 * chunk.length);
+    if (reserved === undefined) return;
+    source.pause();
+    reserved.then(() => source.resume(), stop);
   };
   // Node itself refuses a body that is shorter or longer than its Content-Length.
   const onEnd = (): void => {

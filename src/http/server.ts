@@ -21,6 +21,7 @@ import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import type { MemoryAccount, MemoryBudget } from "../base/memory-budget.ts";
 import { wantsJson } from "./accept.ts";
 import { type Access, changesState } from "./access.ts";
 import { isAudited, writeAudit } from "./audit-log.ts";
@@ -49,6 +50,8 @@ declare module "fastify" {
     caller: Caller | undefined;
     /** Set by the error handler, for the request's log line. */
     failure: RequestFailure | undefined;
+    /** Set by `readBody` for a large body; held until the response has closed. */
+    bodyMemory: MemoryAccount | undefined;
   }
   interface FastifyInstance {
     /** `app.get(path, { onRequest: app.requireTenant }, …)`: 401 or 400 before the body is read. */
@@ -84,6 +87,8 @@ export interface HttpServerDependencies {
   readonly registry: Registry;
   readonly clock: Clock;
   readonly fileSystem: FileSystem;
+  /** Absent: bodies have only the limit of their route. */
+  readonly bodyBudget?: MemoryBudget;
 }
 
 export interface ListenAddress {
@@ -144,7 +149,7 @@ export class HttpServer {
       schemaController: { compilersFactory: NO_SCHEMAS },
       frameworkErrors: (error, request, reply) => this.#answerError(error, request, reply),
     });
-    this.#prepareApp();
+    this.#prepareApp(deps.bodyBudget);
     this.#prepareSockets();
   }
 
@@ -241,14 +246,15 @@ export class HttpServer {
     deadline.cancel();
   }
 
-  #prepareApp(): void {
+  #prepareApp(bodyBudget: MemoryBudget | undefined): void {
     const app = this.#app;
     app.decorate("requireTenant", tenantHook(this.#options));
     app.decorateRequest("tenant", "");
     app.decorateRequest("caller", undefined);
     app.decorateRequest("failure", undefined);
+    app.decorateRequest("bodyMemory", undefined);
     app.removeAllContentTypeParsers();
-    app.addContentTypeParser("*", readBody);
+    app.addContentTypeParser("*", (request, _payload, done) => readBody(request, bodyBudget, done));
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
       this.#onRequest(request, reply);
@@ -316,6 +322,7 @@ export class HttpServer {
     response.once("close", () => {
       metrics.inflight = (metrics.inflight ?? 1) - 1;
       this.#unfinished.delete(response);
+      request.bodyMemory?.close();
       const durationMs = this.#clock.monotonicMs() - startMs;
       const status = response.writableEnded ? response.statusCode : STATUS_CLIENT_GONE;
       const requestBytes = requestSizeBytes(request);

@@ -3,6 +3,7 @@ import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import { Turns } from "../base/turns.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
@@ -47,7 +48,6 @@ import type { IngesterState, IngesterStatus } from "./status.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
 import { type Tenant, Tenants } from "./tenants.ts";
-import { Turns } from "./turns.ts";
 
 export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly files: FileSystem;
@@ -63,6 +63,7 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly deletedTenants?: DeletedTenants;
   readonly wasmInstancesMax?: number;
+  readonly turns?: Turns;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
   readonly storage?: { readonly bucket: Bucket; readonly metrics: ShippingMetrics };
 }
@@ -97,7 +98,7 @@ export class Ingester implements LocalIngester {
     this.#options = options;
     this.#deps = deps;
     this.#tenants = new Tenants(options, deps);
-    this.#turns = new Turns(deps.clock);
+    this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#seriesLimit = new SeriesLimit(deps);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
@@ -416,42 +417,37 @@ export class Ingester implements LocalIngester {
   // -------------------------------------------------------------------------------------------- read
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    const set = await this.#turns.run(
-      tenant,
-      async () => {
-        const open = this.#tenantToRead(tenant);
-        return open ? await selectFrom(open, request, this.#shipping) : emptySeriesSet();
-      },
-      request.signal,
-    );
+    const open = this.#tenantToRead(tenant);
+    const set = open
+      ? await this.#turns.within(tenant, request, (own) => selectFrom(open, own, this.#shipping))
+      : emptySeriesSet();
     this.#deps.metrics.queriedSeries.observe(set.seriesCount);
     return set;
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
     const open = this.#tenantToRead(tenant);
-    return open ? await labelNamesFrom(open, request) : [];
+    return open
+      ? await this.#turns.within(tenant, request, (own) => labelNamesFrom(open, own))
+      : [];
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
     const open = this.#tenantToRead(tenant);
-    return open ? await labelValuesFrom(open, name, request) : [];
+    if (open === undefined) return [];
+    return await this.#turns.within(tenant, request, (own) => labelValuesFrom(open, name, own));
   }
 
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
     const open = this.#tenantToRead(tenant);
-    return open ? await seriesFrom(open, request) : emptySeriesSet();
+    if (open === undefined) return emptySeriesSet();
+    return await this.#turns.within(tenant, request, (own) => seriesFrom(open, own));
   }
 
   async labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
     const open = this.#tenantToRead(tenant);
     if (open === undefined) return NO_STATISTICS;
-    const { clock } = this.#deps;
-    const pause = (): Promise<void> => {
-      request.signal?.throwIfAborted();
-      return new Promise((resolve) => void clock.after(0, resolve));
-    };
-    return await open.head.labelStatistics(request, pause);
+    return await open.head.labelStatistics(request, this.#turns.shareOf(tenant, request.signal));
   }
 
   async lastSamples(tenant: string, ids: Uint8Array): Promise<BigInt64Array> {

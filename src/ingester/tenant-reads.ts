@@ -1,6 +1,6 @@
 /**
  * Answers out of a tenant's head and its blocks on this machine. A sample is in one of them at every moment, for a short time in
- * both: which blocks are asked is settled in the same tick in which the head is read.
+ * both: which blocks are asked is settled in the tick in which the read of the head begins, and a trim waits for that read.
  */
 
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
@@ -34,15 +34,17 @@ export async function selectFrom(
     ),
     head.select(wide),
   ]);
-  return mergeSelected([...ofBlocks, ofHead], request.limits);
+  return mergeSelected([...ofBlocks, ofHead], request);
 }
 
 export async function labelNamesFrom(
   { head, blocks }: Tenant,
   request: LabelsRequest,
 ): Promise<string[]> {
-  const own = head.labelNames(request);
-  const ofBlocks = await blocks.read(request, (block) => block.labelNames(request));
+  const [own, ofBlocks] = await Promise.all([
+    head.labelNames(request),
+    blocks.read(request, (block) => block.labelNames(request)),
+  ]);
   return ofBlocks.length === 0 ? own : mergeTexts([own, ...ofBlocks], request);
 }
 
@@ -51,8 +53,10 @@ export async function labelValuesFrom(
   name: string,
   request: LabelsRequest,
 ): Promise<string[]> {
-  const own = head.labelValues(name, request);
-  const ofBlocks = await blocks.read(request, (block) => block.labelValues(name, request));
+  const [own, ofBlocks] = await Promise.all([
+    head.labelValues(name, request),
+    blocks.read(request, (block) => block.labelValues(name, request)),
+  ]);
   return ofBlocks.length === 0 ? own : mergeTexts([own, ...ofBlocks], request);
 }
 
@@ -60,7 +64,9 @@ export async function seriesFrom(
   { head, blocks }: Tenant,
   request: SeriesRequest,
 ): Promise<EncodedSeriesSet> {
-  const own = head.series(request);
-  const ofBlocks = await blocks.read(request, (block) => block.series(request));
+  const [own, ofBlocks] = await Promise.all([
+    head.series(request),
+    blocks.read(request, (block) => block.series(request)),
+  ]);
   return ofBlocks.length === 0 ? own : mergeSeries([own, ...ofBlocks], request);
 }

@@ -284,6 +284,7 @@ export class Tenants {
   }
 
   async #removeFolder(name: string, tenant: Tenant | undefined): Promise<void> {
+    await tenant?.head.reads.finished();
     await tenant?.head.files.close();
     await tenant?.blocks.close();
     await this.#deps.files.removeDirectory(`${this.#options.tsdbDirectory}/${name}`);

@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import { RE2JS, RE2JSException, RE2JSSyntaxException } from "re2js";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import type { Work } from "../base/work.ts";
 import type { Matcher } from "./matchers.ts";
 import { patternSize } from "./pattern-size.ts";
 import { literalPrefix, type Piece, parseSimplePattern } from "./simple-pattern.ts";
@@ -112,6 +113,28 @@ export function compileMatcher(matcher: Matcher, cache?: PatternCache): Compiled
     matchesAll: except?.length === 0,
     matchesNonEmpty: except?.length === 1 && except[0] === "",
   };
+}
+
+/** Compiling a pattern can take milliseconds, and a request can have thousands. */
+export function* compileInSteps(
+  matchers: readonly Matcher[],
+  cache: PatternCache | undefined,
+): Work<CompiledMatcher[]> {
+  const compiled: CompiledMatcher[] = [];
+  for (const matcher of matchers) {
+    compiled.push(compileMatcher(matcher, cache));
+    if (matcher.type === "=~" || matcher.type === "!~") yield;
+  }
+  return compiled;
+}
+
+export function* compileSetsInSteps(
+  sets: readonly (readonly Matcher[])[],
+  cache: PatternCache | undefined,
+): Work<CompiledMatcher[][]> {
+  const compiled: CompiledMatcher[][] = [];
+  for (const matchers of sets) compiled.push(yield* compileInSteps(matchers, cache));
+  return compiled;
 }
 
 function complement(set: ValueSet): ValueSet {

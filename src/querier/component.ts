@@ -1,7 +1,9 @@
 /** Builds and closes the querier, its queue and its worker threads. */
+
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import { QueryGate } from "../base/query-gate.ts";
+import { Turns } from "../base/turns.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
 import { QueryQueue } from "../query/queue.ts";
@@ -28,6 +30,7 @@ export interface QuerierComponentDependencies {
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly registry: Registry;
+  readonly turns?: Turns | undefined;
 }
 
 const ENGINE_FILE = new URL("./query-worker.ts", import.meta.url);
@@ -61,6 +64,7 @@ export class QuerierComponent {
       limits: federatedLimits(limits),
       clock,
       metrics: this.#metrics,
+      turns: dependencies.turns ?? new Turns(clock),
     };
     this.querier = new Querier(this.#options, parts);
     this.reader = new RemoteReader(this.#options, parts);

@@ -5,10 +5,13 @@
  *     parse, limits ──► queue ──► select each selector ──► worker ──► JSON result
  *                        429         422 (limits)           422
  */
+
 import { Buffer } from "node:buffer";
 import { maxOf } from "../base/arrays.ts";
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
+import type { Turns } from "../base/turns.ts";
+import type { Share } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
 import type { QueryAnswer as WorkerResult } from "../promql/engine/worker.ts";
@@ -47,7 +50,7 @@ import type {
 import { jobFor, unwrapResult, withReplicas } from "./evaluation.ts";
 import type { QuerierMetrics } from "./metrics.ts";
 import type { QueryThreads } from "./query-threads.ts";
-import type { SeriesJob } from "./series-job.ts";
+import { type SeriesJob, seriesJobBytes } from "./series-job.ts";
 
 export interface QuerierDependencies {
   readonly queryable: Queryable;
@@ -56,6 +59,7 @@ export interface QuerierDependencies {
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: QuerierMetrics;
+  readonly turns: Turns;
 }
 
 const NO_SERIES = { body: Buffer.from("[]"), truncated: false };
@@ -103,10 +107,12 @@ export class Querier implements QueryService {
       return await this.#execute(tenant, withFinerResolution(planned, 1), deadline, stats);
     }
     const { stage } = deadline;
-    const { sets, lacksRaw } = await this.#fetch(tenant, planned, deadline, stats);
-    deadline.stage = stats.stage = "expression evaluation";
-    const options = { ...planned.options, lacksRaw };
-    const result = await this.#evaluate(tenant, { ...planned, options }, sets, deadline, stats);
+    const result = await this.#deps.turns.withShare(tenant, deadline.signal, async (share) => {
+      const { sets, lacksRaw } = await this.#fetch(tenant, planned, { deadline, share }, stats);
+      deadline.stage = stats.stage = "expression evaluation";
+      const options = { ...planned.options, lacksRaw };
+      return await this.#evaluate(tenant, { ...planned, options }, sets, deadline, stats);
+    });
     if (result !== undefined) return result;
     assert(bounded.length > 0, "only checked reads ask for finer data");
     deadline.stage = stats.stage = stage;
@@ -147,9 +153,12 @@ export class Querier implements QueryService {
     const seriesMax = this.#deps.limits.forTenant(tenant).maxFetchedSeriesPerQuery;
     const { limit } = query;
     return this.#runLabelsQuery(tenant, query, signal, NO_SERIES, async (request, deadline) => {
-      const set = await this.#deps.queryable.series(tenant, { ...request, seriesMax });
-      deadline.stage = "expression evaluation";
+      // One extra series reveals truncation.
+      const wanted = { ...request, seriesMax, limit: limit > 0 ? limit + 1 : 0 };
+      const set = await this.#deps.queryable.series(tenant, wanted);
       const job: SeriesJob = { kind: "series", set, limit };
+      await request.share.reserve(await request.share.run(seriesJobBytes(job)));
+      deadline.stage = "expression evaluation";
       const run = this.#deps.threads.run(tenant, job, transferList(set), deadline.signal);
       return { body: (await run) as Uint8Array, truncated: limit > 0 && set.seriesCount > limit };
     });
@@ -159,7 +168,7 @@ export class Querier implements QueryService {
   async #fetch(
     tenant: string,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
-    deadline: QueryDeadline,
+    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
   ): Promise<{ sets: EncodedSeriesSet[]; lacksRaw: boolean }> {
     const { clock, queryable } = this.#deps;
@@ -177,7 +186,7 @@ export class Querier implements QueryService {
       const selector = options.replicaLabels.length === 0 ? plain : withReplicas(plain);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);
       if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
-      const bounded = { ...selector, minTimeMs, limits: selectLimits(limits), signal };
+      const bounded = { ...selector, minTimeMs, limits: selectLimits(limits), signal, share };
       const { shard } = request;
       const set = await queryable.select(tenant, { ...bounded, shard, partial, observe });
       countFetched([set], stats);
@@ -252,9 +261,9 @@ export class Querier implements QueryService {
     query: LabelsQuery,
     signal: AbortSignal,
     empty: Result,
-    read: (request: MatchRequest, deadline: QueryDeadline) => Promise<Result>,
+    read: (request: MatchRequest & { share: Share }, deadline: QueryDeadline) => Promise<Result>,
   ): Promise<Result & Pick<ListStatus, "warnings">> {
-    const { clock } = this.#deps;
+    const { clock, turns } = this.#deps;
     const limits = this.#deps.limits.forTenant(tenant);
     const window = labelsWindow(query, limits, clock.nowMs());
     const warnings: string[] = [];
@@ -267,7 +276,10 @@ export class Querier implements QueryService {
       const warn = (text: string): void => void warnings.push(text);
       const partial = partialMode(query.partialResponse, limits);
       const request = { matcherSets, ...window, signal, partial, warn };
-      return { ...(await deadline.race(read(request, deadline))), warnings };
+      const result = await turns.withShare(tenant, signal, (share) =>
+        deadline.race(read({ ...request, share }, deadline)),
+      );
+      return { ...result, warnings };
     } finally {
       deadline.close();
     }

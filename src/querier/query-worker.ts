@@ -1,8 +1,10 @@
 /** Worker thread entry point. Results are marked with `move`, so piscina does not copy them. */
+
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { freeBytes } from "../base/free-bytes.ts";
 import runQuery, { type QueryJob } from "../promql/engine/worker.ts";
 import { xxhashLoaded } from "../promql/engine/xxhash64.ts";
+import { transferList } from "../storage/encoded-series.ts";
 import { collectLargeGarbage } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { threadCpuMs } from "../sys/thread-cpu.ts";
@@ -28,6 +30,7 @@ function runJob(job: Job): unknown {
   if ("kind" in job) {
     if (job.kind === "series") {
       const json = runSeriesJob(job);
+      freeBytes(transferList(job.set).map((buffer) => new Uint8Array(buffer)));
       return moved(json, json);
     }
     const result = runReadJob(job);

@@ -1,7 +1,10 @@
-/** Sorts label sets and encodes the `series` response on a worker thread. */
-import { joinBytes } from "../base/concat-bytes.ts";
-import { compareText } from "../base/text-order.ts";
+/** Sorts label sets and encodes the `series` response on a worker thread. No text becomes a string unless it needs escaping. */
+import { Buffer } from "node:buffer";
+import { ByteWriter } from "../base/byte-writer.ts";
+import { copyText, type TextColumn } from "../base/text-column.ts";
+import { inSteps, type Work } from "../base/work.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+import { sortTexts } from "../tsdb/cut/sort-texts.ts";
 
 export interface SeriesJob {
   readonly kind: "series";
@@ -10,70 +13,124 @@ export interface SeriesJob {
   readonly limit: number;
 }
 
-/** Encoded in batches, because a string cannot exceed 512 MiB. */
-const SERIES_PER_TEXT = 500;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+/** For each series and symbol, in the arrays of a sort. */
+const SORT_BYTES = 32;
+
+/** What the job allocates, about: the response, the sort keys and the quoted symbols. */
+export function* seriesJobBytes({ set, limit }: SeriesJob): Work<number> {
+  const { labels, symbolOffsets, seriesCount } = set;
+  let jsonBytes = 3 * labels.length;
+  yield* inSteps(labels.length, 65_536, (from, to) => {
+    for (let i = from; i < to; i++) jsonBytes += lengthOf(symbolOffsets, labels[i] as number);
+  });
+  const part = limit > 0 && limit < seriesCount ? limit / seriesCount : 1;
+  const sortBytes = labels.byteLength + SORT_BYTES * (seriesCount + symbolOffsets.length);
+  return Math.ceil(part * jsonBytes) + sortBytes + 2 * set.symbolBytes.length;
+}
 
 /** A JSON array of objects, UTF-8. */
 export function runSeriesJob({ set, limit }: SeriesJob): Uint8Array<ArrayBuffer> {
-  const texts = symbolTexts(set);
-  const order = seriesInOrder(set, ranksOf(texts));
-  const wanted = limit > 0 ? order.subarray(0, limit) : order;
-  const quoted = texts.map((text) => JSON.stringify(text));
-  const parts: Buffer[] = [];
-  for (let from = 0; from < wanted.length; from += SERIES_PER_TEXT) {
-    const slice = Array.from(wanted.subarray(from, from + SERIES_PER_TEXT));
-    const objects = slice.map((series) => labelsObject(set, series, quoted));
-    parts.push(Buffer.from(`${from === 0 ? "" : ","}${objects.join(",")}`));
+  const order = seriesInOrder(set, ranksOf(set));
+  return toJson(set, limit > 0 ? order.subarray(0, limit) : order, quotedSymbols(set));
+}
+
+function lengthOf(offsets: Uint32Array, index: number): number {
+  return (offsets[index + 1] as number) - (offsets[index] as number);
+}
+
+function sorted(bytes: Uint8Array, offsets: Uint32Array): ReturnType<typeof sortTexts> {
+  const starts = offsets.subarray(0, -1);
+  const lengths = starts.map((_, i) => lengthOf(offsets, i));
+  return sortTexts({ buffers: [bytes], bufferOf: new Uint32Array(starts.length), starts, lengths });
+}
+
+/** The sort rank of each symbol; equal texts have the same. */
+function ranksOf({ symbolBytes, symbolOffsets }: EncodedSeriesSet): Uint32Array {
+  const { order, isRepeat } = sorted(symbolBytes, symbolOffsets);
+  const ranks = new Uint32Array(order.length);
+  for (let i = 0, rank = 0; i < order.length; i++) {
+    if (isRepeat[i] === 0) rank = i;
+    ranks[order[i] as number] = rank;
   }
-  return joinBytes([Buffer.from("["), ...parts, Buffer.from("]")]);
-}
-
-function symbolTexts({ symbolBytes, symbolOffsets }: EncodedSeriesSet): string[] {
-  const text = Buffer.from(symbolBytes.buffer, symbolBytes.byteOffset, symbolBytes.length);
-  return Array.from({ length: symbolOffsets.length - 1 }, (_, i) =>
-    text.toString("utf8", symbolOffsets[i], symbolOffsets[i + 1]),
-  );
-}
-
-/** The sort rank of each symbol. Comparing ranks avoids cache misses on scattered strings. */
-function ranksOf(texts: readonly string[]): Uint32Array {
-  const order = Uint32Array.from(texts, (_, i) => i);
-  order.sort((a, b) => compareText(texts[a] as string, texts[b] as string));
-  const ranks = new Uint32Array(texts.length);
-  for (const [rank, text] of order.entries()) ranks[text] = rank;
   return ranks;
 }
 
-/** The order of model/labels.ts. */
+/** The order of model/labels.ts, which is the byte order of the big-endian ranks of a series' symbols. */
 function seriesInOrder(
-  { seriesCount, labels, labelOffsets }: EncodedSeriesSet,
+  { labels, labelOffsets }: EncodedSeriesSet,
   ranks: Uint32Array,
 ): Uint32Array {
-  const ranked = labels.map((symbol) => ranks[symbol] as number);
-  const startOf = (series: number): number => 2 * (labelOffsets[series] as number);
-  return Uint32Array.from({ length: seriesCount }, (_, i) => i).sort((a, b) => {
-    const [startA, startB] = [startOf(a), startOf(b)];
-    const [lengthA, lengthB] = [startOf(a + 1) - startA, startOf(b + 1) - startB];
-    const common = Math.min(lengthA, lengthB);
-    for (let i = 0; i < common; i++) {
-      const difference = (ranked[startA + i] as number) - (ranked[startB + i] as number);
-      if (difference !== 0) return difference;
-    }
-    return lengthA - lengthB;
-  });
+  const keys = new DataView(new ArrayBuffer(labels.byteLength));
+  for (let i = 0; i < labels.length; i++)
+    keys.setUint32(4 * i, ranks[labels[i] as number] as number);
+  const offsets = labelOffsets.map((label) => 8 * label);
+  return sorted(new Uint8Array(keys.buffer), offsets).order;
 }
 
-/** Built as text, because JavaScript objects reorder numeric keys. */
-function labelsObject(
-  { labels, labelOffsets }: EncodedSeriesSet,
-  series: number,
-  quoted: readonly string[],
-): string {
-  let text = "{";
-  const end = labelOffsets[series + 1] as number;
-  for (let label = labelOffsets[series] as number; label < end; label++) {
-    if (text.length > 1) text += ",";
-    text += `${quoted[labels[2 * label] as number]}:${quoted[labels[2 * label + 1] as number]}`;
+/** Each symbol as JSON, without its quotes. */
+function quotedSymbols({ symbolBytes, symbolOffsets }: EncodedSeriesSet): TextColumn {
+  if (isPlain(symbolBytes, 0, symbolBytes.length)) {
+    return { bytes: symbolBytes, offsets: symbolOffsets };
   }
-  return `${text}}`;
+  const text = Buffer.from(symbolBytes.buffer, symbolBytes.byteOffset, symbolBytes.length);
+  const quoted = new ByteWriter();
+  const offsets = new Uint32Array(symbolOffsets.length);
+  for (let symbol = 1; symbol < offsets.length; symbol++) {
+    const [from, to] = [symbolOffsets[symbol - 1] as number, symbolOffsets[symbol] as number];
+    quoted.append(
+      isPlain(symbolBytes, from, to)
+        ? symbolBytes.subarray(from, to)
+        : Buffer.from(JSON.stringify(text.toString("utf8", from, to)).slice(1, -1)),
+    );
+    offsets[symbol] = quoted.length;
+  }
+  return { bytes: quoted.written, offsets };
+}
+
+function isPlain(bytes: Uint8Array, from: number, to: number): boolean {
+  for (let i = from; i < to; i++) {
+    const byte = bytes[i] as number;
+    if (byte < 0x20 || byte > 0x7e || byte === QUOTE || byte === BACKSLASH) return false;
+  }
+  return true;
+}
+
+function toJson(
+  { labels, labelOffsets }: EncodedSeriesSet,
+  order: Uint32Array,
+  { bytes, offsets }: TextColumn,
+): Uint8Array<ArrayBuffer> {
+  let sizeBytes = 2;
+  for (const series of order) {
+    const end = 2 * (labelOffsets[series + 1] as number);
+    sizeBytes += 3;
+    for (let i = 2 * (labelOffsets[series] as number); i < end; i++) {
+      sizeBytes += 3 + lengthOf(offsets, labels[i] as number);
+    }
+  }
+  const json = new Uint8Array(sizeBytes);
+  let at = 0;
+  json[at++] = 0x5b;
+  for (const series of order) {
+    if (at > 1) json[at++] = COMMA;
+    json[at++] = 0x7b;
+    const first = 2 * (labelOffsets[series] as number);
+    const end = 2 * (labelOffsets[series + 1] as number);
+    for (let i = first; i < end; i++) {
+      if (i > first) json[at++] = i % 2 === 0 ? COMMA : COLON;
+      const symbol = labels[i] as number;
+      const length = lengthOf(offsets, symbol);
+      json[at++] = QUOTE;
+      copyText(bytes, offsets[symbol] as number, length, json, at);
+      at += length;
+      json[at++] = QUOTE;
+    }
+    json[at++] = 0x7d;
+  }
+  json[at++] = 0x5d;
+  return json.subarray(0, at);
 }

@@ -101,14 +101,16 @@ export class Prometheus implements SeriesStore {
   async labelNames(request: LabelsRequest): Promise<string[]> {
     const asked = await this.#askable(request);
     if (asked === undefined) return [];
-    return await this.#get(`labels?${parametersOf(asked)}`, (data) => texts.parse(data));
+    return await this.#get(`labels?${parametersOf(asked)}`, (data) =>
+      sortedTexts(texts.parse(data)),
+    );
   }
 
   async labelValues(name: string, request: LabelsRequest): Promise<string[]> {
     const asked = await this.#askable(request, name);
     if (asked === undefined) return [];
     const path = `label/${pathName(name)}/values?${parametersOf(asked)}`;
-    return await this.#get(path, (data) => texts.parse(data));
+    return await this.#get(path, (data) => sortedTexts(texts.parse(data)));
   }
 
   async series(request: SeriesRequest): Promise<EncodedSeriesSet> {
@@ -195,4 +197,9 @@ function sorted(labels: Readonly<Record<string, string>>): Labels {
   return Object.entries(labels)
     .map(([name, value]) => ({ name, value }))
     .sort((left, right) => compareText(left.name, right.name));
+}
+
+/** Queriers merge lists without sorting them again. */
+function sortedTexts(list: string[]): string[] {
+  return list.sort(compareText).filter((text, i) => text !== list[i - 1]);
 }

@@ -73,6 +73,13 @@ export function transferList(set: EncodedSeriesSet): ArrayBuffer[] {
   return [...buffers];
 }
 
+export function sizeBytesOf(set: EncodedSeriesSet): number {
+  let sizeBytes = 0;
+  for (const value of Object.values(set))
+    if (ArrayBuffer.isView(value)) sizeBytes += value.byteLength;
+  return sizeBytes;
+}
+
 export type SeriesLabels = Pick<
   EncodedSeriesSet,
   "symbolBytes" | "symbolOffsets" | "labelOffsets" | "labels"

@@ -4,9 +4,10 @@
  */
 import { freeBytes } from "../base/free-bytes.ts";
 import { compareText } from "../base/text-order.ts";
+import { inSteps, perform, type Work } from "../base/work.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
-import { mergeSeriesSets } from "./merge.ts";
-import type { SelectLimits, SelectRequest, SeriesRequest } from "./queryable.ts";
+import { mergeSetsInSteps } from "./merge.ts";
+import type { LabelsRequest, SelectLimits, SelectRequest, SeriesRequest } from "./queryable.ts";
 import { checkSelectLimits } from "./select-limits.ts";
 
 /** What to ask each of several holders: replicas of a series are found by their labels, so all labels are wanted. */
@@ -15,38 +16,68 @@ export function withEveryLabel(request: SelectRequest): SelectRequest {
   return everyLabel;
 }
 
+const STEP_CHUNKS = 262_144;
+const STEP_TEXTS = 4096;
+
 /** The sets must carry all labels; they are given away. */
-export function mergeSelected(
+export async function mergeSelected(
+  sets: readonly EncodedSeriesSet[],
+  { limits, share }: Pick<SelectRequest, "limits" | "share">,
+): Promise<EncodedSeriesSet> {
+  return await perform(mergeWithin(sets, limits), share);
+}
+
+function* mergeWithin(
   sets: readonly EncodedSeriesSet[],
   limits: SelectLimits,
-): EncodedSeriesSet {
-  const merged = mergeSeriesSets(sets);
+): Work<EncodedSeriesSet> {
+  const merged = yield* mergeSetsInSteps(sets);
+  const lengths = merged.chunkByteLengths;
   let bytes = 0;
-  for (const lengthBytes of merged.chunkByteLengths) bytes += lengthBytes;
-  const chunks = merged.chunkByteLengths.length;
-  checkSelectLimits({ series: merged.seriesCount, chunks, bytes }, limits);
+  yield* inSteps(lengths.length, STEP_CHUNKS, (from, to) => {
+    for (let chunk = from; chunk < to; chunk++) bytes += lengths[chunk] as number;
+  });
+  checkSelectLimits({ series: merged.seriesCount, chunks: lengths.length, bytes }, limits);
   const warnings = [...new Set(sets.flatMap((set) => set.warnings ?? []))];
   freeBytes(sets.map(({ data }) => data).filter(({ buffer }) => buffer !== merged.data.buffer));
   return warnings.length === 0 ? merged : { ...merged, warnings };
 }
 
-/** Label names or values, sorted. */
-export function mergeTexts(
-  lists: readonly (readonly string[])[],
-  { limit }: { readonly limit: number },
-): string[] {
-  // A Set would hold only 2^24 of them.
-  const sorted = lists
-    .flat()
-    .sort(compareText)
-    .filter((text, i, all) => text !== all[i - 1]);
-  return limit > 0 ? sorted.slice(0, limit) : sorted;
+/** Label names or values. Each list is sorted and has no repeats; one of them may be returned. */
+export async function mergeTexts<List extends readonly string[]>(
+  lists: readonly List[],
+  { limit, share }: Pick<LabelsRequest, "limit" | "share">,
+): Promise<List | string[]> {
+  const filled = lists.filter((list) => list.length > 0);
+  const merged = filled.length > 1 ? await perform(mergeLists(filled, limit), share) : filled[0];
+  if (merged === undefined) return [];
+  return limit > 0 && merged.length > limit ? merged.slice(0, limit) : merged;
+}
+
+/** At least two lists, by halves. */
+function* mergeLists(lists: readonly (readonly string[])[], limit: number): Work<string[]> {
+  const half = lists.length >>> 1;
+  const left = half > 1 ? yield* mergeLists(lists.slice(0, half), limit) : (lists[0] ?? []);
+  const right = lists.length > 2 ? yield* mergeLists(lists.slice(half), limit) : (lists[1] ?? []);
+  const count = Math.min(left.length + right.length, limit > 0 ? limit : Infinity);
+  const merged: string[] = [];
+  let [i, j] = [0, 0];
+  yield* inSteps(count, STEP_TEXTS, (_, to) => {
+    while (merged.length < to && (i < left.length || j < right.length)) {
+      const [a, b] = [left[i], right[j]];
+      const order = a === undefined ? 1 : b === undefined ? -1 : compareText(a, b);
+      merged.push((order <= 0 ? a : b) as string);
+      if (order <= 0) i++;
+      if (order >= 0) j++;
+    }
+  });
+  return merged;
 }
 
 /** Series without chunks. */
 export function mergeSeries(
   sets: readonly EncodedSeriesSet[],
-  { seriesMax }: Pick<SeriesRequest, "seriesMax">,
-): EncodedSeriesSet {
-  return mergeSelected(sets, { seriesMax, chunksMax: 0, chunkBytesMax: 0 });
+  { seriesMax, share }: Pick<SeriesRequest, "seriesMax" | "share">,
+): Promise<EncodedSeriesSet> {
+  return mergeSelected(sets, { limits: { seriesMax, chunksMax: 0, chunkBytesMax: 0 }, share });
 }

@@ -5,6 +5,7 @@
  * they lie side by side, and `data` of the first set stays as it is, with what the others add behind it.
  */
 import { Buffer } from "node:buffer";
+import { copyBytes, inSteps, type Work } from "../base/work.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
 import { checkAddressable } from "./select-limits.ts";
 
@@ -28,22 +29,28 @@ export type MergedChunks = Pick<
   | "data"
 >;
 
+const STEP_CHUNKS = 2048;
+
 /** `data` is that of the first set itself if the others add nothing. Throws OpError "max-chunks-bytes-per-query" above 4 GiB. */
-export function mergeChunks(
+export function* mergeChunks(
   sets: readonly EncodedSeriesSet[],
   series: SeriesMembers,
-): MergedChunks {
+): Work<MergedChunks> {
   const kept = new KeptChunks(sets);
   const chunkOffsets = new Uint32Array(series.count + 1);
   const heads = new Heads(sets.length);
+  let pausedAt = 0;
   for (let i = 0; i < series.count; i++) {
     const begin = series.memberOffsets[i] as number;
     const end = series.memberOffsets[i + 1] as number;
     if (areReplicas(kept, series, begin, end)) keepRun(kept, series, begin);
     else mergeMembers(kept, series, begin, end, heads);
     chunkOffsets[i + 1] = kept.count;
+    if (kept.count + end - pausedAt < STEP_CHUNKS) continue;
+    pausedAt = kept.count + end;
+    yield;
   }
-  return { chunkOffsets, ...kept.columns() };
+  return { chunkOffsets, ...(yield* kept.columns()) };
 }
 
 /** All members have the chunks of the first, and no others. */
@@ -225,9 +232,9 @@ class KeptChunks {
     return this.#hasSameBytes(leftSet, leftFirst, rightSet, rightFirst, runBytes);
   }
 
-  columns(): Omit<MergedChunks, "chunkOffsets"> {
+  *columns(): Work<Omit<MergedChunks, "chunkOffsets">> {
     const { count } = this;
-    const { data, addedOffsets } = this.#joinData();
+    const { data, addedOffsets } = yield* this.#joinData();
     const columns = {
       chunkMinTimesMs: new Float64Array(count),
       chunkMaxTimesMs: new Float64Array(count),
@@ -236,16 +243,18 @@ class KeptChunks {
       chunkByteLengths: new Uint32Array(count),
       data,
     };
-    for (let k = 0; k < count; k++) {
-      const setIndex = this.#setIndices[k] as number;
-      const set = this.#set(setIndex);
-      const chunk = this.#chunks[k] as number;
-      columns.chunkMinTimesMs[k] = set.chunkMinTimesMs[chunk] as number;
-      columns.chunkMaxTimesMs[k] = set.chunkMaxTimesMs[chunk] as number;
-      columns.chunkEncodings[k] = set.chunkEncodings[chunk] as number;
-      columns.chunkByteLengths[k] = set.chunkByteLengths[chunk] as number;
-      if (setIndex === 0) columns.chunkByteOffsets[k] = set.chunkByteOffsets[chunk] as number;
-    }
+    yield* inSteps(count, 4 * STEP_CHUNKS, (begin, end) => {
+      for (let k = begin; k < end; k++) {
+        const setIndex = this.#setIndices[k] as number;
+        const set = this.#set(setIndex);
+        const chunk = this.#chunks[k] as number;
+        columns.chunkMinTimesMs[k] = set.chunkMinTimesMs[chunk] as number;
+        columns.chunkMaxTimesMs[k] = set.chunkMaxTimesMs[chunk] as number;
+        columns.chunkEncodings[k] = set.chunkEncodings[chunk] as number;
+        columns.chunkByteLengths[k] = set.chunkByteLengths[chunk] as number;
+        if (setIndex === 0) columns.chunkByteOffsets[k] = set.chunkByteOffsets[chunk] as number;
+      }
+    });
     return columns;
   }
 
@@ -253,14 +262,16 @@ class KeptChunks {
    * The data of the first set, then what is kept of the others, whose places are in `addedOffsets`: a set of which everything is kept
    * as one piece, of others chunk by chunk.
    */
-  #joinData(): { data: Uint8Array; addedOffsets: Uint32Array } {
+  *#joinData(): Work<{ data: Uint8Array; addedOffsets: Uint32Array }> {
     const first = this.#set(0).data;
     const addedOffsets = new Uint32Array(this.count);
     const keptOf = new Uint32Array(this.sets.length);
-    for (let k = 0; k < this.count; k++) {
-      const setIndex = this.#setIndices[k] as number;
-      keptOf[setIndex] = (keptOf[setIndex] as number) + 1;
-    }
+    yield* inSteps(this.count, 4 * STEP_CHUNKS, (begin, end) => {
+      for (let k = begin; k < end; k++) {
+        const setIndex = this.#setIndices[k] as number;
+        keptOf[setIndex] = (keptOf[setIndex] as number) + 1;
+      }
+    });
     let sizeBytes = first.byteLength;
     /** Where the data of a set begins that stays in one piece. */
     const wholeAt = this.sets.map(({ data, chunkByteLengths }, setIndex) => {
@@ -268,30 +279,36 @@ class KeptChunks {
       sizeBytes += data.byteLength;
       return sizeBytes - data.byteLength;
     });
-    for (let k = 0; k < this.count; k++) {
-      const setIndex = this.#setIndices[k] as number;
-      if (setIndex === 0) continue;
-      const chunk = this.#chunks[k] as number;
-      const whole = wholeAt[setIndex];
-      addedOffsets[k] =
-        whole === undefined ? sizeBytes : whole + this.#offsetBytes(setIndex, chunk);
-      if (whole === undefined) sizeBytes += this.#lengthBytes(setIndex, chunk);
-    }
+    yield* inSteps(this.count, 4 * STEP_CHUNKS, (begin, end) => {
+      for (let k = begin; k < end; k++) {
+        const setIndex = this.#setIndices[k] as number;
+        if (setIndex === 0) continue;
+        const chunk = this.#chunks[k] as number;
+        const whole = wholeAt[setIndex];
+        addedOffsets[k] =
+          whole === undefined ? sizeBytes : whole + this.#offsetBytes(setIndex, chunk);
+        if (whole === undefined) sizeBytes += this.#lengthBytes(setIndex, chunk);
+      }
+    });
     if (sizeBytes === first.byteLength) return { data: first, addedOffsets };
     checkAddressable(sizeBytes, "chunks");
     // Every byte of it is written, so it need not be zeroed first.
     const data = new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer);
-    data.set(first);
+    yield* copyBytes(first, data, 0);
     for (const [setIndex, whole] of wholeAt.entries()) {
-      if (whole !== undefined) data.set(this.#set(setIndex).data, whole);
+      if (whole === undefined) continue;
+      yield* copyBytes(this.#set(setIndex).data, data, whole);
+      yield;
     }
-    for (let k = 0; k < this.count; k++) {
-      const setIndex = this.#setIndices[k] as number;
-      if (setIndex === 0 || wholeAt[setIndex] !== undefined) continue;
-      const from = this.#offsetBytes(setIndex, this.#chunks[k] as number);
-      const to = from + this.#lengthBytes(setIndex, this.#chunks[k] as number);
-      (this.#data[setIndex] as Buffer).copy(data, addedOffsets[k] as number, from, to);
-    }
+    yield* inSteps(this.count, 4 * STEP_CHUNKS, (begin, end) => {
+      for (let k = begin; k < end; k++) {
+        const setIndex = this.#setIndices[k] as number;
+        if (setIndex === 0 || wholeAt[setIndex] !== undefined) continue;
+        const from = this.#offsetBytes(setIndex, this.#chunks[k] as number);
+        const to = from + this.#lengthBytes(setIndex, this.#chunks[k] as number);
+        (this.#data[setIndex] as Buffer).copy(data, addedOffsets[k] as number, from, to);
+      }
+    });
     return { data, addedOffsets };
   }
 

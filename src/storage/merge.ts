@@ -11,19 +11,30 @@
  * Every set must carry all labels of its series: with labels left out, two different series could look equal.
  */
 import { Buffer } from "node:buffer";
-import { type EncodedSeriesSet, emptySeriesSet } from "./encoded-series.ts";
+import { finish, inSteps, type Work } from "../base/work.ts";
+import { type EncodedSeriesSet, emptySeriesSet, sizeBytesOf } from "./encoded-series.ts";
 import { mergeChunks, type SeriesMembers } from "./merge-chunks.ts";
 import { PROBES_MAX, SymbolTable } from "./symbol-table.ts";
 
+const STEP_ITEMS = 4096;
+const STEP_BYTES = 2 ** 21;
+/** The hash tables and member lists, for each series of each set. */
+const MEMBER_BYTES = 64;
+
 /** May return one of the sets as it is; the caller gives all of them away. */
 export function mergeSeriesSets(sets: readonly EncodedSeriesSet[]): EncodedSeriesSet {
+  return finish(mergeSetsInSteps(sets));
+}
+
+export function* mergeSetsInSteps(sets: readonly EncodedSeriesSet[]): Work<EncodedSeriesSet> {
   const filled = sets.filter((set) => set.seriesCount > 0);
   const [first] = filled;
   if (first === undefined) return emptySeriesSet();
   if (filled.length === 1) return first;
-  const symbols = mergeSymbols(filled);
-  const series = mergeSeries(filled, symbols.globalOf);
-  const chunks = mergeChunks(filled, series);
+  yield sum(filled.map((set) => sizeBytesOf(set) + MEMBER_BYTES * set.seriesCount));
+  const symbols = yield* mergeSymbols(filled);
+  const series = yield* mergeSeries(filled, symbols.globalOf);
+  const chunks = yield* mergeChunks(filled, series);
   // Perfect replicas, the usual case: the first one is the answer.
   const isFirst = series.count === first.seriesCount && chunks.data === first.data;
   if (isFirst && chunks.chunkByteLengths.length === first.chunkByteLengths.length) return first;
@@ -44,7 +55,7 @@ interface MergedSymbols {
   readonly globalOf: readonly Uint32Array[];
 }
 
-function mergeSymbols(sets: readonly EncodedSeriesSet[]): MergedSymbols {
+function* mergeSymbols(sets: readonly EncodedSeriesSet[]): Work<MergedSymbols> {
   const table = new SymbolTable(
     sum(sets.map(({ symbolOffsets }) => symbolOffsets.length - 1)),
     sum(sets.map(({ symbolBytes }) => symbolBytes.length)),
@@ -53,21 +64,24 @@ function mergeSymbols(sets: readonly EncodedSeriesSet[]): MergedSymbols {
   for (const [i, set] of sets.entries()) {
     const before = sets[i - 1];
     const beforeOf = globalOf[i - 1];
-    const isRepeat = before !== undefined && haveSameLabels(before, set);
-    globalOf.push(isRepeat && beforeOf !== undefined ? beforeOf : numbersOf(set, table));
+    const isRepeat = before !== undefined && (yield* haveSameLabels(before, set));
+    globalOf.push(isRepeat && beforeOf !== undefined ? beforeOf : yield* numbersOf(set, table));
+    yield;
   }
   return { ...table.finish(), globalOf };
 }
 
-function numbersOf(
+function* numbersOf(
   { symbolBytes, symbolOffsets }: EncodedSeriesSet,
   table: SymbolTable,
-): Uint32Array {
+): Work<Uint32Array> {
   const numbers = new Uint32Array(symbolOffsets.length - 1);
-  for (let symbol = 0; symbol < numbers.length; symbol++) {
-    const from = symbolOffsets[symbol] as number;
-    numbers[symbol] = table.intern(symbolBytes, from, symbolOffsets[symbol + 1] as number);
-  }
+  yield* inSteps(numbers.length, STEP_ITEMS, (first, end) => {
+    for (let symbol = first; symbol < end; symbol++) {
+      const from = symbolOffsets[symbol] as number;
+      numbers[symbol] = table.intern(symbolBytes, from, symbolOffsets[symbol + 1] as number);
+    }
+  });
   return numbers;
 }
 
@@ -76,18 +90,17 @@ function sum(values: readonly number[]): number {
 }
 
 /** The same series in the same order, as blocks of neighbouring times have them while no series comes or goes. */
-function haveSameLabels(a: EncodedSeriesSet, b: EncodedSeriesSet): boolean {
-  return (
-    a.seriesCount === b.seriesCount &&
-    hasSameBytes(a.labels, b.labels) &&
-    hasSameBytes(a.labelOffsets, b.labelOffsets) &&
-    hasSameBytes(a.symbolOffsets, b.symbolOffsets) &&
-    hasSameBytes(a.symbolBytes, b.symbolBytes)
-  );
-}
-
-function hasSameBytes(a: Uint8Array | Uint32Array, b: Uint8Array | Uint32Array): boolean {
-  return a.byteLength === b.byteLength && asBuffer(a).equals(asBuffer(b));
+function* haveSameLabels(a: EncodedSeriesSet, b: EncodedSeriesSet): Work<boolean> {
+  for (const column of ["labels", "labelOffsets", "symbolOffsets", "symbolBytes"] as const) {
+    const [left, right] = [asBuffer(a[column]), asBuffer(b[column])];
+    if (left.length !== right.length) return false;
+    for (let from = 0; from < left.length; from += STEP_BYTES) {
+      if (from > 0) yield;
+      const to = Math.min(left.length, from + STEP_BYTES);
+      if (left.compare(right, from, to, from, to) !== 0) return false;
+    }
+  }
+  return true;
 }
 
 interface MergedSeries extends SeriesMembers {
@@ -95,10 +108,10 @@ interface MergedSeries extends SeriesMembers {
   readonly labels: Uint32Array;
 }
 
-function mergeSeries(
+function* mergeSeries(
   sets: readonly EncodedSeriesSet[],
   globalOf: readonly Uint32Array[],
-): MergedSeries {
+): Work<MergedSeries> {
   const memberCount = sets.reduce((sum, set) => sum + set.seriesCount, 0);
   const labelCount = sets.reduce((sum, set) => sum + set.labels.length, 0);
   const table = new LabelTable(memberCount, labelCount);
@@ -111,25 +124,34 @@ function mergeSeries(
       member += set.seriesCount;
       continue;
     }
-    for (let index = 0; index < set.seriesCount; index++) {
-      mergedOf[member++] = table.intern(set, index, mapped);
-    }
+    yield* inSteps(set.seriesCount, STEP_ITEMS, (from, to) => {
+      for (let index = from; index < to; index++)
+        mergedOf[member++] = table.intern(set, index, mapped);
+    });
+    yield;
   }
   const memberOffsets = new Uint32Array(table.count + 1);
-  for (const merged of mergedOf) at(memberOffsets, merged + 1, 1);
-  for (let i = 0; i < table.count; i++) at(memberOffsets, i + 1, memberOffsets[i] as number);
+  yield* inSteps(memberCount, 16 * STEP_ITEMS, (from, to) => {
+    for (let i = from; i < to; i++) at(memberOffsets, (mergedOf[i] as number) + 1, 1);
+  });
+  yield* inSteps(table.count, 16 * STEP_ITEMS, (from, to) => {
+    for (let i = from; i < to; i++) at(memberOffsets, i + 1, memberOffsets[i] as number);
+  });
   const memberSets = new Uint32Array(memberCount);
   const memberSeries = new Uint32Array(memberCount);
   const next = memberOffsets.slice(0, table.count);
   member = 0;
   for (const [setIndex, set] of sets.entries()) {
-    for (let index = 0; index < set.seriesCount; index++) {
-      const merged = mergedOf[member++] as number;
-      const place = next[merged] as number;
-      next[merged] = place + 1;
-      memberSets[place] = setIndex;
-      memberSeries[place] = index;
-    }
+    yield* inSteps(set.seriesCount, 4 * STEP_ITEMS, (from, to) => {
+      for (let index = from; index < to; index++) {
+        const merged = mergedOf[member++] as number;
+        const place = next[merged] as number;
+        next[merged] = place + 1;
+        memberSets[place] = setIndex;
+        memberSeries[place] = index;
+      }
+    });
+    yield;
   }
   const { count, labelOffsets, labels } = table.finish();
   return { count, labelOffsets, labels, memberOffsets, memberSets, memberSeries };
@@ -142,6 +164,7 @@ function at(array: Uint32Array, index: number, plus: number): void {
 /** Open addressing over label pairs of merged symbol numbers; its capacity is known beforehand. */
 class LabelTable {
   count = 0;
+  /** Series + 1; 0: free. */
   readonly #slots: Int32Array;
   readonly #labels: Uint32Array;
   readonly #labelOffsets: Uint32Array;
@@ -151,7 +174,7 @@ class LabelTable {
   constructor(seriesMax: number, labelsMax: number) {
     let slots = 16;
     while (slots < seriesMax * 2) slots *= 2;
-    this.#slots = new Int32Array(slots).fill(-1);
+    this.#slots = new Int32Array(slots);
     this.#labels = new Uint32Array(labelsMax);
     this.#labelOffsets = new Uint32Array(seriesMax + 1);
   }
@@ -173,9 +196,9 @@ class LabelTable {
     const mask = this.#slots.length - 1;
     for (let probe = 0; probe < PROBES_MAX; probe++) {
       const slot = (hash + probe) & mask;
-      const found = this.#slots[slot] as number;
+      const found = (this.#slots[slot] as number) - 1;
       if (found < 0) {
-        this.#slots[slot] = this.count;
+        this.#slots[slot] = this.count + 1;
         return this.#add(start, pairs);
       }
       if (this.#equal(found, start, pairs)) return found;
@@ -196,8 +219,8 @@ class LabelTable {
     const pairs = this.#labelOffsets[this.count] as number;
     return {
       count: this.count,
-      labelOffsets: this.#labelOffsets.slice(0, this.count + 1),
-      labels: this.#labels.slice(0, 2 * pairs),
+      labelOffsets: this.#labelOffsets.subarray(0, this.count + 1),
+      labels: this.#labels.subarray(0, 2 * pairs),
     };
   }
 

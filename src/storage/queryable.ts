@@ -1,3 +1,4 @@
+import type { Share } from "../base/work.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
 import type { SeriesShard } from "./series-shard.ts";
@@ -34,6 +35,8 @@ export interface SelectRequest {
   readonly observe?: ((read: SourceRead) => void) | undefined;
   /** Nobody waits for the answer any more: work on it may end, and the promise reject. */
   readonly signal?: AbortSignal | undefined;
+  /** Long work runs through it, in slices. It stays in this process. Absent: a component uses one of its own. */
+  readonly share?: Share | undefined;
 }
 
 /**
@@ -94,12 +97,13 @@ export interface MatchRequest {
   readonly maxTimeMs: number;
   /** As in SelectRequest. */
   readonly signal?: AbortSignal | undefined;
+  readonly share?: Share | undefined;
   readonly partial?: PartialAnswers | undefined;
   /** Called with what the answer may lack, for people, before the promise resolves. */
   readonly warn?: ((text: string) => void) | undefined;
 }
 
-/** Answers are sorted. */
+/** Answers are sorted and have no repeats. */
 export interface LabelsRequest extends MatchRequest {
   /** 0 = unlimited. */
   readonly limit: number;
@@ -108,4 +112,6 @@ export interface LabelsRequest extends MatchRequest {
 export interface SeriesRequest extends MatchRequest {
   /** As in SelectLimits. */
   readonly seriesMax: number;
+  /** The first so many series in the order of labels are enough; others may be there too. Absent or 0: all. */
+  readonly limit?: number | undefined;
 }

@@ -15,6 +15,7 @@
  * Neither side ever holds the frame twice: the sender walks over `frameBlocks`, the receiver hands what arrives to a
  * `SeriesSetReceiver`, and the checksum is computed along the way.
  */
+import { finish, inSteps, type Work } from "../base/work.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "./encoded-series.ts";
 
@@ -126,7 +127,12 @@ export class SeriesSetReceiver {
 
   /** The set, if its bytes are whole and no offset in it leads outside of its column. */
   finish(): DecodedSeriesSet {
+    return finish(this.finishInSteps());
+  }
+
+  *finishInSteps(): Work<DecodedSeriesSet> {
     const bytes = this.#bytes;
+    yield bytes.length;
     if (this.#filledBytes !== bytes.length) {
       return malformed(`expected ${bytes.length} bytes, got ${this.#filledBytes}`);
     }
@@ -135,7 +141,7 @@ export class SeriesSetReceiver {
     const stored = new DataView(bytes.buffer).getUint32(this.#checkedBytes, true);
     if (stored !== this.#checksum) return malformed("the checksum is wrong");
     const set = viewsOf(bytes, counts);
-    const fault = faultOf(set, counts);
+    const fault = yield* faultOf(set, counts);
     return fault === undefined ? { kind: "set", set } : malformed(fault);
   }
 }
@@ -256,38 +262,60 @@ function viewsOf(bytes: Uint8Array<ArrayBuffer>, counts: Counts): EncodedSeriesS
 }
 
 /** The checksum shows damage; this shows a sender that is wrong. */
-function faultOf(set: EncodedSeriesSet, counts: Counts): string | undefined {
+function* faultOf(set: EncodedSeriesSet, counts: Counts): Work<string | undefined> {
   return (
-    offsetsFault("symbolOffsets", set.symbolOffsets, counts.symbolBytes) ??
-    offsetsFault("labelOffsets", set.labelOffsets, counts.labelPairs) ??
-    offsetsFault("chunkOffsets", set.chunkOffsets, counts.chunks) ??
-    symbolFault(set.labels, counts.symbols) ??
-    chunksFault(set, counts.chunks)
+    (yield* offsetsFault("symbolOffsets", set.symbolOffsets, counts.symbolBytes)) ??
+    (yield* offsetsFault("labelOffsets", set.labelOffsets, counts.labelPairs)) ??
+    (yield* offsetsFault("chunkOffsets", set.chunkOffsets, counts.chunks)) ??
+    (yield* firstFault(set.labels.length, (from, to) =>
+      symbolFault(set.labels, counts.symbols, from, to),
+    )) ??
+    (yield* firstFault(counts.chunks, (from, to) => chunksFault(set, from, to)))
   );
 }
 
+function* firstFault(
+  count: number,
+  check: (from: number, to: number) => string | undefined,
+): Work<string | undefined> {
+  let fault: string | undefined;
+  yield* inSteps(count, 65_536, (from, to) => {
+    fault ??= check(from, to);
+  });
+  return fault;
+}
+
 /** Offsets go up and end exactly where their column does. */
-function offsetsFault(name: string, offsets: Uint32Array, end: number): string | undefined {
+function* offsetsFault(name: string, offsets: Uint32Array, end: number): Work<string | undefined> {
   let before = 0;
-  for (let i = 0; i < offsets.length; i++) {
-    const offset = offsets[i] as number;
-    if (offset < before) return `${name}[${i}] is ${offset}, less than the one before it`;
-    before = offset;
-  }
+  const fault = yield* firstFault(offsets.length, (from, to) => {
+    for (let i = from; i < to; i++) {
+      const offset = offsets[i] as number;
+      if (offset < before) return `${name}[${i}] is ${offset}, less than the one before it`;
+      before = offset;
+    }
+    return undefined;
+  });
+  if (fault !== undefined) return fault;
   return before === end ? undefined : `${name} ends at ${before} and its column at ${end}`;
 }
 
-function symbolFault(labels: Uint32Array, symbolCount: number): string | undefined {
-  for (let i = 0; i < labels.length; i++) {
+function symbolFault(
+  labels: Uint32Array,
+  symbolCount: number,
+  from: number,
+  to: number,
+): string | undefined {
+  for (let i = from; i < to; i++) {
     const symbol = labels[i] as number;
     if (symbol >= symbolCount) return `labels[${i}] is symbol ${symbol} of ${symbolCount}`;
   }
   return undefined;
 }
 
-function chunksFault(set: EncodedSeriesSet, chunkCount: number): string | undefined {
+function chunksFault(set: EncodedSeriesSet, from: number, to: number): string | undefined {
   const dataBytes = set.data.length;
-  for (let chunk = 0; chunk < chunkCount; chunk++) {
+  for (let chunk = from; chunk < to; chunk++) {
     const lengthBytes = set.chunkByteLengths[chunk] as number;
     const end = (set.chunkByteOffsets[chunk] as number) + lengthBytes;
     if (end > dataBytes) return `chunk ${chunk} ends at byte ${end} of ${dataBytes}`;

@@ -13,6 +13,7 @@ import { checkAddressable } from "./select-limits.ts";
 export const PROBES_MAX = 32;
 
 export class SymbolTable {
+  /** Number + 1; 0: free. */
   readonly #slots: Int32Array;
   readonly #hashes: Int32Array;
   readonly #offsets: Uint32Array;
@@ -27,7 +28,7 @@ export class SymbolTable {
     this.#probesMax = probesMax;
     let slots = 16;
     while (slots < textsMax * 2) slots *= 2;
-    this.#slots = new Int32Array(slots).fill(-1);
+    this.#slots = new Int32Array(slots);
     this.#hashes = new Int32Array(textsMax);
     this.#offsets = new Uint32Array(textsMax + 1);
     this.#bytes = new Uint8Array(bytesMax);
@@ -39,9 +40,9 @@ export class SymbolTable {
     const mask = this.#slots.length - 1;
     for (let probe = 0; probe < this.#probesMax; probe++) {
       const slot = (hash + probe) & mask;
-      const found = this.#slots[slot] as number;
+      const found = (this.#slots[slot] as number) - 1;
       if (found < 0) {
-        this.#slots[slot] = this.#count;
+        this.#slots[slot] = this.#count + 1;
         return this.#add(bytes, from, to, hash);
       }
       if (this.#hashes[found] === hash && this.#isEqual(found, bytes, from, to)) return found;
@@ -57,8 +58,8 @@ export class SymbolTable {
   finish(): { readonly bytes: Uint8Array; readonly offsets: Uint32Array } {
     const sizeBytes = this.#offsets[this.#count] as number;
     return {
-      bytes: this.#bytes.slice(0, sizeBytes),
-      offsets: this.#offsets.slice(0, this.#count + 1),
+      bytes: this.#bytes.subarray(0, sizeBytes),
+      offsets: this.#offsets.subarray(0, this.#count + 1),
     };
   }
 

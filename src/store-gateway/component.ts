@@ -1,8 +1,10 @@
 /** The store-gateway with all that belongs to it: what the composition root builds, starts and stops. */
+
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
+import type { Turns } from "../base/turns.ts";
 import type { BlockOwners } from "../blocks/block-owners.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { Cache } from "../cache/cache.ts";
@@ -27,6 +29,7 @@ export interface StoreGatewayComponentDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: Registry;
+  readonly turns?: Turns;
 }
 
 export class StoreGatewayComponent {

@@ -12,6 +12,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { QueryGate } from "../base/query-gate.ts";
+import { Turns } from "../base/turns.ts";
 import type { BucketIndex } from "../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { tombstonesId } from "../blocks/bucket-tombstones.ts";
@@ -50,6 +51,7 @@ export interface StoreGatewayDependencies
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: Registry;
+  readonly turns?: Turns;
   /** Undefined: the bucket is as near as a cache would be. */
   readonly indexCache: RangeCache | undefined;
   readonly chunksCache: RangeCache | undefined;
@@ -72,6 +74,7 @@ export class StoreGateway implements StoreGatewayClient {
   readonly #options: StoreGatewayOptions;
   readonly #deps: StoreGatewayDependencies;
   readonly #metrics: StoreGatewayMetrics;
+  readonly #turns: Turns;
   readonly #gate: QueryGate;
   readonly #stored: StoredBlocks;
   readonly #sync: BlockSync;
@@ -84,6 +87,7 @@ export class StoreGateway implements StoreGatewayClient {
       blocksOnDisk: this.#stored.all.filter(({ isOnDisk }) => isOnDisk).length,
       queriesWaiting: this.#gate.waitingCount,
     }));
+    this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#gate = new QueryGate({
       concurrentMax: options.concurrentMax,
       waitingPerTenantMax: WAITING_MAX,
@@ -125,17 +129,21 @@ export class StoreGateway implements StoreGatewayClient {
     tenant: string,
     request: SelectRequest & BlocksWanted,
   ): Promise<BlocksAnswer<EncodedSeriesSet>> {
-    const everyLabel = withEveryLabel(request);
-    const found = await this.#read(tenant, request, (block) => block.select(everyLabel));
-    return this.#merged(found, (sets) => mergeSelected(sets, request.limits));
+    return await this.#answer(tenant, withEveryLabel(request), request, {
+      read: (block, own) => block.select(own),
+      merge: mergeSelected,
+    });
   }
 
   async labelNames(
     tenant: string,
     request: LabelsRequest & BlocksWanted,
   ): Promise<BlocksAnswer<string[]>> {
-    const found = await this.#read(tenant, request, (block) => block.labelNames(request), LABELS);
-    return this.#merged(found, (lists) => mergeTexts(lists, request));
+    return await this.#answer<LabelsRequest, string[]>(tenant, request, request, {
+      read: (block, own) => block.labelNames(own),
+      merge: mergeTexts,
+      use: LABELS,
+    });
   }
 
   async labelValues(
@@ -143,31 +151,46 @@ export class StoreGateway implements StoreGatewayClient {
     name: string,
     request: LabelsRequest & BlocksWanted,
   ): Promise<BlocksAnswer<string[]>> {
-    const found = await this.#read(
-      tenant,
-      request,
-      (block) => block.labelValues(name, request),
-      LABELS,
-    );
-    return this.#merged(found, (lists) => mergeTexts(lists, request));
+    return await this.#answer<LabelsRequest, string[]>(tenant, request, request, {
+      read: (block, own) => block.labelValues(name, own),
+      merge: mergeTexts,
+      use: LABELS,
+    });
   }
 
   async series(
     tenant: string,
     request: SeriesRequest & BlocksWanted,
   ): Promise<BlocksAnswer<EncodedSeriesSet>> {
-    const found = await this.#read(tenant, request, (block) => block.series(request));
-    return this.#merged(found, (lists) => mergeSeries(lists, request));
+    return await this.#answer(tenant, request, request, {
+      read: (block, own) => block.series(own),
+      merge: mergeSeries,
+    });
   }
 
-  #merged<Answer>(
-    { answers, ...found }: Found<Answer>,
-    merge: (answers: readonly Answer[]) => Answer,
-  ): BlocksAnswer<Answer> {
-    const startMs = this.#deps.clock.monotonicMs();
-    const answer = merge(answers);
-    this.#observeStage("merge", startMs);
-    return { ...found, answer };
+  #answer<Request extends Pick<SelectRequest, "signal" | "share">, Answer>(
+    tenant: string,
+    request: Request,
+    { blocks }: BlocksWanted,
+    how: {
+      readonly read: (block: SeriesStore, request: Request) => Promise<Answer>;
+      readonly merge: (answers: readonly Answer[], request: Request) => Promise<Answer>;
+      readonly use?: typeof LABELS;
+    },
+  ): Promise<BlocksAnswer<Answer>> {
+    return this.#turns.within(tenant, request, async (own) => {
+      const wanted = { blocks, signal: own.signal };
+      const { answers, ...found } = await this.#read(
+        tenant,
+        wanted,
+        (block) => how.read(block, own),
+        how.use,
+      );
+      const startMs = this.#deps.clock.monotonicMs();
+      const answer = await how.merge(answers, own);
+      this.#observeStage("merge", startMs);
+      return { ...found, answer };
+    });
   }
 
   async #read<Answer>(

@@ -1,5 +1,6 @@
 /** What the operating system allows this process. Read from /proc; elsewhere the usual values are assumed. */
 import { readFileSync } from "node:fs";
+import { totalmem } from "node:os";
 
 /** V8 reserves this much address space for each WebAssembly memory, however small. */
 const MEMORY_RESERVATION_BYTES = 8 * 2 ** 30;
@@ -21,6 +22,11 @@ function readProc(path: string): string {
 function softLimit(name: string, read: ReadText): number | undefined {
   const value = new RegExp(`^Max ${name} +(\\d+)`, "m").exec(read("/proc/self/limits"))?.[1];
   return value === undefined ? undefined : Number(value);
+}
+
+/** The limit of the cgroup (v1 or v2), or else the machine's memory. */
+export function memoryBytes(): number {
+  return Math.min(process.constrainedMemory() || Infinity, totalmem());
 }
 
 export function openFilesMax(read: ReadText = readProc): number {

@@ -18,4 +18,8 @@ export class SystemClock implements Clock {
     timeout.unref();
     return { cancel: () => clearTimeout(timeout) };
   }
+
+  afterIo(run: () => void): void {
+    setImmediate(run);
+  }
 }

@@ -3,9 +3,11 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { Registry } from "prom-client";
 import { must } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { wantsJson } from "../http/accept.ts";
 import { OPERATOR, PUBLIC } from "../http/access.ts";
+import { bodyOf } from "../http/long-body.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
 import { type BlocksPagesSources, blocksLinks, registerBlocksPages } from "./blocks-pages.ts";
@@ -14,6 +16,7 @@ import { type ClusterSources, registerClusterPages } from "./cluster/cluster-pag
 import { exploreBundle } from "./explore/bundle.ts";
 import { registerExplore } from "./explore/explore-routes.ts";
 import { type PageFrame, sendPage } from "./layout.ts";
+import { metricsText } from "./metrics-text.ts";
 import { registerQueriesPages } from "./queries/queries-pages.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
 import { ringPaths } from "./ring/ring-source.ts";
@@ -47,6 +50,7 @@ export interface PagesSources {
   /** What this process is, as `-target` has it; absent: everything. */
   readonly targets?: readonly string[];
   readonly registry: Registry;
+  readonly clock: Clock;
   services(): readonly ServiceView[];
   readiness(): Readiness;
   tenants(): readonly TenantView[];
@@ -174,7 +178,7 @@ function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSo
   });
   app.get("/metrics", { config: { access: "monitor" } }, async (_request, reply) => {
     void reply.type(sources.registry.contentType);
-    return sources.registry.metrics();
+    return bodyOf(await metricsText(sources.registry, sources.clock));
   });
   app.get("/services", OPERATOR, (request, reply) => {
     const services = sources.services();

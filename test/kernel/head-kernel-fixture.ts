@@ -2,8 +2,10 @@
  * What the head kernel's tests share: batches from plain series, a store for the frames of closed chunks, a log, and
  * reading everything back.
  */
+
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { stringsOf } from "../../src/base/text-column.ts";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import {
   type AppendOptions,
@@ -353,12 +355,16 @@ export function assertSameSamples(actual: LoggedHead, expected: LoggedHead): voi
 /** Pairs of the index with their postings, by text. */
 export function indexOf(kernel: HeadKernel): Map<string, number[]> {
   const index = new Map<string, number[]>();
-  for (const { id, name } of kernel.reader.labelNames()) {
-    const { ids, values, postingsCounts } = kernel.reader.pairsOf(id);
+  for (let id = 0; id < kernel.reader.nameEnd; id++) {
+    const name = kernel.reader.name(id);
+    const ids = Uint32Array.from([...kernel.reader.pairBatches(id)].flatMap((batch) => [...batch]));
+    const pairs = kernel.reader.pairs(ids);
+    const postingsCounts = ids.map((_, i) => pairs.refCount(i));
+    const values = stringsOf(pairs.values(), 0, ids.length);
     for (const [i, value] of values.entries()) {
       const key = `${name}=${value}`;
       assert.ok(!index.has(key), `${key} is there once`);
-      const pairId = kernel.reader.tryPairId(id, value);
+      const [pairId] = kernel.reader.pairIdsOf(id, [value]);
       assert.equal(pairId, ids[i], `${key} is found under its id`);
       const postings = [...kernel.reader.postings(ids[i]!)];
       assert.equal(postings.length, postingsCounts[i]);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { finish } from "../../src/base/work.ts";
 import { encodeXor } from "../testkit/xor.ts";
 import {
   assertSameSamples,
@@ -35,7 +36,7 @@ function assertSame(actual: LoggedHead, expected: LoggedHead): void {
 function indexByLabels({ kernel }: LoggedHead) {
   const range = { minTimeMs: -Infinity, maxTimeMs: Infinity, seriesMax: 0 };
   const labels = (ref: number) => {
-    const set = kernel.reader.collectLabels(Uint32Array.of(ref), range);
+    const set = finish(kernel.reader.collectLabelsInSteps(Uint32Array.of(ref), range));
     assert.ok(typeof set === "object" && set.seriesCount === 1);
     return Buffer.from(set.symbolBytes).toString();
   };
@@ -354,8 +355,8 @@ describe("damaged records", () => {
       );
       assert.ok(typeof chunks === "object" && chunks.seriesCount === 2);
     }
-    for (const { id } of kernel.reader.labelNames()) {
-      for (const pairId of kernel.reader.pairsOf(id).ids) {
+    for (let id = 0; id < kernel.reader.nameEnd; id++) {
+      for (const pairId of [...kernel.reader.pairBatches(id)].flatMap((ids) => [...ids])) {
         const postings = kernel.reader.postings(pairId);
         assert.ok(
           postings.every((ref, i) => i === 0 || ref > postings[i - 1]!),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { finish } from "../../src/base/work.ts";
 import { type AppendReport, HeadKernel } from "../../src/kernel/host/head-kernel.ts";
 import {
   batchOf,
@@ -261,7 +262,7 @@ describe("a head kernel's limits", () => {
     assert.equal(collect({ chunksMax: 2 }), "too-many-chunks");
     assert.equal(collect({ chunkBytesMax: 20 }), "too-many-bytes");
     assert.equal(
-      head.kernel.reader.collectLabels(refs, { ...range, seriesMax: 2 }),
+      finish(head.kernel.reader.collectLabelsInSteps(refs, { ...range, seriesMax: 2 })),
       "too-many-series",
     );
     assert.deepEqual([...head.readAll().values()].length, 3);

@@ -6,6 +6,7 @@ import type { MemberlistPageSource, MemberView } from "../../src/ui/cluster/memb
 import { type PagesSources, registerPages } from "../../src/ui/pages.ts";
 import { type HttpFixture, newHttpFixture } from "../http/http-fixture.ts";
 import { NOW_MS } from "../ring/fixture.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { fakeIngesters } from "./fake-ring.ts";
 import { FORM_KEY } from "./ring-fixture.ts";
 
@@ -104,6 +105,7 @@ export function clusterPages(
       },
       {
         registry: fixture.registry,
+        clock: new TestClock(),
         services: () => [],
         readiness: () => ({ isReady: true, reasons: [] }),
         tenants: () => [],

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { type PagesOptions, type PagesSources, registerPages } from "../../src/ui/pages.ts";
 import type { TenantView } from "../../src/ui/views.ts";
 import { type HttpFixture, newHttpFixture } from "../http/http-fixture.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { fakeQueries } from "./queries-fixture.ts";
 import { FORM_KEY } from "./ring-fixture.ts";
 
@@ -34,6 +35,7 @@ function pages(
       },
       {
         registry: fixture.registry,
+        clock: new TestClock(),
         services: () => [{ name: "ingester", state: "failed", failure: HOSTILE }],
         readiness: () => ({ isReady: true, reasons: [] }),
         tenants: () => [TENANT],

@@ -44,7 +44,9 @@ export class WithoutDeleted implements Queryable {
   /** Series that were deleted for the whole of the time. */
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
     const cuts = (await this.#deletions.of(tenant)).within(request);
-    const found = await this.#source.series(tenant, request);
-    return cuts.areNone ? found : withoutLost(found, cuts, request);
+    if (cuts.areNone) return await this.#source.series(tenant, request);
+    // The first series may be deleted ones.
+    const found = await this.#source.series(tenant, { ...request, limit: 0 });
+    return withoutLost(found, cuts, request);
   }
 }

@@ -172,6 +172,11 @@ export const serverOptions = {
     default: "2m",
     doc: "How long an idle connection stays open.",
   }),
+  requestMemoryBudgetBytes: size({
+    yaml: "server.request_memory_budget_bytes",
+    default: "0",
+    doc: "Memory that the requests of this process may hold together: three quarters for what queries read and return, one quarter for request bodies. Past it they wait, tenants taking turns. 0 is half of the cgroup's memory limit, or of the machine's memory.",
+  }),
 };
 
 export const logOptions = {

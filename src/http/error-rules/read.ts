@@ -69,6 +69,16 @@ export const READ_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "The query-frontend has no available querier, or cannot reach any. Start one, or check `/querier/ring` and `/memberlist` for why they do not discover each other.",
   ),
   "too-many-requests": rule(429, "too_many_requests", "The query queue is full; retry later."),
+  "memory-exhausted": rule(
+    429,
+    "too_many_requests",
+    "Other requests are using the memory budget of the process, `-server.request-memory-budget-bytes`; retry later.",
+  ),
+  "max-query-memory": rule(
+    422,
+    "execution",
+    "The query alone needs more than the part of `-server.request-memory-budget-bytes` that queries have.",
+  ),
   "not-implemented": rule(
     422,
     "execution",

@@ -7,10 +7,10 @@
  *     0 symbol bytes       1 symbol offsets u32     2 label offsets u32 (in pairs)   3 labels u32 (name, value symbol)
  *     4 chunk offsets u32  5 min times f64          6 max times f64                  7 encodings u8
  *     8 chunk files u32 (0 = the bytes are in the data column)                       9 chunk byte offsets u32
- *    10 chunk byte lengths u32                     11 data
+ *    10 chunk byte lengths u32                     11 data                        12 symbol keys u32: 2 * pair id, or 2 * name id + 1
  *
- * A large result leaves in pieces, so that a read needs little memory here: a call stops when the columns are large, the host
- * takes them (`drainColumns`) and calls again with the remaining refs. Offsets count from the start of the whole result.
+ * A large result leaves in pieces, so that a read needs little time and memory here: a call stops when the columns are large, and the
+ * host takes them and begins another collect with the remaining refs. Each piece is complete in itself, so other reads may come between.
  *
  * Pairs and names carry the number of their symbol while a collect runs; `endCollect` clears them.
  */
@@ -31,13 +31,11 @@ import { encodingOf } from "./histogram-record";
 import {
   NAME_LENGTH,
   NAME_SYMBOL,
-  nameCount,
   nameRecord,
   PAIR_NAME,
   PAIR_SYMBOL,
   PAIR_VALUE,
   PAIR_VALUE_LENGTH,
-  pairEnd,
   pairRecord,
 } from "./label-index";
 import { encodeLate, lateChunk } from "./late-histograms";
@@ -48,10 +46,8 @@ import * as S from "./series";
 import { isOfShard } from "./series-shard";
 import { openChunkBytes, sealOpenChunk } from "./xor-append";
 
-const COLUMNS: usize = 12;
-const PIECE_BYTES: u64 = 1 << 20;
-/** Beyond this many stamped pairs, all pairs are cleared instead of keeping a longer list. */
-const STAMPED_MAX: usize = 1 << 18;
+const COLUMNS: usize = 13;
+const PIECE_BYTES: u64 = 1 << 19;
 const ENCODING_XOR: u32 = 1;
 const ENCODING_RAW: u32 = 128;
 
@@ -60,8 +56,6 @@ const TOO_MANY_CHUNKS: i32 = -2;
 const TOO_MANY_BYTES: i32 = -3;
 
 let columns: usize = 0;
-/** Pairs that got a symbol, to be cleared. */
-let stamped: usize = 0;
 let symbols: u32 = 0;
 let chunks: u32 = 0;
 let bytes: u64 = 0;
@@ -69,8 +63,6 @@ let kept: u32 = 0;
 let labelCount: u32 = 0;
 let symbolBytes: u32 = 0;
 let dataBytes: u32 = 0;
-let drainedChunks: u32 = 0;
-let drainedBytes: u64 = 0;
 
 // @ts-ignore: decorator
 @inline
@@ -118,7 +110,7 @@ export function collect(
     if (bytesMax != 0 && <f64>bytes > bytesMax) return TOO_MANY_BYTES;
     putLabels(record, wanted);
     putU32(column(4), chunks);
-    if (resultBytes() - drainedBytes >= PIECE_BYTES) return <i32>(i + 1);
+    if (resultBytes() >= PIECE_BYTES) return <i32>(i + 1);
   }
   return <i32>count;
 }
@@ -132,29 +124,55 @@ export function collectLabels(refs: usize, count: u32, minTime: i64, maxTime: i6
     kept++;
     if (seriesMax != 0 && kept > seriesMax) return TOO_MANY_SERIES;
     putLabels(record, 0);
-    if (resultBytes() - drainedBytes >= PIECE_BYTES) return <i32>(i + 1);
+    if (resultBytes() >= PIECE_BYTES) return <i32>(i + 1);
   }
   return <i32>count;
 }
 
-/** Roughly the size of all columns, drained pieces included. */
+/**
+ * Keys whose byte order is the order of labels, of those `refs` that have samples in the range: each byte of names and values plus
+ * one, and a zero after each. They are in columns 0 and 1, the refs in column 12. Returns how many refs it has dealt with.
+ */
+export function collectKeys(refs: usize, count: u32, minTime: i64, maxTime: i64): i32 {
+  for (let i: u32 = 0; i < count; i++) {
+    const ref = load<u32>(refs + (<usize>i << 2));
+    const record = S.tryRecord(ref);
+    if (record == 0 || !overlaps(record, minTime, maxTime)) continue;
+    const pairs = <usize>load<u32>(record, S.PAIRS);
+    for (let label: usize = 0; label < <usize>load<u16>(record, S.PAIR_COUNT); label++) {
+      const pair = pairRecord(load<u32>(pairs + (label << 2)));
+      const name = nameRecord(load<u32>(pair, PAIR_NAME));
+      putKeyText(load<u32>(name), load<u32>(name, NAME_LENGTH));
+      putKeyText(load<u32>(pair, PAIR_VALUE), load<u32>(pair, PAIR_VALUE_LENGTH));
+    }
+    putU32(column(1), symbolBytes);
+    putU32(column(12), ref);
+    if (resultBytes() >= PIECE_BYTES) return <i32>(i + 1);
+  }
+  return <i32>count;
+}
+
+function putKeyText(at: usize, length: usize): void {
+  const keys = column(0);
+  putBytes(keys, at, length);
+  const text = bufferAddress(keys) + symbolBytes;
+  // UTF-8 has no byte 255.
+  for (let i: usize = 0; i < length; i++) store<u8>(text + i, min<u32>(<u32>load<u8>(text + i) + 1, 255));
+  putU8(keys, 0);
+  symbolBytes += <u32>length + 1;
+}
+
+/** Roughly the size of all columns. */
 // @ts-ignore: decorator
 @inline
 function resultBytes(): u64 {
   return <u64>symbolBytes + dataBytes + <u64>labelCount * 8 + <u64>chunks * 32;
 }
 
-export function drainColumns(): void {
-  drainedChunks = chunks;
-  drainedBytes = resultBytes();
-  for (let i: usize = 0; i < COLUMNS; i++) resetBuffer(column(i), 1 << 16);
-}
-
 export function beginCollect(): void {
   if (columns == 0) {
     columns = alloc(COLUMNS << 2);
     for (let i: usize = 0; i < COLUMNS; i++) store<u32>(columns + (i << 2), <u32>newBuffer());
-    stamped = newBuffer();
   }
   symbols = 0;
   chunks = 0;
@@ -163,8 +181,6 @@ export function beginCollect(): void {
   labelCount = 0;
   symbolBytes = 0;
   dataBytes = 0;
-  drainedChunks = 0;
-  drainedBytes = 0;
   putU32(column(1), 0);
   putU32(column(2), 0);
   putU32(column(4), 0);
@@ -172,16 +188,13 @@ export function beginCollect(): void {
 
 /** Empties the columns. Must follow each collect, whatever it returned. */
 export function endCollect(): void {
-  const count = bufferLength(stamped) >> 2;
-  const list = bufferAddress(stamped);
-  for (let i: usize = 0; i < count; i++) store<u32>(pairRecord(load<u32>(list + (i << 2))), 0, PAIR_SYMBOL);
-  if (count == STAMPED_MAX) {
-    for (let id: u32 = 0; id < pairEnd(); id++) store<u32>(pairRecord(id), 0, PAIR_SYMBOL);
+  const keys = bufferAddress(column(12));
+  for (let i: usize = 0; i < <usize>symbols; i++) {
+    const key = load<u32>(keys + (i << 2));
+    if (key & 1) store<u32>(nameRecord(key >> 1), 0, NAME_SYMBOL);
+    else store<u32>(pairRecord(key >> 1), 0, PAIR_SYMBOL);
   }
-  const names = nameCount();
-  for (let i: u32 = 0; i < names; i++) store<u32>(nameRecord(i), 0, NAME_SYMBOL);
-  resetBuffer(stamped, 1 << 16);
-  drainColumns();
+  for (let i: usize = 0; i < COLUMNS; i++) resetBuffer(column(i), 1 << 16);
 }
 
 function overlaps(record: usize, minTime: i64, maxTime: i64): bool {
@@ -243,7 +256,7 @@ function putChunks(record: usize, minTime: i64, maxTime: i64): void {
       else putHere(start, end, ENCODING_RAW, samples, <usize>late * OOO_SAMPLE);
     }
   }
-  if (chunks > inOrder && chunks - first > 1) sortChunks(first - drainedChunks);
+  if (chunks > inOrder && chunks - first > 1) sortChunks(first);
 }
 
 function putHistograms(state: usize, start: i64): void {
@@ -292,7 +305,7 @@ function putChunk(start: i64, end: i64, encoding: u32, file: u32, offset: u32, l
 /** Stable insertion sort of the chunks from `first` on by their min time; lists are short and nearly sorted. */
 function sortChunks(first: u32): void {
   const starts = bufferAddress(column(5));
-  for (let i = first + 1; i < chunks - drainedChunks; i++) {
+  for (let i = first + 1; i < chunks; i++) {
     for (let j = i; j > first && load<f64>(starts + (<usize>(j - 1) << 3)) > load<f64>(starts + (<usize>j << 3)); j--) {
       swapChunks(j - 1);
     }
@@ -345,7 +358,7 @@ function nameSymbol(nameId: u32): u32 {
   const name = nameRecord(nameId);
   const known = load<u32>(name, NAME_SYMBOL);
   if (known != 0) return known - 1;
-  const symbol = putSymbol(load<u32>(name), load<u32>(name, NAME_LENGTH));
+  const symbol = putSymbol((nameId << 1) | 1, load<u32>(name), load<u32>(name, NAME_LENGTH));
   store<u32>(name, symbol + 1, NAME_SYMBOL);
   return symbol;
 }
@@ -353,13 +366,13 @@ function nameSymbol(nameId: u32): u32 {
 function valueSymbol(pairId: u32, pair: usize): u32 {
   const known = load<u32>(pair, PAIR_SYMBOL);
   if (known != 0) return known - 1;
-  const symbol = putSymbol(load<u32>(pair, PAIR_VALUE), load<u32>(pair, PAIR_VALUE_LENGTH));
+  const symbol = putSymbol(pairId << 1, load<u32>(pair, PAIR_VALUE), load<u32>(pair, PAIR_VALUE_LENGTH));
   store<u32>(pair, symbol + 1, PAIR_SYMBOL);
-  if (bufferLength(stamped) < STAMPED_MAX << 2) putU32(stamped, pairId);
   return symbol;
 }
 
-function putSymbol(at: usize, length: usize): u32 {
+function putSymbol(key: u32, at: usize, length: usize): u32 {
+  putU32(column(12), key);
   putBytes(column(0), at, length);
   symbolBytes += <u32>length;
   putU32(column(1), symbolBytes);

@@ -67,8 +67,9 @@ export {
   unknownLength,
 } from "./head";
 export { forgetHaPairs } from "./ha-pairs";
-export { beginCollect, collect, collectLabels, columnAddress, columnLength, drainColumns, endCollect } from "./head-collect";
 export { closeIdleSlice, closingSliceEnd, collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
+export { beginCollect, collect, collectLabels, columnAddress, columnLength, collectKeys, endCollect } from "./head-collect";
+export { describePairs, listPairs } from "./head-index";
 export { exportPairs, exportSeries, replayEntries } from "./head-entries";
 export {
   knownSeriesCount,
@@ -78,9 +79,7 @@ export {
 export {
   findName,
   findPair,
-  listPairs,
   nameCount,
-  namePairCount,
   nameRecord,
   nextPairWalId,
   pairEnd,

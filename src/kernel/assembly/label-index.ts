@@ -35,13 +35,13 @@ export const PAIR_VALUE: usize = 4;
 export const PAIR_VALUE_LENGTH: usize = 8;
 export const POSTINGS: usize = 12;
 export const POSTINGS_COUNT: usize = 16;
-const NEXT_PAIR: usize = 20;
+export const NEXT_PAIR: usize = 20;
 const PAIR_HASH: usize = 24;
 export const PAIR_SYMBOL: usize = 28;
 const PAIR_WAL_ID: usize = 32;
 
 export const NAME_LENGTH: usize = 4;
-const FIRST_PAIR: usize = 8;
+export const FIRST_PAIR: usize = 8;
 const LIVE_PAIRS: usize = 12;
 const NAME_HASH: usize = 16;
 export const NAME_SYMBOL: usize = 20;
@@ -435,18 +435,4 @@ function dropPair(name: usize, pair: usize): void {
   store<u32>(pair, 0, PAIR_VALUE);
   store<u32>(name, load<u32>(name, LIVE_PAIRS) - 1, LIVE_PAIRS);
   pairsLive--;
-}
-
-/** Writes `count` ids (u32) of a name's pairs, newest first, that follow the pair `after` (-1: from the start). */
-export function listPairs(nameId: u32, after: i32, count: u32, out: usize): void {
-  let link = after < 0 ? nameRecord(nameId) + FIRST_PAIR : pairRecord(after) + NEXT_PAIR;
-  for (let i: u32 = 0; i < count; i++) {
-    const pairId = load<u32>(link) - 1;
-    store<u32>(out + (<usize>i << 2), pairId);
-    link = pairRecord(pairId) + NEXT_PAIR;
-  }
-}
-
-export function namePairCount(nameId: u32): u32 {
-  return load<u32>(nameRecord(nameId), LIVE_PAIRS);
 }

@@ -1,27 +1,18 @@
-import { joinBytes } from "../../base/concat-bytes.ts";
 import { OpError } from "../../base/errors.ts";
+import { copyText, type TextColumn } from "../../base/text-column.ts";
+import { finish, inSteps, type Work } from "../../base/work.ts";
+import { type CollectedPiece, type CollectedSeries, joinPieces } from "./collected-series.ts";
 import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
+import { PairBatch } from "./pair-batch.ts";
 
-/** Columns of storage/encoded-series.ts, but for closed chunks, whose bytes lie in file `chunkFiles[c]` (0 = in data). */
-export interface CollectedSeries {
-  readonly seriesCount: number;
-  readonly symbolBytes: Uint8Array;
-  readonly symbolOffsets: Uint32Array;
-  readonly labelOffsets: Uint32Array;
-  readonly labels: Uint32Array;
-  readonly chunkOffsets: Uint32Array;
-  readonly chunkMinTimesMs: Float64Array;
-  readonly chunkMaxTimesMs: Float64Array;
-  readonly chunkEncodings: Uint8Array;
-  readonly chunkFiles: Uint32Array;
-  readonly chunkByteOffsets: Uint32Array;
-  readonly chunkByteLengths: Uint32Array;
-  readonly data: Uint8Array;
-}
-
-export interface CollectRequest {
+interface TimeRange {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
+}
+
+type CollectLimits = Pick<CollectRequest, "seriesMax" | "chunksMax" | "chunkBytesMax">;
+
+export interface CollectRequest extends TimeRange {
   /** Of each series the newest sample in the time is enough; others may be there too. */
   readonly newestOnly?: boolean;
   readonly labelsWanted?: readonly string[];
@@ -40,9 +31,11 @@ const FAILURES: readonly CollectFailure[] = [
   "too-many-bytes",
 ];
 
-const PAIR_VALUE_AT = 4;
 const POSTINGS_AT = 12;
-const COLUMNS = 12;
+/** Refs of a piece, and pairs of a batch. The first batch is small, since it often settles a question. */
+const PIECE_REFS = 4096;
+const BATCH_PAIRS = 1024;
+const FIRST_BATCH_PAIRS = 64;
 /** Ids cross into and out of the kernel this many at a time, so that reads work in a full head. */
 const SLICE_IDS = 32_768;
 /** Offsets in a result are 32 bits wide. */
@@ -63,8 +56,9 @@ export interface ReaderExports {
   findName(at: number, length: number): number;
   findPair(nameId: number, at: number, length: number): number;
   pairRecord(pairId: number): number;
-  listPairs(nameId: number, after: number, count: number, out: number): void;
-  namePairCount(nameId: number): number;
+  listPairs(nameId: number, after: number, count: number, out: number): number;
+  describePairs(ids: number, count: number, out: number): void;
+  pairEnd(): number;
   collect(
     refs: number,
     count: number,
@@ -88,7 +82,7 @@ export interface ReaderExports {
   columnAddress(index: number): number;
   columnLength(index: number): number;
   beginCollect(): void;
-  drainColumns(): void;
+  collectKeys(refs: number, count: number, minTime: bigint, maxTime: bigint): number;
   endCollect(): void;
 }
 
@@ -107,16 +101,25 @@ export class HeadReader {
     return this.#kernel.countActive(BigInt(Math.trunc(sinceMs)));
   }
 
-  /** Refs of the series that `countActive` counts, ascending. */
-  activeRefs(sinceMs: number): Uint32Array {
+  /** Above every ref, and every name id. */
+  get refEnd(): number {
+    return this.#kernel.seriesEnd();
+  }
+
+  get nameEnd(): number {
+    return this.#kernel.nameCount();
+  }
+
+  /** Refs below `end` of the series whose last sample is not before `sinceMs`, ascending. */
+  *liveRefs(end: number, sinceMs = -Infinity): Work<Uint32Array> {
     const refs = new Uint32Array(this.#kernel.seriesLive());
-    const at = this.#memory.input(Math.min(refs.length, SLICE_IDS) * 4);
     let length = 0;
-    for (let from = 0; from < this.#kernel.seriesEnd(); from += SLICE_IDS) {
-      const count = this.#kernel.listActive(toInt64(sinceMs), from, from + SLICE_IDS, at);
+    yield* inSteps(end, SLICE_IDS, (from, to) => {
+      const at = this.#memory.input((to - from) * 4);
+      const count = this.#kernel.listActive(toInt64(sinceMs), from, to, at);
       refs.set(this.#memory.words(at, count), length);
       length += count;
-    }
+    });
     return refs.subarray(0, length);
   }
 
@@ -162,20 +165,26 @@ export class HeadReader {
     return this.#kernel.countChunks();
   }
 
-  /** All label names, also those without series left (their pair count is 0). */
-  labelNames(): { id: number; name: string; pairCount: number }[] {
-    const names: { id: number; name: string; pairCount: number }[] = [];
-    const count = this.#kernel.nameCount();
-    for (let id = 0; id < count; id++) {
-      names.push({ id, name: this.#nameText(id), pairCount: this.#kernel.namePairCount(id) });
-    }
-    return names;
-  }
-
-  #nameText(id: number): string {
+  /** A name stays when its last series has gone. */
+  name(id: number): string {
     const record = this.#kernel.nameRecord(id);
     const view = this.#memory.view;
     return this.#memory.text(view.getUint32(record, true), view.getUint32(record + 4, true));
+  }
+
+  names(ids: Uint32Array): TextColumn {
+    const { view, bytes: memory } = this.#memory;
+    const records = Array.from(ids, (id) => this.#kernel.nameRecord(id));
+    const offsets = new Uint32Array(ids.length + 1);
+    for (const [i, record] of records.entries()) {
+      offsets[i + 1] = (offsets[i] as number) + view.getUint32(record + 4, true);
+    }
+    const bytes = new Uint8Array(offsets[ids.length] as number);
+    for (const [i, record] of records.entries()) {
+      const [from, length] = [view.getUint32(record, true), view.getUint32(record + 4, true)];
+      copyText(memory, from, length, bytes, offsets[i] as number);
+    }
+    return { bytes, offsets };
   }
 
   tryNameId(name: string): number | undefined {
@@ -184,49 +193,36 @@ export class HeadReader {
     return id < 0 ? undefined : id;
   }
 
-  tryPairId(nameId: number, value: string): number | undefined {
-    const bytes = this.#textEncoder.encode(value);
-    const id = this.#kernel.findPair(nameId, this.#memory.put(bytes), bytes.length);
-    return id < 0 ? undefined : id;
-  }
-
-  /** Pairs of a name: ids, values and how many series each has. */
-  pairsOf(nameId: number): { ids: Uint32Array; postingsCounts: Uint32Array; values: string[] } {
-    const ids = this.pairIds(nameId);
-    const postingsCounts = new Uint32Array(ids.length);
-    const values: string[] = new Array(ids.length);
-    const view = this.#memory.view;
-    for (let i = 0; i < ids.length; i++) {
-      const record = this.#kernel.pairRecord(ids[i] as number);
-      const at = view.getUint32(record + PAIR_VALUE_AT, true);
-      values[i] = this.#memory.text(at, view.getUint32(record + PAIR_VALUE_AT + 4, true));
-      postingsCounts[i] = view.getUint32(record + POSTINGS_AT + 4, true);
+  /** Of those values that the name has. */
+  pairIdsOf(nameId: number, values: readonly string[]): Uint32Array {
+    const ids: number[] = [];
+    for (const value of values) {
+      const bytes = this.#textEncoder.encode(value);
+      const id = this.#kernel.findPair(nameId, this.#memory.put(bytes), bytes.length);
+      if (id >= 0) ids.push(id);
     }
-    return { ids, postingsCounts, values };
+    return new Uint32Array(ids);
   }
 
-  /** The same without texts, for those who take their time: an id stays good when its pair is removed. */
-  pairIds(nameId: number): Uint32Array {
-    const ids = new Uint32Array(this.#kernel.namePairCount(nameId));
-    const at = this.#memory.input(Math.min(ids.length, SLICE_IDS) * 4);
-    for (let from = 0; from < ids.length; from += SLICE_IDS) {
-      const count = Math.min(ids.length - from, SLICE_IDS);
-      this.#kernel.listPairs(nameId, ids[from - 1] ?? -1, count, at);
-      ids.set(this.#memory.words(at, count), from);
+  /** Ids of the pairs that a name has at the first call. The head may change between batches: an id stays good when its pair is removed. */
+  *pairBatches(nameId: number): Generator<Uint32Array> {
+    for (let after = -1, size = FIRST_BATCH_PAIRS; ; size = BATCH_PAIRS) {
+      const at = this.#memory.input(4 * size);
+      const count = this.#kernel.listPairs(nameId, after, size, at);
+      if (count === 0) return;
+      const ids = this.#memory.words(at, count).slice();
+      after = ids[count - 1] as number;
+      yield ids;
+      if (count < size) return;
     }
-    return ids;
   }
 
-  /** undefined: removed. */
-  pairValue(pairId: number): string | undefined {
-    const record = this.#kernel.pairRecord(pairId);
-    const at = this.#memory.view.getUint32(record + PAIR_VALUE_AT, true);
-    return at === 0 ? undefined : this.#memory.text(at, this.pairValueBytes(pairId));
-  }
-
-  pairValueBytes(pairId: number): number {
-    const record = this.#kernel.pairRecord(pairId);
-    return this.#memory.view.getUint32(record + PAIR_VALUE_AT + 4, true);
+  pairs(ids: Uint32Array): PairBatch {
+    const at = this.#memory.input(20 * ids.length);
+    const idsAt = at + 16 * ids.length;
+    this.#memory.words(idsAt, ids.length).set(ids);
+    this.#kernel.describePairs(idsAt, ids.length, at);
+    return new PairBatch(ids, this.#memory.bytes, at);
   }
 
   /** Refs of the series with this pair, ascending. A view of the kernel's memory. */
@@ -240,18 +236,23 @@ export class HeadReader {
     return this.#memory.words(at, count);
   }
 
-  /** What a select needs of `refs`, copied out of the kernel. */
+  /** What a select needs of a few `refs`, copied out of the kernel. */
   collect(refs: Uint32Array, request: CollectRequest): CollectedSeries | CollectFailure {
+    return finish(this.collectInSteps(refs, request));
+  }
+
+  /** Each series is as it was at one moment between the first and the last step. */
+  collectInSteps(
+    refs: Uint32Array,
+    request: CollectRequest,
+  ): Work<CollectedSeries | CollectFailure> {
     const { labelsWanted } = request;
     const wanted = new Uint8Array(labelsWanted ? this.#kernel.nameCount() : 0);
     for (const name of labelsWanted ?? []) {
       const id = this.tryNameId(name);
       if (id !== undefined) wanted[id] = 1;
     }
-    const refsBytes = Math.min(refs.length, SLICE_IDS) * 4;
-    const at = this.#memory.input(refsBytes + wanted.length);
-    this.#memory.bytes.set(wanted, at + refsBytes);
-    return this.#collectPieces(refs, at, (count) =>
+    return this.#collectPieces(refs, request, wanted, (at, count) =>
       this.#kernel.collect(
         at,
         count,
@@ -261,7 +262,7 @@ export class HeadReader {
         request.shard?.index ?? 0,
         request.shard?.count ?? 1,
         // A request for no label at all still needs a map to say so.
-        labelsWanted ? at + refsBytes : 0,
+        labelsWanted ? at + 4 * count : 0,
         toUint32(request.seriesMax),
         toUint32(request.chunksMax),
         request.chunkBytesMax,
@@ -270,77 +271,117 @@ export class HeadReader {
   }
 
   /** Labels of those `refs` that have samples in the range. */
-  collectLabels(
+  collectLabelsInSteps(
     refs: Uint32Array,
-    range: { minTimeMs: number; maxTimeMs: number; seriesMax: number },
-  ): CollectedSeries | CollectFailure {
-    const at = this.#memory.input(Math.min(refs.length, SLICE_IDS) * 4);
+    range: TimeRange & { readonly seriesMax: number },
+  ): Work<CollectedSeries | CollectFailure> {
     const [minTime, maxTime] = [toInt64(range.minTimeMs), toInt64(range.maxTimeMs)];
-    return this.#collectPieces(refs, at, (count) =>
+    const limits = { seriesMax: range.seriesMax, chunksMax: 0, chunkBytesMax: 0 };
+    return this.#collectPieces(refs, limits, new Uint8Array(0), (at, count) =>
       this.#kernel.collectLabels(at, count, minTime, maxTime, toUint32(range.seriesMax)),
     );
   }
 
-  /** `collect` is given `count` refs at `at` and returns how many it has dealt with, or a failure. */
-  #collectPieces(
-    refs: Uint32Array,
-    at: number,
-    collect: (count: number) => number,
-  ): CollectedSeries | CollectFailure {
-    const columns = Array.from({ length: COLUMNS }, (): Uint8Array[] => []);
-    let [from, sizeBytes] = [0, 0];
+  /** Of the first `done` refs, those with samples in the range, and for each a text whose byte order is the order of labels. */
+  sortKeys(refs: Uint32Array, range: TimeRange): TextColumn & { refs: Uint32Array; done: number } {
+    const at = this.#memory.put(asBytes(refs, refs.byteLength));
+    const [minTime, maxTime] = [toInt64(range.minTimeMs), toInt64(range.maxTimeMs)];
     this.#kernel.beginCollect();
     try {
-      do {
-        const slice = refs.subarray(from, from + SLICE_IDS);
-        this.#memory.bytes.set(asBytes(slice, slice.length * 4), at);
-        const done = collect(slice.length);
-        if (done < 0) return FAILURES[-done - 1] as CollectFailure;
-        from += done;
-        sizeBytes += this.#drainInto(columns);
-        if (sizeBytes > RESULT_BYTES_MAX) throw resultTooLarge();
-      } while (from < refs.length);
+      return {
+        done: this.#kernel.collectKeys(at, refs.length, minTime, maxTime),
+        bytes: new Uint8Array(this.#column(0)),
+        offsets: new Uint32Array(this.#column(1)),
+        refs: new Uint32Array(this.#column(12)),
+      };
     } finally {
       this.#kernel.endCollect();
     }
-    return joinPieces(columns);
   }
 
-  #drainInto(columns: readonly Uint8Array[][]): number {
-    let sizeBytes = 0;
-    for (const [index, pieces] of columns.entries()) {
-      const length = this.#kernel.columnLength(index);
-      pieces.push(new Uint8Array(this.#memory.copy(this.#kernel.columnAddress(index), length)));
-      sizeBytes += length;
+  /** `collect` is given `count` refs at `at`, with `tail` behind them, and returns how many it has dealt with, or a failure. */
+  *#collectPieces(
+    refs: Uint32Array,
+    limits: CollectLimits,
+    tail: Uint8Array,
+    collect: (at: number, count: number) => number,
+  ): Work<CollectedSeries | CollectFailure> {
+    const pieces: CollectedPiece[] = [];
+    const totals = { series: 0, chunks: 0, chunkBytes: 0, sizeBytes: 0 };
+    let from = 0;
+    do {
+      const slice = refs.subarray(from, from + PIECE_REFS);
+      const at = this.#memory.input(slice.byteLength + tail.length);
+      this.#memory.bytes.set(asBytes(slice, slice.byteLength), at);
+      this.#memory.bytes.set(tail, at + slice.byteLength);
+      const piece = this.#collectPiece(() => collect(at, slice.length));
+      if (typeof piece === "string") return piece;
+      from += piece.done;
+      pieces.push(piece);
+      const failure = addToTotals(totals, piece, limits);
+      if (failure !== undefined) return failure;
+      // Joining frees each piece as it is copied.
+      yield piece.sizeBytes;
+    } while (from < refs.length);
+    const keyEnd = 2 * Math.max(this.#kernel.pairEnd(), this.#kernel.nameCount());
+    return yield* joinPieces(pieces, keyEnd);
+  }
+
+  #collectPiece(collect: () => number): (CollectedPiece & { done: number }) | CollectFailure {
+    this.#kernel.beginCollect();
+    try {
+      const done = collect();
+      if (done < 0) return FAILURES[-done - 1] as CollectFailure;
+      let sizeBytes = 0;
+      const column = (index: number): ArrayBuffer => {
+        const bytes = this.#column(index);
+        sizeBytes += bytes.byteLength;
+        return bytes;
+      };
+      const labelOffsets = new Uint32Array(column(2));
+      const series = {
+        seriesCount: labelOffsets.length - 1,
+        symbolBytes: new Uint8Array(column(0)),
+        symbolOffsets: new Uint32Array(column(1)),
+        labelOffsets,
+        labels: new Uint32Array(column(3)),
+        chunkOffsets: new Uint32Array(column(4)),
+        chunkMinTimesMs: new Float64Array(column(5)),
+        chunkMaxTimesMs: new Float64Array(column(6)),
+        chunkEncodings: new Uint8Array(column(7)),
+        chunkFiles: new Uint32Array(column(8)),
+        chunkByteOffsets: new Uint32Array(column(9)),
+        chunkByteLengths: new Uint32Array(column(10)),
+        data: new Uint8Array(column(11)),
+      };
+      const symbolKeys = new Uint32Array(column(12));
+      return { series, symbolKeys, sizeBytes, done };
+    } finally {
+      this.#kernel.endCollect();
     }
-    this.#kernel.drainColumns();
-    return sizeBytes;
+  }
+
+  #column(index: number): ArrayBuffer {
+    return this.#memory.copy(this.#kernel.columnAddress(index), this.#kernel.columnLength(index));
   }
 }
 
-function joinPieces(columns: readonly Uint8Array[][]): CollectedSeries {
-  const u8 = (index: number): Uint8Array => {
-    const pieces = columns[index] as Uint8Array[];
-    return pieces.length === 1 ? (pieces[0] as Uint8Array) : joinBytes(pieces);
-  };
-  const u32 = (index: number): Uint32Array => new Uint32Array(u8(index).buffer);
-  const f64 = (index: number): Float64Array => new Float64Array(u8(index).buffer);
-  const labelOffsets = u32(2);
-  return {
-    seriesCount: labelOffsets.length - 1,
-    symbolBytes: u8(0),
-    symbolOffsets: u32(1),
-    labelOffsets,
-    labels: u32(3),
-    chunkOffsets: u32(4),
-    chunkMinTimesMs: f64(5),
-    chunkMaxTimesMs: f64(6),
-    chunkEncodings: u8(7),
-    chunkFiles: u32(8),
-    chunkByteOffsets: u32(9),
-    chunkByteLengths: u32(10),
-    data: u8(11),
-  };
+/** The kernel checks the limits within a piece; this checks them over all pieces. */
+function addToTotals(
+  totals: { series: number; chunks: number; chunkBytes: number; sizeBytes: number },
+  { series, sizeBytes }: CollectedPiece,
+  { seriesMax, chunksMax, chunkBytesMax }: CollectLimits,
+): CollectFailure | undefined {
+  const lengths = series.chunkByteLengths;
+  totals.series += series.seriesCount;
+  totals.chunks += lengths.length;
+  totals.sizeBytes += sizeBytes;
+  for (let i = 0; i < lengths.length; i++) totals.chunkBytes += lengths[i] as number;
+  if (seriesMax > 0 && totals.series > seriesMax) return "too-many-series";
+  if (chunksMax > 0 && totals.chunks > chunksMax) return "too-many-chunks";
+  if (chunkBytesMax > 0 && totals.chunkBytes > chunkBytesMax) return "too-many-bytes";
+  if (totals.sizeBytes > RESULT_BYTES_MAX) throw resultTooLarge();
+  return undefined;
 }
 
 function resultTooLarge(): OpError {

@@ -1,6 +1,7 @@
 /** Serves remote read with the queue, limits, timeout and threads of queries. */
 
 import { OpError } from "../../base/errors.ts";
+import type { Share } from "../../base/work.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { QueryDeadline } from "../../query/deadline.ts";
 import { badData } from "../../query/errors.ts";
@@ -39,17 +40,19 @@ export class RemoteReader {
     for (const { minTimeMs, maxTimeMs } of questions) {
       checkQueryLength(maxTimeMs - Math.max(minTimeMs, earliestMs(limits, clock.nowMs())), limits);
     }
-    return await queue.run({ tenant, signal, stats }, async (deadline) => {
-      const parts = await this.#fetch(tenant, questions, limits, deadline, stats);
-      return { format, bytes: await this.#encode(tenant, format, parts, deadline, stats) };
-    });
+    return await queue.run({ tenant, signal, stats }, (deadline) =>
+      this.#deps.turns.withShare(tenant, deadline.signal, async (share) => {
+        const parts = await this.#fetch(tenant, questions, limits, { deadline, share }, stats);
+        return { format, bytes: await this.#encode(tenant, format, parts, deadline, stats) };
+      }),
+    );
   }
 
   async #fetch(
     tenant: string,
     questions: readonly ReadQuestion[],
     limits: Limits,
-    deadline: QueryDeadline,
+    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
   ): Promise<ReadPart[]> {
     const { clock, queryable } = this.#deps;
@@ -66,6 +69,7 @@ export class RemoteReader {
         partial: "refused",
         observe: (read) => addSourceRead(stats, read),
         signal: deadline.signal,
+        share,
       });
       return { ...range, set };
     });

@@ -41,7 +41,7 @@ export class FederatedQueryable implements Queryable {
     if (!isFederated(name)) return await this.#deps.source.select(name, request);
     const { shard, ...allShards } = request;
     const sets = await this.#fetch(name, allShards, (store, own) => store.select(own), shard);
-    return mergeSelected(sets, request.limits);
+    return mergeSelected(sets, request);
   }
 
   async labelNames(name: string, request: LabelsRequest): Promise<string[]> {

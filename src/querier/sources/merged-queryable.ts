@@ -23,7 +23,7 @@ class MergedQueryable implements Queryable {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const everyLabel = withEveryLabel(request);
     const sets = await this.#fetch((source) => source.select(tenant, everyLabel));
-    return mergeSelected(sets, request.limits);
+    return mergeSelected(sets, request);
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

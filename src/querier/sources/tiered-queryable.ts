@@ -96,7 +96,7 @@ export class TieredQueryable implements Queryable {
       scope === undefined ? emptySeriesSet() : this.#stored(scope, request, ingested),
       ingested,
     ]);
-    const merged = mergeSelected([fromBlocks, fromIngesters], request.limits);
+    const merged = await mergeSelected([fromBlocks, fromIngesters], request);
     if (warnings.length === 0) return merged;
     return { ...merged, warnings: [...(merged.warnings ?? []), ...warnings] };
   }

@@ -10,7 +10,6 @@ import { createHash } from "node:crypto";
 import { SharedWork } from "../../base/shared-work.ts";
 import { TIME_MIN_MS } from "../../http/time-parameter.ts";
 import type { Limits } from "../../model/limits.ts";
-import { listJson } from "../../query/list-json.ts";
 import type { LabelsQuery, ListResult } from "../../query/service.ts";
 import { labelsWindow } from "../../query/window.ts";
 import type { TimeRange } from "./cacheable.ts";
@@ -27,7 +26,10 @@ export interface ListRequest {
   readonly nowMs: number;
   readonly load: (query: LabelsQuery, signal: AbortSignal) => Promise<ListResult<string>>;
   /** Merges and deduplicates lists returned by `load`. */
-  readonly join: (lists: readonly (readonly string[])[]) => readonly string[];
+  readonly join: (
+    lists: readonly (readonly string[])[],
+    signal: AbortSignal,
+  ) => Promise<readonly string[]>;
 }
 
 /** The cacheable days of a request. */
@@ -45,6 +47,9 @@ const REQUEST = { request_type: "label_names_and_values" } as const;
 const DAY_MS = 86_400_000;
 /** Shorter ranges are not worth a separate request. */
 export const CACHED_MIN_MS = 2 * DAY_MS;
+
+/** An entry is written and parsed in one step, which takes a few milliseconds at this size. */
+const ENTRY_CHARACTERS_MAX = 2 ** 20;
 
 export class LabelsCache {
   /** Undefined: caching is off. */
@@ -77,7 +82,7 @@ export class LabelsCache {
       this.#ofDays(request, middle, signal),
       ...ends.map((end) => load(end, signal)),
     ]);
-    return joined(request, lists);
+    return await joined(request, lists, signal);
   }
 
   async #middle(
@@ -110,13 +115,21 @@ export class LabelsCache {
     }
     const list = await load({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
     // A list with warnings may be incomplete.
-    if (list.warnings.length === 0) {
+    if (list.warnings.length === 0 && isSmall(list.items)) {
       const blocks = state.blocksMark(days, 0);
       const cached: StoredList = { checkedAtMs: nowMs, blocks, list };
-      lists.set(key, Buffer.from(listJson(cached)), limits.resultsCacheTtlForLabelsQueryMs);
+      lists.set(key, Buffer.from(JSON.stringify(cached)), limits.resultsCacheTtlForLabelsQueryMs);
     }
     return list;
   }
+}
+
+function isSmall(items: readonly string[]): boolean {
+  let characters = 0;
+  return items.every(({ length }) => {
+    characters += length + 3;
+    return characters <= ENTRY_CHARACTERS_MAX;
+  });
 }
 
 /** The window's UTC days that ended by `cacheableMs`; undefined if too few. */
@@ -130,11 +143,15 @@ function wholeDays(
   return toMs - fromMs < CACHED_MIN_MS ? undefined : { minTimeMs: fromMs, maxTimeMs: toMs - 1 };
 }
 
-function joined(
+async function joined(
   { join, query: { limit } }: ListRequest,
   lists: readonly ListResult<string>[],
-): ListResult<string> {
-  const all = join(lists.map(({ items }) => items));
+  signal: AbortSignal,
+): Promise<ListResult<string>> {
+  const all = await join(
+    lists.map(({ items }) => items),
+    signal,
+  );
   const items = limit > 0 ? all.slice(0, limit) : all;
   return {
     items,

@@ -57,7 +57,7 @@ export class SeriesCache {
           about: "series",
           // Unlimited, so the total can be checked against the series limit.
           query: { ...query, limit: 0 },
-          join: joinSeriesLists,
+          join: async (lists) => joinSeriesLists(lists),
           load: async (part, shared) => listed(await load(part, shared)),
         },
         signal,

@@ -12,3 +12,6 @@ export function answerJson(answer: unknown): string {
     );
   }
 }
+
+/** The most that a client accepts. A string of Node holds no more than half a gigabyte. */
+export const JSON_MAX_BYTES = 256 * 1024 * 1024;

@@ -1,12 +1,11 @@
 /** From what came back of a call to what was asked for, or to the error that it is. */
+
 import { OpError } from "../../base/errors.ts";
+import { finish, type Work } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { decodeFailure } from "./messages.ts";
 import { malformedAnswer, type Peer, remoteError } from "./peer-error.ts";
 import type { RpcResponse } from "./rpc-connection.ts";
-
-/** JSON is decoded in one go, and a string of Node holds no more than half a gigabyte. */
-export const JSON_MAX_BYTES = 256 * 1024 * 1024;
 
 export function bodyOf(response: RpcResponse): Buffer {
   if (response.kind === "bytes" && response.status === 200) return response.body;
@@ -14,10 +13,14 @@ export function bodyOf(response: RpcResponse): Buffer {
 }
 
 export function seriesOf(response: RpcResponse): EncodedSeriesSet {
+  return finish(seriesInSteps(response));
+}
+
+export function* seriesInSteps(response: RpcResponse): Work<EncodedSeriesSet> {
   if (response.kind !== "series") {
     throw new OpError("rpc-malformed-answer", "expected series, got another response type");
   }
-  const result = response.receiver.finish();
+  const result = yield* response.receiver.finishInSteps();
   if (result.kind === "set") return result.set;
   throw new OpError("rpc-malformed-answer", `the series set is malformed: ${result.message}`);
 }

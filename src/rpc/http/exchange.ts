@@ -1,10 +1,14 @@
 /** One request of another member and its answer, on node:http's objects. */
+
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { OpError } from "../../base/errors.ts";
+import type { Share } from "../../base/work.ts";
 import { answerFor, type ErrorAnswer } from "../../http/errors.ts";
+import { lengthOf } from "../../http/long-body.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { encodeSeriesSet, frameBlocks, frameSizeBytes } from "../../storage/series-set-frame.ts";
+import { encodeListAnswer } from "./list-answer.ts";
 import { encodeFailure } from "./messages.ts";
 import { PREAMBLE_HEADER } from "./protocol.ts";
 import type { RpcAnswer } from "./rpc-route.ts";
@@ -38,9 +42,14 @@ export function readBody(request: IncomingMessage): Promise<Buffer | undefined> 
   });
 }
 
-export async function sendAnswer(response: ServerResponse, answer: RpcAnswer): Promise<void> {
+export async function sendAnswer(
+  response: ServerResponse,
+  answer: RpcAnswer,
+  share: Share,
+): Promise<void> {
   if (answer.kind === "done") response.writeHead(204).end();
   else if (answer.kind === "json") sendText(response, 200, answer.text);
+  else if (answer.kind === "list") sendParts(response, await share.run(encodeListAnswer(answer)));
   else if (answer.kind === "bytes") sendBytes(response, answer.bytes, Buffer.from(answer.preamble));
   else await sendSeries(response, answer.set, Buffer.from(answer.preamble ?? "", "utf8"));
 }
@@ -109,4 +118,14 @@ async function drained(response: ServerResponse): Promise<void> {
     ended.abort();
     await Promise.allSettled(settled);
   }
+}
+
+function sendParts(response: ServerResponse, parts: readonly Buffer[]): void {
+  response.writeHead(200, {
+    "content-type": "application/json",
+    "content-length": lengthOf(parts),
+  });
+  response.cork();
+  for (const part of parts) response.write(part);
+  response.end();
 }

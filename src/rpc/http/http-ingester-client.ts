@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { perform } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type {
   LabelStatistics,
@@ -9,13 +10,14 @@ import type { LateSamples } from "../../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/queryable.ts";
 import type { IngesterClient, PushAnswer } from "../ingester.ts";
 import type { CallMetrics } from "../metrics.ts";
-import { bodyOf, JSON_MAX_BYTES, seriesOf } from "./answers.ts";
+import { JSON_MAX_BYTES } from "./answer-json.ts";
+import { bodyOf, seriesInSteps } from "./answers.ts";
 import {
   decodeLastSamples,
   decodeLateSamples,
+  decodeList,
   decodePushAnswer,
   decodeStatistics,
-  decodeStrings,
   decodeUserStats,
   encodeLabelsRequest,
   encodeLabelValuesRequest,
@@ -67,7 +69,7 @@ export class HttpIngesterClient implements IngesterClient {
   }
 
   select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    return this.#series("select", tenant, encodeSelectRequest(request), request.signal);
+    return this.#series("select", tenant, encodeSelectRequest(request), request);
   }
 
   labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
@@ -75,7 +77,7 @@ export class HttpIngesterClient implements IngesterClient {
     return this.#run(
       "labelNames",
       () => this.#reads.call(call),
-      (response) => decodeStrings(bodyOf(response)),
+      (response) => perform(decodeList(bodyOf(response)), request.share),
     );
   }
 
@@ -85,12 +87,12 @@ export class HttpIngesterClient implements IngesterClient {
     return this.#run(
       "labelValues",
       () => this.#reads.call(call),
-      (response) => decodeStrings(bodyOf(response)),
+      (response) => perform(decodeList(bodyOf(response)), request.share),
     );
   }
 
   series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    return this.#series("series", tenant, encodeSeriesRequest(request), request.signal);
+    return this.#series("series", tenant, encodeSeriesRequest(request), request);
   }
 
   labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
@@ -139,14 +141,18 @@ export class HttpIngesterClient implements IngesterClient {
     name: "select" | "series",
     tenant: string,
     body: string,
-    signal: AbortSignal | undefined,
+    { signal, share }: Pick<SelectRequest, "signal" | "share">,
   ): Promise<EncodedSeriesSet> {
     const call: OutgoingCall = {
       ...this.#read(name, tenant, body, signal),
       answerMaxBytes: this.#options.responseSizeMaxBytes,
       wantsSeries: true,
     };
-    return this.#run(name, () => this.#reads.call(call), seriesOf);
+    return this.#run(
+      name,
+      () => this.#reads.call(call),
+      (response) => perform(seriesInSteps(response), share),
+    );
   }
 
   #read(
@@ -168,7 +174,7 @@ export class HttpIngesterClient implements IngesterClient {
   #run<Response extends RpcResponse, Answer>(
     name: IngesterCall,
     call: () => Promise<Response>,
-    decode: (response: Response) => Answer,
+    decode: (response: Response) => Answer | Promise<Answer>,
   ): Promise<Answer> {
     return observedCall(this.#observer, OPERATIONS[name], call, decode);
   }

@@ -1,15 +1,16 @@
 import type { Clock } from "../../base/clock.ts";
+import { perform } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/queryable.ts";
 import type { CallMetrics } from "../metrics.ts";
 import type { BlocksAnswer, BlocksWanted, StoreGatewayClient } from "../store-gateway.ts";
-import { bodyOf, JSON_MAX_BYTES, preambleOf, seriesOf } from "./answers.ts";
+import { JSON_MAX_BYTES } from "./answer-json.ts";
+import { bodyOf, preambleOf, seriesInSteps } from "./answers.ts";
 import {
   encodeLabelsRequest,
   encodeLabelValuesRequest,
   encodeSelectRequest,
   encodeSeriesRequest,
-  stringsOf,
 } from "./messages.ts";
 import { observedCall } from "./observed-call.ts";
 import type { RpcClientOptions } from "./options.ts";
@@ -43,8 +44,8 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     tenant: string,
     request: SelectRequest & BlocksWanted,
   ): Promise<BlocksAnswer<EncodedSeriesSet>> {
-    const { blocks, signal } = request;
-    return this.#series("select", tenant, encodeSelectRequest(request, { blocks }), signal);
+    const { blocks } = request;
+    return this.#series("select", tenant, encodeSelectRequest(request, { blocks }), request);
   }
 
   labelNames(
@@ -54,7 +55,7 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     const { blocks, signal } = request;
     const body = encodeLabelsRequest(request, { blocks });
     return this.#run("labelNames", this.#call("labelNames", tenant, body, signal), (response) =>
-      decodeBlocksAnswer(bodyOf(response), stringsOf),
+      perform(decodeBlocksAnswer(bodyOf(response)), request.share),
     );
   }
 
@@ -66,7 +67,7 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     const { blocks, signal } = request;
     const body = encodeLabelValuesRequest(name, request, { blocks });
     return this.#run("labelValues", this.#call("labelValues", tenant, body, signal), (response) =>
-      decodeBlocksAnswer(bodyOf(response), stringsOf),
+      perform(decodeBlocksAnswer(bodyOf(response)), request.share),
     );
   }
 
@@ -74,8 +75,8 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     tenant: string,
     request: SeriesRequest & BlocksWanted,
   ): Promise<BlocksAnswer<EncodedSeriesSet>> {
-    const { blocks, signal } = request;
-    return this.#series("series", tenant, encodeSeriesRequest(request, { blocks }), signal);
+    const { blocks } = request;
+    return this.#series("series", tenant, encodeSeriesRequest(request, { blocks }), request);
   }
 
   /** Calls under way may finish; later ones are refused. */
@@ -87,15 +88,15 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     name: "select" | "series",
     tenant: string,
     body: string,
-    signal: AbortSignal | undefined,
+    { signal, share }: Pick<SelectRequest, "signal" | "share">,
   ): Promise<BlocksAnswer<EncodedSeriesSet>> {
     const call: OutgoingCall = {
       ...this.#call(name, tenant, body, signal),
       answerMaxBytes: this.#options.responseSizeMaxBytes,
       wantsSeries: true,
     };
-    return this.#run(name, call, (response) => {
-      const answer = seriesOf(response);
+    return this.#run(name, call, async (response) => {
+      const answer = await perform(seriesInSteps(response), share);
       return { ...decodeBlocksRead(preambleOf(response)), answer };
     });
   }
@@ -119,7 +120,7 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
   #run<Answer>(
     name: StoreGatewayCall,
     call: OutgoingCall,
-    decode: (response: RpcResponse) => Answer,
+    decode: (response: RpcResponse) => Answer | Promise<Answer>,
   ): Promise<Answer> {
     const connection = this.#connection;
     return observedCall(

@@ -83,7 +83,7 @@ export class IncomingStream {
 export function streamAnswer(answer: RpcAnswer): StreamAnswer {
   if (answer.kind === "done") return { status: 204, text: "" };
   if (answer.kind === "json") return { status: 200, text: answer.text };
-  if (answer.kind === "series") {
+  if (answer.kind === "series" || answer.kind === "list") {
     throw new OpError("rpc-malformed-request", "this call cannot be made on a stream");
   }
   const { preamble: text, bytes } = answer;

@@ -1,5 +1,6 @@
 import type { IngesterClient } from "../ingester.ts";
 import { answerJson } from "./answer-json.ts";
+import { listAnswer } from "./list-answer.ts";
 import {
   decodeLabelsRequest,
   decodeLabelValuesRequest,
@@ -31,11 +32,11 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
       set: await ingester.select(tenant, decodeSelectRequest(body, signal)),
     })),
     forTenant("labelNames", async ({ tenant, body, signal }) =>
-      jsonOf(await ingester.labelNames(tenant, decodeLabelsRequest(body, signal))),
+      listAnswer(await ingester.labelNames(tenant, decodeLabelsRequest(body, signal))),
     ),
     forTenant("labelValues", async ({ tenant, body, signal }) => {
       const { name, request } = decodeLabelValuesRequest(body, signal);
-      return jsonOf(await ingester.labelValues(tenant, name, request));
+      return listAnswer(await ingester.labelValues(tenant, name, request));
     }),
     forTenant("series", async ({ tenant, body, signal }) => ({
       kind: "series",

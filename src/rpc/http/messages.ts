@@ -2,8 +2,10 @@
  * Requests and answers as JSON. Pushes and the answers to `select` are frames instead: docs/formats.
  * What comes from another process is checked field by field; what is wrong is an OpError that says where.
  */
+
 import { z } from "zod";
 import { OpError } from "../../base/errors.ts";
+import type { Work } from "../../base/work.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import type {
   LabelStatistics,
@@ -20,6 +22,7 @@ import {
 } from "../../storage/queryable.ts";
 import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
 import type { PushAnswer } from "../ingester.ts";
+import { splitListAnswer } from "./list-answer.ts";
 
 const count = z.int().nonnegative();
 
@@ -58,7 +61,7 @@ const matchRequest = z.object({
 });
 
 const labelsRequest = matchRequest.extend({ limit: count });
-const seriesRequest = matchRequest.extend({ seriesMax: count });
+const seriesRequest = matchRequest.extend({ seriesMax: count, limit: count.optional() });
 const labelValuesRequest = labelsRequest.extend({ name: z.string() });
 
 const statisticsRequest = z.object({
@@ -187,7 +190,9 @@ export function decodeLabelValuesRequest(
 }
 
 export function encodeSeriesRequest(request: SeriesRequest, more: object = {}): string {
-  return JSON.stringify({ ...matchFields(request), seriesMax: request.seriesMax, ...more });
+  // `limit` is a hint: a release that does not know it ignores it and returns every series.
+  const { seriesMax, limit } = request;
+  return JSON.stringify({ ...matchFields(request), seriesMax, limit, ...more });
 }
 
 export function decodeSeriesRequest(body: Buffer, signal: AbortSignal): SeriesRequest {
@@ -258,6 +263,10 @@ export function decodeUserStats(body: Buffer): readonly UserStats[] {
 /** Names or values of labels: there may be a million, so they are checked by a plain loop. */
 export function decodeStrings(body: Buffer): string[] {
   return stringsOf(json("answer", body));
+}
+
+export function* decodeList(body: Buffer): Work<string[]> {
+  return (yield* splitListAnswer(body)).items ?? decodeStrings(body);
 }
 
 export function stringsOf(texts: unknown): string[] {

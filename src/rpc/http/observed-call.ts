@@ -16,7 +16,7 @@ export async function observedCall<Response extends RpcResponse, Answer>(
   { peer, clock, metrics }: CallObserver,
   operation: string,
   call: () => Promise<Response>,
-  decode: (response: Response) => Answer,
+  decode: (response: Response) => Answer | Promise<Answer>,
 ): Promise<Answer> {
   const startMs = clock.monotonicMs();
   let outcome = "error";
@@ -25,7 +25,7 @@ export async function observedCall<Response extends RpcResponse, Answer>(
     const status = response.kind === "series" ? 200 : response.status;
     outcome = `${Math.trunc(status / 100)}xx`;
     if (response.kind === "bytes" && status >= 300) throw failureOf(peer, response);
-    return decode(response);
+    return await decode(response);
   } catch (error) {
     if (error instanceof OpError && error.code === "canceled") outcome = "cancel";
     throw withPeer(error, peer);

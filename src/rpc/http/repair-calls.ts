@@ -9,8 +9,8 @@ import {
   type RepairPlan,
   type RepairPlanRequest,
 } from "../repair.ts";
-import { answerJson } from "./answer-json.ts";
-import { bodyOf, failureOf, JSON_MAX_BYTES, preambleOf, seriesOf, withPeer } from "./answers.ts";
+import { answerJson, JSON_MAX_BYTES } from "./answer-json.ts";
+import { bodyOf, failureOf, preambleOf, seriesOf, withPeer } from "./answers.ts";
 import { parsed } from "./messages.ts";
 import type { RpcClientOptions } from "./options.ts";
 import type { Peer } from "./peer-error.ts";

@@ -22,7 +22,16 @@ export interface RpcCall {
   readonly signal: AbortSignal;
 }
 
+/** JSON in three parts; see list-answer.ts. */
+export interface ListAnswer {
+  readonly kind: "list";
+  readonly before: string;
+  readonly items: readonly string[];
+  readonly after: string;
+}
+
 export type RpcAnswer =
+  | ListAnswer
   | { readonly kind: "done" }
   | { readonly kind: "json"; readonly text: string }
   /** `preamble`: JSON about the bytes, sent before them. */

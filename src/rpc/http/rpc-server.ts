@@ -5,6 +5,7 @@
  *
  *   life of a call   head arrives → secret, version, cluster, life → path → tenant → size → body → route → answer
  */
+
 import { once } from "node:events";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
@@ -14,6 +15,7 @@ import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { Turns } from "../../base/turns.ts";
 import { lingerAfter } from "../../http/body.ts";
 import { listenError } from "../../http/listen-error.ts";
 import type { HttpMetrics, RouteMetrics } from "../../http/metrics.ts";
@@ -74,6 +76,7 @@ const HEALTH: RpcRoute = {
 export class RpcServer {
   readonly #options: RpcServerOptions;
   readonly #clock: Clock;
+  readonly #turns: Turns;
   readonly #logger: Logger;
   readonly #httpMetrics: Pick<HttpMetrics, "forRoute">;
   readonly #metrics: RpcServerMetrics;
@@ -92,6 +95,7 @@ export class RpcServer {
   constructor(options: RpcServerOptions, deps: RpcServerDependencies) {
     this.#options = options;
     this.#clock = deps.clock;
+    this.#turns = new Turns(deps.clock);
     this.#logger = deps.logger;
     this.#httpMetrics = deps.httpMetrics;
     this.#metrics = newRpcServerMetrics(deps.registry, () => this.#sockets.size);
@@ -313,7 +317,8 @@ export class RpcServer {
       const body = await readBody(request);
       if (body === undefined) return;
       const answer = await endpoint.route.answer({ tenant, body, signal: gone.signal });
-      if (!response.destroyed) await sendAnswer(response, answer);
+      if (!response.destroyed)
+        await sendAnswer(response, answer, this.#turns.shareOf(tenant, gone.signal));
     } catch (error) {
       this.#fail(error, call, response);
     } finally {

@@ -2,7 +2,8 @@ import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
 import type { Queryable } from "../../storage/queryable.ts";
 import { type CallMetrics, sidecarCallMetrics } from "../metrics.ts";
-import { bodyOf, JSON_MAX_BYTES, seriesOf } from "./answers.ts";
+import { JSON_MAX_BYTES } from "./answer-json.ts";
+import { bodyOf, seriesOf } from "./answers.ts";
 import { ClientPool } from "./client-pool.ts";
 import {
   decodeStrings,

@@ -1,8 +1,10 @@
 /** What a call to a store-gateway has beside what one to an ingester has: the blocks that are meant, and what became of each. */
 import { z } from "zod";
+import type { Work } from "../../base/work.ts";
 import type { BlocksAnswer, BlocksWanted } from "../store-gateway.ts";
-import { answerJson } from "./answer-json.ts";
-import { parsed } from "./messages.ts";
+import { listAnswer, splitListAnswer } from "./list-answer.ts";
+import { parsed, stringsOf } from "./messages.ts";
+import type { ListAnswer } from "./rpc-route.ts";
 
 const count = z.int().nonnegative();
 
@@ -31,15 +33,13 @@ export function decodeBlocksRead(preamble: Buffer): BlocksRead {
   return parsed("answer", blocksRead, preamble);
 }
 
-export function encodeBlocksAnswer(read: BlocksRead, answer: unknown): string {
+export function encodeBlocksAnswer(read: BlocksRead, answer: readonly string[]): ListAnswer {
   const { blocks, failures, cost } = read;
-  return answerJson({ blocks, failures, cost, answer });
+  return listAnswer(answer, { key: "answer", rest: { blocks, failures, cost } });
 }
 
-export function decodeBlocksAnswer<Answer>(
-  body: Buffer,
-  answerOf: (value: unknown) => Answer,
-): BlocksAnswer<Answer> {
-  const { answer, ...read } = parsed("answer", blocksAnswer, body);
-  return { ...read, answer: answerOf(answer) };
+export function* decodeBlocksAnswer(body: Buffer): Work<BlocksAnswer<string[]>> {
+  const { items, rest } = yield* splitListAnswer(body, { key: "answer", nextKey: "blocks" });
+  const { answer, ...read } = parsed("answer", blocksAnswer, rest);
+  return { ...read, answer: items ?? stringsOf(answer) };
 }

@@ -10,7 +10,7 @@ import {
   STORE_GATEWAY_PATHS,
   type StoreGatewayCall,
 } from "./protocol.ts";
-import type { RpcAnswer, RpcRoute } from "./rpc-route.ts";
+import type { RpcRoute } from "./rpc-route.ts";
 import {
   decodeBlocksWanted,
   encodeBlocksAnswer,
@@ -28,13 +28,13 @@ export function storeGatewayRoutes(gateway: StoreGatewayClient): RpcRoute[] {
     route("labelNames", async ({ tenant, body, signal }) => {
       const request = { ...decodeLabelsRequest(body, signal), ...decodeBlocksWanted(body) };
       const { answer, ...read } = await gateway.labelNames(tenant, request);
-      return json(encodeBlocksAnswer(read, answer));
+      return encodeBlocksAnswer(read, answer);
     }),
     route("labelValues", async ({ tenant, body, signal }) => {
       const { name, request } = decodeLabelValuesRequest(body, signal);
       const wanted = { ...request, ...decodeBlocksWanted(body) };
       const { answer, ...read } = await gateway.labelValues(tenant, name, wanted);
-      return json(encodeBlocksAnswer(read, answer));
+      return encodeBlocksAnswer(read, answer);
     }),
     route("series", async ({ tenant, body, signal }) => {
       const request = { ...decodeSeriesRequest(body, signal), ...decodeBlocksWanted(body) };
@@ -52,8 +52,4 @@ function route(call: StoreGatewayCall, answer: RpcRoute["answer"]): RpcRoute {
     forTenant: true,
     answer,
   };
-}
-
-function json(text: string): RpcAnswer {
-  return { kind: "json", text };
 }

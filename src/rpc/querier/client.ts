@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import { Turns } from "../../base/turns.ts";
 import type {
   LabelsQuery,
   ListResult,
@@ -12,7 +13,8 @@ import type {
 } from "../../query/service.ts";
 import { addChildStats, type QueryStats } from "../../query/stats.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
-import { bodyOf, JSON_MAX_BYTES, preambleOf } from "../http/answers.ts";
+import { JSON_MAX_BYTES } from "../http/answer-json.ts";
+import { bodyOf, preambleOf } from "../http/answers.ts";
 import { type CallObserver, observedCall } from "../http/observed-call.ts";
 import type { RpcClientOptions } from "../http/options.ts";
 import { OutgoingStreams } from "../http/outgoing-stream.ts";
@@ -56,6 +58,7 @@ export interface HttpQuerierClientDependencies {
 /** A remote querier. Its errors pass through unchanged; transport errors name the querier. */
 export class HttpQuerierClient implements QuerierClient {
   readonly #options: RpcClientOptions;
+  readonly #turns: Turns;
   readonly #observer: CallObserver;
   readonly #queries: OutgoingStreams;
   readonly #connection: RpcConnection;
@@ -64,6 +67,7 @@ export class HttpQuerierClient implements QuerierClient {
     this.#options = options;
     const querier: Peer = { ...peer, component: "querier" };
     this.#observer = { ...deps, peer: querier };
+    this.#turns = new Turns(this.#observer.clock);
     const streams = {
       path: QUERIER_PATHS.query,
       timeoutMs: options.readTimeoutMs + DEADLINE_GRACE_MS,
@@ -113,7 +117,7 @@ export class HttpQuerierClient implements QuerierClient {
   ): Promise<ListResult<string>> {
     const body = encodeLabelsQuery(request);
     return this.#call("labelNames", { tenant, body, signal }, (response) =>
-      decodeListResult(bodyOf(response)),
+      this.#turns.shareOf(tenant, signal).run(decodeListResult(bodyOf(response))),
     );
   }
 
@@ -125,7 +129,7 @@ export class HttpQuerierClient implements QuerierClient {
   ): Promise<ListResult<string>> {
     const body = encodeLabelValuesQuery(name, request);
     return this.#call("labelValues", { tenant, body, signal }, (response) =>
-      decodeListResult(bodyOf(response)),
+      this.#turns.shareOf(tenant, signal).run(decodeListResult(bodyOf(response))),
     );
   }
 
@@ -149,7 +153,7 @@ export class HttpQuerierClient implements QuerierClient {
   #call<Result>(
     name: QuerierCall,
     request: Pick<OutgoingCall, "tenant" | "body" | "signal">,
-    decode: (response: RpcResponse) => Result,
+    decode: (response: RpcResponse) => Result | Promise<Result>,
   ): Promise<Result> {
     const { readTimeoutMs: timeoutMs, responseSizeMaxBytes } = this.#options;
     const isText = name === "labelNames" || name === "labelValues";

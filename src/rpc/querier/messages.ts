@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { OpError } from "../../base/errors.ts";
-import { listJson } from "../../query/list-json.ts";
+import type { Work } from "../../base/work.ts";
 import type {
   LabelsQuery,
   ListResult,
@@ -14,7 +14,9 @@ import type {
 } from "../../query/service.ts";
 import type { ChildStats, QueryStats } from "../../query/stats.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
+import { listAnswer, splitListAnswer } from "../http/list-answer.ts";
 import { matcher, parsed, queryShard, stringsOf } from "../http/messages.ts";
+import type { ListAnswer } from "../http/rpc-route.ts";
 
 const texts = z.array(z.string());
 const count = z.int().nonnegative();
@@ -221,13 +223,14 @@ export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadResult,
 
 export type WithStats<Result> = Result & { readonly stats: ChildStats };
 
-export function encodeListResult(result: ListResult<string>): string {
-  return listJson(result);
+export function encodeListResult({ items, truncated, warnings }: ListResult<string>): ListAnswer {
+  return listAnswer(items, { key: "items", rest: { truncated, warnings } });
 }
 
-export function decodeListResult(body: Buffer): ListResult<string> {
-  const { items, ...rest } = parsed("answer", listResult, body);
-  return { ...rest, items: stringsOf(items) };
+export function* decodeListResult(body: Buffer): Work<ListResult<string>> {
+  const { items, rest } = yield* splitListAnswer(body, { key: "items", nextKey: "truncated" });
+  const result = parsed("answer", listResult, rest);
+  return { ...result, items: items ?? stringsOf(result.items) };
 }
 
 export function encodeListStatus({ truncated, warnings }: ListStatus): string {

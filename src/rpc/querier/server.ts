@@ -61,12 +61,12 @@ export class QuerierServer {
       }),
       this.#route("labelNames", async ({ tenant, body, signal }) => {
         const found = await querier.labelNames(tenant, decodeLabelsQuery(body), signal);
-        return { kind: "json", text: encodeListResult(found) };
+        return encodeListResult(found);
       }),
       this.#route("labelValues", async ({ tenant, body, signal }) => {
         const { name, query } = decodeLabelValuesQuery(body);
         const found = await querier.labelValues(tenant, name, query, signal);
-        return { kind: "json", text: encodeListResult(found) };
+        return encodeListResult(found);
       }),
       this.#route("series", async ({ tenant, body, signal }) => {
         const { body: bytes, ...rest } = await querier.series(

@@ -1,15 +1,17 @@
 import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
+import { inSteps, perform, type Work } from "../../base/work.ts";
 import { INDEX_MAGIC, INDEX_VERSION } from "./block-files.ts";
 import { HashedSeriesCache } from "./hashed-series.ts";
 import { type IndexToc, readToc } from "./index-toc.ts";
 import { PostingsTable } from "./postings-table.ts";
-import { readRanges } from "./read-ranges.ts";
+import { type ReadContext, readRanges } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 import { scanSection, textEnd } from "./section-scan.ts";
 
 /** Every so many symbols, the place of one is kept. */
 const SYMBOLS_SAMPLED = 32;
+const STEP_SYMBOLS = 4096;
 /** Symbols are read from a disk, where a request costs less than this many bytes. */
 const GAP_BYTES_MAX = 32 * 1024;
 
@@ -81,8 +83,9 @@ export class BlockHeader {
   }
 
   /** Texts of `symbols`, which ascend, one behind the other. */
-  async texts(symbols: Uint32Array, signal?: AbortSignal): Promise<Texts> {
-    const groups = this.#groupsOf(symbols);
+  async texts(symbols: Uint32Array, { signal, share }: ReadContext = {}): Promise<Texts> {
+    const groups = await perform(this.#groupsOf(symbols), share);
+    let sizeBytes = 0;
     const offsets = new Uint32Array(symbols.length + 1);
     // A view per symbol would exhaust the heap at some ten million symbols.
     const begins = new Uint32Array(symbols.length);
@@ -100,32 +103,39 @@ export class BlockHeader {
           if (symbol !== symbols[at]) continue;
           begins[at] = reader.at - length;
           offsets[at + 1] = length;
+          sizeBytes += length;
           if (++at === symbols.length || (symbols[at] as number) >= first + SYMBOLS_SAMPLED) break;
         }
       },
-      { gapBytesMax: GAP_BYTES_MAX, signal },
+      { gapBytesMax: GAP_BYTES_MAX, signal, share },
     );
-    const bytes = new Uint8Array(offsets.reduce((sum, length) => sum + length, 0));
-    for (let i = 0, group = -1, to = 0; i < symbols.length; i++) {
-      if (i === groups.firsts[group + 1]) group++;
-      const source = groupBytes[group] as Uint8Array;
-      const end = (begins[i] as number) + (offsets[i + 1] as number);
-      for (let from = begins[i] as number; from < end; from++) bytes[to++] = source[from] as number;
-      offsets[i + 1] = to;
-    }
+    await share?.reserve(2 * sizeBytes + 8 * symbols.length);
+    const bytes = new Uint8Array(sizeBytes);
+    let [group, to] = [-1, 0];
+    const copying = inSteps(symbols.length, STEP_SYMBOLS, (first, last) => {
+      for (let i = first; i < last; i++) {
+        if (i === groups.firsts[group + 1]) group++;
+        const source = groupBytes[group] as Uint8Array;
+        const end = (begins[i] as number) + (offsets[i + 1] as number);
+        for (let from = begins[i] as number; from < end; from++)
+          bytes[to++] = source[from] as number;
+        offsets[i + 1] = to;
+      }
+    });
+    await perform(copying, share);
     return { bytes, offsets };
   }
 
   /** Names for the symbols that labels have as their names: there are few of them, and each is read once. */
   async labelNames(
     symbols: Iterable<number>,
-    signal?: AbortSignal,
+    context?: ReadContext,
   ): Promise<ReadonlyMap<number, string>> {
     const unknown = Uint32Array.from(symbols)
       .filter((symbol) => !this.#labelNames.has(symbol))
       .sort();
     if (unknown.length > 0) {
-      const { bytes, offsets } = await this.texts(unknown, signal);
+      const { bytes, offsets } = await this.texts(unknown, context);
       const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
       unknown.forEach((symbol, i) => {
         this.#labelNames.set(symbol, text.toString("utf8", offsets[i], offsets[i + 1]));
@@ -154,15 +164,17 @@ export class BlockHeader {
     return { bytes: bytes.subarray(0, to), offsets };
   }
 
-  #groupsOf(symbols: Uint32Array): SymbolGroups {
+  *#groupsOf(symbols: Uint32Array): Work<SymbolGroups> {
     const groups: number[] = [];
     const firsts: number[] = [];
-    for (let i = 0; i < symbols.length; i++) {
-      const group = Math.floor((symbols[i] as number) / SYMBOLS_SAMPLED);
-      if (group === groups.at(-1)) continue;
-      groups.push(group);
-      firsts.push(i);
-    }
+    yield* inSteps(symbols.length, 8 * STEP_SYMBOLS, (from, to) => {
+      for (let i = from; i < to; i++) {
+        const group = Math.floor((symbols[i] as number) / SYMBOLS_SAMPLED);
+        if (group === groups.at(-1)) continue;
+        groups.push(group);
+        firsts.push(i);
+      }
+    });
     return {
       groups,
       firsts,

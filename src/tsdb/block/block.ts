@@ -1,8 +1,9 @@
-import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
+import { STRING_BYTES } from "../../base/text-column.ts";
+import { perform } from "../../base/work.ts";
 import {
   type CompiledMatcher,
-  compileMatcher,
+  compileSetsInSteps,
   type PatternCache,
 } from "../../model/compiled-matcher.ts";
 import { MatcherTests } from "../../model/matcher-tests.ts";
@@ -16,16 +17,18 @@ import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/
 import { checkSelectLimits } from "../../storage/select-limits.ts";
 import { QUERY_SHARDS_MAX, shardOfSeries } from "../../storage/series-shard.ts";
 import { queryWindows } from "../downsample/query-windows.ts";
-import { overlap, union } from "../head/postings.ts";
+import { overlap } from "../head/postings.ts";
+import { RefSet } from "../head/ref-set.ts";
 import { BlockHeader, type Texts } from "./block-header.ts";
 import type { BlockMeta } from "./block-meta.ts";
 import { type HashedSeries, refsOfShard } from "./hashed-series.ts";
 import { ChunkMerger } from "./merge-chunks.ts";
 import { readChunks } from "./read-chunks.ts";
-import { readPostings, selectSeries } from "./select-series.ts";
+import type { ReadContext } from "./read-ranges.ts";
+import { PostingsRanges, readPostings, refEndOf, selectSeries } from "./select-series.ts";
 import { type EntryFilter, readSeriesEntries, type SeriesEntries } from "./series-entries.ts";
 import type { SeriesSource } from "./series-source.ts";
-import { nameSymbols, readLabelTexts } from "./series-texts.ts";
+import { nameSymbols, readLabelTexts, valueTexts } from "./series-texts.ts";
 import { type ClippedSet, withoutTombstonedWindows } from "./tombstoned-windows.ts";
 import type { TimeRange, Tombstones } from "./tombstones.ts";
 
@@ -89,7 +92,7 @@ export class Block implements SeriesSource {
 
   /** Series that satisfy all matchers, by the refs under which tombstones name them. */
   async refs(matchers: readonly Matcher[], signal?: AbortSignal): Promise<Uint32Array> {
-    return await this.#selectRefs([matchers], signal);
+    return await this.#selectRefs([matchers], { signal });
   }
 
   /** Those of `refs`, which ascend, that have chunks in the range. */
@@ -117,22 +120,23 @@ export class Block implements SeriesSource {
 
   /** As a head answers it: series in the order of their labels. */
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
-    const { limits, signal, hints } = request;
+    const { limits, signal, share, hints } = request;
+    const context = { signal, share };
     const resolutionMs = this.meta.thanos?.resolutionMs ?? 0;
-    const found = await this.#selectRefs([request.matchers], signal);
+    const found = await this.#selectRefs([request.matchers], context);
     const { shard } = request;
     const refs =
       shard === undefined
         ? found
         : refsOfShard(await this.header.hashedSeries.of(found, () => this.#hashed(found)), shard);
     const range = withWholeWindows(request, resolutionMs);
-    const entries = await this.#entries(refs, range, signal, ({ series, chunks }) => {
+    const entries = await this.#entries(refs, range, context, ({ series, chunks }) => {
       checkSelectLimits({ series, chunks }, limits);
       return true;
     });
-    const labels = await readLabelTexts(this.header, entries, request.labelsWanted, signal);
+    const labels = await readLabelTexts(this.header, entries, request.labelsWanted, context);
     const { set } = await this.#withChunks(entries, labels, {
-      signal,
+      ...context,
       onBytes: (bytes) => checkSelectLimits({ series: 0, bytes }, limits),
     });
     return resolutionMs === 0
@@ -141,13 +145,14 @@ export class Block implements SeriesSource {
   }
 
   /** As in Prometheus, times play no part in names and values of labels. */
-  async labelNames({ matcherSets, limit, signal }: LabelsRequest): Promise<string[]> {
+  async labelNames({ matcherSets, limit, signal, share }: LabelsRequest): Promise<string[]> {
+    const context = { signal, share };
     const names = this.header.postings.names();
-    if (selectsAll(this.#compileSets(matcherSets))) return cut(names, limit);
-    const refs = await this.#selectRefs(matcherSets, signal);
-    const { labels } = await this.#entries(refs, ALL_TIME, signal);
-    const symbols = nameSymbols(labels);
-    const texts = await this.header.labelNames(symbols, signal);
+    if (selectsAll(await this.#compileSets(matcherSets, context))) return cut(names, limit);
+    const refs = await this.#selectRefs(matcherSets, context);
+    const { labels } = await this.#entries(refs, ALL_TIME, context);
+    const symbols = await perform(nameSymbols(labels), share);
+    const texts = await this.header.labelNames(symbols, context);
     const used = new Set([...symbols].map((symbol) => texts.get(symbol)));
     return cut(
       names.filter((name) => used.has(name)),
@@ -157,33 +162,47 @@ export class Block implements SeriesSource {
 
   async labelValues(
     name: string,
-    { matcherSets, limit, signal }: LabelsRequest,
+    { matcherSets, limit, signal, share }: LabelsRequest,
   ): Promise<string[]> {
-    const isAll = selectsAll(this.#compileSets(matcherSets));
-    const refs = isAll ? undefined : await this.#selectRefs(matcherSets, signal);
+    const context = { signal, share };
+    const isAll = selectsAll(await this.#compileSets(matcherSets, context));
+    const refs = isAll ? undefined : await this.#selectRefs(matcherSets, context);
     const { postings } = this.header;
     if (refs !== undefined && refs.length * ENTRY_BYTES < postings.sizeBytes(name)) {
-      return cut(await this.#valuesOf(name, refs, signal), limit);
+      return cut(await this.#valuesOf(name, refs, context), limit);
     }
     const values: string[] = [];
-    for await (const places of postings.values(name, { signal })) {
-      const lists = refs && (await readPostings(this.index, places, signal));
+    for await (const places of postings.values(name, context)) {
+      const isUsed = new Uint8Array(places.length).fill(1);
+      if (refs !== undefined) {
+        const mark = (i: number, list: Uint32Array): void => {
+          if (!overlap(list, refs)) isUsed[i] = 0;
+        };
+        await readPostings(this.index, new PostingsRanges(places), mark, context);
+      }
+      let sizeBytes = 0;
       places.forEach(({ value }, i) => {
-        if (refs === undefined || overlap(lists?.[i] as Uint32Array, refs)) values.push(value);
+        if (isUsed[i] === 0) return;
+        values.push(value);
+        sizeBytes += STRING_BYTES + value.length;
       });
       if (limit > 0 && values.length >= limit) break;
+      await share?.reserve(sizeBytes);
     }
     return cut(values, limit);
   }
 
   async series(request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const { seriesMax, signal } = request;
-    const refs = await this.#selectRefs(request.matcherSets, signal);
-    const entries = await this.#entries(refs, request, signal, ({ series }) => {
+    const { seriesMax, limit = 0, signal, share } = request;
+    const context = { signal, share };
+    const refs = await this.#selectRefs(request.matcherSets, context);
+    // Entries are in the order of labels.
+    const wanted = { minTimeMs: request.minTimeMs, maxTimeMs: request.maxTimeMs, limit };
+    const entries = await this.#entries(refs, wanted, context, ({ series }) => {
       checkSelectLimits({ series }, { seriesMax, chunksMax: 0, chunkBytesMax: 0 });
       return true;
     });
-    return withoutChunks(await readLabelTexts(this.header, entries, undefined, signal));
+    return withoutChunks(await readLabelTexts(this.header, entries, undefined, context));
   }
 
   async *symbols(): AsyncGenerator<Uint8Array[]> {
@@ -235,7 +254,7 @@ export class Block implements SeriesSource {
   async #withChunks(
     entries: SeriesEntries,
     labels: Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets" | "labels" | "labelOffsets">,
-    options: { signal?: AbortSignal | undefined; onBytes?: (bytes: number) => void } = {},
+    options: ReadContext & { onBytes?: (bytes: number) => void } = {},
   ): Promise<ClippedSet> {
     const chunkBytesMax = this.meta.thanos?.indexStats?.chunkMaxBytes;
     const chunks = await readChunks(this.segments, entries.chunkRefs, {
@@ -257,39 +276,39 @@ export class Block implements SeriesSource {
 
   async #entries(
     refs: Uint32Array,
-    { minTimeMs, maxTimeMs }: { readonly minTimeMs: number; readonly maxTimeMs: number },
-    signal?: AbortSignal,
+    { minTimeMs, maxTimeMs, limit }: Pick<EntryFilter, "minTimeMs" | "maxTimeMs" | "limit">,
+    context?: ReadContext,
     goOn?: EntryFilter["goOn"],
   ): Promise<SeriesEntries> {
-    const filter = { minTimeMs, maxTimeMs, tombstones: this.#tombstones, ...(goOn && { goOn }) };
-    return await readSeriesEntries(this, refs, filter, signal);
+    const filter = {
+      minTimeMs,
+      maxTimeMs,
+      limit,
+      tombstones: this.#tombstones,
+      ...(goOn && { goOn }),
+    };
+    return await readSeriesEntries(this, refs, filter, context);
   }
 
   /** Values that the series have, found in the series themselves. */
-  async #valuesOf(name: string, refs: Uint32Array, signal?: AbortSignal): Promise<string[]> {
-    const entries = await this.#entries(refs, ALL_TIME, signal);
-    const found = await readLabelTexts(this.header, entries, [name], signal);
-    const { symbolBytes, symbolOffsets, labels } = found;
-    // Symbols are numbered in byte order.
-    const sorted = labels.filter((_, at) => at % 2 === 1).sort();
-    const text = Buffer.from(symbolBytes.buffer, symbolBytes.byteOffset, symbolBytes.length);
-    return Array.from(
-      sorted.filter((symbol, i) => symbol !== sorted[i - 1]),
-      (symbol) => text.toString("utf8", symbolOffsets[symbol], symbolOffsets[symbol + 1]),
-    );
+  async #valuesOf(name: string, refs: Uint32Array, context: ReadContext): Promise<string[]> {
+    const entries = await this.#entries(refs, ALL_TIME, context);
+    const found = await readLabelTexts(this.header, entries, [name], context);
+    return await perform(valueTexts(found), context.share);
   }
 
   /** Series that satisfy one of the sets; all for none. */
   async #selectRefs(
     sets: readonly (readonly Matcher[])[],
-    signal: AbortSignal | undefined,
+    context: ReadContext,
   ): Promise<Uint32Array> {
-    const compiled = this.#compileSets(sets);
-    if (selectsAll(compiled)) return await selectSeries(this, [], signal);
-    const found: Uint32Array[] = [];
+    const compiled = await this.#compileSets(sets, context);
+    if (selectsAll(compiled)) return await selectSeries(this, [], context);
+    if (compiled.length === 1) return await selectSeries(this, compiled.flat(), context);
+    const all = new RefSet(refEndOf(this.header));
     const tests = new MatcherTests();
-    for (const matchers of compiled) found.push(await selectSeries(this, matchers, signal, tests));
-    return found.length === 1 ? (found[0] as Uint32Array) : union(found);
+    for (const matchers of compiled) all.add(await selectSeries(this, matchers, context, tests));
+    return await perform(all.toRefs(), context.share);
   }
 
   /** With the hash that says which shard they are in. */
@@ -308,8 +327,11 @@ export class Block implements SeriesSource {
     return { refs: kept.slice(0, count), hashes: hashed.slice(0, count) };
   }
 
-  #compileSets(sets: readonly (readonly Matcher[])[]): CompiledMatcher[][] {
-    return sets.map((set) => set.map((matcher) => compileMatcher(matcher, this.#patterns)));
+  async #compileSets(
+    sets: readonly (readonly Matcher[])[],
+    { share }: ReadContext,
+  ): Promise<CompiledMatcher[][]> {
+    return await perform(compileSetsInSteps(sets, this.#patterns), share);
   }
 }
 

@@ -1,14 +1,16 @@
 import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
+import { inSteps, perform } from "../../base/work.ts";
 import { blockTooLarge, MAP_ENTRIES_MAX } from "./block-limits.ts";
 import type { IndexToc } from "./index-toc.ts";
-import { readRanges } from "./read-ranges.ts";
+import { type ReadContext, readRanges } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 import { scanSection, textEnd } from "./section-scan.ts";
 
 /** Of the values of a name, the first and every so manieth is in memory. */
 const VALUES_SAMPLED = 32;
+const STEP_GROUPS = 16;
 /** Length, count and checksum of postings; each series takes 4 bytes. */
 const FRAME_BYTES = 12;
 const GAP_BYTES_MAX = 32 * 1024;
@@ -126,8 +128,8 @@ export class PostingsTable {
   }
 
   /** Postings of all series. */
-  async all(signal?: AbortSignal): Promise<PostingsPlace | undefined> {
-    const [place] = await this.find("", [""], signal);
+  async all(context?: ReadContext): Promise<PostingsPlace | undefined> {
+    const [place] = await this.find("", [""], context);
     return place;
   }
 
@@ -135,17 +137,20 @@ export class PostingsTable {
   async find(
     name: string,
     values: readonly string[],
-    signal?: AbortSignal,
+    { signal, share }: ReadContext = {},
   ): Promise<PostingsPlace[]> {
     const samples = this.#names.get(name);
     if (samples === undefined) return [];
     const groups = new Map<number, Set<string>>();
-    for (const value of values) {
-      const group = this.#groupOf(samples, Buffer.from(value, "utf8"));
-      if (group < samples.from) continue;
-      const wanted = groups.get(group) ?? new Set();
-      groups.set(group, wanted.add(value));
-    }
+    const grouping = inSteps(values.length, 64, (from, to) => {
+      for (const value of values.slice(from, to)) {
+        const group = this.#groupOf(samples, Buffer.from(value, "utf8"));
+        if (group < samples.from) continue;
+        const wanted = groups.get(group) ?? new Set();
+        groups.set(group, wanted.add(value));
+      }
+    });
+    await perform(grouping, share);
     const sorted = [...groups].sort(([a], [b]) => a - b);
     const found: PostingsPlace[][] = [];
     await readRanges(
@@ -161,7 +166,7 @@ export class PostingsTable {
           wanted.has(value),
         );
       },
-      { gapBytesMax: GAP_BYTES_MAX, signal },
+      { gapBytesMax: GAP_BYTES_MAX, signal, share },
     );
     return found.flat();
   }
@@ -169,7 +174,7 @@ export class PostingsTable {
   /** All values of a name that begin with `prefix`, in byte order, in batches. */
   async *values(
     name: string,
-    { prefix = "", signal }: { prefix?: string | undefined; signal?: AbortSignal | undefined } = {},
+    { prefix = "", signal, share }: ReadContext & { prefix?: string | undefined } = {},
   ): AsyncGenerator<PostingsPlace[]> {
     const samples = this.#names.get(name);
     if (samples === undefined) return;
@@ -181,8 +186,20 @@ export class PostingsTable {
       while (to < samples.to && (this.#places[to] as number) - begin < PIECE_BYTES) to++;
       const end = this.#places[to] as number;
       const bytes = await this.#source.read(begin, end - begin, signal);
-      const places = this.#parse(bytes, from, to);
-      yield prefix === "" ? places : places.filter(({ value }) => value.startsWith(prefix));
+      const places: PostingsPlace[] = [];
+      const first = from;
+      const parsing = inSteps(to - from, STEP_GROUPS, (low, high) => {
+        const [at, until] = [
+          this.#places[first + low] as number,
+          this.#places[first + high] as number,
+        ];
+        const part = bytes.subarray(at - begin, until - begin);
+        for (const place of this.#parse(part, first + low, first + high)) {
+          if (place.value.startsWith(prefix)) places.push(place);
+        }
+      });
+      await perform(parsing, share);
+      yield places;
       from = to;
     }
   }

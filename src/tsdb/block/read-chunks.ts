@@ -1,16 +1,22 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { CorruptionError } from "../../base/errors.ts";
+import { inSteps, perform, type Work } from "../../base/work.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { checkAddressable } from "../../storage/select-limits.ts";
+import { sortTextsInSteps } from "../cut/sort-texts.ts";
 import { SEGMENT_REFS, segmentFile } from "./block-files.ts";
 import { grown } from "./columns.ts";
 import { readFrames } from "./read-frames.ts";
+import type { ReadContext } from "./read-ranges.ts";
 import type { SectionReader } from "./section-reader.ts";
 
 /** The index does not say how long a chunk is. Beyond this, a chunk is read again, whole. */
 const CHUNK_BYTES_GUESSED = 4096;
 /** Twice what 120 samples take, mostly. Memory that is not written to costs nothing. */
 const CHUNK_BYTES_EXPECTED = 512;
+/** For the memory budget: a chunk and its entries in the columns. */
+const CHUNK_BYTES_TYPICAL = 256;
+const STEP_CHUNKS = 32_768;
 const CHECKSUM_BYTES = 4;
 /** 65,535 samples of the worst kind take a tenth of this. What claims more is damaged, and memory is not given for it. */
 const CHUNK_BYTES_LIMIT = 16 * 1024 * 1024;
@@ -22,12 +28,11 @@ export interface ReadChunks {
   readonly data: Uint8Array;
 }
 
-export interface ChunkReadOptions {
+export interface ChunkReadOptions extends ReadContext {
   /** Size of the largest chunk, where it is known. */
   readonly chunkBytesMax?: number | undefined;
   /** Called with the bytes had so far; may throw. */
   readonly onBytes?: (sizeBytes: number) => void;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Chunks by their refs, from the segments of a block. */
@@ -36,16 +41,17 @@ export async function readChunks(
   refs: Float64Array,
   options: ChunkReadOptions = {},
 ): Promise<ReadChunks> {
-  const order = ascending(refs);
+  const order = await perform(ascending(refs), options.share);
+  await options.share?.reserve(CHUNK_BYTES_TYPICAL * refs.length);
   const result = new ChunkColumns(refs, order, options);
   for (let from = 0; from < order.length; ) {
     const segment = Math.floor((refs[order[from] as number] as number) / SEGMENT_REFS);
-    let to = from;
-    while (
-      to < order.length &&
-      Math.floor((refs[order[to] as number] as number) / SEGMENT_REFS) === segment
-    ) {
-      to++;
+    // The first ref of the next segment.
+    let to = from + 1;
+    for (let high = order.length; to < high; ) {
+      const middle = (to + high) >>> 1;
+      if ((refs[order[middle] as number] as number) < (segment + 1) * SEGMENT_REFS) to = middle + 1;
+      else high = middle;
     }
     const source = segments[segment];
     if (source === undefined) {
@@ -65,12 +71,13 @@ async function readSegment(
   refs: Float64Array,
   order: Uint32Array,
   result: ChunkColumns,
-  { chunkBytesMax = CHUNK_BYTES_GUESSED, signal }: ChunkReadOptions,
+  { chunkBytesMax = CHUNK_BYTES_GUESSED, signal, share }: ChunkReadOptions,
 ): Promise<void> {
   const begins = new Float64Array(order.length);
-  for (let i = 0; i < order.length; i++) {
-    begins[i] = (refs[order[i] as number] as number) % SEGMENT_REFS;
-  }
+  const placing = inSteps(order.length, STEP_CHUNKS, (from, to) => {
+    for (let i = from; i < to; i++) begins[i] = (refs[order[i] as number] as number) % SEGMENT_REFS;
+  });
+  await perform(placing, share);
   const last = begins.at(-1) ?? 0;
   if (last >= source.sizeBytes) {
     throw new CorruptionError("the index refers to a chunk past the end of the segment", {
@@ -89,7 +96,7 @@ async function readSegment(
     source,
     frames,
     (i, reader, length) => result.add(order[i] as number, reader, length),
-    signal,
+    { signal, share },
   );
 }
 
@@ -160,13 +167,26 @@ class ChunkColumns {
 }
 
 /** Order of the refs. Blocks are mostly written so that it is the given one. */
-function ascending(refs: Float64Array): Uint32Array {
+function* ascending(refs: Float64Array): Work<Uint32Array> {
   const order = new Uint32Array(refs.length);
-  for (let i = 1; i < refs.length; i++) order[i] = i;
-  for (let i = 1; i < refs.length; i++) {
-    if ((refs[i] as number) < (refs[i - 1] as number)) {
-      return order.sort((a, b) => (refs[a] as number) - (refs[b] as number));
+  const seen = { isAscending: true };
+  yield* inSteps(refs.length, STEP_CHUNKS, (from, to) => {
+    for (let i = Math.max(1, from); i < to; i++) {
+      order[i] = i;
+      if ((refs[i] as number) < (refs[i - 1] as number)) seen.isAscending = false;
     }
-  }
-  return order;
+  });
+  if (seen.isAscending) return order;
+  // Numbers that are not negative sort as their big-endian bytes do.
+  const keys = new DataView(new ArrayBuffer(refs.byteLength));
+  const [starts, lengths] = [order, new Uint32Array(refs.length)];
+  yield* inSteps(refs.length, STEP_CHUNKS, (from, to) => {
+    for (let i = from; i < to; i++) {
+      keys.setFloat64(8 * i, refs[i] as number);
+      starts[i] = 8 * i;
+      lengths[i] = 8;
+    }
+  });
+  const texts = { buffers: [new Uint8Array(keys.buffer)], bufferOf: new Uint32Array(refs.length) };
+  return (yield* sortTextsInSteps({ ...texts, starts, lengths })).order;
 }

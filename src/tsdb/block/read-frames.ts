@@ -1,5 +1,6 @@
 import type { ByteSource } from "../../base/byte-source.ts";
-import { readParts } from "./read-ranges.ts";
+import { inSteps, perform } from "../../base/work.ts";
+import { type ReadContext, readParts } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 
 /**
@@ -25,16 +26,19 @@ export async function readFrames(
   source: ByteSource,
   frames: Frames,
   visit: (index: number, reader: SectionReader, contentBytes: number) => void,
-  signal?: AbortSignal,
+  context: ReadContext = {},
 ): Promise<void> {
   const { begins, end, trailerBytes, guessBytes, limitBytes } = frames;
   const ends = new Float64Array(begins.length);
-  for (let i = 0; i < begins.length; i++) {
-    // A frame does not reach into the next one.
-    const next = begins[i + 1] ?? end;
-    const begin = begins[i] as number;
-    ends[i] = Math.min(begin + guessBytes, next > begin ? next : end, end);
-  }
+  const guessing = inSteps(begins.length, 65_536, (from, to) => {
+    for (let i = from; i < to; i++) {
+      // A frame does not reach into the next one.
+      const next = begins[i + 1] ?? end;
+      const begin = begins[i] as number;
+      ends[i] = Math.min(begin + guessBytes, next > begin ? next : end, end);
+    }
+  });
+  await perform(guessing, context.share);
   const long: { readonly index: number; readonly end: number }[] = [];
   await readParts(
     source,
@@ -55,7 +59,7 @@ export async function readFrames(
         long.push({ index: i, end: begin + frameEnd });
       }
     },
-    { signal },
+    context,
   );
   if (long.length === 0) return;
   long.sort((a, b) => a.index - b.index);
@@ -73,6 +77,6 @@ export async function readFrames(
         visit(index, reader, reader.uvarint());
       }
     },
-    { signal },
+    context,
   );
 }

@@ -1,13 +1,23 @@
 import type { ByteSource } from "../../base/byte-source.ts";
+import { inSteps, perform, type Share, type Work } from "../../base/work.ts";
 
 /** Ranges that lie at most so far apart are read together: a request to object storage costs more than the bytes between. */
 const GAP_BYTES_MAX = 512 * 1024;
 const READ_BYTES_MAX = 16 * 1024 * 1024;
 const READS_AT_ONCE = 8;
 
-export interface ReadOptions {
-  readonly gapBytesMax?: number;
+/** Ranges, and bytes of them, that are visited in one step. */
+const STEP_RANGES = 256;
+const STEP_BYTES = 128 * 1024;
+
+/** Whose read it is. Without a share, nothing pauses but the reads themselves. */
+export interface ReadContext {
   readonly signal?: AbortSignal | undefined;
+  readonly share?: Share | undefined;
+}
+
+export interface ReadOptions extends ReadContext {
+  readonly gapBytesMax?: number;
 }
 
 /** Range i of a source: begins[i] .. ends[i]. Begins ascend; ranges may overlap. */
@@ -25,20 +35,24 @@ export interface ReadPart {
   readonly to: number;
 }
 
-/** Reads many ranges in few requests, a bounded number at a time, which are answered in any order. */
+/** Reads many ranges in few requests, a bounded number at a time, which are answered in any order. One may be visited in several parts. */
 export async function readParts(
   source: ByteSource,
   ranges: Ranges,
   visit: (part: ReadPart) => void,
   options: ReadOptions = {},
 ): Promise<void> {
-  const reads = planReads(ranges, options.gapBytesMax ?? GAP_BYTES_MAX);
+  const reads = await perform(
+    planReads(ranges, options.gapBytesMax ?? GAP_BYTES_MAX),
+    options.share,
+  );
   let next = 0;
   const work = async (): Promise<void> => {
     for (let read = reads[next++]; read !== undefined; read = reads[next++]) {
       options.signal?.throwIfAborted();
       const { begin, end, from, to } = read;
-      visit({ bytes: await source.read(begin, end - begin, options.signal), begin, from, to });
+      const bytes = await source.read(begin, end - begin, options.signal);
+      await perform(visitInSteps(ranges, { bytes, begin, from, to }, visit), options.share);
     }
   };
   try {
@@ -47,6 +61,22 @@ export async function readParts(
     // The others stop after the request that they wait for.
     next = reads.length;
     throw error;
+  }
+}
+
+function* visitInSteps(
+  { begins }: Ranges,
+  part: ReadPart,
+  visit: (part: ReadPart) => void,
+): Work<void> {
+  for (let from = part.from, to = from; from < part.to; from = to) {
+    if (from > part.from) yield;
+    const [toMax, beginMax] = [
+      Math.min(part.to, from + STEP_RANGES),
+      (begins[from] as number) + STEP_BYTES,
+    ];
+    while (to < toMax && (begins[to] as number) < beginMax) to++;
+    visit({ ...part, from, to });
   }
 }
 
@@ -78,23 +108,25 @@ interface Read {
   to: number;
 }
 
-function planReads({ begins, ends, count }: Ranges, gapBytesMax: number): Read[] {
+function* planReads({ begins, ends, count }: Ranges, gapBytesMax: number): Work<Read[]> {
   const reads: Read[] = [];
   let read: Read | undefined;
-  for (let i = 0; i < count; i++) {
-    const begin = begins[i] as number;
-    const end = ends[i] as number;
-    const joins =
-      read !== undefined &&
-      begin - read.end <= gapBytesMax &&
-      Math.max(end, read.end) - read.begin <= READ_BYTES_MAX;
-    if (read === undefined || !joins) {
-      read = { begin, end, from: i, to: i + 1 };
-      reads.push(read);
-    } else {
-      read.end = Math.max(read.end, end);
-      read.to = i + 1;
+  yield* inSteps(count, 65_536, (from, to) => {
+    for (let i = from; i < to; i++) {
+      const begin = begins[i] as number;
+      const end = ends[i] as number;
+      const joins =
+        read !== undefined &&
+        begin - read.end <= gapBytesMax &&
+        Math.max(end, read.end) - read.begin <= READ_BYTES_MAX;
+      if (read === undefined || !joins) {
+        read = { begin, end, from: i, to: i + 1 };
+        reads.push(read);
+      } else {
+        read.end = Math.max(read.end, end);
+        read.to = i + 1;
+      }
     }
-  }
+  });
   return reads;
 }

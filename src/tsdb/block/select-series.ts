@@ -3,12 +3,15 @@
  * empty one: a matcher that "" does not satisfy names the series that are in, one that "" satisfies those that are out.
  */
 import type { ByteSource } from "../../base/byte-source.ts";
+import { perform, type Work } from "../../base/work.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
-import { MatcherTests } from "../../model/matcher-tests.ts";
+import { MatcherTests, matching } from "../../model/matcher-tests.ts";
 import { intersect, subtract, union } from "../head/postings.ts";
+import { RefSet } from "../head/ref-set.ts";
+import { SERIES_ALIGNMENT } from "./block-files.ts";
 import type { BlockHeader } from "./block-header.ts";
 import type { PostingsPlace } from "./postings-table.ts";
-import { readRanges } from "./read-ranges.ts";
+import { type ReadContext, readRanges } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 
 export interface OpenIndex {
@@ -16,88 +19,142 @@ export interface OpenIndex {
   readonly header: BlockHeader;
 }
 
+/** Where postings lie in the index, in the order of the file. Numbers, not objects: a pattern can match millions of values. */
+export class PostingsRanges {
+  readonly begins: number[] = [];
+  readonly ends: number[] = [];
+  sizeBytes = 0;
+
+  constructor(places: readonly PostingsPlace[] = []) {
+    for (const place of places) this.add(place);
+  }
+
+  get count(): number {
+    return this.begins.length;
+  }
+
+  add({ begin, end }: PostingsPlace): void {
+    this.begins.push(begin);
+    this.ends.push(end);
+    this.sizeBytes += end - begin;
+  }
+}
+
+/** Up to this many lists of this size are combined directly; more go through a bitmap of the whole block. */
+const DIRECT_LISTS = 256;
+const DIRECT_BYTES = 256 * 1024;
+
 /** Refs of the series, ascending. Throws OpError "execution" for far too many patterns. */
 export async function selectSeries(
   block: OpenIndex,
   matchers: readonly CompiledMatcher[],
-  signal?: AbortSignal,
+  context: ReadContext = {},
   tests = new MatcherTests(),
 ): Promise<Uint32Array> {
   const { postings } = block.header;
-  const required: PostingsPlace[][] = [];
-  const excluded: PostingsPlace[][] = [];
+  const required: PostingsRanges[] = [];
+  const excluded: PostingsRanges[] = [];
   for (const matcher of matchers) {
     if (matcher.matchesAll) continue;
-    const places = await placesOf(block.header, matcher, tests, signal);
-    if (matcher.matchesEmpty) {
-      if (places.length > 0) excluded.push(places);
-    } else {
-      if (places.length === 0) return new Uint32Array(0);
-      required.push(places);
-    }
+    const ranges = await rangesOf(block.header, matcher, tests, context);
+    if (ranges.count > 0) (matcher.matchesEmpty ? excluded : required).push(ranges);
+    else if (!matcher.matchesEmpty) return new Uint32Array(0);
   }
   if (required.length === 0) {
-    const all = await postings.all(signal);
+    const all = await postings.all(context);
     if (all === undefined) return new Uint32Array(0);
-    required.push([all]);
+    required.push(new PostingsRanges([all]));
   }
   // The shortest first: where nothing is left, the rest need not be read.
+  required.sort((a, b) => a.sizeBytes - b.sizeBytes);
   let refs: Uint32Array | undefined;
-  for (const places of required.sort((a, b) => sizeOf(a) - sizeOf(b))) {
-    const found = union(await readPostings(block.index, places, signal));
-    refs = refs === undefined ? found : intersect([refs, found]);
-    if (refs.length === 0) return refs;
-  }
-  for (const places of excluded) {
-    refs = subtract(refs ?? new Uint32Array(0), await readPostings(block.index, places, signal));
+  for (const [index, ranges] of [...required, ...excluded].entries()) {
+    const found = await readUnion(block, ranges, context);
+    refs = await perform(combine(refs, found, index < required.length), context.share);
+    if (refs.length === 0) break;
   }
   return refs ?? new Uint32Array(0);
 }
 
+function* combine(
+  refs: Uint32Array | undefined,
+  found: Uint32Array[] | RefSet,
+  isWanted: boolean,
+): Work<Uint32Array> {
+  if (found instanceof RefSet) return yield* refs ? found.filter(refs, isWanted) : found.toRefs();
+  if (refs === undefined) return union(found);
+  return isWanted ? intersect([refs, union(found)]) : subtract(refs, found);
+}
+
+async function readUnion(
+  block: OpenIndex,
+  ranges: PostingsRanges,
+  context: ReadContext,
+): Promise<Uint32Array[] | RefSet> {
+  if (ranges.count === 1 || (ranges.count <= DIRECT_LISTS && ranges.sizeBytes <= DIRECT_BYTES)) {
+    const lists: Uint32Array[] = [];
+    await readPostings(block.index, ranges, (_, refs) => lists.push(refs), context);
+    return lists;
+  }
+  const end = refEndOf(block.header);
+  const set = new RefSet(end);
+  const add = (index: number, refs: Uint32Array): void => {
+    if ((refs.at(-1) ?? 0) >= end) {
+      const reader = new SectionReader(
+        new Uint8Array(0),
+        block.index.name,
+        ranges.begins[index] as number,
+      );
+      reader.fail("postings refer to a series that does not exist");
+    }
+    set.add(refs);
+  };
+  await readPostings(block.index, ranges, add, context);
+  return set;
+}
+
+/** Above the ref of every series. */
+export function refEndOf({ toc }: BlockHeader): number {
+  return Math.ceil(toc.labelIndices / SERIES_ALIGNMENT);
+}
+
 /** Pairs whose series are in (the matcher refuses ""), or are out (it accepts it). */
-async function placesOf(
+async function rangesOf(
   { postings }: BlockHeader,
   matcher: CompiledMatcher,
   tests: MatcherTests,
-  signal: AbortSignal | undefined,
-): Promise<PostingsPlace[]> {
+  context: ReadContext,
+): Promise<PostingsRanges> {
+  const { signal, share } = context;
   const isExcluding = matcher.matchesEmpty;
   const literals = isExcluding ? matcher.rejectedLiterals : matcher.literals;
-  if (literals) return await postings.find(matcher.name, literals, signal);
-  const places: PostingsPlace[] = [];
+  if (literals) return new PostingsRanges(await postings.find(matcher.name, literals, context));
+  const ranges = new PostingsRanges();
   const prefix = isExcluding ? undefined : matcher.prefix;
-  for await (const batch of postings.values(matcher.name, { prefix, signal })) {
+  for await (const batch of postings.values(matcher.name, { prefix, signal, share })) {
     tests.add(matcher, batch.length);
-    for (const place of batch) if (matcher.matches(place.value) !== isExcluding) places.push(place);
+    const values = batch.map(({ value }) => value);
+    const found = await perform(matching(matcher, values, !isExcluding), share);
+    for (const index of found) ranges.add(batch[index] as PostingsPlace);
   }
-  return places;
+  return ranges;
 }
 
-function sizeOf(places: readonly PostingsPlace[]): number {
-  return places.reduce((sum, { begin, end }) => sum + end - begin, 0);
-}
-
-/** Lists in the order of `places`, which is that of the file. */
+/** Visits the lists in any order. */
 export async function readPostings(
   index: ByteSource,
-  places: readonly PostingsPlace[],
-  signal?: AbortSignal,
-): Promise<Uint32Array[]> {
-  const lists: Uint32Array[] = [];
-  const ranges = {
-    count: places.length,
-    begins: places.map(({ begin }) => begin),
-    ends: places.map(({ end }) => end),
-  };
+  ranges: PostingsRanges,
+  visit: (index: number, refs: Uint32Array) => void,
+  context: ReadContext,
+): Promise<void> {
   await readRanges(
     index,
     ranges,
     (i, bytes) => {
-      lists[i] = parsePostings(new SectionReader(bytes, index.name, ranges.begins[i] as number));
+      visit(i, parsePostings(new SectionReader(bytes, index.name, ranges.begins[i] as number)));
     },
-    { signal },
+    context,
   );
-  return lists;
 }
 
 function parsePostings(reader: SectionReader): Uint32Array {

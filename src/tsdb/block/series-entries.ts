@@ -1,8 +1,10 @@
 import type { ByteSource } from "../../base/byte-source.ts";
+import { inSteps, perform } from "../../base/work.ts";
 import { SERIES_ALIGNMENT } from "./block-files.ts";
 import { grown } from "./columns.ts";
 import type { IndexToc } from "./index-toc.ts";
 import { readFrames } from "./read-frames.ts";
+import type { ReadContext } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 import type { OpenIndex } from "./select-series.ts";
 import { remainingRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
@@ -11,6 +13,7 @@ const CHECKSUM_BYTES = 4;
 /** Few entries are longer than the guess. A million chunks need less than the limit. */
 const FRAME_SIZES = { guessBytes: 512, limitBytes: 16 * 1024 * 1024 };
 const SERIES_AT_ONCE = 8192;
+const STEP_SERIES = 128;
 
 export const CLIPPED_START = 1;
 const CLIPPED_END = 2;
@@ -36,6 +39,8 @@ export interface SeriesEntries {
 export interface EntryFilter extends TimeRange {
   /** Samples that were deleted. */
   readonly tombstones?: Tombstones | undefined;
+  /** Only the first so many series; absent or 0: all. */
+  readonly limit?: number | undefined;
   /** Called after each batch; may throw where it has become too much, or give false where it is enough. */
   readonly goOn?: (found: { readonly series: number; readonly chunks: number }) => boolean;
 }
@@ -45,13 +50,16 @@ export async function readSeriesEntries(
   { index, header }: OpenIndex,
   refs: Uint32Array,
   filter: EntryFilter,
-  signal?: AbortSignal,
+  context: ReadContext = {},
 ): Promise<SeriesEntries> {
   const decoder = new EntryDecoder(header.symbolCount, filter);
   for (let from = 0; from < refs.length; from += SERIES_AT_ONCE) {
     const batch = refs.subarray(from, from + SERIES_AT_ONCE);
-    await readBatch({ index, toc: header.toc }, batch, decoder, signal);
-    if (filter.goOn?.(decoder.found) === false) break;
+    const sizeBefore = decoder.sizeBytes;
+    await readBatch({ index, toc: header.toc }, batch, decoder, context);
+    // The columns double, and labels are copied once more with their own symbols.
+    await context.share?.reserve(2 * (decoder.sizeBytes - sizeBefore));
+    if (filter.goOn?.(decoder.found) === false || decoder.isFull) break;
   }
   return decoder.finish();
 }
@@ -60,7 +68,7 @@ async function readBatch(
   { index, toc }: { index: ByteSource; toc: IndexToc },
   refs: Uint32Array,
   decoder: EntryDecoder,
-  signal: AbortSignal | undefined,
+  context: ReadContext,
 ): Promise<void> {
   const begins = new Float64Array(refs.length);
   for (let i = 0; i < refs.length; i++) begins[i] = (refs[i] as number) * SERIES_ALIGNMENT;
@@ -80,13 +88,16 @@ async function readBatch(
       readers[i] = reader;
       places[i] = reader.at;
     },
-    signal,
+    context,
   );
-  for (let i = 0; i < refs.length; i++) {
-    const reader = readers[i] as SectionReader;
-    reader.at = places[i] as number;
-    decoder.add(refs[i] as number, reader);
-  }
+  const decoding = inSteps(refs.length, STEP_SERIES, (from, to) => {
+    for (let i = from; i < to; i++) {
+      const reader = readers[i] as SectionReader;
+      reader.at = places[i] as number;
+      decoder.add(refs[i] as number, reader);
+    }
+  });
+  await perform(decoding, context.share);
 }
 
 class EntryDecoder {
@@ -110,6 +121,7 @@ class EntryDecoder {
 
   /** The reader stands behind the length. */
   add(ref: number, reader: SectionReader): void {
+    if (this.isFull) return;
     const begin = reader.at;
     const series = this.#seriesCount;
     const labelsEnd = this.#addLabels(reader, this.#labelOffsets[series] as number);
@@ -195,6 +207,16 @@ class EntryDecoder {
     this.#clipped[chunk] = clipped;
   }
 
+  get isFull(): boolean {
+    const { limit = 0 } = this.#filter;
+    return limit > 0 && this.#seriesCount >= limit;
+  }
+
+  get sizeBytes(): number {
+    const labelCount = this.#labelOffsets[this.#seriesCount] as number;
+    return 12 * this.#seriesCount + 8 * labelCount + 25 * this.#chunkCount;
+  }
+
   get found(): { series: number; chunks: number } {
     return { series: this.#seriesCount, chunks: this.#chunkCount };
   }
@@ -203,14 +225,14 @@ class EntryDecoder {
     const series = this.#seriesCount;
     const chunks = this.#chunkCount;
     return {
-      refs: this.#refs.slice(0, series),
-      labels: this.#labels.slice(0, 2 * (this.#labelOffsets[series] as number)),
-      labelOffsets: this.#labelOffsets.slice(0, series + 1),
-      chunkOffsets: this.#chunkOffsets.slice(0, series + 1),
-      chunkMinTimesMs: this.#minTimes.slice(0, chunks),
-      chunkMaxTimesMs: this.#maxTimes.slice(0, chunks),
-      chunkRefs: this.#chunkRefs.slice(0, chunks),
-      clipped: this.#clipped.slice(0, chunks),
+      refs: this.#refs.subarray(0, series),
+      labels: this.#labels.subarray(0, 2 * (this.#labelOffsets[series] as number)),
+      labelOffsets: this.#labelOffsets.subarray(0, series + 1),
+      chunkOffsets: this.#chunkOffsets.subarray(0, series + 1),
+      chunkMinTimesMs: this.#minTimes.subarray(0, chunks),
+      chunkMaxTimesMs: this.#maxTimes.subarray(0, chunks),
+      chunkRefs: this.#chunkRefs.subarray(0, chunks),
+      clipped: this.#clipped.subarray(0, chunks),
     };
   }
 }

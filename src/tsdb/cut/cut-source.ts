@@ -257,7 +257,7 @@ export class CutFiles {
       offsets: data.offsets.map((offset) => offset - FRAME_HEADER_BYTES),
       lengths: data.lengths.map((length) => FRAME_HEADER_BYTES + length + FRAME_TRAILER_BYTES),
     };
-    return await readRanges(ranges, this.#source, 0, () => undefined);
+    return await readRanges(ranges, this.#source, 0, undefined);
   }
 }
 

@@ -1,3 +1,5 @@
+import { finish, inSteps, type Work } from "../../base/work.ts";
+
 /** Byte strings that lie in buffers. A head can have more of them than a Map or the JavaScript heap holds. */
 export interface Texts {
   readonly buffers: readonly Uint8Array[];
@@ -17,23 +19,37 @@ export interface SortedTexts {
 type Group = readonly [from: number, to: number, depth: number];
 
 const INSERTION_MAX = 16;
+const STEP_TEXTS = 4096;
 
 /** A radix sort from the first byte on, which skips common prefixes. */
 export function sortTexts(texts: Texts): SortedTexts {
+  return finish(sortTextsInSteps(texts));
+}
+
+export function* sortTextsInSteps(texts: Texts): Work<SortedTexts> {
   const count = texts.starts.length;
-  const order = new Uint32Array(count).map((_, text) => text);
+  const order = new Uint32Array(count);
+  yield* inSteps(count, 16 * STEP_TEXTS, (from, to) => {
+    for (let text = from; text < to; text++) order[text] = text;
+  });
   const sorted = { order, isRepeat: new Uint8Array(count) };
   const scratch = { order: new Uint32Array(count), keys: new Uint16Array(count) };
   const ends = new Uint32Array(257);
   const groups: Group[] = [[0, count, 0]];
+  let stepTexts = 0;
   for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
     const [from, to] = group;
+    stepTexts += to - from;
+    if (stepTexts > STEP_TEXTS) {
+      stepTexts = 0;
+      yield;
+    }
     if (to - from <= INSERTION_MAX) {
       sortSmall(texts, sorted, group);
       continue;
     }
-    const depth = commonPrefix(texts, order, group);
-    distribute(texts, order, [from, to, depth], scratch, ends);
+    const depth = yield* commonPrefix(texts, order, group);
+    yield* distribute(texts, order, [from, to, depth], scratch, ends);
     // The first bucket has the texts that end here.
     sorted.isRepeat.fill(1, from + 1, ends[0]);
     for (let key = 1; key < ends.length; key++) {
@@ -45,26 +61,30 @@ export function sortTexts(texts: Texts): SortedTexts {
 }
 
 /** Orders a group by one byte, and leaves where each bucket ends in `ends`. */
-function distribute(
+function* distribute(
   texts: Texts,
   order: Uint32Array,
   [from, to, depth]: Group,
   scratch: { readonly order: Uint32Array; readonly keys: Uint16Array },
   ends: Uint32Array,
-): void {
+): Work<void> {
   ends.fill(0);
-  for (let i = from; i < to; i++) {
-    const key = keyAt(texts, order[i] as number, depth);
-    scratch.keys[i] = key;
-    scratch.order[i] = order[i] as number;
-    ends[key] = (ends[key] as number) + 1;
-  }
+  yield* inSteps(to - from, STEP_TEXTS, (begin, end) => {
+    for (let i = from + begin; i < from + end; i++) {
+      const key = keyAt(texts, order[i] as number, depth);
+      scratch.keys[i] = key;
+      scratch.order[i] = order[i] as number;
+      ends[key] = (ends[key] as number) + 1;
+    }
+  });
   countsToStarts(ends, from);
-  for (let i = from; i < to; i++) {
-    const key = scratch.keys[i] as number;
-    order[ends[key] as number] = scratch.order[i] as number;
-    ends[key] = (ends[key] as number) + 1;
-  }
+  yield* inSteps(to - from, 4 * STEP_TEXTS, (begin, end) => {
+    for (let i = from + begin; i < from + end; i++) {
+      const key = scratch.keys[i] as number;
+      order[ends[key] as number] = scratch.order[i] as number;
+      ends[key] = (ends[key] as number) + 1;
+    }
+  });
 }
 
 /** Replaces the size of each bucket with its first position. */
@@ -95,11 +115,12 @@ function sortSmall(texts: Texts, { order, isRepeat }: SortedTexts, [from, to, de
   }
 }
 
-function commonPrefix(texts: Texts, order: Uint32Array, [from, to, depth]: Group): number {
+function* commonPrefix(texts: Texts, order: Uint32Array, [from, to, depth]: Group): Work<number> {
   const first = order[from] as number;
   let length = texts.lengths[first] as number;
   for (let i = to - 1; i > from && length > depth; i--) {
     length = mismatch(texts, order[i] as number, first, depth, length);
+    if (i % STEP_TEXTS === 0) yield;
   }
   return length;
 }

@@ -4,6 +4,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Share } from "../../base/work.ts";
 import { PendingBytes } from "../wal/pending-bytes.ts";
 import {
   encodeFileHeader,
@@ -95,6 +96,14 @@ export class HeadChunkFiles {
     this.#current = this.#newFile();
     this.#source = {
       writtenBytes: (file) => this.#mustKnow(file).writtenBytes,
+      allPending: (file) => {
+        const { origin, writtenBytes, sizeBytes } = this.#mustKnow(file);
+        // The file's header is never pending, and no range lies in it.
+        const from = Math.max(writtenBytes, FILE_HEADER_BYTES);
+        if (from >= sizeBytes) return new Uint8Array(0);
+        const slices = this.#pending.slices(origin + from, origin + sizeBytes);
+        return Buffer.concat([new Uint8Array(from - writtenBytes), ...slices]);
+      },
       copyPending: (file, offset, length, target, at) => {
         this.#pending.copy(this.#mustKnow(file).origin + offset, length, target, at);
       },
@@ -175,12 +184,12 @@ export class HeadChunkFiles {
    * The bytes of many ranges, from disk and from memory, with `tailBytes` of room behind them for the caller's own.
    * Checksums are not verified: see `verify`.
    */
-  async readRanges(ranges: ByteRanges, tailBytes = 0): Promise<RangeBytes> {
+  async readRanges(ranges: ByteRanges, tailBytes = 0, share?: Share): Promise<RangeBytes> {
     const { metrics } = this.#deps;
-    return await readRanges(ranges, this.#source, tailBytes, ({ reads, bytes }) => {
-      metrics.reads.inc(reads);
-      metrics.readBytes.inc(bytes);
-    });
+    const { reads, bytes, ...read } = await readRanges(ranges, this.#source, tailBytes, share);
+    metrics.reads.inc(reads);
+    metrics.readBytes.inc(bytes);
+    return read;
   }
 
   /** All that was appended before the call is written (not synced); throws "head-chunks-blocked" if it cannot be. */

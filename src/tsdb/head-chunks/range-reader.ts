@@ -1,6 +1,8 @@
 import { assert, must } from "../../base/assert.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileHandle } from "../../base/file-system.ts";
+import { copyText } from "../../base/text-column.ts";
+import { finish, inSteps, type Share, type Work } from "../../base/work.ts";
 import { type PlannedRead, ReadPlan } from "./read-plan.ts";
 
 /** Ranges of bytes as parallel arrays: range i is `lengths[i]` bytes of file `files[i]` at `offsets[i]`. */
@@ -20,6 +22,8 @@ export interface RangeBytes {
 export interface RangeSource {
   /** Bytes of the file that are on disk; the rest is pending. Asserts that the file exists. */
   writtenBytes(file: number): number;
+  /** A copy of the file from `writtenBytes` on. Absent: nothing is ever pending. */
+  allPending?(file: number): Uint8Array;
   copyPending(file: number, offset: number, length: number, target: Uint8Array, at: number): void;
   /** Opens a file, at once as far as names go: a deletion after the call does no harm. */
   open(file: number): Promise<FileHandle>;
@@ -28,10 +32,13 @@ export interface RangeSource {
 
 /** Reads under way at a time in one call: as many as libuv has threads. */
 const PARALLEL_READS = 4;
+const STEP_RANGES = 16_384;
 
 interface FilePlan {
   readonly file: number;
   readonly writtenBytes: number;
+  /** A copy of what was pending, if planning takes several steps: it may be written meanwhile. */
+  readonly pending: Uint8Array | undefined;
   readonly plan: ReadPlan;
   /** Index of the plan's first read among the reads of all files. */
   firstRead: number;
@@ -50,19 +57,19 @@ interface Read {
   readonly start: number;
 }
 
-export interface ReadCount {
+interface ReadCount {
   readonly reads: number;
   readonly bytes: number;
 }
 
-/** Gives the bytes of many ranges. Everything pending is copied before the first await. */
+/** Gives the bytes of many ranges. Without a share, files are opened before the first await; with one, they must not be deleted meanwhile. */
 export async function readRanges(
   ranges: ByteRanges,
   source: RangeSource,
   tailBytes: number,
-  onRead: (count: ReadCount) => void,
-): Promise<RangeBytes> {
-  return await new RangeReading(ranges, source, tailBytes).run(onRead);
+  share: Share | undefined,
+): Promise<RangeBytes & ReadCount> {
+  return await new RangeReading(ranges, source, tailBytes).run(share);
 }
 
 class RangeReading {
@@ -88,20 +95,36 @@ class RangeReading {
     this.#starts = new Uint32Array(this.#count);
   }
 
-  async run(onRead: (count: ReadCount) => void): Promise<RangeBytes> {
-    this.#planRanges();
-    this.#planReads();
-    this.#place();
-    await this.#readAll();
+  async run(share: Share | undefined): Promise<RangeBytes & ReadCount> {
+    const planning = this.#plan();
+    await this.#readAll(share === undefined ? finish(planning) : await share.run(planning));
     const bytes = this.#reads.reduce((sum, { planned }) => sum + planned.end - planned.begin, 0);
-    onRead({ reads: this.#reads.length, bytes });
-    return { data: this.#data, starts: this.#starts };
+    return { data: this.#data, starts: this.#starts, reads: this.#reads.length, bytes };
   }
 
-  #planRanges(): void {
+  /** Returns, for each sparse read, the indices of its ranges. */
+  *#plan(): Work<number[][]> {
+    const isOneStep = this.#count <= STEP_RANGES;
+    yield* inSteps(this.#count, STEP_RANGES, (from, to) => this.#planRanges(from, to));
+    const sizeBytes = this.#planReads();
+    // Without a copy of what is pending there must be no pause before it is placed.
+    if (!isOneStep) yield sizeBytes;
+    this.#data = new Uint8Array(sizeBytes);
+    const rangesOfSparse = this.#reads.map((): number[] => []);
+    const placed = {
+      usedBytes: new Uint32Array(this.#reads.length),
+      pendingBytes: 0,
+      rangesOfSparse,
+    };
+    yield* inSteps(this.#count, STEP_RANGES, (from, to) => this.#place(from, to, placed));
+    if (isOneStep) yield sizeBytes;
+    return rangesOfSparse;
+  }
+
+  #planRanges(from: number, to: number): void {
     const { files, offsets, lengths } = this.#ranges;
     let filePlan: FilePlan | undefined;
-    for (let index = 0; index < this.#count; index++) {
+    for (let index = from; index < to; index++) {
       const file = files[index] as number;
       const offset = offsets[index] as number;
       const length = lengths[index] as number;
@@ -121,13 +144,14 @@ class RangeReading {
     if (known !== undefined) return known;
     const writtenBytes = this.#source.writtenBytes(file);
     const plan = new ReadPlan(writtenBytes);
-    const made = { file, writtenBytes, plan, firstRead: 0, wantedBytes: 0 };
+    const pending = this.#count > STEP_RANGES ? this.#source.allPending?.(file) : undefined;
+    const made = { file, writtenBytes, pending, plan, firstRead: 0, wantedBytes: 0 };
     this.#plans.set(file, made);
     return made;
   }
 
-  /** Gives every read its place in `data`, after the pending ranges. */
-  #planReads(): void {
+  /** Gives every read its place in `data`, after the pending ranges. Returns the size of `data`. */
+  #planReads(): number {
     let start = this.#pendingBytes;
     for (const filePlan of this.#plans.values()) {
       filePlan.plan.finish();
@@ -140,24 +164,30 @@ class RangeReading {
       }
     }
     assert(start + this.#tailBytes < 2 ** 32, "one call reads less than 4 GiB");
-    this.#data = new Uint8Array(start + this.#tailBytes);
+    return start + this.#tailBytes;
   }
 
   /** Sets `starts`, and copies what is pending. */
-  #place(): void {
+  #place(
+    from: number,
+    to: number,
+    placed: { usedBytes: Uint32Array; pendingBytes: number; rangesOfSparse: number[][] },
+  ): void {
     const { files, offsets, lengths } = this.#ranges;
-    const used = new Uint32Array(this.#reads.length);
-    let pendingStart = 0;
+    const used = placed.usedBytes;
     let filePlan: FilePlan | undefined;
-    for (let index = 0; index < this.#count; index++) {
+    for (let index = from; index < to; index++) {
       const file = files[index] as number;
       const offset = offsets[index] as number;
       const length = lengths[index] as number;
       if (filePlan?.file !== file) filePlan = this.#planOf(file);
       if (offset >= filePlan.writtenBytes) {
-        this.#source.copyPending(file, offset, length, this.#data, pendingStart);
-        this.#starts[index] = pendingStart;
-        pendingStart += length;
+        const at = placed.pendingBytes;
+        if (filePlan.pending === undefined)
+          this.#source.copyPending(file, offset, length, this.#data, at);
+        else copyText(filePlan.pending, offset - filePlan.writtenBytes, length, this.#data, at);
+        this.#starts[index] = at;
+        placed.pendingBytes += length;
         continue;
       }
       const readIndex = filePlan.firstRead + filePlan.plan.readOf(offset);
@@ -167,11 +197,12 @@ class RangeReading {
         const usedBytes = used[readIndex] as number;
         this.#starts[index] = read.start + usedBytes;
         used[readIndex] = usedBytes + length;
+        placed.rangesOfSparse[readIndex]?.push(index);
       }
     }
   }
 
-  async #readAll(): Promise<void> {
+  async #readAll(rangesOfSparse: readonly number[][]): Promise<void> {
     if (this.#reads.length === 0) return;
     const handles = new Map<number, FileHandle>();
     try {
@@ -179,7 +210,6 @@ class RangeReading {
         .filter(({ plan }) => plan.reads.length > 0)
         .map(async ({ file }) => handles.set(file, await this.#source.open(file)));
       await allSettledOrThrow(opened);
-      const rangesOfSparse = this.#rangesOfSparseReads();
       let next = 0;
       const work = async (): Promise<void> => {
         for (let index = next++; index < this.#reads.length; index = next++) {
@@ -216,22 +246,6 @@ class RangeReading {
     const file = this.#source.path(read.filePlan.file);
     const offsetBytes = read.planned.begin + length;
     throw new CorruptionError("unexpected end of file inside a chunk", { file, offsetBytes });
-  }
-
-  /** For each sparse read the indices of its ranges. */
-  #rangesOfSparseReads(): (number[] | undefined)[] {
-    const found = this.#reads.map(({ isDense }): number[] | undefined =>
-      isDense ? undefined : [],
-    );
-    if (found.every((ranges) => ranges === undefined)) return found;
-    const { files, offsets } = this.#ranges;
-    for (let index = 0; index < this.#count; index++) {
-      const filePlan = this.#planOf(files[index] as number);
-      const offset = offsets[index] as number;
-      if (offset >= filePlan.writtenBytes) continue;
-      found[filePlan.firstRead + filePlan.plan.readOf(offset)]?.push(index);
-    }
-    return found;
   }
 }
 

@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
+import { finish, type Share, type Work } from "../../base/work.ts";
 import {
   type AppendOptions,
   type AppendReport,
@@ -8,12 +9,12 @@ import {
   type HeadBatch,
   HeadKernel,
 } from "../../kernel/host/head-kernel.ts";
+import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import {
-  type CompiledMatcher,
-  compileMatcher,
+  compileInSteps,
+  compileSetsInSteps,
   type PatternCache,
 } from "../../model/compiled-matcher.ts";
-import type { Matcher } from "../../model/matchers.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { LabelStatistics, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
 import type {
@@ -25,8 +26,9 @@ import type {
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { HeadRebuild, isSparse } from "./head-rebuild.ts";
 import { HeadScan } from "./head-scan.ts";
-import { labelNames, labelValues, seriesLabels } from "./label-queries.ts";
+import { labelNames, labelValues, type MatcherSets, seriesLabels } from "./label-queries.ts";
 import { labelStatistics } from "./label-statistics.ts";
+import { OpenReads } from "./open-reads.ts";
 import { selectChunks } from "./select-chunks.ts";
 
 export interface HeadOptions {
@@ -73,13 +75,14 @@ const PAIRS_SLICE_BYTES = 256 * 1024;
 /**
  * The recent samples of one tenant: open chunks and the label index in a kernel memory, closed chunks in files.
  * Not durable by itself: the ingester writes what `append` reports to the WAL before it acknowledges.
- * Every method but `select`, `cut`, `trim` and closing idle chunks is synchronous, so the order of calls is the order of the log.
+ * Every method but the reads, `cut`, `trim` and closing idle chunks is synchronous, so the order of calls is the order of the log.
  */
 export class Head {
   readonly #options: HeadOptions;
   #kernel: HeadKernel;
   readonly #files: HeadChunkFiles;
   readonly #patterns: PatternCache;
+  readonly reads = new OpenReads();
   #rebuild: HeadRebuild | undefined;
   /** A push ran out of memory; all are refused until the head is rebuilt. */
   #isFull = false;
@@ -290,6 +293,8 @@ export class Head {
     log: (entries: Uint8Array) => void,
     pause: () => Promise<void>,
   ): Promise<{ removedSeries: number }> {
+    // Reads that began before the blocks were published find these samples only here.
+    if (!this.reads.areNone) await this.reads.finished().then(pause);
     let removedSeries = 0;
     const end = this.#kernel.refEnd;
     try {
@@ -372,10 +377,11 @@ export class Head {
     const firstFile = files[0] ?? 0;
     const count = files.length === 0 ? 0 : (files.at(-1) as number) - firstFile + 1;
     const used = this.#kernel.finishTruncate(seriesWereRemoved, firstFile, count);
-    for (const file of files) {
-      if (used[file - firstFile] !== 0 || !this.#files.canDelete(file)) continue;
-      await this.#files.deleteFile(file);
-    }
+    const unused = files.filter(
+      (file) => used[file - firstFile] === 0 && this.#files.canDelete(file),
+    );
+    if (unused.length > 0) await this.reads.finished();
+    for (const file of unused) await this.#files.deleteFile(file);
   }
 
   /** Back to an empty head. */
@@ -383,28 +389,27 @@ export class Head {
     this.#replaceKernel(new HeadKernel(this.#options));
   }
 
-  /** Files are opened before the first await, so a truncation that deletes one meanwhile does no harm. */
-  async select(request: SelectRequest): Promise<EncodedSeriesSet> {
-    const matchers = this.#compile(request.matchers);
-    return selectChunks(this.#kernel.reader, this.#files, matchers, request);
+  /** Reads keep to the kernel that they began with: one that a rebuild has replaced stays as it was. */
+  select(request: SelectRequest): Promise<EncodedSeriesSet> {
+    const matchers = compileInSteps(request.matchers, this.#patterns);
+    return this.reads.track(selectChunks(this.#kernel.reader, this.#files, matchers, request));
   }
 
-  labelNames(request: LabelsRequest): string[] {
-    return labelNames(this.#kernel.reader, this.#compileSets(request), request);
+  labelNames(request: LabelsRequest): Promise<string[]> {
+    return this.#read(request, (reader, sets) => labelNames(reader, sets, request));
   }
 
-  labelValues(name: string, request: LabelsRequest): string[] {
-    return labelValues(this.#kernel.reader, name, this.#compileSets(request), request);
+  labelValues(name: string, request: LabelsRequest): Promise<string[]> {
+    return this.#read(request, (reader, sets) => labelValues(reader, name, sets, request));
   }
 
-  series(request: SeriesRequest): EncodedSeriesSet {
-    return seriesLabels(this.#kernel.reader, this.#compileSets(request), request);
+  series(request: SeriesRequest): Promise<EncodedSeriesSet> {
+    return this.#read(request, (reader, sets) => seriesLabels(reader, sets, request));
   }
 
-  /** Goes through the whole index; `pause` lets other work in between. */
   async labelStatistics(
     { matchers, ...request }: LabelStatisticsRequest,
-    pause: () => Promise<void>,
+    share?: Share,
   ): Promise<LabelStatistics> {
     const kernel = this.#kernel;
     return {
@@ -415,7 +420,9 @@ export class Head {
       chunkCount: kernel.reader.countChunks(),
       minTimeMs: kernel.minTimeMs ?? null,
       maxTimeMs: kernel.maxTimeMs ?? null,
-      labels: await labelStatistics(kernel.reader, this.#compile(matchers), request, pause),
+      labels: await this.#read({ matcherSets: [matchers], share }, (reader, [compiled = []]) =>
+        labelStatistics(reader, compiled, request),
+      ),
     };
   }
 
@@ -424,12 +431,15 @@ export class Head {
     return this.#kernel.reader.lastSamples(ids);
   }
 
-  #compileSets(request: MatchRequest) {
-    return request.matcherSets.map((set) => this.#compile(set));
-  }
-
-  #compile(matchers: readonly Matcher[]): CompiledMatcher[] {
-    return matchers.map((matcher) => compileMatcher(matcher, this.#patterns));
+  async #read<Result>(
+    { matcherSets, share }: Pick<MatchRequest, "matcherSets" | "share">,
+    read: (reader: HeadReader, sets: MatcherSets) => Work<Result>,
+  ): Promise<Result> {
+    const [{ reader }, patterns] = [this.#kernel, this.#patterns];
+    function* work(): Work<Result> {
+      return yield* read(reader, yield* compileSetsInSteps(matcherSets, patterns));
+    }
+    return share === undefined ? finish(work()) : await this.reads.track(share.run(work()));
   }
 }
 

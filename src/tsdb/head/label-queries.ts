@@ -1,11 +1,14 @@
-import { OpError } from "../../base/errors.ts";
-import { compareText } from "../../base/text-order.ts";
+import type { Work } from "../../base/work.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
+import type { PairBatch } from "../../kernel/host/pair-batch.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { MatcherTests } from "../../model/matcher-tests.ts";
 import { type EncodedSeriesSet, withoutChunks } from "../../storage/encoded-series.ts";
 import type { SeriesRequest } from "../../storage/queryable.ts";
-import { overlap, union } from "./postings.ts";
+import { FirstTexts } from "./first-texts.ts";
+import { overlap } from "./postings.ts";
+import { RefSet } from "./ref-set.ts";
+import { limitError } from "./select-chunks.ts";
 import { selectRefs } from "./select-refs.ts";
 
 /**
@@ -15,68 +18,126 @@ import { selectRefs } from "./select-refs.ts";
  */
 export type MatcherSets = readonly (readonly CompiledMatcher[])[];
 
+interface Selection {
+  readonly refs: Uint32Array;
+  readonly set: RefSet;
+}
+
+const STEP_NAMES = 256;
+const STEP_SERIES = 1024;
+/** Longer postings are searched instead of read. */
+const SHORT_POSTINGS = 16;
+
 /** Names of the labels that the series selected have, in byte order of UTF-8. `limit` 0 = unlimited. */
-export function labelNames(
+export function* labelNames(
   reader: HeadReader,
   sets: MatcherSets,
   { limit }: { readonly limit: number },
-): string[] {
-  const refs = selectedRefs(reader, sets);
-  const names: string[] = [];
-  for (const { id, name } of reader.labelNames()) {
-    const ids = reader.pairIds(id);
-    if (ids.some((pairId) => isUsed(reader.postings(pairId), refs))) names.push(name);
+): Work<string[]> {
+  const selection = yield* selectionOf(reader, sets);
+  const names = new FirstTexts(limit);
+  const end = reader.nameEnd;
+  for (let from = 0; from < end; from += STEP_NAMES) {
+    const used: number[] = [];
+    for (let id = from; id < Math.min(end, from + STEP_NAMES); id++) {
+      if (yield* isNameUsed(reader, id, selection)) used.push(id);
+    }
+    const ids = Uint32Array.from(used);
+    yield* names.add(reader.names(ids), ids);
+    yield;
   }
-  return sortedAndCut(names, limit);
+  return yield* names.strings();
+}
+
+function* isNameUsed(
+  reader: HeadReader,
+  nameId: number,
+  selection: Selection | undefined,
+): Work<boolean> {
+  for (const ids of reader.pairBatches(nameId)) {
+    const pairs = reader.pairs(ids);
+    if (ids.some((_, index) => isUsed(pairs, index, selection))) return true;
+    yield;
+  }
+  return false;
 }
 
 /** Values of one label of the series selected, in byte order of UTF-8. */
-export function labelValues(
+export function* labelValues(
   reader: HeadReader,
   name: string,
   sets: MatcherSets,
   { limit }: { readonly limit: number },
-): string[] {
-  const refs = selectedRefs(reader, sets);
+): Work<string[]> {
+  const selection = yield* selectionOf(reader, sets);
   const nameId = reader.tryNameId(name);
   if (nameId === undefined) return [];
-  const { ids, values } = reader.pairsOf(nameId);
-  const used = values.filter((_value, index) =>
-    isUsed(reader.postings(ids[index] as number), refs),
-  );
-  return sortedAndCut(used, limit);
+  const values = new FirstTexts(limit);
+  for (const all of reader.pairBatches(nameId)) {
+    const pairs = reader.pairs(all);
+    const ids = all.filter((_, index) => isUsed(pairs, index, selection));
+    const used = ids.length === all.length ? pairs : reader.pairs(ids);
+    yield* values.add(used.values(), ids);
+    yield;
+  }
+  return yield* values.strings();
 }
 
 /** The series selected that have samples in the range, without chunks. Throws OpError "max-series-per-query". */
-export function seriesLabels(
+export function* seriesLabels(
   reader: HeadReader,
   sets: MatcherSets,
   request: Omit<SeriesRequest, "matcherSets">,
-): EncodedSeriesSet {
-  const refs = selectedRefs(reader, sets) ?? selectRefs(reader, []);
-  const collected = reader.collectLabels(refs, request);
-  if (typeof collected === "string") {
-    throw new OpError(
-      "max-series-per-query",
-      `the query exceeded the maximum number of series (limit: ${request.seriesMax} series) (err-mimir-max-series-per-query). Narrow the selectors or the time range, or raise the per-tenant limit with -querier.max-fetched-series-per-query`,
-    );
+): Work<EncodedSeriesSet> {
+  const { limit = 0, seriesMax } = request;
+  const all = (yield* selectedRefs(reader, sets)) ?? (yield* selectRefs(reader, []));
+  const refs =
+    limit > 0 && all.length > limit ? yield* firstRefs(reader, all, limit, request) : all;
+  const collected = yield* reader.collectLabelsInSteps(refs, request);
+  if (typeof collected !== "string") return withoutChunks(collected);
+  throw limitError(collected, { seriesMax, chunksMax: 0, chunkBytesMax: 0 });
+}
+
+/** The first series in the order of labels that have samples in the range. */
+function* firstRefs(
+  reader: HeadReader,
+  refs: Uint32Array,
+  limit: number,
+  range: Pick<SeriesRequest, "minTimeMs" | "maxTimeMs">,
+): Work<Uint32Array> {
+  const first = new FirstTexts(limit);
+  for (let from = 0; from < refs.length; ) {
+    const found = reader.sortKeys(refs.subarray(from, from + STEP_SERIES), range);
+    from += found.done;
+    yield* first.add(found, found.refs);
+    yield;
   }
-  return withoutChunks(collected);
+  return yield* first.tags();
 }
 
 /** undefined: all series. */
-function selectedRefs(reader: HeadReader, sets: MatcherSets): Uint32Array | undefined {
-  if (sets.length === 0) return undefined;
+function* selectedRefs(reader: HeadReader, sets: MatcherSets): Work<Uint32Array | undefined> {
+  const [only] = sets;
+  if (only === undefined) return undefined;
   if (sets.some((matchers) => matchers.every((matcher) => matcher.matchesAll))) return undefined;
+  if (sets.length === 1) return yield* selectRefs(reader, only);
   const tests = new MatcherTests();
-  return union(sets.map((matchers) => selectRefs(reader, matchers, tests)));
+  const all = new RefSet(reader.refEnd);
+  for (const matchers of sets) {
+    all.add(yield* selectRefs(reader, matchers, tests));
+    yield;
+  }
+  return yield* all.toRefs();
 }
 
-function isUsed(postings: Uint32Array, refs: Uint32Array | undefined): boolean {
-  return refs === undefined ? postings.length > 0 : overlap(postings, refs);
+function* selectionOf(reader: HeadReader, sets: MatcherSets): Work<Selection | undefined> {
+  const refs = yield* selectedRefs(reader, sets);
+  return refs && { refs, set: yield* RefSet.of(refs) };
 }
 
-function sortedAndCut(texts: string[], limit: number): string[] {
-  texts.sort(compareText);
-  return limit > 0 && texts.length > limit ? texts.slice(0, limit) : texts;
+function isUsed(pairs: PairBatch, index: number, selection: Selection | undefined): boolean {
+  const count = pairs.refCount(index);
+  if (selection === undefined) return count > 0;
+  if (count <= SHORT_POSTINGS) return selection.set.countOf(pairs, index) > 0;
+  return overlap(pairs.refs(index), selection.refs);
 }

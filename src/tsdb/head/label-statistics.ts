@@ -1,43 +1,39 @@
 import { OpError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
-import { Pace } from "../../base/pace.ts";
+import { stringsOf } from "../../base/text-column.ts";
+import { inSteps, type Work } from "../../base/work.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import type { LabelStatistic, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
-import { intersect } from "./postings.ts";
+import { RefSet } from "./ref-set.ts";
 import { selectRefs } from "./select-refs.ts";
 
-/** Label values that are looked at without a pause: some milliseconds. */
-const SLICE_PAIRS = 10_000;
+const STEP_PAIRS = 2048;
+const STEP_REFS = 65_536;
 
 /**
- * How many series have which label, from the index alone. `pause` lets other work in between, however many values a label has; what changes
- * meanwhile is counted as it is then. Throws OpError "execution" when the texts of the answer are larger than the request allows.
+ * How many series have which label, from the index alone; what changes between steps is counted as it is then.
+ * Throws OpError "execution" when the texts of the answer are larger than the request allows.
  */
-export async function labelStatistics(
+export function* labelStatistics(
   reader: HeadReader,
   matchers: readonly CompiledMatcher[],
   request: Omit<LabelStatisticsRequest, "matchers">,
-  pause: () => Promise<void>,
-): Promise<LabelStatistic[]> {
-  const selected = selectedSeries(reader, matchers, request.activeSinceMs);
-  const pace = new Pace(SLICE_PAIRS, pause);
+): Work<LabelStatistic[]> {
+  const selected = yield* selectedSeries(reader, matchers, request.activeSinceMs);
   const names = new Set(request.names);
   const all: LabelStatistic[] = [];
   let sizeLeftBytes = request.sizeMaxBytes > 0 ? request.sizeMaxBytes : Infinity;
-  for (const { id, name } of reader.labelNames()) {
+  for (let id = 0, end = reader.nameEnd; id < end; id++) {
+    yield;
+    const name = reader.name(id);
     if (names.size > 0 && !names.has(name)) continue;
-    const { pairs, ...counts } = await countPairs(
-      reader,
-      pairsOf(reader, { id, name }, matchers),
-      selected,
-      pace,
-    );
-    if (pairs.length === 0) continue;
-    const told = mostFrequent(pairs, request.valuesMax);
-    sizeLeftBytes -= told.reduce((sum, { id: pair }) => sum + reader.pairValueBytes(pair), 0);
+    const batches = pairsOf(reader, { id, name }, matchers);
+    const { told, ...counts } = yield* countPairs(reader, batches, selected, request.valuesMax);
+    if (told.length === 0) continue;
+    sizeLeftBytes -= told.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     if (sizeLeftBytes < 0) throw tooLarge(request.sizeMaxBytes);
-    all.push({ name, ...counts, ...(await textsOf(reader, told, pace)) });
+    all.push({ name, ...counts, ...(yield* textsOf(reader, told)) });
   }
   return all;
 }
@@ -47,101 +43,86 @@ function pairsOf(
   reader: HeadReader,
   { id, name }: { readonly id: number; readonly name: string },
   matchers: readonly CompiledMatcher[],
-): Uint32Array {
+): Iterable<Uint32Array> {
   const values = matchers.find((matcher) => matcher.name === name && matcher.literals)?.literals;
-  if (values === undefined) return reader.pairIds(id);
-  const pairs = values.map((value) => reader.tryPairId(id, value));
-  return Uint32Array.from(new Set(pairs.filter((pair) => pair !== undefined)));
+  return values === undefined ? reader.pairBatches(id) : [reader.pairIdsOf(id, values)];
 }
 
 interface PairCount {
   readonly id: number;
   readonly seriesCount: number;
+  readonly sizeBytes: number;
 }
 
-async function countPairs(
+/** `told`: the `valuesMax` (0: all) most frequent pairs. */
+function* countPairs(
   reader: HeadReader,
-  ids: Uint32Array,
-  selected: Bitmap | undefined,
-  pace: Pace,
-): Promise<
-  Pick<LabelStatistic, "seriesCount" | "valueCount" | "valueBytes"> & { pairs: PairCount[] }
-> {
-  const pairs: PairCount[] = [];
-  let [seriesCount, valueBytes] = [0, 0];
-  for await (const [from, to] of pace.ranges(ids.length)) {
-    for (const id of ids.subarray(from, to)) {
-      const refs = reader.postings(id);
-      const count = selected === undefined ? refs.length : selected.count(refs);
+  batches: Iterable<Uint32Array>,
+  selected: RefSet | undefined,
+  valuesMax: number,
+): Work<Pick<LabelStatistic, "seriesCount" | "valueCount" | "valueBytes"> & { told: PairCount[] }> {
+  let told: PairCount[] = [];
+  let [seriesCount, valueCount, valueBytes] = [0, 0, 0];
+  for (const ids of batches) {
+    let pairs = reader.pairs(ids);
+    let stepRefs = 0;
+    for (let i = 0; i < ids.length; i++) {
+      if (stepRefs >= STEP_REFS) {
+        yield;
+        pairs = reader.pairs(ids);
+        stepRefs = 0;
+      }
+      if (selected !== undefined) stepRefs += pairs.refCount(i);
+      const count = selected === undefined ? pairs.refCount(i) : selected.countOf(pairs, i);
       if (count === 0) continue;
-      pairs.push({ id, seriesCount: count });
+      told.push({ id: ids[i] as number, seriesCount: count, sizeBytes: pairs.valueBytes(i) });
       seriesCount += count;
-      valueBytes += count * reader.pairValueBytes(id);
+      valueCount++;
+      valueBytes += count * pairs.valueBytes(i);
     }
+    if (told.length >= 2 * valuesMax) told = mostFrequent(told, valuesMax);
+    yield;
   }
-  return { seriesCount, valueCount: pairs.length, valueBytes, pairs };
+  return { seriesCount, valueCount, valueBytes, told: mostFrequent(told, valuesMax) };
 }
 
-function mostFrequent(pairs: readonly PairCount[], valuesMax: number): readonly PairCount[] {
+function mostFrequent(pairs: PairCount[], valuesMax: number): PairCount[] {
   if (valuesMax === 0 || pairs.length <= valuesMax) return pairs;
   return firstOf(pairs, valuesMax, (left, right) => right.seriesCount - left.seriesCount);
 }
 
-async function textsOf(
+function* textsOf(
   reader: HeadReader,
-  pairs: readonly PairCount[],
-  pace: Pace,
-): Promise<Pick<LabelStatistic, "values" | "valueSeriesCounts">> {
+  told: readonly PairCount[],
+): Work<Pick<LabelStatistic, "values" | "valueSeriesCounts">> {
   const values: string[] = [];
   const valueSeriesCounts: number[] = [];
-  for await (const [from, to] of pace.ranges(pairs.length)) {
-    for (const { id, seriesCount } of pairs.slice(from, to)) {
-      const value = reader.pairValue(id);
+  yield* inSteps(told.length, STEP_PAIRS, (from, to) => {
+    const part = told.slice(from, to);
+    const pairs = reader.pairs(Uint32Array.from(part, ({ id }) => id));
+    for (const [i, value] of stringsOf(pairs.values(), 0, part.length).entries()) {
       // Its last series may have gone during a pause.
-      if (value === undefined) continue;
+      if (pairs.refCount(i) === 0) continue;
       values.push(value);
-      valueSeriesCounts.push(seriesCount);
+      valueSeriesCounts.push((part[i] as PairCount).seriesCount);
     }
-  }
+  });
   return { values, valueSeriesCounts };
 }
 
 /** Undefined: all series. */
-function selectedSeries(
+function* selectedSeries(
   reader: HeadReader,
   matchers: readonly CompiledMatcher[],
   activeSinceMs: number | undefined,
-): Bitmap | undefined {
+): Work<RefSet | undefined> {
   const isAll = matchers.every((matcher) => matcher.matchesAll);
   if (activeSinceMs === undefined) {
-    return isAll ? undefined : new Bitmap(selectRefs(reader, matchers));
+    return isAll ? undefined : yield* RefSet.of(yield* selectRefs(reader, matchers));
   }
-  const active = reader.activeRefs(activeSinceMs);
-  return new Bitmap(isAll ? active : intersect([active, selectRefs(reader, matchers)]));
-}
-
-/** A bit for each ref up to the greatest. */
-class Bitmap {
-  readonly #words: Uint32Array;
-
-  constructor(refs: Uint32Array) {
-    this.#words = new Uint32Array(((refs.at(-1) ?? 0) >>> 5) + 1);
-    for (const ref of refs) {
-      const word = ref >>> 5;
-      this.#words[word] = (this.#words[word] as number) | (1 << (ref & 31));
-    }
-  }
-
-  count(refs: Uint32Array): number {
-    const words = this.#words;
-    let count = 0;
-    for (let i = 0; i < refs.length; i++) {
-      const ref = refs[i] as number;
-      const word = ref >>> 5;
-      if (word < words.length) count += ((words[word] as number) >>> (ref & 31)) & 1;
-    }
-    return count;
-  }
+  const active = yield* RefSet.of(yield* reader.liveRefs(reader.refEnd, activeSinceMs));
+  if (isAll) return active;
+  return yield* RefSet.of(yield* active.filter(yield* selectRefs(reader, matchers), true));
 }
 
 function tooLarge(sizeMaxBytes: number): OpError {

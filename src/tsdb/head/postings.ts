@@ -53,6 +53,11 @@ export function union(lists: readonly Uint32Array[]): Uint32Array {
     : sortTogether(filled, total);
 }
 
+/** The start of `refs`, up to the first that is not below `end`. */
+export function below(refs: Uint32Array, end: number): Uint32Array {
+  return (refs.at(-1) ?? -1) < end ? refs : refs.subarray(0, seek(refs, 0, end));
+}
+
 /** Whether the lists share a ref. */
 export function overlap(a: Uint32Array, b: Uint32Array): boolean {
   const [short, long] = a.length <= b.length ? [a, b] : [b, a];
@@ -169,7 +174,7 @@ function uniteByBitmap(
   return result;
 }
 
-function bitCount(word: number): number {
+export function bitCount(word: number): number {
   const pairs = word - ((word >>> 1) & 0x5555_5555);
   const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
   return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;

@@ -1,29 +1,62 @@
 import { OpError } from "../../base/errors.ts";
-import type { CollectedSeries, CollectFailure, HeadReader } from "../../kernel/host/head-reader.ts";
+import { copyBytes, finish, inSteps, perform, type Share, type Work } from "../../base/work.ts";
+import type { CollectedSeries } from "../../kernel/host/collected-series.ts";
+import type { CollectFailure, HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import type { SelectRequest } from "../../storage/queryable.ts";
-import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
+import type { ByteRanges, HeadChunkFiles, RangeBytes } from "../head-chunks/head-chunk-files.ts";
 import { selectRefs } from "./select-refs.ts";
 
+type Request = Omit<SelectRequest, "matchers">;
+
+const STEP_CHUNKS = 32_768;
+
 /** The matching series of a head with their chunks, from the kernel and the head-chunk files. */
-export function selectChunks(
+export async function selectChunks(
   reader: HeadReader,
   files: HeadChunkFiles,
-  matchers: readonly CompiledMatcher[],
+  matchers: Work<readonly CompiledMatcher[]>,
   request: SelectRequest,
 ): Promise<EncodedSeriesSet> {
-  return chunksOfRefs(reader, files, selectRefs(reader, matchers), request);
+  const { share } = request;
+  const found = await perform(collectMatching(reader, matchers, request), share);
+  return found === undefined ? emptySeriesSet() : await withClosedChunks(files, found, share);
 }
 
+/** For a few refs: the files are opened in the same tick. */
 export async function chunksOfRefs(
   reader: HeadReader,
   files: HeadChunkFiles,
   refs: Uint32Array,
-  request: Omit<SelectRequest, "matchers">,
+  request: Request,
 ): Promise<EncodedSeriesSet> {
-  if (refs.length === 0) return emptySeriesSet();
-  const collected = reader.collect(refs, {
+  const found = finish(collect(reader, refs, request));
+  return found === undefined ? emptySeriesSet() : await withClosedChunks(files, found, undefined);
+}
+
+interface Found {
+  readonly series: CollectedSeries;
+  /** Indices of the chunks that lie in files, and where. */
+  readonly closed: Uint32Array;
+  readonly ranges: ByteRanges;
+}
+
+function* collectMatching(
+  reader: HeadReader,
+  matchers: Work<readonly CompiledMatcher[]>,
+  request: Request,
+): Work<Found | undefined> {
+  return yield* collect(reader, yield* selectRefs(reader, yield* matchers), request);
+}
+
+function* collect(
+  reader: HeadReader,
+  refs: Uint32Array,
+  request: Request,
+): Work<Found | undefined> {
+  if (refs.length === 0) return undefined;
+  const series = yield* reader.collectInSteps(refs, {
     minTimeMs: request.minTimeMs,
     maxTimeMs: request.maxTimeMs,
     newestOnly: request.hints?.newestOnly === true,
@@ -31,52 +64,55 @@ export async function chunksOfRefs(
     ...(request.labelsWanted ? { labelsWanted: request.labelsWanted } : {}),
     ...request.limits,
   });
-  if (typeof collected === "string") throw limitError(collected, request.limits);
-  return withClosedChunks(files, collected);
+  if (typeof series === "string") throw limitError(series, request.limits);
+  const { chunkFiles, chunkByteOffsets, chunkByteLengths } = series;
+  let count = 0;
+  yield* inSteps(chunkFiles.length, 4 * STEP_CHUNKS, (from, to) => {
+    for (let chunk = from; chunk < to; chunk++) if (chunkFiles[chunk] !== 0) count++;
+  });
+  const column = (): Uint32Array => new Uint32Array(count);
+  const [closed, files, offsets, lengths] = [column(), column(), column(), column()];
+  let at = 0;
+  yield* inSteps(count > 0 ? chunkFiles.length : 0, STEP_CHUNKS, (from, to) => {
+    for (let chunk = from; chunk < to; chunk++) {
+      if (chunkFiles[chunk] === 0) continue;
+      closed[at] = chunk;
+      files[at] = chunkFiles[chunk] as number;
+      offsets[at] = chunkByteOffsets[chunk] as number;
+      lengths[at++] = chunkByteLengths[chunk] as number;
+    }
+  });
+  return { series, closed, ranges: { files, offsets, lengths } };
 }
 
 /** Reads the closed chunks from their files, in front of the bytes that the kernel gave. */
 async function withClosedChunks(
   files: HeadChunkFiles,
-  collected: CollectedSeries,
+  found: Found,
+  share: Share | undefined,
 ): Promise<EncodedSeriesSet> {
-  const { chunkFiles, data: openData, ...set } = collected;
-  const closed = indicesOfClosed(chunkFiles);
-  if (closed.length === 0) return { ...set, data: openData };
-  const ranges = {
-    files: pick(chunkFiles, closed),
-    offsets: pick(set.chunkByteOffsets, closed),
-    lengths: pick(set.chunkByteLengths, closed),
-  };
-  const { data, starts } = await files.readRanges(ranges, openData.length);
-  const openAt = data.length - openData.length;
-  data.set(openData, openAt);
-  const offsets = set.chunkByteOffsets;
-  for (let chunk = 0; chunk < chunkFiles.length; chunk++) {
-    if (chunkFiles[chunk] === 0) offsets[chunk] = (offsets[chunk] as number) + openAt;
-  }
-  for (let i = 0; i < closed.length; i++) offsets[closed[i] as number] = starts[i] as number;
-  return { ...set, data };
+  const { chunkFiles: _, ...set } = found.series;
+  if (found.closed.length === 0) return set;
+  const read = await files.readRanges(found.ranges, set.data.length, share);
+  await perform(placeChunks(found, read), share);
+  return { ...set, data: read.data };
 }
 
-function indicesOfClosed(chunkFiles: Uint32Array): Uint32Array {
-  let count = 0;
-  for (const file of chunkFiles) if (file !== 0) count++;
-  const indices = new Uint32Array(count);
-  let at = 0;
-  for (let chunk = 0; chunk < chunkFiles.length; chunk++) {
-    if (chunkFiles[chunk] !== 0) indices[at++] = chunk;
-  }
-  return indices;
+function* placeChunks({ series, closed }: Found, { data, starts }: RangeBytes): Work<void> {
+  const { chunkFiles, chunkByteOffsets: offsets } = series;
+  const openAt = data.length - series.data.length;
+  yield* copyBytes(series.data, data, openAt);
+  yield* inSteps(chunkFiles.length, STEP_CHUNKS, (from, to) => {
+    for (let chunk = from; chunk < to; chunk++) {
+      if (chunkFiles[chunk] === 0) offsets[chunk] = (offsets[chunk] as number) + openAt;
+    }
+  });
+  yield* inSteps(closed.length, STEP_CHUNKS, (from, to) => {
+    for (let i = from; i < to; i++) offsets[closed[i] as number] = starts[i] as number;
+  });
 }
 
-function pick(column: Uint32Array, indices: Uint32Array): Uint32Array {
-  const picked = new Uint32Array(indices.length);
-  for (let i = 0; i < indices.length; i++) picked[i] = column[indices[i] as number] as number;
-  return picked;
-}
-
-function limitError(failure: CollectFailure, limits: SelectRequest["limits"]): OpError {
+export function limitError(failure: CollectFailure, limits: SelectRequest["limits"]): OpError {
   switch (failure) {
     case "too-many-series":
       return new OpError(

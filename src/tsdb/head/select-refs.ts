@@ -1,7 +1,10 @@
+import { stringsOf } from "../../base/text-column.ts";
+import type { Work } from "../../base/work.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
-import { MatcherTests } from "../../model/matcher-tests.ts";
-import { intersect, subtract, union } from "./postings.ts";
+import { MatcherTests, matching } from "../../model/matcher-tests.ts";
+import { below, intersect, subtract, union } from "./postings.ts";
+import { RefSet } from "./ref-set.ts";
 
 /**
  * Which series of a head satisfy all matchers. As in Prometheus an absent label is an empty one, so there are two kinds:
@@ -9,157 +12,157 @@ import { intersect, subtract, union } from "./postings.ts";
  *     matcher that "" does not satisfy    the series are those of the pairs that match          (intersection)
  *     matcher that "" satisfies           the series are all but those of the other pairs       (subtraction)
  *
- * `HeadReader.postings` gives views that any call of the kernel which allocates would detach. Therefore all pair ids are
- * found first, and from then on nothing but `postings` is called.
+ * Postings are views of the kernel's memory, which a push may move. Only pair ids are kept across a `yield`.
  */
 interface Condition {
-  readonly pairIds: readonly number[];
+  /** Pair ids in batches. */
+  readonly batches: Uint32Array[];
+  pairCount: number;
   /** Series of the pairs, a series counted once per pair. */
-  readonly refCount: number;
+  refCount: number;
 }
 
 /** A set of refs this many times smaller than the lists to meet is compared with each list by itself. */
 const SMALL_RATIO = 4;
+/** Refs, or literal values, that one step deals with. */
+const STEP_REFS = 65_536;
+const STEP_LITERALS = 256;
+/** Up to this many lists are combined directly; more go through a bitmap of the whole head. */
+const DIRECT_PAIRS = 64;
 
 /**
- * Refs of all series that satisfy `matchers`, ascending. A series that was removed since the index was last cleaned
- * may be among them; `collect` passes over it. Throws OpError "execution" for far too many patterns.
+ * Refs of the series that satisfy `matchers`, ascending. Series created after the first step are left out: their labels were not
+ * all examined. A series that was removed since the index was last cleaned may be among them; `collect` passes over it.
+ * Throws OpError "execution" for far too many patterns.
  */
-export function selectRefs(
+export function* selectRefs(
   reader: HeadReader,
   matchers: readonly CompiledMatcher[],
   tests = new MatcherTests(),
-): Uint32Array {
+): Work<Uint32Array> {
+  const end = reader.refEnd;
   const required: Condition[] = [];
   const excluded: Condition[] = [];
   for (const matcher of matchers) {
     if (matcher.matchesAll) continue;
-    const nameId = reader.tryNameId(matcher.name);
-    if (matcher.matchesEmpty) {
-      if (nameId === undefined) continue;
-      excluded.push(conditionOf(reader, otherPairs(reader, nameId, matcher, tests)));
+    const condition = yield* conditionOf(reader, matcher, tests);
+    if (condition.refCount > 0) (matcher.matchesEmpty ? excluded : required).push(condition);
+    else if (!matcher.matchesEmpty) return new Uint32Array(0);
+  }
+  // The rarest condition first, so that the others are met when little is left.
+  const [rarest, ...others] = required.sort((a, b) => a.refCount - b.refCount);
+  let refs = yield* rarest === undefined ? reader.liveRefs(end) : refsOf(reader, rarest, end);
+  for (const condition of others) refs = yield* filter(reader, refs, condition, true);
+  for (const condition of excluded) refs = yield* filter(reader, refs, condition, false);
+  return refs;
+}
+
+/** The pairs whose series are in (the matcher refuses ""), or are out (it accepts it). */
+function* conditionOf(
+  reader: HeadReader,
+  matcher: CompiledMatcher,
+  tests: MatcherTests,
+): Work<Condition> {
+  const condition: Condition = { batches: [], pairCount: 0, refCount: 0 };
+  const nameId = reader.tryNameId(matcher.name);
+  if (nameId === undefined) return condition;
+  const literals = matcher.matchesEmpty ? matcher.rejectedLiterals : matcher.literals;
+  if (literals !== undefined) {
+    for (let from = 0; from < literals.length; from += STEP_LITERALS) {
+      addPairs(
+        reader,
+        condition,
+        reader.pairIdsOf(nameId, literals.slice(from, from + STEP_LITERALS)),
+      );
+      yield;
+    }
+    return condition;
+  }
+  for (const ids of reader.pairBatches(nameId)) {
+    tests.add(matcher, ids.length);
+    // `=~".+"`, `!=""` and `=""` need no look at the values: none is empty.
+    if (matcher.matchesNonEmpty || (matcher.matchesEmpty && matcher.literals?.length === 1)) {
+      addPairs(reader, condition, ids);
     } else {
-      const pairIds = nameId === undefined ? [] : matchingPairs(reader, nameId, matcher, tests);
-      const condition = conditionOf(reader, pairIds);
-      if (condition.refCount === 0) return new Uint32Array(0);
-      required.push(condition);
+      const values = stringsOf(reader.pairs(ids).values(), 0, ids.length);
+      const found = yield* matching(matcher, values, !matcher.matchesEmpty);
+      addPairs(
+        reader,
+        condition,
+        Uint32Array.from(found, (index) => ids[index] as number),
+      );
     }
+    yield;
   }
-  const everything = required.length === 0 ? allPairs(reader) : [];
-  const included =
-    required.length === 0 ? unitePairs(reader, everything) : intersectAll(reader, required);
-  return subtractAll(reader, included, excluded);
+  return condition;
 }
 
-/** Pairs of a name whose value satisfies the matcher. */
-function matchingPairs(
-  reader: HeadReader,
-  nameId: number,
-  matcher: CompiledMatcher,
-  tests: MatcherTests,
-): readonly number[] {
-  if (matcher.literals) return pairsOfValues(reader, nameId, matcher.literals);
-  return filterPairs(reader, nameId, { matcher, tests, isMatch: true });
+function addPairs(reader: HeadReader, condition: Condition, ids: Uint32Array): void {
+  if (ids.length === 0) return;
+  const pairs = reader.pairs(ids);
+  for (let i = 0; i < ids.length; i++) condition.refCount += pairs.refCount(i);
+  condition.pairCount += ids.length;
+  condition.batches.push(ids);
 }
 
-/** Pairs of a name whose value does not satisfy the matcher. */
-function otherPairs(
-  reader: HeadReader,
-  nameId: number,
-  matcher: CompiledMatcher,
-  tests: MatcherTests,
-): readonly number[] {
-  if (matcher.rejectedLiterals) return pairsOfValues(reader, nameId, matcher.rejectedLiterals);
-  return filterPairs(reader, nameId, { matcher, tests, isMatch: false });
+function isSmall({ pairCount, refCount }: Condition): boolean {
+  return pairCount === 1 || (pairCount <= DIRECT_PAIRS && refCount <= STEP_REFS);
 }
 
-function pairsOfValues(reader: HeadReader, nameId: number, values: readonly string[]): number[] {
-  const pairIds: number[] = [];
-  for (const value of values) {
-    const pairId = reader.tryPairId(nameId, value);
-    if (pairId !== undefined) pairIds.push(pairId);
-  }
-  return pairIds;
+function postingsOf(reader: HeadReader, { batches }: Condition): Uint32Array[] {
+  return batches.flatMap((ids) => Array.from(ids, (id) => reader.postings(id)));
 }
 
-interface Trial {
-  readonly matcher: CompiledMatcher;
-  readonly tests: MatcherTests;
-  /** Whether the values that match are wanted, or the others. */
-  readonly isMatch: boolean;
+function* refsOf(reader: HeadReader, condition: Condition, end: number): Work<Uint32Array> {
+  if (isSmall(condition)) return below(union(postingsOf(reader, condition)), end);
+  return yield* (yield* unite(reader, condition, end)).toRefs();
 }
 
-function filterPairs(
-  reader: HeadReader,
-  nameId: number,
-  { matcher, tests, isMatch }: Trial,
-): number[] {
-  const { ids, values, postingsCounts } = reader.pairsOf(nameId);
-  tests.add(matcher, ids.length);
-  const pairIds: number[] = [];
-  for (const [index, value] of values.entries()) {
-    if (postingsCounts[index] === 0 || matcher.matches(value) !== isMatch) continue;
-    pairIds.push(ids[index] as number);
-  }
-  return pairIds;
-}
-
-function conditionOf(reader: HeadReader, pairIds: readonly number[]): Condition {
-  let refCount = 0;
-  for (const pairId of pairIds) refCount += reader.postings(pairId).length;
-  return { pairIds, refCount };
-}
-
-/** Every pair there is: a series without a metric name is a series too. */
-function allPairs(reader: HeadReader): number[] {
-  const pairIds: number[] = [];
-  for (const { id } of reader.labelNames()) {
-    for (const pairId of reader.pairIds(id)) pairIds.push(pairId);
-  }
-  return pairIds;
-}
-
-function postingsOf(reader: HeadReader, pairIds: readonly number[]): Uint32Array[] {
-  return pairIds.map((pairId) => reader.postings(pairId));
-}
-
-function unitePairs(reader: HeadReader, pairIds: readonly number[]): Uint32Array {
-  return union(postingsOf(reader, pairIds));
-}
-
-/** The rarest condition first; those with one pair are met at once, so that unions come when little is left. */
-function intersectAll(reader: HeadReader, conditions: readonly Condition[]): Uint32Array {
-  const single = conditions.filter((condition) => condition.pairIds.length === 1);
-  const several = conditions.filter((condition) => condition.pairIds.length > 1);
-  several.sort((a, b) => a.refCount - b.refCount);
-  let refs =
-    single.length > 0
-      ? intersect(single.flatMap((condition) => postingsOf(reader, condition.pairIds)))
-      : undefined;
-  for (const { pairIds, refCount } of several) {
-    if (refs === undefined) {
-      refs = unitePairs(reader, pairIds);
-      continue;
-    }
-    if (refs.length === 0) break;
-    refs = meet(refs, postingsOf(reader, pairIds), refCount);
-  }
-  return refs ?? new Uint32Array(0);
-}
-
-/** Refs that are in any of the lists. */
-function meet(refs: Uint32Array, lists: readonly Uint32Array[], listsLength: number): Uint32Array {
-  if (refs.length * lists.length * SMALL_RATIO > listsLength) {
-    return intersect([refs, union(lists)]);
-  }
-  return union(lists.map((list) => intersect([refs, list])));
-}
-
-function subtractAll(
+/** Those of `refs` that have one of the pairs, or that have none. */
+function* filter(
   reader: HeadReader,
   refs: Uint32Array,
-  conditions: readonly Condition[],
-): Uint32Array {
-  const pairIds = new Set(conditions.flatMap((condition) => condition.pairIds));
-  return pairIds.size === 0 ? refs : subtract(refs, postingsOf(reader, [...pairIds]));
+  condition: Condition,
+  isWanted: boolean,
+): Work<Uint32Array> {
+  if (refs.length === 0) return refs;
+  yield;
+  const isFew = refs.length * condition.pairCount * SMALL_RATIO <= condition.refCount;
+  if (
+    refs.length <= STEP_REFS &&
+    (isSmall(condition) || (isFew && condition.pairCount <= DIRECT_PAIRS))
+  ) {
+    const lists = postingsOf(reader, condition);
+    if (!isWanted) return lists.reduce((left, list) => subtract(left, [list]), refs);
+    return union(lists.map((list) => intersect([refs, list])));
+  }
+  const end = (refs.at(-1) as number) + 1;
+  const set = yield* unite(reader, condition, end, isFew ? refs : undefined);
+  return yield* set.filter(refs, isWanted);
+}
+
+/** `among`: only these refs matter, and searching for them beats reading the lists. */
+function* unite(
+  reader: HeadReader,
+  { batches }: Condition,
+  end: number,
+  among?: Uint32Array,
+): Work<RefSet> {
+  const set = new RefSet(end);
+  for (const ids of batches) {
+    let pairs = reader.pairs(ids);
+    let stepRefs = 0;
+    for (let i = 0; i < ids.length; i++) {
+      const [from, count] = [pairs.refsAt(i), pairs.refCount(i)];
+      if (among === undefined) set.add(pairs.words, from, from + count);
+      else set.add(intersect([among, pairs.refs(i)]));
+      stepRefs += among === undefined ? count : 16 * among.length;
+      if (stepRefs < STEP_REFS) continue;
+      yield;
+      pairs = reader.pairs(ids);
+      stepRefs = 0;
+    }
+    yield;
+  }
+  return set;
 }

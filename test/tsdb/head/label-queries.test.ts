@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
+import { finish } from "../../../src/base/work.ts";
 import { formatLabels } from "../../../src/model/labels.ts";
 import type { Matcher } from "../../../src/model/matchers.ts";
 import { labelNames, labelValues, seriesLabels } from "../../../src/tsdb/head/label-queries.ts";
@@ -42,11 +43,11 @@ describe("label queries of a head", () => {
           labels.map(({ name }) => name),
           limit,
         );
-        assert.deepEqual(labelNames(kernel.reader, compiled, { limit }), names);
+        assert.deepEqual(finish(labelNames(kernel.reader, compiled, { limit })), names);
         for (const name of ["__name__", "ä", "other"]) {
           const values = labels.filter((label) => label.name === name).map(({ value }) => value);
           assert.deepEqual(
-            labelValues(kernel.reader, name, compiled, { limit }),
+            finish(labelValues(kernel.reader, name, compiled, { limit })),
             sorted(values, limit),
           );
         }
@@ -63,7 +64,9 @@ describe("label queries of a head", () => {
     fc.assert(
       fc.property(seriesLists, sets, range, (list, all, { minTimeMs, maxTimeMs }) => {
         const request = { ...ALWAYS, minTimeMs, maxTimeMs };
-        const answer = labelSetsOf(seriesLabels(headOf(list).reader, all.map(compileAll), request));
+        const answer = labelSetsOf(
+          finish(seriesLabels(headOf(list).reader, all.map(compileAll), request)),
+        );
         const expected = selected(list, all)
           .filter(({ timeMs }) => timeMs >= minTimeMs && timeMs <= maxTimeMs)
           .map(({ labels }) => formatLabels(labels));
@@ -79,9 +82,9 @@ describe("label queries of a head", () => {
       timeMs: 1000,
     }));
     const kernel = headOf(list);
-    assert.equal(seriesLabels(kernel.reader, [], ALWAYS).seriesCount, 4);
+    assert.equal(finish(seriesLabels(kernel.reader, [], ALWAYS)).seriesCount, 4);
     assert.throws(
-      () => seriesLabels(kernel.reader, [], { ...ALWAYS, seriesMax: 3 }),
+      () => finish(seriesLabels(kernel.reader, [], { ...ALWAYS, seriesMax: 3 })),
       (error) => error instanceof OpError && error.code === "max-series-per-query",
     );
   });
@@ -93,10 +96,10 @@ describe("label queries of a head", () => {
       { labels: [{ name: "pod", value: "b" }], timeMs: 1010 },
     ]);
     truncate(kernel, 1005, true);
-    assert.deepEqual(labelNames(kernel.reader, [], { limit: 0 }), ["pod"]);
-    assert.deepEqual(labelValues(kernel.reader, "pod", [], { limit: 0 }), ["b"]);
-    assert.deepEqual(labelValues(kernel.reader, "old", [], { limit: 0 }), []);
-    assert.equal(seriesLabels(kernel.reader, [], ALWAYS).seriesCount, 1);
+    assert.deepEqual(finish(labelNames(kernel.reader, [], { limit: 0 })), ["pod"]);
+    assert.deepEqual(finish(labelValues(kernel.reader, "pod", [], { limit: 0 })), ["b"]);
+    assert.deepEqual(finish(labelValues(kernel.reader, "old", [], { limit: 0 })), []);
+    assert.equal(finish(seriesLabels(kernel.reader, [], ALWAYS)).seriesCount, 1);
   });
 
   it("leave out pairs that a log defined but no series has", () => {
@@ -105,7 +108,7 @@ describe("label queries of a head", () => {
       frameFile: 1,
       frameOffsetBytes: 0,
     });
-    assert.deepEqual(labelNames(kernel.reader, [], { limit: 0 }), []);
-    assert.deepEqual(labelValues(kernel.reader, "pod", [], { limit: 0 }), []);
+    assert.deepEqual(finish(labelNames(kernel.reader, [], { limit: 0 })), []);
+    assert.deepEqual(finish(labelValues(kernel.reader, "pod", [], { limit: 0 })), []);
   });
 });

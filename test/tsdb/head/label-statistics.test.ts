@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { compareText } from "../../../src/base/text-order.ts";
+import { finish } from "../../../src/base/work.ts";
 import {
   type LabelStatistic,
   type ValueCount,
@@ -19,7 +20,10 @@ import {
 } from "./head-index-fixture.ts";
 
 const ALL = { names: [], valuesMax: 0, sizeMaxBytes: 0 };
-const noPause = async (): Promise<void> => undefined;
+
+async function statistics(...args: Parameters<typeof labelStatistics>) {
+  return finish(labelStatistics(...args));
+}
 
 interface Counted extends Omit<LabelStatistic, "values" | "valueSeriesCounts"> {
   readonly values: readonly ValueCount[];
@@ -75,12 +79,7 @@ describe("statistics of labels", () => {
     await fc.assert(
       fc.asyncProperty(seriesLists, matcherLists, since, names, async (list, all, from, asked) => {
         const request = { ...ALL, names: asked, activeSinceMs: from };
-        const answer = await labelStatistics(
-          headOf(list).reader,
-          compileAll(all),
-          request,
-          noPause,
-        );
+        const answer = await statistics(headOf(list).reader, compileAll(all), request);
         const expected = matchingSeries(list, all)
           .map((ref) => list[ref] as PlainSeries)
           .filter(({ timeMs }) => timeMs >= (from ?? 0));
@@ -93,7 +92,7 @@ describe("statistics of labels", () => {
 
   it("tell the most frequent values where not all are wanted", async () => {
     const request = { ...ALL, valuesMax: 1 };
-    const [job, pod] = await labelStatistics(headWithPods(5).reader, [], request, noPause);
+    const [job, pod] = await statistics(headWithPods(5).reader, [], request);
     assert.deepEqual(job, {
       name: "job",
       seriesCount: 5,
@@ -108,23 +107,22 @@ describe("statistics of labels", () => {
 
   it("refuse an answer that is too large, and say what to do", async () => {
     const request = { ...ALL, sizeMaxBytes: 30 };
-    await assert.rejects(labelStatistics(headWithPods(5).reader, [], request, noPause), {
+    await assert.rejects(statistics(headWithPods(5).reader, [], request), {
       code: "execution",
       message: /more than 30 bytes: narrow it with a selector, or raise -querier\.label-names-/,
     });
-    assert.equal((await labelStatistics(headWithPods(4).reader, [], request, noPause)).length, 2);
+    assert.equal((await statistics(headWithPods(4).reader, [], request)).length, 2);
   });
 
-  it("let other work in between, also within a label; what goes meanwhile is left out", async () => {
+  it("let other work in between, also within a label; what goes meanwhile is left out", () => {
     const kernel = headWithPods(25_000);
-    let pauses = 0;
-    const pause = async (): Promise<void> => {
-      if (++pauses === 3) truncate(kernel, 2000, true);
-    };
-    await labelStatistics(headWithPods(4).reader, [], ALL, pause);
-    assert.equal(pauses, 0);
-    // All are counted after two pauses. The third comes when the texts of some have been read.
-    const [, pod] = await labelStatistics(kernel.reader, [], ALL, pause);
+    const steps = [...labelStatistics(kernel.reader, [], ALL)].length;
+    assert.ok(steps > 30);
+    // All are counted, and the texts of some have been read.
+    const work = labelStatistics(kernel.reader, [], ALL);
+    for (let step = 0; step < steps - 10; step++) work.next();
+    truncate(kernel, 2000, true);
+    const [, pod] = finish(work);
     assert.equal(pod?.valueCount, 25_000);
     assert.ok(pod.values.length > 0 && pod.values.length < 10_000);
     assert.equal(pod.valueSeriesCounts.length, pod.values.length);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { finish } from "../../../src/base/work.ts";
 import type { Matcher } from "../../../src/model/matchers.ts";
 import { selectRefs } from "../../../src/tsdb/head/select-refs.ts";
 import {
@@ -17,7 +18,7 @@ describe("selectRefs", () => {
   it("finds what a walk over all series finds", () => {
     fc.assert(
       fc.property(seriesLists, matcherLists, (list, matchers) => {
-        const refs = selectRefs(headOf(list).reader, compileAll(matchers));
+        const refs = finish(selectRefs(headOf(list).reader, compileAll(matchers)));
         assert.deepEqual([...refs], matchingSeries(list, matchers));
       }),
       { numRuns: 400 },
@@ -29,7 +30,7 @@ describe("selectRefs", () => {
       fc.property(seriesLists, matcherLists, fc.boolean(), (list, matchers, clean) => {
         const kernel = headOf(list);
         truncate(kernel, 1010, clean);
-        const refs = selectRefs(kernel.reader, compileAll(matchers));
+        const refs = finish(selectRefs(kernel.reader, compileAll(matchers)));
         // Until the index is clean, refs of series that went may be there too.
         const found = [...refs].filter((ref) => clean || list[ref]!.timeMs >= 1010);
         const expected = matchingSeries(list, matchers);
@@ -73,14 +74,16 @@ describe("selectRefs", () => {
       [],
     ];
     for (const matchers of questions) {
-      const refs = selectRefs(kernel.reader, compileAll(matchers));
+      const refs = finish(selectRefs(kernel.reader, compileAll(matchers)));
       assert.deepEqual([...refs], matchingSeries(list, matchers), JSON.stringify(matchers));
     }
   });
 
   it("gives arrays of its own", () => {
     const kernel = headOf([{ labels: [{ name: "a", value: "x" }], timeMs: 1000 }]);
-    const refs = selectRefs(kernel.reader, compileAll([{ type: "=", name: "a", value: "x" }]));
+    const refs = finish(
+      selectRefs(kernel.reader, compileAll([{ type: "=", name: "a", value: "x" }])),
+    );
     assert.ok(refs.buffer.byteLength < 64);
   });
 });

@@ -107,7 +107,7 @@ export class BlocksReader {
       const found = await client.select(scope.tenant, { ...everyLabel, ...part });
       return part.isCut ? { ...found, answer: clipSeriesSet(found.answer, part) } : found;
     });
-    const merged = mergeSelected(done.results, request.limits);
+    const merged = await mergeSelected(done.results, request);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
       ...sourceRead("blocks", merged),

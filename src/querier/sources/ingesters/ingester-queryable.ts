@@ -105,7 +105,7 @@ export class IngesterQueryable implements IngesterReads {
       source.select(tenant, { ...(alone ? request : everyLabel), signal }),
     );
     const [only] = results;
-    const set = isAlone && only !== undefined ? only : mergeSelected(results, request.limits);
+    const set = isAlone && only !== undefined ? only : await mergeSelected(results, request);
     return doubt === undefined ? set : { ...set, warnings: [doubt] };
   }
 

@@ -57,7 +57,7 @@ export class WithSidecars implements Queryable {
       reads,
       match,
       (source, narrowed) => source.select(tenant, { ...selectRequest, ...narrowed }),
-      (sets) => mergeSelected(sets, request.limits),
+      (sets) => mergeSelected(sets, request),
     );
     if (warnings.length === 0) return set;
     return { ...set, warnings: [...(set.warnings ?? []), ...warnings] };
@@ -114,7 +114,7 @@ export class WithSidecars implements Queryable {
     reads: Reads,
     request: MatchRequest,
     read: (source: Queryable, narrowed?: Narrowed) => Promise<Result>,
-    merge: (results: readonly Result[]) => Result,
+    merge: (results: readonly Result[]) => Promise<Result>,
   ): Promise<Result> {
     const { others, clock } = this.#deps;
     if (reads.length === 0) return await read(others);
@@ -138,7 +138,7 @@ export class WithSidecars implements Queryable {
     };
     try {
       const [own, theirs] = await Promise.all([read(others), Promise.all(reads.map(readOne))]);
-      return merge([own, ...theirs.flat()]);
+      return await merge([own, ...theirs.flat()]);
     } finally {
       timer.cancel();
       ended.abort(NOT_WAITED_FOR);

@@ -1,0 +1,227 @@
+/**
+ * Memory that requests may hold together. A request learns its size step by step, so requests that hold some and wait for more
+ * could block each other for ever. Therefore they share only half of the budget, and one at a time, the leader, may use the rest.
+ * The others wait in a queue per tenant, and tenants take turns to lead.
+ */
+import { OpError } from "./errors.ts";
+
+/** Requests below this size never wait and are not counted. The limits on connections and concurrent queries bound their number. */
+export const UNCOUNTED_BYTES = 256 * 1024;
+const WAITING_PER_TENANT_MAX = 1000;
+const FLAG = "-server.request-memory-budget-bytes";
+
+export interface MemoryBudgetOptions {
+  readonly limitBytes: number;
+  /** Requests never fail, and one larger than the limit runs alone: for bodies, which have limits of their own. */
+  readonly admitsOversized?: boolean;
+}
+
+export interface MemoryAccount {
+  /** Undefined: granted. Otherwise see Share.reserve. */
+  reserve(bytes: number): Promise<void> | undefined;
+  /** Counts memory that is already allocated. */
+  charge(bytes: number): void;
+  /** Returns everything; reservations that wait are rejected. */
+  close(): void;
+}
+
+interface Holder {
+  readonly tenant: string;
+  readonly signal: AbortSignal | undefined;
+  uncountedBytes: number;
+  bytes: number;
+  readonly waits: Wait[];
+  /** Set when it is closed or evicted. */
+  failure: (() => Error) | undefined;
+}
+
+interface Wait {
+  readonly bytes: number;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+}
+
+export class MemoryBudget {
+  readonly limitBytes: number;
+  readonly #admitsOversized: boolean;
+  #usedBytes = 0;
+  readonly #bytesByTenant = new Map<string, number>();
+  #leader: Holder | undefined;
+  /** In the order of turns; without the leader. */
+  readonly #waiting = new Map<string, Set<Holder>>();
+
+  constructor({ limitBytes, admitsOversized = false }: MemoryBudgetOptions) {
+    this.limitBytes = limitBytes;
+    this.#admitsOversized = admitsOversized;
+  }
+
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  get waitingCount(): number {
+    return this.#waiters().length + (this.#leader?.waits.length ? 1 : 0);
+  }
+
+  /** `signal` ends the waiting, not the account. */
+  open(tenant: string, signal?: AbortSignal): MemoryAccount {
+    const holder: Holder = {
+      tenant,
+      signal,
+      uncountedBytes: 0,
+      bytes: 0,
+      waits: [],
+      failure: undefined,
+    };
+    return {
+      reserve: (bytes) => this.#reserve(holder, bytes),
+      charge: (bytes) => {
+        if (holder.failure === undefined && bytes > UNCOUNTED_BYTES) this.#add(holder, bytes);
+      },
+      close: () => this.#close(holder),
+    };
+  }
+
+  #reserve(holder: Holder, bytes: number): Promise<void> | undefined {
+    if (holder.failure !== undefined) return Promise.reject(holder.failure());
+    if (holder.uncountedBytes + bytes <= UNCOUNTED_BYTES) {
+      holder.uncountedBytes += bytes;
+      return undefined;
+    }
+    const totalBytes = holder.waits.reduce((sum, wait) => sum + wait.bytes, holder.bytes + bytes);
+    if (totalBytes > this.limitBytes && !this.#admitsOversized) {
+      return Promise.reject(tooLarge(this.limitBytes));
+    }
+    if (holder.waits.length === 0 && this.#fits(holder, bytes)) {
+      this.#add(holder, bytes);
+      return undefined;
+    }
+    const { signal } = holder;
+    if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
+    if (holder !== this.#leader) {
+      const queue = this.#waiting.get(holder.tenant) ?? new Set();
+      if (queue.size >= WAITING_PER_TENANT_MAX && !this.#admitsOversized)
+        return Promise.reject(exhausted());
+      this.#waiting.set(holder.tenant, queue.add(holder));
+    }
+    const abort = (): void => this.#fail(holder, () => signal?.reason as Error);
+    signal?.addEventListener("abort", abort, { once: true });
+    return new Promise<void>((resolve, reject) => {
+      holder.waits.push({ bytes, resolve, reject });
+      this.#admit();
+    }).finally(() => signal?.removeEventListener("abort", abort));
+  }
+
+  #fits(holder: Holder, bytes: number): boolean {
+    const leader = this.#leader;
+    if (holder === leader) {
+      if (this.#usedBytes + bytes <= this.limitBytes) return true;
+      return this.#admitsOversized && this.#usedBytes === holder.bytes + this.#stuckBytes();
+    }
+    // What the leader waits for is not given to others, or it could starve.
+    const claimedBytes = Math.min(leader?.waits[0]?.bytes ?? 0, this.limitBytes);
+    if (this.#usedBytes + claimedBytes + bytes > this.limitBytes) return false;
+    const sharedBytes = this.#usedBytes - (leader?.bytes ?? 0);
+    const ofLeader = leader?.tenant === holder.tenant ? leader.bytes : 0;
+    const ownBytes = (this.#bytesByTenant.get(holder.tenant) ?? 0) - ofLeader;
+    return sharedBytes + bytes <= this.limitBytes / 2 && ownBytes + bytes <= this.limitBytes / 4;
+  }
+
+  #admit(): void {
+    this.#leader ??= this.#nextLeader();
+    const leader = this.#leader;
+    if (leader === undefined) return;
+    this.#grant(leader);
+    if (!this.#admitsOversized) this.#evictFor(leader);
+    for (const holder of this.#waiters()) {
+      this.#grant(holder);
+      if (holder.waits.length === 0) this.#dequeue(holder);
+    }
+  }
+
+  #nextLeader(): Holder | undefined {
+    for (const [tenant, queue] of this.#waiting) {
+      for (const holder of queue) {
+        queue.delete(holder);
+        this.#waiting.delete(tenant);
+        if (queue.size > 0) this.#waiting.set(tenant, queue);
+        return holder;
+      }
+    }
+    return undefined;
+  }
+
+  #grant(holder: Holder): void {
+    for (let [wait] = holder.waits; wait && this.#fits(holder, wait.bytes); [wait] = holder.waits) {
+      holder.waits.shift();
+      this.#add(holder, wait.bytes);
+      wait.resolve();
+    }
+  }
+
+  /** Waiting requests return nothing by themselves: if the leader needs what they hold, they fail. */
+  #evictFor(leader: Holder): void {
+    const [wait] = leader.waits;
+    if (wait === undefined) return;
+    let excessBytes = leader.bytes + wait.bytes + this.#stuckBytes() - this.limitBytes;
+    for (const holder of this.#waiters().sort((a, b) => b.bytes - a.bytes)) {
+      if (excessBytes <= 0) return;
+      excessBytes -= holder.bytes;
+      this.#fail(holder, exhausted);
+    }
+  }
+
+  #stuckBytes(): number {
+    return this.#waiters().reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  #waiters(): Holder[] {
+    return [...this.#waiting.values()].flatMap((queue) => [...queue]);
+  }
+
+  #add(holder: Holder, bytes: number): void {
+    holder.bytes += bytes;
+    this.#usedBytes += bytes;
+    const ownBytes = (this.#bytesByTenant.get(holder.tenant) ?? 0) + bytes;
+    if (ownBytes > 0) this.#bytesByTenant.set(holder.tenant, ownBytes);
+    else this.#bytesByTenant.delete(holder.tenant);
+  }
+
+  #dequeue(holder: Holder): void {
+    const queue = this.#waiting.get(holder.tenant);
+    if (queue?.delete(holder) === true && queue.size === 0) this.#waiting.delete(holder.tenant);
+  }
+
+  #fail(holder: Holder, failure: () => Error): void {
+    holder.failure = failure;
+    this.#dequeue(holder);
+    for (const wait of holder.waits.splice(0)) wait.reject(failure());
+  }
+
+  #close(holder: Holder): void {
+    this.#fail(holder, ended);
+    if (holder.bytes === 0 && holder !== this.#leader) return;
+    this.#add(holder, -holder.bytes);
+    if (holder === this.#leader) this.#leader = undefined;
+    this.#admit();
+  }
+}
+
+function ended(): OpError {
+  return new OpError("canceled", "the request has ended");
+}
+
+function tooLarge(limitBytes: number): OpError {
+  return new OpError(
+    "max-query-memory",
+    `the query needs more than the ${limitBytes} bytes of memory that this process has for all queries: narrow its matchers or its time range, set limit, or raise ${FLAG}`,
+    { limit: limitBytes },
+  );
+}
+
+function exhausted(): OpError {
+  return new OpError(
+    "memory-exhausted",
+    `other requests are using the memory budget of this process: retry, send fewer large requests at a time, or raise ${FLAG}`,
+  );
+}

@@ -1,0 +1,139 @@
+/** Runs the work of reads on the main thread in short slices, round-robin by tenant (docs/decisions/0022-time-slices.md). */
+import { afterIo, type Clock } from "./clock.ts";
+import type { MemoryAccount, MemoryBudget } from "./memory-budget.ts";
+import type { Share, Work } from "./work.ts";
+
+/** Work of all tenants in one iteration of the event loop. A push needs several iterations. */
+export const SLICE_MS = 2;
+/** New work of a tenant may run this long even if the slice is used up, so that small queries never queue behind others' large ones. */
+const GRACE_MS = 0.5;
+
+interface SharedRequest {
+  readonly signal?: AbortSignal | undefined;
+  readonly share?: Share | undefined;
+}
+
+interface Job {
+  readonly tenant: string;
+  readonly work: Work<unknown>;
+  readonly signal: AbortSignal | undefined;
+  readonly memory: MemoryAccount | undefined;
+  readonly resolve: (result: never) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class Turns {
+  readonly #clock: Clock;
+  readonly #budget: MemoryBudget | undefined;
+  /** In this iteration of the event loop. */
+  #usedMs = 0;
+  readonly #usedMsByTenant = new Map<string, number>();
+  /** In the order of turns. Bounded by the number of requests in flight. */
+  readonly #waiting = new Map<string, Job[]>();
+  #isScheduled = false;
+
+  constructor(clock: Clock, budget?: MemoryBudget) {
+    this.#budget = budget;
+    this.#clock = clock;
+  }
+
+  /** Without an account, memory is not counted. */
+  shareOf(tenant: string, signal: AbortSignal | undefined, memory?: MemoryAccount): Share {
+    return {
+      run: (work) =>
+        new Promise((resolve, reject) => {
+          this.#start({ tenant, work, signal, memory, resolve, reject });
+        }),
+      reserve: (bytes) => memory?.reserve(bytes),
+    };
+  }
+
+  /** Calls `read` with a request that has a share: its own, or one whose memory is returned when `read` ends. */
+  within<Request extends SharedRequest, Result>(
+    tenant: string,
+    request: Request,
+    read: (request: Request) => Promise<Result>,
+  ): Promise<Result> {
+    if (request.share !== undefined) return read(request);
+    return this.withShare(tenant, request.signal, (share) => read({ ...request, share }));
+  }
+
+  async withShare<Result>(
+    tenant: string,
+    signal: AbortSignal | undefined,
+    read: (share: Share) => Promise<Result>,
+  ): Promise<Result> {
+    const memory = this.#budget?.open(tenant, signal);
+    try {
+      return await read(this.shareOf(tenant, signal, memory));
+    } finally {
+      memory?.close();
+    }
+  }
+
+  /** Counts a response that is being sent against the budget, until the result is called. */
+  hold(tenant: string, bytes: number): () => void {
+    const memory = this.#budget?.open(tenant);
+    memory?.charge(bytes);
+    return () => memory?.close();
+  }
+
+  #start(job: Job): void {
+    const graceMs = GRACE_MS - (this.#usedMsByTenant.get(job.tenant) ?? 0);
+    const leftMs = Math.max(SLICE_MS - this.#usedMs, graceMs);
+    if (leftMs > 0) this.#advance(job, leftMs);
+    else this.#enqueue(job);
+  }
+
+  #advance(job: Job, forMs: number): void {
+    const startMs = this.#clock.monotonicMs();
+    try {
+      job.signal?.throwIfAborted();
+      this.#step(job, startMs + forMs);
+    } catch (error) {
+      job.reject(error);
+    }
+    const spentMs = this.#clock.monotonicMs() - startMs;
+    if (spentMs <= 0) return;
+    this.#usedMs += spentMs;
+    this.#usedMsByTenant.set(job.tenant, (this.#usedMsByTenant.get(job.tenant) ?? 0) + spentMs);
+    if (this.#usedMs >= GRACE_MS) this.#schedule();
+  }
+
+  #step(job: Job, untilMs: number): void {
+    do {
+      const step = job.work.next();
+      if (step.done === true) return job.resolve(step.value as never);
+      const reserved = step.value === undefined ? undefined : job.memory?.reserve(step.value);
+      if (reserved !== undefined) return void reserved.then(() => this.#start(job), job.reject);
+    } while (this.#clock.monotonicMs() < untilMs);
+    this.#enqueue(job);
+  }
+
+  #enqueue(job: Job): void {
+    const queue = this.#waiting.get(job.tenant);
+    if (queue === undefined) this.#waiting.set(job.tenant, [job]);
+    else queue.push(job);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    afterIo(this.#clock, () => this.#nextSlice());
+  }
+
+  #nextSlice(): void {
+    this.#isScheduled = false;
+    this.#usedMs = 0;
+    this.#usedMsByTenant.clear();
+    // A tenant that is put back goes to the end, where this loop meets it again.
+    for (const [tenant, queue] of this.#waiting) {
+      if (this.#usedMs >= SLICE_MS) return this.#schedule();
+      const job = queue.shift() as Job;
+      this.#waiting.delete(tenant);
+      if (queue.length > 0) this.#waiting.set(tenant, queue);
+      this.#advance(job, SLICE_MS - this.#usedMs);
+    }
+  }
+}

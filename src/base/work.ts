@@ -1,0 +1,50 @@
+/**
+ * A computation that can be suspended at each `yield`. Steps should take well under a millisecond. `yield bytes` announces an
+ * allocation that lasts until the request ends, and may wait for the memory budget. Work that is cancelled is never resumed, so
+ * it must not hold anything across a `yield` that needs a `finally`.
+ */
+export type Work<Result> = Generator<number | undefined, Result, undefined>;
+
+/** One request's access to the main thread and the memory budget. */
+export interface Share {
+  /** Starts in the same tick unless the tenant has used up its turn. Rejects when the request is cancelled. */
+  run<Result>(work: Work<Result>): Promise<Result>;
+  /** Resolves when the request may allocate so much more. Rejects with OpError "max-query-memory" or "memory-exhausted". */
+  reserve(bytes: number): Promise<void> | undefined;
+}
+
+/** Runs to the end without a pause: for worker threads, tools and inputs of bounded size. */
+export function finish<Result>(work: Work<Result>): Result {
+  for (;;) {
+    const step = work.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/** Without a share, at once. */
+export function perform<Result>(
+  work: Work<Result>,
+  share: Share | undefined,
+): Promise<Result> | Result {
+  return share === undefined ? finish(work) : share.run(work);
+}
+
+/** Calls `step` for consecutive ranges that cover [0, count). */
+export function* inSteps(
+  count: number,
+  stepSize: number,
+  step: (from: number, to: number) => void,
+): Work<void> {
+  for (let from = 0; from < count; from += stepSize) {
+    if (from > 0) yield;
+    step(from, Math.min(count, from + stepSize));
+  }
+}
+
+const COPY_STEP_BYTES = 512 * 1024;
+
+export function copyBytes(source: Uint8Array, target: Uint8Array, at: number): Work<void> {
+  return inSteps(source.length, COPY_STEP_BYTES, (from, to) =>
+    target.set(source.subarray(from, to), at + from),
+  );
+}

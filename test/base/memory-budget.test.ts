@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import fc from "fast-check";
+import { OpError } from "../../src/base/errors.ts";
+import { MemoryBudget } from "../../src/base/memory-budget.ts";
+import { settle } from "../testkit/test-clock.ts";
+
+const MIB = 2 ** 20;
+
+test("requests that grow in any order stay within the limit and all end", async () => {
+  const request = fc.record({
+    tenant: fc.constantFrom("a", "b", "c"),
+    steps: fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 }),
+  });
+  const requests = fc.array(request, { maxLength: 12 });
+  await fc.assert(
+    fc.asyncProperty(fc.scheduler(), requests, fc.boolean(), async (order, all, isForBodies) => {
+      const budget = new MemoryBudget({ limitBytes: 100 * MIB, admitsOversized: isForBodies });
+      const running = all.map(async ({ tenant, steps }) => {
+        const account = budget.open(tenant);
+        const total = steps.reduce((sum, step) => sum + step);
+        try {
+          for (const step of steps) {
+            await order.schedule(Promise.resolve());
+            await account.reserve(step * MIB);
+            assert.ok(budget.usedBytes <= (isForBodies ? 50 + 200 : 100) * MIB);
+          }
+          assert.ok(isForBodies || total <= 100);
+        } catch (error) {
+          if (isForBodies || !(error instanceof OpError)) throw error;
+          // Up to half of the budget a request fails only to make room for a larger one.
+          const isLarge = (one: (typeof all)[number]) => one.steps.reduce((a, b) => a + b) > 50;
+          if (error.code === "max-query-memory") assert.ok(total > 100);
+          else assert.ok(error.code === "memory-exhausted" && all.some(isLarge));
+        } finally {
+          account.close();
+        }
+      });
+      await order.waitFor(Promise.all(running));
+      assert.deepEqual([budget.usedBytes, budget.waitingCount], [0, 0]);
+    }),
+    { numRuns: 200 },
+  );
+});
+
+test("waiting tenants take turns, and a small request of another tenant passes them", async () => {
+  const budget = new MemoryBudget({ limitBytes: 100 * MIB });
+  const granted: string[] = [];
+  const large = [..."aaaab"].map(async (tenant) => {
+    const account = budget.open(tenant);
+    await account.reserve(40 * MIB);
+    granted.push(tenant);
+    await settle();
+    account.close();
+  });
+  const small = budget.open("c");
+  assert.equal(small.reserve(5 * MIB), undefined);
+  await Promise.all(large);
+  assert.equal(granted.join(""), "aabaa");
+});
+
+test("a query that can never fit is refused with the setting's name", async () => {
+  const account = new MemoryBudget({ limitBytes: MIB }).open("a");
+  await assert.rejects(async () => await account.reserve(2 * MIB), {
+    code: "max-query-memory",
+    message: /1048576 bytes.*-server\.request-memory-budget-bytes/,
+  });
+});
+
+test("a cancelled request stops waiting", async () => {
+  const budget = new MemoryBudget({ limitBytes: 100 * MIB });
+  await budget.open("a").reserve(90 * MIB);
+  const controller = new AbortController();
+  const waiting = budget.open("b", controller.signal).reserve(20 * MIB);
+  assert.equal(budget.waitingCount, 1);
+  controller.abort(new Error("gone"));
+  await assert.rejects(async () => await waiting, /gone/);
+  assert.equal(budget.waitingCount, 0);
+});

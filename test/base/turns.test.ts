@@ -1,0 +1,74 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import { MemoryBudget } from "../../src/base/memory-budget.ts";
+import { Turns } from "../../src/base/turns.ts";
+import type { Work } from "../../src/base/work.ts";
+import { SteppingClock } from "../testkit/stepping-clock.ts";
+
+const MIB = 2 ** 20;
+
+function setUp(budget?: MemoryBudget) {
+  const clock = new SteppingClock();
+  const turns = new Turns(clock, budget);
+  const steps: string[] = [];
+  function* work(name: string, count: number, stepMs: number): Work<string> {
+    for (let step = 0; step < count; step++) {
+      if (step > 0) yield;
+      clock.spend(stepMs);
+      steps.push(name);
+    }
+    return name;
+  }
+  const run = (tenant: string, name: string, count: number, stepMs = 1, signal?: AbortSignal) =>
+    turns.shareOf(tenant, signal).run(work(name, count, stepMs));
+  return { clock, turns, steps, run };
+}
+
+test("however many requests there are, an iteration of the event loop does one slice", async () => {
+  const { clock, steps, run } = setUp();
+  const all = Promise.all(Array.from({ length: 20 }, (_, i) => run("a", `${i}`, 5)));
+  const perIteration: number[] = [];
+  await clock.drive(all, () => perIteration.push(steps.splice(0).length));
+  assert.deepEqual(new Set([...perIteration, steps.length]), new Set([2]));
+  assert.equal(perIteration.length, 49);
+});
+
+test("tenants take turns, whatever their number of requests", async () => {
+  const { clock, steps, run } = setUp();
+  const many = Array.from({ length: 10 }, () => run("a", "a", 10, 2));
+  await clock.drive(run("b", "b", 4, 2));
+  assert.equal(steps.join(""), "abababab");
+  await clock.drive(Promise.all(many));
+});
+
+test("a small request of another tenant does not wait", async () => {
+  const { clock, run } = setUp();
+  const large = run("a", "large", 100);
+  assert.equal(await run("b", "small", 3, 0.1), "small");
+  await clock.drive(large);
+});
+
+test("work that nobody waits for any more is not done", async () => {
+  const { clock, steps, run } = setUp();
+  const controller = new AbortController();
+  const running = run("a", "a", 100, 1, controller.signal);
+  controller.abort(new Error("gone"));
+  await assert.rejects(clock.drive(running), /gone/);
+  assert.equal(steps.length, 2);
+});
+
+test("work waits for the memory that it announces, and returns it when its request ends", async () => {
+  const budget = new MemoryBudget({ limitBytes: 100 * MIB });
+  const { clock, turns } = setUp(budget);
+  function* allocate(): Work<number> {
+    yield 60 * MIB;
+    return budget.usedBytes;
+  }
+  const release = turns.hold("b", 50 * MIB);
+  const request = turns.withShare("a", undefined, (share) => share.run(allocate()));
+  await clock.iterate();
+  assert.equal(budget.waitingCount, 1);
+  release();
+  assert.equal((await clock.drive(request)).result, 60 * MIB);
+  assert.equal(budget.usedBytes, 0);
+});
