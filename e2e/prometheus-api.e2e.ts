@@ -1,5 +1,5 @@
 /**
- * The same samples in Muninn and in Debian's Prometheus 2.42: the same requests must get the same answers, to the byte where the
+ * The same samples in Muninn and in Prometheus: the same requests must get the same answers, to the byte where the
  * order of series is defined. And a Prometheus that has no samples of its own reads those of Muninn through remote read.
  */
 import assert from "node:assert/strict";
@@ -126,7 +126,7 @@ const SAME: readonly (readonly [path: string, parameters: Readonly<Record<string
   ].map((query) => ["format_query", { query }] as const),
 ];
 
-/** Requests that both refuse, in the same words. (Where Prometheus 3 has other words than 2.42, test/querier has ours.) */
+/** Requests that both refuse, in the same words. */
 const REFUSED: typeof SAME = [
   ["query", { query: "up", timeout: "x" }],
   ["query", { query: "sum(" }],

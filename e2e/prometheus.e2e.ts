@@ -2,13 +2,8 @@
  * A real Prometheus scrapes itself, Muninn and a target of ours, and remote-writes everything to Muninn. Then
  * both are asked the same questions about the same instants in the past, and must give the same answers.
  *
- * Three things are chosen with care:
- * - Debian's build of Prometheus 2.42 reads `headers` of remote_write and does not send them, so Muninn has one
- *   tenant here. (Tenants are in all other tests.)
- * - Debian's Prometheus is 2.42, whose ranges are closed on both ends; since 3.0 (our semantics) they are open
- *   on the left. The instants asked for are therefore such that no sample lies on the edge of any range.
- * - Staleness markers travel with the data, so a vanished series is part of the comparison; queries end some
- *   seconds in the past, after everything has arrived (which is awaited, not assumed).
+ * Staleness markers travel with the data, so a vanished series is part of the comparison. Queries end some seconds
+ * in the past, after everything has arrived (which is awaited, not assumed).
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";

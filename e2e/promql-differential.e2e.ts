@@ -1,5 +1,5 @@
 /**
- * Generated queries have the same answers in Muninn and in Debian's Prometheus, over a data set with everything that is awkward
+ * Generated queries have the same answers in Muninn and in Prometheus, over a data set with everything that is awkward
  * (test/promql/generator). More of them by hand:
  *
  *     SEED=$RANDOM RUNS=100000 node --test e2e/promql-differential.e2e.ts
@@ -10,9 +10,9 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import fc from "fast-check";
 import { DATA_MIDDLE_MS, GENERATED } from "../test/promql/generator/grammar.ts";
-import { print, printOld, type QueryNode, shrink } from "../test/promql/generator/query-node.ts";
-import { replyDifference } from "./harness/known-differences.ts";
+import { print, type QueryNode, shrink, some } from "../test/promql/generator/query-node.ts";
 import { PromqlPair, type Times } from "./harness/promql-pair.ts";
+import { replyDifference } from "./harness/reply-difference.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
 
 const RUNS = Number(process.env["RUNS"] ?? 4000);
@@ -40,6 +40,14 @@ const questions = fc.oneof(
   { weight: 1, arbitrary: fc.record({ times: instants, node: GENERATED.range }) },
 );
 
+/** Prometheus' own answer is wrong for these; docs/promql.md says how. */
+function meetsBugOfPrometheus(part: QueryNode): boolean {
+  if (part.text.startsWith("timestamp")) return /@.* offset/.test(print(part));
+  if (!/^(quantile|topk|bottomk)\b/.test(part.text)) return false;
+  const [parameter = "", aggregated = ""] = part.children.map(print);
+  return /scalar|time/.test(parameter) && /@|vector\(/.test(parameter + aggregated);
+}
+
 interface Question {
   readonly times: Times;
   readonly node: QueryNode;
@@ -54,17 +62,17 @@ describe("generated queries have the same answers", { skip: unlessInstalled("pro
     await pair?.[Symbol.asyncDispose]();
   });
 
-  test(`SEED=${SEED} RUNS=${RUNS}`, async (context) => {
-    const waiting = fc.sample(questions, { numRuns: RUNS, seed: SEED });
+  test(`SEED=${SEED} RUNS=${RUNS}`, async () => {
+    const waiting = fc.sample(
+      questions.filter(({ node }) => !some(node, meetsBugOfPrometheus)),
+      { numRuns: RUNS, seed: SEED },
+    );
     const differing: Question[] = [];
     let answered = 0;
-    let explained = 0;
     const worker = async (): Promise<void> => {
       for (let one = waiting.pop(); one !== undefined; one = waiting.pop()) {
         const replies = await pair.ask(one.node, one.times);
-        const found = replyDifference(one.node, replies);
-        if (found?.reason !== undefined) explained++;
-        else if (found !== undefined) differing.push(one);
+        if (replyDifference(one.node, replies) !== undefined) differing.push(one);
         const result = replies.theirs.body.data?.result;
         if (result !== undefined && result.length > 0) answered++;
       }
@@ -74,25 +82,20 @@ describe("generated queries have the same answers", { skip: unlessInstalled("pro
     for (const one of differing.slice(0, SHOWN_MAX)) shown.push(await report(pair, one));
     assert.equal(differing.length, 0, `${differing.length} differ\n\n${shown.join("\n\n")}`);
     assert.ok(answered > RUNS / 3, `only ${answered} answers of Prometheus have data`);
-    context.diagnostic(`${explained} differ for a known reason`);
-    assert.ok(explained <= RUNS / 100, `${explained} differences are too many to be all known`);
   });
 });
 
 async function report(pair: PromqlPair, question: Question): Promise<string> {
   const { times: at } = question;
-  const differs = async (node: QueryNode): Promise<boolean> => {
-    const found = replyDifference(node, await pair.ask(node, at));
-    return found !== undefined && found.reason === undefined;
-  };
+  const differs = async (node: QueryNode): Promise<boolean> =>
+    replyDifference(node, await pair.ask(node, at)) !== undefined;
   const node = await shrink(question.node, differs);
   const replies = await pair.ask(node, at);
   return [
     `query      ${print(node)}`,
-    `in 2.42    ${printOld(node)}`,
     `from       ${print(question.node)}`,
     `times      ${JSON.stringify(at)}`,
-    `difference ${replyDifference(node, replies)?.text}`,
+    `difference ${replyDifference(node, replies)}`,
     `Muninn     ${JSON.stringify(replies.ours.body).slice(0, 1000)}`,
     `Prometheus ${JSON.stringify(replies.theirs.body).slice(0, 1000)}`,
   ].join("\n");

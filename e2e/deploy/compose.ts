@@ -125,9 +125,8 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
 
   const prometheus = service("prometheus");
   const configText = await readFile(mounted(prometheus, "/etc/prometheus/prometheus.yml"), "utf8");
-  const headers = (parse(configText) as PrometheusConfig).remote_write[0]?.headers ?? {};
   const urls = nodes.map(({ hostname }) => containers.url(hostname));
-  const alias = stack.use(await roundRobin(urls, headers));
+  const alias = stack.use(await roundRobin(urls));
   containers.addresses.set(`${nodes[0]?.networks.default.aliases[0]}:8080`, alias.address);
   const config = parse(containers.translate(configText)) as PrometheusConfig;
   config.global = { scrape_interval: "2s", evaluation_interval: "2s" };
@@ -189,15 +188,11 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
   );
 }
 
-/** The name that all nodes share. It adds the headers of `remote_write` to pushes, which Debian's Prometheus 2.42 reads but does not send. */
-async function roundRobin(
-  urls: readonly string[],
-  pushHeaders: Record<string, string>,
-): Promise<Disposable & { address: string }> {
+/** The name that all nodes share. */
+async function roundRobin(urls: readonly string[]): Promise<Disposable & { address: string }> {
   let count = 0;
   const server = createServer((incoming, outgoing) => {
-    const { method, url } = incoming;
-    const headers = { ...incoming.headers, ...(url === "/api/v1/push" && pushHeaders) };
+    const { method, url, headers } = incoming;
     const onward = request(
       `${urls[count++ % urls.length]}${url}`,
       { method, headers },

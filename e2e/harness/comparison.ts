@@ -1,5 +1,4 @@
 /** What Muninn and a real Prometheus are asked to be compared, and the target whose metrics the questions are about. */
-import assert from "node:assert/strict";
 import { pollUntil } from "./poll.ts";
 import type { Api } from "./query.ts";
 
@@ -32,8 +31,7 @@ export const QUERIES = [
   "quantile_over_time(0.7, app_temperature[20s])",
   "count_over_time(app_vanishing[12s])",
   "histogram_quantile(0.9, rate(app_latency_seconds_bucket[10s]))",
-  // Not rate: these series begin above 0 within a window, which Prometheus 2 and 3 extrapolate differently.
-  "histogram_quantile(0.5, sum by (le, job) (irate(prometheus_http_request_duration_seconds_bucket[30s])))",
+  "histogram_quantile(0.5, sum by (le, job) (rate(prometheus_http_request_duration_seconds_bucket[30s])))",
   'sum(rate(app_requests_total{code!="200"}[10s])) / sum(rate(app_requests_total[10s]))',
   "app_temperature * on (room) group_left (floor) app_room_info",
   'app_requests_total - ignoring (code) group_left app_requests_total{code="200"}',
@@ -56,17 +54,14 @@ export interface Bounds {
   readonly endMs: number;
 }
 
-/**
- * Instants of whole seconds plus a fraction at which no sample of any series lies, between which both hold the same; awaits that
- * everything has arrived.
- */
+/** Instants between which both hold the same; awaits that everything has arrived. Ranges may begin and end on a sample. */
 export async function commonInstants(ours: Api, theirs: Api): Promise<Bounds> {
   const latestMs = Math.floor(Date.now() / 1000) * 1000 - 3000;
   const samples = await theirs.samples(`${ALL}[10m]`, latestMs + 1000);
   const times = [...samples.values()].flatMap((points) => [...points.keys()]);
-  const fractions = new Set(times.map((time) => time % 1000));
-  const fraction = [...Array(1000).keys()].find((ms) => !fractions.has(ms));
-  assert.ok(fraction !== undefined, "samples at every millisecond of the second");
+  // The phase of the target's scrapes.
+  const [own] = (await theirs.samples("app_constant[10m]", latestMs)).values();
+  const fraction = Math.max(...(own?.keys() ?? [0])) % 1000;
   const endMs = latestMs + fraction;
   await pollUntil("everything to have arrived", 30_000, async () => {
     const [left, right] = await Promise.all([

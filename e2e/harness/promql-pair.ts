@@ -1,8 +1,8 @@
-/** The data set of generated queries in Muninn and in Debian's Prometheus, and the same question to both. */
+/** The data set of generated queries in Muninn and in Prometheus, and the same question to both. */
 import assert from "node:assert/strict";
 import { Agent, request } from "undici";
 import { DATA_SET } from "../../test/promql/generator/data-set.ts";
-import { print, printOld, type QueryNode } from "../../test/promql/generator/query-node.ts";
+import { print, type QueryNode } from "../../test/promql/generator/query-node.ts";
 import { type TemporaryFolder, temporaryFolder } from "./folder.ts";
 import { Muninn } from "./muninn.ts";
 import { Prometheus } from "./prometheus.ts";
@@ -59,7 +59,10 @@ export class PromqlPair implements AsyncDisposable {
       folder: folder.path,
       scrapeIntervalMs: 60_000,
       targets: {},
-      flags: ["--web.enable-remote-write-receiver"],
+      flags: [
+        "--web.enable-remote-write-receiver",
+        "--enable-feature=promql-experimental-functions",
+      ],
     });
     const pair = new PromqlPair(folder, muninn, prometheus, connections);
     await pair.#load();
@@ -68,7 +71,7 @@ export class PromqlPair implements AsyncDisposable {
 
   /** Everything in one request: Prometheus takes an hour that is long past only as the first that it sees. */
   async #load(): Promise<void> {
-    // 2.42 walks series as they came, newer versions and Muninn in the order of their labels.
+    // Prometheus walks the series of its head as they came, Muninn in the order of their labels.
     const ordered = DATA_SET.toSorted((a, b) => (labelKey(a.labels) < labelKey(b.labels) ? -1 : 1));
     const body = encodeBody(
       ordered.map(({ labels, samples }) => ({
@@ -89,7 +92,7 @@ export class PromqlPair implements AsyncDisposable {
   async ask(node: QueryNode, times: Times): Promise<{ ours: Reply; theirs: Reply }> {
     const [ours, theirs] = await Promise.all([
       this.#post(`${this.#muninn.url}/prometheus`, print(node), times),
-      this.#post(this.#prometheus.url, printOld(node), times),
+      this.#post(this.#prometheus.url, print(node), times),
     ]);
     return { ours, theirs };
   }

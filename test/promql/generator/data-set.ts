@@ -2,10 +2,8 @@
  * The series that generated queries are about: counters with resets, gauges with gaps, series that begin and end, staleness markers,
  * NaN and infinities, classic histograms whole and broken, and info series to join with. The same at every run.
  *
- * Two engines of different age are compared with it (e2e/promql-differential.e2e.ts), so it keeps away from what is known to differ:
- * - No sample lies at a multiple of 250 ms, and queries use no other times: ranges were closed on the left before Prometheus 3.
- * - Finite values are multiples of 1/8 and small, so that sums are exact in whatever order they are taken.
- * - A counter that has gaps is far from zero: how a rate is extrapolated to zero across a gap has changed.
+ * Finite values are multiples of 1/8 and small, so that sums are exact in whatever order two engines take them
+ * (e2e/promql-differential.e2e.ts).
  */
 
 export interface DataSeries {

@@ -1,6 +1,6 @@
 /**
- * A grammar of PromQL for fast-check: queries that parse and have right types, about the series of data-set.ts. What two engines of
- * different age cannot agree about is left out here, and said at its place; all other differences count.
+ * A grammar of PromQL for fast-check: queries that parse and have right types, about the series of data-set.ts. What two engines
+ * cannot agree about is left out here, and said at its place; all other differences count.
  */
 import fc from "fast-check";
 import { DATA_END_MS, DATA_START_MS } from "./data-set.ts";
@@ -10,16 +10,13 @@ import type { QueryNode, QueryType } from "./query-node.ts";
 export const DATA_MIDDLE_MS = (DATA_START_MS + DATA_END_MS) / 2 + 500;
 
 type Nodes = fc.Arbitrary<QueryNode>;
-type Text = string | { readonly now: string; readonly old: string };
 
 /** Queries made of a text and children; @0@ is the first child. */
-function query(type: QueryType, texts: fc.Arbitrary<Text> | Text, ...children: Nodes[]): Nodes {
-  const texted = typeof texts === "string" || "now" in texts ? fc.constant(texts) : texts;
-  return fc.tuple(texted, fc.tuple(...children)).map(([text, parts]) => ({
-    type,
-    children: parts,
-    ...(typeof text === "string" ? { text } : { text: text.now, oldText: text.old }),
-  }));
+function query(type: QueryType, texts: fc.Arbitrary<string> | string, ...children: Nodes[]): Nodes {
+  const texted = typeof texts === "string" ? fc.constant(texts) : texts;
+  return fc
+    .tuple(texted, fc.tuple(...children))
+    .map(([text, parts]) => ({ type, children: parts, text }));
 }
 
 function words(list: string): fc.Arbitrary<string> {
@@ -43,7 +40,8 @@ const SELECTIONS: Readonly<Record<string, readonly string[]>> = {
   humidity: ['room="lab"', 'floor!="1"'],
   latency_seconds_bucket: ['le="+Inf"', 'job="api"', 'le=~"1|2.5"'],
   odd: ['kind="mixed"', 'kind!~"nan|.*inf|mixed"', 'kind=~"zero|steps|once"'],
-  nowhere: ['job="api"', 'job!="api", job="x"', 'job=~"a.*", room="hall"'],
+  // Equality first: Prometheus' TSDB reorders matchers in place, which changes the labels of absent().
+  nowhere: ['job="api"', 'job="x", job!="api"', 'job=~"a.*", room="hall"'],
 };
 const oneMetric = fc.constantFrom(
   ...Object.entries(SELECTIONS).flatMap(([name, matchers]) => [
@@ -63,7 +61,6 @@ const selector = fc.oneof(
   { weight: 1, arbitrary: manyMetrics },
 );
 
-// Times are whole seconds, or end with 250 ms: no range may begin on a sample or on a step (see data-set.ts).
 const seconds = words("1s 15s 37s 1m 90s 5m 10m 17m 30m");
 const at = fc.oneof(
   fc.constantFrom("start()", "end()"),
@@ -79,12 +76,12 @@ const modifiers = fc.oneof(
   { weight: 1, arbitrary: fc.tuple(at, seconds).map(([time, by]) => ` @ ${time} offset ${by}`) },
 );
 const subqueryRange = fc.tuple(
-  words("5m250ms 10m250ms 31m250ms"),
+  words("5m 10m 31m 5m250ms"),
   words("10s 30s 1m 2m 5m"),
   fc.boolean(),
 );
 
-/** Of equal values topk keeps others since 3.0. */
+/** Which of equal values topk keeps is not defined. */
 const unequal = query(
   "unequal",
   fc.constantFrom(
@@ -101,10 +98,9 @@ const unequal = query(
 /** Plain values: of large numbers close together, like times, the spread is noise. */
 const selected = query("exact", selector);
 
-/** Counters that never fall; far from zero when 1048576 is added. */
+/** Counters that never fall. */
 const steady = query("exact", words("errors_total latency_seconds_bucket"));
 
-/** Counters without gaps, or far from zero: how far a rate is extrapolated to zero has changed. */
 const counter = fc.oneof(
   fc
     .tuple(
@@ -152,11 +148,6 @@ const grouped = fc
   });
 const matching = fc.oneof({ weight: 2, arbitrary: oneToOne }, { weight: 1, arbitrary: grouped });
 
-const SMOOTHING = {
-  now: "double_exponential_smoothing(@0@, 0.5, 0.25)",
-  old: "holt_winters(@0@, 0.5, 0.25)",
-};
-
 const LABEL_CALLS = fc.constantFrom(
   'label_replace(@0@, "host", "$1", "instance", "(.*):.*")',
   'label_replace(@0@, "instance", "", "instance", ".*")',
@@ -173,7 +164,7 @@ const { scalar, vector, exact, range, counters } = fc.letrec<Record<QueryType, Q
     const [ranges, counterRanges] = [tie("range"), tie("counters")];
     const sizes = { maxDepth: 5, depthSize: "small", depthIdentifier: "query" } as const;
     const arithmetic = (operators: string, modifier: fc.Arbitrary<string>) =>
-      fc.tuple(words(operators), modifier).map(([op, rest]) => calculation(op, rest));
+      fc.tuple(words(operators), modifier).map(([op, rest]) => `(@0@ ${op}${rest} @1@)`);
     const [exactly, roughly] = ["+ - * / %", "+ - * / atan2"] as const;
     const plain = fc.constant("");
     const sets = fc
@@ -278,8 +269,8 @@ const { scalar, vector, exact, range, counters } = fc.letrec<Record<QueryType, Q
           words("rate increase").map((name) => `${name}(@0@)`),
           counterRanges,
         ),
-        query("vector", fc.tuple(words("sum avg"), grouping).map(sum), vectors),
-        query("vector", fc.tuple(words("stddev stdvar"), grouping).map(spread), selected),
+        query("vector", fc.tuple(words("sum avg"), grouping).map(aggregation), vectors),
+        query("vector", fc.tuple(words("stddev stdvar"), grouping).map(aggregation), selected),
         query(
           "vector",
           grouping.map((by) => `quantile ${by}(@0@, @1@)`),
@@ -293,7 +284,7 @@ const { scalar, vector, exact, range, counters } = fc.letrec<Record<QueryType, Q
         ),
         query("vector", "quantile_over_time(@0@, @1@)", scalars, ranges),
         query("vector", "predict_linear(@1@, @0@)", scalars, ranges),
-        query("vector", SMOOTHING, ranges),
+        query("vector", "double_exponential_smoothing(@0@, 0.5, 0.25)", ranges),
         query("vector", "histogram_quantile(@0@, @1@)", scalars, vectors),
         query(
           "vector",
@@ -327,32 +318,14 @@ const { scalar, vector, exact, range, counters } = fc.letrec<Record<QueryType, Q
       counters: fc.oneof(
         sizes,
         query("counters", rangeOf(counter)),
-        query(
-          "counters",
-          subquery().map((rest) => rest.replace("@0@", "@0@ + 1048576")),
-          steady,
-        ),
+        query("counters", subquery(), steady),
       ),
     };
   },
 );
 
-/** 2.42 leaves the metric name to what atan2 gives. */
-function calculation(operator: string, modifier: string): Text {
-  const now = `(@0@ ${operator}${modifier} @1@)`;
-  return operator === "atan2" ? { now, old: `(${now} * 1)` } : now;
-}
-
-/** 2.42 leaves its sign to a lone -0: its sums are not compensated. */
-function sum([op, by]: [string, string]): Text {
-  const now = `${op} ${by}(@0@)`;
-  return { now, old: `(${now} + 0)` };
-}
-
-/** 2.42 takes the spread of a lone infinity or NaN for 0. */
-function spread([op, by]: [string, string]): Text {
-  const now = `${op} ${by}(@0@)`;
-  return { now, old: `(${now} + 0 * sum ${by}(@0@))` };
+function aggregation([op, by]: [string, string]): string {
+  return `${op} ${by}(@0@)`;
 }
 
 function rangeOf(selected: fc.Arbitrary<string>): fc.Arbitrary<string> {

@@ -15,8 +15,6 @@ export interface QueryNode {
   readonly type: QueryType;
   /** PromQL with @0@, @1@ … where the children stand. */
   readonly text: string;
-  /** The same question in the words of Prometheus 2.42, where they are others. */
-  readonly oldText?: string;
   readonly children: readonly QueryNode[];
 }
 
@@ -32,11 +30,6 @@ export function isA(type: QueryType, wanted: QueryType): boolean {
 
 export function print(node: QueryNode): string {
   return fill(node.text, node.children.map(print));
-}
-
-/** For Debian's Prometheus 2.42. */
-export function printOld(node: QueryNode): string {
-  return fill(node.oldText ?? node.text, node.children.map(printOld));
 }
 
 function fill(text: string, children: readonly string[]): string {
