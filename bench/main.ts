@@ -27,10 +27,12 @@ import { cut } from "./programs/cut.ts";
 import { frontend } from "./programs/frontend.ts";
 import { frontendHop } from "./programs/frontend-hop.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
+import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
 import { ingest } from "./programs/ingest.ts";
 import { isolation } from "./programs/isolation.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { paced } from "./programs/paced.ts";
+import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
 import { queries } from "./programs/queries.ts";
 import { query24h } from "./programs/query-24h.ts";
 import { query90d } from "./programs/query-90d.ts";
@@ -49,6 +51,10 @@ import { Server } from "./servers/server.ts";
 const PROGRAMS = [
   ingest,
   senders,
+  remoteWrite2,
+  otlpIngest,
+  histogramIngest,
+  histogramQuery,
   paced,
   auth,
   newSeries,

@@ -55,6 +55,7 @@ for program in prometheus promtool victoria-metrics; do
   dpkg -x "$program"_*.deb root
   mv -f "root/usr/bin/$program" "$bin/"
 done
+dpkg-deb -f victoria-metrics_*.deb Version > "$bin/victoria-metrics.version"
 
 if ! is_complete; then
   echo "error: the programs in $bin do not run on this system, or are not Prometheus $reference" >&2

@@ -111,7 +111,7 @@ function writeTimestamp(bytes: Buffer, at: number, timeMs: number): void {
   bytes[at + 5] = rest;
 }
 
-function encodeLabels(labels: LoadSeries["labels"]): Buffer {
+export function encodeLabels(labels: LoadSeries["labels"]): Buffer {
   const sorted = [...labels].sort(([a], [b]) => (a < b ? -1 : 1));
   return Buffer.concat(
     sorted.map(([name, value]) => {

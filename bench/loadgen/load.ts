@@ -32,6 +32,8 @@ export interface Load {
   readonly endMs: number;
   readonly seriesCount: number;
   readonly sampleCount: number;
+  /** In place of those of remote write 1.0. */
+  readonly headers?: Readonly<Record<string, string>>;
   /** Absent: four. */
   readonly connections?: number;
   /** By step (one or more rounds), then by batch. A step holds every series once. */

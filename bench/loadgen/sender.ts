@@ -44,6 +44,13 @@ export async function send(load: Load, options: SendOptions): Promise<SendResult
   const url = new URL(options.url);
   const steps = load.steps.slice(options.from ?? 0, options.to ?? load.steps.length);
   const { connections = CONNECTIONS } = load;
+  const { tenant, token } = options;
+  const headers = {
+    ...HEADERS,
+    ...load.headers,
+    "x-scope-orgid": tenant,
+    authorization: token && `Bearer ${token}`,
+  };
   const pace = new Pace(options.samplesPerSecond ?? 0);
   const latenciesMs: number[] = [];
   let sampleCount = 0;
@@ -63,7 +70,7 @@ export async function send(load: Load, options: SendOptions): Promise<SendResult
     const sendAll = async (client: Client, connection: number): Promise<void> => {
       for (const request of queues[connection] ?? []) {
         await pace.wait(request.sampleCount);
-        latenciesMs.push(await post(client, url.pathname, request, options));
+        latenciesMs.push(await post(client, url.pathname, request, headers));
         sampleCount += request.sampleCount;
       }
     };
@@ -86,14 +93,14 @@ async function post(
   client: Client,
   path: string,
   { body }: LoadRequest,
-  { tenant, token }: SendOptions,
+  headers: Record<string, string | undefined>,
 ): Promise<number> {
   const began = performance.now();
   const answer = await client.request({
     method: "POST",
     path,
     body,
-    headers: { ...HEADERS, "x-scope-orgid": tenant, authorization: token && `Bearer ${token}` },
+    headers,
   });
   if (answer.statusCode >= 300) {
     throw new Error(`push refused with ${answer.statusCode}: ${await answer.body.text()}`);

@@ -22,3 +22,16 @@ export async function expectSeries(server: Queried, load: Load): Promise<void> {
     (await seriesCount(server, load)) === load.seriesCount ? true : undefined,
   );
 }
+
+/** Every sample of the load, where a refusal need not show in the status. OTLP adds `target_info`. */
+export async function expectSamples(server: Queried, load: Load): Promise<void> {
+  const names = (await server.api.get("label/__name__/values")) as string[];
+  const range = `${load.endMs - load.timing.startMs + 1}ms`;
+  let samples = 0;
+  for (const name of names.filter((one) => one !== "target_info")) {
+    const answer = await server.api.instant(`sum(count_over_time(${name}[${range}]))`, load.endMs);
+    assert.equal(answer.resultType, "vector");
+    samples += Number(answer.result[0]?.value[1]);
+  }
+  assert.equal(samples, load.sampleCount, `samples in ${server.kind.name}`);
+}

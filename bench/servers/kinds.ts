@@ -74,3 +74,17 @@ const VICTORIA_METRICS: ServerKind = {
 };
 
 export const PEERS: readonly ServerKind[] = [PROMETHEUS, VICTORIA_METRICS];
+
+/** For what only Prometheus is compared in, and needs `flags` for. */
+export function withPrometheusOnly(
+  servers: readonly ServerKind[],
+  flags: readonly string[],
+): ServerKind[] {
+  const prometheus: ServerKind = {
+    ...PROMETHEUS,
+    arguments: async (folder, port) => [...(await PROMETHEUS.arguments(folder, port)), ...flags],
+  };
+  return servers
+    .filter((kind) => kind !== VICTORIA_METRICS)
+    .map((kind) => (kind === PROMETHEUS ? prometheus : kind));
+}

@@ -1,5 +1,6 @@
 /** What a benchmark needs of a server, ours or a peer's. */
 import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
 import { temporaryFolder } from "../../e2e/harness/folder.ts";
 import { freePort } from "../../e2e/harness/free-port.ts";
 import { pollUntil } from "../../e2e/harness/poll.ts";
@@ -70,7 +71,10 @@ export class Server implements AsyncDisposable {
   /** A peer's major and minor version. */
   static versionOf(kind: ServerKind): string {
     const { stdout, stderr } = spawnSync(kind.program, ["--version"], { encoding: "utf8" });
-    return /\d+\.\d+/.exec(stdout + stderr)?.[0] ?? "(version unknown)";
+    // Debian's VictoriaMetrics prints none, so tools/install-peers.sh leaves it in a file.
+    const file = `${findProgram(kind.program)}.version`;
+    const noted = existsSync(file) ? readFileSync(file, "utf8") : "";
+    return /\d+\.\d+/.exec(stdout + stderr + noted)?.[0] ?? "(version unknown)";
   }
 
   get url(): string {

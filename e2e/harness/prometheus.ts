@@ -1,4 +1,5 @@
 /** The reference Prometheus, with a configuration of the test. */
+import { spawnSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { request } from "undici";
@@ -32,6 +33,14 @@ export class Prometheus implements AsyncDisposable {
   private constructor(program: Program, port: number) {
     this.program = program;
     this.url = `http://127.0.0.1:${port}`;
+  }
+
+  /** Debian builds it without; Prometheus' own releases have it. */
+  static hasOtlpReceiver(): boolean {
+    const command = findProgram("prometheus");
+    if (command === undefined) return false;
+    const { stdout, stderr } = spawnSync(command, ["--help"], { encoding: "utf8" });
+    return `${stdout}${stderr}`.includes("web.enable-otlp-receiver");
   }
 
   static async start(options: PrometheusOptions): Promise<Prometheus> {
