@@ -65,6 +65,6 @@ test("blocks of promtool are read, and blocks of ours are read by promtool", {
   const list = await run("promtool", "tsdb", "list", ours);
   for (const block of blocks) {
     assert.match(list, new RegExp(`^${block} `, "m"));
-    assert.match(await run("promtool", "tsdb", "analyze", ours, block), /^Series: 40$/m);
+    assert.match(await run("promtool", "tsdb", "analyze", ours, block), /^Total Series: 40$/m);
   }
 });

@@ -102,8 +102,8 @@ groups:
 
       - alert: MuninnPushErrors
         expr: |
-          sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route="api_v1_push", status_code=~"5.."}[5m]))
-            / sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route="api_v1_push"}[5m])) > 0.01
+          sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route=~"api_v1_push|.*otlp_v1_metrics", status_code=~"5.."}[5m]))
+            / sum by (namespace, job) (rate(cortex_request_duration_seconds_count{job=~".*muninn.*", route=~"api_v1_push|.*otlp_v1_metrics"}[5m])) > 0.01
         for: 5m
         labels:
           severity: critical

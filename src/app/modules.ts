@@ -18,6 +18,7 @@ import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
 import { newReplicationMetrics } from "../distributor/metrics.ts";
+import { registerOtlpRoutes } from "../distributor/otlp/routes.ts";
 import { ReplicatedStore } from "../distributor/replicated-store.ts";
 import { registerDistributorRoutes } from "../distributor/routes.ts";
 import { HttpServer } from "../http/server.ts";
@@ -262,6 +263,8 @@ export const modules: readonly Module<Parts>[] = [
       http.routes((app) => {
         app.addHook("onRequest", gate.hook);
         registerDistributorRoutes(app, part, options);
+        const pause = (): Promise<void> => new Promise((resolve) => void clock.after(0, resolve));
+        registerOtlpRoutes(app, options, { distributor: part, limits, pause });
       });
       return { part, start: async () => part.start(), stop: async () => part.stop() };
     },

@@ -52,6 +52,7 @@ export function distributorOptions(
     blockRangeMs: tsdb.blockRangeMs,
     // The intake kernel has 32-bit addresses and holds a body several times over.
     maxRecvMsgSizeBytes: Math.min(distributor.maxRecvMsgSizeBytes, 2 ** 30),
+    maxOtlpRequestSizeBytes: Math.min(distributor.maxOtlpRequestSizeBytes, 2 ** 30),
     remoteTimeoutMs: distributor.remoteTimeoutMs,
   };
 }

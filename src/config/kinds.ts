@@ -159,7 +159,7 @@ export function secretsKind(check: (text: string) => string | undefined): Kind<r
 
 export function enumKind<const T extends string>(values: readonly T[]): Kind<T> {
   return {
-    name: values.join(" | "),
+    name: values.map((value) => value || '""').join(" | "),
     form: "scalar",
     print: (value) => value,
     parse(text) {

@@ -34,7 +34,6 @@ export type Feature =
   | "object storage"
   | "query frontend"
   | "metadata and exemplars"
-  | "OTLP"
   | "counts by label"
   | "ruler"
   | "compactor"

@@ -137,6 +137,11 @@ export class Distributor {
     };
   }
 
+  /** For what is counted outside a push. */
+  countsOf(tenant: string): TenantState["counts"] {
+    return this.#tenants.touch(tenant, this.#clock.monotonicMs()).counts;
+  }
+
   /**
    * Before the body is read. The caller releases the admission when the answer is out; an outcome instead of one
    * is the refusal.

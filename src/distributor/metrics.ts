@@ -8,6 +8,7 @@ import type { InstanceLimits } from "./options.ts";
  */
 export interface TenantCounts {
   requestsIn: number;
+  otlpRequests: number;
   samplesIn: number;
   exemplarsIn: number;
   metadataIn: number;
@@ -29,6 +30,7 @@ export interface TenantCounts {
 export function newTenantCounts(): TenantCounts {
   return {
     requestsIn: 0,
+    otlpRequests: 0,
     samplesIn: 0,
     exemplarsIn: 0,
     metadataIn: 0,
@@ -79,6 +81,11 @@ type ReasonField = Exclude<keyof TenantCounts, NumberField | "dedupedSamples">;
 
 const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, help: string])[] = [
   ["cortex_distributor_requests_in_total", "requestsIn", "Push requests received, valid or not."],
+  [
+    "cortex_distributor_otlp_requests_total",
+    "otlpRequests",
+    "OTLP requests received, valid or not.",
+  ],
   ["cortex_distributor_samples_in_total", "samplesIn", "Samples received, valid or not."],
   ["cortex_distributor_exemplars_in_total", "exemplarsIn", "Exemplars received, stored or not."],
   ["cortex_distributor_metadata_in_total", "metadataIn", "Metadata items received, stored or not."],

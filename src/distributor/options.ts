@@ -2,6 +2,8 @@
 export interface DistributorOptions {
   /** Largest body as sent, and largest length that a snappy block may declare. */
   readonly maxRecvMsgSizeBytes: number;
+  /** Largest OTLP body, as sent and decompressed. */
+  readonly maxOtlpRequestSizeBytes: number;
   /** An ingester that has not answered by then counts as failed. Higher rides out slow disks, holds more bodies. */
   readonly remoteTimeoutMs: number;
   /**
@@ -33,6 +35,7 @@ const MEBIBYTE = 1024 * 1024;
 
 export const DISTRIBUTOR_DEFAULTS: DistributorOptions = {
   maxRecvMsgSizeBytes: 100 * MEBIBYTE,
+  maxOtlpRequestSizeBytes: 100 * MEBIBYTE,
   remoteTimeoutMs: 2_000,
   knownSeriesMax: 10_000_000,
   knownSeriesIdleMs: 20 * 60_000,

@@ -92,7 +92,7 @@ function retryAttempt(request: FastifyRequest): string | undefined {
 }
 
 /** Codes of docs/errors.md; status and Retry-After come from the outcome. */
-function errorOf(outcome: PushOutcome): Error {
+export function errorOf(outcome: PushOutcome): Error {
   const { status, message, retryAfterSeconds, refusals, storedSamples } = outcome;
   const data = { httpStatus: status, retryAfterSeconds, refusals, storedSamples };
   switch (outcome.kind) {
@@ -142,6 +142,6 @@ function unquoted(value: string): string {
 }
 
 /** A header may hold anything: JSON escapes it, and a text needs no more than its start. */
-function quoted(text: string): string {
+export function quoted(text: string): string {
   return JSON.stringify(text.slice(0, 100));
 }

@@ -60,10 +60,17 @@ declare module "fastify" {
   interface FastifyContextConfig {
     /** Named in the 413 text of the route: "-distributor.max-recv-msg-size". */
     bodyLimitFlag?: string;
+    /** For a protocol that prescribes its error responses. */
+    errorFormat?: ErrorFormat;
     /** Filled in by the server, by method. */
     metrics?: ReadonlyMap<string, RouteMetrics>;
   }
 }
+
+export type ErrorFormat = (
+  answer: ErrorAnswer,
+  request: FastifyRequest,
+) => { readonly status: number; readonly type: string; readonly body: Buffer };
 
 /** Answers smaller than this are not worth a gzip header. */
 const COMPRESS_FROM_BYTES = 1024;
@@ -344,8 +351,10 @@ export class HttpServer {
   #answerError(error: unknown, request: FastifyRequest, reply: FastifyReply): void {
     const answer = answerFor(error);
     request.failure = { error, level: answer.level };
-    const text = this.#errorText(answer, request, reply);
-    void reply.code(answer.status).header("x-content-type-options", "nosniff");
+    const special = request.routeOptions.config?.errorFormat?.(answer, request);
+    if (special !== undefined) void reply.type(special.type);
+    const text = special?.body ?? this.#errorText(answer, request, reply);
+    void reply.code(special?.status ?? answer.status).header("x-content-type-options", "nosniff");
     if (answer.retryAfterSeconds !== undefined) {
       void reply.header("retry-after", Math.ceil(answer.retryAfterSeconds));
     }
@@ -353,7 +362,7 @@ export class HttpServer {
     else void reply.send(text);
   }
 
-  #answerWhileSending(text: string, request: FastifyRequest, reply: FastifyReply): void {
+  #answerWhileSending(text: string | Buffer, request: FastifyRequest, reply: FastifyReply): void {
     void reply.header("connection", "close").header("content-length", Buffer.byteLength(text));
     reply.hijack();
     const response = reply.raw;

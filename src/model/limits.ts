@@ -8,7 +8,7 @@
 export interface Limits extends WriteLimits, SeriesLimits, QueryLimits, StorageLimits {}
 
 /** Checked by the distributor before anything is stored. */
-export interface WriteLimits {
+export interface WriteLimits extends OtlpLimits {
   /** Requests a second and burst. */
   readonly requestRate: number;
   readonly requestBurstSize: number;
@@ -49,6 +49,22 @@ export interface WriteLimits {
   readonly nameValidationScheme: "legacy" | "utf8";
   readonly separateMetricsGroupLabel: string;
   readonly ingestionTenantShardSize: number;
+}
+
+/** How a tenant's OTLP metrics are translated. */
+export interface OtlpLimits {
+  readonly otelTranslationStrategy:
+    | ""
+    | "UnderscoreEscapingWithSuffixes"
+    | "UnderscoreEscapingWithoutSuffixes"
+    | "NoUTF8EscapingWithSuffixes"
+    | "NoTranslation";
+  readonly otelLabelNameUnderscoreSanitization: boolean;
+  readonly otelLabelNamePreserveMultipleUnderscores: boolean;
+  readonly otelKeepIdentifyingResourceAttributes: boolean;
+  readonly otelPromoteScopeMetadata: boolean;
+  readonly otelConvertHistogramsToNhcb: boolean;
+  readonly otelNativeDeltaIngestion: boolean;
   readonly otelMetricSuffixesEnabled: boolean;
   readonly otelCreatedTimestampZeroIngestionEnabled: boolean;
   readonly promoteOtelResourceAttributes: readonly string[];

@@ -22,6 +22,7 @@ const EXPECTED: readonly (readonly [RegExp, Access])[] = [
   [/^\/metrics$/, "monitor"],
   [/\/status\/(config|flags)$/, "operator"],
   [/^\/api\/v1\/(push|write)$|^\/api\/v1\/upload\//, "write"],
+  [/\/otlp\/v1\/metrics$/, "write"],
   [/\/admin\/tsdb\/|^\/compactor\/delete_tenant/, "admin"],
   [/^(\/prometheus)?\/api\/v1\//, "read"],
 ];

@@ -6,17 +6,19 @@ import { randomInt } from "node:crypto";
 import { inspect, parseArgs } from "node:util";
 import { GossipTarget } from "./gossip-target.ts";
 import { IntakeTarget } from "./intake-target.ts";
+import { OtlpTarget } from "./otlp-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
 import { Xor2Target } from "./xor2-target.ts";
 
 const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   intake: IntakeTarget,
+  otlp: OtlpTarget,
   "push-frame": PushFrameTarget,
   gossip: GossipTarget,
   xor2: Xor2Target,
 };
-const SLOW = ["gossip"];
+const SLOW = ["gossip", "otlp"];
 
 const { values } = parseArgs({
   options: {

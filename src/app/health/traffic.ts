@@ -11,7 +11,12 @@ import { RejectionLog } from "./rejection-log.ts";
 
 const READING_PERIOD_MS = 10_000;
 const READINGS_MAX = 31;
-const PUSH_ROUTES = new Set(["api_v1_push", "api_v1_write"]);
+const PUSH_ROUTES = new Set([
+  "api_v1_push",
+  "api_v1_write",
+  "otlp_v1_metrics",
+  "api_v1_otlp_v1_metrics",
+]);
 
 /** The counts that components keep anyway. */
 const METRICS = {
@@ -67,11 +72,12 @@ export class Traffic {
     }
     if (!PUSH_ROUTES.has(route)) return;
     answers.pushes++;
-    if (status < 300) return;
+    // A partial success of OTLP has status 200.
+    if (status < 300 && request.failure === undefined) return;
     const error = request.failure?.error;
     const data = error instanceof OpError ? error.data : {};
     answers.pushesRejected++;
-    if (status !== 400 || !(Number(data["storedSamples"]) > 0)) answers.pushesLost++;
+    if (status > 400 || !(Number(data["storedSamples"]) > 0)) answers.pushesLost++;
     const refusals = data["refusals"] as readonly Refusal[] | undefined;
     this.rejections.add(request.tenant, refusals ?? [wholeRefusal(error)]);
   }

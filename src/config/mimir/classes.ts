@@ -134,9 +134,15 @@ export const CLASS_ROWS: readonly ClassRow[] = [
     "the elected replicas of HA pairs are shared by gossip, not through Consul or etcd",
     oneOf("consul", "etcd", "multi"),
   ),
+  warned("distributor.*influx*", "Influx pushes are not supported; send remote write or OTLP"),
   warned(
-    "limits.otel_* api.*otel* api.otlp_* distributor.*otlp* distributor.start_time_quiet_zero distributor.*influx*",
-    "OTLP and Influx pushes are not supported; send with Prometheus remote write",
+    "api.otlp_translation_headers_enabled",
+    "request headers cannot change the OTLP translation; set otel_translation_strategy for the tenant",
+    ON,
+  ),
+  ignored(
+    "api.*otel* api.otlp_* distributor.*otlp* distributor.start_time_quiet_zero",
+    "OTLP has one translation, which always stores metadata",
   ),
   warned(
     `limits.limited_queries limits.max_series_query_limit limits.max_label_names_limit

@@ -1,5 +1,6 @@
 /** What one tenant may send: rates and validation, checked by the distributor before anything is stored. */
 import { bool, choice, duration, float, int, list, structure, text } from "../option.ts";
+import { OTLP_LIMITS } from "./otlp-limits.ts";
 import { relabelConfigs } from "./relabel-configs.ts";
 
 const labelName = {
@@ -214,25 +215,5 @@ export const writeLimits = {
     default: 0,
     doc: "Number of ingesters that hold the tenant's series (shuffle sharding), across all zones. 0 means all.",
   }),
-  otelMetricSuffixesEnabled: bool({
-    yaml: "limits.otel_metric_suffixes_enabled",
-    flag: "distributor.otel-metric-suffixes-enabled",
-    default: false,
-    waitsFor: "OTLP",
-    doc: "Add unit and type suffixes to the names of OTLP metrics.",
-  }),
-  otelCreatedTimestampZeroIngestionEnabled: bool({
-    yaml: "limits.otel_created_timestamp_zero_ingestion_enabled",
-    flag: "distributor.otel-created-timestamp-zero-ingestion-enabled",
-    default: false,
-    waitsFor: "OTLP",
-    doc: "Store a zero at the start time of an OTLP counter.",
-  }),
-  promoteOtelResourceAttributes: list({
-    yaml: "limits.promote_otel_resource_attributes",
-    flag: "distributor.otel-promote-resource-attributes",
-    default: [],
-    waitsFor: "OTLP",
-    doc: "OTLP resource attributes that become labels.",
-  }),
+  ...OTLP_LIMITS,
 };

@@ -8,6 +8,12 @@ export const distributorOptions = {
     min: 1,
     doc: "Maximum body size of a push, both before and after decompression. Capped at 1GiB.",
   }),
+  maxOtlpRequestSizeBytes: size({
+    yaml: "distributor.max_otlp_request_size",
+    default: "100MiB",
+    min: 1,
+    doc: "Maximum body size of an OTLP request, both before and after decompression. Capped at 1GiB. Its translation must fit `max_recv_msg_size`.",
+  }),
   remoteTimeoutMs: duration({
     yaml: "distributor.remote_timeout",
     default: "2s",

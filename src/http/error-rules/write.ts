@@ -9,6 +9,17 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "Part of a push failed validation; the valid samples are stored. The message names the first error of each kind. Retrying does not help.",
     "debug",
   ),
+  "otlp-malformed": rule(
+    400,
+    "bad_data",
+    "An OTLP body is not valid gzip, protobuf or JSON; the message says what is wrong and where. Nothing from it is stored.",
+    "debug",
+  ),
+  "otlp-too-large": rule(
+    413,
+    "too_large_entry",
+    "An OTLP request exceeds a size limit after decompression or translation; the message names the flag. Nothing from it is stored. Send smaller batches.",
+  ),
   "too-few-replicas": rule(
     500,
     "unavailable",

@@ -1,0 +1,74 @@
+import { bool, choice, list } from "../option.ts";
+
+/** How a tenant's OTLP metrics are translated. */
+export const OTLP_LIMITS = {
+  otelTranslationStrategy: choice(
+    [
+      "",
+      "UnderscoreEscapingWithSuffixes",
+      "UnderscoreEscapingWithoutSuffixes",
+      "NoUTF8EscapingWithSuffixes",
+      "NoTranslation",
+    ],
+    {
+      yaml: "limits.otel_translation_strategy",
+      flag: "distributor.otel-translation-strategy",
+      default: "",
+      doc: "How OTLP metric and attribute names are translated ([otlp.md](otlp.md#names)). Empty: underscores replace other characters, and `otel_metric_suffixes_enabled` decides on suffixes.",
+    },
+  ),
+  otelMetricSuffixesEnabled: bool({
+    yaml: "limits.otel_metric_suffixes_enabled",
+    flag: "distributor.otel-metric-suffixes-enabled",
+    default: false,
+    doc: "Add unit and type suffixes to the names of OTLP metrics, as Prometheus does by default. Applies if `otel_translation_strategy` is empty.",
+  }),
+  otelLabelNameUnderscoreSanitization: bool({
+    yaml: "limits.otel_label_name_underscore_sanitization",
+    flag: "distributor.otel-label-name-underscore-sanitization",
+    default: true,
+    doc: "Prefix `key` to a translated attribute name that starts with a single underscore.",
+  }),
+  otelLabelNamePreserveMultipleUnderscores: bool({
+    yaml: "limits.otel_label_name_preserve_multiple_underscores",
+    flag: "distributor.otel-label-name-preserve-underscores",
+    default: true,
+    doc: "Keep consecutive underscores in translated attribute names.",
+  }),
+  otelCreatedTimestampZeroIngestionEnabled: bool({
+    yaml: "limits.otel_created_timestamp_zero_ingestion_enabled",
+    flag: "distributor.otel-created-timestamp-zero-ingestion-enabled",
+    default: false,
+    doc: "Store a zero at the start time of an OTLP counter, histogram or summary, if that is at most 5 minutes before the data point.",
+  }),
+  promoteOtelResourceAttributes: list({
+    yaml: "limits.promote_otel_resource_attributes",
+    flag: "distributor.otel-promote-resource-attributes",
+    default: [],
+    doc: "OTLP resource attributes that become labels.",
+  }),
+  otelKeepIdentifyingResourceAttributes: bool({
+    yaml: "limits.otel_keep_identifying_resource_attributes",
+    flag: "distributor.otel-keep-identifying-resource-attributes",
+    default: false,
+    doc: "Keep `service.name`, `service.namespace` and `service.instance.id` in `target_info`, besides `job` and `instance`.",
+  }),
+  otelPromoteScopeMetadata: bool({
+    yaml: "limits.otel_promote_scope_metadata",
+    flag: "distributor.otel-promote-scope-metadata",
+    default: false,
+    doc: "Add the name, version, schema URL and attributes of the instrumentation scope as `otel_scope_*` labels.",
+  }),
+  otelConvertHistogramsToNhcb: bool({
+    yaml: "limits.otel_convert_histograms_to_nhcb",
+    flag: "distributor.otel-convert-histograms-to-nhcb",
+    default: false,
+    doc: "Store OTLP histograms with explicit bounds as native histograms with custom buckets, instead of one series per bucket.",
+  }),
+  otelNativeDeltaIngestion: bool({
+    yaml: "limits.otel_native_delta_ingestion",
+    flag: "distributor.otel-native-delta-ingestion",
+    default: false,
+    doc: "Store OTLP metrics with delta temporality as they are, instead of rejecting them. Query them with `sum_over_time`, not `rate`.",
+  }),
+};

@@ -1,0 +1,221 @@
+/**
+ * The labels of translated series, encoded as in remote write. Of equal names, the first here wins:
+ * the metric name, scope labels, `job` and `instance`, the point's attributes, promoted resource attributes.
+ */
+import { compareText } from "../../base/text-order.ts";
+import type { OtlpLimits } from "../../model/limits.ts";
+import { type Attribute, valueOf } from "../../wire/otlp/attributes.ts";
+import type { ProtoReader, Span } from "../../wire/otlp/proto-reader.ts";
+import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
+import type { Scope } from "../../wire/otlp/request.ts";
+import { labelName, type NameRules } from "./names.ts";
+
+const [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE_INSTANCE] = [
+  "service.namespace",
+  "service.name",
+  "service.instance.id",
+];
+const IDENTIFYING: readonly string[] = [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE_INSTANCE];
+const SEPARATOR = Buffer.from(";");
+const SLASH = Buffer.from("/");
+
+/** Entries of a cache that lives for one request. */
+export const CACHE_ENTRIES_MAX = 4096;
+
+/** Field 1 of a TimeSeries or an Exemplar. */
+export function writeLabel(
+  out: ProtoWriter,
+  name: Uint8Array,
+  source: Uint8Array,
+  start = 0,
+  end = source.length,
+): void {
+  out.byte(0x0a);
+  out.varint(2 + varintSize(name.length) + name.length + varintSize(end - start) + end - start);
+  out.field(1, name);
+  out.field(2, source, start, end);
+}
+
+interface Key {
+  readonly key: string;
+  readonly label: string;
+  readonly labelBytes: Uint8Array;
+}
+
+/** Which attributes make which labels. Consecutive points nearly always have the same keys, and so the same plan. */
+interface Plan {
+  readonly attributes: readonly Attribute[];
+  /** Attributes whose names become equal share a label, in the order of their keys. */
+  readonly labels: readonly { readonly name: Uint8Array; readonly sources: number[] }[];
+  /** From the resource and the scope. */
+  readonly constant: readonly Uint8Array[];
+}
+
+type EncodedLabels = Map<string, Uint8Array>;
+
+export class LabelTranslator {
+  readonly #reader: ProtoReader;
+  readonly #scratch: ProtoWriter;
+  readonly #limits: OtlpLimits;
+  readonly #rules: NameRules;
+  readonly #keys = new Map<string, Key>();
+  #resource: readonly Attribute[] = [];
+  #resourceKeys: readonly Key[] = [];
+  #identity: EncodedLabels = new Map();
+  #promoted: EncodedLabels = new Map();
+  #overriding: EncodedLabels = this.#identity;
+  #plan: Plan | undefined;
+
+  constructor(reader: ProtoReader, scratch: ProtoWriter, limits: OtlpLimits, rules: NameRules) {
+    this.#reader = reader;
+    this.#scratch = scratch;
+    this.#limits = limits;
+    this.#rules = rules;
+  }
+
+  setResource(attributes: readonly Attribute[]): void {
+    const keys = attributes.map((attribute) => this.#keyOf(attribute));
+    const find = (wanted: string): Uint8Array | undefined => {
+      const attribute = attributes[keys.findIndex(({ key }) => key === wanted)];
+      return attribute && valueOf(attribute);
+    };
+    const [namespace, name, instance] = IDENTIFYING.map(find);
+    const identity: EncodedLabels = new Map();
+    if (name !== undefined) {
+      const job = namespace === undefined ? name : Buffer.concat([namespace, SLASH, name]);
+      identity.set("job", this.encoded("job", job));
+    }
+    if (instance !== undefined) identity.set("instance", this.encoded("instance", instance));
+    this.#promoted = new Map();
+    for (const wanted of this.#limits.promoteOtelResourceAttributes.toSorted(compareText)) {
+      const value = find(wanted);
+      if (value === undefined) continue;
+      const { label } = this.#named(wanted);
+      if (!this.#promoted.has(label)) this.#promoted.set(label, this.encoded(label, value));
+    }
+    this.#resource = attributes;
+    this.#resourceKeys = keys;
+    this.#identity = identity;
+    this.#overriding = identity;
+    this.#plan = undefined;
+  }
+
+  setScope({ name, version, schemaUrl, attributes = [] }: Scope): void {
+    if (!this.#limits.otelPromoteScopeMetadata) return;
+    const labels = new Map(this.#identity);
+    const set = (key: string, value: Uint8Array): void => {
+      const { label } = this.#named(`otel_scope_${key}`);
+      labels.set(label, this.encoded(label, value));
+    };
+    if (name.end > name.start) {
+      for (const one of attributes) set(this.#reader.text(one.key), valueOf(one));
+      set("name", this.#reader.slice(name));
+      set("version", this.#reader.slice(version));
+      set("schema_url", this.#reader.slice(schemaUrl));
+    }
+    this.#overriding = labels;
+    this.#plan = undefined;
+  }
+
+  /** All labels of a point but the metric name. */
+  writePoint(out: ProtoWriter, attributes: readonly Attribute[]): void {
+    if (this.#plan === undefined || !this.#haveSameKeys(this.#plan.attributes, attributes)) {
+      const keys = attributes.map((attribute) => this.#keyOf(attribute));
+      this.#plan = planOf(attributes, keys, this.#overriding, this.#promoted);
+    }
+    writePlanned(out, this.#plan, attributes);
+  }
+
+  /** The labels of the resource's `target_info` but the metric name. Undefined if it would say nothing, or of nobody. */
+  targetInfo(): Buffer | undefined {
+    const describes = ({ key }: Key): boolean => !IDENTIFYING.includes(key);
+    const identifies = ({ label }: Key): boolean => label === "job" || label === "instance";
+    const all = this.#resourceKeys;
+    if (!all.some(describes) || (this.#identity.size === 0 && !all.some(identifies)))
+      return undefined;
+    const isKept = all.map(
+      (key) => this.#limits.otelKeepIdentifyingResourceAttributes || describes(key),
+    );
+    const attributes = this.#resource.filter((_, at) => isKept[at]);
+    const keys = all.filter((_, at) => isKept[at]);
+    this.#scratch.length = 0;
+    writePlanned(this.#scratch, planOf(attributes, keys, this.#identity, new Map()), attributes);
+    return Buffer.from(this.#scratch.written);
+  }
+
+  encoded(name: string, value: Uint8Array): Uint8Array {
+    this.#scratch.length = 0;
+    writeLabel(this.#scratch, Buffer.from(name), value);
+    return Buffer.from(this.#scratch.written);
+  }
+
+  #keyOf(attribute: Attribute): Key {
+    return this.#named(this.#reader.text(attribute.key));
+  }
+
+  #named(key: string): Key {
+    let found = this.#keys.get(key);
+    if (found === undefined) {
+      if (this.#keys.size >= CACHE_ENTRIES_MAX) this.#keys.clear();
+      const label = labelName(key, this.#rules);
+      found = { key, label, labelBytes: Buffer.from(label) };
+      this.#keys.set(key, found);
+    }
+    return found;
+  }
+
+  #haveSameKeys(left: readonly Attribute[], right: readonly Attribute[]): boolean {
+    if (left.length !== right.length) return false;
+    for (let at = 0; at < left.length; at++) {
+      const [a, b] = [left[at] as Attribute, right[at] as Attribute];
+      if (!areEqual(this.#reader.bytes, a.key, b.key)) return false;
+    }
+    return true;
+  }
+}
+
+function areEqual(bytes: Uint8Array, a: Span, b: Span): boolean {
+  const length = a.end - a.start;
+  if (length !== b.end - b.start) return false;
+  for (let at = 0; at < length; at++) if (bytes[a.start + at] !== bytes[b.start + at]) return false;
+  return true;
+}
+
+function planOf(
+  attributes: readonly Attribute[],
+  keys: readonly Key[],
+  overriding: EncodedLabels,
+  promoted: EncodedLabels,
+): Plan {
+  const byName = new Map<string, Plan["labels"][number]>();
+  keys.forEach(({ label, labelBytes }, at) => {
+    if (label === "__name__" || overriding.has(label)) return;
+    const shared = byName.get(label);
+    if (shared === undefined) byName.set(label, { name: labelBytes, sources: [at] });
+    else shared.sources.push(at);
+  });
+  const labels = [...byName.values()];
+  for (const { sources } of labels) {
+    if (sources.length > 1)
+      sources.sort((a, b) => compareText(keys[a]?.key ?? "", keys[b]?.key ?? ""));
+  }
+  const constant = [...overriding.values()];
+  for (const [label, encoded] of promoted) {
+    if (label !== "__name__" && !byName.has(label) && !overriding.has(label))
+      constant.push(encoded);
+  }
+  return { attributes, labels, constant };
+}
+
+function writePlanned(out: ProtoWriter, plan: Plan, attributes: readonly Attribute[]): void {
+  for (const { name, sources } of plan.labels) {
+    if (sources.length === 1) {
+      const { source, start, end } = attributes[sources[0] as number] as Attribute;
+      writeLabel(out, name, source, start, end);
+    } else {
+      const parts = sources.flatMap((at) => [SEPARATOR, valueOf(attributes[at] as Attribute)]);
+      writeLabel(out, name, Buffer.concat(parts.slice(1)));
+    }
+  }
+  for (const encoded of plan.constant) out.raw(encoded);
+}

@@ -1,0 +1,125 @@
+/** Decompresses and translates OTLP bodies. Large ones pause now and then, and only a few are in memory at a time. */
+import { promisify } from "node:util";
+import { gunzip, gunzipSync } from "node:zlib";
+import { OpError } from "../../base/errors.ts";
+import { QueryGate } from "../../base/query-gate.ts";
+import type { OtlpLimits } from "../../model/limits.ts";
+import { jsonToProtobuf } from "../../wire/otlp/json.ts";
+import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
+import type { OtlpEncoding } from "../../wire/otlp/responses.ts";
+import { type Translation, translate } from "./translate.ts";
+
+export interface OtlpOptions {
+  /** Of a body, before and after decompression. */
+  readonly maxOtlpRequestSizeBytes: number;
+  /** Of its translation. */
+  readonly maxRecvMsgSizeBytes: number;
+}
+
+export interface OtlpBody {
+  readonly tenant: string;
+  readonly bytes: Buffer;
+  readonly encoding: OtlpEncoding;
+  readonly isGzip: boolean;
+  /** Whether the client has hung up. */
+  readonly isAbandoned: () => boolean;
+}
+
+export const SIZE_FLAG = "-distributor.max-otlp-request-size";
+
+/** Some milliseconds of work. A request that needs more is large. */
+const SLICE_BYTES = 2 ** 20;
+const LARGE_AT_ONCE = 4;
+const NEVER = new AbortController().signal;
+
+export class OtlpReceiver {
+  readonly #options: OtlpOptions;
+  readonly #pause: () => Promise<void>;
+  /** Those that wait are bounded by the distributor's limit of in-flight pushes. */
+  readonly #large = new QueryGate({
+    concurrentMax: LARGE_AT_ONCE,
+    waitingPerTenantMax: Infinity,
+    waitingMax: Infinity,
+  });
+
+  /** `pause` lets the event loop turn. */
+  constructor(options: OtlpOptions, pause: () => Promise<void>) {
+    this.#options = options;
+    this.#pause = pause;
+  }
+
+  async translate(body: OtlpBody, limits: OtlpLimits): Promise<Translation> {
+    let leave: (() => void) | undefined;
+    const pause = async (): Promise<void> => {
+      leave ??= await this.#large.enter(body.tenant, NEVER);
+      await this.#pause();
+      if (body.isAbandoned()) throw new OpError("body-incomplete", "the client has hung up");
+    };
+    try {
+      const plain = body.isGzip ? await this.#gunzip(body.bytes, pause) : body.bytes;
+      const steps = this.#steps(plain, body.encoding, limits);
+      for (;;) {
+        const step = steps.next();
+        if (step.done === true) return step.value;
+        await pause();
+      }
+    } finally {
+      leave?.();
+    }
+  }
+
+  *#steps(plain: Buffer, encoding: OtlpEncoding, limits: OtlpLimits): Generator<void, Translation> {
+    const { maxOtlpRequestSizeBytes, maxRecvMsgSizeBytes: bytesMax } = this.#options;
+    let request = plain;
+    if (encoding === "json") {
+      const out = new ProtoWriter(
+        Math.min(plain.length, SLICE_BYTES),
+        maxOtlpRequestSizeBytes,
+        () => tooLarge("as protobuf", maxOtlpRequestSizeBytes, SIZE_FLAG),
+      );
+      yield* jsonToProtobuf(plain, out, SLICE_BYTES);
+      request = out.written;
+    }
+    return yield* translate(request, {
+      limits,
+      bytesMax,
+      sliceBytes: SLICE_BYTES,
+      tooLarge: () => tooLarge("as Prometheus series", bytesMax, "-distributor.max-recv-msg-size"),
+    });
+  }
+
+  async #gunzip(bytes: Buffer, pause: () => Promise<void>): Promise<Buffer> {
+    const bytesMax = this.#options.maxOtlpRequestSizeBytes;
+    try {
+      // The thread pool costs a small body more than the work itself.
+      if (bytes.length <= SLICE_BYTES) {
+        return gunzipSync(bytes, { maxOutputLength: Math.min(SLICE_BYTES, bytesMax) });
+      }
+    } catch (error) {
+      if (!isOverLimit(error)) throw notGzip(error);
+    }
+    await pause();
+    try {
+      return await promisify(gunzip)(bytes, { maxOutputLength: bytesMax, chunkSize: SLICE_BYTES });
+    } catch (error) {
+      throw isOverLimit(error)
+        ? tooLarge("after decompression", bytesMax, SIZE_FLAG)
+        : notGzip(error);
+    }
+  }
+}
+
+function isOverLimit(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE";
+}
+
+function notGzip(error: unknown): OpError {
+  return new OpError("otlp-malformed", `the body is not valid gzip: ${(error as Error).message}`);
+}
+
+function tooLarge(form: string, limitBytes: number, flag: string): OpError {
+  return new OpError(
+    "otlp-too-large",
+    `${form} the request is larger than the limit of ${limitBytes} bytes (err-mimir-distributor-max-otlp-request-size); send smaller batches, or raise ${flag}`,
+  );
+}

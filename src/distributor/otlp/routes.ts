@@ -1,0 +1,123 @@
+/** OTLP/HTTP for metrics, at Mimir's path and at Prometheus'. See docs/otlp.md. */
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { OpError } from "../../base/errors.ts";
+import type { ErrorFormat } from "../../http/server.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import {
+  CONTENT_TYPES,
+  encodeExportResponse,
+  encodeStatus,
+  type OtlpEncoding,
+} from "../../wire/otlp/responses.ts";
+import type { Admission } from "../admission.ts";
+import type { Distributor } from "../distributor.ts";
+import { errorOf, quoted } from "../routes.ts";
+import { lossOf } from "./loss.ts";
+import { type OtlpOptions, OtlpReceiver, SIZE_FLAG } from "./receiver.ts";
+
+const PATHS = ["/otlp/v1/metrics", "/api/v1/otlp/v1/metrics"];
+const SUPPORTED =
+  "OTLP needs the Content-Type application/x-protobuf or application/json, and the Content-Encoding gzip or none";
+
+export interface OtlpDependencies {
+  readonly distributor: Distributor;
+  readonly limits: LimitsSource;
+  /** Lets the event loop turn. */
+  readonly pause: () => Promise<void>;
+}
+
+export function registerOtlpRoutes(
+  app: FastifyInstance,
+  options: OtlpOptions,
+  { distributor, limits, pause }: OtlpDependencies,
+): void {
+  const receiver = new OtlpReceiver(options, pause);
+  const admissions = new WeakMap<FastifyRequest, Admission>();
+  const admit = (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    done: (error?: Error) => void,
+  ): void => {
+    const unsupported = whyUnsupported(request);
+    if (unsupported !== undefined) {
+      done(new OpError("unsupported-media-type", `${unsupported}; ${SUPPORTED}`));
+      return;
+    }
+    const announced = Number(request.headers["content-length"] ?? 0);
+    const admitted = distributor.admit(
+      request.tenant,
+      announced <= options.maxOtlpRequestSizeBytes ? announced : 0,
+    );
+    if ("status" in admitted) {
+      done(errorOf(admitted));
+      return;
+    }
+    admissions.set(request, admitted);
+    reply.raw.once("close", () => admitted.release());
+    done();
+  };
+  const handler = async (request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> => {
+    const { tenant } = request;
+    const encoding = encodingOf(request) ?? "protobuf";
+    const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
+    const admission = admissions.get(request) as Admission;
+    admission.resize(bytes.length);
+    distributor.countsOf(tenant).otlpRequests++;
+    const isGzip = compressionOf(request) === "gzip";
+    const isAbandoned = (): boolean => reply.raw.destroyed;
+    const translation = await receiver.translate(
+      { tenant, bytes, encoding, isGzip, isAbandoned },
+      limits.forTenant(tenant),
+    );
+    admission.resize(bytes.length + translation.body.length);
+    const outcome = await distributor.push(tenant, translation.body, {
+      admission,
+      format: "1.0-uncompressed",
+    });
+    if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);
+    const loss = lossOf(translation, outcome, distributor.countsOf(tenant));
+    if (loss?.isTotal === true) throw loss.error;
+    // For the request log and the tenants page, since the status will not show it.
+    if (loss !== undefined) request.failure = { error: loss.error, level: "debug" };
+    const partial = loss && { rejectedDataPoints: loss.points, errorMessage: loss.error.message };
+    return reply.type(CONTENT_TYPES[encoding]).send(encodeExportResponse(encoding, partial));
+  };
+  for (const url of PATHS) {
+    app.route({
+      method: "POST",
+      url,
+      bodyLimit: options.maxOtlpRequestSizeBytes,
+      config: { access: "write", bodyLimitFlag: SIZE_FLAG, errorFormat },
+      onRequest: [app.requireTenant, admit],
+      handler,
+    });
+  }
+}
+
+/** OTLP clients retry only these, and drop the data after any other error. */
+const RETRIED = [429, 502, 503, 504];
+
+const errorFormat: ErrorFormat = ({ status: given, message }, request) => {
+  const encoding = encodingOf(request) ?? "protobuf";
+  const status = given < 500 || RETRIED.includes(given) ? given : 503;
+  return { status, type: CONTENT_TYPES[encoding], body: encodeStatus(encoding, status, message) };
+};
+
+function encodingOf(request: FastifyRequest): OtlpEncoding | undefined {
+  const type = request.headers["content-type"]?.split(";", 1)[0]?.trim().toLowerCase();
+  if (type === CONTENT_TYPES.protobuf) return "protobuf";
+  return type === CONTENT_TYPES.json ? "json" : undefined;
+}
+
+function compressionOf(request: FastifyRequest): string {
+  return request.headers["content-encoding"]?.trim().toLowerCase() || "identity";
+}
+
+function whyUnsupported(request: FastifyRequest): string | undefined {
+  if (encodingOf(request) === undefined) {
+    return `the Content-Type ${quoted(request.headers["content-type"] ?? "")} is not supported`;
+  }
+  const compression = compressionOf(request);
+  if (compression === "gzip" || compression === "identity") return undefined;
+  return `the Content-Encoding ${quoted(compression)} is not supported`;
+}

@@ -1,0 +1,256 @@
+/** An OTLP request in protobuf becomes an uncompressed remote write 1.0 request, by the rules of Prometheus 3.5. */
+import type { OtlpLimits } from "../../model/limits.ts";
+import { type DataPoint, readDataPoint } from "../../wire/otlp/data-point.ts";
+import { ProtoReader, type Span, VARINT } from "../../wire/otlp/proto-reader.ts";
+import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
+import {
+  ITEM_BYTES_MAX,
+  type Metric,
+  readMetric,
+  readResource,
+  readScope,
+  resourcesOf,
+  TEMPORALITY,
+} from "../../wire/otlp/request.ts";
+import { explicitProblem, nativeProblem } from "./histograms.ts";
+import { CACHE_ENTRIES_MAX, LabelTranslator } from "./labels.ts";
+import { metricName, type NameRules, nameRules } from "./names.ts";
+import { type Family, SeriesWriter } from "./series.ts";
+
+export interface Translation {
+  readonly body: Buffer;
+  /** Data points in `body`, and the samples that they became. */
+  readonly points: number;
+  readonly samples: number;
+  /** What is not in `body`, with the first example of each reason. */
+  readonly omissions: readonly Omission[];
+}
+
+export interface Omission {
+  /** 0 for a warning. */
+  points: number;
+  readonly text: string;
+}
+
+export interface TranslationOptions {
+  readonly limits: OtlpLimits;
+  /** A larger result throws `tooLarge()`: labels are repeated for each series, so it can be many times the request. */
+  readonly bytesMax: number;
+  readonly tooLarge: () => Error;
+  /** The generator yields after about this many bytes, read and written together. */
+  readonly sliceBytes: number;
+}
+
+/** Throws `otlp-malformed`. */
+export function translate(
+  request: Buffer,
+  options: TranslationOptions,
+): Generator<void, Translation> {
+  return new Translator(request, options).run();
+}
+
+/** Counted for each message, so that many empty ones fill a slice too. */
+const MESSAGE_COST_BYTES = 64;
+const METADATA_TYPES = { unknown: 0, counter: 1, gauge: 2, histogram: 3, summary: 5 } as const;
+
+const TOO_LONG = `is longer than ${ITEM_BYTES_MAX} bytes`;
+const DELTA =
+  "it has delta temporality. Export cumulative metrics (OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=cumulative, or the Collector's deltatocumulative processor), or store the deltas as they are with -distributor.otel-native-delta-ingestion";
+
+type Problem = readonly [reason: string, text: string];
+
+class Translator {
+  readonly #options: TranslationOptions;
+  readonly #rules: NameRules;
+  readonly #reader: ProtoReader;
+  readonly #out: ProtoWriter;
+  readonly #labels: LabelTranslator;
+  readonly #series: SeriesWriter;
+  readonly #families = new Map<string, Family>();
+  readonly #omissions = new Map<string, Omission>();
+  /** A resource may occur several times, in any order of time. The keys are its encoded labels. */
+  readonly #targets = new Map<string, number[]>();
+  #points = 0;
+  #latestMs = 0;
+  #readBytes = 0;
+  #sliceEnd: number;
+
+  constructor(request: Buffer, options: TranslationOptions) {
+    const { limits, bytesMax, tooLarge, sliceBytes } = options;
+    this.#options = options;
+    this.#rules = nameRules(limits);
+    this.#reader = new ProtoReader(request);
+    this.#out = new ProtoWriter(2 * Math.min(request.length, sliceBytes), bytesMax, tooLarge);
+    const scratch = new ProtoWriter(512, bytesMax, tooLarge);
+    this.#labels = new LabelTranslator(this.#reader, scratch, limits, this.#rules);
+    this.#series = new SeriesWriter(this.#reader, this.#out, this.#labels, limits);
+    this.#sliceEnd = sliceBytes;
+  }
+
+  *run(): Generator<void, Translation> {
+    const resources = resourcesOf(this.#reader);
+    for (let span = resources.next(); span !== undefined; span = resources.next()) {
+      yield* this.#resource(span);
+      if (this.#targets.size >= CACHE_ENTRIES_MAX) this.#writeTargets();
+    }
+    this.#writeTargets();
+    return {
+      body: this.#out.written,
+      points: this.#points,
+      samples: this.#series.samples,
+      omissions: [...this.#omissions.values()],
+    };
+  }
+
+  *#resource(span: Span): Generator<void, void> {
+    const reader = this.#reader;
+    const { attributes, scopes } = readResource(reader, span);
+    this.#labels.setResource(attributes ?? []);
+    this.#latestMs = 0;
+    for (let scopeSpan = scopes.next(); scopeSpan !== undefined; scopeSpan = scopes.next()) {
+      const scope = readScope(reader, scopeSpan);
+      this.#labels.setScope(scope);
+      const isTooLong = attributes === undefined || scope.attributes === undefined;
+      const problem: Problem | undefined = isTooLong
+        ? ["size", `its resource or scope ${TOO_LONG}`]
+        : undefined;
+      for (let one = scope.metrics.next(); one !== undefined; one = scope.metrics.next()) {
+        yield* this.#metric(readMetric(reader, one), problem);
+        if (this.#isSliceOver(0)) yield;
+      }
+      if (this.#isSliceOver(MESSAGE_COST_BYTES * (scope.attributes?.length ?? 0))) yield;
+    }
+    if (this.#latestMs > 0) this.#noteTarget();
+    if (this.#isSliceOver(MESSAGE_COST_BYTES * (attributes?.length ?? 0))) yield;
+  }
+
+  *#metric(metric: Metric, inherited: Problem | undefined): Generator<void, void> {
+    if (metric.kind === undefined) {
+      this.#omit(metric, 0, ["kind", "it has no data of a known type"]);
+      return;
+    }
+    const problem = inherited ?? this.#metricProblem(metric);
+    const family = problem === undefined ? this.#familyOf(metric, metric.kind) : undefined;
+    for (let span = metric.points.next(); span !== undefined; span = metric.points.next()) {
+      const sizeBytes = span.end - span.start;
+      if (family === undefined) this.#omit(metric, 1, problem as Problem);
+      else if (sizeBytes > ITEM_BYTES_MAX)
+        this.#omit(metric, 1, ["size", `the data point ${TOO_LONG}`]);
+      else this.#point(metric, family, readDataPoint(this.#reader, span, family.kind));
+      if (this.#isSliceOver(sizeBytes)) yield;
+    }
+  }
+
+  #point(metric: Metric, family: Family, point: DataPoint): void {
+    const problem = this.#pointProblem(family, point);
+    if (problem !== undefined) {
+      this.#omit(metric, 1, problem);
+      return;
+    }
+    for (const { value } of point.exemplars) {
+      if (value === undefined) this.#omit(metric, 0, ["exemplar", "an exemplar has no value"]);
+    }
+    this.#series.write(family, point);
+    this.#points++;
+    this.#latestMs = Math.max(this.#latestMs, point.timeMs);
+  }
+
+  #metricProblem({ name, unit, description, temporality }: Metric): Problem | undefined {
+    const textBytes =
+      name.end - name.start + unit.end - unit.start + description.end - description.start;
+    if (textBytes > ITEM_BYTES_MAX) return ["size", `its name, unit or description ${TOO_LONG}`];
+    this.#readBytes += textBytes;
+    if (name.end === name.start) return ["name", "it has no name"];
+    if (temporality === undefined || temporality === TEMPORALITY.cumulative) return undefined;
+    if (temporality !== TEMPORALITY.delta)
+      return ["temporality", "its aggregation temporality is not set"];
+    return this.#options.limits.otelNativeDeltaIngestion ? undefined : ["delta", DELTA];
+  }
+
+  #pointProblem(family: Family, point: DataPoint): Problem | undefined {
+    if (point.timeMs === 0) return ["time", "the data point has no time"];
+    if (family.kind === "gauge" || family.kind === "sum") {
+      return point.value === undefined && !point.isStale
+        ? ["value", "the data point has no value"]
+        : undefined;
+    }
+    const text =
+      (family.kind === "histogram" ? explicitProblem(point) : undefined) ??
+      (this.#series.isNative(family) ? nativeProblem(point) : undefined);
+    return text === undefined ? undefined : [family.kind, text];
+  }
+
+  /** Writes its metadata when it is new in this request. */
+  #familyOf(metric: Metric, kind: Family["kind"]): Family {
+    const reader = this.#reader;
+    const { isMonotonic } = metric;
+    const isDelta = metric.temporality === TEMPORALITY.delta;
+    const [name, unit] = [reader.text(metric.name), reader.text(metric.unit)];
+    const help = reader.text(metric.description);
+    const key = `${kind} ${isMonotonic} ${isDelta} ${name.length} ${unit.length} ${name}${unit}${help}`;
+    const known = this.#families.get(key);
+    if (known !== undefined) return known;
+    const type = isMonotonic ? "counter" : kind === "gauge" ? "gauge" : "other";
+    const family: Family = {
+      kind,
+      name: metricName({ name, unit, type }, this.#rules),
+      isDelta,
+      isCounter: !isDelta && kind !== "gauge" && (kind !== "sum" || isMonotonic),
+      nameLabels: { "": undefined, _sum: undefined, _count: undefined, _bucket: undefined },
+    };
+    if (this.#families.size >= CACHE_ENTRIES_MAX) this.#families.clear();
+    this.#families.set(key, family);
+    const out = this.#out;
+    const opened = out.open(3);
+    out.byte((1 << 3) | VARINT);
+    out.byte(metadataType(family));
+    out.field(2, Buffer.from(family.name));
+    out.field(4, reader.bytes, metric.description.start, metric.description.end);
+    out.field(5, reader.bytes, metric.unit.start, metric.unit.end);
+    out.close(opened);
+    return family;
+  }
+
+  #noteTarget(): void {
+    const key = this.#labels.targetInfo()?.toString("latin1");
+    if (key === undefined) return;
+    const timesMs = this.#targets.get(key);
+    if (timesMs === undefined) this.#targets.set(key, [this.#latestMs]);
+    else timesMs.push(this.#latestMs);
+  }
+
+  #writeTargets(): void {
+    for (const [labels, timesMs] of this.#targets) {
+      const rising = [...new Set(timesMs)].sort((a, b) => a - b);
+      this.#series.writeTargetInfo(Buffer.from(labels, "latin1"), rising);
+    }
+    this.#targets.clear();
+  }
+
+  #omit({ name }: Metric, points: number, [reason, text]: Problem): void {
+    const known = this.#omissions.get(reason);
+    if (known !== undefined) known.points += points;
+    else {
+      const shown = this.#reader.text({
+        start: name.start,
+        end: Math.min(name.end, name.start + 200),
+      });
+      this.#omissions.set(reason, { points, text: `metric ${JSON.stringify(shown)}: ${text}` });
+    }
+  }
+
+  #isSliceOver(readBytes: number): boolean {
+    this.#readBytes += readBytes + MESSAGE_COST_BYTES;
+    const done = this.#readBytes + this.#out.length;
+    if (done < this.#sliceEnd) return false;
+    this.#sliceEnd = done + this.#options.sliceBytes;
+    return true;
+  }
+}
+
+function metadataType({ kind, isDelta, isCounter }: Family): number {
+  if (isDelta) return METADATA_TYPES.unknown;
+  if (kind === "summary") return METADATA_TYPES.summary;
+  if (kind === "histogram" || kind === "exponentialHistogram") return METADATA_TYPES.histogram;
+  return isCounter ? METADATA_TYPES.counter : METADATA_TYPES.gauge;
+}

@@ -1,0 +1,396 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import protobuf from "protobufjs";
+import {
+  attributes,
+  CUMULATIVE,
+  DELTA,
+  encodeOtlp,
+  nanos,
+  resourceMetrics,
+} from "../../../e2e/harness/otlp.ts";
+import { defaultConfig } from "../../../src/config/defaults.ts";
+import { boundText, labelName, nameRules } from "../../../src/distributor/otlp/names.ts";
+import { translate } from "../../../src/distributor/otlp/translate.ts";
+import type { Histogram } from "../../../src/model/histogram.ts";
+import type { OtlpLimits } from "../../../src/model/limits.ts";
+import { decodeHistogram } from "../../../src/wire/histogram.ts";
+import { finish } from "../../testkit/otlp.ts";
+
+const T = 1_700_000_000_000;
+const AT = { timeUnixNano: nanos(T) };
+const DEFAULTS: OtlpLimits = defaultConfig().limits;
+
+/** Sample values as bits, to see staleness markers. */
+const WRITE_REQUEST = protobuf
+  .parse(`syntax = "proto3";
+    message Request { repeated Series series = 1; repeated Metadata metadata = 3; }
+    message Series { repeated Label labels = 1; repeated Sample samples = 2; repeated Exemplar exemplars = 3;
+      repeated bytes histograms = 4; int64 created = 6; }
+    message Label { string name = 1; string value = 2; }
+    message Sample { fixed64 bits = 1; int64 time = 2; }
+    message Exemplar { repeated Label labels = 1; double value = 2; int64 time = 3; }
+    message Metadata { int32 type = 1; string name = 2; string help = 4; string unit = 5; }`)
+  .root.lookupType("Request");
+
+type Labels = readonly { name: string; value: string }[];
+
+interface Written {
+  readonly metadata: readonly object[];
+  readonly series: readonly {
+    labels: Labels;
+    samples: readonly { bits: bigint; time: bigint }[];
+    exemplars: readonly { labels: Labels; value: number; time: bigint }[];
+    histograms: readonly Uint8Array[];
+    created: bigint;
+  }[];
+}
+
+function labelText(labels: Labels): string {
+  const pairs = labels.map(({ name, value }) => (name === "__name__" ? value : `${name}=${value}`));
+  return [pairs[0], ...pairs.slice(1).sort()].join(" ");
+}
+
+function valueText(bits: bigint): string {
+  return bits === 0x7ff0000000000002n
+    ? "stale"
+    : String(new Float64Array(BigUint64Array.of(bits).buffer)[0]);
+}
+
+function optionsOf(
+  limits: Partial<OtlpLimits>,
+  bytesMax = 2 ** 24,
+): Parameters<typeof translate>[1] {
+  return {
+    limits: { ...DEFAULTS, ...limits },
+    bytesMax,
+    tooLarge: () => new Error("too large"),
+    sliceBytes: 1000,
+  };
+}
+
+function run(resources: readonly object[], limits: Partial<OtlpLimits> = {}) {
+  const translation = finish(
+    translate(encodeOtlp({ resourceMetrics: resources }), optionsOf(limits)),
+  );
+  const written = WRITE_REQUEST.toObject(WRITE_REQUEST.decode(translation.body), {
+    longs: BigInt,
+    defaults: true,
+  }) as Written;
+  const lines = written.series.map(({ labels, samples }) =>
+    [labelText(labels), ...samples.map(({ bits }) => valueText(bits))].join(" "),
+  );
+  const histograms = written.series.flatMap((one) =>
+    one.histograms.map((bytes) => decodeHistogram(bytes).histogram),
+  );
+  return { ...translation, ...written, lines, histograms };
+}
+
+const runMetrics = (metrics: readonly object[], limits?: Partial<OtlpLimits>) =>
+  run([resourceMetrics({}, metrics)], limits);
+const gauge = (name: string, ...points: object[]): object => ({
+  name,
+  gauge: { dataPoints: points.map((point) => ({ ...AT, asInt: 1, ...point })) },
+});
+const of = (kind: string, point: object, more: object = {}): object => ({
+  name: "m",
+  [kind]: { aggregationTemporality: CUMULATIVE, dataPoints: [{ ...AT, ...point }], ...more },
+});
+const EXPLICIT = { count: 6, sum: 9.5, explicitBounds: [0.5, 10], bucketCounts: [1, 0, 5] };
+
+test("attributes, job, instance, promotion and target_info", () => {
+  const resource = {
+    "service.name": "api",
+    "service.namespace": "shop",
+    "service.instance.id": "7",
+    "k8s.pod": "p",
+    zone: "z",
+  };
+  const own = attributes({
+    a_b: "2",
+    "a.b": "1",
+    job: "lost",
+    zone: "own",
+    __name__: "lost",
+    n: { intValue: 5 },
+  });
+  const request = [resourceMetrics(resource, [gauge("a.b", { attributes: own }, {})])];
+  assert.deepEqual(
+    run(request, { promoteOtelResourceAttributes: ["zone", "k8s.pod", "absent"] }).lines,
+    [
+      "a_b a_b=1;2 instance=7 job=shop/api k8s_pod=p n=5 zone=own 1",
+      "a_b instance=7 job=shop/api k8s_pod=p zone=z 1",
+      "target_info instance=7 job=shop/api k8s_pod=p zone=z 1",
+    ],
+  );
+  assert.deepEqual(
+    run(request, {
+      otelTranslationStrategy: "NoTranslation",
+      otelKeepIdentifyingResourceAttributes: true,
+    }).lines,
+    [
+      "a.b a.b=1 a_b=2 instance=7 job=shop/api n=5 zone=own 1",
+      "a.b instance=7 job=shop/api 1",
+      "target_info instance=7 job=shop/api k8s.pod=p service.instance.id=7 service.name=api service.namespace=shop zone=z 1",
+    ],
+  );
+});
+
+test("a resource that comes twice has one target_info, in order of time", () => {
+  const at = (timeMs: number): object =>
+    resourceMetrics({ "service.name": "s", a: "b" }, [
+      gauge(`m${timeMs}`, { timeUnixNano: nanos(timeMs) }),
+    ]);
+  const { series } = run([at(9), at(5), at(9)]);
+  assert.equal(series.length, 4);
+  assert.deepEqual(
+    series[3]?.samples.map(({ time }) => time),
+    [5n, 9n],
+  );
+});
+
+test("scope labels, if asked for", () => {
+  const scope = { name: "lib", version: "1", attributes: attributes({ "a.b": "c", name: "lost" }) };
+  const scopeMetrics = [
+    { scope, schemaUrl: "u", metrics: [gauge("m", {})] },
+    { metrics: [gauge("n", {})] },
+  ];
+  assert.deepEqual(run([{ scopeMetrics }]).lines, ["m 1", "n 1"]);
+  assert.deepEqual(run([{ scopeMetrics }], { otelPromoteScopeMetadata: true }).lines, [
+    "m otel_scope_a_b=c otel_scope_name=lib otel_scope_schema_url=u otel_scope_version=1 1",
+    "n 1",
+  ]);
+});
+
+test("Mimir's options for underscores, and the text of bounds", () => {
+  const names = (limits: Partial<OtlpLimits>): string[] =>
+    ["_a", "a..b", "__a__b__", "1a"].map((key) =>
+      labelName(key, nameRules({ ...DEFAULTS, ...limits })),
+    );
+  assert.deepEqual(names({}), ["key_a", "a__b", "__a__b__", "key_1a"]);
+  assert.deepEqual(
+    names({
+      otelLabelNameUnderscoreSanitization: false,
+      otelLabelNamePreserveMultipleUnderscores: false,
+    }),
+    ["_a", "a_b", "__a_b__", "key_1a"],
+  );
+  assert.deepEqual([1, -1.5e-7, 1.25e22, -Infinity].map(boundText), [
+    "1",
+    "-0.00000015",
+    "12500000000000000000000",
+    "-Inf",
+  ]);
+});
+
+test("explicit histograms and summaries, with values and without", () => {
+  const summary = { count: 2, sum: 3, quantileValues: [{ quantile: 0.5, value: 1 }] };
+  const lines = (flags: number): string[] =>
+    runMetrics([
+      of("histogram", { ...EXPLICIT, flags }),
+      of("summary", { ...summary, flags }),
+      gauge("g", { flags }),
+    ]).lines;
+  const wanted = [
+    "m_sum 9.5",
+    "m_count 6",
+    "m_bucket le=0.5 1",
+    "m_bucket le=10 1",
+    "m_bucket le=+Inf 6",
+    "m_sum 3",
+    "m_count 2",
+    "m quantile=0.5 1",
+    "g 1",
+  ];
+  assert.deepEqual(lines(0), wanted);
+  assert.deepEqual(
+    lines(1),
+    wanted.map((line) => line.replace(/\S+$/, "stale")),
+  );
+  assert.equal(
+    runMetrics([of("exponentialHistogram", { flags: 1, count: 3 })]).histograms[0]?.isStale,
+    true,
+  );
+});
+
+test("series too long for the room kept for their length have the same labels", () => {
+  for (let length = 16_300; length < 16_400; length += 3) {
+    const long = "x".repeat(length);
+    const quantileValues = [{ quantile: 0.5 }, { quantile: 0.123456789012345 }, { quantile: 1 }];
+    const point = { ...EXPLICIT, quantileValues, attributes: attributes({ long }) };
+    const { series } = runMetrics([of("histogram", point), of("summary", point)]);
+    assert.equal(series.filter(({ labels }) => labels[1]?.value === long).length, 10);
+  }
+});
+
+function bucketsOf(
+  spans: Histogram["positiveSpans"],
+  counts: readonly number[],
+): Map<number, number> {
+  let index = 0;
+  const indexes = spans.flatMap(({ offset, length }) => {
+    index += offset;
+    return Array.from({ length }, () => index++);
+  });
+  assert.equal(indexes.length, counts.length);
+  return new Map(
+    indexes.map((at, i) => [at, counts[i] as number] as const).filter(([, count]) => count > 0),
+  );
+}
+
+test("each observation of an exponential histogram stays in the bucket that holds its value", () => {
+  const side = fc.record({
+    offset: fc.integer({ min: -2000, max: 2000 }),
+    bucketCounts: fc.array(fc.constantFrom(0, 0, 0, 1, 7, 2 ** 40), { maxLength: 40, size: "max" }),
+  });
+  fc.assert(
+    fc.property(fc.integer({ min: -4, max: 20 }), side, side, (scale, positive, negative) => {
+      const point = { scale, positive, negative, count: 5, sum: 2, zeroCount: 3 };
+      const [got] = runMetrics([of("exponentialHistogram", point)]).histograms;
+      const schema = Math.min(scale, 8);
+      const wanted = ({ offset, bucketCounts }: typeof positive): Map<number, number> => {
+        const all = new Map<number, number>();
+        for (const [at, count] of bucketCounts.entries()) {
+          const logOfMiddle = (offset + at + 0.5) / 2 ** scale;
+          const index = Math.ceil(logOfMiddle * 2 ** schema) + 0;
+          if (count > 0) all.set(index, (all.get(index) ?? 0) + count);
+        }
+        return all;
+      };
+      assert.ok(got !== undefined);
+      assert.deepEqual([got.schema, got.count, got.sum, got.zeroCount], [schema, 5, 2, 3]);
+      assert.deepEqual(bucketsOf(got.positiveSpans, got.positiveBuckets), wanted(positive));
+      assert.deepEqual(bucketsOf(got.negativeSpans, got.negativeBuckets), wanted(negative));
+    }),
+  );
+});
+
+test("explicit histograms as custom buckets; deltas as gauges", () => {
+  const metrics = [
+    of("histogram", EXPLICIT),
+    of("histogram", { count: 4 }, { aggregationTemporality: DELTA }),
+  ];
+  const { histograms } = runMetrics(metrics, {
+    otelConvertHistogramsToNhcb: true,
+    otelNativeDeltaIngestion: true,
+  });
+  assert.deepEqual(
+    histograms.map((one) => [
+      one.schema,
+      one.resetHint,
+      one.customValues,
+      [...bucketsOf(one.positiveSpans, one.positiveBuckets)],
+    ]),
+    [
+      [
+        -53,
+        0,
+        [0.5, 10],
+        [
+          [0, 1],
+          [2, 5],
+        ],
+      ],
+      [-53, 3, [], [[0, 4]]],
+    ],
+  );
+});
+
+test("exemplars go to their bucket, and keep their ids if the attributes are too long", () => {
+  const ids = { traceId: "ab".repeat(16), spanId: "cd".repeat(8) };
+  const exemplars = [
+    { ...AT, asDouble: 10, ...ids, filteredAttributes: attributes({ a: "x".repeat(65) }) },
+    { ...AT, asInt: 11, traceId: "00".repeat(16), filteredAttributes: attributes({ "a.b": "c" }) },
+  ];
+  const { series } = runMetrics([of("histogram", { ...EXPLICIT, exemplars })]);
+  assert.deepEqual(
+    series.flatMap((one) =>
+      one.exemplars.map(({ labels, value, time }) => [
+        labelText(one.labels),
+        labelText(labels),
+        value,
+        time,
+      ]),
+    ),
+    [
+      ["m_bucket le=10", `span_id=${ids.spanId} trace_id=${ids.traceId}`, 10, BigInt(T)],
+      ["m_bucket le=+Inf", "a.b=c", 11, BigInt(T)],
+    ],
+  );
+});
+
+test("metadata once for each family, and recent start times of counters if asked for", () => {
+  const started = (agoMs: number): object => ({ asInt: 1, startTimeUnixNano: nanos(T - agoMs) });
+  const counter = (agoMs: number): object => ({
+    ...of("sum", started(agoMs), { isMonotonic: true }),
+    unit: "s",
+    description: "d",
+  });
+  const metrics = [
+    counter(1000),
+    counter(300_001),
+    counter(0),
+    of("sum", started(1000)),
+    gauge("g", started(1000)),
+  ];
+  const { series, metadata } = runMetrics(metrics, {
+    otelCreatedTimestampZeroIngestionEnabled: true,
+    otelMetricSuffixesEnabled: true,
+  });
+  assert.deepEqual(
+    series.map(({ created }) => Number(created)),
+    [T - 1000, 0, 0, 0, 0],
+  );
+  assert.deepEqual(metadata, [
+    { type: 1, name: "m_seconds_total", help: "d", unit: "s" },
+    { type: 2, name: "m", help: "", unit: "" },
+    { type: 2, name: "g", help: "", unit: "" },
+  ]);
+  assert.equal(runMetrics(metrics).series[0]?.created, 0n);
+});
+
+test("a point that cannot be translated is named, and the others are kept", () => {
+  const cases: readonly (readonly [object, RegExp])[] = [
+    [
+      of("sum", { asInt: 1 }, { aggregationTemporality: DELTA }),
+      /"m": it has delta temporality.*otel-native-delta-ingestion/,
+    ],
+    [of("sum", { asInt: 1 }, { aggregationTemporality: 0 }), /temporality is not set/],
+    [of("gauge", {}), /has no value/],
+    [gauge("m", { timeUnixNano: 0 }), /has no time/],
+    [gauge("", {}), /has no name/],
+    [
+      gauge("m", { attributes: attributes({ a: "x".repeat(2 ** 20) }) }),
+      /longer than 1048576 bytes/,
+    ],
+    [of("histogram", { ...EXPLICIT, bucketCounts: [6] }), /1 bucket counts for 2 bounds/],
+    [of("histogram", { ...EXPLICIT, explicitBounds: [2, 2] }), /bounds do not increase/],
+    [of("exponentialHistogram", { scale: -5 }), /scale is -5/],
+    [
+      of("exponentialHistogram", { positive: { offset: 2 ** 31 - 1, bucketCounts: [1] } }),
+      /out of range/,
+    ],
+    [of("exponentialHistogram", { count: "9007199254740993" }), /exceed 2\^53/],
+  ];
+  for (const [bad, text] of cases) {
+    const { lines, omissions } = runMetrics([bad, gauge("good", {}), bad]);
+    assert.deepEqual(lines, ["good 1"]);
+    assert.deepEqual(
+      omissions.map(({ points }) => points),
+      [2],
+    );
+    assert.match(omissions[0]?.text ?? "", text);
+  }
+});
+
+test("labels that multiply stop at the limit, and long work is cut into slices", () => {
+  const points = Array.from({ length: 1000 }, () => ({}));
+  const request = encodeOtlp({
+    resourceMetrics: [
+      resourceMetrics({ "service.name": "x".repeat(1000) }, [gauge("m", ...points)]),
+    ],
+  });
+  assert.throws(() => finish(translate(request, optionsOf({}, 500_000))), /too large/);
+  assert.ok([...translate(request, optionsOf({}))].length >= 900);
+});
