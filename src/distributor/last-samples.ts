@@ -9,6 +9,7 @@ import { hasCapability } from "../ring/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import type { Member } from "../ring/ring-view.ts";
 import { type IngesterClient, NO_SAMPLE, type SeriesBatch } from "../rpc/ingester.ts";
+import { type LastHistogram, lastHistograms } from "../rpc/last-histograms.ts";
 import { asFailoverFrame, encodePushFrame } from "../wire/push-frame.ts";
 import type { ReplicaPlan, Target } from "./replica-plan.ts";
 import { type DecodedPush, FINAL_REFUSALS } from "./row-store.ts";
@@ -26,6 +27,8 @@ export const SHARING_MS_MAX = 1000;
 interface LastSample {
   readonly time: bigint;
   readonly bits: bigint;
+  /** Of a histogram; `bits` are then those of its sum. */
+  readonly message: Uint8Array | undefined;
   /** It is a sample of this push, which an earlier attempt has stored. */
   isOwn: boolean;
 }
@@ -49,6 +52,7 @@ export function shareLastSamples(
   const newestTimes = new BigInt64Array(rows.seriesCount).fill(NO_SAMPLE);
   // Time and value bits for each of the target's rows.
   const answers = new Map<Target, BigInt64Array>();
+  const histograms = new Map<Target, Map<number, LastHistogram> | undefined>();
 
   const lookUp = async (target: Target): Promise<void> => {
     const { member, rows: numbers = allRows } = target;
@@ -56,6 +60,10 @@ export function shareLastSamples(
     const last = await step(deps, (signal) =>
       clientFor(member).lastSamples(push.tenant, ids, signal),
     );
+    histograms.set(target, lastHistograms(last, numbers.length));
+    histograms
+      .get(target)
+      ?.forEach(({ timeMs, sumBits }, at) => last.set([timeMs, sumBits], 2 * at));
     answers.set(target, last);
     numbers.forEach((row, at) => {
       if (timeAt(last, at) > (newestTimes[row] ?? NO_SAMPLE)) newestTimes[row] = timeAt(last, at);
@@ -72,10 +80,11 @@ export function shareLastSamples(
       if (timeAt(last, at) < (newestTimes[row] ?? NO_SAMPLE)) found.set(row, []);
     });
     if (found.size === 0) return found;
-    for (const [{ rows: numbers = allRows }, theirs] of answers) {
-      numbers.forEach((row, at) => {
+    for (const [peer, theirs] of answers) {
+      (peer.rows ?? allRows).forEach((row, at) => {
         const [time, bits] = [timeAt(theirs, at), theirs[2 * at + 1] ?? 0n];
-        if (time !== NO_SAMPLE) found.get(row)?.push({ time, bits, isOwn: false });
+        const message = histograms.get(peer)?.get(at)?.message;
+        if (time !== NO_SAMPLE) found.get(row)?.push({ time, bits, message, isOwn: false });
       });
     }
     markOwn(push, found);
@@ -183,13 +192,16 @@ function newestFrame(
     return newest === undefined ? [] : [{ row, ...newest }];
   });
   if (chosen.length === 0) return undefined;
+  const messages = chosen.map(({ message }) => message ?? new Uint8Array(0));
+  let sizeBytes = 0;
+  const offsets = Uint32Array.from([0, ...messages.map(({ length }) => (sizeBytes += length))]);
   // With labels, since the ingester may have missed the whole series.
   const frame = encodePushFrame({
     ...push.withLabels(Uint32Array.from(chosen, ({ row }) => row)),
     sampleOffsets: new Uint32Array(chosen.length + 1).map((_, at) => at),
     timestampsMs: BigInt64Array.from(chosen, ({ time }) => time),
     values: new Float64Array(BigInt64Array.from(chosen, ({ bits }) => bits).buffer),
-    histograms: undefined,
+    histograms: { offsets, bytes: Buffer.concat(messages) },
   });
   return asFailoverFrame(frame);
 }

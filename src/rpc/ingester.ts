@@ -29,7 +29,10 @@ export interface IngesterClient extends IngesterReads {
     signal?: AbortSignal,
     isNeeded?: boolean,
   ): Promise<PushAnswer>;
-  /** For each SeriesId of 16 bytes: the time of its last sample in the head, or NO_SAMPLE, then the bits of the value. */
+  /**
+   * For each SeriesId of 16 bytes: the time of its last sample in the head, or NO_SAMPLE, then the bits of the value. A histogram
+   * has NO_SAMPLE there and follows after the last id (last-histograms.ts).
+   */
   lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
   /** Of the head of the tenant there. */
   labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics>;

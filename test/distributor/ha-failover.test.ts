@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ingester } from "../../src/ingester/ingester.ts";
 import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { encodeHistogram } from "../../src/wire/histogram.ts";
 import type { TimeSeries } from "../../src/wire/remote-write.ts";
+import { meanings, readMixed } from "../ingester/histogram-fixture.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
+import { histogram } from "../testkit/histograms.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { RealReplicas } from "./real-replicas.ts";
 
@@ -255,4 +258,28 @@ test("only a failover costs a lookup, and ingesters that agree get no extra push
   assert.deepEqual(calls(), [1, 1]);
   await cluster.push([sent("b", "ahead", scrapes("b", 20, 20))]);
   assert.deepEqual(calls(), [1, 2]);
+});
+
+test("an ingester that missed the old replica's last histogram is sent that histogram", async () => {
+  const asHistograms = (samples: readonly Sample[]) =>
+    samples.map(
+      ([timeMs, count]) => [timeMs, histogram({ positiveBuckets: [count], sum: count })] as const,
+    );
+  const series = (replica: "a" | "b", from: number, to: number): TimeSeries => ({
+    ...sent(replica, "h", []),
+    histograms: asHistograms(scrapes(replica, from, to)).map(([timeMs, one]) =>
+      encodeHistogram(one, timeMs),
+    ),
+  });
+  await using cluster = await afterOutage();
+  {
+    using _ = replace(cluster, ["i-002"], { pushFrame: fails });
+    assert.equal((await cluster.push([series("a", 7, 10)])).status, 200);
+  }
+  await cluster.clock.advance(31_000);
+  assert.equal((await cluster.push([series("b", 6, 12)])).status, 200);
+  assert.deepEqual(
+    (await readMixed(cluster.ingester("i-002")))["h"],
+    meanings({ h: asHistograms(CONTINUED) })["h"],
+  );
 });

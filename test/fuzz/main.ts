@@ -5,6 +5,11 @@
 import { randomInt } from "node:crypto";
 import { inspect, parseArgs } from "node:util";
 import { GossipTarget } from "./gossip-target.ts";
+import {
+  HistogramChunkTarget,
+  HistogramMessageTarget,
+  HistogramWalTarget,
+} from "./histogram-targets.ts";
 import { IntakeTarget } from "./intake-target.ts";
 import { OtlpTarget } from "./otlp-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
@@ -17,8 +22,11 @@ const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   "push-frame": PushFrameTarget,
   gossip: GossipTarget,
   xor2: Xor2Target,
+  "histogram-chunk": HistogramChunkTarget,
+  "histogram-message": HistogramMessageTarget,
+  "histogram-wal": HistogramWalTarget,
 };
-const SLOW = ["gossip", "otlp"];
+const SLOW = ["gossip", "otlp", "histogram-wal"];
 
 const { values } = parseArgs({
   options: {

@@ -2,6 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Histogram, RESET_HINT } from "../../src/model/histogram.ts";
 import { NO_SAMPLE } from "../../src/rpc/ingester.ts";
+import { lastHistograms } from "../../src/rpc/last-histograms.ts";
+import { decodeHistogram, encodeHistogram } from "../../src/wire/histogram.ts";
+import { encodePushFrame } from "../../src/wire/push-frame.ts";
+import { histogramFixtures } from "../testkit/histogram-fixtures.ts";
 import { histogram, type MixedSample, STALE_HISTOGRAM } from "../testkit/histograms.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import {
@@ -142,7 +146,7 @@ test("after an HA failover the overlap is dropped, but not a gauge's fall or a l
   assert.deepEqual(await readMixed(fixture), meanings(expected));
 });
 
-test("the sum of a histogram is not reported as a last float sample", async () => {
+test("the sum of a histogram is not reported as a last float sample, but with its message", async () => {
   const fixture = await IngesterFixture.start();
   const series = {
     h: [
@@ -156,7 +160,18 @@ test("the sum of a histogram is not reported as a last float sample", async () =
   } as const;
   await pushMixed(fixture, series);
   const last = await fixture.ingester.lastSamples("t", mixedBatch(series).ids);
-  assert.deepEqual([...last], [NO_SAMPLE, 0n, 2000n, 0n]);
+  assert.deepEqual([...last.subarray(0, 4)], [NO_SAMPLE, 0n, 2000n, 0n]);
+  const found = [...lastHistograms(last, 2)!];
+  assert.deepEqual(
+    found.map(([index, { timeMs, message }]) => [
+      index,
+      timeMs,
+      decodeHistogram(message).histogram,
+    ]),
+    [[0, 2000n, decodeHistogram(encodeHistogram(counts(1))).histogram]],
+  );
+  for (let words = 5; words < last.length; words++)
+    assert.equal(lastHistograms(last.subarray(0, words), 2), undefined);
 });
 
 test("a batch with an invalid histogram is refused as a whole", async () => {
@@ -234,4 +249,41 @@ test("active histogram series and their buckets are reported", async () => {
   const metrics = await fixture.registry.metrics();
   assert.match(metrics, /^cortex_ingester_active_native_histogram_series\{user="t"\} 2$/m);
   assert.match(metrics, /^cortex_ingester_active_native_histogram_buckets\{user="t"\} 3$/m);
+});
+
+test("the head makes Prometheus' chunks bit for bit, also across checkpoints and restarts", async () => {
+  const fixtures = histogramFixtures();
+  const options = { ingester: { checkpointBytes: 1 } };
+  let fixture = await IngesterFixture.start(options);
+  for (let from = 0; from < 200; from += 25) {
+    const rows = fixtures.map(({ messages }, n) => {
+      const samples = messages.slice(from, from + 25).map((message) => decodeHistogram(message));
+      return [
+        `h${n}`,
+        samples.map((one): MixedSample => [one.timestampMs, one.histogram]),
+      ] as const;
+    });
+    assert.deepEqual(await pushMixed(fixture, Object.fromEntries(rows)), []);
+    if (from % 50 === 0) await fixture.maintain();
+    fixture = await restart(fixture, options);
+  }
+  const stored = await readChunks(fixture);
+  for (const [n, { chunks }] of fixtures.entries())
+    assert.deepEqual(stored[`h${n}`], chunks, `series ${n}`);
+});
+
+test("a frame with histograms is stored, and refused as a whole if one is invalid", async () => {
+  const fixture = await IngesterFixture.start();
+  const push = (h: Histogram) =>
+    fixture.ingester.pushFrame(
+      "t",
+      encodePushFrame(mixedBatch({ f: [[1000, 1]], h: [[1000, h]] })),
+    );
+  await assert.rejects(push({ ...counts(1), schema: 99 }), {
+    code: "push-frame-malformed",
+    message: /a histogram is invalid/,
+  });
+  assert.deepEqual(await readMixed(fixture), {});
+  await push(counts(1));
+  assert.deepEqual(await readMixed(fixture), meanings({ f: [[1000, 1]], h: [[1000, counts(1)]] }));
 });

@@ -4,8 +4,11 @@ import fc from "fast-check";
 import {
   decodeHistogramChunk,
   encodeHistogramChunks,
+  type HistogramChunk,
 } from "../../src/kernel/host/histogram-chunks.ts";
 import { type Histogram, RESET_HINT } from "../../src/model/histogram.ts";
+import { decodeHistogram } from "../../src/wire/histogram.ts";
+import { histogramFixtures } from "../testkit/histogram-fixtures.ts";
 import {
   histogram,
   histogramRuns,
@@ -51,4 +54,63 @@ test("new buckets stay in the chunk, and a counter reset starts the next", () =>
     decode(chunks).map(([, one]) => (one as Histogram).resetHint),
     [unknown, noReset, noReset, unknown, noReset],
   );
+});
+
+test("Prometheus' chunks decode to what it was sent, and encode to the same bits", () => {
+  for (const { messages, chunks } of histogramFixtures()) {
+    const decoded = chunks.map(({ encoding, bytes }) => decodeHistogramChunk(encoding, bytes));
+    const sent = messages.map((message) => decodeHistogram(message));
+    assert.deepEqual(
+      meanings(decoded.flatMap(samplesOf)),
+      meanings(sent.map((one) => [one.timestampMs, one.histogram])),
+    );
+    // But for the header, which depends on the chunk before.
+    assert.deepEqual(
+      decoded
+        .flatMap((samples) => encodeHistogramChunks(samples, 65_535))
+        .map(({ bytes }) => bytes.with(2, 0)),
+      chunks.map(({ bytes }) => bytes.with(2, 0)),
+    );
+  }
+});
+
+test("counts of 64 bits are kept exactly", () => {
+  // count_int 2^64 - 1, zero_count_int 2^63, one bucket of 2^63 - 1
+  const message =
+    "08ffffffffffffffffff01" + "3080808080808080808001" + "5a021001" + "620afeffffffffffffffff01";
+  const bytes = new Uint8Array(Buffer.from(`08003000${message}${message}`, "hex"));
+  const offsets = Uint32Array.of(0, 4, 4 + message.length / 2, bytes.length);
+  const [chunk] = encodeHistogramChunks({
+    timestampsMs: BigInt64Array.of(1n, 2n, 3n),
+    histograms: { offsets, bytes },
+  });
+  const { histograms } = decodeHistogramChunk(2, chunk!.bytes);
+  assert.equal(
+    Buffer.from(histograms.bytes.subarray(histograms.offsets[1])).toString("hex"),
+    `${message}7002`.repeat(2),
+  );
+});
+
+test("buckets too far apart for one layout go into two chunks", () => {
+  const run = [-(2 ** 31), 2 ** 31 - 1].map((offset) =>
+    histogram({
+      resetHint: RESET_HINT.gauge,
+      positiveSpans: [{ offset, length: 1 }],
+      positiveBuckets: [1],
+    }),
+  );
+  assert.deepEqual(meanings(decode(encode(run))), meanings(timed(run)));
+});
+
+test("a chunk that ends early is an error at every length", () => {
+  for (const isFloat of [false, true]) {
+    const [{ encoding, bytes }] = encode(
+      [1, 5, 90].map((n) => histogram({ isFloat, sum: n, positiveBuckets: [n, n] })),
+    ) as [HistogramChunk];
+    for (let length = 0; length < bytes.length; length++) {
+      assert.throws(() => decodeHistogramChunk(encoding, bytes.subarray(0, length)), {
+        code: "corruption",
+      });
+    }
+  }
 });

@@ -115,7 +115,7 @@ export {
 export { listTokens } from "./ring-token";
 export { countActive, countChunks, listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
 export { decodeSeries } from "./series-decode";
-export { findLastSamples, findRefs, listIds } from "./series-ids";
+export { findLastSamples, findRefs, listIds, putLastHistograms } from "./series-ids";
 export { snappyDecode } from "./snappy";
 export { runWindow } from "./window";
 export { runHistogramWindow } from "./window-histograms";

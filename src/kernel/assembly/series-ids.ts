@@ -1,5 +1,10 @@
 /** Between refs and SeriesIds, many at a time. */
-import { endsInHistogram } from "./open-histograms";
+import { bufferAddress, bufferLength, reserve, setBufferLength } from "./buffer";
+import { HEADER, HEADER_GAUGE, lastRecord } from "./histogram-chunk-state";
+import { writeHistogram } from "./histogram-message";
+import * as H from "./histogram-record";
+import { hasRoom } from "./memory";
+import { endsInHistogram, openHistograms } from "./open-histograms";
 import { findSeries, ID_HIGH, LAST_TIME, LAST_VALUE, recordOf, tryRecord } from "./series";
 
 /** Writes 20 bytes for each live series in [fromRef, toRef): its id, then its ref. Returns how many. */
@@ -33,5 +38,36 @@ export function findLastSamples(ids: usize, count: u32): void {
     const isFloat = ref >= 0 && !endsInHistogram(recordOf(ref));
     store<i64>(id, !isFloat ? i64.MIN_VALUE : load<i64>(recordOf(ref), LAST_TIME));
     store<u64>(id, !isFloat ? 0 : load<u64>(recordOf(ref), LAST_VALUE), 8);
+  }
+}
+
+const LAST_HISTOGRAMS_BYTES_MAX: usize = 16 << 20;
+const marker = memory.data(<i32>H.HEADER_BYTES, 16);
+
+/**
+ * Appends to `out`, for each id whose series has an open chunk of histograms and while there is room: its index counted from
+ * `firstIndex`, the last time, the sum and the message's length, 8 bytes each, then the message, padded to a multiple of 8.
+ */
+export function putLastHistograms(ids: usize, count: u32, firstIndex: u32, out: usize): void {
+  for (let i: u32 = 0; i < count; i++) {
+    const ref = findSeries(load<u64>(ids + (<usize>i << 4)), load<u64>(ids + (<usize>i << 4), 8));
+    const state: usize = ref < 0 ? 0 : openHistograms(recordOf(ref));
+    if (state == 0) continue;
+    const start = bufferLength(out);
+    if (start >= LAST_HISTOGRAMS_BYTES_MAX || !hasRoom(2 * <u64>start)) return;
+    let last = lastRecord(state);
+    if (H.isStaleRecord(last)) last = H.makeStale(marker, H.isFloat(last), H.HINT_UNKNOWN);
+    // The state keeps the hint of the chunk's first sample.
+    store<u8>(last, <u8>(<u32>load<u8>(state, HEADER) == HEADER_GAUGE ? H.HINT_GAUGE : H.HINT_UNKNOWN), H.HINT);
+    reserve(out, 32);
+    setBufferLength(out, start + 32);
+    writeHistogram(last, out);
+    store<u64>(reserve(out, 8), 0);
+    const at = bufferAddress(out) + start;
+    store<u64>(at, firstIndex + i);
+    store<i64>(at, load<i64>(recordOf(ref), LAST_TIME), 8);
+    store<u64>(at, load<u64>(last, H.SUM), 16);
+    store<u64>(at, bufferLength(out) - start - 32, 24);
+    setBufferLength(out, (bufferLength(out) + 7) & ~7);
   }
 }

@@ -51,6 +51,7 @@ export interface HeadExports {
   closingSliceEnd(fromRef: number, toRef: number): number;
   countActiveHistograms(since: bigint): number;
   activeHistogramBuckets(): number;
+  putLastHistograms(ids: number, count: number, firstIndex: number, out: number): void;
   exportPairs(log: number, from: number, bytesMax: number, dense: number): number;
   exportSeries(log: number, from: number, bytesMax: number): number;
   pairEnd(): number;

@@ -114,6 +114,7 @@ export interface Refusal {
   readonly timestampMs: number;
 }
 
+const IDS_AT_ONCE = 4096;
 const EMPTY = new Uint32Array(0);
 
 /**
@@ -197,6 +198,16 @@ export class HeadKernel {
   countActiveHistograms(sinceMs: number): { series: number; buckets: number } {
     const series = this.#kernel.countActiveHistograms(toInt64(sinceMs));
     return { series, buckets: this.#kernel.activeHistogramBuckets() };
+  }
+
+  /** What follows the reader's `lastSamples` in an answer, as a view: see src/rpc/last-histograms.ts. */
+  lastHistograms(ids: Uint8Array): Uint8Array {
+    this.#kernel.resetBuffer(this.#log, KEEP_BYTES);
+    for (let from = 0; 16 * from < ids.length; from += IDS_AT_ONCE) {
+      const slice = ids.subarray(16 * from, 16 * (from + IDS_AT_ONCE));
+      this.#kernel.putLastHistograms(this.#memory.put(slice), slice.length / 16, from, this.#log);
+    }
+    return this.#exported(undefined).entries;
   }
 
   /** undefined: the batch's label bytes, histograms or offsets are malformed and nothing was appended. */

@@ -22,6 +22,7 @@ import {
 } from "../../storage/queryable.ts";
 import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
 import type { PushAnswer } from "../ingester.ts";
+import { lastHistograms } from "../last-histograms.ts";
 import { splitListAnswer } from "./list-answer.ts";
 
 const count = z.int().nonnegative();
@@ -252,8 +253,12 @@ export function decodeSeriesIds(body: Buffer): Uint8Array {
 }
 
 export function decodeLastSamples(body: Buffer, ids: Uint8Array): BigInt64Array {
-  if (body.length === ids.length) return new BigInt64Array(new Uint8Array(body).buffer);
-  throw malformed("answer", `expected ${ids.length} bytes of samples, got ${body.length}`);
+  const words = body.length % 8 === 0 && new BigInt64Array(new Uint8Array(body).buffer);
+  if (words && lastHistograms(words, ids.length / 16)) return words;
+  throw malformed(
+    "answer",
+    `expected ${ids.length} bytes of samples and whole histograms, got ${body.length} bytes`,
+  );
 }
 
 export function decodeUserStats(body: Buffer): readonly UserStats[] {

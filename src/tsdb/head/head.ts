@@ -428,7 +428,9 @@ export class Head {
 
   /** See IngesterClient. */
   lastSamples(ids: Uint8Array): BigInt64Array {
-    return this.#kernel.reader.lastSamples(ids);
+    const floats = new Uint8Array(this.#kernel.reader.lastSamples(ids).buffer);
+    const answer = Buffer.concat([floats, this.#kernel.lastHistograms(ids)]);
+    return new BigInt64Array(new Uint8Array(answer).buffer);
   }
 
   async #read<Result>(

@@ -157,6 +157,14 @@ function conformance(name: string, open: (ingester: MemoryIngester) => Promise<O
       assert.deepEqual(await opened.client.lastSamples("t", new Uint8Array(words.buffer)), words);
     });
 
+    test("last histograms follow the samples", async () => {
+      const words = BigInt64Array.of(-(2n ** 63n), 0n, 0n, 1000n, 0n, 2n, 0x0108n);
+      await using opened = await open(
+        Object.assign(new MemoryIngester(), { lastSamples: async () => words }),
+      );
+      assert.deepEqual(await opened.client.lastSamples("t", new Uint8Array(16)), words);
+    });
+
     test("late samples", async () => {
       const ingester = new MemoryIngester();
       await using opened = await open(ingester);
