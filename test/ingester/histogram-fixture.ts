@@ -56,6 +56,10 @@ export async function readChunks(
     hints: { newestOnly },
     limits: { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 },
   });
+  return chunksByName(set);
+}
+
+export function chunksByName(set: EncodedSeriesSet): Record<string, StoredChunk[]> {
   const series: Record<string, StoredChunk[]> = {};
   for (let i = 0; i < set.seriesCount; i++) {
     const symbol = set.labels[2 * set.labelOffsets[i]! + 1]!;

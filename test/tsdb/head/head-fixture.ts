@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { Registry } from "prom-client";
 import { PatternCache } from "../../../src/model/compiled-matcher.ts";
+import type { SeriesBatch } from "../../../src/rpc/ingester.ts";
 import { Head, TRIM_ENTRY } from "../../../src/tsdb/head/head.ts";
 import { HeadChunkFiles } from "../../../src/tsdb/head-chunks/head-chunk-files.ts";
 import { headChunkMetrics } from "../../../src/tsdb/head-chunks/metrics.ts";
@@ -41,8 +42,8 @@ export async function openHead(records: readonly LogRecord[] = []) {
     head,
     wal,
     replayPeakBytes,
-    push(series: readonly BatchSeries[], seriesMax = 0) {
-      const report = head.append(seriesBatch(series, true), {
+    push(series: readonly BatchSeries[] | SeriesBatch, seriesMax = 0) {
+      const report = head.append("ids" in series ? series : seriesBatch(series, true), {
         seriesMax,
         outOfOrderWindowMs: RANGE,
       });
