@@ -4,8 +4,10 @@ import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { RepairStateFile } from "../../src/ingester/repair/repair-state.ts";
+import { histogram } from "../testkit/histograms.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { meanings, pushMixed, readMixed } from "./histogram-fixture.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
 const NOW = 1_700_000_000_000;
@@ -36,6 +38,31 @@ test("an ingester that was down copies exactly what it missed, with no out-of-or
   await cluster.untilSafe();
   await assertSame(cluster, "a", "b");
   assert.equal(await cluster.counted("a", "blocks"), 0, "nothing is copied twice");
+});
+
+test("missed histograms are copied from a block and from a head, and only once", async () => {
+  const cluster = await RepairCluster.start();
+  const h = Array.from({ length: 8 }, (_, i) => {
+    const value = i === 3 ? 0.5 : histogram({ isFloat: i > 5, positiveBuckets: [1 + (i % 5)] });
+    return [NOW - 8000 + 1000 * i, value] as const;
+  });
+  const push = async (ids: string, from: number, to: number) => {
+    for (const id of ids) {
+      assert.deepEqual(await pushMixed(cluster.node(id).fixture, { h: h.slice(from, to) }), []);
+    }
+  };
+  await push("abc", 0, 2);
+  await cluster.crash("a");
+  await push("bc", 2, 5);
+  for (const id of "bc") await cluster.node(id).fixture.flush();
+  await push("bc", 5, 8);
+  for (const copied of [6, 0]) {
+    await cluster.start("a");
+    await cluster.untilSafe();
+    assert.deepEqual(await readMixed(cluster.node("a").fixture), meanings({ h }));
+    assert.equal(await cluster.counted("a", "samples"), copied);
+    await cluster.crash("a");
+  }
 });
 
 test("a lost disk is refilled from heads and blocks past all limits, and then is no loss", async () => {

@@ -1,4 +1,11 @@
-import { crc32c } from "../../src/kernel/host/crc32c.ts";
+function crc32c(bytes: Uint8Array): number {
+  let crc = ~0;
+  for (const byte of bytes) {
+    crc ^= byte;
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
+  }
+  return ~crc >>> 0;
+}
 
 /** Gives the integer histogram chunks of a segment another encoding, in place. Chunks must be shorter than 16 KiB. */
 export function relabelHistograms(segment: Buffer, encoding: number): void {

@@ -1,6 +1,7 @@
 // Everything that the host may call. One line per file, so that work on one does not touch another.
 
 export { showAggregates } from "./aggregates";
+export { exponentialBound } from "./bucket-bounds";
 export { bufferAddress, bufferLength, newBuffer, resetBuffer } from "./buffer";
 export { framesAddress, framesLength, resetFrames, setFramePosition } from "./closed-chunks";
 export {

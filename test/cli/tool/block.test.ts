@@ -5,8 +5,10 @@ import { CommandError } from "../../../src/cli/command.ts";
 import { tool } from "../../../src/cli/tool/tool.ts";
 import { ChunkWriter } from "../../../src/tsdb/block/chunk-writer.ts";
 import { formatTombstones } from "../../../src/tsdb/block/tombstones.ts";
+import { histogram } from "../../testkit/histograms.ts";
 import { injectFault } from "../../testkit/inject-fault.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
+import { mixedChunks } from "../../testkit/mixed-series.ts";
 import { cutChunks } from "../../testkit/series-set.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
 import { columnsOf } from "../../testkit/xor.ts";
@@ -53,6 +55,31 @@ test("dump writes a line for each sample, as promtool does", async () => {
     ].join("\n"),
   );
   assert.equal((await run(disk, "dump", "block")).out.split("\n").length, 9);
+});
+
+test("dump prints native histograms among floats", async () => {
+  const disk = new MemoryFileSystem();
+  const buckets = { positiveBuckets: [1, 0, 2e6], sum: 2.5 };
+  const chunks = mixedChunks([
+    [
+      1,
+      histogram({
+        ...buckets,
+        schema: 1,
+        zeroThreshold: 0.1,
+        zeroCount: 4,
+        negativeBuckets: [5, 6],
+      }),
+    ],
+    [2, 7],
+    [3, histogram({ ...buckets, isFloat: true, schema: -53, customValues: [1, 5] })],
+  ]);
+  await blockOf([{ labels: { a: "b" }, chunks }], { disk });
+  assert.deepEqual((await run(disk, "dump", "block")).out.split("\n"), [
+    '{a="b"} {count:2000016, sum:2.5, [-1.414213562373095,-1):6, [-1,-0.7071067811865475):5, [-0.1,0.1]:4, (0.7071067811865475,1]:1, (1.414213562373095,2]:2000000} 1',
+    '{a="b"} 7 2',
+    '{a="b"} {count:2.000001e+06, sum:2.5, [-Inf,1]:1, (5,+Inf]:2e+06} 3',
+  ]);
 });
 
 test("inspect says what is in a block", async () => {

@@ -1,4 +1,5 @@
 /** A sample's value as `promtool tsdb dump` prints it. */
+import { exponentialBound } from "../../../kernel/host/bucket-bounds.ts";
 import {
   type BucketSpan,
   CUSTOM_BUCKETS_SCHEMA,
@@ -51,8 +52,7 @@ function upperBound({ schema, customValues }: Histogram, index: number): number 
   if (schema === CUSTOM_BUCKETS_SCHEMA) {
     return customValues[index] ?? (index < 0 ? -Infinity : Infinity);
   }
-  const exponent = index / 2 ** schema;
-  return exponent === 1024 ? Number.MAX_VALUE : 2 ** exponent;
+  return exponentialBound(index, schema);
 }
 
 /** Go's %g: the shortest digits, with an exponent from 1e6 on and below 1e-4. */
