@@ -22,11 +22,6 @@ export function emptyRoutes(): readonly ApiRoute[] {
       if (target === "") return;
       parseMatcherSets([target], (reason) => invalidParameter("match_target", reason));
     }),
-    // Pushed metadata is not stored. Grafana shows an empty result as "unknown".
-    empty("metadata", {}, (parameters) => {
-      optionalInteger(parameters, "limit");
-      optionalInteger(parameters, "limit_per_metric");
-    }),
   ];
 }
 

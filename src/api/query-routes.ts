@@ -1,21 +1,12 @@
-/** `query`, `query_range`, `explain` and `query_exemplars`. */
-import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
+/** `query`, `query_range` and `explain`. */
 import { badData } from "../query/errors.ts";
-import { parsedQuery } from "../query/planning.ts";
 import type { QueryRequest } from "../query/service.ts";
 import { cacheStats, type QueryStats, storageStats } from "../query/stats.ts";
 import type { QueryWindow } from "../query/window.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 import { explainQuery } from "./explain.ts";
-import {
-  firstSeries,
-  type JsonParts,
-  NO_ANNOTATIONS,
-  success,
-  TRUNCATED,
-  withMember,
-} from "./json.ts";
+import { firstSeries, type JsonParts, success, TRUNCATED, withMember } from "./json.ts";
 import {
   limitOf,
   optionalBoolean,
@@ -27,7 +18,7 @@ import {
 } from "./parameters.ts";
 
 export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
-  const { querier, clock, limits, estimates, admission } = deps;
+  const { querier, clock, estimates, admission } = deps;
   const evaluate = async (call: Call, request: QueryRequest): Promise<JsonParts> => {
     const { tenant, signal, stats, noStore } = call;
     call.request = request;
@@ -75,19 +66,6 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
       handle: async (call) =>
         explainQuery({ querier, estimates }, call, queryOptions(call.parameters), clock.nowMs()),
     },
-    {
-      methods: ["GET", "POST"],
-      path: "query_exemplars",
-      op: "exemplars",
-      // Exemplars are not stored: validates the request and returns an empty result.
-      handle: async ({ tenant, parameters }) => {
-        const startMs = optionalTimeMs(parameters, "start", TIME_MIN_MS);
-        const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
-        if (endMs < startMs) throw badData("end timestamp must not be before start timestamp");
-        parsedQuery(parameters.get("query") ?? "", limits.forTenant(tenant));
-        return success("[]", NO_ANNOTATIONS);
-      },
-    },
   ];
 }
 
@@ -108,7 +86,7 @@ function queryOptions(
 const REPLICA_LABELS_MAX = 100;
 
 /** Thanos' parameters. Undefined: use the tenant's setting. */
-function replicaLabelsOf(parameters: URLSearchParams): readonly string[] | undefined {
+export function replicaLabelsOf(parameters: URLSearchParams): readonly string[] | undefined {
   if (optionalBoolean(parameters, "dedup") === false) return [];
   const names = parameters.getAll("replicaLabels[]").filter((name) => name !== "");
   if (names.length > REPLICA_LABELS_MAX) {

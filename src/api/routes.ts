@@ -9,6 +9,7 @@ import { cardinalityRoutes } from "./cardinality-routes.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 import { emptyRoutes } from "./empty-routes.ts";
 import { expressionRoutes } from "./expression-routes.ts";
+import { extrasRoutes } from "./extras-routes.ts";
 import { QueryAdmission } from "./query-admission.ts";
 import { queryRoutes } from "./query-routes.ts";
 import { readRoutes } from "./read-routes.ts";
@@ -42,6 +43,7 @@ export function registerQueryRoutes(
     ...queryRoutes(parts),
     ...seriesRoutes(parts),
     ...expressionRoutes(parts),
+    ...extrasRoutes(parts),
     ...readRoutes(parts),
     ...cardinalityRoutes(parts),
     ...statisticsRoutes(parts),

@@ -35,6 +35,7 @@ import { registerPages } from "../ui/pages.ts";
 import { blocksSources } from "./blocks-pages.ts";
 import { BUILD } from "./build.ts";
 import { clusterSources, formKey } from "./cluster-pages.ts";
+import { extrasStoreModule, extrasWriteModules } from "./extras-modules.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import { TenantUsage } from "./health/tenant-usage.ts";
 import { ingesterHoldings, sharesBucket } from "./ingester-holdings.ts";
@@ -52,6 +53,7 @@ import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
 import { healthyMembers, localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
 import { Rpc } from "./rpc.ts";
+import { registerRuntimeInfo } from "./runtime-info.ts";
 import { sidecarModules } from "./sidecar-module.ts";
 import { blockModules, bucketModules } from "./storage-modules.ts";
 import { TrafficGate } from "./traffic-gate.ts";
@@ -186,11 +188,13 @@ export const modules: readonly Module<Parts>[] = [
     },
   ),
 
+  extrasStoreModule,
+
   repairModule,
 
   module(
     "ingesterRing",
-    ["ingester", "repair", "http"],
+    ["ingester", "extrasStore", "repair", "http"],
     (_context, { ingester: { life }, http }) => {
       http.routes((app) => registerIngesterLifeRoutes(app, life));
       return {
@@ -201,6 +205,8 @@ export const modules: readonly Module<Parts>[] = [
       };
     },
   ),
+
+  ...extrasWriteModules,
 
   module("distributorRing", ["rings", "rpc"], (context, { rings, rpc }) =>
     membership("distributor", rings.serviceMember("distributor"), context, rpc),
@@ -230,6 +236,7 @@ export const modules: readonly Module<Parts>[] = [
       "rpc",
       "distributorRing",
       "haTracker",
+      "extrasWriter",
       "ingesterRing?",
       "ingester?",
     ],
@@ -257,6 +264,7 @@ export const modules: readonly Module<Parts>[] = [
         instanceLimits: () => limits.instanceLimits.distributor,
         store,
         oldMembers: () => rings.lackingHistograms,
+        extras: parts.extrasWriter,
         healthyDistributors: () => healthyMembers(rings.distributor),
         ...(haTracker === undefined ? {} : { haTracker }),
       });
@@ -323,6 +331,7 @@ export const modules: readonly Module<Parts>[] = [
       };
       const health = new NodeHealth(context, parts);
       const usage = new TenantUsage(context, parts);
+      http.routes((app) => registerRuntimeInfo(app, context, limits));
       http.routes((app) =>
         registerPages(app, options, {
           ...overview,

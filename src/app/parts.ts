@@ -9,6 +9,7 @@ import type { Rings } from "../cluster/rings.ts";
 import type { CompactorComponent } from "../compactor/component.ts";
 import type { Overrides } from "../config/overrides.ts";
 import type { Distributor } from "../distributor/distributor.ts";
+import type { ExtrasStore } from "../distributor/extras-store.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import type { HttpServer } from "../http/server.ts";
 import type { Ingester } from "../ingester/ingester.ts";
@@ -16,9 +17,12 @@ import type { IngesterLife } from "../ingester/ingester-life.ts";
 import type { WriteCopies } from "../ingester/repair/write-copies.ts";
 import type { QuerierComponent } from "../querier/component.ts";
 import type { WithSidecarsDependencies } from "../querier/sources/sidecars/with-sidecars.ts";
+import type { ExtrasService } from "../query/extras-service.ts";
 import type { QueryFrontend } from "../query-frontend/frontend.ts";
 import type { Queriers } from "../query-frontend/scheduler/component.ts";
 import type { RingMember } from "../ring/ring-member.ts";
+import type { Member } from "../ring/ring-view.ts";
+import type { ExtrasClient, ExtrasReads } from "../rpc/extras.ts";
 import type { IngesterReads } from "../rpc/ingester.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
@@ -47,6 +51,14 @@ export interface Parts {
     readonly writeCopies: WriteCopies;
   };
   readonly repair: undefined;
+  /** The exemplars and metadata of this process's ingester. */
+  readonly extrasStore: ExtrasClient;
+  readonly extrasClients: {
+    readonly ingesterFor: (member: Member) => ExtrasClient;
+    readonly sidecarFor: (member: Member) => ExtrasReads;
+  };
+  readonly extrasWriter: ExtrasStore;
+  readonly extrasReader: ExtrasService;
   readonly ingesterRing: IngesterLife;
   readonly distributorRing: RingMember;
   /** Undefined: pairs are not followed. */

@@ -29,6 +29,7 @@ import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
 import { membersLacking } from "../ring/capabilities.ts";
+import { extrasReaderModule } from "./extras-modules.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
@@ -173,6 +174,8 @@ export const queryModules: readonly Module<Parts>[] = [
     },
   ),
 
+  extrasReaderModule,
+
   module(
     "queryApi",
     [
@@ -186,6 +189,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "deletions",
       "queryOverview",
       "queriers",
+      "extrasReader",
       "queryFrontend?",
     ],
     ({ config, machine, registry }, parts) => {
@@ -197,6 +201,7 @@ export const queryModules: readonly Module<Parts>[] = [
         ...machine,
         querier: parts.queryFrontend ?? queriers.querier,
         reader: queriers.reader,
+        extras: parts.extrasReader,
         limits: federatedLimits(limits),
         overview: parts.queryOverview,
         indexes: parts.bucketIndexes,

@@ -10,7 +10,17 @@ import type { AppendLimits } from "../tsdb/head/head.ts";
  * as it is replicated. 0 is no limit.
  */
 export function localSeriesMax(limits: Limits, ring: RingWatch, tenant: string): number {
-  const { maxGlobalSeriesPerUser: globalMax, ingestionTenantShardSize: size } = limits;
+  return localShare(limits.maxGlobalSeriesPerUser, limits, ring, tenant);
+}
+
+/** The same share of any cluster-wide limit of the tenant. */
+export function localShare(
+  globalMax: number,
+  limits: Limits,
+  ring: RingWatch,
+  tenant: string,
+): number {
+  const size = limits.ingestionTenantShardSize;
   const { replicationFactor } = ring.view.options;
   const writers = ring.shard({ tenant, size }).members.filter(takesWrites).length;
   if (globalMax === 0 || writers <= replicationFactor) return globalMax;
@@ -34,7 +44,7 @@ export function localMetricLimit(
 ): AppendLimits["perMetric"] {
   const { maxGlobalSeriesPerMetric: globalMax } = limits;
   if (globalMax === 0) return undefined;
-  const seriesMax = localSeriesMax({ ...limits, maxGlobalSeriesPerUser: globalMax }, ring, tenant);
+  const seriesMax = localShare(globalMax, limits, ring, tenant);
   return { seriesMax, exempt };
 }
 

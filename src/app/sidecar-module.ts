@@ -2,6 +2,7 @@
 import { instanceAddress } from "../cluster/rings.ts";
 import { SidecarRing } from "../querier/sources/sidecars/sidecar-ring.ts";
 import { membersLacking } from "../ring/capabilities.ts";
+import { extrasReadRoutes } from "../rpc/http/extras-calls.ts";
 import { SidecarPool } from "../rpc/http/sidecar-pool.ts";
 import { sidecarRoutes } from "../rpc/http/sidecar-routes.ts";
 import { RingEntry } from "../sidecar/ring-entry.ts";
@@ -30,7 +31,7 @@ export const sidecarModules: readonly Module<Parts>[] = [
         clock: machine.clock,
       }),
     });
-    rpc.serve(sidecarRoutes(part.reads));
+    rpc.serve([...sidecarRoutes(part.reads), ...extrasReadRoutes("sidecar", part.extras)]);
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 

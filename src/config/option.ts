@@ -33,7 +33,6 @@ export type Scope = "process" | "cluster" | "limit";
 export type Feature =
   | "object storage"
   | "query frontend"
-  | "metadata and exemplars"
   | "counts by label"
   | "ruler"
   | "compactor"

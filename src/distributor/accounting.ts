@@ -2,7 +2,7 @@
 import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { RejectCode } from "../kernel/host/intake-layout.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
-import type { DiscardedExtras } from "./extras-store.ts";
+import type { ExtrasOutcome } from "./extras-store.ts";
 import { addTo, type TenantCounts } from "./metrics.ts";
 
 const INGESTER_REASONS: Readonly<Record<RejectReason, string>> = {
@@ -46,10 +46,10 @@ export function countRejected(counts: TenantCounts, rejected: readonly RejectedS
   }
 }
 
-export function countDiscardedExtras(
-  counts: TenantCounts,
-  discarded: readonly DiscardedExtras[],
-): void {
+export function countExtras(counts: TenantCounts, outcome: ExtrasOutcome): void {
+  const { exemplarsWritten, metadataWritten, discarded } = outcome;
+  counts.exemplarsReceived += exemplarsWritten;
+  counts.metadataReceived += metadataWritten;
   for (const { kind, reason, count } of discarded) {
     addTo(
       kind === "exemplars" ? counts.discardedExemplars : counts.discardedMetadata,

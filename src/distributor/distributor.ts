@@ -24,7 +24,7 @@ import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";
-import { countDiscardedExtras, countIntake, countRejected } from "./accounting.ts";
+import { countExtras, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
 import { copiedPush } from "./copied-push.ts";
 import type { ExtrasStore } from "./extras-store.ts";
@@ -258,7 +258,7 @@ export class Distributor {
       countRejected(state.counts, stored.rejected);
       if (intake.extras !== undefined) {
         const extras = await storeExtras(this.#dependencies.extras, intake, intake.extras);
-        countDiscardedExtras(state.counts, extras.discarded);
+        countExtras(state.counts, extras);
         stored = { ...stored, extras };
       }
       outcome = outcomeOf(intake, stored, (row) => this.#rowText(intake, row));

@@ -14,6 +14,8 @@ export interface TenantCounts {
   metadataIn: number;
   requestsReceived: number;
   samplesReceived: number;
+  exemplarsReceived: number;
+  metadataReceived: number;
   relabelDroppedSamples: number;
   reducedHistograms: number;
   latestSampleSeconds: number;
@@ -36,6 +38,8 @@ export function newTenantCounts(): TenantCounts {
     metadataIn: 0,
     requestsReceived: 0,
     samplesReceived: 0,
+    exemplarsReceived: 0,
+    metadataReceived: 0,
     relabelDroppedSamples: 0,
     reducedHistograms: 0,
     latestSampleSeconds: 0,
@@ -109,6 +113,8 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
     "samplesReceived",
     "Samples accepted after validation and limits.",
   ],
+  ["cortex_distributor_received_exemplars_total", "exemplarsReceived", "Exemplars accepted."],
+  ["cortex_distributor_received_metadata_total", "metadataReceived", "Metadata items accepted."],
   [
     "cortex_distributor_non_ha_samples_received_total",
     "nonHaSamples",
@@ -202,18 +208,6 @@ function registerTenantMetrics(registry: Registry, state: () => DistributorState
     });
   }
   registerDiscardedSamples(registry, state);
-  new Counter({
-    name: "cortex_distributor_received_exemplars_total",
-    help: "Exemplars accepted. Exemplars are not stored yet: this stays at 0.",
-    labelNames: ["user"],
-    registers: [registry],
-  });
-  new Counter({
-    name: "cortex_distributor_received_metadata_total",
-    help: "Metadata items accepted. Metadata is not stored yet: this stays at 0.",
-    labelNames: ["user"],
-    registers: [registry],
-  });
   new Gauge({
     name: "cortex_distributor_latest_seen_sample_timestamp_seconds",
     help: "Unix timestamp of the tenant's newest sample.",
@@ -354,6 +348,28 @@ export function newReplicationMetrics(registry: Registry): ReplicationMetrics {
     retries: new Counter({
       name: "muninn_distributor_replication_retries_total",
       help: "Pushes retried within their timeout because the first attempt missed the write quorum.",
+      registers,
+    }),
+  };
+}
+
+export interface ExtrasWriterMetrics {
+  readonly skipped: Counter<"kind">;
+  readonly truncated: Counter;
+}
+
+export function newExtrasWriterMetrics(registry: Registry): ExtrasWriterMetrics {
+  const registers = [registry];
+  return {
+    skipped: new Counter({
+      name: "muninn_distributor_copies_skipped_total",
+      help: "Copies of exemplars or metadata that were not sent because the ingester is too old to store them.",
+      labelNames: ["kind"],
+      registers,
+    }),
+    truncated: new Counter({
+      name: "muninn_distributor_metadata_help_truncated_total",
+      help: "Metadata entries whose help was cut to max_metadata_length.",
       registers,
     }),
   };

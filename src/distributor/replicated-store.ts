@@ -177,7 +177,7 @@ function attemptOf({ rejected, error, mayRetry }: Failure): Attempt {
 }
 
 /** Whatever one replica did wrong: named, and with the code of what it said. */
-function failureOf(target: Target, cause: unknown): Failure {
+export function failureOf(target: Target, cause: unknown): Failure {
   const code = cause instanceof OpError ? cause.code : "unavailable";
   const mayRetry = !code.startsWith("ingester-max-") && !FINAL_REFUSALS.has(code);
   return { error: named(target, code, cause), mayRetry };

@@ -16,6 +16,14 @@ export function labelValue(labels: Labels, name: string): string {
   return "";
 }
 
+/** Adds labels, in place of any with the same names. */
+export function withLabels(labels: Labels, added: Readonly<Record<string, string>>): Labels {
+  const more = Object.entries(added).map(([name, value]) => ({ name, value }));
+  if (more.length === 0) return labels;
+  const kept = labels.filter(({ name }) => !Object.hasOwn(added, name));
+  return kept.concat(more).sort((a, b) => compareText(a.name, b.name));
+}
+
 /** `up{job="x"}` as Prometheus prints it. */
 export function formatLabels(labels: Labels): string {
   const rest = labels.filter((label) => label.name !== METRIC_NAME);

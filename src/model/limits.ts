@@ -94,6 +94,7 @@ export interface QueryLimits {
   readonly maxFetchedChunksPerQuery: number;
   readonly maxEstimatedFetchedChunksPerQueryMultiplier: number;
   readonly maxFetchedChunkBytesPerQuery: number;
+  readonly maxFetchedExemplarsPerQuery: number;
   readonly maxEstimatedMemoryConsumptionPerQueryBytes: number;
   /** Longest range of a query; 0 = any. */
   readonly maxTotalQueryLengthMs: number;

@@ -17,6 +17,7 @@ const SMALLEST = [
   "maxFetchedSeriesPerQuery",
   "maxFetchedChunksPerQuery",
   "maxFetchedChunkBytesPerQuery",
+  "maxFetchedExemplarsPerQuery",
   "maxEstimatedMemoryConsumptionPerQueryBytes",
   "maxTotalQueryLengthMs",
   "maxPartialQueryLengthMs",

@@ -53,6 +53,13 @@ export function sidecarCallMetrics(registry: Registry): CallMetrics {
   });
 }
 
+export function extrasCallMetrics(registry: Registry): CallMetrics {
+  return new CallMetrics(registry, {
+    name: "muninn_exemplars_client_request_duration_seconds",
+    help: "Time (in seconds) spent on calls for exemplars and metadata, by outcome: 2xx, 4xx, 5xx, cancel, or error when there was no response.",
+  });
+}
+
 /** Durations of calls to one kind of member. Series are made on their first use and kept. */
 export class CallMetrics {
   readonly #duration: FastHistogram<"operation" | "status_code">;

@@ -67,7 +67,7 @@ export class Prometheus implements SeriesStore {
 
   /** The labels that it gives to all series that leave it, and to none that it answers with. */
   externalLabels(): Promise<Readonly<Record<string, string>>> {
-    return this.#get("status/config", (data) => {
+    return this.get("status/config", (data) => {
       // Without types: a replica named 1 is the text "1".
       const read: unknown = parse(configText.parse(data).yaml, { schema: "failsafe" });
       return configuration.parse(read ?? {}).global;
@@ -101,7 +101,7 @@ export class Prometheus implements SeriesStore {
   async labelNames(request: LabelsRequest): Promise<string[]> {
     const asked = await this.#askable(request);
     if (asked === undefined) return [];
-    return await this.#get(`labels?${parametersOf(asked)}`, (data) =>
+    return await this.get(`labels?${parametersOf(asked)}`, (data) =>
       sortedTexts(texts.parse(data)),
     );
   }
@@ -110,7 +110,7 @@ export class Prometheus implements SeriesStore {
     const asked = await this.#askable(request, name);
     if (asked === undefined) return [];
     const path = `label/${pathName(name)}/values?${parametersOf(asked)}`;
-    return await this.#get(path, (data) => sortedTexts(texts.parse(data)));
+    return await this.get(path, (data) => sortedTexts(texts.parse(data)));
   }
 
   async series(request: SeriesRequest): Promise<EncodedSeriesSet> {
@@ -119,7 +119,7 @@ export class Prometheus implements SeriesStore {
     const asked = await this.#askable({ ...request, matcherSets: sets });
     if (asked === undefined) return emptySeriesSet();
     const path = `series?${parametersOf(asked)}`;
-    return await this.#get(path, (data) => {
+    return await this.get(path, (data) => {
       const found = labelSets.parse(data).map((labels) => ({ labels: sorted(labels), chunks: [] }));
       return readSeriesSet(found, { seriesMax: request.seriesMax, chunksMax: 0, chunkBytesMax: 0 });
     });
@@ -139,7 +139,8 @@ export class Prometheus implements SeriesStore {
     return isNothing || isAbsent(valuesOf) ? undefined : { ...request, matcherSets };
   }
 
-  async #get<Answer>(path: string, read: (data: unknown) => Answer): Promise<Answer> {
+  /** `path` is relative to `/api/v1/`; `read` gets the `data` of the response. */
+  async get<Answer>(path: string, read: (data: unknown) => Answer): Promise<Answer> {
     return await this.#answered(path, async (url) => {
       const { status, body } = await this.#client.request({
         ...requestFor(url),
@@ -173,10 +174,11 @@ export class Prometheus implements SeriesStore {
   }
 }
 
-/** Long selectors go in a form, where Prometheus takes one: label values are GET only. */
+/** Long selectors go in a form, where Prometheus takes one: label values and metadata are GET only. */
 function requestFor(url: string): Pick<HttpRequest, "method" | "url" | "encodedForm"> {
   const [base = url, query = ""] = url.split("?");
-  if (url.length <= GET_LENGTH_MAX || base.endsWith("/values")) return { method: "GET", url };
+  if (url.length <= GET_LENGTH_MAX || /\/(?:values|metadata)$/.test(base))
+    return { method: "GET", url };
   return { method: "POST", url: base, encodedForm: query };
 }
 

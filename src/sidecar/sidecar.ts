@@ -15,6 +15,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import type { ExtrasReads } from "../rpc/extras.ts";
 import {
   type LabelRecord,
   labelSetId,
@@ -28,6 +29,7 @@ import { claimLabels, type Standing } from "./label-claim.ts";
 import { type SidecarMetrics, sidecarMetrics } from "./metrics.ts";
 import type { SidecarOptions } from "./options.ts";
 import { Prometheus } from "./prometheus.ts";
+import { readExemplars, readMetadata } from "./prometheus-extras.ts";
 import type { RingEntry } from "./ring-entry.ts";
 import { type SourceIdDependencies, sourceIdOf } from "./source-id.ts";
 
@@ -114,17 +116,8 @@ export class Sidecar {
   }
 
   readonly reads: SidecarReads = (instanceId) => {
-    const store = (tenant: string): SeriesStore => {
-      const source = this.#source;
-      const isMeant = source?.tenant === tenant && this.instanceId === instanceId;
-      if (!isMeant || source.isRefused) {
-        throw new OpError(
-          "sidecar-unavailable",
-          "the sidecar at its address is starting, or now has different labels or a different Prometheus",
-        );
-      }
-      return withExternalLabels(this.#prometheus, source.labels);
-    };
+    const store = (tenant: string): SeriesStore =>
+      withExternalLabels(this.#prometheus, this.#labelsFor(instanceId, tenant));
     return {
       select: async (tenant, request) => await store(tenant).select(request),
       series: async (tenant, request) => await store(tenant).series(request),
@@ -132,6 +125,30 @@ export class Sidecar {
       labelValues: async (tenant, name, request) => await store(tenant).labelValues(name, request),
     };
   };
+
+  readonly extras = (instanceId: string): ExtrasReads => ({
+    exemplars: async (tenant, request) => {
+      const labels = this.#labelsFor(instanceId, tenant);
+      return await readExemplars(this.#prometheus, labels, request, this.#deps.clock);
+    },
+    metadata: async (tenant, request) => {
+      this.#labelsFor(instanceId, tenant);
+      return await readMetadata(this.#prometheus, request);
+    },
+  });
+
+  /** Throws if the caller means another sidecar. */
+  #labelsFor(instanceId: string, tenant: string): LabelRecord {
+    const source = this.#source;
+    const isMeant = source?.tenant === tenant && this.instanceId === instanceId;
+    if (!isMeant || source.isRefused) {
+      throw new OpError(
+        "sidecar-unavailable",
+        "the sidecar at its address is starting, or now has different labels or a different Prometheus",
+      );
+    }
+    return source.labels;
+  }
 
   /** Resolves when it is in the ring; rejects if Prometheus has never answered and does not now. */
   async entered(): Promise<void> {

@@ -69,7 +69,7 @@ function matchersLeft(
   return left;
 }
 
-function requestLeft<Request extends MatchRequest>(
+export function requestLeft<Request extends MatchRequest>(
   request: Request,
   external: LabelRecord,
 ): Request | undefined {

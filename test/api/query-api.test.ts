@@ -393,7 +393,7 @@ test("fast queries stay at debug", async () => {
   );
 });
 
-test("metadata and exemplars: nothing is kept, and wrong questions are refused", async () => {
+test("metadata and exemplars: empty results, and invalid parameters", async () => {
   await using api = fixture();
   const metadata = await api.get("metadata?metric=up&limit=1");
   assert.deepEqual(metadata.body, { status: "success", data: {} });

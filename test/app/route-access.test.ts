@@ -20,7 +20,7 @@ const EXPECTED: readonly (readonly [RegExp, Access])[] = [
   [/^\/ready$|^\/ui\/|\/status\/buildinfo$/, "public"],
   [/^\/$/, "page"],
   [/^\/metrics$/, "monitor"],
-  [/\/status\/(config|flags)$/, "operator"],
+  [/\/status\/(config|flags|runtimeinfo)$/, "operator"],
   [/^\/api\/v1\/(push|write)$|^\/api\/v1\/upload\//, "write"],
   [/\/otlp\/v1\/metrics$/, "write"],
   [/\/admin\/tsdb\/|^\/compactor\/delete_tenant/, "admin"],

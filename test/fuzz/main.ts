@@ -4,6 +4,7 @@
  */
 import { randomInt } from "node:crypto";
 import { inspect, parseArgs } from "node:util";
+import { ExtrasTarget } from "./extras-target.ts";
 import { GossipTarget } from "./gossip-target.ts";
 import {
   HistogramChunkTarget,
@@ -25,6 +26,7 @@ const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   "histogram-chunk": HistogramChunkTarget,
   "histogram-message": HistogramMessageTarget,
   "histogram-wal": HistogramWalTarget,
+  extras: ExtrasTarget,
 };
 const SLOW = ["gossip", "otlp", "histogram-wal"];
 

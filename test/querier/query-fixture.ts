@@ -75,6 +75,10 @@ export function serveQueryApi(
     overview: newOverview(http.clock),
     indexes: NO_BLOCKS,
     statistics: WITHOUT_INGESTERS,
+    extras: {
+      exemplars: async () => ({ items: [], warnings: [] }),
+      metadata: async () => ({ items: [], warnings: [] }),
+    },
     metrics: queryApiMetrics(http.registry),
     onRequest: [tenantsHook({ multitenancyEnabled: true, noAuthTenant: "" }, 3)],
     ...parts,

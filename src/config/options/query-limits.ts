@@ -9,6 +9,12 @@ export const queryLimits = {
     default: 2_000_000,
     doc: "Maximum chunks fetched per query. 0 means no limit.",
   }),
+  maxFetchedExemplarsPerQuery: int({
+    yaml: "limits.max_fetched_exemplars_per_query",
+    flag: "querier.max-fetched-exemplars-per-query",
+    default: 100_000,
+    doc: "Maximum exemplars that `query_exemplars` returns; a query that selects more fails. 0 means no limit.",
+  }),
   maxEstimatedFetchedChunksPerQueryMultiplier: float({
     yaml: "limits.max_estimated_fetched_chunks_per_query_multiplier",
     flag: "querier.max-estimated-fetched-chunks-per-query-multiplier",

@@ -149,14 +149,12 @@ export const writeLimits = {
     yaml: "limits.max_metadata_length",
     flag: "validation.max-metadata-length",
     default: 1024,
-    waitsFor: "metadata and exemplars",
-    doc: "Maximum length in bytes of a metric's name, help or unit in metadata.",
+    doc: "Maximum length in bytes of a metric's name, help or unit in metadata. Longer help is truncated; a longer name or unit is rejected. 0 means 1MiB, the largest value.",
   }),
   enforceMetadataMetricName: bool({
     yaml: "limits.enforce_metadata_metric_name",
     flag: "validation.enforce-metadata-metric-name",
     default: true,
-    waitsFor: "metadata and exemplars",
     doc: "Reject metadata without a metric name.",
   }),
   maxNativeHistogramBuckets: int({
@@ -181,7 +179,6 @@ export const writeLimits = {
     yaml: "limits.max_exemplars_per_series_per_request",
     flag: "distributor.max-exemplars-per-series-per-request",
     default: 0,
-    waitsFor: "metadata and exemplars",
     doc: "Maximum exemplars per series in one push. 0 means no limit.",
   }),
   creationGracePeriodMs: duration({

@@ -54,6 +54,21 @@ export const ingesterOptions = {
     default: [],
     doc: "Metric names to which `max_global_series_per_metric` does not apply.",
   }),
+  metadataRetainPeriodMs: duration({
+    yaml: "ingester.metadata_retain_period",
+    default: "10m",
+    doc: "How long metric metadata is kept after it was last pushed. Senders and distributors refresh it about once a minute, so keep it at several minutes. 0 means for ever.",
+  }),
+  maxMetadataSizeBytes: size({
+    yaml: "ingester.max_metadata_size",
+    default: "256MiB",
+    doc: "Memory for the metric metadata of all tenants; new entries beyond it are rejected. 0 means no limit.",
+  }),
+  maxExemplarsSizeBytes: size({
+    yaml: "ingester.max_exemplars_size",
+    default: "256MiB",
+    doc: "Memory for the exemplars of all tenants; beyond it, the tenant that has most loses its oldest. 0 means no limit.",
+  }),
   instanceLimits: {
     maxIngestionRate: float({
       yaml: "ingester.instance_limits.max_ingestion_rate",

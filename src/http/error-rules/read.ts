@@ -104,6 +104,11 @@ export const READ_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "execution",
     "The query touches more series than `-querier.max-fetched-series-per-query` allows.",
   ),
+  "max-exemplars-per-query": rule(
+    422,
+    "execution",
+    "The query selects more exemplars than `-querier.max-fetched-exemplars-per-query` allows.",
+  ),
   "max-chunks-per-query": rule(
     422,
     "execution",

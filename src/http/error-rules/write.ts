@@ -90,7 +90,7 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "malformed-batch": rule(
     500,
     "internal",
-    "A batch of rows from a distributor is inconsistent: a bug or a version mismatch.",
+    "A batch of rows, exemplars or metadata from another member is inconsistent: a bug or a version mismatch.",
   ),
   "push-frame-malformed": rule(
     400,

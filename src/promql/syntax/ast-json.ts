@@ -1,8 +1,8 @@
 /** An expression as `parse_query` answers it: Prometheus 3.5's JSON of its tree, which its page draws. Members are in Go's order, the alphabet's. */
-import type { AtModifier, Expr, SelectorMatcher, VectorMatching, VectorSelector } from "./ast.ts";
+import type { AtModifier, Binary, Expr, SelectorMatcher, VectorSelector } from "./ast.ts";
 import { formatFloat } from "./go-text.ts";
 import { signedNumber } from "./printer.ts";
-import { functionSignature } from "./signatures.ts";
+import { functionSignature, valueType } from "./signatures.ts";
 
 export function astJson(expr: Expr): object {
   const literal = signedNumber(expr);
@@ -31,7 +31,7 @@ export function astJson(expr: Expr): object {
       return {
         bool: expr.returnBool,
         lhs: astJson(expr.left),
-        matching: expr.matching === undefined ? null : matchingJson(expr.matching),
+        matching: matchingJson(expr),
         op: expr.op,
         rhs: astJson(expr.right),
         type: "binaryExpr",
@@ -67,7 +67,12 @@ function atJson(at: AtModifier | undefined): object {
   };
 }
 
-function matchingJson({ card, include, labels, on }: VectorMatching): object {
+/** Only an operation between two vectors has one. */
+function matchingJson({ left, right, matching }: Binary): object | null {
+  if (matching === undefined || valueType(left) !== "vector" || valueType(right) !== "vector") {
+    return null;
+  }
+  const { card, include, labels, on } = matching;
   return { card, include, labels, on };
 }
 

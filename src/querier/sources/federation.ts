@@ -18,7 +18,7 @@ import type {
 } from "../../storage/queryable.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 
-const TENANT_LABEL = "__tenant_id__";
+export const TENANT_LABEL = "__tenant_id__";
 
 /** Tenants read concurrently per request. */
 const CONCURRENT_MAX = 16;

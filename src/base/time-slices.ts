@@ -1,0 +1,27 @@
+import type { Clock } from "./clock.ts";
+
+const SLICE_MS = 10;
+
+/** Lets a long loop share the main thread: `if (slices.isOver) await slices.next()`. */
+export class TimeSlices {
+  readonly #clock: Clock;
+  readonly #signal: AbortSignal | undefined;
+  #untilMs: number;
+
+  constructor(clock: Clock, signal?: AbortSignal) {
+    this.#clock = clock;
+    this.#signal = signal;
+    this.#untilMs = clock.monotonicMs() + SLICE_MS;
+  }
+
+  get isOver(): boolean {
+    return this.#clock.monotonicMs() >= this.#untilMs;
+  }
+
+  /** Rejects with the signal's reason once it has aborted. */
+  async next(): Promise<void> {
+    await new Promise<void>((resolve) => void this.#clock.after(0, resolve));
+    this.#signal?.throwIfAborted();
+    this.#untilMs = this.#clock.monotonicMs() + SLICE_MS;
+  }
+}

@@ -1,0 +1,152 @@
+import type { TimeSlices } from "../../base/time-slices.ts";
+import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
+import {
+  compareExemplars,
+  type Exemplar,
+  type PackedLabels,
+  unpackLabels,
+} from "../../model/extras.ts";
+import { labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { checkExemplarCount, type ExemplarsRequest } from "../../rpc/extras.ts";
+import { BatchWriter } from "../../wire/extras-batch.ts";
+
+export interface StoredExemplar extends Exemplar {
+  readonly storedAtMs: number;
+}
+
+interface Series {
+  readonly labels: PackedLabels;
+  readonly metric: string;
+  /** Sorted by `compareExemplars`. */
+  readonly exemplars: StoredExemplar[];
+}
+
+/** Heap used by an exemplar apart from its labels. */
+const OVERHEAD_BYTES = 200;
+
+/** The series' labels count for each exemplar, so that the size bounds a checkpoint too. */
+function sizeOf({ series, labels }: Exemplar): number {
+  return OVERHEAD_BYTES + series.length + labels.length;
+}
+
+/** The exemplars of one tenant. They may arrive in any order, and are evicted in the order of arrival. */
+export class ExemplarBuffer {
+  readonly #series = new Map<PackedLabels, Series>();
+  readonly #byMetric = new Map<string, Set<Series>>();
+  /** In order of arrival, from `#first` on. */
+  #queue: StoredExemplar[] = [];
+  #first = 0;
+  sizeBytes = 0;
+
+  get count(): number {
+    return this.#queue.length - this.#first;
+  }
+
+  get oldest(): StoredExemplar | undefined {
+    return this.#queue[this.#first];
+  }
+
+  /** A copy, in order of arrival. */
+  all(): StoredExemplar[] {
+    return this.#queue.slice(this.#first);
+  }
+
+  /** Duplicates are ignored. */
+  add(exemplar: Exemplar, storedAtMs: number): void {
+    const series = this.#series.get(exemplar.series) ?? this.#addSeries(exemplar.series);
+    const at = lowerBound(series.exemplars, (one) => compareExemplars(one, exemplar) < 0);
+    const next = series.exemplars[at];
+    if (next !== undefined && compareExemplars(next, exemplar) === 0) return;
+    const { timestampMs, value, labels } = exemplar;
+    // Shares the string of the series.
+    const stored = { series: series.labels, timestampMs, value, labels, storedAtMs };
+    series.exemplars.splice(at, 0, stored);
+    this.#queue.push(stored);
+    this.sizeBytes += sizeOf(stored);
+  }
+
+  evictOldest(): void {
+    const { oldest } = this;
+    if (oldest === undefined) return;
+    if (++this.#first * 8 > this.#queue.length) {
+      this.#queue = this.all();
+      this.#first = 0;
+    }
+    this.sizeBytes -= sizeOf(oldest);
+    const series = this.#series.get(oldest.series) as Series;
+    const { exemplars } = series;
+    if (exemplars[0] === oldest) exemplars.shift();
+    else
+      exemplars.splice(
+        lowerBound(exemplars, (one) => compareExemplars(one, oldest) < 0),
+        1,
+      );
+    if (exemplars.length > 0) return;
+    this.#series.delete(series.labels);
+    const siblings = this.#byMetric.get(series.metric) as Set<Series>;
+    siblings.delete(series);
+    if (siblings.size === 0) this.#byMetric.delete(series.metric);
+  }
+
+  /** After a replay, in which a checkpoint's old exemplars come between newer ones. */
+  sortByArrival(): void {
+    this.#queue = this.all().sort((a, b) => a.storedAtMs - b.storedAtMs);
+    this.#first = 0;
+  }
+
+  async select(
+    matcherSets: readonly (readonly CompiledMatcher[])[],
+    { minTimeMs, maxTimeMs, exemplarsMax }: ExemplarsRequest,
+    slices: TimeSlices,
+  ): Promise<Uint8Array> {
+    const batch = new BatchWriter();
+    let count = 0;
+    for (const { labels: packed, exemplars } of this.#candidates(matcherSets)) {
+      if (slices.isOver) await slices.next();
+      const from = lowerBound(exemplars, ({ timestampMs }) => timestampMs < minTimeMs);
+      const to = lowerBound(exemplars, ({ timestampMs }) => timestampMs <= maxTimeMs);
+      if (from >= to) continue;
+      const labels = unpackLabels(packed);
+      const matches = (one: CompiledMatcher): boolean => one.matches(labelValue(labels, one.name));
+      if (!matcherSets.some((matchers) => matchers.every(matches))) continue;
+      count += to - from;
+      checkExemplarCount(count, exemplarsMax);
+      for (const exemplar of exemplars.slice(from, to)) {
+        if (slices.isOver) await slices.next();
+        batch.exemplar(exemplar);
+      }
+    }
+    return batch.written;
+  }
+
+  /** A copy, because pushes go on between the slices of a select. */
+  #candidates(matcherSets: readonly (readonly CompiledMatcher[])[]): Series[] {
+    const metrics = new Set<string>();
+    for (const matchers of matcherSets) {
+      const names = matchers.find(({ name, literals }) => name === METRIC_NAME && literals);
+      if (names?.literals === undefined) return [...this.#series.values()];
+      for (const name of names.literals) metrics.add(name);
+    }
+    return [...metrics].flatMap((metric) => [...(this.#byMetric.get(metric) ?? [])]);
+  }
+
+  #addSeries(labels: PackedLabels): Series {
+    const metric = labelValue(unpackLabels(labels), METRIC_NAME);
+    const series: Series = { labels, metric, exemplars: [] };
+    this.#series.set(labels, series);
+    const siblings = this.#byMetric.get(metric) ?? new Set();
+    this.#byMetric.set(metric, siblings.add(series));
+    return series;
+  }
+}
+
+/** The index of the first exemplar that is not before. */
+function lowerBound(sorted: readonly Exemplar[], isBefore: (one: Exemplar) => boolean): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(sorted[middle] as Exemplar)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

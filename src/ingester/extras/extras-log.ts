@@ -1,0 +1,144 @@
+/**
+ * The WAL of exemplars and metadata (docs/formats/exemplars-metadata.md). It is separate from that of the samples, so it does not
+ * depend on heads, and releases that do not know it ignore it.
+ */
+import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
+import { TimeSlices } from "../../base/time-slices.ts";
+import type { WalOptions } from "../../tsdb/wal/options.ts";
+import { Wal, type WalDependencies } from "../../tsdb/wal/wal.ts";
+import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
+import type { ExemplarBuffer } from "./exemplar-buffer.ts";
+import type { MetadataSet } from "./metadata-set.ts";
+
+export interface TenantExtras {
+  readonly name: string;
+  /** A deletion requested at or after this time applies to this data; 0: any deletion does. */
+  readonly createdAtMs: number;
+  readonly exemplars: ExemplarBuffer;
+  readonly metadata: MetadataSet;
+}
+
+export interface ExtrasRecord {
+  readonly tenant: string;
+  readonly type: number;
+  readonly createdAtMs: number;
+  readonly storedAtMs: number;
+  readonly batch: BatchReader;
+}
+
+const RECORD_BYTES_MAX = 256 * 1024;
+/** A frame's header in the WAL. */
+const FRAME_BYTES = 16;
+
+export class ExtrasLog {
+  readonly #wal: Wal;
+  readonly #deps: WalDependencies;
+  /** Since the last checkpoint began. */
+  sizeBytes = 0;
+
+  private constructor(wal: Wal, deps: WalDependencies) {
+    this.#wal = wal;
+    this.#deps = deps;
+  }
+
+  static async open(
+    options: WalOptions,
+    deps: WalDependencies,
+    replay: (record: ExtrasRecord) => void,
+  ): Promise<ExtrasLog> {
+    const log = new ExtrasLog(await Wal.open(options, deps), deps);
+    await log.#wal.replay((tenant, type, payload, { segment, offsetBytes }) => {
+      log.sizeBytes += FRAME_BYTES + payload.length;
+      const batch = new BatchReader(payload);
+      try {
+        replay({ tenant, type, createdAtMs: batch.uvarint(), storedAtMs: batch.uvarint(), batch });
+      } catch (error) {
+        if (!(error instanceof OpError)) throw error;
+        const file = `${options.directory} segment ${segment}`;
+        throw new CorruptionError(errorMessage(error), { file, offsetBytes });
+      }
+    });
+    return log;
+  }
+
+  /** Throws if the disk is full or too slow. Call it before memory is changed. */
+  admit(batchBytes: number): void {
+    const refusal = this.#wal.admit(batchBytes + FRAME_BYTES);
+    if (refusal !== undefined) throw refusal;
+  }
+
+  append(tenant: TenantExtras, type: number, storedAtMs: number, batch: Uint8Array): Promise<void> {
+    const header = new BatchWriter(32);
+    header.uvarint(tenant.createdAtMs);
+    header.uvarint(storedAtMs);
+    this.sizeBytes += FRAME_BYTES + header.length + batch.length;
+    return this.#wal.append(tenant.name, type, [header.written, batch]);
+  }
+
+  /** Logs all that is in memory again, between pushes, and then deletes the older segments. */
+  async checkpoint(tenants: ReadonlyMap<string, TenantExtras>): Promise<void> {
+    const first = await this.#wal.cutSegment();
+    const oldBytes = this.sizeBytes;
+    const slices = new TimeSlices(this.#deps.clock);
+    let writes: Promise<void>[] = [];
+    let waitedAtBytes = oldBytes;
+    for (const tenant of [...tenants.values()]) {
+      for (const { type, timeMs, batch } of snapshot(tenant)) {
+        // Deleted meanwhile.
+        if (tenants.get(tenant.name) !== tenant) break;
+        writes.push(this.append(tenant, type, timeMs, batch));
+        if (this.sizeBytes - waitedAtBytes < RECORD_BYTES_MAX && !slices.isOver) continue;
+        await Promise.all(writes);
+        writes = [];
+        waitedAtBytes = this.sizeBytes;
+        if (slices.isOver) await slices.next();
+      }
+    }
+    await Promise.all(writes);
+    await this.#wal.sync();
+    await this.#wal.deleteSegmentsBefore(first);
+    this.sizeBytes -= oldBytes;
+  }
+
+  async close(): Promise<void> {
+    await this.#wal.close();
+  }
+}
+
+interface Slice {
+  readonly type: number;
+  readonly timeMs: number;
+  readonly batch: Uint8Array;
+}
+
+function* snapshot({ exemplars, metadata }: TenantExtras): Generator<Slice, void> {
+  yield* slicesOf(BATCH_TYPE.exemplars, exemplars.all(), {
+    timeOf: ({ storedAtMs }) => storedAtMs,
+    write: (batch, exemplar) => batch.exemplar(exemplar),
+  });
+  const metrics = metadata.metrics().values();
+  yield* slicesOf(
+    BATCH_TYPE.metadata,
+    metrics.flatMap((metric) => metadata.of(metric)),
+    { timeOf: ({ seenAtMs }) => seenAtMs, write: (batch, entry) => batch.metadata(entry) },
+  );
+}
+
+/** Consecutive items with the same time share a record. */
+function* slicesOf<Item>(
+  type: number,
+  items: Iterable<Item>,
+  how: { timeOf(item: Item): number; write(batch: BatchWriter, item: Item): void },
+): Generator<Slice, void> {
+  let batch = new BatchWriter();
+  let timeMs = 0;
+  for (const item of items) {
+    if (batch.length > 0 && (how.timeOf(item) !== timeMs || batch.length >= RECORD_BYTES_MAX)) {
+      yield { type, timeMs, batch: batch.written };
+      batch = new BatchWriter();
+    }
+    timeMs = how.timeOf(item);
+    how.write(batch, item);
+  }
+  if (batch.length > 0) yield { type, timeMs, batch: batch.written };
+}

@@ -1,0 +1,384 @@
+import type { Registry } from "prom-client";
+import { must } from "../../base/assert.ts";
+import { type Clock, every, type Timer } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
+import type { FileSystem } from "../../base/file-system.ts";
+import type { Logger } from "../../base/logger.ts";
+import { TimeSlices } from "../../base/time-slices.ts";
+import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
+import { compileMatcher, PatternCache } from "../../model/compiled-matcher.ts";
+import type { Exemplar, MetricMetadata } from "../../model/extras.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import type {
+  ExemplarsRequest,
+  ExtrasClient,
+  MetadataRequest,
+  RejectedMetadata,
+} from "../../rpc/extras.ts";
+import type { WalOptions } from "../../tsdb/wal/options.ts";
+import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
+import { mustNotBeDeleting } from "../tenant-deletion.ts";
+import { ExemplarBuffer } from "./exemplar-buffer.ts";
+import { ExtrasLog, type ExtrasRecord, type TenantExtras } from "./extras-log.ts";
+import { type MetadataRoom, MetadataSet, type StoredMetadata } from "./metadata-set.ts";
+import { type ExtrasMetrics, type ExtrasTotals, extrasMetrics } from "./metrics.ts";
+
+/** 0 is unlimited for the retentions and sizes. */
+export interface IngesterExtrasOptions {
+  readonly wal: WalOptions;
+  /** Counted from arrival. */
+  readonly exemplarRetentionMs: number;
+  /** Counted from the last push of an entry. */
+  readonly metadataRetentionMs: number;
+  /** Over all tenants. */
+  readonly exemplarsMaxBytes: number;
+  readonly metadataMaxBytes: number;
+  /** A checkpoint is written when the WAL is larger than this and than twice the data in memory. */
+  readonly checkpointBytes: number;
+}
+
+export interface IngesterExtrasDependencies {
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly registry: Registry;
+  readonly limits: LimitsSource;
+  /** This ingester's part of a cluster-wide limit. */
+  readonly shareOf: (tenant: string, globalMax: number) => number;
+  readonly deletedTenants?: DeletedTenants;
+}
+
+const MAINTENANCE_PERIOD_MS = 15_000;
+/** More than a push adds. After a limit was lowered, maintenance evicts the rest. */
+const EVICTIONS_PER_STEP = 5000;
+const UNLIMITED: MetadataRoom = {
+  metricsMax: Infinity,
+  perMetricMax: Infinity,
+  sizeMaxBytes: Infinity,
+};
+
+/** The exemplars and metadata of an ingester's tenants: in memory, with a WAL. */
+export class IngesterExtras implements ExtrasClient {
+  readonly #options: IngesterExtrasOptions;
+  readonly #deps: IngesterExtrasDependencies;
+  readonly #tenants = new Map<string, TenantExtras>();
+  readonly #totals: ExtrasTotals = {
+    exemplars: 0,
+    exemplarBytes: 0,
+    metadata: 0,
+    metadataBytes: 0,
+  };
+  readonly #metrics: ExtrasMetrics;
+  readonly #patterns: PatternCache;
+  #log: ExtrasLog | undefined;
+  #state: "starting" | "running" | "stopping" = "starting";
+  #timer: Timer | undefined;
+  #maintaining: Promise<void> | undefined;
+  /** The WAL still has data of a deleted tenant. */
+  #mustPurge = false;
+
+  constructor(options: IngesterExtrasOptions, deps: IngesterExtrasDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#metrics = extrasMetrics(deps.registry, this.#totals);
+    this.#patterns = new PatternCache(deps);
+  }
+
+  async start(): Promise<void> {
+    const { files, clock, logger, deletedTenants } = this.#deps;
+    const walDependencies = { files, clock, logger, metrics: this.#metrics.wal };
+    this.#log = await ExtrasLog.open(this.#options.wal, walDependencies, (record) =>
+      this.#replay(record),
+    );
+    for (const { exemplars } of this.#tenants.values()) exemplars.sortByArrival();
+    await this.maintain();
+    // What the replay evicted was counted before the restart.
+    this.#metrics.evictedExemplars.reset();
+    deletedTenants?.onRefresh(() => this.#removeDeleted());
+    this.#timer = every(clock, MAINTENANCE_PERIOD_MS, () => this.maintain());
+    this.#state = "running";
+  }
+
+  async stop(): Promise<void> {
+    this.#state = "stopping";
+    this.#timer?.cancel();
+    await this.#maintaining;
+    await this.#log?.close();
+  }
+
+  #replay({ tenant: name, type, createdAtMs, storedAtMs, batch }: ExtrasRecord): void {
+    let tenant = this.#tenants.get(name);
+    if (tenant?.createdAtMs !== createdAtMs) {
+      if (tenant !== undefined) this.#remove(tenant);
+      tenant = this.#add(name, createdAtMs);
+    }
+    const { exemplars, metadata } = tenant;
+    // Later pushes of an entry are logged only after half the retention.
+    const lastPossibleMs = storedAtMs + Math.floor(this.#options.metadataRetentionMs / 2);
+    const seenAtMs = Math.min(this.#deps.clock.nowMs(), lastPossibleMs);
+    this.#change(tenant, () => {
+      if (type === BATCH_TYPE.exemplars) {
+        for (const one of batch.exemplars()) exemplars.add(one, storedAtMs);
+      } else if (type === BATCH_TYPE.metadata) {
+        for (const one of batch.metadata()) metadata.add(one, seenAtMs, UNLIMITED);
+      } else batch.fail(`record type ${type} is of another version`, 0);
+    });
+  }
+
+  // ------------------------------------------------------------------------------------------- write
+
+  async push(tenant: string, message: Uint8Array): Promise<readonly RejectedMetadata[]> {
+    if (this.#live(tenant) === undefined) {
+      await mustNotBeDeleting(tenant, this.#deps.deletedTenants);
+    }
+    const log = this.#mustRun();
+    log.admit(message.length);
+    const reader = new BatchReader(message);
+    const type = reader.byte();
+    let rejected: readonly RejectedMetadata[] = [];
+    if (type === BATCH_TYPE.exemplars) {
+      await this.#pushExemplars(log, tenant, [...reader.exemplars()], message.subarray(1));
+    } else if (type === BATCH_TYPE.metadata) {
+      rejected = await this.#pushMetadata(log, tenant, [...reader.metadata()]);
+    } else reader.fail(`unknown batch type ${type}`, 0);
+    if (this.#isCheckpointDue(log)) void this.maintain();
+    return rejected;
+  }
+
+  /** Duplicates are logged again: their first record may not have been written. */
+  async #pushExemplars(
+    log: ExtrasLog,
+    name: string,
+    exemplars: readonly Exemplar[],
+    batch: Uint8Array,
+  ): Promise<void> {
+    const tenant = this.#open(name);
+    const nowMs = this.#deps.clock.nowMs();
+    this.#change(tenant, () => {
+      for (const exemplar of exemplars) tenant.exemplars.add(exemplar, nowMs);
+    });
+    this.#enforceTenantLimit(tenant);
+    this.#enforceInstanceLimit();
+    await log.append(tenant, BATCH_TYPE.exemplars, nowMs, batch);
+    this.#metrics.ingestedExemplars.inc(exemplars.length);
+  }
+
+  async #pushMetadata(
+    log: ExtrasLog,
+    name: string,
+    entries: readonly MetricMetadata[],
+  ): Promise<RejectedMetadata[]> {
+    const tenant = this.#open(name);
+    const nowMs = this.#deps.clock.nowMs();
+    const logBeforeMs = nowMs - this.#metadataRetentionMs / 2;
+    const room = this.#metadataRoom(tenant);
+    const rejected: RejectedMetadata[] = [];
+    const logged: StoredMetadata[] = [];
+    const batch = new BatchWriter();
+    this.#change(tenant, () => {
+      for (const [index, entry] of entries.entries()) {
+        const stored = tenant.metadata.add(entry, nowMs, room);
+        if (typeof stored === "string") rejected.push({ index, reason: stored });
+        else if (stored.loggedAtMs <= logBeforeMs) logged.push(stored);
+      }
+    });
+    for (const entry of logged) batch.metadata(entry);
+    if (logged.length > 0) await log.append(tenant, BATCH_TYPE.metadata, nowMs, batch.written);
+    for (const entry of logged) entry.loggedAtMs = nowMs;
+    this.#metrics.ingestedMetadata.inc(entries.length - rejected.length);
+    return rejected;
+  }
+
+  #metadataRoom({ name, metadata }: TenantExtras): MetadataRoom {
+    const limits = this.#deps.limits.forTenant(name);
+    const othersBytes = this.#totals.metadataBytes - metadata.sizeBytes;
+    return {
+      metricsMax: this.#deps.shareOf(name, limits.maxGlobalMetadataPerUser) || Infinity,
+      // All entries of a metric go to the same replicas.
+      perMetricMax: limits.maxGlobalMetadataPerMetric || Infinity,
+      sizeMaxBytes: (this.#options.metadataMaxBytes || Infinity) - othersBytes,
+    };
+  }
+
+  get #metadataRetentionMs(): number {
+    return this.#options.metadataRetentionMs || Infinity;
+  }
+
+  // -------------------------------------------------------------------------------------------- read
+
+  async exemplars(tenant: string, request: ExemplarsRequest): Promise<Uint8Array> {
+    this.#mustRun();
+    const slices = new TimeSlices(this.#deps.clock, request.signal);
+    const matcherSets = [];
+    for (const matchers of request.matcherSets) {
+      if (slices.isOver) await slices.next();
+      matcherSets.push(matchers.map((matcher) => compileMatcher(matcher, this.#patterns)));
+    }
+    const found = await this.#live(tenant)?.exemplars.select(matcherSets, request, slices);
+    return found ?? new Uint8Array(0);
+  }
+
+  async metadata(tenant: string, { metric, signal }: MetadataRequest): Promise<Uint8Array> {
+    this.#mustRun();
+    const metadata = this.#live(tenant)?.metadata;
+    if (metadata === undefined) return new Uint8Array(0);
+    const slices = new TimeSlices(this.#deps.clock, signal);
+    const sinceMs = this.#deps.clock.nowMs() - this.#metadataRetentionMs;
+    const batch = new BatchWriter();
+    for (const name of metric === "" ? metadata.metrics() : [metric]) {
+      if (slices.isOver) await slices.next();
+      for (const entry of metadata.of(name)) if (entry.seenAtMs >= sinceMs) batch.metadata(entry);
+    }
+    return batch.written;
+  }
+
+  #mustRun(): ExtrasLog {
+    if (this.#state === "running") return must(this.#log, "the WAL is open while it runs");
+    if (this.#state === "stopping") throw new OpError("stopping", "the ingester is shutting down");
+    throw new OpError("starting", "the ingester is starting; retry in a moment");
+  }
+
+  // ----------------------------------------------------------------------------------------- tenants
+
+  /** Removes the tenant's data if it was deleted. */
+  #live(name: string): TenantExtras | undefined {
+    const tenant = this.#tenants.get(name);
+    const deletedAtMs = this.#deps.deletedTenants?.deletedAtMs(name) ?? -1;
+    if (tenant === undefined || tenant.createdAtMs > deletedAtMs) return tenant;
+    this.#remove(tenant);
+    return undefined;
+  }
+
+  /** A new tenant is dated like a head (docs/formats/deleted-tenants.md). */
+  #open(name: string): TenantExtras {
+    const known = this.#live(name);
+    if (known !== undefined) return known;
+    const { deletedTenants, clock } = this.#deps;
+    const deletedAtMs = deletedTenants?.deletedAtMs(name);
+    if (deletedAtMs !== undefined) return this.#add(name, deletedAtMs + 1);
+    return this.#add(name, deletedTenants?.isCurrent === false ? clock.nowMs() : 0);
+  }
+
+  #add(name: string, createdAtMs: number): TenantExtras {
+    const stores = { exemplars: new ExemplarBuffer(), metadata: new MetadataSet() };
+    const tenant = { name, createdAtMs, ...stores };
+    this.#tenants.set(name, tenant);
+    return tenant;
+  }
+
+  #remove(tenant: TenantExtras): void {
+    this.#tenants.delete(tenant.name);
+    this.#count(tenant, -1);
+    this.#mustPurge = true;
+  }
+
+  /** Also data that came after a deletion was requested, before this process learned of it. */
+  async #removeDeleted(): Promise<void> {
+    const { deletedTenants } = this.#deps;
+    for (const name of [...this.#tenants.keys()]) {
+      const tenant = this.#live(name);
+      if (tenant === undefined || deletedTenants?.deletedAtMs(name) === undefined) continue;
+      const isDeleting = await deletedTenants.isDeleting(name);
+      if (isDeleting && this.#tenants.get(name) === tenant) this.#remove(tenant);
+    }
+    if (this.#mustPurge) void this.maintain();
+  }
+
+  /** Keeps the totals right. */
+  #change(tenant: TenantExtras, change: () => void): void {
+    this.#count(tenant, -1);
+    change();
+    this.#count(tenant, 1);
+  }
+
+  #count({ exemplars, metadata }: TenantExtras, sign: 1 | -1): void {
+    this.#totals.exemplars += sign * exemplars.count;
+    this.#totals.exemplarBytes += sign * exemplars.sizeBytes;
+    this.#totals.metadata += sign * metadata.count;
+    this.#totals.metadataBytes += sign * metadata.sizeBytes;
+  }
+
+  // ------------------------------------------------------------------------------------- maintenance
+
+  /** Applies retention and limits, and writes a checkpoint if one is due. A failure is logged. */
+  maintain(): Promise<void> {
+    if (this.#state === "stopping") return Promise.resolve();
+    this.#maintaining ??= this.#maintain()
+      .catch((err: unknown) => {
+        const message = "writing a checkpoint of exemplars and metadata failed, trying again later";
+        this.#deps.logger.error({ err }, message);
+      })
+      .finally(() => {
+        this.#maintaining = undefined;
+      });
+    return this.#maintaining;
+  }
+
+  async #maintain(): Promise<void> {
+    const slices = new TimeSlices(this.#deps.clock);
+    for (const tenant of [...this.#tenants.values()]) {
+      for (const _ of this.#expire(tenant)) {
+        if (slices.isOver) await slices.next();
+        if (this.#live(tenant.name) !== tenant) break;
+      }
+    }
+    while (this.#enforceInstanceLimit()) if (slices.isOver) await slices.next();
+    const log = must(this.#log, "the WAL is opened first");
+    const mustPurge = this.#mustPurge;
+    if (!mustPurge && !this.#isCheckpointDue(log)) return;
+    this.#mustPurge = false;
+    await log.checkpoint(this.#tenants).catch((error: unknown) => {
+      this.#mustPurge ||= mustPurge;
+      throw error;
+    });
+  }
+
+  /** Yields before each short step. */
+  *#expire(tenant: TenantExtras): Generator<void, void> {
+    const { exemplars, metadata } = tenant;
+    const nowMs = this.#deps.clock.nowMs();
+    const beforeMs = nowMs - (this.#options.exemplarRetentionMs || Infinity);
+    const isOld = (): boolean => (exemplars.oldest?.storedAtMs ?? Infinity) < beforeMs;
+    do yield;
+    while (this.#evict(tenant, "retention", isOld) || this.#enforceTenantLimit(tenant));
+    for (const metric of metadata.metrics()) {
+      yield;
+      this.#change(tenant, () => metadata.expire(metric, nowMs - this.#metadataRetentionMs));
+    }
+    if (exemplars.count + metadata.count === 0) this.#tenants.delete(tenant.name);
+  }
+
+  #isCheckpointDue({ sizeBytes }: ExtrasLog): boolean {
+    const { exemplarBytes, metadataBytes } = this.#totals;
+    return sizeBytes > Math.max(this.#options.checkpointBytes, 2 * (exemplarBytes + metadataBytes));
+  }
+
+  #enforceTenantLimit(tenant: TenantExtras): boolean {
+    const { limits, shareOf } = this.#deps;
+    const countMax = shareOf(tenant.name, limits.forTenant(tenant.name).maxGlobalExemplarsPerUser);
+    return this.#evict(tenant, "tenant_limit", () => tenant.exemplars.count > countMax);
+  }
+
+  /** The largest tenant gives way, by a little more than needed so that it is not searched for at each push. */
+  #enforceInstanceLimit(): boolean {
+    const maxBytes = this.#options.exemplarsMaxBytes || Infinity;
+    const excessBytes = this.#totals.exemplarBytes - maxBytes;
+    if (excessBytes <= 0) return false;
+    const largest = this.#tenants
+      .values()
+      .reduce((a, b) => (b.exemplars.sizeBytes > a.exemplars.sizeBytes ? b : a));
+    const { exemplars } = largest;
+    const targetBytes = Math.max(0, exemplars.sizeBytes * 0.99 - excessBytes);
+    return this.#evict(largest, "instance_limit", () => exemplars.sizeBytes > targetBytes);
+  }
+
+  /** One step; false if there was nothing to evict. */
+  #evict(tenant: TenantExtras, reason: string, isNeeded: () => boolean): boolean {
+    let count = 0;
+    this.#change(tenant, () => {
+      for (; count < EVICTIONS_PER_STEP && isNeeded(); count++) tenant.exemplars.evictOldest();
+    });
+    if (count > 0) this.#metrics.evictedExemplars.inc({ reason }, count);
+    return count > 0;
+  }
+}

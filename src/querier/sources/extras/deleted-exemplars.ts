@@ -1,0 +1,68 @@
+import { LRUCache } from "lru-cache";
+import type { Clock } from "../../../base/clock.ts";
+import { readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
+import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
+import { SeriesSelector } from "../../../blocks/deletions/series-cuts.ts";
+import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
+import { type Labels, labelValue } from "../../../model/labels.ts";
+import type { Bucket } from "../../../objstore/bucket.ts";
+
+/** The times that were deleted of a series. */
+export type DeletedSpans = (series: Labels) => readonly TimeSpan[];
+
+interface History {
+  readonly lastRequestedAtMs: number;
+  readonly readAtMs: number;
+  readonly cuts: readonly (TimeSpan & { readonly selector: SeriesSelector })[];
+}
+
+const TENANTS_MAX = 1000;
+/** A new request is noticed earlier, by `lastRequestedAtMs`. */
+const HISTORY_TTL_MS = 60_000;
+
+export interface DeletedExemplarsDependencies {
+  readonly deletions: Pick<KnownDeletions, "lastRequestedAtMs">;
+  readonly bucket: Bucket;
+  readonly clock: Clock;
+}
+
+/** Nothing rewrites exemplars, so finished series deletions have to hide them too. */
+export class DeletedExemplars {
+  readonly #deps: DeletedExemplarsDependencies;
+  readonly #histories = new LRUCache<string, History>({ max: TENANTS_MAX });
+
+  constructor(deps: DeletedExemplarsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Rejects if the tenant has deletions that cannot be read. */
+  async of(tenant: string, { minTimeMs, maxTimeMs }: TimeSpan): Promise<DeletedSpans> {
+    const cuts = (await this.#cutsOf(tenant)).filter(
+      (cut) => cut.minTimeMs <= maxTimeMs && cut.maxTimeMs >= minTimeMs,
+    );
+    return (series) =>
+      cuts.filter(({ selector }) =>
+        selector.matchers.every((matcher) => matcher.matches(labelValue(series, matcher.name))),
+      );
+  }
+
+  async #cutsOf(tenant: string): Promise<History["cuts"]> {
+    const { deletions, bucket, clock } = this.#deps;
+    const lastRequestedAtMs = await deletions.lastRequestedAtMs(tenant);
+    if (lastRequestedAtMs === 0) return [];
+    const readAtMs = clock.monotonicMs();
+    const known = this.#histories.get(tenant);
+    if (
+      known?.lastRequestedAtMs === lastRequestedAtMs &&
+      readAtMs < known.readAtMs + HISTORY_TTL_MS
+    ) {
+      return known.cuts;
+    }
+    const cuts = (await readDeletionHistory(bucket, tenant)).flatMap(
+      ({ selectors, minTimeMs, maxTimeMs }) =>
+        selectors.map((text) => ({ minTimeMs, maxTimeMs, selector: new SeriesSelector(text) })),
+    );
+    this.#histories.set(tenant, { lastRequestedAtMs, readAtMs, cuts });
+    return cuts;
+  }
+}

@@ -1,0 +1,118 @@
+/** Answers requests for exemplars and metadata, in the process that serves the API: there is nothing to evaluate or cache. */
+import type { Clock } from "../../../base/clock.ts";
+import { mapConcurrently } from "../../../base/map-concurrently.ts";
+import { TimeSlices } from "../../../base/time-slices.ts";
+import type { DeletedTenants } from "../../../blocks/deleted-tenants.ts";
+import type { MetricMetadata } from "../../../model/extras.ts";
+import { type Labels, withLabels } from "../../../model/labels.ts";
+import type { LimitsSource } from "../../../model/limits.ts";
+import type {
+  ExemplarsQuery,
+  ExtrasService,
+  Found,
+  MetadataQuery,
+  SeriesExemplars,
+} from "../../../query/extras-service.ts";
+import type { QueryQueue } from "../../../query/queue.ts";
+import { federatedLimits, isFederated, tenantsOf } from "../../../query/tenants.ts";
+import { earliestMs } from "../../../query/window.ts";
+import { requestLeft } from "../../../storage/external-labels.ts";
+import type { MatchRequest } from "../../../storage/queryable.ts";
+import { TENANT_LABEL } from "../federation.ts";
+import type { DeletedExemplars } from "./deleted-exemplars.ts";
+import type { ExtrasSource } from "./extras-source.ts";
+import { ExemplarMerge, MetadataMerge } from "./merge-extras.ts";
+
+/** Of a federated request. */
+const TENANTS_AT_ONCE = 4;
+
+export interface ExtrasReaderDependencies {
+  readonly sources: readonly ExtrasSource[];
+  readonly deleted: Pick<DeletedExemplars, "of">;
+  readonly deletedTenants: Pick<DeletedTenants, "isDeleting">;
+  readonly queue: Pick<QueryQueue, "run">;
+  /** Per tenant, not combined. */
+  readonly limits: LimitsSource;
+  readonly clock: Clock;
+}
+
+export class ExtrasReader implements ExtrasService {
+  readonly #deps: ExtrasReaderDependencies;
+
+  constructor(deps: ExtrasReaderDependencies) {
+    this.#deps = deps;
+  }
+
+  exemplars(name: string, query: ExemplarsQuery): Promise<Found<SeriesExemplars>> {
+    const { limits, clock, deleted } = this.#deps;
+    const combined = federatedLimits(limits).forTenant(name);
+    const exemplarsMax = combined.maxFetchedExemplarsPerQuery;
+    const replicaLabels = query.replicaLabels ?? combined.queryReplicaLabels;
+    const partial =
+      (query.partialResponse ?? combined.queryPartialResponse) ? "accepted" : "refused";
+    return this.#run(name, query, async (signal, warn) => {
+      const merge = new ExemplarMerge(exemplarsMax, new TimeSlices(clock, signal));
+      await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
+        const added: Record<string, string> = isFederated(name) ? { [TENANT_LABEL]: tenant } : {};
+        const minTimeMs = Math.max(
+          query.startMs,
+          earliestMs(limits.forTenant(tenant), clock.nowMs()),
+        );
+        const all = { matcherSets: query.matcherSets, minTimeMs, maxTimeMs: query.endMs };
+        const own = isFederated(name) ? requestLeft(all, added) : all;
+        if (own === undefined || minTimeMs > query.endMs) return;
+        const batches = await this.#read(
+          tenant,
+          { ...own, signal, warn, partial },
+          (member, ending) => member.exemplars(tenant, { ...own, exemplarsMax, signal: ending }),
+        );
+        const shown = (stored: Labels): Labels =>
+          withLabels(stored, added).filter((label) => !replicaLabels.includes(label.name));
+        await merge.add(batches, { deleted: await deleted.of(tenant, own), shown });
+      });
+      return await merge.finish();
+    });
+  }
+
+  metadata(name: string, query: MetadataQuery): Promise<Found<readonly MetricMetadata[]>> {
+    const { clock } = this.#deps;
+    return this.#run(name, query, async (signal, warn) => {
+      const merge = new MetadataMerge(new TimeSlices(clock, signal));
+      const nowMs = clock.nowMs();
+      // A query builder is more useful with a warning about one sidecar than without any metadata.
+      const request = { matcherSets: [], minTimeMs: nowMs, maxTimeMs: Infinity, signal, warn };
+      await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
+        const batches = await this.#read(
+          tenant,
+          { ...request, partial: "accepted" },
+          (member, ending) => member.metadata(tenant, { metric: query.metric, signal: ending }),
+        );
+        await merge.add(batches);
+      });
+      return await merge.finish();
+    });
+  }
+
+  #run<Item>(
+    tenant: string,
+    { signal, stats }: ExemplarsQuery | MetadataQuery,
+    find: (signal: AbortSignal, warn: (text: string) => void) => Promise<Item[]>,
+  ): Promise<Found<Item>> {
+    return this.#deps.queue.run({ tenant, signal, stats }, async (deadline) => {
+      const warnings = new Set<string>();
+      const items = await deadline.race(find(deadline.signal, (text) => void warnings.add(text)));
+      return { items, warnings: [...warnings] };
+    });
+  }
+
+  async #read(
+    tenant: string,
+    request: MatchRequest,
+    read: Parameters<ExtrasSource>[2],
+  ): Promise<Uint8Array[]> {
+    const { sources, deletedTenants } = this.#deps;
+    // Ingesters may learn of a deletion seconds later. While the bucket is down, they decide.
+    if (await deletedTenants.isDeleting(tenant).catch(() => false)) return [];
+    return (await Promise.all(sources.map((source) => source(tenant, request, read)))).flat();
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Exemplars and metadata are not repaired, and may have a single copy from a time of mixed versions. So every ingester of the tenant's
+ * shard is read, and those beyond the quorum get some time to respond.
+ */
+import { BugError } from "../../../base/assert.ts";
+import type { Clock, Timer } from "../../../base/clock.ts";
+import { errorMessage, OpError } from "../../../base/errors.ts";
+import { hasCapability } from "../../../ring/capabilities.ts";
+import { planReads, type ReadPlan, ReadQuorum } from "../../../ring/reads.ts";
+import { describeMembers, type Member, type RingView } from "../../../ring/ring-view.ts";
+import type { ExtrasReads } from "../../../rpc/extras.ts";
+import { isClientError } from "../request-faults.ts";
+import type { ExtrasSource } from "./extras-source.ts";
+
+/** After the quorum, the others get this long or as long as the quorum took, whichever is more. */
+const STRAGGLER_WAIT_MS = 500;
+const NOT_WAITED_FOR = new OpError("canceled", "no response in time");
+
+export interface FromIngestersDependencies {
+  /** The ingesters that the tenant was written to since `sinceMs`. */
+  readonly shardOf: (tenant: string) => { readonly view: RingView; readonly sinceMs: number };
+  readonly clientFor: (member: Member) => ExtrasReads;
+  readonly clock: Clock;
+}
+
+export function fromIngesters({
+  shardOf,
+  clientFor,
+  clock,
+}: FromIngestersDependencies): ExtrasSource {
+  return async (tenant, { signal, warn }, read) => {
+    const { view, sinceMs } = shardOf(tenant);
+    const plan = planReads(view, sinceMs);
+    if (plan.fault !== undefined) throw incomplete(plan.fault);
+    const quorum = new ReadQuorum(plan);
+    const capable = plan.ask.filter(isCapable);
+    const isMixed = !view.members.every(isCapable);
+    for (const member of plan.ask) if (!isCapable(member)) quorum.answered(member);
+    const faults = new Map(plan.missing.filter(isCapable).map((member) => [member, "unhealthy"]));
+    const batches: Uint8Array[] = [];
+    const ended = new AbortController();
+    const startMs = clock.monotonicMs();
+    let timer: Timer | undefined;
+    const readOne = async (member: Member): Promise<void> => {
+      try {
+        const either = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])]);
+        batches.push(await read(clientFor(member), either));
+        quorum.answered(member);
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (error instanceof BugError || isClientError(error)) throw error;
+        faults.set(member, error instanceof OpError ? errorMessage(error) : "internal error");
+        quorum.failed(member);
+      }
+      if (quorum.verdict === "failed") throw incomplete(faultsText(faults));
+      if (quorum.verdict === "pending") return;
+      const waitMs = Math.max(STRAGGLER_WAIT_MS, clock.monotonicMs() - startMs);
+      timer ??= clock.after(waitMs, () => ended.abort(NOT_WAITED_FOR));
+    };
+    try {
+      await Promise.all(capable.map(readOne));
+    } finally {
+      timer?.cancel();
+      ended.abort(NOT_WAITED_FOR);
+    }
+    if (faults.size > 0 && (isMixed || hasLosses(view, plan, sinceMs))) {
+      warn?.(`exemplars or metadata may be missing: ${faultsText(faults)}`);
+    }
+    return batches;
+  };
+}
+
+function isCapable({ instance }: Member): boolean {
+  return hasCapability(instance, "exemplars");
+}
+
+/** Repaired and flushed losses count too: only samples were saved. */
+function hasLosses({ losses }: RingView, { thin }: ReadPlan, sinceMs: number): boolean {
+  return thin.length > 0 || losses.some(({ lostDataAtMs }) => lostDataAtMs > sinceMs);
+}
+
+function faultsText(faults: ReadonlyMap<Member, string>): string {
+  return Array.from(faults, ([member, text]) => `${describeMembers([member])}: ${text}`).join("; ");
+}
+
+function incomplete(why: string): OpError {
+  return new OpError("too-many-unhealthy-instances", `the result would be incomplete: ${why}`);
+}

@@ -1,0 +1,78 @@
+/** The exemplars and metadata of a Prometheus, as batches. */
+import { z } from "zod";
+import type { Clock } from "../base/clock.ts";
+import { TimeSlices } from "../base/time-slices.ts";
+import { packLabels } from "../model/extras.ts";
+import { withLabels } from "../model/labels.ts";
+import { parseFloatGo } from "../promql/syntax/go-text.ts";
+import { checkExemplarCount, type ExemplarsRequest, type MetadataRequest } from "../rpc/extras.ts";
+import type { LabelRecord } from "../rpc/sidecar.ts";
+import { requestLeft } from "../storage/external-labels.ts";
+import { BatchWriter } from "../wire/extras-batch.ts";
+import type { Prometheus } from "./prometheus.ts";
+import { selectorOf } from "./selectors.ts";
+
+const labelRecord = z.record(z.string(), z.string());
+const exemplarSeries = z.array(
+  z.object({
+    seriesLabels: labelRecord,
+    exemplars: z.array(z.object({ labels: labelRecord, value: z.string(), timestamp: z.number() })),
+  }),
+);
+const metadata = z.record(
+  z.string(),
+  z.array(z.object({ type: z.string(), help: z.string(), unit: z.string() })),
+);
+
+/** Times that Prometheus can read. */
+const TIME_MAX_MS = 8.64e15;
+
+export async function readExemplars(
+  prometheus: Prometheus,
+  external: LabelRecord,
+  request: ExemplarsRequest,
+  clock: Clock,
+): Promise<Uint8Array> {
+  const batch = new BatchWriter();
+  const left = requestLeft(request, external);
+  if (left === undefined) return batch.written;
+  const parameters = new URLSearchParams({
+    query: left.matcherSets.map(selectorOf).join(" or "),
+    start: String(Math.max(left.minTimeMs, -TIME_MAX_MS) / 1000),
+    end: String(Math.min(left.maxTimeMs, TIME_MAX_MS) / 1000),
+  });
+  const found = await prometheus.get(`query_exemplars?${parameters}`, (data) =>
+    exemplarSeries.parse(data ?? []),
+  );
+  const slices = new TimeSlices(clock, request.signal);
+  let count = 0;
+  for (const { seriesLabels, exemplars } of found) {
+    count += exemplars.length;
+    checkExemplarCount(count, request.exemplarsMax);
+    const series = packLabels(withLabels([], { ...seriesLabels, ...external }));
+    for (const { labels, value, timestamp } of exemplars) {
+      if (slices.isOver) await slices.next();
+      batch.exemplar({
+        series,
+        timestampMs: Math.round(timestamp * 1000),
+        value: parseFloatGo(value) ?? Number.NaN,
+        labels: packLabels(withLabels([], labels)),
+      });
+    }
+  }
+  return batch.written;
+}
+
+export async function readMetadata(
+  prometheus: Prometheus,
+  { metric }: MetadataRequest,
+): Promise<Uint8Array> {
+  const found = await prometheus.get(`metadata?${new URLSearchParams({ metric })}`, (data) =>
+    metadata.parse(data ?? {}),
+  );
+  const batch = new BatchWriter();
+  for (const [metricFamily, entries] of Object.entries(found)) {
+    for (const entry of entries) batch.metadata({ metricFamily, ...entry });
+  }
+  return batch.written;
+}

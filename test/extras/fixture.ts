@@ -1,0 +1,235 @@
+/** A distributor's writer, ingesters' stores and a reader, on disks in memory and virtual time. */
+import { Registry } from "prom-client";
+import { OpError } from "../../src/base/errors.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import {
+  KNOWN_DELETIONS_DEFAULTS,
+  KnownDeletions,
+} from "../../src/blocks/deletions/known-deletions.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { sendToReplicas } from "../../src/distributor/extras-replicas.ts";
+import type { ExtrasOutcome, PushedExemplar } from "../../src/distributor/extras-store.ts";
+import { ExtrasWriter } from "../../src/distributor/extras-writer.ts";
+import {
+  IngesterExtras,
+  type IngesterExtrasOptions,
+} from "../../src/ingester/extras/ingester-extras.ts";
+import { type MetricMetadata, packLabels, unpackLabels } from "../../src/model/extras.ts";
+import { formatLabels, withLabels } from "../../src/model/labels.ts";
+import type { Limits } from "../../src/model/limits.ts";
+import { parseSeriesSelector } from "../../src/promql/syntax/series-selector.ts";
+import { DeletedExemplars } from "../../src/querier/sources/extras/deleted-exemplars.ts";
+import { ExtrasReader } from "../../src/querier/sources/extras/extras-reader.ts";
+import { fromIngesters } from "../../src/querier/sources/extras/from-ingesters.ts";
+import { QueryDeadline } from "../../src/query/deadline.ts";
+import type { ExemplarsQuery } from "../../src/query/extras-service.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
+import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { hashText } from "../../src/ring/hash-text.ts";
+import type { Instance } from "../../src/ring/instance.ts";
+import type { Member, RingView } from "../../src/ring/ring-view.ts";
+import type { ExtrasClient } from "../../src/rpc/extras.ts";
+import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
+import { alive, grow, viewOf } from "../ring/fixture.ts";
+import { SILENT } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { settle, TestClock } from "../testkit/test-clock.ts";
+
+export const NOW_MS = 1_700_000_000_000;
+export const MINUTE = 60_000;
+export const DIRECTORY = "/data/tsdb/~exemplars";
+
+const DEFAULT_LIMITS = defaultConfig().limits;
+
+export function exemplar(
+  metric: string,
+  timestampMs: number,
+  labels: Readonly<Record<string, string>> = { trace_id: "t" },
+  seriesLabels: Readonly<Record<string, string>> = {},
+): PushedExemplar {
+  const series = packLabels(withLabels([], { __name__: metric, ...seriesLabels }));
+  return {
+    token: hashText(series),
+    seriesLabels: Buffer.from(series, "latin1"),
+    labels: Object.entries(labels).map(([name, value]) => ({ name, value })),
+    value: 1.5,
+    timestampMs,
+  };
+}
+
+export function metadata(metricFamily: string, help = "Help.", unit = ""): MetricMetadata {
+  return { metricFamily, type: "counter", help, unit };
+}
+
+export class Node {
+  files = new MemoryFileSystem();
+  registry = new Registry();
+  store!: IngesterExtras;
+  isDown = false;
+  isOld = false;
+  pushes = 0;
+}
+
+export class ExtrasFixture {
+  readonly clock = new TestClock(NOW_MS);
+  readonly bucket = new MemoryBucket();
+  readonly deletedTenants = new DeletedTenants({ ...this, logger: SILENT });
+  readonly nodes: readonly Node[];
+  limits: Limits;
+  warnings: readonly string[] = [];
+  readonly #instances: readonly Instance[];
+  readonly #options: Partial<IngesterExtrasOptions>;
+  readonly #source = { forTenant: () => this.limits, version: 1 };
+  readonly #writer: ExtrasWriter;
+  readonly #reader: ExtrasReader;
+
+  private constructor(
+    count: number,
+    limits: Partial<Limits>,
+    options: Partial<IngesterExtrasOptions>,
+  ) {
+    const { clock, bucket, deletedTenants } = this;
+    this.limits = { ...DEFAULT_LIMITS, ...limits };
+    this.#options = options;
+    this.#instances = grow({ count, tokenCount: 16 });
+    this.nodes = this.#instances.map(() => new Node());
+    const clientFor = (member: Member): ExtrasClient => this.#clientFor(member);
+    const ring = { shard: () => this.#view(), changed: async () => false };
+    this.#writer = new ExtrasWriter({
+      send: sendToReplicas({ ring, clientFor, clock, remoteTimeoutMs: 2000 }),
+      clock,
+      registry: new Registry(),
+      metadataRetentionMs: 10 * MINUTE,
+    });
+    const known = { bucket, clock, logger: SILENT, limits: this.#source };
+    const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, known);
+    const shardOf = () => ({ view: this.#view(), sinceMs: 0 });
+    this.#reader = new ExtrasReader({
+      sources: [fromIngesters({ shardOf, clientFor, clock })],
+      deleted: new DeletedExemplars({ deletions, bucket, clock }),
+      deletedTenants,
+      queue: { run: ({ signal }, work) => work(new QueryDeadline(MINUTE, signal, clock)) },
+      limits: this.#source,
+      clock,
+    });
+  }
+
+  static async start(
+    count = 1,
+    limits: Partial<Limits> = {},
+    options: Partial<IngesterExtrasOptions> = {},
+  ): Promise<ExtrasFixture> {
+    const fixture = new ExtrasFixture(count, limits, options);
+    await fixture.deletedTenants.refresh();
+    for (const node of fixture.nodes) await fixture.restart(node);
+    return fixture;
+  }
+
+  get node(): Node {
+    return this.nodes[0] as Node;
+  }
+
+  /** As after kill -9, unless other files are given. */
+  async restart(node = this.node, files = node.files.copy()): Promise<void> {
+    await (node.store as IngesterExtras | undefined)?.stop().catch(() => undefined);
+    node.files = files;
+    node.registry = new Registry();
+    const options: IngesterExtrasOptions = {
+      wal: { ...DEFAULT_WAL_OPTIONS, directory: DIRECTORY, sync: "commit" },
+      exemplarRetentionMs: 60 * MINUTE,
+      metadataRetentionMs: 10 * MINUTE,
+      exemplarsMaxBytes: 0,
+      metadataMaxBytes: 0,
+      checkpointBytes: 1 << 20,
+      ...this.#options,
+    };
+    const { clock, deletedTenants } = this;
+    node.store = new IngesterExtras(options, {
+      files,
+      clock,
+      logger: SILENT,
+      registry: node.registry,
+      limits: this.#source,
+      shareOf: (_tenant, globalMax) => globalMax,
+      deletedTenants,
+    });
+    await node.store.start();
+  }
+
+  /** Returns when the replicas beyond the quorum have it too. */
+  async push(
+    tenant: string,
+    exemplars: readonly PushedExemplar[],
+    entries: readonly MetricMetadata[] = [],
+  ): Promise<ExtrasOutcome> {
+    const outcome = await this.#writer.store(tenant, this.limits, { exemplars, metadata: entries });
+    await settle();
+    return outcome;
+  }
+
+  /** As `up{job="a"} 1000 {trace_id="t"}`, with times relative to NOW_MS. */
+  async exemplars(
+    tenant: string,
+    selector = '{__name__=~".+"}',
+    query: Partial<ExemplarsQuery> = {},
+  ): Promise<string[]> {
+    const { items, warnings } = await this.#reader.exemplars(tenant, {
+      matcherSets: [parseSeriesSelector(selector)],
+      startMs: 0,
+      endMs: 2 * NOW_MS,
+      ...newCall(),
+      ...query,
+    });
+    this.warnings = warnings;
+    return items.flatMap(({ labels, exemplars }) =>
+      exemplars.map(
+        (one) =>
+          `${formatLabels(labels)} ${one.timestampMs - NOW_MS} ${formatLabels(unpackLabels(one.labels))}`,
+      ),
+    );
+  }
+
+  /** As "name: help". */
+  async metadata(tenant: string, metric = ""): Promise<string[]> {
+    const { items } = await this.#reader.metadata(tenant, { metric, ...newCall() });
+    return items.flat().map(({ metricFamily, help }) => `${metricFamily}: ${help}`);
+  }
+
+  async gauge(name: string, node = this.node): Promise<number | undefined> {
+    return (await node.registry.getSingleMetric(name)?.get())?.values[0]?.value;
+  }
+
+  /** All bytes of the node's WAL. */
+  async logged(node = this.node): Promise<Buffer> {
+    const names = await node.files.list(DIRECTORY);
+    return Buffer.concat(
+      await Promise.all(names.map((name) => node.files.readFile(`${DIRECTORY}/${name}`))),
+    );
+  }
+
+  #view(): RingView {
+    const members = this.#instances.flatMap((one, at) =>
+      alive({ ...one, versions: this.nodes[at]?.isOld ? {} : OWN_CAPABILITIES }),
+    );
+    return viewOf(members, { replicationFactor: Math.min(3, members.length) });
+  }
+
+  #clientFor({ instance }: Member): ExtrasClient {
+    const node = this.nodes[this.#instances.findIndex(({ id }) => id === instance.id)] as Node;
+    if (node.isOld) throw new Error("an old ingester was called");
+    if (node.isDown) throw new OpError("ingester-unreachable", "connection refused");
+    return {
+      push: (tenant, message) => {
+        node.pushes++;
+        return node.store.push(tenant, message);
+      },
+      exemplars: (tenant, request) => node.store.exemplars(tenant, request),
+      metadata: (tenant, request) => node.store.metadata(tenant, request),
+    };
+  }
+}
+
+function newCall(): Pick<ExemplarsQuery, "signal" | "stats"> {
+  return { signal: new AbortController().signal, stats: newQueryStats() };
+}

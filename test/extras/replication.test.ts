@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ExtrasFixture, exemplar, metadata, NOW_MS, type Node } from "./fixture.ts";
+
+const A = exemplar("a", NOW_MS, {});
+
+async function three(): Promise<[ExtrasFixture, Node, Node, Node]> {
+  const fixture = await ExtrasFixture.start(3);
+  return [fixture, ...(fixture.nodes as [Node, Node, Node])];
+}
+
+test("writes and reads need two of three replicas", async () => {
+  const [fixture, first, second, third] = await three();
+  first.isDown = true;
+  await fixture.push("t", [A], [metadata("a")]);
+  [first.isDown, second.isDown] = [false, true];
+  assert.deepEqual(await fixture.exemplars("t"), ["a 0 {}"]);
+  assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
+  assert.deepEqual(fixture.warnings, []);
+  third.isDown = true;
+  await assert.rejects(fixture.exemplars("t"), { code: "too-many-unhealthy-instances" });
+  await assert.rejects(fixture.metadata("t"), { code: "too-many-unhealthy-instances" });
+  await assert.rejects(fixture.push("t", [A]), { code: "ingester-unreachable" });
+  for (const _retry of [0, 1]) {
+    await assert.rejects(fixture.push("t", [], [metadata("b")]), { code: "ingester-unreachable" });
+  }
+});
+
+test("a read does not wait long for an ingester beyond the quorum", async () => {
+  const [fixture, first] = await three();
+  await fixture.push("t", [A]);
+  first.store.exemplars = (_tenant, { signal }) =>
+    new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason)));
+  const [found] = await Promise.all([fixture.exemplars("t"), fixture.clock.advance(1000)]);
+  assert.deepEqual(found, ["a 0 {}"]);
+});
+
+test("each item has three copies in a larger ring", async () => {
+  const fixture = await ExtrasFixture.start(6);
+  const names = Array.from({ length: 60 }, (_, index) => `m${index}`);
+  await fixture.push(
+    "t",
+    names.map((name) => exemplar(name, NOW_MS)),
+    names.map((name) => metadata(name)),
+  );
+  for (const name of [
+    "cortex_ingester_tsdb_exemplar_exemplars_in_storage",
+    "cortex_ingester_memory_metadata",
+  ]) {
+    const counts = await Promise.all(
+      fixture.nodes.map(async (node) => (await fixture.gauge(name, node)) ?? 0),
+    );
+    assert.equal(
+      counts.reduce((sum, count) => sum + count),
+      180,
+    );
+    assert.ok(
+      counts.every((count) => count > 0 && count < 60),
+      counts.join(),
+    );
+  }
+});
+
+test("metadata that was just stored is not sent again", async () => {
+  const fixture = await ExtrasFixture.start();
+  const { clock, node } = fixture;
+  await fixture.push("t", [], [metadata("a")]);
+  await fixture.push("t", [], [metadata("a")]);
+  assert.equal(node.pushes, 1);
+  await fixture.push("t", [], [metadata("a", "Changed.")]);
+  assert.equal(node.pushes, 2);
+  await clock.advance(30_000);
+  await fixture.push("t", [], [metadata("a")]);
+  assert.equal(node.pushes, 3);
+});
+
+test("without an upgraded replica, exemplars are rejected and metadata is only counted", async () => {
+  const [fixture] = await three();
+  for (const node of fixture.nodes) node.isOld = true;
+  const { refusals, discarded, exemplarsWritten } = await fixture.push("t", [A], [metadata("a")]);
+  assert.deepEqual(
+    [exemplarsWritten, refusals.map(({ id }) => id)],
+    [0, ["exemplars-not-supported"]],
+  );
+  assert.deepEqual(
+    discarded.map(({ reason }) => reason),
+    ["exemplars_not_supported", "metadata_not_supported"],
+  );
+  assert.deepEqual(await fixture.exemplars("t"), []);
+});
+
+test("one upgraded replica stores everything, and is read during and after the upgrade", async () => {
+  const [fixture, first, second, third] = await three();
+  first.isOld = second.isOld = true;
+  assert.deepEqual((await fixture.push("t", [A], [metadata("a")])).refusals, []);
+  third.isDown = true;
+  await assert.rejects(fixture.push("t", [A]), { code: "ingester-unreachable" });
+  assert.deepEqual((await fixture.push("t", [], [metadata("b")])).refusals, []);
+  assert.deepEqual(await fixture.exemplars("t"), []);
+  assert.match(fixture.warnings.join(), /may be missing: i-002/);
+  first.isOld = second.isOld = third.isDown = false;
+  assert.deepEqual(await fixture.exemplars("t"), ["a 0 {}"]);
+  assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
+});
+
+test("federated requests label exemplars by tenant and merge metadata", async () => {
+  const fixture = await ExtrasFixture.start();
+  await fixture.push("x", [A], [metadata("a"), metadata("b")]);
+  await fixture.push("y", [A], [metadata("a"), metadata("a", "Other.")]);
+  const [x, y] = ["x", "y"].map((tenant) => `a{__tenant_id__="${tenant}"} 0 {}`);
+  assert.deepEqual(await fixture.exemplars("x|y"), [x, y]);
+  assert.deepEqual(await fixture.exemplars("x|y", '{__tenant_id__="y"}'), [y]);
+  assert.deepEqual(await fixture.metadata("x|y"), ["a: Help.", "a: Other.", "b: Help."]);
+});
+
+test("replica labels and max_query_lookback apply as to samples", async () => {
+  const fixture = await ExtrasFixture.start(1, {
+    queryReplicaLabels: ["replica"],
+    maxQueryLookbackMs: 1000,
+  });
+  const pair = ["1", "2"].map((replica) => exemplar("a", NOW_MS, {}, { replica }));
+  await fixture.push("t", [...pair, exemplar("old", NOW_MS - 1001)]);
+  assert.deepEqual(await fixture.exemplars("t"), ["a 0 {}"]);
+  assert.equal((await fixture.exemplars("t", "a", { replicaLabels: [] })).length, 2);
+});

@@ -1,0 +1,165 @@
+/** What one ingester keeps, for how long, and across restarts. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { SeededRandom } from "../../src/base/random.ts";
+import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { tenantDeletionMark } from "../../src/blocks/layout.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { DIRECTORY, ExtrasFixture, exemplar, MINUTE, metadata, NOW_MS } from "./fixture.ts";
+
+const at = (metric: string, offsetMs: number) => exemplar(metric, NOW_MS + offsetMs);
+const shown = (metric: string, offsetMs: number): string => `${metric} ${offsetMs} {trace_id="t"}`;
+
+test("exemplars are returned in order, once, by selector and inclusive time range", async () => {
+  const fixture = await ExtrasFixture.start();
+  const pushed = [at("b", 3), at("b", 1), at("a", 2), at("b", 2), at("b", 1)];
+  for (const _retry of [0, 1]) {
+    const outcome = await fixture.push("t", pushed);
+    assert.deepEqual([outcome.exemplarsWritten, outcome.refusals], [5, []]);
+  }
+  const all = [shown("a", 2), shown("b", 1), shown("b", 2), shown("b", 3)];
+  assert.deepEqual(await fixture.exemplars("t"), all);
+  assert.equal(await fixture.gauge("cortex_ingester_tsdb_exemplar_exemplars_in_storage"), 4);
+  const range = { startMs: NOW_MS + 2, endMs: NOW_MS + 3 };
+  assert.deepEqual(await fixture.exemplars("t", "b", range), all.slice(2));
+  assert.deepEqual(await fixture.exemplars("t", '{__name__=~"a|c"}'), [shown("a", 2)]);
+  assert.deepEqual(await fixture.exemplars("t", 'a{job="x"}'), []);
+  assert.deepEqual(await fixture.exemplars("other"), []);
+});
+
+test("the newest exemplars survive any mix of pushes, checkpoints and power cuts", async () => {
+  const step = fc.oneof(
+    { weight: 5, arbitrary: fc.array(fc.nat(3), { minLength: 1, maxLength: 6 }) },
+    fc.constant("crash" as const),
+  );
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(step, { maxLength: 60, size: "max" }),
+      fc.nat(),
+      async (steps, seed) => {
+        const limits = { maxGlobalExemplarsPerUser: 5 };
+        const fixture = await ExtrasFixture.start(1, limits, { checkpointBytes: 1 });
+        const model: string[] = [];
+        for (const one of steps) {
+          await fixture.clock.advance(1);
+          if (one === "crash") {
+            await fixture.restart(fixture.node, fixture.node.files.crash(new SeededRandom(seed)));
+          } else {
+            // Timestamps fall, so eviction is not by time.
+            const pushed = one.map(
+              (series, index) => [`m${series}`, -model.length - index] as const,
+            );
+            for (const [metric, offsetMs] of pushed) model.push(shown(metric, offsetMs));
+            await fixture.push(
+              "t",
+              pushed.map(([metric, offsetMs]) => at(metric, offsetMs)),
+            );
+          }
+          assert.deepEqual((await fixture.exemplars("t")).sort(), model.slice(-5).sort());
+        }
+        assert.ok((await fixture.logged()).length < 3000, "checkpoints keep the WAL short");
+      },
+    ),
+    { numRuns: 15 },
+  );
+});
+
+test("a push fails while the disk is full, and its retry is durable", async () => {
+  const fixture = await ExtrasFixture.start();
+  const push = () => fixture.push("t", [at("a", 1)], [metadata("a")]);
+  const restore = fixture.node.files.failWrites(() => ({ code: "ENOSPC" }));
+  await assert.rejects(push(), { code: "wal-blocked" });
+  restore();
+  await fixture.clock.advance(2000);
+  await push();
+  await fixture.restart();
+  assert.deepEqual(await fixture.exemplars("t"), [shown("a", 1)]);
+  assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
+});
+
+test("metadata lasts while it is pushed, also across a restart, and then expires", async () => {
+  const fixture = await ExtrasFixture.start();
+  await fixture.push("t", [at("a", 1)], [metadata("once")]);
+  for (let minute = 0; minute < 18; minute++) {
+    await fixture.clock.advance(MINUTE);
+    await fixture.push("t", [], [metadata("often")]);
+  }
+  await fixture.clock.advance(9 * MINUTE);
+  await fixture.restart();
+  assert.deepEqual(await fixture.metadata("t"), ["often: Help."]);
+  assert.deepEqual(await fixture.exemplars("t"), [shown("a", 1)]);
+  await fixture.clock.advance(34 * MINUTE);
+  assert.deepEqual([await fixture.metadata("t"), await fixture.exemplars("t")], [[], []]);
+  assert.equal(await fixture.gauge("muninn_ingester_metadata_size_bytes"), 0);
+  assert.equal(await fixture.gauge("muninn_ingester_exemplars_size_bytes"), 0);
+});
+
+test("at the ingester's size limit the largest tenant loses its oldest exemplars", async () => {
+  const fixture = await ExtrasFixture.start(1, {}, { exemplarsMaxBytes: 10_000 });
+  await fixture.push("small", [at("a", 1), at("a", 2)]);
+  for (let i = 0; i < 100; i++) await fixture.push("large", [at("a", i)]);
+  assert.equal((await fixture.exemplars("small")).length, 2);
+  const kept = await fixture.exemplars("large");
+  assert.ok(kept.length > 30 && kept.length < 50, `${kept.length} kept`);
+  assert.equal(kept.at(-1), shown("a", 99));
+});
+
+test("a deleted tenant loses its data, on disk too, and starts empty", async () => {
+  const fixture = await ExtrasFixture.start();
+  await fixture.push("gone", [at("secret", 1)], [metadata("secret")]);
+  await fixture.push("kept", [at("a", 1)]);
+  const beforeDeletion = fixture.node.files.copy();
+  await fixture.bucket.put(tenantDeletionMark("gone"), Buffer.from("{}"));
+  await fixture.deletedTenants.record("gone", NOW_MS);
+  await fixture.node.store.maintain();
+  assert.ok(!(await fixture.logged()).includes("secret"));
+  await assert.rejects(fixture.push("gone", [at("b", 1)]), { code: "tenant-deleted" });
+  await fixture.bucket.delete(tenantDeletionMark("gone"));
+
+  // An ingester that was down during the whole deletion.
+  await fixture.restart(fixture.node, beforeDeletion);
+  await fixture.push("gone", [at("new", 1)]);
+  await fixture.restart();
+  assert.deepEqual(await fixture.exemplars("gone"), [shown("new", 1)]);
+  assert.deepEqual(await fixture.metadata("gone"), []);
+  assert.deepEqual(await fixture.exemplars("kept"), [shown("a", 1)]);
+  assert.ok(!(await fixture.logged()).includes("secret"));
+});
+
+test("a series deletion hides exemplars, also after the compactor has finished it", async () => {
+  const fixture = await ExtrasFixture.start(1, { adminApiEnabled: true });
+  await fixture.push("t", [at("a", 1), at("a", 2), at("a", 3), at("b", 2)]);
+  const times = { minTimeMs: 0, maxTimeMs: NOW_MS + 2, requestedAtMs: NOW_MS };
+  const deletion = { id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", selectors: ["a"], ...times };
+  await changeDeletions(fixture.bucket, "t", () => [deletion]);
+  assert.deepEqual(await fixture.exemplars("t"), [shown("a", 3), shown("b", 2)]);
+  await finishDeletions(fixture.bucket, "t", [deletion], NOW_MS + 10);
+  await fixture.clock.advance(2 * MINUTE);
+  assert.deepEqual(await fixture.exemplars("t"), [shown("a", 3), shown("b", 2)]);
+});
+
+/** The example in docs/formats/exemplars-metadata.md. */
+const SEGMENT = [
+  "4d554e494e57414c010000000100000000000000fd3ff2a2",
+  "7e9a372f05000000000000000157414c0100000074",
+  "2a0ce40a48000000010000001057414c",
+  "0080d095ffbc310b085f5f6e616d655f5f016182a0abfef962000000000000f83f0b0874726163655f69640174",
+  "0084a0abfef962000000000000f83f0b0874726163655f69640174",
+  "18ac9f1b19000000010000001157414c",
+  "0080d095ffbc31016107636f756e7465720548656c702e0173",
+].join("");
+
+test("golden bytes of a segment", async () => {
+  const fixture = await ExtrasFixture.start();
+  await fixture.push("t", [at("a", 1), at("a", 2)]);
+  await fixture.push("t", [], [metadata("a", "Help.", "s")]);
+  assert.equal((await fixture.logged()).toString("hex"), SEGMENT);
+
+  const files = new MemoryFileSystem();
+  await files.makeDirectory(DIRECTORY);
+  await files.writeFileAtomic(`${DIRECTORY}/00000001`, Buffer.from(SEGMENT, "hex"));
+  await fixture.restart(fixture.node, files);
+  assert.deepEqual(await fixture.exemplars("t"), [shown("a", 1), shown("a", 2)]);
+  assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
+});
