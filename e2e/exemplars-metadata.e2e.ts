@@ -77,7 +77,11 @@ test("one process responds as Prometheus does, also after kill -9 and a flush", 
   await using stack = new AsyncDisposableStack();
   const options = {
     dataDirectory: join(folder.path, "muninn"),
-    flags: ["-tenant-federation.enabled", "-admin-api.enabled"],
+    flags: [
+      "-tenant-federation.enabled",
+      "-admin-api.enabled",
+      "-validation.name-validation-scheme=utf8",
+    ],
   };
   let muninn = stack.use(await Muninn.start(options));
   const page = [
@@ -188,7 +192,7 @@ test("one process responds as Prometheus does, also after kill -9 and a flush", 
 test("separate roles with shuffle shards tolerate one lost ingester", async () => {
   await using cluster = await Cluster.start({
     ...{ ingesters: 4, distributors: 1, queriers: 1, frontends: 1 },
-    flags: ["-distributor.ingestion-tenant-shard-size=3"],
+    flags: ["-distributor.ingestion-tenant-shard-size=3", "-distributor.remote-timeout=20s"],
   });
   const [distributor, frontend] = [cluster.node("distributor-1"), cluster.node("query-frontend-1")];
   const names = Array.from({ length: 3000 }, (_, at) => `m${at}`).sort();

@@ -114,7 +114,14 @@ test("parse_query and runtimeinfo beside Prometheus", {
     const generated = fc.sample(EXPRESSIONS, { numRuns: RUNS, seed: SEED });
     const differences: string[] = [];
     let trees = 0;
-    for (const query of new Set(["(1 + 2)", "x > bool 1", '"a\\xff"', "x[5m]", ...generated])) {
+    for (const query of new Set([
+      "(1 + 2)",
+      "x > bool 1",
+      '"a\\xff"',
+      "x[5m]",
+      'x{a="\\xff"}',
+      ...generated,
+    ])) {
       const [ours, theirs] = await Promise.all([parse(base, query), parse(prometheus.url, query)]);
       if (typeof theirs === "object") trees++;
       if (isDeepStrictEqual(ours, theirs)) continue;

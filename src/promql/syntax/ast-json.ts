@@ -1,5 +1,12 @@
 /** An expression as `parse_query` answers it: Prometheus 3.5's JSON of its tree, which its page draws. Members are in Go's order, the alphabet's. */
-import type { AtModifier, Binary, Expr, SelectorMatcher, VectorSelector } from "./ast.ts";
+import type {
+  AtModifier,
+  Binary,
+  DurationExpr,
+  Expr,
+  SelectorMatcher,
+  VectorSelector,
+} from "./ast.ts";
 import { formatFloat } from "./go-text.ts";
 import { signedNumber } from "./printer.ts";
 import { functionSignature, valueType } from "./signatures.ts";
@@ -9,18 +16,22 @@ export function astJson(expr: Expr): object {
   if (literal !== undefined) return { type: "numberLiteral", val: formatFloat(literal.value) };
   switch (expr.kind) {
     case "string":
-      return { type: "stringLiteral", val: expr.value };
+      return { type: "stringLiteral", val: expr.value.toWellFormed() };
     case "vector-selector":
       return { ...selectorJson(expr), type: "vectorSelector" };
     case "matrix-selector":
-      return { ...selectorJson(expr.selector), range: expr.rangeMs, type: "matrixSelector" };
+      return {
+        ...selectorJson(expr.selector),
+        range: literalMs(expr.rangeMs, expr.rangeExpr),
+        type: "matrixSelector",
+      };
     case "subquery":
       return {
         expr: astJson(expr.expr),
-        offset: expr.offsetMs,
-        range: expr.rangeMs,
+        offset: literalMs(expr.offsetMs, expr.offsetExpr),
+        range: literalMs(expr.rangeMs, expr.rangeExpr),
         ...atJson(expr.at),
-        step: expr.stepMs,
+        step: literalMs(expr.stepMs, expr.stepExpr),
         type: "subquery",
       };
     case "paren":
@@ -52,12 +63,18 @@ export function astJson(expr: Expr): object {
   }
 }
 
-function selectorJson({ at, matchers, metric, offsetMs }: VectorSelector): object {
-  return { matchers: matchers.map(matcherJson), name: metric, offset: offsetMs, ...atJson(at) };
+function selectorJson({ at, matchers, metric, offsetMs, offsetExpr }: VectorSelector): object {
+  const offset = literalMs(offsetMs, offsetExpr);
+  return { matchers: matchers.map(matcherJson), name: metric, offset, ...atJson(at) };
+}
+
+/** Prometheus evaluates duration arithmetic after parsing, so its tree has 0 there. */
+function literalMs(durationMs: number, arithmetic: DurationExpr | undefined): number {
+  return arithmetic === undefined ? durationMs : 0;
 }
 
 function matcherJson({ name, type, value }: SelectorMatcher): object {
-  return { name, type, value };
+  return { name, type, value: value.toWellFormed() };
 }
 
 function atJson(at: AtModifier | undefined): object {

@@ -371,7 +371,10 @@ class Parser {
     if (target.at !== undefined) {
       this.#tokens.fail(expr.from, "@ <timestamp> may not be set multiple times");
     }
-    target.at = typeof at === "number" ? { kind: "time", timeMs: Math.round(at * 1000) } : at;
+    // Go rounds halves away from zero.
+    const toMs = (seconds: number): number =>
+      Math.sign(seconds) * Math.round(Math.abs(seconds) * 1000);
+    target.at = typeof at === "number" ? { kind: "time", timeMs: toMs(at) } : at;
     return this.#withEnd(expr);
   }
 
