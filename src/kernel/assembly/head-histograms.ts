@@ -1,19 +1,32 @@
 /** Appends in-order histograms to a series, and cuts its chunks where Prometheus' head does. */
-import { newBuffer, setBufferLength } from "./buffer";
+import { bufferAddress, bufferLength, newBuffer, reserve, setBufferLength } from "./buffer";
 import { leavesRange, rangeEndOf } from "./chunk-range";
 import { closeChunk, putClosedHistograms } from "./closed-chunks";
 import { headerAfterCut, refusedHeader, tryAppend } from "./histogram-chunk-append";
 import * as C from "./histogram-chunk-state";
-import { chunkLength, HEAD_CHUNK_BYTES_MAX, startChunk } from "./histogram-chunk-write";
+import { chunkAddress, chunkLength, HEAD_CHUNK_BYTES_MAX, startChunk } from "./histogram-chunk-write";
 import { parseHistogram } from "./histogram-message";
 import * as H from "./histogram-record";
+import { hasRoom } from "./memory";
 import { attachState, openHistograms, setHistogramFlags } from "./open-histograms";
+import { blockRecord } from "./row-block";
 import * as S from "./series";
 
 const TARGET_BYTES: u32 = 1024;
 /** A chunk's first sample is its largest, so even a large chunk takes a few more. */
 const SAMPLES_MIN: u32 = 10;
 
+/** Enough for a usual request. */
+const KEPT_SAMPLES_MAX: u32 = 8192;
+const KEPT_BYTES_MAX: usize = 896 << 10;
+/** The processor's prefetcher takes over from there. */
+const WARMED_BYTES: u32 = 640;
+
+let kept: usize = 0;
+let keptOffsets: usize = 0;
+let keptSamples: u32 = 0;
+/** Keeps the touching loads from being optimised away. */
+let touched: u32 = 0;
 let parsed: usize = 0;
 const marker = memory.data(<i32>H.HEADER_BYTES, 16);
 
@@ -24,13 +37,42 @@ export function parseMessage(at: usize, length: usize): usize {
   return parseHistogram(at, at + length, parsed);
 }
 
+/** Checks the messages of a batch, and keeps the first records so that `recordOfSample` need not parse them again. */
 export function messagesAreValid(sampleCount: u32, messages: usize, offsets: usize): bool {
+  if (kept == 0) {
+    kept = newBuffer();
+    keptOffsets = newBuffer();
+  }
+  setBufferLength(kept, 0);
+  keptSamples = 0;
+  const places = reserve(keptOffsets, min<u32>(sampleCount, KEPT_SAMPLES_MAX) << 2);
   for (let i: u32 = 0; i < sampleCount; i++) {
-    const from = load<u32>(offsets + (i << 2));
-    const length = load<u32>(offsets + (i << 2), 4) - from;
-    if (length != 0 && parseMessage(messages + from, length) == 0) return false;
+    const at = messages + load<u32>(offsets + (i << 2));
+    const end = messages + load<u32>(offsets + (i << 2), 4);
+    const keeps = i == keptSamples && i < KEPT_SAMPLES_MAX && bufferLength(kept) < KEPT_BYTES_MAX && hasRoom(4 * KEPT_BYTES_MAX);
+    if (keeps) store<u32>(places + (keptSamples++ << 2), bufferLength(kept));
+    if (at != end && (keeps ? parseHistogram(at, end, kept) : parseMessage(at, end - at)) == 0) return false;
   }
   return true;
+}
+
+/** Of sample `index` of the batch that was checked last. */
+export function recordOfSample(index: u32, message: usize, length: usize): usize {
+  if (index >= keptSamples) return parseMessage(message, length);
+  return bufferAddress(kept) + load<u32>(bufferAddress(keptOffsets) + (index << 2));
+}
+
+/** Touches what appending to a block of series will read, so that the cache misses overlap (see row-block.ts). */
+export function warmHistograms(rowCount: u32): void {
+  let sum: u32 = 0;
+  for (let i: u32 = 0; i < rowCount; i++) {
+    const state: usize = blockRecord(i) == 0 ? 0 : openHistograms(blockRecord(i));
+    if (state == 0) continue;
+    sum += load<u8>(chunkAddress(state) + chunkLength(state));
+    const end = min<u32>(load<u32>(state, C.RECORD_CAPACITY), WARMED_BYTES);
+    for (let at: u32 = 0; at < end; at += 64) sum += load<u8>(C.lastRecord(state) + at);
+  }
+  touched = sum;
 }
 
 /** Senders mark a histogram series stale with a float. The series keeps its type, as in Prometheus. */

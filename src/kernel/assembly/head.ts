@@ -27,7 +27,7 @@ import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./b
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength, markFiles, minClosedTime } from "./closed-chunks";
 import { isCovered } from "./failover";
-import { appendHistogram, messagesAreValid, parseMessage, staleMarkerFor } from "./head-histograms";
+import { appendHistogram, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./head-histograms";
 import { createFromLabels, labelsAreWhole } from "./head-series";
 import { fingerprint, STALE_SUM, SUM } from "./histogram-record";
 import { purgePostings } from "./label-index";
@@ -185,6 +185,7 @@ export function appendBatch(
       setBlockRecord(i - first, ref < 0 ? 0 : S.recordOf(ref));
     }
     warmBlock(end - first);
+    if (messageOffsets != 0) warmHistograms(end - first);
     for (let i = first; i < end; i++) {
       const record = blockRecord(i - first);
       if (record == 0) continue;
@@ -198,7 +199,7 @@ export function appendBatch(
             i = end;
             break;
           }
-          if (!appendMessage(record, i, time)) continue;
+          if (!appendMessage(record, i, time, recordOfSample(s, message, messageLength))) continue;
         } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)))) continue;
         newest = max<i64>(newest, time);
         if (time < toldBefore) tell(time);
@@ -308,8 +309,7 @@ function takeMessage(messages: usize, offset: usize): bool {
   return messageLength != 0;
 }
 
-function appendMessage(record: usize, seriesIndex: u32, time: i64): bool {
-  const histogram = parseMessage(message, messageLength);
+function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: usize): bool {
   if (isFailover && isCovered(record, time, 0, histogram)) {
     count(4, 1);
     return false;

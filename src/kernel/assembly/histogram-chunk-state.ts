@@ -27,7 +27,7 @@ export const COUNT_HISTORY: usize = 32;
 export const ZERO_HISTORY: usize = 40;
 export const SUM_WINDOW: usize = 48;
 export const RECORD: usize = 56;
-const RECORD_CAPACITY: usize = 60;
+export const RECORD_CAPACITY: usize = 60;
 export const STATE_BYTES: usize = 64;
 
 export const CHUNK_HEADER_BYTES: u32 = 3;

@@ -9,7 +9,7 @@ export const SLACK_BYTES: u32 = 8;
 /** A head adds no sample to a chunk of this size, however few it has. */
 export const HEAD_CHUNK_BYTES_MAX: u32 = 1 << 18;
 
-/** A sample is written here first, so that a chunk's area grows by the real size and not by the worst case. */
+/** A sample is written here first, as u32 words, so that a chunk's area grows by the real size and not by the worst case. */
 let scratch: usize = 0;
 let start: usize = 0;
 let out: usize = 0;
@@ -32,7 +32,10 @@ export function releaseChunk(state: usize): void {
 }
 
 function begin(state: usize, record: usize): void {
-  if (scratch == 0) scratch = newBuffer();
+  if (scratch == 0) {
+    scratch = newBuffer();
+    fillForms();
+  }
   start = out = reserve(scratch, (H.recordBytes(record) << 1) + 32);
   const bits = load<u32>(state, C.BITS);
   pendingBits = bits & 7;
@@ -40,7 +43,7 @@ function begin(state: usize, record: usize): void {
 }
 
 function finish(state: usize): void {
-  store<u32>(out, bswap<u32>(<u32>(pending << (32 - pendingBits))));
+  store<u32>(out, <u32>(pending << (32 - pendingBits)));
   const kept = load<u32>(state, C.BITS) >> 3;
   const bits = (<u32>(out - start) << 3) + pendingBits;
   const needed = kept + ((bits + 7) >> 3) + SLACK_BYTES;
@@ -52,7 +55,7 @@ function finish(state: usize): void {
     store<u32>(state, (chunk = grown), C.CHUNK);
     store<u32>(state, 1 << (32 - clz<u32>(needed - 1)), C.CHUNK_BYTES);
   }
-  for (let at: u32 = 0; at << 3 < bits; at += 8) store<u64>(chunk + kept + at, load<u64>(start + at));
+  for (let at: u32 = 0; at << 3 < bits; at += 4) store<u32>(chunk + kept + at, bswap<u32>(load<u32>(start + at)));
   store<u32>(state, (kept << 3) + bits, C.BITS);
   const samples = <u16>(C.sampleCount(state) + 1);
   store<u16>(state, samples, C.SAMPLES);
@@ -68,7 +71,7 @@ function put(value: u64, count: u32): void {
   pending = bits;
   pendingBits = total & 31;
   // Stored always and kept only when whole, which saves a branch that cannot be predicted.
-  store<u32>(out, bswap<u32>(<u32>(bits >> (total & 31))));
+  store<u32>(out, <u32>(bits >> (total & 31)));
   out += (total >> 5) << 2;
 }
 
@@ -79,20 +82,28 @@ function putWide(value: u64, count: u32): void {
   put(value & 0xffffffff, min<u32>(count, 32));
 }
 
-/** The count of leading one bits of a varbit number, by the bits that the number needs (up to 25). */
-const ONES_BY_BITS = memory.data<u8>([0, 1, 1, 1, 2, 2, 2, 3, 3, 3, 4, 4, 4, 5, 5, 5, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6]);
+const SHORT_BITS_MAX: u32 = 25;
+/** By the bits that a varbit number needs, 16 bytes each: u32 prefix in its place, u32 mask of the number, u32 length of both. */
+const FORMS = memory.data(16 * (SHORT_BITS_MAX + 1), 16);
 
-// @ts-ignore: decorator
-@inline
+function fillForms(): void {
+  for (let needed: u32 = 0, ones: u32 = 0, width: u32 = 0; needed <= SHORT_BITS_MAX; needed++) {
+    if (needed > width) width = <u32>(C.VARBIT_WIDTHS >> (ones++ << 3)) & 0xff;
+    const form = FORMS + (<usize>needed << 4);
+    store<u32>(form, ((2 << ones) - 2) << width);
+    store<u32>(form, (1 << width) - 1, 4);
+    store<u32>(form, ones + 1 + width, 8);
+  }
+}
+
 function putVarbit(value: u64, neededBits: u32): void {
-  if (neededBits > 25) {
+  if (neededBits > SHORT_BITS_MAX) {
     putWide(neededBits > 56 ? 0xff : 0xfe, 8);
     putWide(value, neededBits > 56 ? 64 : 56);
     return;
   }
-  const ones = <u64>load<u8>(ONES_BY_BITS + neededBits);
-  const width = ((C.VARBIT_WIDTHS << 8) >> (ones << 3)) & 0xff;
-  put((((<u64>2 << ones) - 2) << width) | (value & ((<u64>1 << width) - 1)), <u32>(ones + 1 + width));
+  const form = FORMS + (<usize>neededBits << 4);
+  put(load<u32>(form) | (<u32>value & load<u32>(form, 4)), load<u32>(form, 8));
 }
 
 function putUnsigned(value: u64): void {
@@ -220,18 +231,45 @@ export function writeSample(state: usize, time: i64, record: usize): void {
     let from = H.bucketsOf(record, side);
     let at = H.bucketsOf(last, side);
     const end = at + (H.bucketCount(last, side) << 3);
-    if (float) {
-      for (; at < end; at += 8, from += 8) putXor(load<u64>(from), at, at + toHistory);
-      continue;
-    }
-    for (let previous: i64 = 0; at < end; at += 8, from += 8) {
-      const delta = load<i64>(from) - load<i64>(at);
-      const change = delta - load<i64>(at + toHistory);
-      store<i64>(at, load<i64>(from));
-      store<i64>(at + toHistory, delta);
-      putVarbit(<u64>(change - previous), signedBits(change - previous));
-      previous = change;
-    }
+    if (float) for (; at < end; at += 8, from += 8) putXor(load<u64>(from), at, at + toHistory);
+    else putIntegerBuckets(from, at, end, toHistory);
   }
   finish(state);
+}
+
+/** `put` and `putVarbit` once more, with the writer's state in locals: this loop is most of an append. */
+function putIntegerBuckets(from: usize, at: usize, end: usize, toHistory: usize): void {
+  let bits = pending;
+  let count = pendingBits;
+  let to = out;
+  for (let previous: i64 = 0; at < end; at += 8, from += 8) {
+    const bucket = load<i64>(from);
+    const delta = bucket - load<i64>(at);
+    const change = delta - load<i64>(at + toHistory);
+    store<i64>(at, bucket);
+    store<i64>(at + toHistory, delta);
+    const value = change - previous;
+    previous = change;
+    const needed = signedBits(value);
+    if (needed > SHORT_BITS_MAX) {
+      pending = bits;
+      pendingBits = count;
+      out = to;
+      putSigned(value);
+      bits = pending;
+      count = pendingBits;
+      to = out;
+      continue;
+    }
+    const form = FORMS + (<usize>needed << 4);
+    const length = load<u32>(form, 8);
+    bits = (bits << length) | <u64>(load<u32>(form) | (<u32>value & load<u32>(form, 4)));
+    count += length;
+    store<u32>(to, <u32>(bits >> (count & 31)));
+    to += (count >> 5) << 2;
+    count &= 31;
+  }
+  pending = bits;
+  pendingBits = count;
+  out = to;
 }

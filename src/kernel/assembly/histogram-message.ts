@@ -1,5 +1,6 @@
 /** The protobuf message `Histogram` of remote write 1.0 and 2.0, to and from a record (histogram-record.ts). */
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "./buffer";
+import { FAST_BYTES_MAX, fastTime, parseFast } from "./histogram-message-fast";
 import * as H from "./histogram-record";
 
 const FIELD_NEGATIVE_SPANS: u32 = 8;
@@ -72,7 +73,6 @@ function unzigzag32(value: u32): i32 {
 
 function countVarints(p: usize, end: usize): u32 {
   let count: u32 = 0;
-  for (; end - p >= 8; p += 8) count += <u32>popcnt<u64>(~load<u64>(p) & 0x8080808080808080);
   for (; p < end; p++) count += load<i8>(p) >= 0 ? 1 : 0;
   return count;
 }
@@ -147,18 +147,9 @@ function readSpan(p: usize, end: usize, span: usize): bool {
 function readDeltas(p: usize, end: usize, first: usize, to: usize): usize {
   let count: u64 = to == first ? 0 : load<u64>(to - 8);
   for (; p < end; to += 8) {
-    let raw = <u64>load<u8>(p++);
-    if (raw >= 128) {
-      // The field's last byte ends a varint, so there is another.
-      const second = <u64>load<u8>(p++);
-      raw = (raw & 127) | (second << 7);
-      if (second >= 128) {
-        p = takeLongVarint(p - 2, end);
-        if (p == 0) return 0;
-        raw = varint;
-      }
-    }
-    count += (raw >> 1) ^ (0 - (raw & 1));
+    p = takeVarint(p, end);
+    if (p == 0) return 0;
+    count += (varint >> 1) ^ (0 - (varint & 1));
     store<u64>(to, count);
   }
   return to;
@@ -208,6 +199,15 @@ function spansField(side: u32): u32 {
 export function parseHistogram(p: usize, end: usize, buffer: usize): usize {
   hadInvalidLayout = false;
   const start = bufferLength(buffer);
+  if (end - p <= FAST_BYTES_MAX) {
+    const record = reserve(buffer, H.HEADER_BYTES + ((end - p) << 3));
+    const recordEnd = parseFast(p, end, record);
+    if (recordEnd != 0 && H.hasValidLayout(record)) {
+      messageTime = fastTime;
+      setBufferLength(buffer, start + (recordEnd - record));
+      return record;
+    }
+  }
   let record = reserve(buffer, H.HEADER_BYTES);
   if (!readScalars(p, end, record)) return 0;
   setBufferLength(buffer, start + H.HEADER_BYTES);
