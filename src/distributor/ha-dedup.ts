@@ -24,6 +24,7 @@ export interface KeptRows {
   /** Without the exemplars of rows that are not kept. */
   readonly extras: IntakeExtras | undefined;
   readonly dedupedExemplars: number;
+  readonly refusedExemplars: number;
 }
 
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
@@ -53,6 +54,7 @@ export class HaDedup {
         refusedHistograms: 0,
         extras: rows.extras,
         dedupedExemplars: 0,
+        refusedExemplars: 0,
       };
     }
     const overlapEndsMs = new Map<HaPair, number>();
@@ -100,6 +102,7 @@ export class HaDedup {
       refusedSamples,
       refusedHistograms: refusedSamples === 0 ? 0 : refusedHistogramsOf(rows, verdictOf),
       extras: rows.extras && { ...rows.extras, exemplars: exemplars.accept ?? [] },
+      refusedExemplars,
       dedupedExemplars: exemplars.drop?.length ?? 0,
     };
   }

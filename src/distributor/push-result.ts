@@ -40,7 +40,7 @@ export function outcomeOf(
   rowText: (row: number) => string,
 ): PushOutcome {
   const [problem] = intake.problems;
-  const lostSamples = rejected.length > 0 || problem !== undefined || intake.refusedSamples > 0;
+  const lostSamples = rejected.length > 0 || problem !== undefined || intake.refusedSamples + intake.refusedExemplars > 0;
   if (!lostSamples && extras.refusals.length === 0) {
     return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
   }

@@ -21,12 +21,13 @@ interface Checked extends Pick<IntakeRows, "problems" | "rejections"> {
   readonly limits: Limits;
   /** Of HA clusters beyond the limit. */
   readonly refusedSamples: number;
+  readonly refusedExemplars: number;
   readonly oldMembers: readonly string[];
 }
 
 /** Those of the ingesters first, in the order of `rejected`. */
 export function refusalsOf(
-  { tenant, limits, problems, rejections, refusedSamples, oldMembers }: Checked,
+  { tenant, limits, problems, rejections, refusedSamples, refusedExemplars, oldMembers }: Checked,
   rejected: readonly RejectedSamples[],
   rowText: (row: number) => string,
 ): Refusal[] {
@@ -48,7 +49,7 @@ export function refusalsOf(
       example: problem ? problemSeriesText(problem) : "",
     });
   }
-  if (refusedSamples > 0) {
+  if (refusedSamples + refusedExemplars > 0) {
     const text = haClustersText(clustersMax(limits));
     refusals.push({
       id: "tenant-too-many-ha-clusters",

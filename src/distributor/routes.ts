@@ -66,7 +66,7 @@ export function registerDistributorRoutes(
         });
         if (outcome.counts !== undefined) setWritten(reply, outcome.counts.written);
         if (outcome.status >= 300) throw errorOf(outcome);
-        return reply.code(outcome.status).send();
+        return reply.code(format === "2.0" && outcome.status === 200 ? 204 : outcome.status).send();
       },
     });
   }

@@ -24,12 +24,19 @@ export function withLabels(labels: Labels, added: Readonly<Record<string, string
   return kept.concat(more).sort((a, b) => compareText(a.name, b.name));
 }
 
-/** `up{job="x"}` as Prometheus prints it. */
+/** A label name as PromQL needs it: quoted unless it is a legacy name. */
+export function formatLabelName(name: string): string {
+  return /^[a-zA-Z_]\w*$/.test(name) ? name : JSON.stringify(name);
+}
+
+/** `up{job="x"}` or `{"http.requests", "k8s.pod"="x"}`, as Prometheus prints it. */
 export function formatLabels(labels: Labels): string {
-  const rest = labels.filter((label) => label.name !== METRIC_NAME);
-  const inner = rest.map((label) => `${label.name}=${JSON.stringify(label.value)}`).join(", ");
+  const inner = labels
+    .filter((label) => label.name !== METRIC_NAME)
+    .map((label) => `${formatLabelName(label.name)}=${JSON.stringify(label.value)}`);
   const name = labelValue(labels, METRIC_NAME);
-  return rest.length === 0 && name !== "" ? name : `${name}{${inner}}`;
+  if (!/^(?:[a-zA-Z_:][\w:]*)?$/.test(name)) return `{${[JSON.stringify(name), ...inner].join(", ")}}`;
+  return inner.length === 0 && name !== "" ? name : `${name}{${inner.join(", ")}}`;
 }
 
 /** Order of names, then values, label by label; a prefix comes first. */

@@ -118,7 +118,7 @@ test("good series are stored beside bad ones; the text has the first fault and t
   assert.equal(outcome.status, 400);
   assert.equal(
     outcome.message,
-    `received a series with an invalid label name: 'a-b', series: 'bad{a-b="c"}' (err-mimir-label-invalid). ` +
+    `received a series with an invalid label name: 'a-b', series: 'bad{"a-b"="c"}' (err-mimir-label-invalid). ` +
       "Rejected in this request: 2 samples of 1 series (missing-metric-name), 1 sample of 1 series (label-invalid), " +
       "1 sample of 1 series (too-far-in-future), 1 sample of 1 series (sample-duplicate-timestamp); stored: 3 samples.",
   );
@@ -231,7 +231,7 @@ test("an empty request is fine, and so is one without samples", async () => {
   assert.deepEqual(ingester.calls, []);
 });
 
-test("exemplars, histograms and metadata are counted as not stored", async () => {
+test("malformed exemplars, histograms and metadata get a 400 and are counted, and the float is stored", async () => {
   const { distributor, metric } = newFixture();
   const opaque = Uint8Array.of(1, 2, 3);
   const series = {
@@ -240,9 +240,10 @@ test("exemplars, histograms and metadata are counted as not stored", async () =>
     histograms: [opaque, opaque],
   };
   const body = compress(encodeWriteRequest({ timeseries: [series], metadata: [opaque] }));
-  assert.equal((await distributor.push("t", body)).status, 200);
+  const { status, storedSamples } = await distributor.push("t", body);
+  assert.deepEqual([status, storedSamples], [400, 1]);
   const user = "t";
-  const reason = "native_histograms_not_supported";
+  const reason = "invalid-native-histogram";
   assert.equal(await metric("cortex_discarded_samples_total", { user, reason }), 2);
   assert.equal(await metric("cortex_discarded_exemplars_total", { user }), 1);
   assert.equal(await metric("cortex_discarded_metadata_total", { user }), 1);

@@ -73,11 +73,11 @@ test("headers that are left out or say the same in other words", async () => {
 });
 
 test("415 for other formats and encodings, naming what is supported", async () => {
-  const text = /only remote write 1\.0 is supported.*application\/x-protobuf.*snappy/;
+  const text = /supported are .*snappy.*application\/x-protobuf.*WriteRequest.*write\.v2\.Request/;
   const want = { status: 415, text };
   await check(good, want, { "content-type": "application/json" });
   await check(good, want, {
-    "content-type": "application/x-protobuf;proto=io.prometheus.write.v2.Request",
+    "content-type": "application/x-protobuf;proto=io.prometheus.write.v3.Request",
   });
   await check(good, want, { "content-encoding": "gzip" });
 });

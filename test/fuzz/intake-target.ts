@@ -33,6 +33,8 @@ const LIMITS: IntakeLimits = {
   valueBytesMax: UNLIMITED,
   minTimeMs: -(2 ** 53),
   maxTimeMs: MAX_TIME_MS,
+  // intake-v2-target.ts checks histograms.
+  histograms: { mode: "ignore", bucketsMax: 0, reduces: false },
 };
 const TIGHT_LIMITS: IntakeLimits = {
   ...LIMITS,
@@ -89,9 +91,8 @@ export class IntakeTarget implements FuzzTarget {
       ...(this.#limits.ha === undefined ? {} : { ha: this.#limits.ha }),
     });
     assert.deepEqual(rows, twin.rows);
-    const { unknownToTable: _, ...counts } = answer.counts;
-    const { rows: __, ...twinCounts } = twin;
-    assert.deepEqual(counts, twinCounts);
+    const { rows: _, ...twinCounts } = twin;
+    assert.partialDeepStrictEqual(answer.counts, twinCounts);
     this.#checkMessages(answer);
     this.#checkMessages(this.#kernel.decode("strict", body.bytes, TIGHT_LIMITS));
     this.#checkCuts(body.bytes, generator);

@@ -13,6 +13,7 @@ import {
 } from "./histogram-targets.ts";
 import { IntakeTarget } from "./intake-target.ts";
 import { OtlpTarget } from "./otlp-target.ts";
+import { IntakeV2Target } from "./intake-v2-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
 import { Xor2Target } from "./xor2-target.ts";
@@ -20,6 +21,7 @@ import { Xor2Target } from "./xor2-target.ts";
 const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   intake: IntakeTarget,
   otlp: OtlpTarget,
+  "intake-v2": IntakeV2Target,
   "push-frame": PushFrameTarget,
   gossip: GossipTarget,
   xor2: Xor2Target,

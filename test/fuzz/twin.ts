@@ -53,7 +53,7 @@ export function twinDecode(body: Uint8Array, limits: TwinLimits): TwinAnswer {
 }
 
 /** Undefined for a series that is refused or has no samples. */
-function rowOf(series: TimeSeries, limits: TwinLimits): TwinRow | undefined {
+export function rowOf(series: TimeSeries, limits: TwinLimits): TwinRow | undefined {
   const labels = series.labels
     .filter(({ value }) => value.length > 0)
     .map(({ name, value }) => [Buffer.from(name), Buffer.from(value)] as const)

@@ -49,6 +49,20 @@ test("the bytes of the example, and of a frame without rows", () => {
   assert.equal(mustDecode(empty).seriesCount, 0);
 });
 
+test("the bytes of the example of version 2", () => {
+  const message = Buffer.from("0801 19000000000000f83f 5a021001 620102".replaceAll(" ", ""), "hex");
+  const batch = { ...EXAMPLE, histograms: { offsets: Uint32Array.of(0, 18, 18, 18), bytes: message } };
+  const hex = `4d4e50460200${EXAMPLE_HEX.slice(12, -8)}120000${message.toString("hex")}CRC`;
+  assert.equal(Buffer.from(encodePushFrame(batch)).toString("hex"), hex);
+  const frame = Buffer.from(hex, "hex");
+  const { histograms, ...rest } = mustDecode(frame);
+  assert.deepEqual(plainBatch(rest), plainBatch(EXAMPLE));
+  assert.deepEqual(histograms, batch.histograms);
+  const withLength = (length: number) => decodePushFrame(resealed(frame.fill(length, 88, 89)));
+  assert.deepEqual(withLength(17), { malformed: "bytes are left over", offsetBytes: 108 });
+  assert.deepEqual(withLength(19), { malformed: "the histogram lengths exceed the frame", offsetBytes: 91 });
+});
+
 test("a batch comes back as it was, and its header says how much it holds", () => {
   fc.assert(
     fc.property(frameRows, fc.nat(7), (rows, shift) => {
@@ -81,8 +95,8 @@ test("what is wrong with a frame is said, with its place", () => {
   const cases: readonly [Uint8Array, RegExp, number][] = [
     [good.subarray(0, 23), /^23 bytes are too few/, 0],
     [changed(0, 0), /does not begin with "MNPF"/, 0],
-    [changed(4, 2), /^version 2 is unknown, only 1 is/, 4],
-    [changed(6, 4), /^unknown flags 4/, 6],
+    [changed(4, 3), /^version 3 is unknown, only 1 and 2 are/, 4],
+    [changed(6, 8), /^unknown flags 8/, 6],
     [changed(6, 1), /^one sample each, but 2 series and 3 samples/, 8],
     [changed(8, 0xff, 0xff, 0xff, 0xff), /^4294967295 series, 3 samples .* do not fit into 92 /, 8],
     [changed(12, 0xff, 0xff, 0xff, 0xff), /4294967295 samples .* do not fit/, 8],

@@ -196,7 +196,7 @@ export const writeLimits = {
   nameValidationScheme: choice(["legacy", "utf8"], {
     yaml: "limits.name_validation_scheme",
     flag: "validation.name-validation-scheme",
-    default: "legacy",
+    default: "utf8",
     doc: "`legacy`: metric and label names of letters, digits and `_` (`:` in metrics). `utf8`: any text.",
   }),
   separateMetricsGroupLabel: text({

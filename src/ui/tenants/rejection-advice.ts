@@ -11,6 +11,7 @@ const FIX_SENDER: Advice = {
   text: "No setting allows this: fix or drop the series at the sender.",
 };
 const LATE: Advice = { limits: ["out_of_order_time_window"] };
+const BUCKETS: Advice = { limits: ["max_native_histogram_buckets"] };
 const CREDENTIALS: Advice = { flag: "auth.credentials-file" };
 const TOO_LARGE: Advice = { flag: "distributor.max-recv-msg-size" };
 const TENANT_HEADER: Advice = { text: "The sender must name one valid tenant in X-Scope-OrgID." };
@@ -52,9 +53,22 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "max-metadata-per-user": { limits: ["max_global_metadata_per_user"] },
     "max-metadata-per-metric": { limits: ["max_global_metadata_per_metric"] },
     "ingester-max-metadata-size": { flag: "ingester.max-metadata-size" },
+    "symbol-reference-invalid": FIX_SENDER,
+    "malformed-message": FIX_SENDER,
+    "request-too-many-items": { text: "The sender must send smaller batches." },
+    "max-native-histogram-buckets": {
+      limits: ["max_native_histogram_buckets", "reduce_native_histogram_over_max_buckets"],
+    },
+    "not-reducible-native-histogram": BUCKETS,
+    "native-histogram-custom-buckets-not-reducible": BUCKETS,
+    "invalid-native-histogram-schema": FIX_SENDER,
+    "native-histograms-disabled": { limits: ["native_histograms_ingestion_enabled"] },
+    "native-histograms-await-upgrade": {
+      text: "Upgrade the members that the message names, or forget them on their ring page.",
+    },
     "body-too-large": TOO_LARGE,
     "distributor-max-write-message-size": TOO_LARGE,
-    "unsupported-media-type": { text: "The sender must use remote write 1.0." },
+    "unsupported-media-type": { text: "The sender must use remote write 1.0 or 2.0, with snappy." },
     "no-org-id": TENANT_HEADER,
     "invalid-tenant": TENANT_HEADER,
     unauthenticated: CREDENTIALS,
@@ -69,5 +83,5 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
 export function adviceFor(reason: string): Advice {
   const [, component, limit] = /^(ingester|distributor)-(max-.+)$/.exec(reason) ?? [];
   const ofInstance = limit === undefined ? {} : { flag: `${component}.instance-limits.${limit}` };
-  return ADVICE.get(reason) ?? ofInstance;
+  return ADVICE.get(reason) ?? (reason.startsWith("native-histogram-") ? FIX_SENDER : ofInstance);
 }

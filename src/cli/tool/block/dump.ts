@@ -1,5 +1,6 @@
 /** `muninn tool block dump`: the text of `promtool tsdb dump`, so that the two can be compared. */
 import { OpError } from "../../../base/errors.ts";
+import { formatLabelName } from "../../../model/labels.ts";
 import { quoteGo } from "../../../promql/syntax/go-text.ts";
 import { badData } from "../../../query/errors.ts";
 import { parseMatcherSets } from "../../../query/planning.ts";
@@ -71,7 +72,7 @@ function labelText(set: EncodedSeriesSet, series: number): string {
   const end = set.labelOffsets[series + 1] as number;
   for (let label = set.labelOffsets[series] as number; label < end; label++) {
     const name = text(set.labels[2 * label] as number);
-    parts.push(`${name}=${quoteGo(text(set.labels[2 * label + 1] as number))}`);
+    parts.push(`${formatLabelName(name)}=${quoteGo(text(set.labels[2 * label + 1] as number))}`);
   }
   return `{${parts.join(", ")}}`;
 }

@@ -1,0 +1,202 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Registry } from "prom-client";
+import { OpError } from "../../src/base/errors.ts";
+import { DirectStore } from "../../src/distributor/direct-store.ts";
+import { Distributor } from "../../src/distributor/distributor.ts";
+import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
+import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
+import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
+import { RESET_HINT } from "../../src/model/histogram.ts";
+import type { SeriesBatch } from "../../src/rpc/ingester.ts";
+import { asInOrderFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
+import { IngesterFixture } from "../ingester/ingester-fixture.ts";
+import { histogram } from "../testkit/histograms.ts";
+import { compress } from "../testkit/remote-write.ts";
+import {
+  bodyV1,
+  bodyV2,
+  METRIC_TYPE,
+  messageV1,
+  messageV2,
+  requestV2,
+  type SentSeries,
+} from "../testkit/remote-write-v2.ts";
+import { newFixture } from "./fixture.ts";
+import { Recording } from "./recording-fixture.ts";
+
+const NOW = 1_700_000_000_000;
+const GOOD = histogram({ schema: 3, zeroThreshold: 0.5, positiveBuckets: [1, 2], sum: 3 });
+const EXEMPLAR = { labels: { trace_id: "abc" }, value: 1, timestamp: NOW };
+
+function float(name: string, more: Partial<SentSeries> = {}): SentSeries {
+  return { labels: { __name__: name }, samples: [[NOW, 1]], ...more };
+}
+
+/** 2 floats, 1 histogram and 3 exemplars. */
+function mixed(labels: Record<string, string> = {}): SentSeries[] {
+  return [
+    { labels: { __name__: "f", ...labels }, samples: [[NOW - 1, 1], [NOW, 2]] },
+    { labels: { __name__: "h", ...labels }, samples: [[NOW, GOOD]], exemplars: [EXEMPLAR] },
+    { labels: { __name__: "f", ...labels }, exemplars: [EXEMPLAR, EXEMPLAR] },
+  ];
+}
+
+test("the headers say what was accepted, on success and on every kind of error", async () => {
+  const recording = new Recording({ maxRecvMsgSizeBytes: 5000 });
+  const check = async (body: Buffer, status: number, written: string, headers = {}) => {
+    const answer = await recording.post("2.0", body, headers);
+    assert.deepEqual([answer.status, answer.written], [status, written], answer.text);
+  };
+  const body = bodyV2(...mixed());
+  await check(body, 204, "2,1,3");
+  await check(bodyV2(), 204, "0,0,0");
+  await check(bodyV2(...mixed(), ...mixed({ "": "no name" })), 400, "2,1,3");
+  const late = { reason: "sample-out-of-order", seriesIndex: 0, timestampMs: NOW } as const;
+  recording.rejected = [{ ...late, count: 2, histograms: 1 }];
+  await check(body, 400, "1,0,3");
+  await check(Buffer.from("garbage"), 400, "0,0,0");
+  await check(Buffer.alloc(5001), 413, "0,0,0");
+  await check(body, 415, "0,0,0", { "content-encoding": "zstd" });
+  await check(body, 400, "0,0,0", { "x-scope-orgid": ".." });
+  recording.extrasOutcome = () => {
+    throw new OpError("unavailable", "no ingester takes exemplars");
+  };
+  await check(body, 503, "2,1,0");
+  recording.failure = new OpError("unavailable", "the disk is full");
+  await check(body, 503, "0,0,0");
+  recording.base.setLimits({ ingestionRate: 1, ingestionBurstSize: 5 });
+  await check(body, 429, "0,0,0", { "x-scope-orgid": "limited" });
+  assert.equal((await recording.post("1.0", bodyV1())).written, ",,");
+});
+
+test("what HA deduplication and relabelling drop is accepted; a cluster too many is not", async () => {
+  const recording = new Recording();
+  const push = async (...all: SentSeries[]) => {
+    const { status, written } = await recording.post("2.0", bodyV2(...all));
+    return [status, written, recording.extras.splice(0)[0]?.exemplars.length];
+  };
+  const of = (cluster: string, replica: string) => mixed({ cluster, __replica__: replica });
+  recording.base.setLimits({ haMaxClusters: 1 });
+  assert.deepEqual(await push(...of("c", "a")), [204, "2,1,3", 3]);
+  assert.deepEqual(await push(...of("c", "b")), [202, "2,1,3", undefined]);
+  assert.deepEqual(await push(of("c", "b")[2]!), [204, "0,0,2", undefined]);
+  assert.deepEqual(await push(...of("c", "a"), ...of("d", "a")), [400, "2,1,3", 3]);
+  assert.deepEqual((await push(of("d", "a")[2]!)).slice(0, 2), [400, "0,0,0"]);
+  const drop = { action: "drop", sourceLabels: ["__name__"], regex: "h" };
+  recording.base.setLimits({ metricRelabelConfigs: [{ ...RULE, ...drop }] as never });
+  assert.deepEqual(await push(...mixed()), [204, "2,1,3", 2]);
+});
+
+const RULE = { separator: ";", targetLabel: "", replacement: "$1", modulus: 0 };
+
+test("a bad symbol reference costs its series or exemplar alone", async () => {
+  const recording = new Recording();
+  const check = async (change: object, written: string, cause: RegExp) => {
+    const { symbols, series } = requestV2([float("bad"), float("good")]);
+    const body = compress(messageV2({ symbols, series: [{ ...series[0], ...change }, series[1]] }));
+    const answer = await recording.post("2.0", body);
+    assert.deepEqual([answer.status, answer.written], [400, written], answer.text);
+    assert.match(answer.text, cause);
+    assert.match(answer.text, /err-mimir-symbol-reference-invalid/);
+  };
+  await check({ refs: [1, 2, 3, 4] }, "1,0,0", /symbol 4, but the request has 4 symbols, series: 'bad\{good="\?"\}'/);
+  await check({ refs: [1, 2 ** 32 - 1] }, "1,0,0", /symbol 4294967295/);
+  await check({ refs: [1, 2, 3] }, "1,0,0", /odd number of label references \(3\)/);
+  await check({ metadata: { help: 9 } }, "1,0,0", /symbol 9/);
+  assert.deepEqual(Object.keys(recording.stored), ["good"]);
+  await check({ exemplars: [{ refs: [1, 9] }, { refs: [1] }, { refs: [1, 2] }] }, "2,0,1", /exemplars .* count: 2/);
+  assert.deepEqual(await recording.discarded("exemplars"), { symbol_reference_invalid: 2 });
+});
+
+test("a body that cannot be read as a whole gets a 400 with the cause", async () => {
+  const recording = new Recording({ maxRecvMsgSizeBytes: 200_000 });
+  const request = requestV2([float("m", { labels: { __name__: "m", a: "x".repeat(1000) } })]);
+  const cases = [
+    ["2.0", messageV1([float("m")]), /not a remote write 2.0 request, but has the fields of 1.0/],
+    ["1.0", messageV2(request), /not a remote write 1.0 request, but has the fields of 2.0/],
+    ["2.0", messageV2(request).subarray(0, -1), /2.0 request: malformed protobuf in the field at byte \d+/],
+    ["2.0", messageV2({ ...request, symbols: request.symbols.slice(1) }), /first symbol must be the empty string/],
+    ["2.0", messageV2({ symbols: Array(70_000).fill("") }), /too many symbols/],
+    ["2.0", messageV2({ ...request, series: Array(300).fill(request.series[0]) }), /symbols are resolved .*max-recv-msg-size/],
+  ] as const;
+  for (const [version, message, cause] of cases) {
+    const { status, text } = await recording.post(version, compress(message));
+    assert.equal(status, 400);
+    assert.match(text, cause);
+  }
+  assert.deepEqual(recording.stored, {});
+});
+
+test("refusals of the store of exemplars join the response, after the samples are stored", async () => {
+  const recording = new Recording();
+  recording.extrasOutcome = () => {
+    assert.ok("h" in recording.stored);
+    const refusal = { id: "exemplar-labels-missing", samples: 0, text: "no labels.", example: "h" } as const;
+    const discarded = [{ kind: "exemplars", reason: "exemplar_labels_missing", count: 1 }] as const;
+    return { ...NO_EXTRAS, exemplarsWritten: 2, refusals: [refusal], discarded };
+  };
+  const answer = await recording.post("2.0", bodyV2(...mixed()));
+  assert.deepEqual(answer, { status: 400, text: "no labels. Stored: 3 samples.\n", written: "2,1,2" });
+  assert.deepEqual(await recording.discarded("exemplars"), { exemplar_labels_missing: 1 });
+});
+
+test("a created timestamp gives one zero, of the series' own kind", async () => {
+  const recording = new Recording();
+  const created = NOW - 5000;
+  const gauge = { type: METRIC_TYPE.gauge, help: "", unit: "" };
+  const body = bodyV2(
+    float("f", { created }),
+    float("h", { created, samples: [[NOW, GOOD]] }),
+    float("gauge", { created, metadata: gauge }),
+    float("gauge_histogram", { created, samples: [[NOW, { ...GOOD, resetHint: RESET_HINT.gauge }]] }),
+    float("not_before", { created: NOW }),
+    float("old", { created: NOW - 2 * 3_600_000 }),
+  );
+  for (let i = 0; i < 2; i++) assert.equal((await recording.post("2.0", body)).written, "4,2,0");
+  const zero = histogram({ schema: 3, zeroThreshold: 0.5, resetHint: RESET_HINT.reset });
+  assert.deepEqual(recording.zeros, { f: [[created, 0]], h: [[created, zero]] });
+  await recording.post("2.0", bodyV2(float("f", { created: NOW + 1, samples: [[NOW + 2, 1]] })));
+  assert.deepEqual(recording.zeros["f"], [[created, 0], [NOW + 1, 0]]);
+
+  recording.base.setLimits({ createdTimestampZeroIngestionEnabled: false });
+  await recording.post("2.0", bodyV2(float("off", { created })));
+  await recording.post("1.0", bodyV1(float("version_1", { created })));
+  await recording.distributor.push("t", messageV1([float("translated", { created })]), { format: "1.0-uncompressed" });
+  assert.deepEqual(Object.keys(recording.zeros), ["f", "h", "translated"]);
+});
+
+test("the retry of a failed push brings its zeros and metadata again", async () => {
+  const recording = new Recording();
+  const metadata = { type: METRIC_TYPE.counter, help: "h", unit: "" };
+  const body = bodyV2(float("f", { created: NOW - 1, metadata }));
+  recording.failure = new OpError("unavailable", "the disk is full");
+  assert.equal((await recording.post("2.0", body)).status, 503);
+  recording.failure = undefined;
+  for (let i = 0; i < 2; i++) assert.equal((await recording.post("2.0", body)).status, 204);
+  assert.deepEqual(recording.zeros, { f: [[NOW - 1, 0]] });
+  assert.deepEqual(recording.extras.map((one) => one.metadata.length), [1]);
+});
+
+test("an ingester takes a zero only in order, also within the out-of-order window", async () => {
+  for (const isFramed of [false, true]) {
+    const fixture = await IngesterFixture.start();
+    const { dependencies, clock } = newFixture();
+    const push = (tenant: string, batch: SeriesBatch) => {
+      if (!isFramed) return fixture.ingester.push(tenant, batch);
+      const frame = encodePushFrame(batch);
+      return fixture.ingester.pushFrame(tenant, batch.isInOrderOnly ? asInOrderFrame(frame) : frame);
+    };
+    const registry = new Registry();
+    const metrics = newReplicationMetrics(registry);
+    const store = new DirectStore({ ingester: { push }, clock, metrics, remoteTimeoutMs: 1 });
+    const distributor = new Distributor(DISTRIBUTOR_DEFAULTS, { ...dependencies, registry, store });
+    for (const [created, at] of [[10, 20], [15, 30], [31, 40]] as const) {
+      const body = bodyV2(float("f", { created: NOW + created, samples: [[NOW + at, at]] }));
+      assert.equal((await distributor.push("t", body, { format: "2.0" })).status, 200);
+    }
+    const expected = [[10, 0], [20, 20], [30, 30], [31, 0], [40, 40]].map(([at = 0, value]) => [NOW + at, value]);
+    assert.deepEqual(Object.values(await fixture.read("t")), [expected]);
+    assert.doesNotMatch(await fixture.registry.metrics(), /samples_failures_total\{.*\} [1-9]/);
+  }
+});
