@@ -19,7 +19,10 @@ before(async () => {
   folder = await temporaryFolder("bad-input");
   muninn = await Muninn.start({
     dataDirectory: folder.path,
-    flags: ["-ingester.max-global-series-per-user=1000"],
+    flags: [
+      "-ingester.max-global-series-per-user=1000",
+      "-validation.name-validation-scheme=legacy",
+    ],
   });
 });
 
@@ -116,10 +119,10 @@ describe("bodies", () => {
     check(await push(GOOD, { "content-encoding": "br" }), 415, /content.encoding/i);
     check(
       await push(GOOD, {
-        "content-type": "application/x-protobuf;proto=io.prometheus.write.v2.Request",
+        "content-type": "application/x-protobuf;proto=io.prometheus.write.v3.Request",
       }),
       415,
-      /io\.prometheus\.write\.v2/,
+      /io\.prometheus\.write\.v3/,
     );
   });
 });

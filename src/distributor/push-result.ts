@@ -40,7 +40,10 @@ export function outcomeOf(
   rowText: (row: number) => string,
 ): PushOutcome {
   const [problem] = intake.problems;
-  const lostSamples = rejected.length > 0 || problem !== undefined || intake.refusedSamples + intake.refusedExemplars > 0;
+  const lostSamples =
+    rejected.length > 0 ||
+    problem !== undefined ||
+    intake.refusedSamples + intake.refusedExemplars > 0;
   if (!lostSamples && extras.refusals.length === 0) {
     return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
   }
@@ -64,16 +67,13 @@ export function countsOf(intake: Intake, { rejected, extras }: Stored): PushCoun
   const accepted =
     intake.rowSamples + counts.droppedSamples - intake.refusedSamples - rejectedSamples;
   const rowHistograms = counts.rowHistograms - intake.refusedHistograms;
-  const rowFloats = intake.rowSamples - intake.refusedSamples - rowHistograms;
-  // An ingester of release 06bb0de does not say how many were histograms, and gets none.
-  const told = sum(rejected, ({ histograms }) => histograms ?? 0);
-  const rejectedHistograms = Math.min(rowHistograms, Math.max(told, rejectedSamples - rowFloats));
-  const histograms = rowHistograms + counts.droppedHistograms - rejectedHistograms;
+  const rejectedHistograms = sum(rejected, ({ histograms }) => histograms ?? 0);
+  const histograms = Math.max(0, rowHistograms - rejectedHistograms) + counts.droppedHistograms;
   return {
     storedSamples: intake.samples - rejectedSamples,
     refusedSamples: counts.samples + counts.histograms - counts.ignoredHistograms - accepted,
     written: {
-      samples: accepted - histograms,
+      samples: Math.max(0, accepted - histograms),
       histograms,
       exemplars: extras.exemplarsWritten + counts.droppedExemplars + intake.dedupedExemplars,
     },

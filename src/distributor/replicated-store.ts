@@ -7,6 +7,7 @@
  * a little later within the same timeout, then also of replicas that are left alone because they failed lately: a rolling restart
  * is nobody's error. Storing the same sample twice does no harm.
  */
+import type { Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { hasCapability } from "../ring/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
@@ -16,6 +17,7 @@ import type { PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
 import { asFailoverFrame, asInOrderFrame, hasHistograms } from "../wire/push-frame.ts";
 import { mustKnow, renumbered } from "./direct-store.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
+import { mergeRejections, type ReplicaAnswer } from "./merge-rejections.ts";
 import type { ReplicationMetrics } from "./metrics.ts";
 import { planReplicas, type Target } from "./replica-plan.ts";
 import { type DecodedPush, FINAL_REFUSALS, type PlacedRows, type RowStore } from "./row-store.ts";
@@ -34,6 +36,8 @@ export interface ReplicatedStoreDependencies extends LastSamplesDependencies {
 const RETRY_AFTER_MS = [100, 400];
 /** An attempt that has less time than this is not begun. */
 const ATTEMPT_MS_MIN = 100;
+/** How long a push with rejected samples waits for the replicas beyond the quorum, to count those samples exactly. */
+const COUNTING_MS_MAX = 100;
 
 type Attempt =
   | { readonly outcome: "stored"; readonly rejected: readonly RejectedSamples[] }
@@ -82,17 +86,31 @@ export class ReplicatedStore implements RowStore {
     const shared = push.isFailover ? shareLastSamples(push, rows, plan, this.#deps) : undefined;
     const quorum = new WriteQuorum(plan.groups);
     const unanswered = new Set(plan.targets);
+    const answers: ReplicaAnswer[] = [];
+    let counting: Timer | undefined;
     return new Promise((resolve) => {
+      const refuse = (decisive: readonly RejectedSamples[]): void => {
+        counting?.cancel();
+        const rejected = mergeRejections(decisive, answers, plan.groups.length);
+        resolve({ outcome: "stored", rejected });
+      };
       const settle = (target: Target, failure: Failure | undefined): void => {
         // It answers after the time is over: its rows count for nothing any more.
         if (!unanswered.delete(target)) return;
         if (unanswered.size === 0) timer.cancel();
         if (failure === undefined) quorum.succeeded(target.groups);
         else quorum.failed(target.groups, failure.error ? "server" : "client", failure);
+        if (failure?.error === undefined) {
+          answers.push({ groups: target.groups.length, rejected: failure?.rejected ?? [] });
+        }
         const { verdict } = quorum;
         if (verdict.outcome === "stored") resolve({ outcome: "stored", rejected: [] });
         else if (verdict.outcome === "refused" || verdict.outcome === "failed") {
-          resolve(attemptOf(verdict.cause as Failure));
+          const cause = verdict.cause as Failure;
+          const { rejected } = cause;
+          if (rejected === undefined || frames.size === 1) resolve(attemptOf(cause));
+          else if (unanswered.size === 0) refuse(rejected);
+          else counting ??= this.#deps.clock.after(COUNTING_MS_MAX, () => refuse(rejected));
         }
       };
       const timer = this.#deps.clock.after(timeoutMs, () => {

@@ -376,8 +376,7 @@ export class Ingester implements LocalIngester {
   }
 
   #rejected(refusal: Refusal, limits: Limits): RejectedSamples {
-    const { reason, count, seriesIndex, timestampMs } = refusal;
-    const common = { count, seriesIndex, timestampMs };
+    const { reason, ...common } = refusal;
     if (reason === "sample-timestamp-too-old") {
       return { reason, ...common, limit: limits.outOfOrderTimeWindowMs };
     }

@@ -35,7 +35,8 @@ export function formatLabels(labels: Labels): string {
     .filter((label) => label.name !== METRIC_NAME)
     .map((label) => `${formatLabelName(label.name)}=${JSON.stringify(label.value)}`);
   const name = labelValue(labels, METRIC_NAME);
-  if (!/^(?:[a-zA-Z_:][\w:]*)?$/.test(name)) return `{${[JSON.stringify(name), ...inner].join(", ")}}`;
+  if (!/^(?:[a-zA-Z_:][\w:]*)?$/.test(name))
+    return `{${[JSON.stringify(name), ...inner].join(", ")}}`;
   return inner.length === 0 && name !== "" ? name : `${name}{${inner.join(", ")}}`;
 }
 

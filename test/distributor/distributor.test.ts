@@ -86,7 +86,8 @@ test("an id that stays unknown with its labels is a failure", async () => {
 });
 
 test("good series are stored beside bad ones; the text has the first fault and the sums", async () => {
-  const { distributor, ingester, metric } = newFixture();
+  const { distributor, ingester, metric, setLimits } = newFixture();
+  setLimits({ nameValidationScheme: "legacy" });
   const outcome = await distributor.push(
     "t",
     writeBody(
@@ -143,6 +144,7 @@ test("good series are stored beside bad ones; the text has the first fault and t
 
 test("each rule has its id, and limits name their flag", async () => {
   const { distributor, clock, setLimits } = newFixture();
+  setLimits({ nameValidationScheme: "legacy" });
   const check = async (series: ReturnType<typeof wireSeries>, want: RegExp): Promise<void> => {
     const outcome = await distributor.push("t", writeBody(series));
     assert.equal(outcome.status, 400);

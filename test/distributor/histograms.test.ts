@@ -26,25 +26,68 @@ test("an invalid histogram gets a 400 with its cause, and everything else is sto
     [{ ...GOOD, schema: 9 }, "invalid-native-histogram-schema", /the schema 9/],
     [{ ...GOOD, schema: -5 }, "invalid-native-histogram-schema", /the schema -5/],
     [{ ...GOOD, count: 4 }, "native-histogram-count-mismatch", /hold 3 .* count is 4/],
-    [{ ...GOOD, count: 2, sum: Number.NaN }, "native-histogram-count-not-big-enough", /hold 3 .* count of 2/],
-    [histogram({ negativeBuckets: [2, -1] }), "native-histogram-negative-bucket-count", /count is -1/],
-    [histogram({ isFloat: true, positiveBuckets: [-0.5] }), "native-histogram-negative-bucket-count", /is -0.5/],
-    [{ ...GOOD, positiveSpans: spans([-3, 1], [-1, 1]) }, "native-histogram-span-negative-offset", /span 2 .* -1/],
-    [{ ...GOOD, positiveSpans: spans([0, 3]) }, "native-histogram-spans-buckets-mismatch", /need 3 .* has 2/],
-    [{ ...GOOD, negativeSpans: spans([0, 2 ** 32 - 1]) }, "native-histogram-spans-buckets-mismatch", /need 4294967295/],
-    [{ ...GOOD, positiveSpans: spans([2 ** 31 - 1, 2]) }, "native-histogram-invalid", /index out of range/],
-    [{ ...GOOD, customValues: [1] }, "native-histogram-invalid", /exponential schema and custom bounds/],
+    [
+      { ...GOOD, count: 2, sum: Number.NaN },
+      "native-histogram-count-not-big-enough",
+      /hold 3 .* count of 2/,
+    ],
+    [
+      histogram({ negativeBuckets: [2, -1] }),
+      "native-histogram-negative-bucket-count",
+      /count is -1/,
+    ],
+    [
+      histogram({ isFloat: true, positiveBuckets: [-0.5] }),
+      "native-histogram-negative-bucket-count",
+      /is -0.5/,
+    ],
+    [
+      { ...GOOD, positiveSpans: spans([-3, 1], [-1, 1]) },
+      "native-histogram-span-negative-offset",
+      /span 2 .* -1/,
+    ],
+    [
+      { ...GOOD, positiveSpans: spans([0, 3]) },
+      "native-histogram-spans-buckets-mismatch",
+      /need 3 .* has 2/,
+    ],
+    [
+      { ...GOOD, negativeSpans: spans([0, 2 ** 32 - 1]) },
+      "native-histogram-spans-buckets-mismatch",
+      /need 4294967295/,
+    ],
+    [
+      { ...GOOD, positiveSpans: spans([2 ** 31 - 1, 2]) },
+      "native-histogram-invalid",
+      /index out of range/,
+    ],
+    [
+      { ...GOOD, customValues: [1] },
+      "native-histogram-invalid",
+      /exponential schema and custom bounds/,
+    ],
     [custom({ positiveSpans: spans([-1, 2]) }), "native-histogram-span-negative-offset", /span 1/],
-    [custom({ positiveSpans: spans([2, 2]) }), "native-histogram-custom-buckets-mismatch", /2 custom bounds .* 4 buckets/],
+    [
+      custom({ positiveSpans: spans([2, 2]) }),
+      "native-histogram-custom-buckets-mismatch",
+      /2 custom bounds .* 4 buckets/,
+    ],
     [custom({ customValues: [2, 2] }), "native-histogram-custom-buckets-invalid", /2 follows 2/],
-    [custom({ customValues: [1, Number.NaN] }), "native-histogram-custom-buckets-invalid", /NaN follows 1/],
+    [
+      custom({ customValues: [1, Number.NaN] }),
+      "native-histogram-custom-buckets-invalid",
+      /NaN follows 1/,
+    ],
     [custom({ customValues: [1, Infinity] }), "native-histogram-custom-buckets-infinite", /\+Inf/],
     [custom({ zeroCount: 1 }), "native-histogram-invalid", /a zero bucket/],
     [custom({ zeroThreshold: 0.1 }), "native-histogram-invalid", /a zero bucket/],
     [custom({ negativeBuckets: [1] }), "native-histogram-invalid", /negative buckets/],
     [Uint8Array.of(1, 2, 3), "native-histogram-invalid", /malformed/],
   ];
-  for (const [version, body] of [["1.0", bodyV1], ["2.0", bodyV2]] as const) {
+  for (const [version, body] of [
+    ["1.0", bodyV1],
+    ["2.0", bodyV2],
+  ] as const) {
     const { distributor, stored } = new Recording();
     for (const [bad, id, cause] of cases) {
       const sent = body(series([NOW - 1, bad], [NOW, GOOD], [NOW + 1, bad]), FLOAT);
@@ -53,7 +96,10 @@ test("an invalid histogram gets a 400 with its cause, and everything else is sto
       assert.match(message, cause);
       const end = `series: 'h' (err-mimir-${id}). Rejected in this request: 2 samples of 1 series (${id}); stored: 2 samples.`;
       assert.ok(message.endsWith(end), message);
-      assert.deepEqual([stored["h"]?.splice(0), stored["f"]?.splice(0)], [[[NOW, GOOD]], [[NOW, 1]]]);
+      assert.deepEqual(
+        [stored["h"]?.splice(0), stored["f"]?.splice(0)],
+        [[[NOW, GOOD]], [[NOW, 1]]],
+      );
     }
   }
 });
@@ -75,10 +121,25 @@ test("what Prometheus takes for valid is stored", async () => {
 test("floats and histograms of one series are merged by time, and duplicates and future ones fall out", async () => {
   const { distributor, stored } = new Recording();
   const other = histogram({ positiveBuckets: [9] });
-  const sent = series([NOW, GOOD], [NOW + 1, 1], [NOW + 1, GOOD], [NOW + 2, other], [NOW + 3, 3], [2 * NOW, GOOD]);
+  const sent = series(
+    [NOW, GOOD],
+    [NOW + 1, 1],
+    [NOW + 1, GOOD],
+    [NOW + 2, other],
+    [NOW + 3, 3],
+    [2 * NOW, GOOD],
+  );
   const { message } = await distributor.push("t", bodyV1(sent));
-  assert.match(message, /\(too-far-in-future\), 1 sample of 1 series \(sample-duplicate-timestamp\); stored: 4/);
-  assert.deepEqual(stored["h"], [[NOW, GOOD], [NOW + 1, 1], [NOW + 2, other], [NOW + 3, 3]]);
+  assert.match(
+    message,
+    /\(too-far-in-future\), 1 sample of 1 series \(sample-duplicate-timestamp\); stored: 4/,
+  );
+  assert.deepEqual(stored["h"], [
+    [NOW, GOOD],
+    [NOW + 1, 1],
+    [NOW + 2, other],
+    [NOW + 3, 3],
+  ]);
 });
 
 test("the bucket limit reduces, or rejects and names its flag", async () => {
@@ -94,7 +155,10 @@ test("the bucket limit reduces, or rejects and names its flag", async () => {
   const check = async (one: Histogram, id: string) =>
     assert.match((await push(one)).message, new RegExp(`with 3 .*err-mimir-${id}${limit}`));
   await check({ ...wide, schema: -4 }, "not-reducible-native-histogram");
-  await check(custom({ positiveBuckets: [1, 1, 1] }), "native-histogram-custom-buckets-not-reducible");
+  await check(
+    custom({ positiveBuckets: [1, 1, 1] }),
+    "native-histogram-custom-buckets-not-reducible",
+  );
   base.setLimits({ reduceNativeHistogramOverMaxBuckets: false });
   await check(wide, "max-native-histogram-buckets");
   assert.deepEqual(await recording.discarded(), { max_native_histogram_buckets: 3 });
@@ -118,7 +182,10 @@ test("while the cluster has old members, histograms get a 400 that names them an
   const body = bodyV2(series([NOW, GOOD]), { ...FLOAT, created: NOW - 5 });
   const { status, text } = await recording.post("2.0", body);
   assert.equal(status, 400);
-  assert.match(text, /first: ingester i-1, compactor c-1; .*err-mimir-native-histograms-await-upgrade/);
+  assert.match(
+    text,
+    /first: ingester i-1, compactor c-1; .*err-mimir-native-histograms-await-upgrade/,
+  );
   assert.deepEqual([recording.stored, recording.zeros], [{ f: [[NOW, 1]] }, {}]);
   recording.oldMembers = [];
   assert.equal((await recording.post("2.0", body)).status, 204);
@@ -126,7 +193,10 @@ test("while the cluster has old members, histograms get a 400 that names them an
 });
 
 test("an old ingester that has just joined gets no histograms, and does not count for the quorum", async () => {
-  for (const [upgraded, status] of [[2, 200], [1, 503]] as const) {
+  for (const [upgraded, status] of [
+    [2, 200],
+    [1, 503],
+  ] as const) {
     const fixture = new ReplicaFixture();
     const instances = grow({ count: 3, tokenCount: 16 }).map((one, at) =>
       at < upgraded ? { ...one, versions: OWN_CAPABILITIES } : one,
@@ -152,8 +222,14 @@ test("a push in pieces stores what it does whole, without the standby of an HA p
       return [NOW - (30 - i) * 600_000, value] as const;
     });
   const ofPair = (replica: string) => ({ __name__: "ha", cluster: "c", __replica__: replica });
-  const sent = [ofPair("a"), ofPair("b"), { __name__: "m" }].map((labels, at) => ({ labels, samples: run(at) }));
-  for (const [format, body] of [["1.0", bodyV1], ["2.0", bodyV2]] as const) {
+  const sent = [ofPair("a"), ofPair("b"), { __name__: "m" }].map((labels, at) => ({
+    labels,
+    samples: run(at),
+  }));
+  for (const [format, body] of [
+    ["1.0", bodyV1],
+    ["2.0", bodyV2],
+  ] as const) {
     for (const frameBytesMax of [400, 2 ** 30]) {
       const { distributor, stored, frameSizes } = new Recording({ frameBytesMax });
       assert.equal((await distributor.push("t", body(...sent), { format })).status, 200);

@@ -39,7 +39,7 @@ test("a push in pieces stores and answers what it does whole, a day of backfill 
   const body = writeBody(
     namedSeries("ha", { cluster: "c", __replica__: "elected" }, day(1)),
     namedSeries("ha", { cluster: "c", __replica__: "standby" }, day(2)),
-    namedSeries("not valid", {}, day(3)),
+    namedSeries("invalid", { "": "no name" }, day(3)),
     ...Array.from({ length: 20 }, (_, i) => namedSeries(`m${i}`, {}, day(i).slice(i))),
     namedSeries("m7", {}, [[NOW, -1]]),
   );

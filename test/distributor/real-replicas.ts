@@ -25,18 +25,18 @@ export class RealReplicas implements AsyncDisposable {
   readonly clock = this.#base.clock;
   readonly ingesters = new Map<string, IngesterFixture>();
   readonly #limits: Limits;
-  #distributor: Distributor;
+  distributor: Distributor;
   #view: RingView | undefined;
   readonly #ring = { shard: () => must(this.#view, "a ring was set"), changed: async () => false };
 
   constructor(limits: Partial<Limits> = {}) {
     this.#limits = { ...defaultConfig().limits, outOfOrderTimeWindowMs: 1_800_000, ...limits };
-    this.#distributor = this.#newDistributor();
+    this.distributor = this.#newDistributor();
   }
 
   /** With an empty key-value store, as after a restart of all processes. */
   restartDistributor(): void {
-    this.#distributor = this.#newDistributor(NOW_MS - 86_400_000);
+    this.distributor = this.#newDistributor(NOW_MS - 86_400_000);
   }
 
   #newDistributor(storedSinceMs = this.clock.nowMs()): Distributor {
@@ -79,7 +79,7 @@ export class RealReplicas implements AsyncDisposable {
 
   /** Also waits for the replica that the quorum does not need. */
   async push(series: readonly TimeSeries[], waitMs = 20): Promise<PushOutcome> {
-    const pushed = this.#distributor.push("t", writeBody(...series));
+    const pushed = this.distributor.push("t", writeBody(...series));
     await this.clock.advance(waitMs);
     return await pushed;
   }

@@ -65,7 +65,12 @@ export class Recording {
   /** `written`: the headers for samples, histograms and exemplars. */
   async post(version: "1.0" | "2.0", payload: Buffer, more: Record<string, string> = {}) {
     const headers = { "x-scope-orgid": "t", "content-type": CONTENT_TYPES[version], ...more };
-    const response = await this.#server.app.inject({ method: "POST", url: "/api/v1/push", payload, headers });
+    const response = await this.#server.app.inject({
+      method: "POST",
+      url: "/api/v1/push",
+      payload,
+      headers,
+    });
     const written = ["samples", "histograms", "exemplars"]
       .map((kind) => response.headers[`x-prometheus-remote-write-${kind}-written`])
       .join();
@@ -85,7 +90,10 @@ export class Recording {
     const unknown: number[] = [];
     for (let row = 0; row < batch.seriesCount; row++) {
       const id = batch.ids.subarray(16 * row, 16 * row + 16).join();
-      const labels = batch.labels?.bytes.subarray(batch.labels.offsets[row], batch.labels.offsets[row + 1]);
+      const labels = batch.labels?.bytes.subarray(
+        batch.labels.offsets[row],
+        batch.labels.offsets[row + 1],
+      );
       if (labels?.length) this.#names.set(id, formatLabels(decodeCanonicalLabels(labels)));
       const name = this.#names.get(id);
       const own = samples.slice(batch.sampleOffsets[row], batch.sampleOffsets[row + 1]);

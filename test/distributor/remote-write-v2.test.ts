@@ -8,9 +8,11 @@ import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
 import { RESET_HINT } from "../../src/model/histogram.ts";
+import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
 import type { SeriesBatch } from "../../src/rpc/ingester.ts";
 import { asInOrderFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
+import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { compress } from "../testkit/remote-write.ts";
 import {
@@ -23,6 +25,7 @@ import {
   type SentSeries,
 } from "../testkit/remote-write-v2.ts";
 import { newFixture } from "./fixture.ts";
+import { RealReplicas } from "./real-replicas.ts";
 import { Recording } from "./recording-fixture.ts";
 
 const NOW = 1_700_000_000_000;
@@ -36,7 +39,13 @@ function float(name: string, more: Partial<SentSeries> = {}): SentSeries {
 /** 2 floats, 1 histogram and 3 exemplars. */
 function mixed(labels: Record<string, string> = {}): SentSeries[] {
   return [
-    { labels: { __name__: "f", ...labels }, samples: [[NOW - 1, 1], [NOW, 2]] },
+    {
+      labels: { __name__: "f", ...labels },
+      samples: [
+        [NOW - 1, 1],
+        [NOW, 2],
+      ],
+    },
     { labels: { __name__: "h", ...labels }, samples: [[NOW, GOOD]], exemplars: [EXEMPLAR] },
     { labels: { __name__: "f", ...labels }, exemplars: [EXEMPLAR, EXEMPLAR] },
   ];
@@ -83,12 +92,10 @@ test("what HA deduplication and relabelling drop is accepted; a cluster too many
   assert.deepEqual(await push(of("c", "b")[2]!), [204, "0,0,2", undefined]);
   assert.deepEqual(await push(...of("c", "a"), ...of("d", "a")), [400, "2,1,3", 3]);
   assert.deepEqual((await push(of("d", "a")[2]!)).slice(0, 2), [400, "0,0,0"]);
-  const drop = { action: "drop", sourceLabels: ["__name__"], regex: "h" };
-  recording.base.setLimits({ metricRelabelConfigs: [{ ...RULE, ...drop }] as never });
+  const drop = { action: "drop", source_labels: ["__name__"], regex: "h" } as const;
+  recording.base.setLimits({ metricRelabelConfigs: [drop] });
   assert.deepEqual(await push(...mixed()), [204, "2,1,3", 2]);
 });
-
-const RULE = { separator: ";", targetLabel: "", replacement: "$1", modulus: 0 };
 
 test("a bad symbol reference costs its series or exemplar alone", async () => {
   const recording = new Recording();
@@ -100,12 +107,20 @@ test("a bad symbol reference costs its series or exemplar alone", async () => {
     assert.match(answer.text, cause);
     assert.match(answer.text, /err-mimir-symbol-reference-invalid/);
   };
-  await check({ refs: [1, 2, 3, 4] }, "1,0,0", /symbol 4, but the request has 4 symbols, series: 'bad\{good="\?"\}'/);
+  await check(
+    { refs: [1, 2, 3, 4] },
+    "1,0,0",
+    /symbol 4, but the request has 4 symbols, series: 'bad\{good="\?"\}'/,
+  );
   await check({ refs: [1, 2 ** 32 - 1] }, "1,0,0", /symbol 4294967295/);
   await check({ refs: [1, 2, 3] }, "1,0,0", /odd number of label references \(3\)/);
   await check({ metadata: { help: 9 } }, "1,0,0", /symbol 9/);
   assert.deepEqual(Object.keys(recording.stored), ["good"]);
-  await check({ exemplars: [{ refs: [1, 9] }, { refs: [1] }, { refs: [1, 2] }] }, "2,0,1", /exemplars .* count: 2/);
+  await check(
+    { exemplars: [{ refs: [1, 9] }, { refs: [1] }, { refs: [1, 2] }] },
+    "2,0,1",
+    /exemplars .* count: 2/,
+  );
   assert.deepEqual(await recording.discarded("exemplars"), { symbol_reference_invalid: 2 });
 });
 
@@ -115,10 +130,22 @@ test("a body that cannot be read as a whole gets a 400 with the cause", async ()
   const cases = [
     ["2.0", messageV1([float("m")]), /not a remote write 2.0 request, but has the fields of 1.0/],
     ["1.0", messageV2(request), /not a remote write 1.0 request, but has the fields of 2.0/],
-    ["2.0", messageV2(request).subarray(0, -1), /2.0 request: malformed protobuf in the field at byte \d+/],
-    ["2.0", messageV2({ ...request, symbols: request.symbols.slice(1) }), /first symbol must be the empty string/],
+    [
+      "2.0",
+      messageV2(request).subarray(0, -1),
+      /2.0 request: malformed protobuf in the field at byte \d+/,
+    ],
+    [
+      "2.0",
+      messageV2({ ...request, symbols: request.symbols.slice(1) }),
+      /first symbol must be the empty string/,
+    ],
     ["2.0", messageV2({ symbols: Array(70_000).fill("") }), /too many symbols/],
-    ["2.0", messageV2({ ...request, series: Array(300).fill(request.series[0]) }), /symbols are resolved .*max-recv-msg-size/],
+    [
+      "2.0",
+      messageV2({ ...request, series: Array(300).fill(request.series[0]) }),
+      /symbols are resolved .*max-recv-msg-size/,
+    ],
   ] as const;
   for (const [version, message, cause] of cases) {
     const { status, text } = await recording.post(version, compress(message));
@@ -132,12 +159,21 @@ test("refusals of the store of exemplars join the response, after the samples ar
   const recording = new Recording();
   recording.extrasOutcome = () => {
     assert.ok("h" in recording.stored);
-    const refusal = { id: "exemplar-labels-missing", samples: 0, text: "no labels.", example: "h" } as const;
+    const refusal = {
+      id: "exemplar-labels-missing",
+      samples: 0,
+      text: "no labels.",
+      example: "h",
+    } as const;
     const discarded = [{ kind: "exemplars", reason: "exemplar_labels_missing", count: 1 }] as const;
     return { ...NO_EXTRAS, exemplarsWritten: 2, refusals: [refusal], discarded };
   };
   const answer = await recording.post("2.0", bodyV2(...mixed()));
-  assert.deepEqual(answer, { status: 400, text: "no labels. Stored: 3 samples.\n", written: "2,1,2" });
+  assert.deepEqual(answer, {
+    status: 400,
+    text: "no labels. Stored: 3 samples.\n",
+    written: "2,1,2",
+  });
   assert.deepEqual(await recording.discarded("exemplars"), { exemplar_labels_missing: 1 });
 });
 
@@ -149,7 +185,10 @@ test("a created timestamp gives one zero, of the series' own kind", async () => 
     float("f", { created }),
     float("h", { created, samples: [[NOW, GOOD]] }),
     float("gauge", { created, metadata: gauge }),
-    float("gauge_histogram", { created, samples: [[NOW, { ...GOOD, resetHint: RESET_HINT.gauge }]] }),
+    float("gauge_histogram", {
+      created,
+      samples: [[NOW, { ...GOOD, resetHint: RESET_HINT.gauge }]],
+    }),
     float("not_before", { created: NOW }),
     float("old", { created: NOW - 2 * 3_600_000 }),
   );
@@ -157,12 +196,17 @@ test("a created timestamp gives one zero, of the series' own kind", async () => 
   const zero = histogram({ schema: 3, zeroThreshold: 0.5, resetHint: RESET_HINT.reset });
   assert.deepEqual(recording.zeros, { f: [[created, 0]], h: [[created, zero]] });
   await recording.post("2.0", bodyV2(float("f", { created: NOW + 1, samples: [[NOW + 2, 1]] })));
-  assert.deepEqual(recording.zeros["f"], [[created, 0], [NOW + 1, 0]]);
+  assert.deepEqual(recording.zeros["f"], [
+    [created, 0],
+    [NOW + 1, 0],
+  ]);
 
   recording.base.setLimits({ createdTimestampZeroIngestionEnabled: false });
   await recording.post("2.0", bodyV2(float("off", { created })));
   await recording.post("1.0", bodyV1(float("version_1", { created })));
-  await recording.distributor.push("t", messageV1([float("translated", { created })]), { format: "1.0-uncompressed" });
+  await recording.distributor.push("t", messageV1([float("translated", { created })]), {
+    format: "1.0-uncompressed",
+  });
   assert.deepEqual(Object.keys(recording.zeros), ["f", "h", "translated"]);
 });
 
@@ -175,7 +219,10 @@ test("the retry of a failed push brings its zeros and metadata again", async () 
   recording.failure = undefined;
   for (let i = 0; i < 2; i++) assert.equal((await recording.post("2.0", body)).status, 204);
   assert.deepEqual(recording.zeros, { f: [[NOW - 1, 0]] });
-  assert.deepEqual(recording.extras.map((one) => one.metadata.length), [1]);
+  assert.deepEqual(
+    recording.extras.map((one) => one.metadata.length),
+    [1],
+  );
 });
 
 test("an ingester takes a zero only in order, also within the out-of-order window", async () => {
@@ -185,18 +232,63 @@ test("an ingester takes a zero only in order, also within the out-of-order windo
     const push = (tenant: string, batch: SeriesBatch) => {
       if (!isFramed) return fixture.ingester.push(tenant, batch);
       const frame = encodePushFrame(batch);
-      return fixture.ingester.pushFrame(tenant, batch.isInOrderOnly ? asInOrderFrame(frame) : frame);
+      return fixture.ingester.pushFrame(
+        tenant,
+        batch.isInOrderOnly ? asInOrderFrame(frame) : frame,
+      );
     };
     const registry = new Registry();
     const metrics = newReplicationMetrics(registry);
     const store = new DirectStore({ ingester: { push }, clock, metrics, remoteTimeoutMs: 1 });
     const distributor = new Distributor(DISTRIBUTOR_DEFAULTS, { ...dependencies, registry, store });
-    for (const [created, at] of [[10, 20], [15, 30], [31, 40]] as const) {
+    for (const [created, at] of [
+      [10, 20],
+      [15, 30],
+      [31, 40],
+    ] as const) {
       const body = bodyV2(float("f", { created: NOW + created, samples: [[NOW + at, at]] }));
       assert.equal((await distributor.push("t", body, { format: "2.0" })).status, 200);
     }
-    const expected = [[10, 0], [20, 20], [30, 30], [31, 0], [40, 40]].map(([at = 0, value]) => [NOW + at, value]);
+    const expected = [
+      [10, 0],
+      [20, 20],
+      [30, 30],
+      [31, 0],
+      [40, 40],
+    ].map(([at = 0, value]) => [NOW + at, String(value)]);
     assert.deepEqual(Object.values(await fixture.read("t")), [expected]);
     assert.doesNotMatch(await fixture.registry.metrics(), /samples_failures_total\{.*\} [1-9]/);
+  }
+});
+
+test("the counts are exact when real ingesters reject floats and histograms, however many share the series", async () => {
+  for (const count of [3, 7]) {
+    await using replicas = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
+    const instances = grow({ count, tokenCount: 16 });
+    await replicas.setRing(
+      viewOf(alive(...instances.map((one) => ({ ...one, versions: OWN_CAPABILITIES })))),
+    );
+    const push = async (...all: SentSeries[][]) => {
+      const pushed = replicas.distributor.push("t", bodyV2(...all.flat()), { format: "2.0" });
+      await replicas.clock.advance(50);
+      const { status, counts } = await pushed;
+      return [status, counts?.written.samples, counts?.written.histograms, counts?.refusedSamples];
+    };
+    const many = (name: string, length: number, timeMs: number) =>
+      Array.from(
+        { length },
+        (_, n): SentSeries => ({
+          labels: { __name__: name, n: String(n) },
+          samples: [[timeMs, name.startsWith("h") ? GOOD : 1]],
+          created: timeMs - 1000,
+        }),
+      );
+    assert.deepEqual(await push(many("f", 40, NOW), many("h", 30, NOW)), [200, 40, 30, 0]);
+    const late = [
+      many("f", 50, NOW - 1),
+      many("h", 35, NOW - 1),
+      many("h_new", 9, NOW - 7_200_000),
+    ];
+    assert.deepEqual(await push(...late), [400, 10, 5, 79]);
   }
 });

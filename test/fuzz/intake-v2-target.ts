@@ -26,11 +26,19 @@ import { Chance } from "./chance.ts";
 import { type FuzzTarget, type FuzzVerdict, RUNS_PER_BATCH } from "./target.ts";
 import { rowOf } from "./twin.ts";
 
-const TELLING_BYTES = [0x00, 0x01, 0x08, 0x0a, 0x12, 0x1a, 0x22, 0x2a, 0x30, 0x5a, 0x62, 0x7f, 0x80, 0xff];
+const TELLING_BYTES = [
+  0x00, 0x01, 0x08, 0x0a, 0x12, 0x1a, 0x22, 0x2a, 0x30, 0x5a, 0x62, 0x7f, 0x80, 0xff,
+];
 const TEXTS = ["job", "a", "b", "x.y", "é", "", "v".repeat(130)];
 const V2: IntakeLimits = { ...LIMITS, utf8Names: true, format: "2.0", wantsZeros: true };
-const FLOATS_ONLY: IntakeLimits = { ...V2, histograms: { mode: "ignore", bucketsMax: 0, reduces: false } };
-const REDUCING: IntakeLimits = { ...V2, histograms: { mode: "accept", bucketsMax: 2, reduces: true } };
+const FLOATS_ONLY: IntakeLimits = {
+  ...V2,
+  histograms: { mode: "ignore", bucketsMax: 0, reduces: false },
+};
+const REDUCING: IntakeLimits = {
+  ...V2,
+  histograms: { mode: "accept", bucketsMax: 2, reduces: true },
+};
 const TENANT_LIMITS = defaultConfig().limits;
 
 interface RawSeries extends Pick<TimeSeries, "samples"> {
@@ -70,7 +78,10 @@ export class IntakeV2Target implements FuzzTarget {
   }
 
   #series(chance: Chance): SentSeries {
-    const labels = () => Object.fromEntries(Array.from({ length: chance.below(3) }, () => [chance.pick(TEXTS), chance.pick(TEXTS)]));
+    const labels = () =>
+      Object.fromEntries(
+        Array.from({ length: chance.below(3) }, () => [chance.pick(TEXTS), chance.pick(TEXTS)]),
+      );
     const isFloat = chance.below(3) === 0;
     const sample = (at: number): NonNullable<SentSeries["samples"]>[number] => {
       if (isFloat) return [NOW + chance.below(4), chance.below(3)];
@@ -93,8 +104,14 @@ export class IntakeV2Target implements FuzzTarget {
     const expected = series?.flatMap((one) => rowOf(one, bounds) ?? []);
     if (expected !== undefined) {
       assert.equal(Buffer.from(floats.ids).toString("hex"), expected.map(({ id }) => id).join(""));
-      assert.deepEqual([...floats.timestampsMs], expected.flatMap(({ timesMs }) => timesMs));
-      assert.deepEqual([...floats.values], expected.flatMap(({ values }) => values));
+      assert.deepEqual(
+        [...floats.timestampsMs],
+        expected.flatMap(({ timesMs }) => timesMs),
+      );
+      assert.deepEqual(
+        [...floats.values],
+        expected.flatMap(({ values }) => values),
+      );
     }
     for (const limits of [V2, REDUCING]) {
       this.#kernel.repeatNews("t");
@@ -107,10 +124,13 @@ export class IntakeV2Target implements FuzzTarget {
       assert.ok((zeroRows(rows, undefined)?.seriesCount ?? 0) <= rows.seriesCount);
       const kept = histogramsOf(rows);
       for (const one of kept ?? []) assert.ok(isValid(one), JSON.stringify(one));
-      const isJudged = rows.rejections.every(({ code }) => /native-histogram-(?!invalid)/.test(code));
+      const isJudged = rows.rejections.every(({ code }) =>
+        /native-histogram-(?!invalid)/.test(code),
+      );
       if (limits === V2 && isJudged && series !== undefined) {
         const sent = series.flatMap(({ histograms = [] }) => histograms.map((one) => decoded(one)));
-        if (sent.every((one) => one !== undefined)) assert.equal(kept?.length, sent.filter(isValid).length);
+        if (sent.every((one) => one !== undefined))
+          assert.equal(kept?.length, sent.filter(isValid).length);
       }
       const frame = Buffer.from(encodePushFrame(rows));
       assert.ok(frame.equals(this.#kernel.encodeFrame()));
@@ -128,7 +148,10 @@ function libraryDecode(body: Uint8Array): TimeSeries[] | undefined {
     return undefined;
   }
   const options = { longs: BigInt, arrays: true, defaults: true };
-  const { symbols, series } = rawRequestV2.toObject(message, options) as { symbols: Uint8Array[]; series: RawSeries[] };
+  const { symbols, series } = rawRequestV2.toObject(message, options) as {
+    symbols: Uint8Array[];
+    series: RawSeries[];
+  };
   return series.flatMap(({ refs, samples, histograms, metadata }) => {
     const all = [...refs, metadata?.help ?? 0, metadata?.unit ?? 0];
     if (refs.length % 2 === 1 || all.some((ref) => ref >= symbols.length)) return [];
@@ -162,7 +185,10 @@ function isValid(one: Histogram): boolean {
   const { schema, customValues: bounds, positiveSpans, negativeSpans } = one;
   const isCustom = schema === CUSTOM_BUCKETS_SCHEMA;
   const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0);
-  const sides = [[positiveSpans, one.positiveBuckets], [negativeSpans, one.negativeBuckets]] as const;
+  const sides = [
+    [positiveSpans, one.positiveBuckets],
+    [negativeSpans, one.negativeBuckets],
+  ] as const;
   for (const [spans, buckets] of sides) {
     if (spans.some(({ offset }, at) => offset < 0 && (at > 0 || isCustom))) return false;
     if (sum(spans.map(({ length }) => length)) !== buckets.length) return false;
@@ -170,8 +196,10 @@ function isValid(one: Histogram): boolean {
   }
   if (isCustom) {
     if (negativeSpans.length > 0 || one.zeroCount !== 0 || one.zeroThreshold !== 0) return false;
-    if (!bounds.every((bound, at) => bound > (bounds[at - 1] ?? -Infinity) && bound < Infinity)) return false;
-    if (sum(positiveSpans.map(({ offset, length }) => offset + length)) > bounds.length + 1) return false;
+    if (!bounds.every((bound, at) => bound > (bounds[at - 1] ?? -Infinity) && bound < Infinity))
+      return false;
+    if (sum(positiveSpans.map(({ offset, length }) => offset + length)) > bounds.length + 1)
+      return false;
   } else if (schema < -4 || schema > 8 || bounds.length > 0) return false;
   const total = sum([one.zeroCount, ...one.positiveBuckets, ...one.negativeBuckets]);
   return one.isFloat || (Number.isNaN(one.sum) ? total <= one.count : total === one.count);

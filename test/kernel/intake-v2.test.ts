@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { subset } from "../../src/distributor/subset.ts";
 import type { IntakeLimits, IntakeRows } from "../../src/kernel/host/intake.ts";
 import type { Histogram } from "../../src/model/histogram.ts";
 import { decodeHistogram, encodeHistogram } from "../../src/wire/histogram.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
-import { subset } from "../../src/distributor/subset.ts";
 import { anyHistogram, histogram, meaningOf, samplesOf } from "../testkit/histograms.ts";
 import { murmur3Bytes } from "../testkit/murmur3.ts";
 import { compress } from "../testkit/remote-write.ts";
@@ -23,15 +23,23 @@ import { LIMITS, NOW, newKernel, rowsOf } from "./intake-fixture.ts";
 const V1: IntakeLimits = { ...LIMITS, utf8Names: true };
 const V2: IntakeLimits = { ...V1, format: "2.0", wantsZeros: true };
 
-const text = fc.oneof(fc.constantFrom("a", "b.c", "é", "x".repeat(200)), fc.string({ unit: "grapheme", minLength: 1 }));
+const text = fc.oneof(
+  fc.constantFrom("a", "b.c", "é", "x".repeat(200)),
+  fc.string({ unit: "grapheme", minLength: 1 }),
+);
 const time = fc.integer({ min: NOW - 20, max: NOW });
 const labelSet = fc.dictionary(text, text, { maxKeys: 4 });
 const sent = fc.record({
   labels: fc.tuple(text, labelSet).map(([name, rest]) => ({ ...rest, __name__: name })),
   samples: fc
-    .uniqueArray(fc.tuple(time, fc.oneof(fc.integer(), anyHistogram)), { selector: ([at]) => at, maxLength: 4 })
+    .uniqueArray(fc.tuple(time, fc.oneof(fc.integer(), anyHistogram)), {
+      selector: ([at]) => at,
+      maxLength: 4,
+    })
     .map((all) => all.sort(([a], [b]) => a - b)),
-  exemplars: fc.array(fc.record({ labels: labelSet, value: fc.integer(), timestamp: time }), { maxLength: 2 }),
+  exemplars: fc.array(fc.record({ labels: labelSet, value: fc.integer(), timestamp: time }), {
+    maxLength: 2,
+  }),
   metadata: fc.record({ type: fc.constantFrom(1, 2), help: text, unit: fc.constantFrom("", "s") }),
 });
 
@@ -64,7 +72,10 @@ test("either version gives what protobufjs encoded, for new and for known series
           .filter(({ samples }) => samples.length > 0)
           .map((one) => ({
             id: idOf(one),
-            samples: one.samples.map(([at, value]) => [at, typeof value === "number" ? value : library(value)]),
+            samples: one.samples.map(([at, value]) => [
+              at,
+              typeof value === "number" ? value : library(value),
+            ]),
           })),
         exemplars: all.flatMap((one) =>
           one.exemplars.map(({ labels, value, timestamp }) => ({
@@ -91,7 +102,9 @@ test("either version gives what protobufjs encoded, for new and for known series
       for (const [at, [body, limits]] of bodies.entries()) {
         const rows = rowsOf(kernel.decode("t", body, limits));
         assert.deepEqual(plain(rows), expected);
-        const found = (rows.extras?.metadata ?? []).map((one) => JSON.stringify(Object.values(one)));
+        const found = (rows.extras?.metadata ?? []).map((one) =>
+          JSON.stringify(Object.values(one)),
+        );
         assert.deepEqual(found, [...metadata]);
         if (at % 2 === 1) assert.equal(rows.counts.unknownToTable, 0);
         const odd = Uint32Array.from(expected.rows.keys()).filter((row) => row % 2 === 1);
@@ -104,14 +117,25 @@ test("either version gives what protobufjs encoded, for new and for known series
 });
 
 test("labels that use the same symbols in other roles are other series", () => {
-  const sets = [{ a: "b", c: "d" }, { a: "d", c: "b" }, { b: "a", d: "c" }, { a: "b" }, { ab: "cd" }];
-  const body = bodyV2(...sets.map((one) => ({ labels: { __name__: "m", ...one }, samples: [[NOW, 1]] as const })));
+  const sets = [
+    { a: "b", c: "d" },
+    { a: "d", c: "b" },
+    { b: "a", d: "c" },
+    { a: "b" },
+    { ab: "cd" },
+  ];
+  const body = bodyV2(
+    ...sets.map((one) => ({ labels: { __name__: "m", ...one }, samples: [[NOW, 1]] as const })),
+  );
   const { rows } = plain(rowsOf(newKernel().decode("t", body, V2)));
   assert.equal(new Set(rows.map(({ id }) => id)).size, sets.length);
 });
 
 test("symbols may follow their series, and references may have three bytes", () => {
-  const { symbols, series } = requestV2([{ labels: { __name__: "m" }, samples: [[NOW, 1]] }], 20_000);
+  const { symbols, series } = requestV2(
+    [{ labels: { __name__: "m" }, samples: [[NOW, 1]] }],
+    20_000,
+  );
   const body = compress(Buffer.concat([messageV2({ series }), messageV2({ symbols })]));
   const rows = rowsOf(newKernel().decode("t", body, V2));
   assert.deepEqual(rows.labels?.bytes, Uint8Array.from(canonicalLabels({ __name__: "m" })));
@@ -124,9 +148,16 @@ test("metadata of 2.0 names the family, and is handed over once a minute for eac
     samples: [[NOW, 1]],
     metadata: { type, help, unit: "" },
   });
-  const all = [series("h_bucket", 3), series("h_sum", 3), series("s_count", 5), series("c_count", 1)];
+  const all = [
+    series("h_bucket", 3),
+    series("h_sum", 3),
+    series("s_count", 5),
+    series("c_count", 1),
+  ];
   const families = (tenant: string, minute: number, body = bodyV2(...all)) =>
-    rowsOf(kernel.decode(tenant, body, { ...V2, minute })).extras?.metadata.map((one) => one.metricFamily);
+    rowsOf(kernel.decode(tenant, body, { ...V2, minute })).extras?.metadata.map(
+      (one) => one.metricFamily,
+    );
   assert.deepEqual(families("t", 1), ["h", "s", "c_count"]);
   assert.equal(families("t", 1), undefined);
   assert.deepEqual(families("t", 1, bodyV2(series("h_sum", 3, "new help"))), ["h"]);
@@ -142,16 +173,29 @@ test("the start timestamp of a first sample is a created timestamp", () => {
   const [floats, histograms] = request.series;
   const start = Uint8Array.of(0x88, 0x01, 7);
   const series = [
-    { ...floats, samples: [{ value: 1, timestamp: 10, start: 5 }, { value: 2, timestamp: 20, start: 15 }] },
+    {
+      ...floats,
+      samples: [
+        { value: 1, timestamp: 10, start: 5 },
+        { value: 2, timestamp: 20, start: 15 },
+      ],
+    },
     { ...histograms, histograms: [Buffer.concat([encodeHistogram(histogram(), 10), start])] },
   ];
-  const { zeros } = rowsOf(newKernel().decode("t", compress(messageV2({ ...request, series })), V2));
-  assert.deepEqual(zeros, [{ row: 0, timeMs: 5 }, { row: 1, timeMs: 7 }]);
+  const { zeros } = rowsOf(
+    newKernel().decode("t", compress(messageV2({ ...request, series })), V2),
+  );
+  assert.deepEqual(zeros, [
+    { row: 0, timeMs: 5 },
+    { row: 1, timeMs: 7 },
+  ]);
 });
 
 test("exemplars beyond a request's budget are counted, and its samples are kept", () => {
   const exemplar = { labels: { id: "x".repeat(1 << 20) }, value: 1, timestamp: NOW };
-  const body = messageV1([{ labels: { __name__: "m" }, samples: [[NOW, 1]], exemplars: Array(18).fill(exemplar) }]);
+  const body = messageV1([
+    { labels: { __name__: "m" }, samples: [[NOW, 1]], exemplars: Array(18).fill(exemplar) },
+  ]);
   const limits = { ...V1, decodedBytesMax: 1 << 25, format: "1.0-uncompressed" } as const;
   const { extras, seriesCount } = rowsOf(newKernel().decode("t", body, limits));
   assert.equal(seriesCount, 1);
@@ -165,14 +209,22 @@ test("a histogram over the bucket limit gets the highest resolution that fits", 
   fc.assert(
     fc.property(exponential, fc.integer({ min: 1, max: 4 }), (one, bucketsMax) => {
       const limits = { ...V1, histograms: { mode: "accept", bucketsMax, reduces: true } } as const;
-      const rows = rowsOf(kernel.decode("t", bodyV1({ labels: { __name__: "h" }, samples: [[NOW, one]] }), limits));
+      const rows = rowsOf(
+        kernel.decode("t", bodyV1({ labels: { __name__: "h" }, samples: [[NOW, one]] }), limits),
+      );
       let expected: Histogram | undefined = one;
-      while (expected && expected.positiveBuckets.length + expected.negativeBuckets.length > bucketsMax) {
+      while (
+        expected &&
+        expected.positiveBuckets.length + expected.negativeBuckets.length > bucketsMax
+      ) {
         expected = expected.schema === -4 ? undefined : halved(expected);
       }
       const found = samplesOf(rows).map(([, value]) => meaningOf(value as Histogram));
       assert.deepEqual(found, expected ? [meaningOf(expected)] : []);
-      assert.equal(rows.rejections[0]?.code, expected ? undefined : "not-reducible-native-histogram");
+      assert.equal(
+        rows.rejections[0]?.code,
+        expected ? undefined : "not-reducible-native-histogram",
+      );
     }),
     { numRuns: 400 },
   );
@@ -189,10 +241,20 @@ function halved(one: Histogram): Histogram {
         merged.set(target, (merged.get(target) ?? 0) + counts[at++]!);
       }
     }
-    const single = [...merged.keys()].map((target, i, all) => ({ offset: target - ((all[i - 1] ?? -1) + 1), length: 1 }));
+    const single = [...merged.keys()].map((target, i, all) => ({
+      offset: target - ((all[i - 1] ?? -1) + 1),
+      length: 1,
+    }));
     return [single, [...merged.values()]] as const;
   };
   const [positiveSpans, positiveBuckets] = side(one.positiveSpans, one.positiveBuckets);
   const [negativeSpans, negativeBuckets] = side(one.negativeSpans, one.negativeBuckets);
-  return { ...one, schema: one.schema - 1, positiveSpans, positiveBuckets, negativeSpans, negativeBuckets };
+  return {
+    ...one,
+    schema: one.schema - 1,
+    positiveSpans,
+    positiveBuckets,
+    negativeSpans,
+    negativeBuckets,
+  };
 }

@@ -60,7 +60,8 @@ function samplesOf({ samples = [] }: SentSeries) {
 }
 
 export function messageV1(all: readonly SentSeries[]): Uint8Array {
-  const pairs = (labels: LabelSet) => Object.entries(labels).map(([name, value]) => ({ name, value }));
+  const pairs = (labels: LabelSet) =>
+    Object.entries(labels).map(([name, value]) => ({ name, value }));
   const series = all.map((one) => ({
     labels: pairs(one.labels),
     exemplars: one.exemplars?.map((exemplar) => ({ ...exemplar, labels: pairs(exemplar.labels) })),
@@ -84,8 +85,15 @@ export function requestV2(all: readonly SentSeries[], unused = 0) {
   const refs = (labels: LabelSet) => Object.entries(labels).flat().map(ref);
   const series = all.map(({ metadata, ...one }) => ({
     refs: refs(one.labels),
-    exemplars: (one.exemplars ?? []).map(({ labels, ...rest }) => ({ refs: refs(labels), ...rest })),
-    metadata: metadata && { type: metadata.type, help: ref(metadata.help), unit: ref(metadata.unit) },
+    exemplars: (one.exemplars ?? []).map(({ labels, ...rest }) => ({
+      refs: refs(labels),
+      ...rest,
+    })),
+    metadata: metadata && {
+      type: metadata.type,
+      help: ref(metadata.help),
+      unit: ref(metadata.unit),
+    },
     created: one.created,
     ...samplesOf(one),
   }));

@@ -36,7 +36,9 @@ export function seriesBatch(series: readonly BatchSeries[], withLabels: boolean)
 
 export function canonicalLabels(labels: Readonly<Record<string, string>>): number[] {
   const bytes: number[] = [];
-  for (const name of Object.keys(labels).sort()) {
+  for (const name of Object.keys(labels).sort((a, b) =>
+    Buffer.compare(Buffer.from(a), Buffer.from(b)),
+  )) {
     for (const text of [name, labels[name] as string]) {
       const encoded = new TextEncoder().encode(text);
       let length = encoded.length;

@@ -51,8 +51,11 @@ test("the bytes of the example, and of a frame without rows", () => {
 
 test("the bytes of the example of version 2", () => {
   const message = Buffer.from("0801 19000000000000f83f 5a021001 620102".replaceAll(" ", ""), "hex");
-  const batch = { ...EXAMPLE, histograms: { offsets: Uint32Array.of(0, 18, 18, 18), bytes: message } };
-  const hex = `4d4e50460200${EXAMPLE_HEX.slice(12, -8)}120000${message.toString("hex")}CRC`;
+  const batch = {
+    ...EXAMPLE,
+    histograms: { offsets: Uint32Array.of(0, 18, 18, 18), bytes: message },
+  };
+  const hex = `4d4e50460200${EXAMPLE_HEX.slice(12, -8)}120000${message.toString("hex")}5d3366dd`;
   assert.equal(Buffer.from(encodePushFrame(batch)).toString("hex"), hex);
   const frame = Buffer.from(hex, "hex");
   const { histograms, ...rest } = mustDecode(frame);
@@ -60,7 +63,10 @@ test("the bytes of the example of version 2", () => {
   assert.deepEqual(histograms, batch.histograms);
   const withLength = (length: number) => decodePushFrame(resealed(frame.fill(length, 88, 89)));
   assert.deepEqual(withLength(17), { malformed: "bytes are left over", offsetBytes: 108 });
-  assert.deepEqual(withLength(19), { malformed: "the histogram lengths exceed the frame", offsetBytes: 91 });
+  assert.deepEqual(withLength(19), {
+    malformed: "the histogram lengths exceed the frame",
+    offsetBytes: 91,
+  });
 });
 
 test("a batch comes back as it was, and its header says how much it holds", () => {

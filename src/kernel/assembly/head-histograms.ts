@@ -114,3 +114,10 @@ function planEnd(record: usize, bytes: u32): void {
   const chunks = left / (<f64>(load<i64>(record, S.LAST_TIME) - start + 1) * (<f64>TARGET_BYTES / <f64>bytes));
   if (chunks > 1) store<i64>(record, <i64>(<f64>start + left / floor<f64>(chunks)), S.LAST_DELTA);
 }
+
+/** Histograms among `samples` samples, whose message offsets begin at `offsets`. */
+export function countMessages(offsets: usize, samples: u32): u32 {
+  let count: u32 = 0;
+  for (let at = offsets; at < offsets + (<usize>samples << 2); at += 4) count += load<u32>(at) == load<u32>(at, 4) ? 0 : 1;
+  return count;
+}

@@ -8,11 +8,12 @@
  *     entries buffer             WAL entries: new pairs, new series, removals (label-index.ts, entries below)
  *     frames buffer              closed chunks for the head-chunk file (closed-chunks.ts)
  *     unknown buffer             u32 indices of series whose id is not known
- *     report (128 bytes)         0 u32 accepted  4 u32 duplicates  8 u32 out-of-order stored  12 u32 series created
+ *     report (148 bytes)         0 u32 accepted  4 u32 duplicates  8 u32 out-of-order stored  12 u32 series created
  *                                16 i64 newest time accepted
  *                                24 + 16*reason: u32 samples refused, u32 first series index, i64 first time
  *                                104 i64 oldest  112 i64 newest of the accepted ones before the time of `tellBefore`
  *                                120 u32 not 0: memory ran short and part of the batch was left out
+ *                                128 + 4*reason: u32 histograms among the samples refused
  *
  * What becomes of a sample of a known series (as in Prometheus):
  *
@@ -27,7 +28,7 @@ import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./b
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength, markFiles, minClosedTime } from "./closed-chunks";
 import { isCovered } from "./failover";
-import { appendHistogram, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./head-histograms";
+import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./head-histograms";
 import { createFromLabels, labelsAreWhole } from "./head-series";
 import { fingerprint, STALE_SUM, SUM } from "./histogram-record";
 import { purgePostings } from "./label-index";
@@ -48,7 +49,7 @@ const REASON_TOO_OLD: u32 = 1;
 const REASON_DUPLICATE: u32 = 2;
 const REASON_SERIES_LIMIT: u32 = 3;
 const REASON_METRIC_LIMIT: u32 = 4;
-const REPORT_BYTES: usize = 128;
+const REPORT_BYTES: usize = 148;
 const OLDEST_TOLD: usize = 104;
 const NEWEST_TOLD: usize = 112;
 const FULL: usize = 120;
@@ -180,7 +181,8 @@ export function appendBatch(
         const samples = load<u32>(offsets + (<usize>i << 2), 4) - from;
         const labelsAt = labels + load<u32>(labelOffsets + (<usize>i << 2));
         const labelsEnd = labels + load<u32>(labelOffsets + (<usize>i << 2), 4);
-        ref = meetSeries(i, h1, h2, labelsAt, labelsEnd, seriesMax, samples, times + (<usize>from << 3));
+        const histograms = messageOffsets == 0 ? 0 : countMessages(messageOffsets + (<usize>from << 2), samples);
+        ref = meetSeries(i, h1, h2, labelsAt, labelsEnd, seriesMax, samples, histograms, times + (<usize>from << 3));
       }
       setBlockRecord(i - first, ref < 0 ? 0 : S.recordOf(ref));
     }
@@ -220,6 +222,7 @@ function meetSeries(
   labelsEnd: usize,
   seriesMax: u32,
   samples: u32,
+  histograms: u32,
   times: usize,
 ): i32 {
   if (labels == labelsEnd) {
@@ -228,15 +231,15 @@ function meetSeries(
   }
   if (samples == 0) return -1;
   if (!acceptsAny(times, samples)) {
-    refuse(REASON_TOO_OLD, index, load<i64>(times), samples);
+    refuse(REASON_TOO_OLD, index, load<i64>(times), samples, histograms);
     return -1;
   }
   if (seriesMax != 0 && S.seriesLive() >= seriesMax) {
-    refuse(REASON_SERIES_LIMIT, index, load<i64>(times), samples);
+    refuse(REASON_SERIES_LIMIT, index, load<i64>(times), samples, histograms);
     return -1;
   }
   if (isMetricFull(labels, labelsEnd)) {
-    refuse(REASON_METRIC_LIMIT, index, load<i64>(times), samples);
+    refuse(REASON_METRIC_LIMIT, index, load<i64>(times), samples, histograms);
     return -1;
   }
   const ref = createFromLabels(h1, h2, labels, labelsEnd, entries);
@@ -272,7 +275,8 @@ function count(field: usize, by: u32): void {
   store<u32>(report + field, load<u32>(report + field) + by);
 }
 
-function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32): void {
+function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32, histograms: u32): void {
+  count(128 + (reason << 2), histograms);
   const at = report + 24 + (<usize>reason << 4);
   // New series of a block are judged before the samples of known ones.
   if (load<u32>(at) == 0 || seriesIndex < load<u32>(at, 4)) {
@@ -348,17 +352,17 @@ function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, hist
   const found = findInOrder(record, time, value, histogram);
   if (found != 0) {
     if (found == SAME) count(4, 1);
-    else refuse(REASON_DUPLICATE, seriesIndex, time, 1);
+    else refuse(REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
   }
   if (lateWindow == 0 || time < lateFloor) {
     const merelyLate = lateWindow == 0 && time >= inOrderFloor;
-    refuse(merelyLate ? REASON_OUT_OF_ORDER : REASON_TOO_OLD, seriesIndex, time, 1);
+    refuse(merelyLate ? REASON_OUT_OF_ORDER : REASON_TOO_OLD, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
   }
   const outcome = putLate(record, time, value, histogram);
   if (outcome == SAME) count(4, 1);
-  else if (outcome == CONFLICT) refuse(REASON_DUPLICATE, seriesIndex, time, 1);
+  else if (outcome == CONFLICT) refuse(REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
   if (outcome != 0) return false;
   headMinTime = min<i64>(headMinTime, time);
   if (histogram == 0) putRow(rows, load<u64>(record, S.WAL_ID), time, value);

@@ -110,6 +110,8 @@ export interface AppendReport {
 export interface Refusal {
   readonly reason: (typeof REFUSALS)[number];
   readonly count: number;
+  /** How many of them are histograms; absent: none. */
+  readonly histograms?: number;
   readonly seriesIndex: number;
   readonly timestampMs: number;
 }
@@ -323,7 +325,14 @@ export class HeadKernel {
       if (count === 0) continue;
       const seriesIndex = view.getUint32(at + index * 16 + 4, true);
       const timestampMs = Number(view.getBigInt64(at + index * 16 + 8, true));
-      refusals.push({ reason, count, seriesIndex, timestampMs });
+      const histograms = view.getUint32(at + 104 + index * 4, true);
+      refusals.push({
+        reason,
+        count,
+        seriesIndex,
+        timestampMs,
+        ...(histograms > 0 && { histograms }),
+      });
     }
     return refusals;
   }

@@ -102,6 +102,7 @@ const pushAnswer = z.object({
         "ingester-max-series",
       ]),
       count,
+      histograms: count.optional(),
       seriesIndex: count,
       timestampMs: z.number(),
       limit: z.number().optional(),
@@ -230,10 +231,11 @@ export function decodePushAnswer(body: Buffer): PushAnswer {
   const { unknownSeries, rejected } = parsed("answer", pushAnswer, body);
   return {
     unknownSeries: Uint32Array.from(unknownSeries),
-    rejected: rejected.map(({ limit, perMetric, ...rest }) => ({
+    rejected: rejected.map(({ limit, perMetric, histograms, ...rest }) => ({
       ...rest,
       ...(perMetric === true ? { reason: "max-series-per-metric" as const } : {}),
       ...(limit === undefined ? {} : { limit }),
+      ...(histograms === undefined ? {} : { histograms }),
     })),
   };
 }
