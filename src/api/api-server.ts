@@ -70,7 +70,8 @@ export class ApiServer {
       labelName: (request.params as { name?: string }).name ?? "",
       noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
       signal: end.signal,
-      share: turns?.shareOf(tenant, end.signal),
+      // Without the signal: coalesced work may outlive the call that began it.
+      share: turns?.shareOf(tenant, undefined),
       stats: newQueryStats(),
       request: undefined,
     };

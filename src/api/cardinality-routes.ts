@@ -1,8 +1,10 @@
 /** Mimir's `cardinality/…` endpoints. Responses have no Prometheus envelope. */
+
 import { Buffer } from "node:buffer";
 import { OpError } from "../base/errors.ts";
-import { firstOf } from "../base/first-of.ts";
+import { firstOf, firstOfInSteps } from "../base/first-of.ts";
 import { compareText } from "../base/text-order.ts";
+import { perform, type Work } from "../base/work.ts";
 import { lengthOf } from "../http/long-body.ts";
 import { TIME_MAX_MS } from "../http/time-parameter.ts";
 import type { Limits } from "../model/limits.ts";
@@ -14,7 +16,6 @@ import {
   ACTIVE_SERIES_IDLE_MS,
   type LabelStatistics,
   type ValueCount,
-  valueCounts,
 } from "../storage/label-statistics.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
 import { CardinalityCache, type CardinalityResult } from "./cardinality-cache.ts";
@@ -49,7 +50,8 @@ export function cardinalityRoutes(deps: ApiDependencies): readonly ApiRoute[] {
     route("label_values", async (call, limits) => {
       const names = labelNamesOf(call.parameters, limits);
       const limit = limitOf(call.parameters);
-      return labelValuesJson(await statisticsOf(call, deps, limits, names), limit);
+      const found = await statisticsOf(call, deps, limits, names);
+      return await perform(labelValuesJson(found, limit), call.share);
     }),
     route("active_series", (call, limits) => activeSeries(call, deps, limits)),
   ];
@@ -64,7 +66,7 @@ function checkEnabled(tenant: string, limits: Limits): void {
 
 /** `names` empty: all labels. */
 async function statisticsOf(
-  { tenant, parameters, signal }: Call,
+  { tenant, parameters, signal, share }: Call,
   { statistics, clock }: ApiDependencies,
   limits: Limits,
   names: readonly string[],
@@ -76,7 +78,8 @@ async function statisticsOf(
     activeSinceMs: isActiveOnly(parameters) ? activeSinceMs : undefined,
     valuesMax: 0,
     sizeMaxBytes: limits.labelNamesAndValuesResultsMaxSizeBytes,
-    signal: signal,
+    signal,
+    share,
   });
 }
 
@@ -155,25 +158,28 @@ function labelNamesJson(
   });
 }
 
-function labelValuesJson(
+function* labelValuesJson(
   { seriesCount, labels, warnings }: WithWarnings<LabelStatistics>,
   limit: number,
-): CardinalityResult {
+): Work<CardinalityResult> {
   const bySeries = labels.toSorted(
     (left, right) => right.seriesCount - left.seriesCount || compareText(left.name, right.name),
   );
-  return counted(warnings, {
-    series_count_total: seriesCount,
-    labels: bySeries.map((label) => ({
-      label_name: label.name,
-      label_values_count: label.valueCount,
-      series_count: label.seriesCount,
-      cardinality: firstOf(valueCounts(label), limit, bySeriesCount).map((one) => ({
-        label_value: one.value,
-        series_count: one.seriesCount,
-      })),
-    })),
-  });
+  const told: object[] = [];
+  for (const { name, valueCount, seriesCount: count, values, valueSeriesCounts } of bySeries) {
+    const at = (i: number): ValueCount => ({
+      value: values[i] as string,
+      seriesCount: valueSeriesCounts[i] as number,
+    });
+    const first = yield* firstOfInSteps({ length: values.length, at }, limit, bySeriesCount);
+    told.push({
+      label_name: name,
+      label_values_count: valueCount,
+      series_count: count,
+      cardinality: first.map((one) => ({ label_value: one.value, series_count: one.seriesCount })),
+    });
+  }
+  return counted(warnings, { series_count_total: seriesCount, labels: told });
 }
 
 function bySeriesCount(left: ValueCount, right: ValueCount): number {

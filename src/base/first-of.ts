@@ -1,3 +1,7 @@
+import { inSteps, type Work } from "./work.ts";
+
+const STEP_ITEMS = 4096;
+
 /** The first `count` items in the order of `compare`, without sorting the others: one pass, for few out of very many. */
 export function firstOf<Item>(
   items: Iterable<Item>,
@@ -28,4 +32,18 @@ function placeIn<Item>(
     else to = middle;
   }
   return from;
+}
+
+/** As `firstOf`, of the items with the indices [0, length). */
+export function* firstOfInSteps<Item>(
+  { length, at }: { readonly length: number; readonly at: (index: number) => Item },
+  count: number,
+  compare: (left: Item, right: Item) => number,
+): Work<Item[]> {
+  let first: Item[] = [];
+  yield* inSteps(length, STEP_ITEMS, (from, to) => {
+    for (let index = from; index < to; index++) first.push(at(index));
+    first = firstOf(first, count, compare);
+  });
+  return first;
 }

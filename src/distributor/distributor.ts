@@ -12,12 +12,14 @@
  * The rows are views of kernel memory: valid until the next push is decoded, which may be during any await.
  * The compressed body is therefore what is kept for the second round, and is decoded again if it comes to that.
  */
+
 import { assert } from "../base/assert.ts";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import { Turns } from "../base/turns.ts";
 import { answerFor } from "../http/errors.ts";
 import { type IntakeAnswer, IntakeKernel, type IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
@@ -31,6 +33,7 @@ import type { ExtrasStore } from "./extras-store.ts";
 import { HaDedup } from "./ha-dedup.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
 import { intakeLimits, seriesRules } from "./intake-limits.ts";
+import { LargeBodies } from "./large-bodies.ts";
 import { isLarge, storeInPieces } from "./large-push.ts";
 import { ingestionRateText, instanceLimitText, requestRateText, seriesText } from "./messages.ts";
 import {
@@ -42,11 +45,19 @@ import {
 import type { DistributorOptions, InstanceLimits } from "./options.ts";
 import { NO_EXTRAS, storeExtras } from "./push-extras.ts";
 import { invalid, type PushOutcome, type PushOutcomeKind } from "./push-outcome.ts";
-import { countsOf, type Intake, outcomeOf, type Stored, unreadable } from "./push-result.ts";
+import {
+  countsOf,
+  type Intake,
+  type IntakeRequest,
+  outcomeOf,
+  type Stored,
+  unreadable,
+} from "./push-result.ts";
 import { requestBurst } from "./rate-limiter.ts";
 import { Relabelling } from "./relabelling.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
 import { type DecodedPush, FINAL_REFUSALS, type RowStore } from "./row-store.ts";
+import { subset } from "./subset.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
 import { zeroRows } from "./zero-samples.ts";
 
@@ -67,6 +78,7 @@ export interface DistributorDependencies {
   readonly healthyDistributors?: () => number;
   /** Absent: pairs are not followed, whatever the tenants' limits say. */
   readonly haTracker?: HaTracker;
+  readonly turns?: Turns;
 }
 
 export interface PushContext {
@@ -88,6 +100,7 @@ export class Distributor {
   readonly #clock: Clock;
   readonly #metrics: DistributorMetrics;
   readonly #kernel: IntakeKernel;
+  readonly #largeBodies: LargeBodies;
   readonly #store: RowStore;
   readonly #tenants = new Tenants();
   readonly #inflight = new Inflight();
@@ -108,6 +121,7 @@ export class Distributor {
       hashSeedLow: dependencies.random.uint32(),
       hashSeedHigh: dependencies.random.uint32(),
     });
+    this.#largeBodies = new LargeBodies(options, dependencies.turns ?? new Turns(this.#clock));
     this.#haDedup = new HaDedup(dependencies.haTracker, this.#kernel);
     this.#relabelling = new Relabelling(dependencies.logger);
     this.#metrics = newDistributorMetrics(dependencies.registry, () => this.status());
@@ -193,6 +207,20 @@ export class Distributor {
       format,
       hasOldMembers: oldMembers.length > 0,
     });
+    const { version: limitsVersion } = this.#dependencies.limits;
+    const request = { tenant, body, limits, limitsVersion, intakeLimits: forKernel, oldMembers };
+    if (this.#largeBodies.includes(body, format)) {
+      const large = { tenant, body, seed: this.#dependencies.random.uint32() };
+      return await this.#largeBodies.decode(large, forKernel, async (rows, share) => {
+        if (rows.kind !== "rows") return unreadable(rows, format, forKernel.decodedBytesMax);
+        return await this.#pushRows(
+          { ...request, large: { rows, share } },
+          state,
+          rows,
+          retryAttempt,
+        );
+      });
+    }
     let rows = this.#kernel.decode(tenant, body, forKernel);
     // The kernel has restarted with an empty memory: what does not fit now never will.
     if (rows.kind === "out-of-memory") rows = this.#kernel.decode(tenant, body, forKernel);
@@ -201,18 +229,23 @@ export class Distributor {
       this.#dependencies.logger.error({}, text);
     }
     if (rows.kind !== "rows") return unreadable(rows, format, this.#options.maxRecvMsgSizeBytes);
+    return await this.#pushRows(request, state, rows, retryAttempt);
+  }
+
+  async #pushRows(
+    request: IntakeRequest,
+    state: TenantState,
+    rows: IntakeRows,
+    retryAttempt: string | undefined,
+  ): Promise<PushOutcome> {
+    const { tenant, limits } = request;
     this.#account(tenant, state, rows);
     const intake: Intake = {
-      tenant,
-      body,
-      limits,
-      limitsVersion: this.#dependencies.limits.version,
-      intakeLimits: forKernel,
+      ...request,
       problems: rows.problems,
       rejections: rows.rejections,
       counts: rows.counts,
       rowSamples: rows.timestampsMs.length,
-      oldMembers,
       ...this.#haDedup.elect(tenant, state, limits, rows),
     };
     const hasNews = rows.zeros !== undefined || (rows.extras?.metadata.length ?? 0) > 0;
@@ -277,7 +310,7 @@ export class Distributor {
   async #storeRows(intake: Intake, rows: IntakeRows): Promise<RejectedSamples[]> {
     const rejected: RejectedSamples[] = [];
     if ((intake.kept?.length ?? rows.seriesCount) === 0) return rejected;
-    const isInPieces = isLarge(rows, this.#options);
+    const isInPieces = intake.large !== undefined || isLarge(rows, this.#options);
     const store = (push: DecodedPush): Promise<readonly RejectedSamples[]> =>
       isInPieces ? storeInPieces(push, this.#options, this.#dependencies) : this.#store.store(push);
     const whole = this.#decodedPush(intake, rows);
@@ -285,7 +318,7 @@ export class Distributor {
     // The sender did not ask for these, so it is not told of those that are rejected.
     if (zeros) await store(copiedPush({ ...whole, isInOrderOnly: true }, zeros, () => zeros));
     for (const [at, group] of intake.groups.entries()) {
-      const fresh = at === 0 && zeros === undefined ? rows : whole.again();
+      const fresh = (at === 0 && zeros === undefined) || intake.large ? rows : whole.again();
       for (const one of await store({ ...whole, ...group, rows: fresh })) rejected.push(one);
     }
     return rejected;
@@ -352,6 +385,7 @@ export class Distributor {
       limits,
       rows,
       kept: intake.kept,
+      share: intake.large?.share,
       // A copy, into memory that is not cleared first.
       frame: (numbers) => Buffer.from(this.#kernel.encodeFrame(numbers)),
       again: () => {
@@ -378,7 +412,10 @@ export class Distributor {
 
   /** Labels of a row, for a message. */
   #rowText(intake: Intake, row: number): string {
-    const { labels } = this.#withLabels(intake, Uint32Array.of(row));
+    const wanted = Uint32Array.of(row);
+    const { labels } = intake.large
+      ? subset(intake.large.rows, wanted)
+      : this.#withLabels(intake, wanted);
     return labels === undefined ? "" : seriesText(decodeCanonicalLabels(labels.bytes));
   }
 

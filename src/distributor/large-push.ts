@@ -4,9 +4,11 @@
  * A head refuses samples more than half a block range behind its newest one, as of the start of a push. Pieces therefore go in
  * time order: split by series, the first piece of a backfill would make the rest too old.
  */
+
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import { inSteps, perform, type Work } from "../base/work.ts";
 import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import { copiedPush } from "./copied-push.ts";
@@ -21,9 +23,10 @@ const SAMPLE_BYTES = 18;
 /** Of a message's length, which each sample has in a push with histograms. */
 const LENGTH_BYTES = 5;
 
-/** Splitting costs copies, so ordinary pushes stay whole. */
+/** Splitting costs copies, so ordinary pushes stay whole. A piece is stored without a pause. */
 const WHOLE_BYTES_MAX = 8 * 2 ** 20;
-const PIECE_BYTES_MAX = 2 * 2 ** 20;
+const PIECE_BYTES_MAX = 2 ** 19;
+const STEP_SAMPLES = 16_384;
 
 /** The earlier pieces can cause these themselves, so a retry of the whole push would meet them again. */
 const BACKPRESSURE = new Set([
@@ -37,7 +40,11 @@ const BACKPRESSURE_WAIT_MS = 10_000;
 
 type Options = Pick<DistributorOptions, "frameBytesMax" | "blockRangeMs">;
 
-export function isLarge(rows: IntakeRows, { frameBytesMax }: Options): boolean {
+export function wholeBytesMax({ frameBytesMax }: Options): number {
+  return Math.min(WHOLE_BYTES_MAX, frameBytesMax);
+}
+
+export function isLarge(rows: IntakeRows, options: Options): boolean {
   const { decodedBytes, series, samples, histograms } = rows.counts;
   // In remote write 2.0 the labels may be far larger than the body.
   const content = Math.max(
@@ -47,7 +54,7 @@ export function isLarge(rows: IntakeRows, { frameBytesMax }: Options): boolean {
   const sampleBytes = SAMPLE_BYTES + (histograms === 0 ? 0 : LENGTH_BYTES);
   const bytes =
     FRAME_BYTES + content + SERIES_BYTES * series + sampleBytes * (samples + histograms);
-  return bytes > Math.min(WHOLE_BYTES_MAX, frameBytesMax);
+  return bytes > wholeBytesMax(options);
 }
 
 /** As `store.store(push)`. */
@@ -56,17 +63,25 @@ export async function storeInPieces(
   options: Options,
   deps: { readonly store: RowStore; readonly clock: Clock },
 ): Promise<RejectedSamples[]> {
-  const kept = push.kept ?? new Uint32Array(push.rows.seriesCount).map((_, row) => row);
-  const splitter = new Splitter(push.withLabels(kept));
+  const { share } = push;
+  const kept = share
+    ? undefined
+    : (push.kept ?? new Uint32Array(push.rows.seriesCount).map((_, row) => row));
+  const splitter = new Splitter(kept === undefined ? push.rows : copyOf(push.withLabels(kept)));
+  const order = await perform(splitter.order(share && push.kept, options), share);
   const rejected = new Map<RejectReason, RejectedSamples>();
   let tooLarge: OpError | undefined;
   const tooLargeRows = new Set<number | undefined>();
-  for (const piece of splitter.pieces(options)) {
+  const pieces = splitter.pieces(order, options);
+  // Through the share, because a piece whose samples are all refused waits for nothing else.
+  const next = async (): Promise<Piece | undefined> => await perform(nextOf(pieces), share);
+  for (let piece = await next(); piece !== undefined; piece = await next()) {
     if (piece.numbers.length === 1 && tooLargeRows.has(piece.numbers[0])) continue;
     try {
       for (const one of await storePatiently(copiedPush(push, piece.rows, piece.labelled), deps)) {
         const first = rejected.get(one.reason);
-        const seriesIndex = kept[piece.numbers[one.seriesIndex] ?? 0] ?? 0;
+        const row = piece.numbers[one.seriesIndex] ?? 0;
+        const seriesIndex = kept?.[row] ?? row;
         const count = (first?.count ?? 0) + one.count;
         const histograms = (first?.histograms ?? 0) + (one.histograms ?? 0);
         rejected.set(one.reason, { ...one, seriesIndex, ...first, count, histograms });
@@ -80,6 +95,12 @@ export async function storeInPieces(
   }
   if (tooLarge !== undefined) throw tooLarge;
   return [...rejected.values()];
+}
+
+function* nextOf(pieces: Iterator<Piece, undefined>): Work<Piece | undefined> {
+  const { value } = pieces.next();
+  yield;
+  return value;
 }
 
 async function storePatiently(
@@ -107,37 +128,57 @@ interface Piece {
   readonly labelled: () => PlacedRows;
 }
 
+/** Of rows that are views of the shared kernel's memory. */
+function copyOf(rows: PlacedRows): PlacedRows {
+  type Column = NonNullable<PlacedRows["labels"]>;
+  const copy = ({ bytes, offsets }: Column): Column => ({
+    bytes: bytes.slice(),
+    offsets: offsets.slice(),
+  });
+  return {
+    seriesCount: rows.seriesCount,
+    ids: rows.ids.slice(),
+    tokens: rows.tokens.slice(),
+    sampleOffsets: rows.sampleOffsets.slice(),
+    timestampsMs: rows.timestampsMs.slice(),
+    values: rows.values.slice(),
+    histograms: rows.histograms && copy(rows.histograms),
+    ...(rows.labels && { labels: copy(rows.labels) }),
+  };
+}
+
 class Splitter {
   readonly #rows: PlacedRows;
   readonly #labels: NonNullable<PlacedRows["labels"]>;
   readonly #rowOfSample: Uint32Array;
 
-  /** Copies `rows`, which are views of kernel memory. */
   constructor(rows: PlacedRows) {
-    const { seriesCount, sampleOffsets } = rows;
-    const labels = must(rows.labels, "rows that were decoded with labels have them");
-    this.#labels = { bytes: labels.bytes.slice(), offsets: labels.offsets.slice() };
-    this.#rows = {
-      seriesCount,
-      ids: rows.ids.slice(),
-      tokens: rows.tokens.slice(),
-      sampleOffsets: sampleOffsets.slice(),
-      timestampsMs: rows.timestampsMs.slice(),
-      values: rows.values.slice(),
-      histograms: rows.histograms && {
-        bytes: rows.histograms.bytes.slice(),
-        offsets: rows.histograms.offsets.slice(),
-      },
-    };
+    this.#rows = rows;
+    this.#labels = must(rows.labels, "rows that were decoded with labels have them");
     this.#rowOfSample = new Uint32Array(rows.values.length);
-    for (let row = 0; row < seriesCount; row++) {
-      this.#rowOfSample.fill(row, sampleOffsets[row], sampleOffsets[row + 1]);
-    }
   }
 
-  *pieces({ frameBytesMax, blockRangeMs }: Options): Generator<Piece> {
+  /** Numbers of the samples of the `kept` rows (undefined: all), ordered by time window and then by number. */
+  *order(kept: Uint32Array | undefined, { blockRangeMs }: Options): Work<Uint32Array> {
+    const { seriesCount, sampleOffsets, timestampsMs } = this.#rows;
+    const samples = new Uint32Array(timestampsMs.length);
+    let [count, pausedAt] = [0, 0];
+    for (let at = 0; at < (kept?.length ?? seriesCount); at++) {
+      const row = kept?.[at] ?? at;
+      const end = sampleOffsets[row + 1] ?? 0;
+      for (let sample = sampleOffsets[row] ?? 0; sample < end; sample++) {
+        this.#rowOfSample[sample] = row;
+        samples[count++] = sample;
+      }
+      if (count - pausedAt < STEP_SAMPLES) continue;
+      pausedAt = count;
+      yield;
+    }
+    return yield* byWindow(samples.subarray(0, count), timestampsMs, blockRangeMs / 4);
+  }
+
+  *pieces(order: Uint32Array, { frameBytesMax }: Options): Generator<Piece, undefined> {
     const bytesMax = Math.min(PIECE_BYTES_MAX, frameBytesMax) - FRAME_BYTES;
-    const order = byWindow(this.#rows.timestampsMs, blockRangeMs / 4);
     const { offsets } = this.#labels;
     const messages = this.#rows.histograms?.offsets;
     const lastPiece = new Uint32Array(this.#rows.seriesCount);
@@ -166,7 +207,7 @@ class Splitter {
     const timestampsMs = new BigInt64Array(samples.length);
     // As bits: a staleness marker is a NaN, which a number need not keep.
     const [wholeBits, bits] = [
-      new BigInt64Array(whole.values.buffer),
+      new BigInt64Array(whole.values.buffer, whole.values.byteOffset, whole.values.length),
       new BigInt64Array(samples.length),
     ];
     samples.forEach((sample, at) => {
@@ -192,20 +233,43 @@ class Splitter {
   }
 }
 
-/** Sample numbers, ordered by time window and then by number. */
-function byWindow(timestampsMs: BigInt64Array, windowMs: number): Uint32Array {
-  const order = new Uint32Array(timestampsMs.length);
-  let newestMs = -Infinity;
-  for (const timeMs of timestampsMs) newestMs = Math.max(newestMs, Number(timeMs));
-  // Two 32-bit halves, for the native sort. Anything 2^32 windows before the newest sample shares the first window.
-  const keys = new BigUint64Array(order.length);
-  const halves = new Uint32Array(keys.buffer);
-  for (let sample = 0; sample < order.length; sample++) {
-    const age = Math.floor((newestMs - Number(timestampsMs[sample])) / windowMs);
-    halves[2 * sample] = sample;
-    halves[2 * sample + 1] = Math.max(0, 0xffff_ffff - age);
+/** A stable sort, oldest window first. Anything 2^32 windows before the newest sample shares the first window. */
+function* byWindow(
+  samples: Uint32Array,
+  timestampsMs: BigInt64Array,
+  windowMs: number,
+): Work<Uint32Array> {
+  let [oldestMs, newestMs] = [Infinity, -Infinity];
+  yield* inSteps(samples.length, STEP_SAMPLES, (from, to) => {
+    for (let at = from; at < to; at++) {
+      const timeMs = Number(timestampsMs[samples[at] ?? 0]);
+      oldestMs = Math.min(oldestMs, timeMs);
+      newestMs = Math.max(newestMs, timeMs);
+    }
+  });
+  const ageOf = (timeMs: number): number =>
+    Math.min(0xffff_ffff, Math.floor((newestMs - timeMs) / windowMs));
+  let order = samples;
+  // A counting sort for each byte of the age, the lowest first.
+  for (let shift = 0; shift < 32 && ageOf(oldestMs) >>> shift !== 0; shift += 8) {
+    const [before, keys, starts] = [order, new Uint8Array(order.length), new Uint32Array(257)];
+    yield* inSteps(before.length, STEP_SAMPLES, (from, to) => {
+      for (let at = from; at < to; at++) {
+        const key = ~(ageOf(Number(timestampsMs[before[at] ?? 0])) >>> shift) & 255;
+        keys[at] = key;
+        starts[key + 1] = (starts[key + 1] ?? 0) + 1;
+      }
+    });
+    for (let key = 1; key < 256; key++) starts[key] = (starts[key] ?? 0) + (starts[key - 1] ?? 0);
+    const after = new Uint32Array(before.length);
+    yield* inSteps(before.length, STEP_SAMPLES, (from, to) => {
+      for (let at = from; at < to; at++) {
+        const key = keys[at] ?? 0;
+        after[starts[key] ?? 0] = before[at] ?? 0;
+        starts[key] = (starts[key] ?? 0) + 1;
+      }
+    });
+    order = after;
   }
-  keys.sort();
-  for (let at = 0; at < order.length; at++) order[at] = halves[2 * at] ?? 0;
   return order;
 }

@@ -1,4 +1,5 @@
 /** What a sender is told about a push that was decoded, or could not be. */
+import type { Share } from "../base/work.ts";
 import type { IntakeLimits, IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeFailure, IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits } from "../model/limits.ts";
@@ -15,17 +16,25 @@ import {
 } from "./push-outcome.ts";
 import { refusalsOf } from "./refusals.ts";
 
-/** What is known of a request after decoding; holds no view of kernel memory. */
-export interface Intake extends KeptRows, Pick<IntakeRows, "problems" | "rejections" | "counts"> {
+export interface IntakeRequest {
   readonly tenant: string;
   readonly body: Uint8Array;
   readonly limits: Limits;
   readonly limitsVersion: number;
   readonly intakeLimits: IntakeLimits;
-  /** Samples in all rows, kept or not. */
-  readonly rowSamples: number;
+  /** Of a large body: its rows, which have all their labels and stay valid, and the share that decoded them. */
+  readonly large?: { readonly rows: IntakeRows; readonly share: Share } | undefined;
   /** Members of the cluster that cannot handle native histograms. */
   readonly oldMembers: readonly string[];
+}
+
+/** What is known of a request after decoding; holds no view of the shared kernel's memory. */
+export interface Intake
+  extends IntakeRequest,
+    KeptRows,
+    Pick<IntakeRows, "problems" | "rejections" | "counts"> {
+  /** Samples in all rows, kept or not. */
+  readonly rowSamples: number;
 }
 
 export interface Stored {

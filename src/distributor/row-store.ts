@@ -1,3 +1,4 @@
+import type { Share } from "../base/work.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
 
@@ -31,6 +32,8 @@ export interface DecodedPush {
   /** See SeriesBatch. */
   readonly isFailover?: boolean | undefined;
   readonly isInOrderOnly?: boolean | undefined;
+  /** Set if `rows` have all their labels and stay valid; long work on them runs through it. */
+  readonly share?: Share | undefined;
   /** A push frame of these rows (undefined: all) of those decoded last: a copy. */
   frame(rows: Uint32Array | undefined): Uint8Array;
   /** The same rows once more. */

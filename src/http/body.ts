@@ -15,6 +15,7 @@ import type { MemoryBudget } from "../base/memory-budget.ts";
 type Done = (error: Error | null, body?: Buffer) => void;
 
 const SMALL_BODY_BYTES = 64 * 1024;
+const JOINED_BYTES_MAX = 2 ** 20;
 
 /** Emitted on the request when a client that sent "Expect: 100-continue" may start to send the body. */
 export const BODY_WANTED = "muninn-body-wanted";
@@ -35,6 +36,9 @@ export function readBody(
   // The server does not say "100 Continue" by itself, so that a refused body never travels.
   if (request.headers.expect !== undefined) source.emit(BODY_WANTED);
 
+  // Joining a large body at its end would hold up the thread. Pages take no memory before they are written.
+  const whole =
+    announcedBytes > JOINED_BYTES_MAX ? Buffer.allocUnsafeSlow(announcedBytes) : undefined;
   const chunks: Buffer[] = [];
   let sizeBytes = 0;
   let isStopped = false;
@@ -50,18 +54,19 @@ export function readBody(
   const onData = (chunk: Buffer): void => {
     sizeBytes += chunk.length;
     if (sizeBytes > limitBytes) return stop(tooLarge(request, limitBytes, undefined));
-    chunks.push(chunk);
+    if (whole === undefined) chunks.push(chunk);
+    else chunk.copy(whole, sizeBytes - chunk.length);
     if (budget === undefined || sizeBytes <= SMALL_BODY_BYTES) return;
-    // What has arrived counts, not what was announced: an idle sender must not hold the budget. Joining copies the chunks.
+    // What has arrived counts, not what was announced: an idle sender must not hold the budget.
     request.bodyMemory ??= budget.open(request.tenant);
-    const reserved = request.bodyMemory.reserve(2 * chunk.length);
+    const reserved = request.bodyMemory.reserve((whole === undefined ? 2 : 1) * chunk.length);
     if (reserved === undefined) return;
     source.pause();
     reserved.then(() => source.resume(), stop);
   };
   // Node itself refuses a body that is shorter or longer than its Content-Length.
   const onEnd = (): void => {
-    const only = chunks.length === 1 ? chunks[0] : undefined;
+    const only = chunks.length === 1 ? chunks[0] : whole?.subarray(0, sizeBytes);
     stop(null, only ?? Buffer.concat(chunks, sizeBytes));
   };
   const onBroken = (): void =>

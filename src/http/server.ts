@@ -95,7 +95,7 @@ export interface HttpServerDependencies {
   readonly clock: Clock;
   readonly fileSystem: FileSystem;
   /** Absent: bodies have only the limit of their route. */
-  readonly bodyBudget?: MemoryBudget;
+  readonly bodyBudget?: MemoryBudget | undefined;
 }
 
 export interface ListenAddress {

@@ -1,22 +1,14 @@
-import type { IngesterGauges } from "./metrics.ts";
+import type { Work } from "../base/work.ts";
+import type { HeadGauges } from "./metrics.ts";
 import type { Tenant } from "./tenants.ts";
 
-export type HeadGauges = Pick<
-  IngesterGauges,
-  | "series"
-  | "symbolTableBytes"
-  | "headMemoryBytes"
-  | "pendingChunkBytes"
-  | "minTimeMs"
-  | "maxTimeMs"
->;
-
 /** All heads together. Times are undefined while they are empty. */
-export function headGauges(tenants: Iterable<Pick<Tenant, "head">>): HeadGauges {
+export function* headGauges(tenants: Iterable<Pick<Tenant, "head">>): Work<HeadGauges> {
   const sum = { series: 0, symbolTableBytes: 0, headMemoryBytes: 0, pendingChunkBytes: 0 };
   let minTimeMs: number | undefined;
   let maxTimeMs: number | undefined;
   for (const { head } of tenants) {
+    yield;
     const { stats } = head;
     sum.series += stats.seriesCount;
     sum.symbolTableBytes += stats.symbolTableBytes;

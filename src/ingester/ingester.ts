@@ -6,6 +6,7 @@ import type { Random } from "../base/random.ts";
 import { Turns } from "../base/turns.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
+import type { Share } from "../base/work.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
@@ -226,11 +227,15 @@ export class Ingester implements LocalIngester {
   }
 
   get status(): IngesterStatus {
+    const all = this.#tenants;
     return {
       state: this.#state,
       replay: this.#replay,
       blocked: this.#wal?.blocked?.message,
-      tenants: this.#tenants.allLive().map(({ name, head }) => ({ tenant: name, ...head.stats })),
+      // On demand: /ready reads the other fields, and thousands of heads take long.
+      get tenants() {
+        return all.allLive().map(({ name, head }) => ({ tenant: name, ...head.stats }));
+      },
     };
   }
 
@@ -256,7 +261,7 @@ export class Ingester implements LocalIngester {
   /** What the gauges show at a scrape. */
   get gauges(): IngesterGauges {
     return {
-      ...headGauges(this.#tenants.all()),
+      heads: () => this.#turns.shareOf("", undefined).run(headGauges(this.#tenants.all())),
       tenants: this.#tenants.size,
       inflightPushRequests: this.#admission.requests,
       inflightPushBytes: this.#admission.bytes,
@@ -446,7 +451,9 @@ export class Ingester implements LocalIngester {
   async labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
     const open = this.#tenantToRead(tenant);
     if (open === undefined) return NO_STATISTICS;
-    return await open.head.labelStatistics(request, this.#turns.shareOf(tenant, request.signal));
+    const read = (share: Share): Promise<LabelStatistics> =>
+      open.head.labelStatistics({ ...request, share });
+    return await this.#turns.withShare(tenant, request.signal, read);
   }
 
   async lastSamples(tenant: string, ids: Uint8Array): Promise<BigInt64Array> {

@@ -4,16 +4,21 @@ import type { IngesterInstanceLimits } from "./options.ts";
 /** What `collect` of the gauges reads when a scrape comes. */
 export interface IngesterGauges {
   readonly tenants: number;
+  /** Goes through all heads, in time slices. */
+  readonly heads: () => Promise<HeadGauges>;
+  readonly inflightPushRequests: number;
+  readonly inflightPushBytes: number;
+  readonly samplesPerSecond: number;
+  readonly instanceLimits: IngesterInstanceLimits;
+}
+
+export interface HeadGauges {
   readonly series: number;
   readonly symbolTableBytes: number;
   readonly headMemoryBytes: number;
   readonly minTimeMs: number | undefined;
   readonly maxTimeMs: number | undefined;
-  readonly inflightPushRequests: number;
-  readonly inflightPushBytes: number;
-  readonly samplesPerSecond: number;
   readonly pendingChunkBytes: number;
-  readonly instanceLimits: IngesterInstanceLimits;
 }
 
 export type IngesterMetrics = ReturnType<typeof ingesterMetrics>;
@@ -221,34 +226,42 @@ function limitMetrics(registers: Registry[], gauges: () => IngesterGauges) {
 }
 
 function gaugeMetrics(registers: Registry[], read: () => IngesterGauges): Gauge[] {
-  const gauge = (name: string, help: string, value: (gauges: IngesterGauges) => number): Gauge =>
+  const gauge = (
+    name: string,
+    help: string,
+    value: (gauges: IngesterGauges) => number | Promise<number>,
+  ): Gauge =>
     new Gauge({
       name,
       help,
       registers,
-      collect() {
-        this.set(value(read()));
+      async collect() {
+        this.set(await value(read()));
       },
     });
   const seconds = (timeMs: number | undefined): number =>
     timeMs === undefined ? 0 : timeMs / 1000;
   return [
     gauge("cortex_ingester_memory_users", "Tenants with an open head.", (g) => g.tenants),
-    gauge("cortex_ingester_memory_series", "Series in all heads.", (g) => g.series),
+    gauge(
+      "cortex_ingester_memory_series",
+      "Series in all heads.",
+      async (g) => (await g.heads()).series,
+    ),
     gauge(
       "cortex_ingester_tsdb_symbol_table_size_bytes",
       "Bytes of label names and values in all heads.",
-      (g) => g.symbolTableBytes,
+      async (g) => (await g.heads()).symbolTableBytes,
     ),
     gauge(
       "cortex_ingester_tsdb_head_min_timestamp_seconds",
       "Oldest sample time of all heads.",
-      (g) => seconds(g.minTimeMs),
+      async (g) => seconds((await g.heads()).minTimeMs),
     ),
     gauge(
       "cortex_ingester_tsdb_head_max_timestamp_seconds",
       "Newest sample time of all heads.",
-      (g) => seconds(g.maxTimeMs),
+      async (g) => seconds((await g.heads()).maxTimeMs),
     ),
     gauge(
       "cortex_ingester_inflight_push_requests",
@@ -268,12 +281,12 @@ function gaugeMetrics(registers: Registry[], read: () => IngesterGauges): Gauge[
     gauge(
       "muninn_ingester_head_memory_bytes",
       "Wasm kernel memory of all heads.",
-      (g) => g.headMemoryBytes,
+      async (g) => (await g.heads()).headMemoryBytes,
     ),
     gauge(
       "muninn_ingester_pending_chunk_bytes",
       "Closed chunks waiting to be written to a head-chunk file.",
-      (g) => g.pendingChunkBytes,
+      async (g) => (await g.heads()).pendingChunkBytes,
     ),
   ];
 }

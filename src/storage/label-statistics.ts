@@ -1,13 +1,13 @@
 /** How many series have which labels: what ingesters know of the series that they hold, and how several say it together. */
 import { maxOf, minOf } from "../base/arrays.ts";
-import { Pace } from "../base/pace.ts";
+import { inSteps, type Share, type Work } from "../base/work.ts";
 import type { Matcher } from "../model/matchers.ts";
 
 /** A series without a sample for so long is not active any more. */
 export const ACTIVE_SERIES_IDLE_MS = 20 * 60_000;
 
 /** Label values that are merged without a pause. */
-const SLICE_VALUES = 20_000;
+const STEP_VALUES = 2048;
 
 export interface LabelStatisticsRequest {
   /** All must hold; empty: all series. */
@@ -21,6 +21,8 @@ export interface LabelStatisticsRequest {
   /** Of the values told. More is an error; 0: any size. */
   readonly sizeMaxBytes: number;
   readonly signal?: AbortSignal | undefined;
+  /** As in SelectRequest. */
+  readonly share?: Share | undefined;
 }
 
 export interface LabelStatistics {
@@ -66,13 +68,12 @@ export const NO_STATISTICS: LabelStatistics = {
 
 /**
  * One answer out of those of all ingesters, each series being on `copies` of them. The number of values is exact where all were told;
- * else it is what there are at most. `pause` lets other work in between.
+ * else it is what there are at most.
  */
-export async function mergeLabelStatistics(
+export function* mergeLabelStatistics(
   answers: readonly LabelStatistics[],
   copies: number,
-  pause: () => Promise<void>,
-): Promise<LabelStatistics> {
+): Work<LabelStatistics> {
   const times = (of: "minTimeMs" | "maxTimeMs"): number[] =>
     answers.map((answer) => answer[of]).filter((time) => time !== null);
   const [minTimes, maxTimes] = [times("minTimeMs"), times("maxTimeMs")];
@@ -80,9 +81,8 @@ export async function mergeLabelStatistics(
     answers.flatMap(({ labels }) => labels),
     ({ name }) => name,
   );
-  const pace = new Pace(SLICE_VALUES, pause);
   const labels: LabelStatistic[] = [];
-  for (const parts of byName.values()) labels.push(await mergeLabel(parts, copies, pace));
+  for (const parts of byName.values()) labels.push(yield* mergeLabel(parts, copies));
   return {
     seriesCount: shared(answers, copies, ({ seriesCount }) => seriesCount),
     chunkCount: shared(answers, copies, ({ chunkCount }) => chunkCount),
@@ -92,29 +92,38 @@ export async function mergeLabelStatistics(
   };
 }
 
-async function mergeLabel(
-  parts: readonly LabelStatistic[],
-  copies: number,
-  pace: Pace,
-): Promise<LabelStatistic> {
-  const counts = new Map<string, number>();
-  for (const { values, valueSeriesCounts } of parts) {
-    for await (const [from, to] of pace.ranges(values.length)) {
+function* mergeLabel(parts: readonly LabelStatistic[], copies: number): Work<LabelStatistic> {
+  const values: string[] = [];
+  const counts: number[] = [];
+  const places = new Map<string, number>();
+  for (const [index, part] of parts.entries()) {
+    yield* inSteps(part.values.length, STEP_VALUES, (from, to) => {
       for (let i = from; i < to; i++) {
-        const value = values[i] as string;
-        counts.set(value, (counts.get(value) ?? 0) + (valueSeriesCounts[i] as number));
+        const value = part.values[i] as string;
+        const place = places.get(value) ?? values.length;
+        if (place === values.length) {
+          // Nothing is looked up after the last part, which in a single process is the only one.
+          if (index < parts.length - 1) places.set(value, place);
+          values.push(value);
+          counts.push(0);
+        }
+        counts[place] = (counts[place] as number) + (part.valueSeriesCounts[i] as number);
       }
-    }
+    });
+    yield;
   }
+  yield* inSteps(counts.length, 16 * STEP_VALUES, (from, to) => {
+    for (let i = from; i < to; i++) counts[i] = once(counts[i] as number, copies);
+  });
   const isWhole = parts.every(({ valueCount, values }) => valueCount === values.length);
   const atMost = shared(parts, copies, ({ valueCount }) => valueCount);
   return {
     name: (parts[0] as LabelStatistic).name,
     seriesCount: shared(parts, copies, ({ seriesCount }) => seriesCount),
-    valueCount: isWhole ? counts.size : Math.max(counts.size, atMost),
+    valueCount: isWhole ? values.length : Math.max(values.length, atMost),
     valueBytes: shared(parts, copies, ({ valueBytes }) => valueBytes),
-    values: [...counts.keys()],
-    valueSeriesCounts: Array.from(counts.values(), (count) => once(count, copies)),
+    values,
+    valueSeriesCounts: counts,
   };
 }
 

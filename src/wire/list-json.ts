@@ -3,7 +3,8 @@ import { Buffer } from "node:buffer";
 import type { Work } from "../base/work.ts";
 
 const STEP_BYTES = 32 * 1024;
-const SEPARATOR = Buffer.from('","');
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
 const LIST_END = 0x5d;
 
@@ -30,10 +31,10 @@ export function* parseListJson(json: Buffer): Work<string[] | undefined> {
   if (json[0] !== 0x5b || json.at(-1) !== LIST_END) return undefined;
   const items: string[] = [];
   for (let from = 1; from < json.length; ) {
-    const comma = commaAfter(json, from + STEP_BYTES);
+    const comma = stepEnd(json, from);
     const to = comma < 0 ? json.length - 1 : comma;
     const part = parseItems(json.toString("utf8", from, to));
-    if (part === undefined) return undefined;
+    if (part === undefined || (part.length === 0 && from > 1)) return undefined;
     for (const item of part) items.push(item);
     from = to + 1;
     yield;
@@ -41,10 +42,15 @@ export function* parseListJson(json: Buffer): Work<string[] | undefined> {
   return items;
 }
 
-/** A comma between two items. The last quote of `","` opens a string, unless a comma or the end of the array follows it. */
-function commaAfter(json: Buffer, from: number): number {
-  for (let at = json.indexOf(SEPARATOR, from); at >= 0; at = json.indexOf(SEPARATOR, at + 1)) {
-    if (json[at + 3] !== COMMA && json[at + 3] !== LIST_END) return at + 1;
+/** The first comma between two items that is a step away from the item at `from`, or -1. */
+function stepEnd(json: Buffer, from: number): number {
+  if (json.length - from <= STEP_BYTES) return -1;
+  let isInString = false;
+  for (let at = from; at < json.length; at++) {
+    const byte = json[at];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (byte === BACKSLASH) at++;
+    else if (byte === COMMA && !isInString && at - from >= STEP_BYTES) return at;
   }
   return -1;
 }

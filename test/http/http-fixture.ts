@@ -1,4 +1,5 @@
 import { Registry } from "prom-client";
+import type { MemoryBudget } from "../../src/base/memory-budget.ts";
 import { HTTP_DEFAULTS, type HttpOptions } from "../../src/http/options.ts";
 import { HttpServer } from "../../src/http/server.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -13,14 +14,17 @@ export interface HttpFixture {
   readonly fileSystem: MemoryFileSystem;
 }
 
-export function newHttpFixture(options: Partial<HttpOptions> = {}): HttpFixture {
+export function newHttpFixture(
+  options: Partial<HttpOptions> = {},
+  bodyBudget?: MemoryBudget,
+): HttpFixture {
   const clock = new TestClock();
   const logger = new MemoryLogger();
   const registry = new Registry();
   const fileSystem = new MemoryFileSystem();
   const server = new HttpServer(
     { ...HTTP_DEFAULTS, listenAddress: "127.0.0.1", listenPort: 0, ...options },
-    { clock, logger, registry, fileSystem },
+    { clock, logger, registry, fileSystem, bodyBudget },
   );
   return { server, clock, logger, registry, fileSystem };
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { finish } from "../../src/base/work.ts";
 import {
   type LabelStatistic,
   type LabelStatistics,
@@ -8,7 +9,9 @@ import {
   NO_STATISTICS,
 } from "../../src/storage/label-statistics.ts";
 
-const noPause = async (): Promise<void> => undefined;
+async function merge(answers: readonly LabelStatistics[], copies: number) {
+  return finish(mergeLabelStatistics(answers, copies));
+}
 
 /** What an ingester with series of one label says, its values in the order in which they come. */
 function answerOf(series: readonly string[]): LabelStatistics {
@@ -45,7 +48,7 @@ test("each series counts once, wherever its copies are", async () => {
       for (const [value, first] of all) {
         for (const copy of [0, 1, 2]) stored[(first + copy) % count]?.push(value);
       }
-      const merged = await mergeLabelStatistics(stored.map(answerOf), 3, noPause);
+      const merged = await merge(stored.map(answerOf), 3);
       assert.deepEqual(withoutOrder(merged), withoutOrder(answerOf(all.map(([value]) => value))));
     }),
   );
@@ -53,7 +56,7 @@ test("each series counts once, wherever its copies are", async () => {
 
 test("a copy that is missing makes no series less", async () => {
   const answers = [answerOf(["a", "a"]), answerOf(["a", "a"]), answerOf(["a"])];
-  const merged = await mergeLabelStatistics(answers, 3, noPause);
+  const merged = await merge(answers, 3);
   assert.deepEqual(merged.labels[0]?.valueSeriesCounts, [2]);
   assert.equal(merged.seriesCount, 2);
 });
@@ -61,7 +64,7 @@ test("a copy that is missing makes no series less", async () => {
 test("values that are not told are counted all the same", async () => {
   const [label] = answerOf(["a", "b"]).labels as [LabelStatistic];
   const cut = { ...NO_STATISTICS, labels: [{ ...label, valueCount: 90 }] };
-  const merged = await mergeLabelStatistics([cut, cut, cut], 3, noPause);
+  const merged = await merge([cut, cut, cut], 3);
   assert.equal(merged.labels[0]?.valueCount, 90);
 });
 
@@ -71,7 +74,7 @@ test("times are those of all", async () => {
     minTimeMs,
     maxTimeMs,
   });
-  const merged = await mergeLabelStatistics([of(5, 6), of(null, null), of(3, 4)], 3, noPause);
+  const merged = await merge([of(5, 6), of(null, null), of(3, 4)], 3);
   assert.partialDeepStrictEqual(merged, { minTimeMs: 3, maxTimeMs: 6 });
-  assert.deepEqual(await mergeLabelStatistics([], 1, noPause), NO_STATISTICS);
+  assert.deepEqual(await merge([], 1), NO_STATISTICS);
 });

@@ -112,7 +112,9 @@ export {
   intakeLargestBuffer,
   intakeOutput,
   intakeStart,
+  resumeIntake,
 } from "./remote-write";
+export { setIntakeStep } from "./intake-steps";
 export { listTokens } from "./ring-token";
 export { countActive, countChunks, listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
 export { decodeSeries } from "./series-decode";

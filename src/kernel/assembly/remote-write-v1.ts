@@ -24,6 +24,7 @@ import {
   tenantSeed,
   WRONG_VERSION,
 } from "./intake-series";
+import { PAUSED, stepEnd } from "./intake-steps";
 import { gathered } from "./intake-symbols";
 
 const LABEL_TAG: u32 = 10;
@@ -33,11 +34,20 @@ const HISTOGRAM_TAG: u32 = 34;
 /** Field 6, as in 2.0. Only bodies that this process translated from another protocol may have it. */
 const CREATED_TAG: u32 = 48;
 
-export function walkRequestV1(start: usize, end: usize, hasCreatedTimes: bool): i32 {
-  let isEmpty = true;
-  // Bits 4 and 5: the symbols and the series of 2.0.
-  let otherFields: u32 = 0;
-  for (let p = start; p < end; ) {
+let walkAt: usize = 0;
+let isEmpty = true;
+/** Bits 4 and 5: the symbols and the series of 2.0. */
+let otherFields: u32 = 0;
+
+export function beginRequestV1(start: usize): void {
+  walkAt = start;
+  isEmpty = true;
+  otherFields = 0;
+}
+
+export function walkRequestV1(end: usize, hasCreatedTimes: bool): i32 {
+  let p = walkAt;
+  for (const stop = stepEnd(p, end); p < stop; ) {
     const next = readField(p, end);
     if (next == 0) return malformed(p);
     const tag = fieldTag;
@@ -53,6 +63,8 @@ export function walkRequestV1(start: usize, end: usize, hasCreatedTimes: bool): 
     else if (tag == 34 || tag == 42) otherFields |= 1 << (tag >> 3);
     p = next;
   }
+  walkAt = p;
+  if (p < end) return PAUSED;
   return isEmpty && otherFields == 0x30 ? WRONG_VERSION : 0;
 }
 

@@ -23,6 +23,7 @@ import {
   tenantSeed,
   WRONG_VERSION,
 } from "./intake-series";
+import { PAUSED, stepEnd } from "./intake-steps";
 import {
   addSymbol,
   badRef,
@@ -54,14 +55,23 @@ let metricType: u32 = 0;
 let helpRef: u32 = 0;
 let unitRef: u32 = 0;
 
-export function walkRequestV2(start: usize, end: usize): i32 {
+/** The next field of the pass over symbols, and of the pass over series. */
+let symbolsAt: usize = 0;
+let seriesAt: usize = 0;
+
+export function beginRequestV2(start: usize, end: usize): void {
   clearSymbols();
   labelTextBytes = 0;
+  symbolsAt = start;
+  seriesAt = end;
+}
+
+export function walkRequestV2(start: usize, end: usize): i32 {
   // A symbol that is used takes more than 6 bytes with its reference, unless it is one of the few short ones.
   const symbolsMax = max<u32>(<u32>(end - start) / 6, 65536);
-  let firstSeries = end;
   // Symbols may follow the series that use them.
-  for (let p = start; p < end; ) {
+  let p = symbolsAt;
+  for (const stop = stepEnd(p, end); p < stop; ) {
     const next = readField(p, end);
     if (next == 0) return malformed(p);
     const tag = fieldTag;
@@ -69,13 +79,16 @@ export function walkRequestV2(start: usize, end: usize): i32 {
       if (symbolCount == 0 && next != payloadAt) return FIRST_SYMBOL_NOT_EMPTY;
       if (symbolCount >= symbolsMax) return TOO_MANY_SYMBOLS;
       addSymbol(payloadAt, <u32>(next - payloadAt), tenantSeed);
-    } else if (tag == 42) firstSeries = min<usize>(firstSeries, p);
+    } else if (tag == 42) seriesAt = min<usize>(seriesAt, p);
     else if (tag == 10 || tag == 26) return WRONG_VERSION;
     else if (tag >> 3 == 4 || tag >> 3 == 5) return malformed(p);
     p = next;
   }
+  symbolsAt = p;
+  if (p < end) return PAUSED;
   store<u32>(control + SYMBOL_COUNT, symbolCount);
-  for (let p = firstSeries; p < end; ) {
+  p = seriesAt;
+  for (const stop = stepEnd(p, end); p < stop; ) {
     const next = readField(p, end);
     if (fieldTag == 42) {
       const code = walkSeries(payloadAt, next);
@@ -83,6 +96,8 @@ export function walkRequestV2(start: usize, end: usize): i32 {
     }
     p = next;
   }
+  seriesAt = p;
+  if (p < end) return PAUSED;
   store<u32>(control + LABEL_BYTES, <u32>labelTextBytes);
   return 0;
 }

@@ -40,10 +40,11 @@ import {
 } from "./intake-rows";
 import { beginRequest, latestTime, prepareSeries, tenantName, wanted } from "./intake-series";
 import { gathered, prepareSymbols, symbols, symbolsIntact } from "./intake-symbols";
+import { PAUSED, stepEnd } from "./intake-steps";
 import { relabelledIntact } from "./relabel";
-import { walkRequestV1 } from "./remote-write-v1";
-import { walkRequestV2 } from "./remote-write-v2";
-import { snappyDeclaredLength, snappyDecode } from "./snappy";
+import { beginRequestV1, walkRequestV1 } from "./remote-write-v1";
+import { beginRequestV2, walkRequestV2 } from "./remote-write-v2";
+import { beginSnappy, decodeElements, snappyAt, snappyDeclaredLength } from "./snappy";
 
 const BAD_SNAPPY: i32 = -1;
 const TOO_LARGE: i32 = -2;
@@ -54,6 +55,9 @@ const FORMAT_V1_UNCOMPRESSED: u32 = 2;
 let body: usize = 0;
 let decoded: usize = 0;
 let haLabels: usize = 0;
+/** Of the request being decoded: the end of its compressed bytes (0: they are done with), and its decoded length. */
+let compressedEnd: usize = 0;
+let decodedBytes: u32 = 0;
 
 /** Must be called once, before anything else. `seedLow/High`: chance, so that nobody can aim at one slot. */
 export function intakeStart(seedLow: u32, seedHigh: u32): usize {
@@ -131,7 +135,7 @@ export function intakeGuardsIntact(): u32 {
   return intact ? 1 : 0;
 }
 
-/** Decodes the body of `bodyLength` bytes that the host wrote. 0, or a negative code and nothing is to be kept. */
+/** Decodes the body of `bodyLength` bytes that the host wrote. 0, PAUSED, or a negative code and nothing is to be kept. */
 export function intake(bodyLength: u32): i32 {
   clearReport();
   const format = setting(FORMAT);
@@ -144,7 +148,9 @@ export function intake(bodyLength: u32): i32 {
   // An element of at most 5 bytes makes at most 64: a declaration beyond that is a lie, and not worth memory.
   if (declared > <i64>bodyLength * 64) return BAD_SNAPPY;
   const start = reserve(decoded, 0, <u32>declared);
-  if (!isPlain && snappyDecode(source, bodyLength, start, <u32>declared) < 0) return BAD_SNAPPY;
+  decodedBytes = <u32>declared;
+  compressedEnd = isPlain ? 0 : source + bodyLength;
+  if (!isPlain) beginSnappy(source, start);
   const clusterLabelLength: u32 = load<u16>(control, 60);
   const labelsAt = addressOf(haLabels);
   setHaLabels(labelsAt, clusterLabelLength, labelsAt + clusterLabelLength, load<u16>(control, 62));
@@ -152,9 +158,23 @@ export function intake(bodyLength: u32): i32 {
   beginRows(<u32>declared);
   beginExtras();
   beginRequest(start, format == FORMAT_V2);
-  const end = start + <usize>declared;
-  const code = format == FORMAT_V2 ? walkRequestV2(start, end) : walkRequestV1(start, end, isPlain);
-  if (code < 0) return code;
+  if (format == FORMAT_V2) beginRequestV2(start, start + decodedBytes);
+  else beginRequestV1(start);
+  return resumeIntake();
+}
+
+/** As `intake`, after it or this has returned PAUSED. */
+export function resumeIntake(): i32 {
+  const format = setting(FORMAT);
+  const start = addressOf(decoded);
+  if (compressedEnd != 0) {
+    if (decodeElements(stepEnd(snappyAt, compressedEnd), compressedEnd, start, decodedBytes) < 0) return BAD_SNAPPY;
+    if (snappyAt < compressedEnd) return PAUSED;
+    compressedEnd = 0;
+  }
+  const end = start + decodedBytes;
+  const code = format == FORMAT_V2 ? walkRequestV2(start, end) : walkRequestV1(end, format == FORMAT_V1_UNCOMPRESSED);
+  if (code != 0) return code;
   endRows();
   store<u32>(control, rowCount, 64);
   store<u32>(control, sampleCount, 68);

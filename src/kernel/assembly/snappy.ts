@@ -41,11 +41,27 @@ export function snappyDecode(
   if (declared < 0) return declared;
   if (declared > <i64>targetCapacity) return SNAPPY_TOO_LARGE;
   const sourceEnd = source + sourceLength;
+  beginSnappy(source, target);
+  return decodeElements(sourceEnd, sourceEnd, target, declared);
+}
+
+/** The next element, and where its bytes go. */
+export let snappyAt: usize = 0;
+let snappyOut: usize = 0;
+
+/** The declared length must have been checked. */
+export function beginSnappy(source: usize, target: usize): void {
+  snappyAt = source;
+  while (load<u8>(snappyAt++) > 127) {}
+  snappyOut = target;
+}
+
+/** Decodes the elements that begin before `stop`. As `snappyDecode`, but 0 while `snappyAt` is before `sourceEnd`. */
+export function decodeElements(stop: usize, sourceEnd: usize, target: usize, declared: i64): i64 {
   const targetEnd = target + <usize>declared;
-  let p = source;
-  while (load<u8>(p++) > 127) {}
-  let out = target;
-  while (p < sourceEnd) {
+  let p = snappyAt;
+  let out = snappyOut;
+  while (p < stop) {
     const head: u32 = load<u8>(p++);
     const kind = head & 3;
     let length: u32;
@@ -117,5 +133,8 @@ export function snappyDecode(
     }
     out = end;
   }
+  snappyAt = p;
+  snappyOut = out;
+  if (p < sourceEnd) return 0;
   return out == targetEnd ? declared : SNAPPY_CORRUPT;
 }

@@ -5,6 +5,8 @@ export interface IntakeExports {
   intakeInput(which: number, lengthBytes: number): number;
   intakeOutput(which: number): number;
   intake(bodyBytes: number): number;
+  resumeIntake(): number;
+  setIntakeStep(bytes: number): void;
   intakeGuardsIntact(): number;
   setRelabels(on: boolean): void;
   relabelOutput(lengthBytes: number): number;

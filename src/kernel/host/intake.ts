@@ -1,5 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
+import { copyBytes, type Work } from "../../base/work.ts";
 import { HA_OFF, type HaControl, type HaLabels, type HaPair, readHaPairs } from "./ha-pairs.ts";
 import { type IntakeRows, readRows } from "./intake-answer.ts";
 import {
@@ -24,7 +25,7 @@ export type { IntakeRows };
  * layout of everything read and written here.
  *
  * One instance holds the buffers of one request at a time and the table of known series of all tenants.
- * Everything is synchronous. What `decode` answers are views of kernel memory: they are valid until the next
+ * Everything but `decodeInSteps` is synchronous. What `decode` answers are views of kernel memory: they are valid until the next
  * call of any method.
  */
 export interface IntakeOptions {
@@ -74,6 +75,9 @@ export interface HistogramLimits {
 
 export type IntakeAnswer = IntakeRows | IntakeFailure;
 
+/** Row numbers: those rows with their labels. */
+type Pass = "first" | "again" | Uint32Array;
+
 interface KnownTenant {
   readonly number: number;
   readonly name: Uint8Array;
@@ -82,6 +86,10 @@ interface KnownTenant {
   /** See `repeatNews`. */
   generation: number;
 }
+
+/** See assembly/intake-steps.ts. */
+const PAUSED = 1;
+const STEP_BYTES = 32 * 1024;
 
 const ALL_HISTOGRAMS: HistogramLimits = { mode: "accept", bucketsMax: 0xffff_ffff, reduces: false };
 
@@ -107,6 +115,26 @@ export class IntakeKernel {
     const answer = this.#guarded(() => this.#run(tenant, body, limits, "first"));
     if (answer.kind !== "rows") this.repeatNews(tenant);
     return answer;
+  }
+
+  /** As `decode`. No other method may be called until it has ended. */
+  *decodeInSteps(
+    tenant: string,
+    body: Uint8Array,
+    limits: IntakeLimits,
+    stepBytes = STEP_BYTES,
+  ): Work<IntakeAnswer> {
+    try {
+      const bodyAt = this.#prepare(tenant, body.length, limits, "first");
+      yield* copyBytes(body, new Uint8Array(this.#kernel.memory.buffer), bodyAt);
+      this.#kernel.setIntakeStep(stepBytes);
+      let code = this.#kernel.intake(body.length);
+      for (; code === PAUSED; code = this.#kernel.resumeIntake()) yield;
+      this.#kernel.setIntakeStep(0);
+      return this.#answer(tenant, limits, code);
+    } catch (error) {
+      return this.#recover(error);
+    }
   }
 
   /** The rows of a body that `decode` has read with the same limits, without extras and zeros. */
@@ -227,31 +255,36 @@ export class IntakeKernel {
     try {
       return run();
     } catch (error) {
-      // A RangeError: relabelling made a string longer than there can be.
-      if (!(error instanceof WebAssembly.RuntimeError || error instanceof RangeError)) throw error;
-      this.#start();
-      return { kind: "out-of-memory", declaredBytes: 0, offsetBytes: 0 };
+      return this.#recover(error);
     }
   }
 
-  #run(
-    tenant: string,
-    body: Uint8Array,
-    limits: IntakeLimits,
-    pass: "first" | "again" | Uint32Array,
-  ): IntakeAnswer {
+  #recover(error: unknown): IntakeFailure {
+    // A RangeError: relabelling made a string longer than there can be.
+    if (!(error instanceof WebAssembly.RuntimeError || error instanceof RangeError)) throw error;
+    this.#start();
+    return { kind: "out-of-memory", declaredBytes: 0, offsetBytes: 0 };
+  }
+
+  #run(tenant: string, body: Uint8Array, limits: IntakeLimits, pass: Pass): IntakeAnswer {
+    const bodyAt = this.#prepare(tenant, body.length, limits, pass);
+    new Uint8Array(this.#kernel.memory.buffer, bodyAt, body.length).set(body);
+    return this.#answer(tenant, limits, this.#kernel.intake(body.length));
+  }
+
+  /** Writes all input but the body, and returns where that goes. */
+  #prepare(tenant: string, bodyBytes: number, limits: IntakeLimits, pass: Pass): number {
     this.#hasRows = false;
     const wanted = typeof pass === "string" ? undefined : pass;
     const known = this.#tenant(tenant);
     // All room first: each may grow the memory, which detaches views.
     const input = limits.format === "1.0-uncompressed" ? INPUT.decoded : INPUT.body;
-    const bodyAt = this.#kernel.intakeInput(input, body.length);
+    const bodyAt = this.#kernel.intakeInput(input, bodyBytes);
     const tenantAt = this.#kernel.intakeInput(INPUT.tenant, known.name.length);
     const wantedAt =
       wanted === undefined ? 0 : this.#kernel.intakeInput(INPUT.wanted, 4 * wanted.length);
     const ha = limits.ha === undefined ? undefined : this.#writeHaLabels(limits.ha);
     const memory = this.#kernel.memory.buffer;
-    new Uint8Array(memory, bodyAt, body.length).set(body);
     new Uint8Array(memory, tenantAt, known.name.length).set(known.name);
     if (wanted !== undefined) new Uint32Array(memory, wantedAt, wanted.length).set(wanted);
     this.#refresh();
@@ -260,14 +293,18 @@ export class IntakeKernel {
     this.#writeHaControl(known.pairs.length, ha);
     this.#relabel = limits.relabel ?? this.#relabel;
     this.#kernel.setRelabels(limits.relabel !== undefined);
-    const code = this.#kernel.intake(body.length);
+    return bodyAt;
+  }
+
+  #answer(tenant: string, limits: IntakeLimits, code: number): IntakeAnswer {
+    const known = this.#tenant(tenant);
     this.#refresh();
     for (const pair of this.#newPairs()) known.pairs.push(pair);
     if (code < 0) return this.#failure(code);
     this.#hasRows = true;
     return readRows(this.#control, {
       output: (which) => this.#kernel.intakeOutput(which),
-      pairs: ha === undefined ? undefined : known.pairs,
+      pairs: limits.ha === undefined ? undefined : known.pairs,
       hasSymbols: limits.format === "2.0",
     });
   }

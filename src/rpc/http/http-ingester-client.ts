@@ -17,7 +17,6 @@ import {
   decodeLateSamples,
   decodeList,
   decodePushAnswer,
-  decodeStatistics,
   decodeUserStats,
   encodeLabelsRequest,
   encodeLabelValuesRequest,
@@ -31,6 +30,7 @@ import { OutgoingStreams } from "./outgoing-stream.ts";
 import type { Peer } from "./peer-error.ts";
 import { type IngesterCall, OPERATIONS, PATHS } from "./protocol.ts";
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "./rpc-connection.ts";
+import { decodeStatisticsInSteps } from "./statistics-answer.ts";
 
 const PUSHES = { path: PATHS.push, answerMaxBytes: 64 * 1024 * 1024, isExclusive: false };
 
@@ -101,7 +101,7 @@ export class HttpIngesterClient implements IngesterClient {
     return this.#run(
       "labelStatistics",
       () => this.#reads.call(call),
-      (response) => decodeStatistics(bodyOf(response)),
+      (response) => perform(decodeStatisticsInSteps(bodyOf(response)), request.share),
     );
   }
 

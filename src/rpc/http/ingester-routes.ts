@@ -12,6 +12,7 @@ import {
 } from "./messages.ts";
 import { type IngesterCall, OPERATIONS, PATHS } from "./protocol.ts";
 import type { RpcAnswer, RpcRoute } from "./rpc-route.ts";
+import { statisticsAnswer } from "./statistics-answer.ts";
 
 const DONE: RpcAnswer = { kind: "done" };
 
@@ -43,7 +44,9 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
       set: await ingester.series(tenant, decodeSeriesRequest(body, signal)),
     })),
     forTenant("labelStatistics", async ({ tenant, body, signal }) =>
-      jsonOf(await ingester.labelStatistics(tenant, decodeStatisticsRequest(body, signal))),
+      statisticsAnswer(
+        await ingester.labelStatistics(tenant, decodeStatisticsRequest(body, signal)),
+      ),
     ),
     forTenant("lastSamples", async ({ tenant, body, signal }) => {
       const last = await ingester.lastSamples(tenant, decodeSeriesIds(body), signal);

@@ -14,13 +14,17 @@ export function listAnswer(
   items: readonly string[],
   member?: { readonly key: string; readonly rest: object },
 ): ListAnswer {
-  if (member === undefined) return { kind: "list", before: "", items, after: "" };
+  if (member === undefined) return { kind: "list", parts: listJson(items) };
   const after = `,${JSON.stringify(member.rest).slice(1)}`;
-  return { kind: "list", before: `{"${member.key}":`, items, after };
+  return { kind: "list", parts: between(`{"${member.key}":`, items, after) };
 }
 
-export function* encodeListAnswer({ before, items, after }: ListAnswer): Work<Buffer[]> {
-  const parts = [Buffer.from(before), ...(yield* listJson(items)), Buffer.from(after)];
+function* between(before: string, items: readonly string[], after: string): Work<Buffer[]> {
+  return [Buffer.from(before), ...(yield* listJson(items)), Buffer.from(after)];
+}
+
+export function* encodeListAnswer(answer: ListAnswer): Work<Buffer[]> {
+  const parts = yield* answer.parts;
   if (parts.reduce((sum, { length }) => sum + length, 0) <= JSON_MAX_BYTES) return parts;
   throw new OpError(
     "ingester-answer-too-large",

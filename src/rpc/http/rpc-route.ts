@@ -1,3 +1,4 @@
+import type { Work } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 
 /** One path of the listener for other members. */
@@ -22,12 +23,10 @@ export interface RpcCall {
   readonly signal: AbortSignal;
 }
 
-/** JSON in three parts; see list-answer.ts. */
+/** JSON that is too long to be written at once; see list-answer.ts. */
 export interface ListAnswer {
   readonly kind: "list";
-  readonly before: string;
-  readonly items: readonly string[];
-  readonly after: string;
+  readonly parts: Work<Buffer[]>;
 }
 
 export type RpcAnswer =

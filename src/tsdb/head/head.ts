@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
-import { finish, type Share, type Work } from "../../base/work.ts";
+import { finish, type Work } from "../../base/work.ts";
 import {
   type AppendOptions,
   type AppendReport,
@@ -407,10 +407,11 @@ export class Head {
     return this.#read(request, (reader, sets) => seriesLabels(reader, sets, request));
   }
 
-  async labelStatistics(
-    { matchers, ...request }: LabelStatisticsRequest,
-    share?: Share,
-  ): Promise<LabelStatistics> {
+  async labelStatistics({
+    matchers,
+    share,
+    ...request
+  }: LabelStatisticsRequest): Promise<LabelStatistics> {
     const kernel = this.#kernel;
     return {
       seriesCount:

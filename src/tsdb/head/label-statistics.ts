@@ -9,6 +9,8 @@ import { RefSet } from "./ref-set.ts";
 import { selectRefs } from "./select-refs.ts";
 
 const STEP_PAIRS = 2048;
+/** For the memory budget: the count, the string and the lists of a value of usual length. */
+const VALUE_BYTES = 160;
 const STEP_REFS = 65_536;
 
 /**
@@ -81,7 +83,7 @@ function* countPairs(
       valueBytes += count * pairs.valueBytes(i);
     }
     if (told.length >= 2 * valuesMax) told = mostFrequent(told, valuesMax);
-    yield;
+    yield valuesMax === 0 ? ids.length * VALUE_BYTES : undefined;
   }
   return { seriesCount, valueCount, valueBytes, told: mostFrequent(told, valuesMax) };
 }

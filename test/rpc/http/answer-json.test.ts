@@ -3,6 +3,10 @@ import { test } from "node:test";
 import { finish } from "../../../src/base/work.ts";
 import { encodeListAnswer } from "../../../src/rpc/http/list-answer.ts";
 import {
+  decodeStatisticsInSteps,
+  statisticsAnswer,
+} from "../../../src/rpc/http/statistics-answer.ts";
+import {
   decodeBlocksAnswer,
   encodeBlocksAnswer,
 } from "../../../src/rpc/http/store-gateway-messages.ts";
@@ -31,4 +35,19 @@ test("a long list is plain JSON, is read in steps, and is also read as older rel
   assert.equal(ofQuerier.toString(), JSON.stringify(list));
   assert.ok([...decodeListResult(ofQuerier)].length > 10);
   assert.deepEqual(finish(decodeListResult(ofQuerier)), list);
+});
+
+test("label statistics are plain JSON and are read in steps", () => {
+  const labels = [30_000, 0, 1].map((length) => ({
+    ...{ name: ',"values":[', seriesCount: 1, valueCount: 2, valueBytes: 3 },
+    values: Array.from({ length }, (_, i) => `],"valueSeriesCounts":[${i}`),
+    valueSeriesCounts: Array.from({ length }, (_, i) => i),
+  }));
+  const statistics = { seriesCount: 4, chunkCount: 5, minTimeMs: null, maxTimeMs: 6, labels };
+  const json = Buffer.concat(finish(encodeListAnswer(statisticsAnswer(statistics))));
+  assert.equal(json.toString(), JSON.stringify(statistics));
+  assert.ok([...decodeStatisticsInSteps(json)].length > 30);
+  assert.deepEqual(finish(decodeStatisticsInSteps(json)), statistics);
+  const negative = Buffer.from(json.toString().replace(",29999]", ",-1]"));
+  assert.throws(() => finish(decodeStatisticsInSteps(negative)), { code: "rpc-malformed-answer" });
 });

@@ -1,4 +1,5 @@
 import type { Clock } from "../../../base/clock.ts";
+import { perform } from "../../../base/work.ts";
 import type { TenantStatistics, WithWarnings } from "../../../query/tenant-statistics.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import type { IngesterClient } from "../../../rpc/ingester.ts";
@@ -40,10 +41,7 @@ export class RingStatistics implements TenantStatistics {
       (member, signal) => this.#clientFor(member).labelStatistics(tenant, { ...request, signal }),
       request.signal,
     );
-    const pause = (): Promise<void> => {
-      request.signal?.throwIfAborted();
-      return new Promise((resolve) => void this.#ring.clock.after(0, resolve));
-    };
-    return { ...(await mergeLabelStatistics(results, copies(tenant), pause)), warnings };
+    const merged = await perform(mergeLabelStatistics(results, copies(tenant)), request.share);
+    return { ...merged, warnings };
   }
 }
