@@ -105,7 +105,7 @@ function sendOnce(
       const { verdict } = quorum;
       // A copy: later responses must not change it.
       if (verdict.outcome === "stored") resolve({ ...outcome, rejected: new Map(rejected) });
-      else if ("cause" in verdict) reject(verdict.cause);
+      else if ("cause" in verdict) reject(verdict.cause as OpError);
     };
     const messages = new Map<Uint32Array | undefined, Uint8Array>();
     for (const target of capable) {

@@ -41,7 +41,7 @@ export async function readExemplars(
     start: String(Math.max(left.minTimeMs, -TIME_MAX_MS) / 1000),
     end: String(Math.min(left.maxTimeMs, TIME_MAX_MS) / 1000),
   });
-  const found = await prometheus.get(`query_exemplars?${parameters}`, (data) =>
+  const found = await prometheus.get(`query_exemplars?${parameters.toString()}`, (data) =>
     exemplarSeries.parse(data ?? []),
   );
   const slices = new TimeSlices(clock, request.signal);
@@ -67,8 +67,9 @@ export async function readMetadata(
   prometheus: Prometheus,
   { metric }: MetadataRequest,
 ): Promise<Uint8Array> {
-  const found = await prometheus.get(`metadata?${new URLSearchParams({ metric })}`, (data) =>
-    metadata.parse(data ?? {}),
+  const found = await prometheus.get(
+    `metadata?${new URLSearchParams({ metric }).toString()}`,
+    (data) => metadata.parse(data ?? {}),
   );
   const batch = new BatchWriter();
   for (const [metricFamily, entries] of Object.entries(found)) {

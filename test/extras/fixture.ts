@@ -74,7 +74,11 @@ export class Node {
 export class ExtrasFixture {
   readonly clock = new TestClock(NOW_MS);
   readonly bucket = new MemoryBucket();
-  readonly deletedTenants = new DeletedTenants({ ...this, logger: SILENT });
+  readonly deletedTenants = new DeletedTenants({
+    bucket: this.bucket,
+    clock: this.clock,
+    logger: SILENT,
+  });
   readonly nodes: readonly Node[];
   limits: Limits;
   warnings: readonly string[] = [];

@@ -30,7 +30,9 @@ test("a read does not wait long for an ingester beyond the quorum", async () => 
   const [fixture, first] = await three();
   await fixture.push("t", [A]);
   first.store.exemplars = (_tenant, { signal }) =>
-    new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason)));
+    new Promise((_, reject) =>
+      signal?.addEventListener("abort", () => reject(signal.reason as Error)),
+    );
   const [found] = await Promise.all([fixture.exemplars("t"), fixture.clock.advance(1000)]);
   assert.deepEqual(found, ["a 0 {}"]);
 });

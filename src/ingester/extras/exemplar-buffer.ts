@@ -1,14 +1,10 @@
 import type { TimeSlices } from "../../base/time-slices.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
-import {
-  compareExemplars,
-  type Exemplar,
-  type PackedLabels,
-  unpackLabels,
-} from "../../model/extras.ts";
+import { type Exemplar, type PackedLabels, unpackLabels } from "../../model/extras.ts";
 import { labelValue, METRIC_NAME } from "../../model/labels.ts";
 import { checkExemplarCount, type ExemplarsRequest } from "../../rpc/extras.ts";
 import { BatchWriter } from "../../wire/extras-batch.ts";
+import { SortedExemplars } from "./sorted-exemplars.ts";
 
 export interface StoredExemplar extends Exemplar {
   readonly storedAtMs: number;
@@ -17,8 +13,7 @@ export interface StoredExemplar extends Exemplar {
 interface Series {
   readonly labels: PackedLabels;
   readonly metric: string;
-  /** Sorted by `compareExemplars`. */
-  readonly exemplars: StoredExemplar[];
+  readonly exemplars: SortedExemplars;
 }
 
 /** Heap used by an exemplar apart from its labels. */
@@ -54,13 +49,10 @@ export class ExemplarBuffer {
   /** Duplicates are ignored. */
   add(exemplar: Exemplar, storedAtMs: number): void {
     const series = this.#series.get(exemplar.series) ?? this.#addSeries(exemplar.series);
-    const at = lowerBound(series.exemplars, (one) => compareExemplars(one, exemplar) < 0);
-    const next = series.exemplars[at];
-    if (next !== undefined && compareExemplars(next, exemplar) === 0) return;
     const { timestampMs, value, labels } = exemplar;
     // Shares the string of the series.
     const stored = { series: series.labels, timestampMs, value, labels, storedAtMs };
-    series.exemplars.splice(at, 0, stored);
+    if (!series.exemplars.add(stored)) return;
     this.#queue.push(stored);
     this.sizeBytes += sizeOf(stored);
   }
@@ -74,14 +66,8 @@ export class ExemplarBuffer {
     }
     this.sizeBytes -= sizeOf(oldest);
     const series = this.#series.get(oldest.series) as Series;
-    const { exemplars } = series;
-    if (exemplars[0] === oldest) exemplars.shift();
-    else
-      exemplars.splice(
-        lowerBound(exemplars, (one) => compareExemplars(one, oldest) < 0),
-        1,
-      );
-    if (exemplars.length > 0) return;
+    series.exemplars.remove(oldest);
+    if (!series.exemplars.isEmpty) return;
     this.#series.delete(series.labels);
     const siblings = this.#byMetric.get(series.metric) as Set<Series>;
     siblings.delete(series);
@@ -103,15 +89,13 @@ export class ExemplarBuffer {
     let count = 0;
     for (const { labels: packed, exemplars } of this.#candidates(matcherSets)) {
       if (slices.isOver) await slices.next();
-      const from = lowerBound(exemplars, ({ timestampMs }) => timestampMs < minTimeMs);
-      const to = lowerBound(exemplars, ({ timestampMs }) => timestampMs <= maxTimeMs);
-      if (from >= to) continue;
       const labels = unpackLabels(packed);
       const matches = (one: CompiledMatcher): boolean => one.matches(labelValue(labels, one.name));
       if (!matcherSets.some((matchers) => matchers.every(matches))) continue;
-      count += to - from;
+      const found = exemplars.between(minTimeMs, maxTimeMs);
+      count += found.length;
       checkExemplarCount(count, exemplarsMax);
-      for (const exemplar of exemplars.slice(from, to)) {
+      for (const exemplar of found) {
         if (slices.isOver) await slices.next();
         batch.exemplar(exemplar);
       }
@@ -132,21 +116,10 @@ export class ExemplarBuffer {
 
   #addSeries(labels: PackedLabels): Series {
     const metric = labelValue(unpackLabels(labels), METRIC_NAME);
-    const series: Series = { labels, metric, exemplars: [] };
+    const series: Series = { labels, metric, exemplars: new SortedExemplars() };
     this.#series.set(labels, series);
     const siblings = this.#byMetric.get(metric) ?? new Set();
     this.#byMetric.set(metric, siblings.add(series));
     return series;
   }
-}
-
-/** The index of the first exemplar that is not before. */
-function lowerBound(sorted: readonly Exemplar[], isBefore: (one: Exemplar) => boolean): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(sorted[middle] as Exemplar)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -41,7 +41,7 @@ export class ExemplarMerge {
   /** The batches of one tenant. */
   async add(batches: readonly Uint8Array[], view: TenantView): Promise<void> {
     const seen = new Map<PackedLabels, { into: MergedSeries; cuts: readonly TimeSpan[] }>();
-    for (const batch of batches) {
+    for (const batch of distinct(batches)) {
       for (const exemplar of new BatchReader(batch).exemplars()) {
         if (this.#slices.isOver) await this.#slices.next();
         const { series, timestampMs, value, labels } = exemplar;
@@ -89,7 +89,7 @@ export class MetadataMerge {
   }
 
   async add(batches: readonly Uint8Array[]): Promise<void> {
-    for (const batch of batches) {
+    for (const batch of distinct(batches)) {
       for (const entry of new BatchReader(batch).metadata()) {
         if (this.#slices.isOver) await this.#slices.next();
         const { metricFamily, type, unit, help } = entry;
@@ -109,6 +109,13 @@ export class MetadataMerge {
     }
     return found;
   }
+}
+
+/** Replicas often send the same bytes. */
+function distinct(batches: readonly Uint8Array[]): Uint8Array[] {
+  const isSame = (a: Uint8Array, b: Uint8Array): boolean =>
+    a.length === b.length && Buffer.compare(a, b) === 0;
+  return batches.filter((batch, at) => batches.findIndex((one) => isSame(one, batch)) === at);
 }
 
 function compareMetadata(a: MetricMetadata, b: MetricMetadata): number {
