@@ -10,12 +10,14 @@ export interface Sample {
 export interface Series {
   readonly labels: Readonly<Record<string, string>> | readonly (readonly [string, string])[];
   readonly samples: readonly Sample[];
+  /** Encoded `Histogram` messages. */
+  readonly histograms?: readonly Uint8Array[];
 }
 
 /** The protobuf message, not compressed. Labels go out in the order given. */
 export function encodeWriteRequest(series: readonly Series[]): Uint8Array {
   const request = Writer.create();
-  for (const { labels, samples } of series) {
+  for (const { labels, samples, histograms = [] } of series) {
     request.uint32(tag(1, BYTES)).fork();
     const pairs = Array.isArray(labels) ? labels : Object.entries(labels);
     for (const [name, value] of pairs as readonly (readonly [string, string])[]) {
@@ -30,6 +32,7 @@ export function encodeWriteRequest(series: readonly Series[]): Uint8Array {
       request.uint32(tag(2, VARINT)).int64(String(timestampMs));
       request.ldelim();
     }
+    for (const message of histograms) request.uint32(tag(4, BYTES)).bytes(message);
     request.ldelim();
   }
   return request.finish();

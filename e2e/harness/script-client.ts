@@ -1,7 +1,8 @@
 /** PromQL scripts (test/promql/script.ts) over HTTP: `load` by remote write, `eval` by the query API, a tenant for each `clear`. */
+
 import assert from "node:assert/strict";
 import { STALE_MARKER } from "../../test/promql/generator/data-set.ts";
-import type { Command, EvalCommand } from "../../test/promql/script.ts";
+import type { Command, EvalCommand, LabelMap } from "../../test/promql/script.ts";
 import {
   type Answer,
   answerProblem,
@@ -10,10 +11,29 @@ import {
   type Question,
   rangeProblem,
 } from "../../test/promql/script-runner.ts";
+import type { AnySample } from "../../test/testkit/encoded-series.ts";
+import { sampleColumns } from "../../test/testkit/histograms.ts";
 import type { Muninn } from "./muninn.ts";
 import type { Series } from "./remote-write.ts";
 
 type LoadCommand = Extract<Command, { kind: "load" }>;
+
+/** Staleness markers are sent as floats, as Prometheus sends those of a scrape. */
+export function writtenSeries(labels: LabelMap, all: readonly AnySample[]): Series {
+  const samples = all.flatMap(([timestampMs, value]) =>
+    typeof value === "object"
+      ? []
+      : [{ timestampMs, value: value === "stale" ? STALE_MARKER : value }],
+  );
+  const histograms = all.flatMap(([timeMs, value]) =>
+    typeof value === "object" ? [sampleColumns([[timeMs, value]]).histograms.bytes] : [],
+  );
+  return {
+    labels: Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1)),
+    samples,
+    histograms,
+  };
+}
 
 export class ScriptClient {
   readonly #muninn: Muninn;
@@ -54,15 +74,12 @@ export class ScriptClient {
   async #load({ gapMs, series }: LoadCommand): Promise<void> {
     // A series that comes twice in one load: the later one counts.
     const last = new Map(series.map((one) => [labelText(one.labels), one]));
-    const rows = [...last.values()].map(({ labels, values }): Series => {
+    const filled = [...last.values()].flatMap(({ labels, values }) => {
       const samples = values.flatMap((value, i) =>
-        value === undefined || typeof value === "object"
-          ? []
-          : [{ timestampMs: i * gapMs, value: value === "stale" ? STALE_MARKER : value }],
+        value === undefined ? [] : [[i * gapMs, value] as const],
       );
-      return { labels: Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1)), samples };
+      return samples.length === 0 ? [] : [writtenSeries(labels, samples)];
     });
-    const filled = rows.filter(({ samples }) => samples.length > 0);
     if (filled.length === 0) return;
     const answer = await this.#muninn.push(this.#tenant, filled);
     assert.equal(answer.status, 200, answer.body);

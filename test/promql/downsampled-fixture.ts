@@ -17,9 +17,11 @@ import { planQuery, type QueryOptions, type QueryPlan } from "../../src/promql/p
 import type { SelectorPlan } from "../../src/promql/plan/reads.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
+import { chunkBytes } from "../../src/storage/opaque-chunks.ts";
+import { AGGREGATES } from "../../src/storage/queryable.ts";
 import { queryWindows } from "../../src/tsdb/downsample/query-windows.ts";
 import { encodedSeries } from "../testkit/encoded-series.ts";
-import { seriesSet } from "../testkit/series-set.ts";
+import { type ChunkFixture, seriesSet } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import {
   asWrittenBy,
@@ -76,6 +78,24 @@ export function setOfAll(all: readonly (readonly Sample[])[], labels: LabelsOf):
     return encodedSeries(labels(i), { times: Float64Array.from(timestampsMs, Number), values });
   });
   return seriesSet(series);
+}
+
+/** The chunks of one series at a resolution of five minutes, as a query is given them. */
+export async function windowChunks(
+  samples: readonly Sample[],
+  isBounded: boolean,
+): Promise<ChunkFixture[]> {
+  const raw = setOfAll([samples], () => ({ __name__: "m" }));
+  const stored = await downsampled(raw, { fromMs: 0, toMs: 5 * MINUTE });
+  const set = queryWindows(stored, 5 * MINUTE, AGGREGATES, isBounded);
+  return Array.from(set.chunkEncodings, (encoding, chunk) => ({
+    columns: columnsOf([
+      [set.chunkMinTimesMs[chunk]!, 0],
+      [set.chunkMaxTimesMs[chunk]!, 0],
+    ]),
+    encoding,
+    bytes: chunkBytes(set, chunk),
+  }));
 }
 
 /** Series m{i="0"} and so on, raw and at both resolutions, as blocks would have them. */

@@ -184,7 +184,7 @@ interface ShownSeries {
   readonly histograms?: readonly Point[];
 }
 
-function pointsOf({ value, histogram, values = [], histograms = [] }: ShownSeries): Point[] {
+export function pointsOf({ value, histogram, values = [], histograms = [] }: ShownSeries): Point[] {
   return [value, histogram, ...values, ...histograms].filter((point) => point !== undefined);
 }
 

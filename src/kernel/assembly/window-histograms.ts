@@ -189,7 +189,9 @@ function finishDifference(): usize {
 }
 
 function gaugeDifference(last: u32): u32 {
-  setRegister(WORK, sampleAt(last));
+  const h = setRegister(WORK, sampleAt(last));
+  // Before the zero buckets are aligned, which depends on the width of the others.
+  if (!isCustom(sampleAt(low))) reduceSchema(h, schemaOf(sampleAt(low)));
   const conflict = addTo(WORK, sampleAt(low), -1);
   if (conflict == 0 && !(isGauge(sampleAt(low)) && isGauge(sampleAt(last)))) notes |= NOTE_NOT_GAUGE;
   return conflict;

@@ -310,7 +310,7 @@ export interface ChunkSource {
   readonly data: Uint8Array;
 }
 
-export function isHistogramEncoding(encoding: number): boolean {
+function isHistogramEncoding(encoding: number): boolean {
   return encoding === 2 || encoding === 3;
 }
 

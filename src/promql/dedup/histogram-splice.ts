@@ -67,15 +67,12 @@ function switchStep(
       (nextMs - lastMs) / spanMs,
     ];
   };
+  const before = countBefore(next.times, lastMs + 1) - 1;
+  const byNext = seenBy(next, before, nextPlace, last.counts[lastPlace]!);
+  const byLast = seenBy(last, lastPlace, countBefore(last.times, nextMs), next.counts[nextPlace]!);
+  // The larger share belongs to the closer samples.
+  const closer = (byLast?.[3] ?? 0) > (byNext?.[3] ?? 0) ? byLast : byNext;
   const offset = next.offsets[nextPlace]!;
-  return (
-    seenBy(next, countBefore(next.times, lastMs + 1) - 1, nextPlace, last.counts[lastPlace]!) ??
-    seenBy(
-      last,
-      lastPlace,
-      countBefore(last.times, nextMs),
-      next.counts[nextPlace]!,
-    ) ?? // Neither of the two has seen it grow.
-    [STEP.otherCounter, offset, offset, 0]
-  );
+  // Without either, no replica has seen it grow.
+  return closer ?? [STEP.otherCounter, offset, offset, 0];
 }

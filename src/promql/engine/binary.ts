@@ -147,9 +147,11 @@ function setOperation(context: EvalContext, expr: Binary, grid: Grid, emit: Emit
     return;
   }
   const partners = new Map<string, Uint8Array>();
-  context.vector(expr.right, grid, (series) => {
-    markSteps(partners, signature(matching, series.labels), series.present);
-  });
+  const notesOfRight = context.annotations.overhear(() =>
+    context.vector(expr.right, grid, (series) => {
+      markSteps(partners, signature(matching, series.labels), series.present);
+    }),
+  );
   const keepMatched = expr.op === "and";
   context.vector(expr.left, grid, (series) => {
     const mask = partners.get(signature(matching, series.labels));
@@ -160,6 +162,8 @@ function setOperation(context: EvalContext, expr: Binary, grid: Grid, emit: Emit
     }
     if (countPresent(present) > 0) emit(series);
   });
+  // An annotation that both sides give has the position of the right one.
+  for (const note of notesOfRight) context.annotations.add(note);
 }
 
 function markSteps(masks: Map<string, Uint8Array>, key: string, present: Uint8Array): void {

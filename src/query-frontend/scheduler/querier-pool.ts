@@ -36,9 +36,16 @@ interface Querier {
   lastUsed: number;
 }
 
+interface Choice {
+  readonly querier: Querier;
+  readonly member: Member;
+  readonly rank: readonly number[];
+}
+
 export type QuerierRequest<Result> = (
   querier: QuerierClient,
   signal: AbortSignal,
+  instance: Member["instance"],
 ) => Promise<Result>;
 
 export class QuerierPool {
@@ -106,11 +113,11 @@ export class QuerierPool {
   ): Promise<{ readonly result: Result; readonly retries: number }> {
     const tried = new Set<Querier>();
     for (let retries = 0; ; retries++) {
-      const querier = this.#choose(tenant, tried);
+      const { querier, member } = this.#choose(tenant, tried);
       tried.add(querier);
       querier.calls++;
       try {
-        const result = await request(querier.client, signal);
+        const result = await request(querier.client, signal, member.instance);
         querier.health.responded();
         return { result, retries };
       } catch (error) {
@@ -124,8 +131,8 @@ export class QuerierPool {
     }
   }
 
-  #choose(tenant: string, tried: ReadonlySet<Querier>): Querier {
-    let best: { readonly querier: Querier; readonly rank: readonly number[] } | undefined;
+  #choose(tenant: string, tried: ReadonlySet<Querier>): Choice {
+    let best: Choice | undefined;
     for (const member of this.#shard(tenant)) {
       const querier = this.#queriers.get(member.instance.id);
       if (querier === undefined) continue;
@@ -136,11 +143,12 @@ export class QuerierPool {
         load,
         querier.lastUsed,
       ];
-      if (best === undefined || compareInOrder(rank, best.rank) < 0) best = { querier, rank };
+      if (best === undefined || compareInOrder(rank, best.rank) < 0)
+        best = { querier, member, rank };
     }
     if (best === undefined) throw noQuerier();
     best.querier.lastUsed = ++this.#sequence;
-    return best.querier;
+    return best;
   }
 
   #shard(tenant: string): readonly Member[] {

@@ -42,6 +42,7 @@ const queryFields = z.object({
   partialResponse: z.boolean().optional(),
   resolutionMaxMs: z.union([z.number(), z.literal("auto")]).optional(),
   noStore: z.boolean().exactOptional(),
+  readsHistograms: z.boolean().exactOptional(),
   whole: z
     .object({
       startMs: z.number(),

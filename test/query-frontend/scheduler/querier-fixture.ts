@@ -16,6 +16,7 @@ export interface HeldQuery {
   readonly querier: string;
   readonly tenant: string;
   readonly query: string;
+  readonly request: QueryRequest;
   readonly signal: AbortSignal;
   answer(): void;
   fail(error: Error): void;
@@ -60,7 +61,7 @@ export class FakeQueriers {
       throw new Error("only queries are asked here");
     };
     return {
-      query: (tenant, { query }, signal) => this.#hold(id, tenant, query, signal),
+      query: (tenant, request, signal) => this.#hold(id, tenant, request, signal),
       ...{ read: other, labelNames: other, labelValues: other, series: other },
       abandon: (error) => {
         for (const held of this.held) if (held.querier === id) held.fail(error);
@@ -69,11 +70,16 @@ export class FakeQueriers {
     };
   }
 
-  #hold(id: string, tenant: string, query: string, signal: AbortSignal): Promise<QueryResult> {
+  #hold(
+    id: string,
+    tenant: string,
+    request: QueryRequest,
+    signal: AbortSignal,
+  ): Promise<QueryResult> {
     return new Promise((resolve, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason as Error));
       this.held.push({
-        ...{ querier: id, tenant, query, signal, fail: reject },
+        ...{ querier: id, tenant, query: request.query, request, signal, fail: reject },
         answer: () => resolve({ body: new TextEncoder().encode(id), warnings: [], infos: [] }),
       });
     });

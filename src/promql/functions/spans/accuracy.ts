@@ -58,7 +58,7 @@ export function checkWholeWindows(
   const request = { ...rangeSpans(windows, steps), needsGrowth: false };
   for (const member of reader.members(series)) {
     // Histograms are never downsampled.
-    if (hasHistograms(reader.set, member) && !hasWindows(reader.set, member)) continue;
+    if (hasHistograms(reader.set, member, request) && !hasWindows(reader.set, member)) continue;
     const found = readSpans(kernel, reader.set, member, request);
     if (found === undefined || found.isEstimated) throw new NeedsFinerData("there are no spans");
     for (const span of found.spans) {

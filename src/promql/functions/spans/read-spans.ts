@@ -1,12 +1,12 @@
 /** Reads one series of a set as spans, whether its chunks are downsampled or raw. */
 import { pushAll } from "../../../base/arrays.ts";
-import {
-  isHistogramEncoding,
-  type QueryKernel,
-  type Windows,
-} from "../../../kernel/host/query-kernel.ts";
+import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
 import { malformedAggregates, readAggregates } from "../../../storage/aggregate-parts.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  isHistogramEncoding,
+} from "../../../storage/encoded-series.ts";
 import { chunkBytes } from "../../../storage/opaque-chunks.ts";
 import { decodeSpans } from "../../../storage/span-codec.ts";
 import { type Span, spansOfSamples } from "../../../storage/spans.ts";
@@ -44,12 +44,15 @@ export function hasWindows(
 }
 
 export function hasHistograms(
-  { chunkEncodings, chunkOffsets }: EncodedSeriesSet,
+  { chunkEncodings, chunkOffsets, chunkMinTimesMs, chunkMaxTimesMs }: EncodedSeriesSet,
   series: number,
+  { minTimeMs, maxTimeMs }: SpanRequest,
 ): boolean {
-  return chunkEncodings
-    .subarray(chunkOffsets[series], chunkOffsets[series + 1])
-    .some(isHistogramEncoding);
+  for (let chunk = chunkOffsets[series]!; chunk < chunkOffsets[series + 1]!; chunk++) {
+    const isInside = chunkMinTimesMs[chunk]! <= maxTimeMs && chunkMaxTimesMs[chunk]! >= minTimeMs;
+    if (isInside && isHistogramEncoding(chunkEncodings[chunk])) return true;
+  }
+  return false;
 }
 
 /**
@@ -62,7 +65,7 @@ export function readSpans(
   series: number,
   request: SpanRequest,
 ): SeriesSpans | undefined {
-  if (hasHistograms(set, series)) return undefined;
+  if (hasHistograms(set, series, request)) return undefined;
   const { chunkEncodings, chunkMinTimesMs, chunkMaxTimesMs } = set;
   const { minTimeMs, maxTimeMs } = request;
   const found: SeriesSpans = { spans: [], raw: new Set(), isEstimated: false };

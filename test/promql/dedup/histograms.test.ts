@@ -1,0 +1,122 @@
+/** HA replicas of series with native histograms. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import type { Histogram } from "../../../src/model/histogram.ts";
+import { type AnySample, mixedChunks } from "../../testkit/encoded-series.ts";
+import { histogram } from "../../testkit/histograms.ts";
+import { pointsOf, run } from "../histogram-fixture.ts";
+import { assertNearPoints, type NumberedPoints } from "../near-points.ts";
+
+const SCRAPE_MS = 10_000;
+const END_MS = 100 * SCRAPE_MS;
+
+/** Grows by 1 and 2 a second. */
+function counterAt(timeMs: number, [low, high] = [0, 0]): Histogram {
+  const seconds = timeMs / 1000;
+  return histogram({ sum: seconds, positiveBuckets: [low + seconds, high + 2 * seconds] });
+}
+
+function scraped(
+  offsetMs: number,
+  valueAt: (timeMs: number, scrape: number) => AnySample[1] | undefined,
+): AnySample[] {
+  return Array.from({ length: 101 }, (_, i) => i).flatMap((i): AnySample[] => {
+    const timeMs = i * SCRAPE_MS + offsetMs;
+    const value = valueAt(timeMs, i);
+    return value === undefined ? [] : [[timeMs, value]];
+  });
+}
+
+function ask(
+  query: string,
+  replicas: readonly AnySample[][],
+  startMs = 200_000,
+  stepMs = 50_000,
+): NumberedPoints {
+  const series = replicas.map((samples, i) => ({
+    labels: { __name__: "h", replica: `${i}` },
+    chunks: mixedChunks(samples, 30),
+  }));
+  return pointsOf(
+    run({ query, startMs, endMs: END_MS, stepMs, replicaLabels: ["replica"] }, series),
+  );
+}
+
+const firstNumbers = (points: NumberedPoints): number[] =>
+  [...points.values()].map(([value]) => value!);
+
+test("switches between replicas change no rate, wherever each one began to count", () => {
+  const origin = fc.constantFrom<[number, number]>(
+    [0, 0],
+    [0, 0],
+    [5000, 9000],
+    [300, 0],
+    [0, 300],
+    [2, 0],
+  );
+  const hole = fc.tuple(fc.integer({ min: 5, max: 90 }), fc.integer({ min: 1, max: 30 }));
+  const whole = [scraped(0, (timeMs) => counterAt(timeMs))];
+  fc.assert(
+    fc.property(
+      origin,
+      origin,
+      fc.array(hole, { maxLength: 4 }),
+      fc.nat(9),
+      (first, second, holes, offset) => {
+        const isAway = (i: number): boolean =>
+          holes.some(([from, length]) => i >= from && i < from + length);
+        const replicas = [
+          scraped(0, (timeMs, i) => (isAway(i) ? undefined : counterAt(timeMs, first))),
+          scraped(offset * 1000, (timeMs) => counterAt(timeMs, second)),
+        ];
+        assert.deepEqual(new Set(firstNumbers(ask("resets(h[3m])", replicas))), new Set([0]));
+        // Origins closer than one scrape's growth cannot be told from a scrape that was a little late.
+        if (first[0] + second[0] === 2) return;
+        // Unlike rate, it does not depend on how far the samples are from the ends of the range.
+        const irate = (all: AnySample[][]): NumberedPoints =>
+          ask("irate(h[3m])", all, 30_000, 5000);
+        assertNearPoints(irate(replicas), irate(whole), "irate");
+      },
+    ),
+    { seed: 1, numRuns: 60 },
+  );
+});
+
+test("a true reset counts once, before, at and after a switch", () => {
+  for (let resetMs = 382_000; resetMs < 530_000; resetMs += 5000) {
+    const valueAt = (timeMs: number) => counterAt(timeMs < resetMs ? timeMs : timeMs - resetMs);
+    const replicas = [
+      scraped(0, (timeMs, i) => (i > 40 && i < 50 ? undefined : valueAt(timeMs))),
+      scraped(4000, valueAt),
+    ];
+    assert.deepEqual(firstNumbers(ask("resets(h[15m])", replicas, END_MS)), [1], `at ${resetMs}`);
+  }
+});
+
+test("replicas with different schemas make no reset", () => {
+  const finer = (timeMs: number): Histogram => {
+    const [low, high] = counterAt(timeMs).positiveBuckets;
+    return {
+      ...counterAt(timeMs),
+      schema: 1,
+      positiveSpans: [{ offset: 0, length: 3 }],
+      positiveBuckets: [low!, 0, high!],
+    };
+  };
+  const replicas = [
+    scraped(0, (timeMs, i) => (i > 40 && i < 50 ? undefined : counterAt(timeMs))),
+    scraped(4000, finer),
+  ];
+  assert.deepEqual(firstNumbers(ask("resets(h[15m])", replicas, END_MS)), [0]);
+});
+
+test("selectors show samples as they are, and a series ends only when all replicas say so", () => {
+  const until = (last: number) => (timeMs: number, i: number) => {
+    if (i > last) return i === last + 1 ? "stale" : undefined;
+    return i < 25 ? 7 : counterAt(timeMs);
+  };
+  const replicas = [scraped(0, until(32)), scraped(4000, until(47))];
+  assert.deepEqual(firstNumbers(ask("h", replicas)), [7, 750, 900, 1032, 1182, 1332]);
+  assert.deepEqual(firstNumbers(ask("count_over_time(h[20m])", replicas, END_MS)), [48]);
+});
