@@ -31,6 +31,7 @@ const merged = (...parts: fc.Arbitrary<object>[]): fc.Arbitrary<object> =>
 const text = fc.oneof(
   fc.string({ unit: "binary", maxLength: 5 }),
   fc.string({ maxLength: 5 }),
+  fc.integer({ min: 110, max: 130 }).map((length) => "x".repeat(length)),
   fc.constantFrom("service.name", "a.b", "a_b", "le", "x".repeat(200)),
 );
 const double = fc.double().map((value) => (Number.isFinite(value) ? value + 0 : String(value)));

@@ -189,6 +189,29 @@ test("protobuf and JSON are decoded as protobufjs decodes them", () => {
   );
 });
 
+test("string attributes of every length, and times of every size, survive JSON", () => {
+  for (let length = 0; length < 140; length++) {
+    const labels = attributes({
+      ["k".repeat(length)]: "",
+      key: "v".repeat(length),
+      é: `${"v".repeat(length)}"}}`,
+    });
+    const point = {
+      attributes: labels,
+      timeUnixNano: "18446744073709551615".slice(0, 1 + (length % 20)),
+    };
+    const request = {
+      resourceMetrics: [
+        resourceMetrics({}, [{ gauge: { dataPoints: [point] }, name: "n".repeat(200) }]),
+      ],
+    };
+    const [ours, theirs] = [transcode(JSON.stringify(request)), encodeOtlp(request)].map((bytes) =>
+      OTLP_REQUEST.toObject(OTLP_REQUEST.decode(bytes), { longs: String, defaults: true }),
+    );
+    assert.deepEqual(ours, theirs);
+  }
+});
+
 test("JSON in its other forms: snake case, enum names, exact 64-bit numbers, nulls, unknown fields", () => {
   const other = `{"future":[{"a":[1,"}\\"",null]}],"resource_metrics":[{"resource":null,"scope_metrics":[{"metrics":[
     {"sum":{"data_points":[{"as_double":"1.5","time_unix_nano":1700000000000999999,"flags":1e0,

@@ -6,7 +6,7 @@ import { compareText } from "../../base/text-order.ts";
 import type { OtlpLimits } from "../../model/limits.ts";
 import { type Attribute, valueOf } from "../../wire/otlp/attributes.ts";
 import type { ProtoReader, Span } from "../../wire/otlp/proto-reader.ts";
-import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
+import { copyShort, type ProtoWriter, varintSize, viewOf } from "../../wire/otlp/proto-writer.ts";
 import type { Scope } from "../../wire/otlp/request.ts";
 import { labelName, type NameRules } from "./names.ts";
 
@@ -40,13 +40,14 @@ interface Key {
   readonly key: string;
   readonly label: string;
   readonly labelBytes: Uint8Array;
+  readonly labelView: DataView;
 }
 
 /** Which attributes make which labels. Consecutive points nearly always have the same keys, and so the same plan. */
 interface Plan {
   readonly attributes: readonly Attribute[];
   /** Attributes whose names become equal share a label, in the order of their keys. */
-  readonly labels: readonly { readonly name: Uint8Array; readonly sources: number[] }[];
+  readonly labels: readonly { readonly name: Key; readonly sources: number[] }[];
   /** From the resource and the scope. */
   readonly constant: readonly Uint8Array[];
 }
@@ -123,7 +124,7 @@ export class LabelTranslator {
       const keys = attributes.map((attribute) => this.#keyOf(attribute));
       this.#plan = planOf(attributes, keys, this.#overriding, this.#promoted);
     }
-    writePlanned(out, this.#plan, attributes);
+    writePlanned(out, this.#reader, this.#plan, attributes);
   }
 
   /** The labels of the resource's `target_info` but the metric name. Undefined if it would say nothing, or of nobody. */
@@ -139,7 +140,12 @@ export class LabelTranslator {
     const attributes = this.#resource.filter((_, at) => isKept[at]);
     const keys = all.filter((_, at) => isKept[at]);
     this.#scratch.length = 0;
-    writePlanned(this.#scratch, planOf(attributes, keys, this.#identity, new Map()), attributes);
+    writePlanned(
+      this.#scratch,
+      this.#reader,
+      planOf(attributes, keys, this.#identity, new Map()),
+      attributes,
+    );
     return Buffer.from(this.#scratch.written);
   }
 
@@ -158,7 +164,8 @@ export class LabelTranslator {
     if (found === undefined) {
       if (this.#keys.size >= CACHE_ENTRIES_MAX) this.#keys.clear();
       const label = labelName(key, this.#rules);
-      found = { key, label, labelBytes: Buffer.from(label) };
+      const labelBytes = Buffer.from(label);
+      found = { key, label, labelBytes, labelView: viewOf(labelBytes) };
       this.#keys.set(key, found);
     }
     return found;
@@ -167,17 +174,20 @@ export class LabelTranslator {
   #haveSameKeys(left: readonly Attribute[], right: readonly Attribute[]): boolean {
     if (left.length !== right.length) return false;
     for (let at = 0; at < left.length; at++) {
-      const [a, b] = [left[at] as Attribute, right[at] as Attribute];
-      if (!areEqual(this.#reader.bytes, a.key, b.key)) return false;
+      const key = (left[at] as Attribute).key;
+      if (!areEqual(this.#reader.view, key, (right[at] as Attribute).key)) return false;
     }
     return true;
   }
 }
 
-function areEqual(bytes: Uint8Array, a: Span, b: Span): boolean {
-  const length = a.end - a.start;
-  if (length !== b.end - b.start) return false;
-  for (let at = 0; at < length; at++) if (bytes[a.start + at] !== bytes[b.start + at]) return false;
+function areEqual(view: DataView, a: Span, b: Span): boolean {
+  if (a.end - a.start !== b.end - b.start) return false;
+  const shift = b.start - a.start;
+  let at = a.start;
+  for (; at + 4 <= a.end; at += 4)
+    if (view.getInt32(at, true) !== view.getInt32(at + shift, true)) return false;
+  for (; at < a.end; at++) if (view.getUint8(at) !== view.getUint8(at + shift)) return false;
   return true;
 }
 
@@ -188,10 +198,11 @@ function planOf(
   promoted: EncodedLabels,
 ): Plan {
   const byName = new Map<string, Plan["labels"][number]>();
-  keys.forEach(({ label, labelBytes }, at) => {
+  keys.forEach((name, at) => {
+    const { label } = name;
     if (label === "__name__" || overriding.has(label)) return;
     const shared = byName.get(label);
-    if (shared === undefined) byName.set(label, { name: labelBytes, sources: [at] });
+    if (shared === undefined) byName.set(label, { name, sources: [at] });
     else shared.sources.push(at);
   });
   const labels = [...byName.values()];
@@ -207,14 +218,29 @@ function planOf(
   return { attributes, labels, constant };
 }
 
-function writePlanned(out: ProtoWriter, plan: Plan, attributes: readonly Attribute[]): void {
+function writePlanned(
+  out: ProtoWriter,
+  reader: ProtoReader,
+  plan: Plan,
+  attributes: readonly Attribute[],
+): void {
   for (const { name, sources } of plan.labels) {
-    if (sources.length === 1) {
-      const { source, start, end } = attributes[sources[0] as number] as Attribute;
-      writeLabel(out, name, source, start, end);
-    } else {
+    const { source, start, end } = attributes[sources[0] as number] as Attribute;
+    const nameBytes = name.labelBytes.length;
+    const length = 4 + nameBytes + end - start;
+    if (sources.length > 1) {
       const parts = sources.flatMap((at) => [SEPARATOR, valueOf(attributes[at] as Attribute)]);
-      writeLabel(out, name, Buffer.concat(parts.slice(1)));
+      writeLabel(out, name.labelBytes, Buffer.concat(parts.slice(1)));
+    } else if (length >= 128 || source !== reader.bytes) {
+      writeLabel(out, name.labelBytes, source, start, end);
+    } else {
+      // The usual label, whose three lengths take a byte each.
+      let at = out.advance(2 + length);
+      const { view } = out;
+      view.setInt32(at, 0x0a | (length << 8) | (0x0a << 16) | (nameBytes << 24), true);
+      at = copyShort(view, at + 4, name.labelView, 0, nameBytes);
+      view.setUint16(at, 0x12 | ((end - start) << 8), true);
+      copyShort(view, at + 2, reader.view, start, end);
     }
   }
   for (const encoded of plan.constant) out.raw(encoded);

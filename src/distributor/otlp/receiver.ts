@@ -28,7 +28,7 @@ export interface OtlpBody {
 export const SIZE_FLAG = "-distributor.max-otlp-request-size";
 
 /** Some milliseconds of work. A request that needs more is large. */
-const SLICE_BYTES = 2 ** 20;
+const SLICE_BYTES = 2 * 2 ** 20;
 const LARGE_AT_ONCE = 4;
 const NEVER = new AbortController().signal;
 
@@ -90,10 +90,13 @@ export class OtlpReceiver {
 
   async #gunzip(bytes: Buffer, pause: () => Promise<void>): Promise<Buffer> {
     const bytesMax = this.#options.maxOtlpRequestSizeBytes;
+    // Gzip ends with the size of the content. It is only a hint: the sender may lie.
+    const statedBytes = bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4);
     try {
       // The thread pool costs a small body more than the work itself.
-      if (bytes.length <= SLICE_BYTES) {
-        return gunzipSync(bytes, { maxOutputLength: Math.min(SLICE_BYTES, bytesMax) });
+      if (Math.max(bytes.length, statedBytes) <= SLICE_BYTES) {
+        const chunkSize = Math.max(statedBytes + 1, 4096);
+        return gunzipSync(bytes, { maxOutputLength: Math.min(SLICE_BYTES, bytesMax), chunkSize });
       }
     } catch (error) {
       if (!isOverLimit(error)) throw notGzip(error);

@@ -48,7 +48,7 @@ function message(fields: Fields, into: JsonMessage = []): JsonMessage {
 }
 
 const ANY_VALUE: JsonMessage = [];
-const KEY_VALUE = message({ key: [1, "string"], value: [2, ANY_VALUE] });
+export const KEY_VALUE: JsonMessage = message({ key: [1, "string"], value: [2, ANY_VALUE] });
 message(
   {
     stringValue: [1, "string"],

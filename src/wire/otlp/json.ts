@@ -8,10 +8,12 @@ import {
   EXPORT_REQUEST,
   type JsonField,
   type JsonMessage,
+  KEY_VALUE,
   type ScalarType,
 } from "./json-schema.ts";
+import { writeQuotedFixed64, writeStringAttribute } from "./json-shortcuts.ts";
 import { FIXED64, VARINT } from "./proto-reader.ts";
-import type { ProtoWriter } from "./proto-writer.ts";
+import { type ProtoWriter, viewOf } from "./proto-writer.ts";
 
 const DEPTH_MAX = 200;
 const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a];
@@ -60,6 +62,7 @@ export function* jsonToProtobuf(
 
 class Transcoder {
   readonly #json: Buffer;
+  readonly #view: DataView;
   readonly #out: ProtoWriter;
   readonly #stack: Frame[] = [
     { message: EXPORT_REQUEST, field: undefined, opened: -1, isEmpty: true },
@@ -72,6 +75,7 @@ class Transcoder {
 
   constructor(json: Buffer, out: ProtoWriter) {
     this.#json = json;
+    this.#view = viewOf(json);
     this.#text = json;
     this.#out = out;
     this.#expect(OPEN_OBJECT);
@@ -120,6 +124,7 @@ class Transcoder {
 
   #value(field: JsonField | undefined, isList: boolean): void {
     const first = this.#peek();
+    if (field !== undefined && !isList && this.#shortcut(field, first)) return;
     if (first === OPEN_ARRAY) {
       if (field !== undefined && !isList) throw this.#wrongType(field);
       this.#begin(undefined, field, -1);
@@ -139,6 +144,16 @@ class Transcoder {
         throw this.#wrongType(field);
       }
     }
+  }
+
+  #shortcut({ type, number }: JsonField, first: number): boolean {
+    let end = -1;
+    if (type === KEY_VALUE)
+      end = writeStringAttribute(this.#out, number, this.#view, this.#position);
+    else if (first === QUOTE && type === "fixed64")
+      end = writeQuotedFixed64(this.#out, number, this.#view, this.#position);
+    if (end >= 0) this.#position = end;
+    return end >= 0;
   }
 
   #begin(message: JsonMessage | undefined, field: JsonField | undefined, opened: number): void {

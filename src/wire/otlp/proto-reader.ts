@@ -25,7 +25,7 @@ export function fieldSet(...numbers: readonly number[]): number {
 /** Every read stays within the span last entered, or throws `otlp-malformed`. */
 export class ProtoReader {
   readonly bytes: Buffer;
-  readonly #view: DataView;
+  readonly view: DataView;
   position = 0;
   end: number;
   /** The upper half of the last varint. */
@@ -33,7 +33,7 @@ export class ProtoReader {
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     this.end = bytes.length;
   }
 
@@ -83,31 +83,29 @@ export class ProtoReader {
 
   fixed64(): number {
     const at = this.#advance(8);
-    return this.#view.getUint32(at + 4, true) * TWO_32 + this.#view.getUint32(at, true);
+    return this.view.getUint32(at + 4, true) * TWO_32 + this.view.getUint32(at, true);
   }
 
   sfixed64(): number {
     const at = this.#advance(8);
-    return this.#view.getInt32(at + 4, true) * TWO_32 + this.#view.getUint32(at, true);
+    return this.view.getInt32(at + 4, true) * TWO_32 + this.view.getUint32(at, true);
   }
 
   double(): number {
-    return this.#view.getFloat64(this.#advance(8), true);
+    return this.view.getFloat64(this.#advance(8), true);
   }
 
   /** Whether the double just read was Prometheus' staleness marker, whose bits a number may not keep. */
   get wasStaleMarker(): boolean {
     const at = this.position - 8;
-    return (
-      this.#view.getUint32(at, true) === 2 && this.#view.getUint32(at + 4, true) === 0x7ff00000
-    );
+    return this.view.getUint32(at, true) === 2 && this.view.getUint32(at + 4, true) === 0x7ff00000;
   }
 
   /** A fixed64 of nanoseconds, rounded down to milliseconds. 2^32 = 4294 * 10^6 + 967296 keeps every step exact. */
   nanosAsMs(): number {
     const at = this.#advance(8);
-    const high = this.#view.getUint32(at + 4, true);
-    return high * 4294 + Math.floor((high * 967_296 + this.#view.getUint32(at, true)) / 1e6);
+    const high = this.view.getUint32(at + 4, true);
+    return high * 4294 + Math.floor((high * 967_296 + this.view.getUint32(at, true)) / 1e6);
   }
 
   /** The content of a length-delimited field. */

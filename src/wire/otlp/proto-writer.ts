@@ -1,13 +1,27 @@
 import { BYTES } from "./proto-reader.ts";
 
 const TWO_32 = 2 ** 32;
-/** Up to here a loop copies faster than a call into native code. */
-const SHORT_BYTES = 48;
 
 export function varintSize(value: number): number {
   let size = 1;
   for (let limit = 128; value >= limit; limit *= 128) size++;
   return size;
+}
+
+/** Gives the position behind the copy. For a few dozen bytes this beats a call into native code. */
+export function copyShort(
+  target: DataView,
+  at: number,
+  source: DataView,
+  start: number,
+  end: number,
+): number {
+  let to = at;
+  let from = start;
+  for (; from + 4 <= end; from += 4, to += 4)
+    target.setInt32(to, source.getInt32(from, true), true);
+  for (; from < end; from++) target.setUint8(to++, source.getUint8(from));
+  return to;
 }
 
 /** Writes protobuf into a buffer that grows up to a limit. */
@@ -31,8 +45,13 @@ export class ProtoWriter {
     return this.#bytes.subarray(0, this.length);
   }
 
+  /** Another one after each growth. */
+  get view(): DataView {
+    return this.#view;
+  }
+
   byte(value: number): void {
-    const at = this.#advance(1);
+    const at = this.advance(1);
     this.#bytes[at] = value;
   }
 
@@ -43,7 +62,7 @@ export class ProtoWriter {
       return;
     }
     const size = varintSize(value);
-    this.#putVarint(this.#advance(size), size, value);
+    this.#putVarint(this.advance(size), size, value);
   }
 
   /** Exact for safe integers. */
@@ -59,12 +78,12 @@ export class ProtoWriter {
   }
 
   fixed64(value: bigint): void {
-    const at = this.#advance(8);
+    const at = this.advance(8);
     this.#view.setBigUint64(at, value, true);
   }
 
   double(value: number): void {
-    const at = this.#advance(8);
+    const at = this.advance(8);
     this.#view.setFloat64(at, value, true);
   }
 
@@ -74,16 +93,13 @@ export class ProtoWriter {
   }
 
   raw(source: Uint8Array, start = 0, end = source.length): void {
-    let at = this.#advance(end - start);
-    const bytes = this.#bytes;
-    if (start === 0 && end === source.length) bytes.set(source, at);
-    else if (end - start > SHORT_BYTES) bytes.set(source.subarray(start, end), at);
-    else for (let from = start; from < end; from++) bytes[at++] = source[from] as number;
+    const at = this.advance(end - start);
+    this.#bytes.set(end - start === source.length ? source : source.subarray(start, end), at);
   }
 
   /** Writes a part of the output again. */
   repeat(start: number, end: number): void {
-    const at = this.#advance(end - start);
+    const at = this.advance(end - start);
     this.#bytes.copyWithin(at, start, end);
   }
 
@@ -97,7 +113,7 @@ export class ProtoWriter {
   /** Starts a length-delimited field, with `lengthBytes` of room for its length. `close` takes the result. */
   open(number: number, lengthBytes = 1): number {
     this.varint((number << 3) | BYTES);
-    return this.#advance(lengthBytes);
+    return this.advance(lengthBytes);
   }
 
   /** A length that needs less room is padded, and the content moves for one that needs more. */
@@ -106,7 +122,7 @@ export class ProtoWriter {
     const length = this.length - start;
     const size = Math.max(lengthBytes, varintSize(length));
     if (size > lengthBytes) {
-      this.#advance(size - lengthBytes);
+      this.advance(size - lengthBytes);
       this.#bytes.copyWithin(opened + size, start, start + length);
     }
     this.#putVarint(opened, size, length);
@@ -125,7 +141,8 @@ export class ProtoWriter {
     bytes[last] = low;
   }
 
-  #advance(count: number): number {
+  /** Adds room for the caller to fill through `view`, and gives its position. */
+  advance(count: number): number {
     const at = this.length;
     if (at + count > this.#bytes.length) this.#grow(at + count);
     this.length = at + count;
@@ -141,6 +158,6 @@ export class ProtoWriter {
   }
 }
 
-function viewOf(bytes: Buffer): DataView {
+export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }

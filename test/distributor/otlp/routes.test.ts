@@ -156,6 +156,12 @@ for (const type of ["application/x-protobuf", "application/json"]) {
         413,
         /after decompression.*20000.*max-otlp-request-size/,
       ],
+      [
+        Buffer.concat([gzipSync(Buffer.alloc(5_000_000)), gzipSync("")]),
+        GZIP,
+        413,
+        /after decompression/,
+      ],
       [Buffer.alloc(20_001), {}, 413, /20000 bytes.*max-otlp-request-size/],
       [multiplied, {}, 413, /as Prometheus series.*30000.*max-recv-msg-size/],
       [good, { "content-encoding": "snappy" }, 415, /"snappy" is not supported/],
@@ -192,14 +198,14 @@ for (const type of ["application/x-protobuf", "application/json"]) {
       request(
         gauge(
           name,
-          ...Array.from({ length: 600 }, (_, at) => point({ at: `${at}`.padEnd(2000, "x") })),
+          ...Array.from({ length: 1100 }, (_, at) => point({ at: `${at}`.padEnd(2000, "x") })),
         ),
       );
     const answers = await Promise.all(
       [..."abcdef"].map((name) => post(gzipSync(encode(large(name))), GZIP)),
     );
     assert.deepEqual(answers, Array(6).fill(OK));
-    assert.equal(stored().length, 3600);
+    assert.equal(stored().length, 6600);
     assert.ok(pauses.count >= 18);
   });
 }

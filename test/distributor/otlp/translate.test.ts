@@ -214,6 +214,18 @@ test("explicit histograms and summaries, with values and without", () => {
   );
 });
 
+test("values of every length, and keys that differ in one character, keep their labels", () => {
+  const labels = Array.from(
+    { length: 140 },
+    (_, length) => [`${"k".repeat(length % 9)}x`.padEnd(9, "k"), "v".repeat(length + 1)] as const,
+  );
+  const points = labels.map(([key, value]) => ({ attributes: attributes({ [key]: value }) }));
+  assert.deepEqual(
+    runMetrics([gauge("m", ...points)]).lines,
+    labels.map(([key, value]) => `m ${key}=${value} 1`),
+  );
+});
+
 test("series too long for the room kept for their length have the same labels", () => {
   for (let length = 16_300; length < 16_400; length += 3) {
     const long = "x".repeat(length);
