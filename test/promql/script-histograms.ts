@@ -125,7 +125,7 @@ export function asCustomBuckets(all: readonly ScriptSeries[]): ScriptSeries[] {
     found.set(key, { labels, steps });
     for (const [i, value] of values.entries()) {
       if (typeof value !== "number") continue;
-      const classic = (steps[i] ??= { buckets: new Map() });
+      const classic: Classic = (steps[i] ??= { buckets: new Map() });
       if (part === "count" || part === "sum") classic[part] = value;
       else if (!classic.buckets.has(bound)) classic.buckets.set(bound, value);
     }
