@@ -394,7 +394,7 @@ function smoothe(
     while (high < times.length && times[high]! <= end) high++;
     while (low < high && times[low]! <= end - windows.rangeMs) low++;
     presence[s] = 0;
-    if (low === high) continue;
+    if (low === high && kernel.histograms.sampleCount === 0) continue;
     checkFactor("smoothing", smoothing[s]!);
     checkFactor("trend", trend[s]!);
     if (high - low < 2) continue;
