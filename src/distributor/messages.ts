@@ -167,9 +167,10 @@ export function problemText(
   limits: Limits,
   oldMembers: readonly string[] = [],
 ): string {
-  const { code } = problem;
+  const { code, details } = problem;
+  const [first, second] = details;
   if (!isHistogramCode(code)) return PROBLEM_TEXTS[code](problem, limits, oldMembers);
-  const text = `received a native histogram ${HISTOGRAM_CAUSES[code](...problem.details)}, timestamp: ${timeText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`;
+  const text = `received a native histogram ${HISTOGRAM_CAUSES[code](first, second)}, timestamp: ${timeText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`;
   return code.startsWith("max-") || code.includes("not-reducible")
     ? withLimit(text, code, "validation.max-native-histogram-buckets")
     : withId(text, code);

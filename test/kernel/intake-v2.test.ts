@@ -65,7 +65,7 @@ function plain(rows: IntakeRows) {
 test("either version gives what protobufjs encoded, for new and for known series, whatever the symbols' numbers", () => {
   fc.assert(
     fc.property(fc.array(sent, { maxLength: 6 }), fc.constantFrom(0, 120, 300), (all, unused) => {
-      const idOf = (one: SentSeries) => hex(murmur3Bytes(canonicalLabels(one.labels)));
+      const idOf = (one: SentSeries) => hex(murmur3Bytes(Buffer.from(canonicalLabels(one.labels))));
       const library = (value: Histogram) => decodeHistogram(encodeHistogram(value)).histogram;
       const expected = {
         rows: all
@@ -80,7 +80,7 @@ test("either version gives what protobufjs encoded, for new and for known series
         exemplars: all.flatMap((one) =>
           one.exemplars.map(({ labels, value, timestamp }) => ({
             id: idOf(one),
-            series: hex(canonicalLabels(one.labels)),
+            series: hex(Buffer.from(canonicalLabels(one.labels))),
             labels: Object.entries(labels),
             value,
             timestamp,
