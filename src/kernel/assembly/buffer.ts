@@ -34,6 +34,8 @@ export function setBufferLength(buffer: usize, length: usize): void {
 }
 
 /** Room for `size` more bytes; the address of the first of them. The length stays: see `setBufferLength`. */
+// @ts-ignore: decorator
+@inline
 export function reserve(buffer: usize, size: usize): usize {
   const length = <usize>load<u32>(buffer, LENGTH);
   const capacity = <usize>load<u32>(buffer, CAPACITY);

@@ -31,10 +31,16 @@ export function capacityOf(buffer: usize): u32 {
 }
 
 /** Room for `wanted` bytes, keeping the first `used`; returns the address, which changes when it grows. */
+// @ts-ignore: decorator
+@inline
 export function reserve(buffer: usize, used: u32, wanted: u32): usize {
-  const at = <usize>load<u32>(buffer);
-  const capacity = load<u32>(buffer, 4);
-  if (at != 0 && wanted <= capacity) return at;
+  const at = addressOf(buffer);
+  return at != 0 && wanted <= capacityOf(buffer) ? at : grow(buffer, used, wanted);
+}
+
+function grow(buffer: usize, used: u32, wanted: u32): usize {
+  const at = addressOf(buffer);
+  const capacity = capacityOf(buffer);
   // Areas are powers of two: take all of the one that fits. 2 GiB is far above any limit on requests.
   if (wanted > 0x7fffff00) unreachable();
   const areaBytes: usize = <usize>1 << (32 - clz<u32>(wanted + <u32>OVERHEAD_BYTES - 1));

@@ -27,6 +27,15 @@ function tailWord(at: usize, length: u32): u64 {
   return word;
 }
 
+/** The `rest` bytes at `at`, then zeros, without reading past them. */
+// @ts-ignore: decorator
+@inline
+function tailOf(at: usize, rest: u32, followsBlock: bool): v128 {
+  if (!followsBlock) return i64x2(tailWord(at, min<u32>(rest, 8)), rest > 8 ? tailWord(at + 8, rest - 8) : 0);
+  const lanes = i8x16.add(i8x16(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15), i8x16.splat(<i8>(16 - rest)));
+  return i8x16.swizzle(v128.load(at + rest - 16), lanes);
+}
+
 export function murmur3(at: usize, length: u32, seed: u64): void {
   let h1 = seed;
   let h2 = seed;
@@ -40,8 +49,10 @@ export function murmur3(at: usize, length: u32, seed: u64): void {
     p += 16;
   }
   const rest = length & 15;
-  if (rest > 8) h2 ^= rotl<u64>(tailWord(p + 8, rest - 8) * C2, 33) * C1;
-  if (rest > 0) h1 ^= rotl<u64>(tailWord(p, min<u32>(rest, 8)) * C1, 31) * C2;
+  const tail = tailOf(p, rest, length >= 16);
+  // A word of zeros changes nothing, so short tails need no branch.
+  h2 ^= rotl<u64>(<u64>i64x2.extract_lane(tail, 1) * C2, 33) * C1;
+  h1 ^= rotl<u64>(<u64>i64x2.extract_lane(tail, 0) * C1, 31) * C2;
   h1 ^= length;
   h2 ^= length;
   h1 += h2;

@@ -170,6 +170,7 @@ export function appendBatch(
     if (!hasRoom(0)) count(FULL, 1);
     if (load<u32>(report, FULL) != 0) break;
     const end = min<u32>(first + BLOCK, seriesCount);
+    S.warmSeries(ids + (<usize>first << 4), end - first);
     for (let i = first; i < end; i++) {
       const from = load<u32>(offsets + (<usize>i << 2));
       const h1 = load<u64>(ids + (<usize>i << 4));

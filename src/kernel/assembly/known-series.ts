@@ -37,6 +37,9 @@ let liveCount: u32 = 0;
 let entriesMax: u32 = SEGMENTS_MAX * SEGMENT_ENTRIES;
 /** Guess for the next lookup: the entry after the last one found. */
 let nextGuess: u32 = 0;
+/** Wrong guesses until guessing pauses, since each is a cache miss. It resumes when one would have been right. */
+let guessCredit: u32 = 0;
+const GUESS_CREDIT: u32 = 2;
 
 export function knownSeriesLimit(max: u32): void {
   entriesMax = min<u32>(max, SEGMENTS_MAX * SEGMENT_ENTRIES);
@@ -63,10 +66,12 @@ function isEntry(at: usize, low: u64, high: u64, tenant: u32): bool {
 
 /** Address of the entry (id at +16, token at +32, HA pair at +44), or 0. */
 export function findSeries(low: u64, high: u64, tenant: u32): usize {
-  if (nextGuess < entryEnd) {
+  if (guessCredit != 0 && nextGuess < entryEnd) {
+    guessCredit--;
     const at = entryAt(nextGuess);
     if (isEntry(at, low, high, tenant)) {
       nextGuess++;
+      guessCredit = GUESS_CREDIT;
       store<u8>(at, 1, 40);
       return at;
     }
@@ -82,6 +87,7 @@ export function findSeries(low: u64, high: u64, tenant: u32): usize {
       const entry = <u32>slot - 1;
       const at = entryAt(entry);
       if (isEntry(at, low, high, tenant)) {
+        if (entry == nextGuess) guessCredit = GUESS_CREDIT;
         nextGuess = entry + 1;
         store<u8>(at, 1, 40);
         return at;
@@ -89,6 +95,32 @@ export function findSeries(low: u64, high: u64, tenant: u32): usize {
     }
     position = (position + 1) & mask;
   }
+}
+
+/** Keeps the touching loads from being optimised away. */
+let touched: u32 = 0;
+
+/** Brings the slots and entries of `count` raw hashes, `stride` bytes apart, into the CPU cache. */
+export function warmKnownSeries(hashes: usize, stride: u32, count: u32): void {
+  if (slotCount == 0) return;
+  const end = hashes + count * stride;
+  const lastGuess = nextGuess + count - 1;
+  // In the order of last time, no slot is needed.
+  if (lastGuess < entryEnd && load<u64>(entryAt(lastGuess)) == load<u64>(end - stride)) return;
+  const mask = slotCount - 1;
+  let sum: u32 = 0;
+  for (let at = hashes; at < end; at += stride) sum += load<u32>(slots + ((load<u32>(at, 4) & mask) << 3));
+  for (let at = hashes; at < end; at += stride) {
+    const mark = load<u32>(at, 4);
+    let slot = load<u64>(slots + ((mark & mask) << 3));
+    for (let position = mark + 1; slot != 0 && <u32>(slot >> 32) != mark; position++) {
+      slot = load<u64>(slots + ((position & mask) << 3));
+    }
+    if (slot == 0) continue;
+    const entry = entryAt(<u32>slot - 1);
+    sum += load<u32>(entry) + load<u32>(entry, 44);
+  }
+  touched = sum;
 }
 
 /** Remembers a series that `findSeries` did not find. Returns its entry, or 0 when the table is full. */

@@ -26,6 +26,7 @@ import {
 } from "./intake-series";
 import { PAUSED, stepEnd } from "./intake-steps";
 import { gathered } from "./intake-symbols";
+import { warmKnownSeries } from "./known-series";
 
 const LABEL_TAG: u32 = 10;
 const SAMPLE_TAG: u32 = 18;
@@ -33,6 +34,12 @@ const EXEMPLAR_TAG: u32 = 26;
 const HISTOGRAM_TAG: u32 = 34;
 /** Field 6, as in 2.0. Only bodies that this process translated from another protocol may have it. */
 const CREATED_TAG: u32 = 48;
+
+const AHEAD_SERIES: u32 = 32;
+/** Per series: 0 hash of its leading labels, 16 u32 its start, 20 u32 the end of those labels, 24 u32 its end. */
+const AHEAD_BYTES: u32 = 32;
+const AHEAD: usize = memory.data(AHEAD_SERIES * AHEAD_BYTES, 16);
+let aheadCount: u32 = 0;
 
 let walkAt: usize = 0;
 let isEmpty = true;
@@ -52,10 +59,15 @@ export function walkRequestV1(end: usize, hasCreatedTimes: bool): i32 {
     if (next == 0) return malformed(p);
     const tag = fieldTag;
     if (tag == 10) {
-      const code = walkSeries(payloadAt, next, hasCreatedTimes);
-      if (code < 0) return code;
+      p = lookAhead(p, stop, end);
+      for (let i: u32 = 0; i < aheadCount; i++) {
+        const code = walkSeries(AHEAD + i * AHEAD_BYTES, hasCreatedTimes);
+        if (code < 0) return code;
+      }
       isEmpty = false;
-    } else if (tag == 26) {
+      continue;
+    }
+    if (tag == 26) {
       bump(88);
       listMetadata(<u32>payloadAt, <u32>(next - payloadAt));
       isEmpty = false;
@@ -68,21 +80,53 @@ export function walkRequestV1(end: usize, hasCreatedTimes: bool): i32 {
   return isEmpty && otherFields == 0x30 ? WRONG_VERSION : 0;
 }
 
-function walkSeries(start: usize, end: usize, hasCreatedTimes: bool): i32 {
-  beginSeries(start, end);
-  let p = start;
-  let labelsAt = start;
-  let labelsEnd: usize = 0;
-  let scattered = false;
-  // Every sender writes the labels first, and few are longer than 127 bytes: tag and length in one read (it may
-  // run into the slack). Whatever looks different is left to the loop below.
-  while (p < end) {
-    const head: u32 = load<u16>(p);
-    const next = p + 2 + (head >> 8);
-    if ((head & 0x80ff) != LABEL_TAG || next > end) break;
+/**
+ * Hashes the leading labels of the next series, and touches their places in the table. With shuffled series each lookup is two
+ * cache misses, which overlap only if they are close together. Returns the field behind the last series taken.
+ */
+function lookAhead(p: usize, stop: usize, end: usize): usize {
+  let count: u32 = 0;
+  for (; count < AHEAD_SERIES && p < stop; count++) {
+    const next = readField(p, end);
+    if (next == 0 || fieldTag != 10) break;
+    const start = payloadAt;
+    const labelsEnd = skipShortLabels(start, next);
+    murmur3(start, <u32>(labelsEnd - start), tenantSeed);
+    const ahead = AHEAD + count * AHEAD_BYTES;
+    store<u64>(ahead, hashLow);
+    store<u64>(ahead, hashHigh, 8);
+    store<u32>(ahead, start, 16);
+    store<u32>(ahead, labelsEnd, 20);
+    store<u32>(ahead, next, 24);
     p = next;
   }
-  if (p != start) labelsEnd = p;
+  aheadCount = count;
+  warmKnownSeries(AHEAD, AHEAD_BYTES, count);
+  return p;
+}
+
+/** Every sender writes the labels first, and few are longer than 127 bytes: tag and length in one read, which may run into the slack. */
+// @ts-ignore: decorator
+@inline
+function skipShortLabels(p: usize, end: usize): usize {
+  while (p < end) {
+    const length: u32 = load<u8>(p, 1);
+    const next = p + 2 + length;
+    if ((load<u16>(p) & 0x80ff) != LABEL_TAG || next > end) break;
+    p = next;
+  }
+  return p;
+}
+
+function walkSeries(ahead: usize, hasCreatedTimes: bool): i32 {
+  const start = <usize>load<u32>(ahead, 16);
+  const hashedEnd = <usize>load<u32>(ahead, 20);
+  const end = <usize>load<u32>(ahead, 24);
+  beginSeries(start, end);
+  let p = hashedEnd;
+  let labelsAt = start;
+  let labelsEnd: usize = p == start ? 0 : p;
+  let scattered = false;
   while (p < end) {
     const next = readField(p, end);
     if (next == 0) return malformed(p);
@@ -102,6 +146,7 @@ function walkSeries(start: usize, end: usize, hasCreatedTimes: bool): i32 {
   }
   if (labelsEnd == 0) return rejectSeries(METRIC_NAME_MISSING);
   let labelsLength = <u32>(labelsEnd - labelsAt);
+  if (labelsEnd == hashedEnd) return finishSeries(load<u64>(ahead), load<u64>(ahead, 8), labelsAt, labelsLength);
   if (scattered) {
     labelsLength = gatherLabels(start, end);
     labelsAt = addressOf(gathered);

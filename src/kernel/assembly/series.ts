@@ -130,6 +130,9 @@ export function recordOf(ref: u32): usize {
 
 /** Guess for the next lookup: the ref after the one found last. */
 let nextGuess: u32 = 0;
+/** Wrong guesses until guessing pauses, since each is a cache miss. It resumes when one would have been right. */
+let guessCredit: u32 = 0;
+const GUESS_CREDIT: u32 = 2;
 
 /**
  * The ref of a SeriesId, or -1. Senders repeat their series in the order in which they came first, so the record
@@ -138,13 +141,42 @@ let nextGuess: u32 = 0;
 // @ts-ignore: decorator
 @inline
 export function findSeries(h1: u64, h2: u64): i32 {
-  const guessed = tryRecord(nextGuess);
-  if (guessed != 0 && load<u64>(guessed) == h1 && load<u64>(guessed, ID_HIGH) == h2) {
-    return <i32>(nextGuess++);
+  if (guessCredit != 0) {
+    const guessed = tryRecord(nextGuess);
+    if (guessed != 0 && load<u64>(guessed) == h1 && load<u64>(guessed, ID_HIGH) == h2) {
+      guessCredit = GUESS_CREDIT;
+      return <i32>(nextGuess++);
+    }
+    guessCredit--;
   }
   const ref = findInTable(h1, h2);
+  if (<u32>ref == nextGuess) guessCredit = GUESS_CREDIT;
   nextGuess = ref + 1;
   return ref;
+}
+
+/** Keeps the touching loads from being optimised away. */
+let touched: u32 = 0;
+
+/** Brings the slots and records of `count` SeriesIds into the CPU cache, so that the misses overlap. */
+export function warmSeries(ids: usize, count: u32): void {
+  if (tableCapacity == 0) return;
+  const end = ids + (<usize>count << 4);
+  const lastGuessed = tryRecord(nextGuess + count - 1);
+  // In the order of last time, no slot is needed.
+  if (lastGuessed != 0 && load<u64>(lastGuessed) == load<u64>(end - 16)) return;
+  const mask = tableCapacity - 1;
+  let sum: u32 = 0;
+  for (let id = ids; id < end; id += 16) sum += load<u32>(table + (<usize>(load<u32>(id, 4) & mask) << 3));
+  for (let id = ids; id < end; id += 16) {
+    let position = load<u32>(id, 4);
+    let slot = load<u64>(table + (<usize>(position & mask) << 3));
+    while (slot != 0 && <u32>slot != load<u32>(id)) slot = load<u64>(table + (<usize>(++position & mask) << 3));
+    if (slot >> 32 == 0) continue;
+    const record = recordOf(<u32>(slot >> 32) - 1);
+    sum += load<u32>(record) + load<u32>(record, OPEN_CHUNK) + load<u32>(record, WAL_ID);
+  }
+  touched = sum;
 }
 
 function findInTable(h1: u64, h2: u64): i32 {

@@ -18,6 +18,51 @@ export const SNAPPY_CORRUPT: i64 = -1;
 /** The declared length is more than the caller allows. */
 export const SNAPPY_TOO_LARGE: i64 = -2;
 
+/** The longest element that `decodeShort` takes, and what it moves for every element. */
+const SHORT_BYTES: usize = 64;
+/**
+ * 8 bytes for each first byte of an element: 0 u16 mask of the offset's bytes, 2 u16 what the first byte adds to the offset,
+ * 4 u8 length. A literal has offset 16, which passes the checks; other elements than short ones have 0, which does not.
+ */
+const ELEMENTS: usize = memory.data(256 * 8, 8);
+
+function describeElements(): void {
+  for (let head: u32 = 0; head < 256; head++) {
+    const at = ELEMENTS + (head << 3);
+    const kind = head & 3;
+    store<u16>(at, kind == 1 ? 0xff : kind == 2 ? 0xffff : 0);
+    store<u16>(at, kind == 1 ? (head >> 5) << 8 : kind == 0 && head >> 2 < 60 ? 16 : 0, 2);
+    store<u8>(at, kind == 1 ? ((head >> 2) & 7) + 4 : (head >> 2) + 1, 4);
+  }
+}
+
+/** Where `decodeShort` stopped writing. */
+let shortOut: usize = 0;
+
+/**
+ * Decodes short literals and copies until another element comes or an end is near; returns the next element. The kind and
+ * length of an element cannot be predicted, so nothing here branches on them.
+ */
+function decodeShort(p: usize, stop: usize, target: usize, out: usize, targetEnd: usize): usize {
+  while (stop - p > SHORT_BYTES && targetEnd - out >= SHORT_BYTES) {
+    const head: u32 = load<u8>(p);
+    const element = <usize>(head << 3);
+    const offset = (<u32>load<u16>(p, 1) & load<u16>(element, ELEMENTS)) + load<u16>(element, ELEMENTS + 2);
+    if (offset < 16 || offset > <u32>(out - target)) break;
+    const kind = head & 3;
+    const literalMask = <usize>(<i32>(kind - 1) >> 31);
+    const from = ((p + 1) & literalMask) | ((out - offset) & ~literalMask);
+    v128.store(out, v128.load(from));
+    v128.store(out, v128.load(from, 16), 16);
+    v128.store(out, v128.load(from, 32), 32);
+    v128.store(out, v128.load(from, 48), 48);
+    out += load<u8>(element, ELEMENTS + 4);
+    p += 1 + kind + (<usize>((head >> 2) + 1) & literalMask);
+  }
+  shortOut = out;
+  return p;
+}
+
 /** Length that the block declares, or SNAPPY_CORRUPT. */
 export function snappyDeclaredLength(source: usize, sourceLength: u32): i64 {
   let value: u64 = 0;
@@ -61,7 +106,10 @@ export function decodeElements(stop: usize, sourceEnd: usize, target: usize, dec
   const targetEnd = target + <usize>declared;
   let p = snappyAt;
   let out = snappyOut;
+  if (load<u8>(ELEMENTS, 4) == 0) describeElements();
   while (p < stop) {
+    p = decodeShort(p, stop, target, out, targetEnd);
+    out = shortOut;
     const head: u32 = load<u8>(p++);
     const kind = head & 3;
     let length: u32;

@@ -23,7 +23,7 @@ const FIRST_AREA_LOG2: u32 = 5;
 function putBits(stream: usize, bit: u32, value: u64, count: u32): void {
   const at = stream + (bit >> 3);
   const used = bit & 7;
-  const kept: u64 = used == 0 ? 0 : (<u64>load<u8>(at) & (0xff00 >> used)) << 56;
+  const kept: u64 = (<u64>load<u8>(at) & (0xff00 >> used)) << 56;
   const free: u32 = 64 - used;
   if (count <= free) {
     store<u64>(at, bswap<u64>(kept | (value << (free - count))));
@@ -96,29 +96,28 @@ export function appendSample(record: usize, time: i64, value: u64): void {
   let bit: u32 = load<u16>(record, S.OPEN_BITS);
   // A sample takes at most 80 bits of time (a 10-byte varint) and 77 of value.
   const stream = room(record, bit, samples == 1 ? varintBits(<u64>delta) + 77 : worstBits(record, delta, value));
+  // Short codes of the time are written together with the control bits of the value.
+  let code: u64 = 0;
+  let codeBits: u32 = 0;
+  const dod = delta - load<i64>(record, S.LAST_DELTA);
   if (samples == 1) {
     bit = putUvarint(stream, bit, <u64>delta);
+  } else if (<u64>(dod + 8191) < 16384) {
+    const isJittered = maskOf(dod != 0);
+    code = (0x8000 | (<u32>dod & 0x3fff)) & isJittered;
+    codeBits = 1 + (15 & isJittered);
+  } else if (dod >= -65535 && dod <= 65536) {
+    code = 0xc0000 | (<u64>dod & 0x1ffff);
+    codeBits = 20;
+  } else if (dod >= -524287 && dod <= 524288) {
+    code = 0xe00000 | (<u64>dod & 0xfffff);
+    codeBits = 24;
   } else {
-    const dod = delta - load<i64>(record, S.LAST_DELTA);
-    if (dod == 0) {
-      putBits(stream, bit, 0, 1);
-      bit += 1;
-    } else if (dod >= -8191 && dod <= 8192) {
-      putBits(stream, bit, 0x8000 | (<u64>dod & 0x3fff), 16);
-      bit += 16;
-    } else if (dod >= -65535 && dod <= 65536) {
-      putBits(stream, bit, 0xc0000 | (<u64>dod & 0x1ffff), 20);
-      bit += 20;
-    } else if (dod >= -524287 && dod <= 524288) {
-      putBits(stream, bit, 0xe00000 | (<u64>dod & 0xfffff), 24);
-      bit += 24;
-    } else {
-      putBits(stream, bit, 15, 4);
-      putBits(stream, bit + 4, <u64>dod, 64);
-      bit += 68;
-    }
+    putBits(stream, bit, 15, 4);
+    putBits(stream, bit + 4, <u64>dod, 64);
+    bit += 68;
   }
-  bit = putXor(record, stream, bit, value ^ load<u64>(record, S.LAST_VALUE));
+  bit = putXor(record, stream, bit, code, codeBits, value ^ load<u64>(record, S.LAST_VALUE));
   store<i64>(record, delta, S.LAST_DELTA);
   store<u16>(record, <u16>bit, S.OPEN_BITS);
   store<u8>(record, <u8>(samples + 1), S.OPEN_SAMPLES);
@@ -128,34 +127,39 @@ export function appendSample(record: usize, time: i64, value: u64): void {
 // @ts-ignore: decorator
 @inline
 function worstBits(record: usize, delta: i64, value: u64): u32 {
-  return delta == load<i64>(record, S.LAST_DELTA) && value == load<u64>(record, S.LAST_VALUE) ? 2 : 145;
+  const change = <u64>(delta ^ load<i64>(record, S.LAST_DELTA)) | (value ^ load<u64>(record, S.LAST_VALUE));
+  return 2 + (143 & maskOf(change != 0));
 }
 
 // @ts-ignore: decorator
 @inline
-function putXor(record: usize, stream: usize, bit: u32, xor: u64): u32 {
-  if (xor == 0) {
-    putBits(stream, bit, 0, 1);
-    return bit + 1;
-  }
-  let leading = <u32>clz(xor);
-  const trailing = <u32>ctz(xor);
-  if (leading > 31) leading = 31;
-  const windowLeading: u32 = load<u8>(record, S.LEADING);
-  const windowTrailing: u32 = load<u8>(record, S.TRAILING);
-  if (windowLeading != 0xff && leading >= windowLeading && trailing >= windowTrailing) {
-    const significant = 64 - windowLeading - windowTrailing;
-    putBits(stream, bit, 2, 2);
-    putBits(stream, bit + 2, xor >> windowTrailing, significant);
-    return bit + 2 + significant;
-  }
-  const significant = 64 - leading - trailing;
-  // 64 significant bits are written as 0.
-  putBits(stream, bit, (3 << 11) | (leading << 6) | (significant & 63), 13);
-  putBits(stream, bit + 13, xor >> trailing, significant);
+function maskOf(condition: bool): u32 {
+  return 0 - <u32>condition;
+}
+
+/** Writes `code`, then the value. The case differs from series to series and cannot be predicted, so masks choose it. */
+// @ts-ignore: decorator
+@inline
+function putXor(record: usize, stream: usize, bit: u32, code: u64, codeBits: u32, xor: u64): u32 {
+  const ownLeading = <u32>clz(xor | 0x100000000);
+  const ownTrailing = <u32>ctz(xor);
+  let leading: u32 = load<u8>(record, S.LEADING);
+  let trailing: u32 = load<u8>(record, S.TRAILING);
+  const isChanged = maskOf(xor != 0);
+  // Before the first window `leading` is 0xff, which nothing reaches.
+  const isNew = isChanged & <u32>(<i32>((ownLeading - leading) | (ownTrailing - trailing)) >> 31);
+  leading ^= (leading ^ ownLeading) & isNew;
+  trailing ^= (trailing ^ ownTrailing) & isNew;
   store<u8>(record, <u8>leading, S.LEADING);
   store<u8>(record, <u8>trailing, S.TRAILING);
-  return bit + 13 + significant;
+  const significant = (64 - leading - trailing) & isChanged;
+  // 64 significant bits are written as 0.
+  const control = (((3 << 11) | (leading << 6) | (significant & 63)) & isNew) | (2 & isChanged & ~isNew);
+  const controlBits = 1 + (1 & isChanged) + (11 & isNew);
+  putBits(stream, bit, (code << controlBits) | control, codeBits + controlBits);
+  bit += codeBits + controlBits;
+  putBits(stream, bit, xor >> trailing, significant);
+  return bit + significant;
 }
 
 /** Bytes of the open chunk as a reader wants them. */
