@@ -9,13 +9,17 @@ import { spawn } from "child_process";
 import { existsSync } from "fs";
 import { createRequire } from "module";
 import { dirname, join } from "path";
-import { fileURLToPath } from "url";
+import { fileURLToPath, pathToFileURL } from "url";
 
 const NODE_MAJOR_MIN = 24;
 /** Marks the process that an older Node has started. */
 const HANDED_OVER = "MUNINN_HANDED_OVER";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const launcher = join(root, "bin", "muninn.js");
+const OWN_MODULES = [
+  { folder: pathToFileURL(join(root, "src/")).href, extension: ".ts", format: "module-typescript" },
+  { folder: pathToFileURL(join(root, "dist/")).href, extension: ".js", format: "module" },
+];
 
 if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) {
   start().catch(fail);
@@ -30,14 +34,25 @@ if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) {
  * would mark it anew for every query that brings some megabytes of chunks (a fifth of a large query's CPU).
  */
 async function start() {
-  const { enableCompileCache } = await import("module");
+  const { enableCompileCache, registerHooks } = await import("module");
   const { setFlagsFromString } = await import("v8");
   const { directory } = enableCompileCache();
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE = dirname(directory);
   setFlagsFromString("--heap-growing-percent=400");
+  registerHooks({ resolve: resolveOwnModule });
   if (process.env[HANDED_OVER] !== undefined) endWithLauncher();
   if (existsSync(join(root, "src", "cli", "main.ts"))) await import("../src/cli/main.ts");
   else await import("../dist/cli/main.js");
+}
+
+/** Our modules name each other by their exact paths. Node would look at the disk for each of thousands of imports. */
+function resolveOwnModule(specifier, context, next) {
+  const parent = context.parentURL || "";
+  const own = OWN_MODULES.find(({ folder }) => parent.startsWith(folder));
+  if (own === undefined || !specifier.startsWith(".") || !specifier.endsWith(own.extension)) {
+    return next(specifier, context);
+  }
+  return { url: new URL(specifier, parent).href, format: own.format, shortCircuit: true };
 }
 
 /** SIGKILL cannot be passed on, and a server that outlived its launcher would keep the ports and the data directory. */
