@@ -29,6 +29,8 @@ export interface Machine {
   /** The App adds these two for its modules. */
   readonly turns?: Turns;
   readonly bodyBudget?: MemoryBudget;
+  /** Told of short-lived buffers, so that they are collected in time. */
+  readonly noteGarbage?: (bytes: number) => void;
   /** Absent: unknown. */
   readonly diskSpace?: (path: string) => Promise<DiskSpace>;
   readonly logger: Logger;

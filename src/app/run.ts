@@ -12,6 +12,7 @@ import type { Config } from "../config/config.ts";
 import { openCutThread } from "../ingester/cut-thread.ts";
 import type { Environment } from "../objstore/s3/options.ts";
 import { S3Bucket } from "../objstore/s3/s3-bucket.ts";
+import { youngGarbageCollector } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { lockDataDirectory } from "../sys/data-dir-lock.ts";
 import { diskSpace } from "../sys/disk-space.ts";
@@ -70,6 +71,7 @@ export async function runApp({
         wasmInstancesMax: wasmInstancesMax(),
         memoryBytes: memoryBytes(),
         httpClient: new UndiciClient(),
+        noteGarbage: youngGarbageCollector(),
         diskSpace,
         lockDirectory: lockDataDirectory,
         openCutThread,

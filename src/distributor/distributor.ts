@@ -83,7 +83,7 @@ export interface DistributorDependencies {
 
 export interface PushContext {
   /** From `admit`; without it `push` admits by itself. */
-  readonly admission?: Admission;
+  readonly admission?: Admission | undefined;
   /** The `Retry-Attempt` header. */
   readonly retryAttempt?: string | undefined;
   /** Absent: "1.0". */
@@ -336,10 +336,7 @@ export class Distributor {
     const { samples, histograms, exemplars, decodedBytes, unknownToTable } = rows.counts;
     this.#largestRequestBytes = Math.max(this.#largestRequestBytes, decodedBytes);
     countIntake(state.counts, rows);
-    const user = { user: tenant };
-    this.#metrics.samplesPerRequest.observe(user, samples + histograms);
-    this.#metrics.exemplarsPerRequest.observe(user, exemplars);
-    this.#metrics.uncompressedBodySize.observe(user, decodedBytes);
+    this.#metrics.observeRequest(tenant, samples + histograms, exemplars, decodedBytes);
     if (unknownToTable > 0) this.#metrics.seriesChecked.inc(unknownToTable);
   }
 

@@ -1,4 +1,5 @@
-import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import { Counter, Gauge, type Registry } from "prom-client";
+import { FastHistogram, type HistogramSeries } from "../http/fast-histogram.ts";
 import type { InstanceLimits } from "./options.ts";
 
 /**
@@ -70,11 +71,9 @@ export interface DistributorState {
 
 export interface DistributorMetrics {
   readonly instanceRejectedRequests: Counter<"reason">;
-  readonly samplesPerRequest: Histogram<"user">;
-  readonly exemplarsPerRequest: Histogram<"user">;
-  readonly uncompressedBodySize: Histogram<"user">;
   /** Series that the table of known series did not have: each took the slow path. */
   readonly seriesChecked: Counter;
+  observeRequest(tenant: string, samples: number, exemplars: number, decodedBytes: number): void;
   forgetTenant(tenant: string): void;
 }
 
@@ -136,27 +135,6 @@ export function newDistributorMetrics(
   registerInstanceGauges(registry, state);
   registerDedupedSamples(registry, state);
   const registers = [registry];
-  const samplesPerRequest = new Histogram({
-    name: "cortex_distributor_samples_per_request",
-    help: "Samples in a push request, valid or not.",
-    labelNames: ["user"],
-    buckets: [1, 10, 50, 100, 200, 500, 1000, 2000, 5000, 10000],
-    registers,
-  });
-  const exemplarsPerRequest = new Histogram({
-    name: "cortex_distributor_exemplars_per_request",
-    help: "Exemplars in a push request.",
-    labelNames: ["user"],
-    buckets: [0, 1, 10, 100, 1000],
-    registers,
-  });
-  const uncompressedBodySize = new Histogram({
-    name: "cortex_distributor_uncompressed_request_body_size_bytes",
-    help: "Size of push requests after decompression.",
-    labelNames: ["user"],
-    buckets: [1024, 4096, 16384, 65536, 262144, 1048576, 4194304, 16777216, 67108864],
-    registers,
-  });
   return {
     instanceRejectedRequests: new Counter({
       name: "cortex_distributor_instance_rejected_requests_total",
@@ -164,18 +142,64 @@ export function newDistributorMetrics(
       labelNames: ["reason"],
       registers,
     }),
-    samplesPerRequest,
-    exemplarsPerRequest,
-    uncompressedBodySize,
+    ...requestHistograms(registry),
     seriesChecked: new Counter({
       name: "muninn_distributor_series_checked_total",
       help: "Series whose labels had to be decoded and validated, because they were not in the series cache.",
       registers,
     }),
+  };
+}
+
+function requestHistograms(
+  registry: Registry,
+): Pick<DistributorMetrics, "observeRequest" | "forgetTenant"> {
+  const samplesPerRequest = new FastHistogram(
+    {
+      name: "cortex_distributor_samples_per_request",
+      help: "Samples in a push request, valid or not.",
+      labelNames: ["user"],
+      bounds: [1, 10, 50, 100, 200, 500, 1000, 2000, 5000, 10000],
+    },
+    registry,
+  );
+  const exemplarsPerRequest = new FastHistogram(
+    {
+      name: "cortex_distributor_exemplars_per_request",
+      help: "Exemplars in a push request.",
+      labelNames: ["user"],
+      bounds: [0, 1, 10, 100, 1000],
+    },
+    registry,
+  );
+  const uncompressedBodySize = new FastHistogram(
+    {
+      name: "cortex_distributor_uncompressed_request_body_size_bytes",
+      help: "Size of push requests after decompression.",
+      labelNames: ["user"],
+      bounds: [1024, 4096, 16384, 65536, 262144, 1048576, 4194304, 16777216, 67108864],
+    },
+    registry,
+  );
+  const byTenant = new Map<string, Record<"samples" | "exemplars" | "bytes", HistogramSeries>>();
+  return {
+    observeRequest(user, samples, exemplars, decodedBytes) {
+      let series = byTenant.get(user);
+      if (series === undefined) {
+        series = {
+          samples: samplesPerRequest.series({ user }),
+          exemplars: exemplarsPerRequest.series({ user }),
+          bytes: uncompressedBodySize.series({ user }),
+        };
+        byTenant.set(user, series);
+      }
+      series.samples.observe(samples);
+      series.exemplars.observe(exemplars);
+      series.bytes.observe(decodedBytes);
+    },
     forgetTenant(tenant) {
-      samplesPerRequest.remove({ user: tenant });
-      exemplarsPerRequest.remove({ user: tenant });
-      uncompressedBodySize.remove({ user: tenant });
+      for (const series of Object.values(byTenant.get(tenant) ?? {})) series.remove();
+      byTenant.delete(tenant);
     },
   };
 }

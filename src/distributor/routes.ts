@@ -10,6 +10,13 @@ import type { Admission } from "./admission.ts";
 import type { Distributor } from "./distributor.ts";
 import type { PushCounts, PushOutcome } from "./push-outcome.ts";
 
+declare module "fastify" {
+  interface FastifyRequest {
+    /** Of a remote write request, once its head is accepted. */
+    admission: Admission | undefined;
+  }
+}
+
 const PATHS = ["/api/v1/push", "/api/v1/write"];
 const SUPPORTED =
   "supported are Content-Encoding snappy and Content-Type application/x-protobuf with proto=prometheus.WriteRequest (remote write 1.0, the default) or proto=io.prometheus.write.v2.Request (2.0)";
@@ -24,7 +31,7 @@ export function registerDistributorRoutes(
   distributor: Distributor,
   { maxRecvMsgSizeBytes }: { readonly maxRecvMsgSizeBytes: number },
 ): void {
-  const admissions = new WeakMap<FastifyRequest, Admission>();
+  app.decorateRequest("admission", undefined);
   const admit = (
     request: FastifyRequest,
     reply: FastifyReply,
@@ -43,7 +50,7 @@ export function registerDistributorRoutes(
       done(errorOf(admitted));
       return;
     }
-    admissions.set(request, admitted);
+    request.admission = admitted;
     reply.raw.once("close", () => admitted.release());
     done();
   };
@@ -52,15 +59,16 @@ export function registerDistributorRoutes(
       method: "POST",
       url,
       bodyLimit: maxRecvMsgSizeBytes,
+      compress: false,
       config: { access: "write", bodyLimitFlag: "-distributor.max-recv-msg-size" },
       onRequest: [announce, app.requireTenant, admit],
       handler: async (request, reply) => {
         const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
-        const admission = admissions.get(request);
+        const { admission } = request;
         admission?.resize(body.length);
         const format = formatOf(request) ?? "1.0";
         const outcome = await distributor.push(request.tenant, body, {
-          ...(admission === undefined ? {} : { admission }),
+          admission,
           retryAttempt: retryAttempt(request),
           format,
         });

@@ -10,6 +10,8 @@ import type { Histogram, Registry } from "prom-client";
 
 export interface HistogramSeries {
   observe(value: number): void;
+  /** Takes the series out of the registry. */
+  remove(): void;
 }
 
 export interface FastHistogramOptions<Name extends string> {
@@ -27,7 +29,7 @@ interface Entry<Name extends string> {
 
 export class FastHistogram<Name extends string> {
   readonly #options: FastHistogramOptions<Name>;
-  readonly #entries: Entry<Name>[] = [];
+  readonly #entries = new Set<Entry<Name>>();
 
   constructor(options: FastHistogramOptions<Name>, registry: Registry) {
     this.#options = options;
@@ -47,10 +49,12 @@ export class FastHistogram<Name extends string> {
 
   /** A new series: the caller keeps it, and asks once for each set of labels. */
   series(labels: Readonly<Record<Name, string>>): HistogramSeries {
-    const bounds = Float64Array.from(this.#options.bounds);
+    const { bounds } = this.#options;
     const counts = new Float64Array(bounds.length + 2);
-    this.#entries.push({ labels, counts });
+    const entry = { labels, counts };
+    this.#entries.add(entry);
     return {
+      remove: () => void this.#entries.delete(entry),
       observe(value) {
         let index = 0;
         while (index < bounds.length && value > (bounds[index] as number)) index++;
@@ -62,7 +66,7 @@ export class FastHistogram<Name extends string> {
 
   #snapshot(): object {
     const { name, help, labelNames } = this.#options;
-    const values = this.#entries.flatMap((entry) => this.#samplesOf(entry));
+    const values = [...this.#entries].flatMap((entry) => this.#samplesOf(entry));
     return { name, help, type: "histogram", labelNames, values, aggregator: "sum" };
   }
 

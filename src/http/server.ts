@@ -12,6 +12,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:
 import type { Server as TlsServer } from "node:https";
 import compress from "@fastify/compress";
 import fastify, {
+  type FastifyContentTypeParser,
   type FastifyInstance,
   type FastifyReply,
   type FastifyRequest,
@@ -96,6 +97,8 @@ export interface HttpServerDependencies {
   readonly fileSystem: FileSystem;
   /** Absent: bodies have only the limit of their route. */
   readonly bodyBudget?: MemoryBudget | undefined;
+  /** Told the size of each body that was read. */
+  readonly noteGarbage?: ((bytes: number) => void) | undefined;
 }
 
 export interface ListenAddress {
@@ -156,7 +159,7 @@ export class HttpServer {
       schemaController: { compilersFactory: NO_SCHEMAS },
       frameworkErrors: (error, request, reply) => this.#answerError(error, request, reply),
     });
-    this.#prepareApp(deps.bodyBudget);
+    this.#prepareApp(deps);
     this.#prepareSockets();
   }
 
@@ -253,7 +256,7 @@ export class HttpServer {
     deadline.cancel();
   }
 
-  #prepareApp(bodyBudget: MemoryBudget | undefined): void {
+  #prepareApp({ bodyBudget, noteGarbage }: HttpServerDependencies): void {
     const app = this.#app;
     app.decorate("requireTenant", tenantHook(this.#options));
     app.decorateRequest("tenant", "");
@@ -261,7 +264,17 @@ export class HttpServer {
     app.decorateRequest("failure", undefined);
     app.decorateRequest("bodyMemory", undefined);
     app.removeAllContentTypeParsers();
-    app.addContentTypeParser("*", (request, _payload, done) => readBody(request, bodyBudget, done));
+    const parse: FastifyContentTypeParser = (request, _payload, done) =>
+      readBody(request, bodyBudget, (error, body) => {
+        if (body === undefined) return done(error);
+        noteGarbage?.(body.length);
+        // Parsing all waiting requests first, and then handling them all, keeps each part's code in the CPU caches.
+        if (this.#clock.afterIo === undefined) done(null, body);
+        else this.#clock.afterIo(() => done(null, body));
+      });
+    app.addContentTypeParser("*", parse);
+    // Fastify caches the lookup of named types only.
+    app.addContentTypeParser("application/x-protobuf", parse);
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
       this.#onRequest(request, reply);

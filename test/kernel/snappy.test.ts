@@ -141,6 +141,24 @@ test("overlapping copies of every distance and length", () => {
   }
 });
 
+test("copies far from the end of a block, valid or from before its start", () => {
+  const raw = Array.from({ length: 70 }, (_, index) => index);
+  const literal = [60 << 2, 69, ...raw];
+  for (const length of [1, 15, 16, 17, 33, 64]) {
+    for (let offset = 0; offset <= 72; offset++) {
+      const copy = [((length - 1) << 2) | 2, offset, 0];
+      const block = [((140 + length) & 127) | 128, 1, ...literal, ...copy, ...literal];
+      const want = [...raw];
+      for (let i = 0; i < length; i++) want.push(want[want.length - offset] ?? -1);
+      const isValid = offset >= 1 && offset <= 70;
+      assert.deepEqual(
+        decode(Uint8Array.from(block)),
+        isValid ? Uint8Array.from([...want, ...raw]) : undefined,
+      );
+    }
+  }
+});
+
 test("a declared length over the capacity is told apart from corruption", () => {
   const block = compressSync(Buffer.alloc(100, 7));
   memory.set(block, source);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collectLargeGarbage } from "../../src/sys/collect-garbage.ts";
+import { GCProfiler } from "node:v8";
+import { collectLargeGarbage, youngGarbageCollector } from "../../src/sys/collect-garbage.ts";
 
 test("what is large and in use by nobody is free again", () => {
   const sizeBytes = 600 * 2 ** 20;
@@ -10,4 +11,13 @@ test("what is large and in use by nobody is free again", () => {
   held = undefined;
   collectLargeGarbage();
   assert.ok(process.memoryUsage().arrayBuffers < sizeBytes);
+});
+
+test("a stream of short-lived buffers is collected by minor collections", () => {
+  const note = youngGarbageCollector();
+  const profiler = new GCProfiler();
+  profiler.start();
+  for (let mib = 0; mib < 48; mib++) note(2 ** 20);
+  const minor = profiler.stop().statistics.filter(({ gcType }) => gcType === "Scavenge");
+  assert.ok(minor.length >= 4 && minor.length < 8, `${minor.length} minor collections`);
 });

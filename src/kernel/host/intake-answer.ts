@@ -112,9 +112,10 @@ export function readRows(control: DataView, decoded: Decoded): IntakeRows {
   const samples = control.getUint32(68, true);
   const latest = control.getBigInt64(112, true);
   const counts = countsOf(control);
-  const problems = Array.from({ length: control.getUint32(104, true) }, (_, index) =>
-    problemOf(control, RECORDS_AT + RECORD_BYTES * index, decoded),
-  );
+  const problems: SeriesProblem[] = [];
+  for (let index = 0; index < control.getUint32(104, true); index++) {
+    problems.push(problemOf(control, RECORDS_AT + RECORD_BYTES * index, decoded));
+  }
   const column = (bytesAt: number, offsetsAt: number, count: number): IntakeRows["labels"] => {
     const offsets = new Uint32Array(memory, output(offsetsAt), count + 1);
     if (offsets[count] === 0) return undefined;
