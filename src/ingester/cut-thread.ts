@@ -42,9 +42,8 @@ export function openCutThread(): CutThread {
   };
 }
 
+/** The columns of a slice share a buffer. */
 function buffersOf({ cut }: CutJob): ArrayBuffer[] {
-  const columns = cut.series.flatMap((slice) =>
-    Object.values(slice).filter((column) => ArrayBuffer.isView(column)),
-  );
-  return [...columns, ...cut.pairs].map(({ buffer }) => buffer as ArrayBuffer);
+  const views = [...cut.series.map(({ ids }) => ids), ...cut.pairs];
+  return views.map(({ buffer }) => buffer as ArrayBuffer);
 }

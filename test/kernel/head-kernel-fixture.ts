@@ -7,10 +7,10 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { stringsOf } from "../../src/base/text-column.ts";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
+import type { CutSeries } from "../../src/kernel/host/cut-columns.ts";
 import {
   type AppendOptions,
   type AppendReport,
-  type CutSeries,
   type FramePlace,
   type HeadBatch,
   HeadKernel,

@@ -130,6 +130,30 @@ describe("truncating a head kernel", () => {
     assert.deepEqual([...indexOf(head.kernel).values()], [[1], [1], [1]]);
   });
 
+  it("purges postings in slices, and at the end what was removed meanwhile", () => {
+    const head = new LoggedHead();
+    const { kernel } = head;
+    const labels = (series: number): [string, string][] => [
+      ["all", "1"],
+      ["n", `${series % 3}`],
+    ];
+    const push = (series: number, time: bigint): void =>
+      void head.append(batchOf([{ series, samples: [{ time, bits: 0n }] }], true, labels));
+    for (const [series, time] of [10n, 10n, 10n, 30n].entries()) push(series, time);
+    head.cut(20, 10);
+    kernel.trimSlice({ fromRef: 1, toRef: 3 });
+    let from = kernel.purgeSlice(0, 1);
+    assert.notEqual(from, 0);
+    // Its first pair is behind the pass.
+    kernel.trimSlice({ fromRef: 0, toRef: 1 });
+    while (from !== 0) from = kernel.purgeSlice(from, 1);
+    // Its second pair has no series at this moment.
+    push(4, 30n);
+    kernel.finishTruncate(true, 1, 0);
+    assert.deepEqual([...indexOf(kernel).values()].map(String).sort(), ["3", "3,4", "4"]);
+    assert.equal(kernel.labelPairCount, 3);
+  });
+
   it("says which head-chunk files are still in use", () => {
     const head = new LoggedHead();
     const { kernel } = head;

@@ -68,6 +68,7 @@ export {
   unknownLength,
 } from "./head";
 export { forgetHaPairs } from "./ha-pairs";
+export { purgeSlice } from "./label-index";
 export { closeIdleSlice, closingSliceEnd, collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
 export { beginCollect, collect, collectLabels, columnAddress, columnLength, collectKeys, endCollect } from "./head-collect";
 export { describePairs, listPairs } from "./head-index";

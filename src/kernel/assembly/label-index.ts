@@ -22,7 +22,7 @@
 import { alloc, allocArea, releaseArea } from "./memory";
 import { putBytes, putU8, putVarint } from "./buffer";
 import { addRef, dropRemoved } from "./postings";
-import { grownWords } from "./series";
+import { grownWords, seriesEnd, seriesLive } from "./series";
 import { findByWalId, NO_WAL_ID, PAIRS, reindex } from "./wal-ids";
 
 const NAME_BYTES: usize = 24;
@@ -404,8 +404,30 @@ export function addPosting(pairId: u32, ref: u32): void {
   addRef(pairRecord(pairId) + POSTINGS, ref);
 }
 
+/** How many series had been removed when all postings were last cleaned, and when the running pass of `purgeSlice` began. */
+let purgedRemovals: u32 = 0;
+let passRemovals: u32 = 0;
+
+/**
+ * The long part of `purgePostings`, done ahead of it: cleans about `refsMax` refs in the postings of pairs from `from` on. Returns where
+ * to go on, or 0 at the end.
+ */
+export function purgeSlice(from: u32, refsMax: u32): u32 {
+  if (from == 0) passRemovals = seriesEnd() - seriesLive();
+  for (let refs: u32 = 0; from < pairsEnd; from++) {
+    if (refs >= refsMax) return from;
+    if (!pairExists(from)) continue;
+    // A pair costs a cache miss or two, however short its list.
+    refs += 4 + load<u32>(pairRecord(from), POSTINGS_COUNT);
+    dropRemoved(pairRecord(from) + POSTINGS);
+  }
+  purgedRemovals = passRemovals;
+  return 0;
+}
+
 /** Drops refs of removed series from all postings, and pairs and names' lists of what is left without any. */
 export function purgePostings(): void {
+  if (purgedRemovals != seriesEnd() - seriesLive()) purgeSlice(0, u32.MAX_VALUE);
   let removed = false;
   for (let nameId: u32 = 0; nameId < namesCount; nameId++) {
     const name = nameRecord(nameId);
@@ -414,7 +436,6 @@ export function purgePostings(): void {
     while (idPlusOne != 0) {
       const pair = pairRecord(idPlusOne - 1);
       const next = load<u32>(pair, NEXT_PAIR);
-      dropRemoved(pair + POSTINGS);
       if (load<u32>(pair, POSTINGS_COUNT) == 0) {
         store<u32>(link, next);
         dropPair(name, pair);

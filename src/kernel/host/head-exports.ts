@@ -46,6 +46,7 @@ export interface HeadExports {
   cutColumn(index: number): number;
   endCut(): void;
   trimSlice(fromRef: number, toRef: number): number;
+  purgeSlice(fromPair: number, refsMax: number): number;
   finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
   closeIdleSlice(before: bigint, fromRef: number, toRef: number): number;
   closingSliceEnd(fromRef: number, toRef: number): number;

@@ -1,3 +1,4 @@
+import { type CutSeries, copyCutSeries } from "./cut-columns.ts";
 import type { HeadExports } from "./head-exports.ts";
 import {
   type AreaExports,
@@ -60,24 +61,6 @@ interface CutSlice {
   readonly chunkCount: number;
   readonly entries: Uint8Array;
   readonly frames: Uint8Array;
-}
-
-/**
- * Series with chunks that go into a block, as columns that belong to the caller: series i has the label pairs
- * pairIds[pairOffsets[i] .. pairOffsets[i+1]], sorted by name, and chunks chunkOffsets[i] .. chunkOffsets[i+1], in no order. The
- * data of a chunk lie in a head-chunk file.
- */
-export interface CutSeries {
-  readonly seriesCount: number;
-  /** SeriesIds, four words each. */
-  readonly ids: Uint32Array;
-  readonly pairOffsets: Uint32Array;
-  readonly pairIds: Uint32Array;
-  readonly chunkOffsets: Uint32Array;
-  readonly chunkMinTimesMs: Float64Array;
-  readonly chunkFiles: Uint32Array;
-  readonly chunkByteOffsets: Uint32Array;
-  readonly chunkByteLengths: Uint32Array;
 }
 
 /** The order of the kernel's reason numbers. */
@@ -279,7 +262,8 @@ export class HeadKernel {
     return result < 0 ? undefined : this.#report();
   }
 
-  #beginAppend({ oldBeforeMs, perMetric, isFailover, ...place }: AppendOptions): void {
+  #beginAppend(options: AppendOptions): void {
+    const { oldBeforeMs, perMetric, isFailover } = options;
     this.#kernel.setFailover(isFailover ? 1 : 0);
     const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
     const at = this.#kernel.limitSeriesPerMetric(
@@ -289,7 +273,7 @@ export class HeadKernel {
     if (exempt.length > 0) this.#memory.bytes.set(exempt, at);
     this.#kernel.resetOutput();
     this.#kernel.tellBefore(oldBeforeMs === undefined ? INT64_MIN : BigInt(oldBeforeMs));
-    this.#beginFrames(place);
+    this.#beginFrames(options);
   }
 
   #beginFrames({ frameFile, frameOffsetBytes }: FramePlace): void {
@@ -387,24 +371,13 @@ export class HeadKernel {
   /** The series of [fromRef, toRef) that have marked chunks, and where these lie. */
   collectCut({ fromRef, toRef }: RefSlice): CutSeries {
     const seriesCount = this.#kernel.collectCut(fromRef, toRef);
-    const column = (index: number): ArrayBuffer => {
+    const series = copyCutSeries(seriesCount, (index) => {
       const buffer = this.#kernel.cutColumn(index);
-      return this.#memory.copy(
+      return this.#memory.slice(
         this.#kernel.bufferAddress(buffer),
         this.#kernel.bufferLength(buffer),
       );
-    };
-    const series = {
-      seriesCount,
-      ids: new Uint32Array(column(7)),
-      pairOffsets: new Uint32Array(column(0)),
-      pairIds: new Uint32Array(column(1)),
-      chunkOffsets: new Uint32Array(column(2)),
-      chunkMinTimesMs: new Float64Array(column(3)),
-      chunkFiles: new Uint32Array(column(4)),
-      chunkByteOffsets: new Uint32Array(column(5)),
-      chunkByteLengths: new Uint32Array(column(6)),
-    };
+    });
     this.#kernel.endCut();
     return series;
   }
@@ -418,6 +391,11 @@ export class HeadKernel {
 
   #entries(): Uint8Array {
     return this.#memory.slice(this.#kernel.entriesAddress(), this.#kernel.entriesLength());
+  }
+
+  /** Takes removed series out of postings, so that `finishTruncate` need not. Returns the next pair, or 0 at the end. */
+  purgeSlice(fromPair: number, refsMax: number): number {
+    return this.#kernel.purgeSlice(fromPair, refsMax);
   }
 
   /** Cleans up after trimSlice. Says for each head-chunk file from `firstFile` on whether a series refers to it. */

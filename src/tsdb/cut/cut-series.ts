@@ -1,4 +1,4 @@
-import type { CutSeries } from "../../kernel/host/head-kernel.ts";
+import type { CutSeries } from "../../kernel/host/cut-columns.ts";
 import type { CutLabels } from "./cut-labels.ts";
 
 /** The series of a cut in one table; labels as places in the order of `CutLabels`. */

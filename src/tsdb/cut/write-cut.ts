@@ -39,15 +39,19 @@ export interface PlannedBlock {
 /** The starts of the block ranges that a cut has chunks of, ascending. */
 export function rangesOfCut(cut: HeadCut, chunkRangeMs: number): number[] {
   const starts = new Set<number>();
-  let known = Number.NaN;
-  for (const { chunkMinTimesMs } of cut.series) {
-    for (const timeMs of chunkMinTimesMs) {
-      if (timeMs >= known && timeMs < known + chunkRangeMs) continue;
-      known = Math.floor(timeMs / chunkRangeMs) * chunkRangeMs;
-      starts.add(known);
-    }
-  }
+  for (const { chunkMinTimesMs } of cut.series) addRanges(starts, chunkMinTimesMs, chunkRangeMs);
   return [...starts].sort((a, b) => a - b);
+}
+
+/** Runs on the main thread. As a small function it is optimised within its first calls. */
+function addRanges(starts: Set<number>, timesMs: Float64Array, chunkRangeMs: number): void {
+  let known = Number.NaN;
+  for (let i = 0; i < timesMs.length; i++) {
+    const timeMs = timesMs[i] as number;
+    if (timeMs >= known && timeMs < known + chunkRangeMs) continue;
+    known = Math.floor(timeMs / chunkRangeMs) * chunkRangeMs;
+    starts.add(known);
+  }
 }
 
 /** All blocks are on disk and verified when it resolves. If it fails, whoever asked removes what is there of them. */

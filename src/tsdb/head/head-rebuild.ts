@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import type { FramePlace, HeadKernel } from "../../kernel/host/head-kernel.ts";
 
-const SLICE_BYTES = 256 * 1024;
+const SLICE_BYTES = 64 * 1024;
 /** Up to this many dead ids are not worth a copy. */
 const DEAD_IDS_MIN = 256;
 /** State entries close no chunks. */

@@ -1,10 +1,10 @@
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
 import { finish, type Work } from "../../base/work.ts";
+import type { CutSeries } from "../../kernel/host/cut-columns.ts";
 import {
   type AppendOptions,
   type AppendReport,
-  type CutSeries,
   type FramePlace,
   type HeadBatch,
   HeadKernel,
@@ -64,7 +64,9 @@ const PUSH_MEMORY_FACTOR = 8;
 export type AppendLimits = Omit<AppendOptions, keyof FramePlace>;
 
 /** Trimming works through this many series at a time, so that pushes wait milliseconds at most. */
-const TRIM_SLICE_SERIES = 8192;
+const TRIM_SLICE_SERIES = 1024;
+const PURGE_SLICE_REFS = 65_536;
+const TOKENS_SLICE_SERIES = 8192;
 
 /** A slice of closing chunks makes some 100 bytes a series for the chunk file. */
 const CLOSE_SLICE_SERIES = 1024;
@@ -132,8 +134,8 @@ export class Head {
 
   /** Ring tokens of all series, in slices between which the caller may pause. */
   *ringTokens(tenant: string): Generator<Uint32Array> {
-    for (let from = 0; ; from += TRIM_SLICE_SERIES) {
-      const tokens = this.#kernel.reader.ringTokens(tenant, from, from + TRIM_SLICE_SERIES);
+    for (let from = 0; ; from += TOKENS_SLICE_SERIES) {
+      const tokens = this.#kernel.reader.ringTokens(tenant, from, from + TOKENS_SLICE_SERIES);
       if (tokens === undefined) return;
       yield tokens;
     }
@@ -304,6 +306,10 @@ export class Head {
         if (slice.entries.length > 0) log(slice.entries);
         // Postings may name series that are gone until `finishTruncate`; collecting passes over those.
         await pause();
+      }
+      for (let fromPair = 0; removedSeries > 0; await pause()) {
+        fromPair = this.#kernel.purgeSlice(fromPair, PURGE_SLICE_REFS);
+        if (fromPair === 0) break;
       }
     } finally {
       if (removedSeries > 0) log(PURGE_RECORD);
