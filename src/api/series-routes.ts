@@ -1,10 +1,11 @@
 /** Which series there are: `labels`, `label/…/values` and `series`. */
 import type { OpError } from "../base/errors.ts";
-import { perform } from "../base/work.ts";
+import { perform, type Work } from "../base/work.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
+import type { Matcher } from "../model/matchers.ts";
 import { quoteGo } from "../promql/syntax/go-text.ts";
+import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
-import { parseMatcherSets } from "../query/planning.ts";
 import type { LabelsQuery, ListResult, ListStatus } from "../query/service.ts";
 import { listJson } from "../wire/list-json.ts";
 import type { ApiRoute, Call } from "./api-route.ts";
@@ -22,7 +23,10 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       op,
       handle: async (call) => {
         const { tenant, signal } = call;
-        return await listed(call, await querier.labelNames(tenant, labelsQuery(call), signal));
+        return await listed(
+          call,
+          await querier.labelNames(tenant, await labelsQuery(call), signal),
+        );
       },
     },
     {
@@ -35,7 +39,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
         if (name === undefined) throw badData(`invalid label name: ${quoteGo(labelName)}`);
         return await listed(
           call,
-          await querier.labelValues(tenant, name, labelsQuery(call), signal),
+          await querier.labelValues(tenant, name, await labelsQuery(call), signal),
         );
       },
     },
@@ -48,7 +52,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
         if (parameters.getAll("match[]").length === 0) {
           throw badData("no match[] parameter provided");
         }
-        const query = labelsQuery(call, (reason) => invalidParameter("match[]", reason));
+        const query = await labelsQuery(call, (reason) => invalidParameter("match[]", reason));
         const found = await querier.series(tenant, query, signal);
         return success([found.body], annotationsOf(found));
       },
@@ -57,16 +61,32 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
 }
 
 /** `start` and `end` default to all time. */
-function labelsQuery(
-  { parameters, noStore }: Call,
+async function labelsQuery(
+  { parameters, noStore, share }: Call,
   refuseMatchers: (reason: string) => OpError = badData,
-): LabelsQuery {
+): Promise<LabelsQuery> {
   const limit = limitOf(parameters);
   const startMs = optionalTimeMs(parameters, "start", TIME_MIN_MS);
   const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
-  const matcherSets = parseMatcherSets(parameters.getAll("match[]"), refuseMatchers);
+  const matcherSets = await perform(
+    parseSelectors(parameters.getAll("match[]"), refuseMatchers),
+    share,
+  );
   const partialResponse = optionalBoolean(parameters, "partial_response");
   return { limit, startMs, endMs, matcherSets, partialResponse, noStore };
+}
+
+/** One selector can take a tenth of a second, and a request can have thousands. */
+function* parseSelectors(
+  selectors: readonly string[],
+  refuse: (reason: string) => OpError,
+): Work<Matcher[][]> {
+  const sets: Matcher[][] = [];
+  for (const selector of selectors) {
+    sets.push(parseSeriesSelector(selector, refuse));
+    yield;
+  }
+  return sets;
 }
 
 async function listed({ share }: Call, found: ListResult<string>): Promise<JsonParts> {

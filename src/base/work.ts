@@ -42,9 +42,21 @@ export function* inSteps(
 }
 
 const COPY_STEP_BYTES = 512 * 1024;
+const FILL_STEP_ITEMS = 32_768;
 
 export function copyBytes(source: Uint8Array, target: Uint8Array, at: number): Work<void> {
   return inSteps(source.length, COPY_STEP_BYTES, (from, to) =>
     target.set(source.subarray(from, to), at + from),
   );
+}
+
+/** Sets each element of `target`, and returns it. */
+export function* fillInSteps<Column extends Uint8Array | Uint32Array | Float64Array>(
+  target: Column,
+  valueAt: (index: number) => number,
+): Work<Column> {
+  yield* inSteps(target.length, FILL_STEP_ITEMS, (from, to) => {
+    for (let index = from; index < to; index++) target[index] = valueAt(index);
+  });
+  return target;
 }

@@ -30,6 +30,8 @@ export function countFetched(sets: readonly EncodedSeriesSet[], stats: QueryStat
   for (const { seriesCount, chunkByteLengths } of sets) {
     stats.fetchedSeries += seriesCount;
     stats.fetchedChunks += chunkByteLengths.length;
-    for (const lengthBytes of chunkByteLengths) stats.fetchedChunkBytes += lengthBytes;
+    let sizeBytes = 0;
+    for (let i = 0; i < chunkByteLengths.length; i++) sizeBytes += chunkByteLengths[i] as number;
+    stats.fetchedChunkBytes += sizeBytes;
   }
 }

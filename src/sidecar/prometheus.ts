@@ -1,9 +1,11 @@
 /** The Prometheus beside a sidecar, over HTTP. Methods reject with OpError "prometheus-unavailable" if it gives no answer that makes sense. */
+
 import snappy from "snappyjs";
 import { parse } from "yaml";
 import { z } from "zod";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { compareText } from "../base/text-order.ts";
+import { finish } from "../base/work.ts";
 import type { Labels } from "../model/labels.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import type { SeriesStore } from "../storage/external-labels.ts";
@@ -95,7 +97,7 @@ export class Prometheus implements SeriesStore {
       }
       return decodeReadAnswer(body);
     });
-    return onlyShard(readSeriesSet(answer, limits), shard);
+    return finish(onlyShard(readSeriesSet(answer, limits), shard));
   }
 
   async labelNames(request: LabelsRequest): Promise<string[]> {

@@ -2,7 +2,9 @@
  * The external labels of a block (those that a Prometheus gives to all that it sends away) belong to each of its series and are not in its
  * index, nor in what Prometheus itself answers. Here both answer as if they were. Where a series has such a label itself, the external one counts, as in Thanos.
  */
+
 import { compareText } from "../base/text-order.ts";
+import { perform, type Work } from "../base/work.ts";
 import { compileMatcher } from "../model/compiled-matcher.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "./encoded-series.ts";
@@ -16,6 +18,8 @@ export interface SeriesStore {
   labelValues(name: string, request: LabelsRequest): Promise<string[]>;
   series(request: SeriesRequest): Promise<EncodedSeriesSet>;
 }
+
+const STEP_SERIES = 1024;
 
 type LabelRecord = Readonly<Record<string, string>>;
 
@@ -33,7 +37,8 @@ export function withExternalLabels(store: SeriesStore, external: LabelRecord): S
       // The shard of a series is that of all its labels.
       const { labelsWanted: _, shard, ...everyLabel } = request;
       const set = await store.select({ ...everyLabel, matchers } as SelectRequest);
-      return onlyShard(addLabels(set, external), shard);
+      const labelled = await perform(addLabels(set, external), request.share);
+      return await perform(onlyShard(labelled, shard), request.share);
     },
     labelNames: (request) =>
       texts(request, async (left) => {
@@ -50,7 +55,8 @@ export function withExternalLabels(store: SeriesStore, external: LabelRecord): S
       }),
     series: async (request) => {
       const left = requestLeft(request, external);
-      return left === undefined ? emptySeriesSet() : addLabels(await store.series(left), external);
+      if (left === undefined) return emptySeriesSet();
+      return await perform(addLabels(await store.series(left), external), request.share);
     },
   };
 }
@@ -81,12 +87,14 @@ export function requestLeft<Request extends MatchRequest>(
 }
 
 /** Puts the labels in their places among those of each series; the symbols stand behind those of the set. */
-function addLabels(set: EncodedSeriesSet, external: LabelRecord): EncodedSeriesSet {
+function* addLabels(set: EncodedSeriesSet, external: LabelRecord): Work<EncodedSeriesSet> {
   const added = Object.entries(external).sort(([left], [right]) => compareText(left, right));
   const symbols = new SymbolTexts(set);
   const places = new LabelPlaces(symbols, added);
   const firstSymbol = set.symbolOffsets.length - 1;
-  const labels = new Uint32Array(set.labels.length + 2 * added.length * set.seriesCount);
+  const labelCount = set.labels.length + 2 * added.length * set.seriesCount;
+  yield 4 * labelCount + set.symbolBytes.length;
+  const labels = new Uint32Array(labelCount);
   let length = 0;
   const push = (name: number, value: number): void => {
     labels[length++] = name;
@@ -106,6 +114,7 @@ function addLabels(set: EncodedSeriesSet, external: LabelRecord): EncodedSeriesS
       push(firstSymbol + 2 * next, firstSymbol + 2 * next + 1);
     }
     labelOffsets[series + 1] = length / 2;
+    if ((series + 1) % STEP_SERIES === 0) yield;
   }
   return {
     ...set,

@@ -2,6 +2,7 @@
  * Parts of all series, by the hash of their labels: blocks of big tenants are split so, and heavy queries are. It is one hash for both, so
  * that a query for one shard leaves out blocks of others.
  */
+import { fillInSteps, inSteps, type Work } from "../base/work.ts";
 import { Xxhash } from "../kernel/host/xxhash.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
 
@@ -53,51 +54,61 @@ function commonDivisor(a: number, b: number): number {
 }
 
 /** For sources that cannot choose by shard themselves. The set must have all labels; its bytes stay as they are. */
-export function onlyShard(set: EncodedSeriesSet, shard: SeriesShard | undefined): EncodedSeriesSet {
+export function* onlyShard(
+  set: EncodedSeriesSet,
+  shard: SeriesShard | undefined,
+): Work<EncodedSeriesSet> {
   if (shard === undefined || shard.count === 1) return set;
-  const all = Uint32Array.from({ length: set.seriesCount }, (_, i) => i);
-  const series = all.filter((i) => shardOfSeries(set, i, shard.count) === shard.index);
-  return withSeries(set, series);
+  const series = new Uint32Array(set.seriesCount);
+  let count = 0;
+  yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
+    for (let i = from; i < to; i++)
+      if (shardOfSeries(set, i, shard.count) === shard.index) series[count++] = i;
+  });
+  return yield* withSeries(set, series.subarray(0, count));
 }
 
+const STEP_SERIES = 512;
+
 /** These series of the set, each once, in this order. Its bytes stay as they are. */
-export function withSeries(set: EncodedSeriesSet, series: Uint32Array): EncodedSeriesSet {
-  const labels = rowsOf(set.labelOffsets, series);
-  const chunks = rowsOf(set.chunkOffsets, series);
-  const ofChunks = <Column extends Uint8Array | Uint32Array | Float64Array>(column: Column) => {
-    const chosen = column.slice(0, chunks.rows.length) as Column;
-    for (let i = 0; i < chosen.length; i++) chosen[i] = column[chunks.rows[i] as number] as number;
-    return chosen;
-  };
+export function* withSeries(set: EncodedSeriesSet, series: Uint32Array): Work<EncodedSeriesSet> {
+  const labels = yield* rowsOf(set.labelOffsets, series);
+  const chunks = yield* rowsOf(set.chunkOffsets, series);
+  const { length } = chunks.rows;
+  const of = (column: ArrayLike<number>) => (i: number) =>
+    column[chunks.rows[i] as number] as number;
   return {
     ...set,
     seriesCount: series.length,
     labelOffsets: labels.offsets,
-    labels: Uint32Array.from({ length: 2 * labels.rows.length }, (_, i) => {
+    labels: yield* fillInSteps(new Uint32Array(2 * labels.rows.length), (i) => {
       return set.labels[2 * (labels.rows[i >> 1] as number) + (i & 1)] as number;
     }),
     chunkOffsets: chunks.offsets,
-    chunkMinTimesMs: ofChunks(set.chunkMinTimesMs),
-    chunkMaxTimesMs: ofChunks(set.chunkMaxTimesMs),
-    chunkEncodings: ofChunks(set.chunkEncodings),
-    chunkByteOffsets: ofChunks(set.chunkByteOffsets),
-    chunkByteLengths: ofChunks(set.chunkByteLengths),
+    chunkMinTimesMs: yield* fillInSteps(new Float64Array(length), of(set.chunkMinTimesMs)),
+    chunkMaxTimesMs: yield* fillInSteps(new Float64Array(length), of(set.chunkMaxTimesMs)),
+    chunkEncodings: yield* fillInSteps(new Uint8Array(length), of(set.chunkEncodings)),
+    chunkByteOffsets: yield* fillInSteps(new Uint32Array(length), of(set.chunkByteOffsets)),
+    chunkByteLengths: yield* fillInSteps(new Uint32Array(length), of(set.chunkByteLengths)),
   };
 }
 
 /** What the chosen series have of a column in which series i has the rows offsets[i] … offsets[i + 1]. */
-function rowsOf(
+function* rowsOf(
   offsets: Uint32Array,
   series: Uint32Array,
-): { readonly offsets: Uint32Array; readonly rows: Uint32Array } {
+): Work<{ readonly offsets: Uint32Array; readonly rows: Uint32Array }> {
   const rows = new Uint32Array(offsets.at(-1) as number);
   let count = 0;
   const kept = new Uint32Array(series.length + 1);
-  series.forEach((place, i) => {
-    for (let row = offsets[place] as number; row < (offsets[place + 1] as number); row++) {
-      rows[count++] = row;
+  yield* inSteps(series.length, STEP_SERIES, (from, to) => {
+    for (let i = from; i < to; i++) {
+      const place = series[i] as number;
+      for (let row = offsets[place] as number; row < (offsets[place + 1] as number); row++) {
+        rows[count++] = row;
+      }
+      kept[i + 1] = count;
     }
-    kept[i + 1] = count;
   });
   return { offsets: kept, rows: rows.subarray(0, count) };
 }

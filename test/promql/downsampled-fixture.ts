@@ -1,4 +1,5 @@
 import { must } from "../../src/base/assert.ts";
+import { finish } from "../../src/base/work.ts";
 import { withoutCuts } from "../../src/blocks/deletions/cut-series.ts";
 import type { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
 import type { TimeSpan } from "../../src/blocks/deletions/time-spans.ts";
@@ -174,7 +175,8 @@ export class DownsampledStore {
       set = old.#sets.get(resolutionMs) as EncodedSeriesSet;
     }
     if (writer !== undefined) set = asWrittenBy(writer, set);
-    if (resolutionMs > 0) set = queryWindows(set, resolutionMs, hints.aggregates, hints.isBounded);
+    if (resolutionMs > 0)
+      set = finish(queryWindows(set, resolutionMs, hints.aggregates, hints.isBounded));
     if (rawFromMs !== undefined && resolutionMs > 0) {
       const recent = this.#raw.map((samples) => samples.filter(([timeMs]) => timeMs >= rawFromMs));
       set = followedBy(set, setOfAll(recent, this.#labels));
@@ -188,7 +190,7 @@ export class DownsampledStore {
         chunkMinTimesMs.fill(Infinity, set.chunkOffsets[i], set.chunkOffsets[i + 1]);
     }
     const cuts = { of: () => (deleted === undefined ? [] : [deleted]) };
-    return withoutCuts({ ...set, chunkMinTimesMs }, cuts as unknown as SeriesCuts);
+    return finish(withoutCuts({ ...set, chunkMinTimesMs }, cuts as unknown as SeriesCuts));
   }
 
   async #before(timeMs: number): Promise<DownsampledStore> {

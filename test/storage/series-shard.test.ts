@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
 import fc from "fast-check";
+import { finish } from "../../src/base/work.ts";
 import type { Labels } from "../../src/model/labels.ts";
 import { xxhash64 } from "../../src/promql/engine/xxhash64.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
@@ -41,7 +42,11 @@ test("heads, blocks and whatever is filtered afterwards have the same series of 
       const block = await blockOf(list.map(fixtureOf));
       const request = { matchers: [], ...ALL_TIME, limits: NO_LIMITS };
       assert.deepEqual(namesOf(await block.select({ ...request, shard })), expected, "block");
-      assert.deepEqual(namesOf(onlyShard(await block.select(request), shard)), expected, "after");
+      assert.deepEqual(
+        namesOf(finish(onlyShard(await block.select(request), shard))),
+        expected,
+        "after",
+      );
       const head = headOf(list);
       const refs = Uint32Array.from(list.keys());
       for (const time of ["first", "again"]) {

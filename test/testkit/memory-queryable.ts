@@ -1,5 +1,7 @@
 /** Series in plain arrays behind the Queryable interface: for tests of what reads. Times and values as they are given. */
+
 import { compareText } from "../../src/base/text-order.ts";
+import { finish } from "../../src/base/work.ts";
 import { compareLabels, type Labels, labelValue } from "../../src/model/labels.ts";
 import type { Matcher } from "../../src/model/matchers.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
@@ -117,7 +119,9 @@ export class MemoryQueryable implements Queryable {
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     this.selects.push(request);
-    return onlyShard(encodeSeries(this.#find(tenant, [request.matchers], request)), request.shard);
+    return finish(
+      onlyShard(encodeSeries(this.#find(tenant, [request.matchers], request)), request.shard),
+    );
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

@@ -1,35 +1,50 @@
+import { fillInSteps, inSteps, type Work } from "../../base/work.ts";
 import { type EncodedSeriesSet, withoutChunks } from "../../storage/encoded-series.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
 import { spansLeft, type TimeSpan } from "./time-spans.ts";
+
+const STEP_SERIES = 256;
 
 /**
  * The set without what was deleted, and the set itself if nothing of it was. Nothing is decoded: a chunk of which a part stays is described with
  * less time, once for each part. The labels must have all that the deletions select by.
  */
-export function withoutCuts(set: EncodedSeriesSet, cuts: SeriesCuts): EncodedSeriesSet {
-  const cutsOf = Array.from({ length: set.seriesCount }, (_, series) => cuts.of(set, series));
-  if (cutsOf.every((spans) => spans.length === 0)) return set;
+export function* withoutCuts(set: EncodedSeriesSet, cuts: SeriesCuts): Work<EncodedSeriesSet> {
+  const cutsOf = new Map<number, readonly TimeSpan[]>();
+  yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
+    for (let series = from; series < to; series++) {
+      const spans = cuts.of(set, series);
+      if (spans.length > 0) cutsOf.set(series, spans);
+    }
+  });
+  if (cutsOf.size === 0) return set;
   const kept = new KeptSeries(set);
-  for (const [series, spans] of cutsOf.entries()) kept.add(series, spans);
-  return kept.finish();
+  yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
+    for (let series = from; series < to; series++) kept.add(series, cutsOf.get(series) ?? []);
+  });
+  return yield* kept.finish();
 }
 
 /** Of a set without chunks: the series that have not lost all of the time by one deletion. */
-export function withoutLost(
+export function* withoutLost(
   set: EncodedSeriesSet,
   cuts: SeriesCuts,
   { minTimeMs, maxTimeMs }: TimeSpan,
-): EncodedSeriesSet {
+): Work<EncodedSeriesSet> {
   const kept: number[] = [];
   for (let series = 0; series < set.seriesCount; series++) {
+    if ((series + 1) % STEP_SERIES === 0) yield;
     const spans = cuts.of(set, series);
     if (spans.some((span) => span.minTimeMs <= minTimeMs && span.maxTimeMs >= maxTimeMs)) continue;
     kept.push(series);
   }
-  return withoutChunks({ ...set, ...labelsOf(set, kept) });
+  return withoutChunks({ ...set, ...(yield* labelsOf(set, kept)) });
 }
 
-function labelsOf(set: EncodedSeriesSet, kept: readonly number[]) {
+function* labelsOf(
+  set: EncodedSeriesSet,
+  kept: readonly number[],
+): Work<Pick<EncodedSeriesSet, "labels" | "labelOffsets">> {
   const labels = new Uint32Array(set.labels.length);
   const labelOffsets = new Uint32Array(kept.length + 1);
   let length = 0;
@@ -39,6 +54,7 @@ function labelsOf(set: EncodedSeriesSet, kept: readonly number[]) {
       labels[length++] = set.labels[i] as number;
     }
     labelOffsets[index + 1] = length / 2;
+    if ((index + 1) % STEP_SERIES === 0) yield;
   }
   return { labels: labels.subarray(0, length), labelOffsets };
 }
@@ -78,19 +94,20 @@ class KeptSeries {
     this.#series.push(series);
   }
 
-  finish(): EncodedSeriesSet {
+  *finish(): Work<EncodedSeriesSet> {
     const { chunkEncodings, chunkByteOffsets, chunkByteLengths } = this.#set;
     const chunks = this.#chunks;
+    const of = (column: ArrayLike<number>) => (i: number) => column[chunks[i] as number] as number;
     return {
       ...this.#set,
       seriesCount: this.#chunkOffsets.length - 1,
-      ...labelsOf(this.#set, this.#series),
-      chunkOffsets: Uint32Array.from(this.#chunkOffsets),
-      chunkMinTimesMs: Float64Array.from(this.#minTimesMs),
-      chunkMaxTimesMs: Float64Array.from(this.#maxTimesMs),
-      chunkEncodings: Uint8Array.from(chunks, (chunk) => chunkEncodings[chunk] as number),
-      chunkByteOffsets: Uint32Array.from(chunks, (chunk) => chunkByteOffsets[chunk] as number),
-      chunkByteLengths: Uint32Array.from(chunks, (chunk) => chunkByteLengths[chunk] as number),
+      ...(yield* labelsOf(this.#set, this.#series)),
+      chunkOffsets: new Uint32Array(this.#chunkOffsets),
+      chunkMinTimesMs: new Float64Array(this.#minTimesMs),
+      chunkMaxTimesMs: new Float64Array(this.#maxTimesMs),
+      chunkEncodings: yield* fillInSteps(new Uint8Array(chunks.length), of(chunkEncodings)),
+      chunkByteOffsets: yield* fillInSteps(new Uint32Array(chunks.length), of(chunkByteOffsets)),
+      chunkByteLengths: yield* fillInSteps(new Uint32Array(chunks.length), of(chunkByteLengths)),
     };
   }
 }

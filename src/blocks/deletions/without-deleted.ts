@@ -1,3 +1,4 @@
+import { perform } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type {
   LabelsRequest,
@@ -30,7 +31,10 @@ export class WithoutDeleted implements Queryable {
       labelsWanted === undefined
         ? everyLabel
         : { ...request, labelsWanted: cuts.labelsWith(labelsWanted) };
-    return withoutCuts(await this.#source.select(tenant, wanted), cuts);
+    return await perform(
+      withoutCuts(await this.#source.select(tenant, wanted), cuts),
+      request.share,
+    );
   }
 
   labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
@@ -47,6 +51,6 @@ export class WithoutDeleted implements Queryable {
     if (cuts.areNone) return await this.#source.series(tenant, request);
     // The first series may be deleted ones.
     const found = await this.#source.series(tenant, { ...request, limit: 0 });
-    return withoutLost(found, cuts, request);
+    return await perform(withoutLost(found, cuts, request), request.share);
   }
 }

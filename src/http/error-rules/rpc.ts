@@ -22,7 +22,7 @@ export const RPC_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "ingester-answer-too-large": rule(
     422,
     "execution",
-    "An ingester's response exceeds `-ingester.client.max-response-size`, or 512 MiB of JSON. Query fewer series or a shorter time range.",
+    "An ingester's response exceeds `-ingester.client.max-response-size`, or 256 MiB of JSON. Query fewer series or a shorter time range.",
   ),
   "ingester-bug": rule(
     500,

@@ -2,6 +2,7 @@
  * Turns copied samples into a local block of their tenant. A block, unlike the head, takes samples of any age and is subject to
  * no ingestion limit. It is written outside of the tenant's folder and moved in, so a crash leaves all of it or nothing.
  */
+
 import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
@@ -9,6 +10,7 @@ import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { newUlid } from "../../base/ulid.ts";
+import { finish } from "../../base/work.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { withoutCuts } from "../../blocks/deletions/cut-series.ts";
 import { readDeletionHistory } from "../../blocks/deletions/deletions-store.ts";
@@ -74,7 +76,7 @@ export class CopyStore {
     for (const { set, createdAtMs } of copies) {
       if (createdAtMs <= (deletedAtMs ?? -1)) continue;
       if (!cuts.areNone) await pause();
-      const kept = cuts.areNone ? set : withoutCuts(set, cuts);
+      const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
       if (kept.seriesCount > 0) sets.push(kept);
     }
     if (sets.length === 0) return;

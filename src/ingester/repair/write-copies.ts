@@ -1,6 +1,8 @@
 /** Writes copied samples as a block. Runs in the thread that writes the blocks of cuts. */
+
 import { maxOf, minOf } from "../../base/arrays.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { finish } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { mergeSeriesSets } from "../../storage/merge.ts";
 import { withSeries } from "../../storage/series-shard.ts";
@@ -29,7 +31,7 @@ export async function writeCopies(job: CopiesJob, files: FileSystem): Promise<Bl
   const { ulid, directory } = job;
   const merged = mergeSeriesSets(job.sets);
   const { texts, rankOf } = rankSymbols(merged);
-  const sorted = withSeries(merged, labelOrder(merged, rankOf));
+  const sorted = finish(withSeries(merged, labelOrder(merged, rankOf)));
   const clipped = new Uint8Array(sorted.chunkEncodings.length).fill(job.isClipped ? 1 : 0);
   const set = new ChunkMerger().merge(sorted, { clipped });
   const source = {

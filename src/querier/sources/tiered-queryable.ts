@@ -11,8 +11,10 @@
  * are not read for its range. With `auto` it is the reverse: raw blocks are read wherever ingesters
  * have samples that the bucket may lack.
  */
+
 import { minOf } from "../../base/arrays.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
+import { perform } from "../../base/work.ts";
 import type { ChosenRange } from "../../blocks/choose-blocks.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import {
@@ -90,7 +92,7 @@ export class TieredQueryable implements Queryable {
       const set = await this.#deps.ingesters.select(tenant, wanted);
       request.observe?.(sourceRead("ingesters", set));
       const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
-      return isCut ? clipSeriesSet(set, recent) : set;
+      return isCut ? await perform(clipSeriesSet(set, recent), request.share) : set;
     });
     const [fromBlocks, fromIngesters] = await Promise.all([
       scope === undefined ? emptySeriesSet() : this.#stored(scope, request, ingested),
@@ -137,7 +139,7 @@ export class TieredQueryable implements Queryable {
     const set = await this.#deps.blocks.select(scope, request);
     // Ingesters serve the time after the range, even if downsampled data extends into it.
     const isCut = aggregatesUntilMs(scope.plan) === scope.range.maxTimeMs;
-    return isCut ? clipSeriesSet(set, scope.range) : set;
+    return isCut ? await perform(clipSeriesSet(set, scope.range), request.share) : set;
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

@@ -141,7 +141,10 @@ export class Block implements SeriesSource {
     });
     return resolutionMs === 0
       ? set
-      : queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN, hints?.isBounded);
+      : await perform(
+          queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN, hints?.isBounded),
+          share,
+        );
   }
 
   /** As in Prometheus, times play no part in names and values of labels. */

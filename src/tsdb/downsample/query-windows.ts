@@ -1,19 +1,22 @@
 import { ByteWriter } from "../../base/byte-writer.ts";
+import { type Work } from "../../base/work.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Aggregate } from "../../storage/queryable.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
 
+const STEP_CHUNKS = 128;
+
 /**
  * What was selected from a downsampled block as a query reads it (encoding "windows"): only the aggregates that it asked for, often a fifth
  * of the bytes, with their resolution. The times of a chunk begin with its samples. Throws OpError "corruption".
  */
-export function queryWindows(
+export function* queryWindows(
   set: EncodedSeriesSet,
   resolutionMs: number,
   aggregates: readonly Aggregate[],
   isBounded = false,
-): EncodedSeriesSet {
+): Work<EncodedSeriesSet> {
   const output = new ByteWriter();
   const chunkMinTimesMs = set.chunkMinTimesMs.slice();
   const chunkEncodings = set.chunkEncodings.slice();
@@ -49,6 +52,7 @@ export function queryWindows(
       }
       chunkByteLengths[chunk] = output.length - begin;
       beforeMs = set.chunkMaxTimesMs[chunk] as number;
+      if ((chunk + 1) % STEP_CHUNKS === 0) yield;
     }
   }
   return {

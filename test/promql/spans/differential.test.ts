@@ -1,8 +1,10 @@
 /** `auto` against raw data, for every range function and operator. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { OpError } from "../../../src/base/errors.ts";
 import { type Random, SeededRandom } from "../../../src/base/random.ts";
+import { finish } from "../../../src/base/work.ts";
 import { QueryKernel } from "../../../src/kernel/host/query-kernel.ts";
 import { resultJson } from "../../../src/promql/engine/result-json.ts";
 import { rangeSpans, readSpans } from "../../../src/promql/functions/spans/read-spans.ts";
@@ -170,10 +172,10 @@ test("the raw increase lies within the bounds that spans give, for any range", a
       __name__: "m",
     }));
     const fine = await downsampled(raw, { fromMs: 0, toMs: 5 * MINUTE });
-    const coarse = queryWindows(
-      await downsampled(fine, { fromMs: 5 * MINUTE, toMs: HOUR }, 7),
-      HOUR,
-      ["counter"],
+    const coarse = finish(
+      queryWindows(await downsampled(fine, { fromMs: 5 * MINUTE, toMs: HOUR }, 7), HOUR, [
+        "counter",
+      ]),
     );
     const rangeMs = pick(random, [10 * MINUTE, HOUR, 5 * HOUR + 15_000]);
     const endStepMs = pick(random, [10 * MINUTE, 433_001]);

@@ -1,8 +1,10 @@
 /** The bytes of downsampled chunks: docs/formats/downsampled-chunk.md. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
+import { finish } from "../../../src/base/work.ts";
 import { QueryKernel } from "../../../src/kernel/host/query-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../src/storage/encoded-series.ts";
 import { AGGREGATES } from "../../../src/storage/queryable.ts";
@@ -51,7 +53,7 @@ test("golden bytes", () => {
     "0e82" + "1f02040a0f20" + "190abf8901bf8901",
   ];
   assert.equal(hexOf(set), parts.join(""));
-  const windows = queryWindows(set, RESOLUTION_MS, ["min"]);
+  const windows = finish(queryWindows(set, RESOLUTION_MS, ["min"]));
   // Of 100 ms; the samples begin 89 ms before the first point; only min and timing are there.
   assert.equal(
     hexOf(windows),
@@ -79,7 +81,7 @@ function mayBeCorrupt(read: () => void): void {
 }
 
 test("damaged chunks are read or refused, by blocks and by queries", () => {
-  const all = queryWindows(set, RESOLUTION_MS, AGGREGATES);
+  const all = finish(queryWindows(set, RESOLUTION_MS, AGGREGATES));
   const kernel = new QueryKernel();
   const everything = { minTimeMs: -1e15, maxTimeMs: 1e15, keepStale: false };
   const shows = ["count", "sum", "min", "max", "counter", "mean"] as const;

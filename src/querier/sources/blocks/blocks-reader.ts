@@ -2,6 +2,7 @@
  * Reads a tenant's blocks through store-gateways and checks that every planned block was read. If
  * one is missing, reloads the bucket index and reads its successors before failing or warning.
  */
+import { perform } from "../../../base/work.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import type { BlocksAnswer, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
@@ -105,7 +106,9 @@ export class BlocksReader {
     const everyLabel = withEveryLabel(request);
     const { done, warnings } = await this.#read(scope, request.partial, async (client, part) => {
       const found = await client.select(scope.tenant, { ...everyLabel, ...part });
-      return part.isCut ? { ...found, answer: clipSeriesSet(found.answer, part) } : found;
+      return part.isCut
+        ? { ...found, answer: await perform(clipSeriesSet(found.answer, part), request.share) }
+        : found;
     });
     const merged = await mergeSelected(done.results, request);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
