@@ -105,3 +105,17 @@ test("labels that deletions select by are fetched, whatever the query wants", as
   const wanted = source.selects.map(({ labelsWanted }) => labelsWanted);
   assert.deepEqual(wanted, [["job", "zone"], ["job"]]);
 });
+
+test("a limit on series is not passed on where the first ones may be deleted", async (t) => {
+  const source = new MemoryQueryable({ t: [] });
+  const series = t.mock.method(source, "series");
+  const deletion = { id: "1", minTimeMs: 5, maxTimeMs: 7, requestedAtMs: 0 };
+  const queryable = without(source, [{ ...deletion, selectors: ['{zone="x"}'] }]);
+  const request = { matcherSets: [], seriesMax: 0, limit: 3 };
+  await queryable.series("t", { ...request, ...EVERYTHING });
+  await queryable.series("t", { ...request, minTimeMs: 8, maxTimeMs: 9 });
+  assert.deepEqual(
+    series.mock.calls.map((call) => call.arguments[1].limit),
+    [0, 3],
+  );
+});
