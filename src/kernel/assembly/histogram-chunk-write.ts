@@ -6,6 +6,7 @@ import { allocArea, releaseArea } from "./memory";
 
 /** What a reader may load after the chunk's end. */
 export const SLACK_BYTES: u32 = 8;
+const FIRST_AREA_BYTES_MAX: u32 = 1024;
 /** A head adds no sample to a chunk of this size, however few it has. */
 export const HEAD_CHUNK_BYTES_MAX: u32 = 1 << 18;
 
@@ -49,11 +50,13 @@ function finish(state: usize): void {
   const needed = kept + ((bits + 7) >> 3) + SLACK_BYTES;
   let chunk = chunkAddress(state);
   if (needed > load<u32>(state, C.CHUNK_BYTES)) {
-    const grown = allocArea(needed);
+    // Series grow in step, so nothing would reuse the areas of a chunk that started small.
+    const capacity = chunk == 0 ? max<u32>(needed, min<u32>(16 * needed, FIRST_AREA_BYTES_MAX)) : needed;
+    const grown = allocArea(capacity);
     memory.copy(grown, chunk, kept);
     if (chunk != 0) releaseArea(chunk, load<u32>(state, C.CHUNK_BYTES));
     store<u32>(state, (chunk = grown), C.CHUNK);
-    store<u32>(state, 1 << (32 - clz<u32>(needed - 1)), C.CHUNK_BYTES);
+    store<u32>(state, 1 << (32 - clz<u32>(capacity - 1)), C.CHUNK_BYTES);
   }
   for (let at: u32 = 0; at << 3 < bits; at += 4) store<u32>(chunk + kept + at, bswap<u32>(load<u32>(start + at)));
   store<u32>(state, (kept << 3) + bits, C.BITS);
