@@ -12,8 +12,8 @@ import {
   HistogramWalTarget,
 } from "./histogram-targets.ts";
 import { IntakeTarget } from "./intake-target.ts";
-import { OtlpTarget } from "./otlp-target.ts";
 import { IntakeV2Target } from "./intake-v2-target.ts";
+import { OtlpTarget } from "./otlp-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
 import { Xor2Target } from "./xor2-target.ts";

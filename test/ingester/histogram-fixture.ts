@@ -53,7 +53,7 @@ export async function readChunks(
   const set = await fixture.ingester.select("t", {
     matchers: [{ type: "=~", name: "__name__", value: ".+" }],
     ...range,
-    hints: { newestOnly },
+    hints: { newestOnly, resolutionMaxMs: 0, aggregates: [] },
     limits: { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 },
   });
   return chunksByName(set);

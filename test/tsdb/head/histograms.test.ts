@@ -50,11 +50,11 @@ test("histograms pushed during a rebuild are kept: new buckets, resets and out-o
 });
 
 test("large open chunks are closed in slices of a few MiB, and none is left out", async () => {
-  const { head, push } = await openHead();
+  const live = await openHead();
   const batch = mixedBatch({ h: [[0, wide(30_000, 1)]] });
   for (let i = 0; i < 40; i++)
-    push({ ...mixedBatch({ [`h${i}`]: [[0, 0]] }), histograms: batch.histograms });
-  const { series } = await head.cut(
+    live.push({ ...mixedBatch({ [`h${i}`]: [[0, 0]] }), histograms: batch.histograms });
+  const { series } = await live.head.cut(
     RANGE,
     () => undefined,
     async () => undefined,
