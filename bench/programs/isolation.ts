@@ -37,6 +37,8 @@ const READS = [
 ] as const;
 
 const UNLIMITED = [
+  // A stall is to be measured, not to fail the push.
+  "-distributor.remote-timeout=1m",
   "-querier.max-fetched-chunks-per-query=0",
   "-querier.max-fetched-series-per-query=0",
   "-querier.cardinality-analysis-enabled=true",
