@@ -202,7 +202,7 @@ for (const type of ["application/x-protobuf", "application/json"]) {
         ),
       );
     const answers = await Promise.all(
-      [..."abcdef"].map((name) => post(gzipSync(encode(large(name))), GZIP)),
+      ["a", "b", "c", "d", "e", "f"].map((name) => post(gzipSync(encode(large(name))), GZIP)),
     );
     assert.deepEqual(answers, Array(6).fill(OK));
     assert.equal(stored().length, 6600);
