@@ -94,7 +94,10 @@ async function startApp(hasCredentials: boolean) {
   await during(fixture.clock, fixture.app.start());
   const statusOf = async (route: Omit<Route, "access">, headers: Record<string, string>) => {
     const url = route.url.replace(/:\w+/g, "a");
-    return (await app.inject({ method: route.method, url, headers })).statusCode;
+    // OTLP refuses a request without it before the handler.
+    const type = url.includes("/otlp/") ? { "content-type": "application/x-protobuf" } : {};
+    const request = { method: route.method, url, headers: { ...type, ...headers } };
+    return (await app.inject(request)).statusCode;
   };
   return { routes, statusOf, stop: () => during(fixture.clock, fixture.app.stop()) };
 }
