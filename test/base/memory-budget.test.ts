@@ -46,7 +46,7 @@ test("requests that grow in any order stay within the limit and all end", async 
 test("waiting tenants take turns, and a small request of another tenant passes them", async () => {
   const budget = new MemoryBudget({ limitBytes: 100 * MIB });
   const granted: string[] = [];
-  const large = [..."aaaab"].map(async (tenant) => {
+  const large = ["a", "a", "a", "a", "b"].map(async (tenant) => {
     const account = budget.open(tenant);
     await account.reserve(40 * MIB);
     granted.push(tenant);

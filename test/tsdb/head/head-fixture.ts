@@ -51,7 +51,7 @@ export async function openHead(records: readonly LogRecord[] = []) {
       wal.push({ type: "rows", payload: report.rows.slice() });
       return report;
     },
-    async truncate(beforeMs: number, meanwhile: () => void = () => undefined) {
+    truncate: async (beforeMs: number, meanwhile: () => void = () => undefined) => {
       await head.cut(beforeMs, log, async () => undefined);
       log(TRIM_ENTRY);
       await head.trim(log, async () => meanwhile());
