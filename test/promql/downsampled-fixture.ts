@@ -88,7 +88,7 @@ export async function windowChunks(
 ): Promise<ChunkFixture[]> {
   const raw = setOfAll([samples], () => ({ __name__: "m" }));
   const stored = await downsampled(raw, { fromMs: 0, toMs: 5 * MINUTE });
-  const set = queryWindows(stored, 5 * MINUTE, AGGREGATES, isBounded);
+  const set = finish(queryWindows(stored, 5 * MINUTE, AGGREGATES, isBounded));
   return Array.from(set.chunkEncodings, (encoding, chunk) => ({
     columns: columnsOf([
       [set.chunkMinTimesMs[chunk]!, 0],

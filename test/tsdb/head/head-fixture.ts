@@ -42,7 +42,7 @@ export async function openHead(records: readonly LogRecord[] = []) {
     head,
     wal,
     replayPeakBytes,
-    push(series: readonly BatchSeries[] | SeriesBatch, seriesMax = 0) {
+    push: (series: readonly BatchSeries[] | SeriesBatch, seriesMax = 0) => {
       const report = head.append("ids" in series ? series : seriesBatch(series, true), {
         seriesMax,
         outOfOrderWindowMs: RANGE,
