@@ -115,9 +115,6 @@ function putInteger(at: usize, value: u64): u32 {
 
 // ---------------------------------------------------------------------------------------------------------------------
 
-/** By the kind of an integer's code. */
-const DIVISORS: usize = memory.data<f64>([1, -1, 100, 1000]);
-
 let readAt: usize = 0;
 let readEnd: usize = 0;
 /** The row that `nextRow` read. */
@@ -183,17 +180,23 @@ function readVarint(): u64 {
 // @ts-ignore: decorator
 @inline
 function readValue(code: u32): bool {
-  const bytes = (code & 7) | (<u32>(code == 40) << 3);
-  if (readAt + bytes > readEnd) return false;
-  if (code > 40 || code == 32) {
+  const kind = code >> 3;
+  const bytes = code == 40 ? 8 : code & 7;
+  if (readAt + bytes > readEnd || code > 48) return false;
+  if (code == 48) {
     rowValue = STALE_NAN;
-    return code == 48;
+    return true;
   }
-  // Two shifts, because one of 64 bits would shift nothing.
-  const raw = load<u64>(readAt) & ~((u64.MAX_VALUE << (bytes << 2)) << (bytes << 2));
+  const raw: u64 = bytes == 0 ? 0 : (load<u64>(readAt) << (64 - (bytes << 3))) >> (64 - (bytes << 3));
   readAt += bytes;
-  // The kind of a value cannot be predicted, so a mask chooses it.
-  const scaled = reinterpret<u64>(<f64>(<i64>raw) / load<f64>(DIVISORS + (code & 24)));
-  rowValue = scaled ^ ((scaled ^ bswap<u64>(raw)) & (0 - <u64>(code >> 5)));
+  if (kind >= 4) {
+    rowValue = bswap<u64>(raw);
+    return bytes != 0 && (kind == 4 || code == 40);
+  }
+  const integer = <f64>raw;
+  if (kind == 0) rowValue = reinterpret<u64>(integer);
+  else if (kind == 1) rowValue = reinterpret<u64>(-integer);
+  else if (kind == 2) rowValue = reinterpret<u64>(integer / 100);
+  else rowValue = reinterpret<u64>(integer / 1000);
   return true;
 }
