@@ -56,7 +56,12 @@ export function isStale(bits: u64): bool {
   return bits == STALE_BITS;
 }
 
-/** Decoders say so when they have met a staleness marker. */
+/** Whether a change of the bits in `mask` can make a staleness marker. */
+export function mayBecomeStale(bits: u64, mask: u64): bool {
+  return ((bits ^ STALE_BITS) & ~mask) == 0;
+}
+
+/** Decoders say so when they may have met a staleness marker. */
 export function noteStale(): void {
   sawStale = true;
 }
