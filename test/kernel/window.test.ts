@@ -264,6 +264,48 @@ const ORDER_FREE: readonly WindowFunction[] = [
   ...(["changes", "resets", "idelta", "quantile_over_time"] as const),
 ];
 
+test("rate, increase and delta of regular scrapes do not depend on the steps before", () => {
+  const kernel = new QueryKernel();
+  const rarely = fc.array(fc.nat(199), { maxLength: 4 });
+  const lengthMs = fc.constantFrom(0, 5000, 15_000, 30_000, 60_000, 70_000, 300_000);
+  const shape = {
+    resets: rarely,
+    gaps: rarely,
+    late: rarely,
+    startMs: fc.nat(15_000),
+    first: fc.nat(500),
+  };
+  fc.assert(
+    fc.property(fc.record(shape), lengthMs, lengthMs, (series, endStepMs, rangeMs) => {
+      const rounds = Array.from({ length: 200 }, (_, i) => i).filter(
+        (i) => !series.gaps.includes(i),
+      );
+      const times = rounds.map((i) => 15_000 * i + (series.late.includes(i) ? 4000 : 0));
+      let value = series.first;
+      const values = Float64Array.from(
+        rounds,
+        (i) => (value = series.resets.includes(i) ? 0 : value + (i % 7)),
+      );
+      kernel.loadColumns(times, values, times.length);
+      for (const fn of ["rate", "increase", "delta"] as const) {
+        const run = (firstEndMs: number, steps: number): (number | undefined)[] => {
+          kernel.prepare(steps);
+          kernel.run(fn, { firstEndMs, endStepMs, rangeMs, evalStartMs: 0, evalStepMs: 0 });
+          return Array.from(kernel.values, (result, s) =>
+            kernel.presence[s] === 1 ? result : undefined,
+          );
+        };
+        const together = run(series.startMs, 120);
+        assert.deepEqual(
+          together,
+          together.flatMap((_, s) => run(series.startMs + s * endStepMs, 1)),
+        );
+      }
+    }),
+    { numRuns: 200 },
+  );
+});
+
 test("infinities and NaN", () => {
   for (const fn of ORDER_FREE) {
     fc.assert(

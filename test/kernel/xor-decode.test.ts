@@ -81,8 +81,12 @@ test("regular scrapes decode for every width and place of the changing bits", ()
     for (const trailing of new Set([0n, (64n - width) / 2n, 64n - width])) {
       // The second sample sets the window, and a marker stands in the middle of the run.
       const mask = ((1n << width) - 1n) << trailing;
-      const changes = (i: number): bigint => (i === 1 ? mask : (0x9e3779b97f4a7c15n * BigInt(i)) & mask);
-      const bits = BigUint64Array.from({ length: 20 }, (_, i) => STALE_NAN_BITS ^ changes(i) ^ changes(9));
+      const changes = (i: number): bigint =>
+        i === 1 ? mask : (0x9e3779b97f4a7c15n * BigInt(i)) & mask;
+      const bits = BigUint64Array.from(
+        { length: 20 },
+        (_, i) => STALE_NAN_BITS ^ changes(i) ^ changes(9),
+      );
       const sample = { timestampsMs, values: new Float64Array(bits.buffer) };
       const set = setOf([{ columns: sample }]);
       assert.deepEqual(decode(kernel, set).bits, [...bits]);

@@ -135,3 +135,44 @@ test("groups travel as they are, and bytes that are none are refused", () => {
     { numRuns: 500 },
   );
 });
+
+test("long rows are summed bit for bit as short ones", () => {
+  const special = [
+    0,
+    -0,
+    1,
+    -1,
+    1e100,
+    -1e100,
+    0.1,
+    1e-300,
+    Number.MAX_VALUE,
+    Infinity,
+    -Infinity,
+    Number.NaN,
+  ];
+  const sumOf = (from: number, steps: number): (number | undefined)[] => {
+    const group = newGroup("sum", steps, { labels: [], dropName: false });
+    for (const divisor of [1, 12, 144, 7]) {
+      const at = (s: number): number => Math.floor((from + s) / divisor);
+      const values = Float64Array.from(
+        { length: steps },
+        (_, s) => special[at(s) % special.length]!,
+      );
+      FOLDS.sum?.(
+        group,
+        values,
+        Uint8Array.from(values, (_, s) => (at(s) % 5 === 0 ? 0 : 1)),
+      );
+    }
+    finishGroup("sum", group);
+    return Array.from(group.values, (value, s) => (group.present[s] === 1 ? value : undefined));
+  };
+  for (const steps of [257, 2048, 4099]) {
+    const long = sumOf(0, steps);
+    assert.deepEqual(
+      long,
+      long.flatMap((_, s) => sumOf(s, 1)),
+    );
+  }
+});

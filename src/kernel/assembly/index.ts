@@ -118,6 +118,7 @@ export {
 export { setIntakeStep } from "./intake-steps";
 export { listTokens } from "./ring-token";
 export { countActive, countChunks, listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
+export { addRow, newSumsArea } from "./row-sums";
 export { decodeSeries } from "./series-decode";
 export { findLastSamples, findRefs, listIds, putLastHistograms } from "./series-ids";
 export { snappyDecode } from "./snappy";

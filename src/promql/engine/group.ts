@@ -3,6 +3,7 @@
  * together before they are finished.
  */
 import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
+import { RowSums } from "../../kernel/host/row-sums.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { AggregateOp } from "../syntax/ast.ts";
 
@@ -54,11 +55,21 @@ export const FOLDS: Partial<Record<GroupOp, Fold>> = {
   last: foldLast,
 };
 
+/** Shorter rows are not worth copying to the kernel. */
+const KERNEL_STEPS_MIN = 256;
+
+let rowSums: RowSums | undefined;
+
 /**
  * Kahan's sum as Neumaier improved it. It begins with 0, which changes no sum but that of -0 alone, and that one the rest
  * turns into 0 anyway. Once the sum is infinite the rest is worthless; `finishGroup` leaves it out.
  */
 function foldSum(group: Group, values: Float64Array, present: Uint8Array): void {
+  if (present.length >= KERNEL_STEPS_MIN) {
+    rowSums ??= new RowSums();
+    rowSums.add(group, values, present);
+    return;
+  }
   const { values: sums, second: rests, present: seen } = group;
   for (let s = 0; s < present.length; s++) {
     if (present[s] === 0) continue;
