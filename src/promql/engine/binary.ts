@@ -1,7 +1,7 @@
 import { must } from "../../base/assert.ts";
 import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Grid } from "../plan/grid.ts";
-import { arithmetic, comparison } from "../plan/operators.ts";
+import { arithmetic, calculateRow, comparison } from "../plan/operators.ts";
 import {
   type Binary,
   type Expr,
@@ -15,8 +15,10 @@ import {
   droppingNames,
   type EvalContext,
   executionError,
+  releaseAll,
   withMaterialized,
 } from "./eval-context.ts";
+import { materializedRight } from "./join-partners.ts";
 import {
   dropLabels,
   dropMetadata,
@@ -40,11 +42,11 @@ export function evaluateBinary(context: EvalContext, expr: Binary, grid: Grid, e
     setOperation(context, expr, grid, emit);
   } else {
     const merger = new SeriesMerger(context.budget);
-    withMaterialized(context, expr.left, grid, (left) =>
-      withMaterialized(context, expr.right, grid, (right) => {
-        matchVectors(context, expr, grid, left, right, merger);
-      }),
-    );
+    withMaterialized(context, expr.left, grid, (left) => {
+      const right = materializedRight(context, expr, grid, left);
+      matchVectors(context, expr, grid, left, right, merger);
+      releaseAll(context, right);
+    });
     merger.emitTo(emit);
   }
 }
@@ -269,10 +271,9 @@ function matchGroup(
       if (result === undefined) continue;
       const labels = resultLabels(context, expr, matching, many.labels, one.labels);
       const key = isOneToOne ? "" : labelKey(labels);
-      const known = taken.get(key);
-      if (known === undefined) {
-        taken.set(key, result.present.slice());
-      } else {
+      const known = taken.get(key)?.slice();
+      taken.set(key, known ?? result.present);
+      if (known !== undefined) {
         for (let s = 0; s < known.length; s++) {
           if (result.present[s] === 0) continue;
           if (known[s] === 1) {
@@ -285,7 +286,7 @@ function matchGroup(
           known[s] = 1;
         }
       }
-      merger.add({ labels, dropName: expr.returnBool, ...result });
+      merger.add({ labels, dropName: expr.returnBool, ...result }, isOneToOne ? undefined : key);
     }
   }
 }
@@ -302,25 +303,22 @@ function combine(
   const left = swapped ? one : many;
   const right = swapped ? many : one;
   const { values, present } = newRow(steps);
-  let any = false;
-  const compare = isComparison(expr.op) ? comparison(expr.op) : undefined;
-  const calculate = compare === undefined ? arithmetic(expr.op) : undefined;
-  for (let s = 0; s < steps; s++) {
-    if (left.present[s] === 0 || right.present[s] === 0) continue;
-    const a = left.values[s]!;
-    const b = right.values[s]!;
-    if (calculate !== undefined) {
-      values[s] = calculate(a, b);
-    } else {
-      const holds = compare!(a, b);
-      if (!holds && !expr.returnBool) continue;
-      values[s] = expr.returnBool ? (holds ? 1 : 0) : a;
+  const [inLeft, inRight] = [left.present, right.present];
+  for (let s = 0; s < steps; s++) present[s] = inLeft[s]! & inRight[s]!;
+  if (isComparison(expr.op)) {
+    const compare = comparison(expr.op);
+    for (let s = 0; s < steps; s++) {
+      if (present[s] === 0) continue;
+      const holds = compare(left.values[s]!, right.values[s]!);
+      if (expr.returnBool) values[s] = holds ? 1 : 0;
+      else if (holds) values[s] = left.values[s]!;
+      else present[s] = 0;
     }
-    present[s] = 1;
-    any = true;
+  } else {
+    calculateRow(expr.op, left.values, right.values, values);
   }
   if (left.histograms === undefined && right.histograms === undefined) {
-    return any ? { values, present } : undefined;
+    return present.includes(1) ? { values, present } : undefined;
   }
   const histograms = combineHistograms(context, expr, [left, right], { values, present });
   return present.includes(1) ? { values, present, histograms } : undefined;

@@ -22,6 +22,8 @@ export interface EvalContext {
   /** Set where a shard or slice cannot give its part of the result, so that the query is evaluated whole. */
   needsWhole: boolean;
   readerOf(selector: VectorSelector): SeriesReader;
+  /** While `run` runs, the selector's reader is what `narrow` makes of it. */
+  withNarrowedReader<Result>(selector: VectorSelector, narrow: Narrow, run: () => Result): Result;
   hintsOf(selector: VectorSelector): SelectHints;
   /** Call with each result of a range function, to detect values that downsampled data cannot bound. */
   checkSigns(result: QueryKernel): void;
@@ -36,6 +38,8 @@ export interface EvalContext {
   /** Of which topk and the like choose: as `gather` finds them, unless they were looked for elsewhere. */
   candidatesOf(expr: Aggregate, gather: () => Series[]): Series[];
 }
+
+export type Narrow = (reader: SeriesReader) => SeriesReader;
 
 export function executionError(message: string): OpError<"execution"> {
   return new OpError("execution", message);

@@ -27,7 +27,13 @@ import { evaluateAggregate } from "./aggregate.ts";
 import { Annotations } from "./annotations.ts";
 import { evaluateBinary } from "./binary.ts";
 import { type EvaluateLimits, QueryBudget, tooMuchMemory } from "./budget.ts";
-import { droppingNames, type EvalContext, notImplemented, stepTimesMs } from "./eval-context.ts";
+import {
+  droppingNames,
+  type EvalContext,
+  type Narrow,
+  notImplemented,
+  stepTimesMs,
+} from "./eval-context.ts";
 import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
 import { isHistogramAt, repeatedHistogram, stepsByType } from "./histogram-steps.ts";
 import { MemoizedResults } from "./memoized-results.ts";
@@ -52,6 +58,7 @@ export class Evaluator implements EvalContext {
   needsWhole = false;
   readonly #sets: readonly EncodedSeriesSet[];
   readonly #readers = new Map<string, SeriesReader>();
+  readonly #narrowed = new Map<VectorSelector, SeriesReader>();
   readonly #kept: MemoizedResults;
 
   constructor(
@@ -81,7 +88,16 @@ export class Evaluator implements EvalContext {
     const wantedMs =
       this.plan.options.lacksRaw === true ? 0 : this.hintsOf(selector).resolutionMaxMs;
     if (reader.resolutionMs > wantedMs) this.annotations.inform(COARSER, selector);
-    return reader;
+    return this.#narrowed.get(selector) ?? reader;
+  }
+
+  withNarrowedReader<Result>(selector: VectorSelector, narrow: Narrow, run: () => Result): Result {
+    this.#narrowed.set(selector, narrow(this.readerOf(selector)));
+    try {
+      return run();
+    } finally {
+      this.#narrowed.delete(selector);
+    }
   }
 
   hintsOf(selector: VectorSelector): SelectHints {

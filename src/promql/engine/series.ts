@@ -47,8 +47,7 @@ export class SeriesMerger {
   }
 
   /** Takes the series over: its arrays must be the caller's to give. */
-  add(series: Series): void {
-    const key = labelKey(series.labels);
+  add(series: Series, key: string = labelKey(series.labels)): void {
     const known = this.#byKey.get(key);
     if (known === undefined) {
       this.#budget.holdSeries(series);

@@ -8,8 +8,27 @@ export function scalarBinary(op: BinaryOp, left: Float64Array, right: Float64Arr
     const compare = comparison(op);
     return left.map((value, step) => (compare(value, right[step]!) ? 1 : 0));
   }
-  const calculate = arithmetic(op);
-  return left.map((value, step) => calculate(value, right[step]!));
+  const result = new Float64Array(left.length);
+  calculateRow(op, left, right, result);
+  return result;
+}
+
+/** The common operators have their own loops: a call for each step would allocate its numbers. */
+export function calculateRow(
+  op: BinaryOp,
+  a: Float64Array,
+  b: Float64Array,
+  out: Float64Array,
+): void {
+  const steps = out.length;
+  if (op === "+") for (let s = 0; s < steps; s++) out[s] = a[s]! + b[s]!;
+  else if (op === "-") for (let s = 0; s < steps; s++) out[s] = a[s]! - b[s]!;
+  else if (op === "*") for (let s = 0; s < steps; s++) out[s] = a[s]! * b[s]!;
+  else if (op === "/") for (let s = 0; s < steps; s++) out[s] = a[s]! / b[s]!;
+  else {
+    const calculate = arithmetic(op);
+    for (let s = 0; s < steps; s++) out[s] = calculate(a[s]!, b[s]!);
+  }
 }
 
 export function arithmetic(op: BinaryOp): (a: number, b: number) => number {
