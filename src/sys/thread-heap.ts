@@ -8,7 +8,7 @@ import { resourceLimits } from "node:worker_threads";
 import { OpError } from "../base/errors.ts";
 import { collectGarbage } from "./collect-garbage.ts";
 
-/** What V8 adds to the limit of old objects for new ones: 192 MB, and less on machines with little memory. */
+/** What V8 adds to the limit of old objects for new ones. */
 const YOUNG_MAX_BYTES = (resourceLimits.maxYoungGenerationSizeMb ?? 0) * 2 ** 20;
 /** The rest is for what grows in one step. */
 const USED_SHARE_MAX = 0.8;

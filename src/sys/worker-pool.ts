@@ -48,6 +48,8 @@ export interface WorkerPoolOptions {
 
 const STOP_GRACE_MS = 50;
 const SPARE_IDLE_MS = 60_000;
+/** Of threads that stay. An idle one is blocked and never shrinks its heap, so V8's default would keep 64 MiB resident in each. */
+const YOUNG_MAX_MIB = 12;
 
 /**
  * One core is left to the main thread, which serves the writes. Never fewer than two threads, so that one heavy
@@ -87,6 +89,8 @@ class PiscinaPool implements WorkerPool {
       minThreads: options.idleMs === undefined ? options.threads : 0,
       maxThreads: this.#jobsMax,
       idleTimeout: options.idleMs ?? SPARE_IDLE_MS,
+      resourceLimits:
+        options.idleMs === undefined ? { maxYoungGenerationSizeMb: YOUNG_MAX_MIB } : {},
       // One job a thread: an abort kills the thread, and may not take a neighbour along.
       concurrentTasksPerWorker: 1,
     });

@@ -1,6 +1,8 @@
+import { Buffer } from "node:buffer";
 import { assert, must } from "../../base/assert.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileHandle } from "../../base/file-system.ts";
+import { freeBytes } from "../../base/free-bytes.ts";
 import { copyText } from "../../base/text-column.ts";
 import { finish, inSteps, type Share, type Work } from "../../base/work.ts";
 import { type PlannedRead, ReadPlan } from "./read-plan.ts";
@@ -109,7 +111,9 @@ class RangeReading {
     const sizeBytes = this.#planReads();
     // Without a copy of what is pending there must be no pause before it is placed.
     if (!isOneStep) yield sizeBytes;
-    this.#data = new Uint8Array(sizeBytes);
+    // All but the tail is overwritten.
+    this.#data = new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer);
+    this.#data.fill(0, sizeBytes - this.#tailBytes);
     const rangesOfSparse = this.#reads.map((): number[] => []);
     const placed = {
       usedBytes: new Uint32Array(this.#reads.length),
@@ -238,6 +242,7 @@ class RangeReading {
       const end = begin + (this.#ranges.lengths[index] as number);
       this.#data.set(bytes.subarray(begin, end), this.#starts[index]);
     }
+    freeBytes([bytes]);
   }
 
   async #readExactly(handle: FileHandle, read: Read, target: Uint8Array): Promise<void> {
