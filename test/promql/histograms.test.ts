@@ -56,6 +56,26 @@ test("samples spread over overlapping chunks give what one run of chunks gives",
   );
 });
 
+test("changes does not count the empty buckets that only one chunk lists", () => {
+  const sides = (positiveBuckets: number[], negativeBuckets: number[]) =>
+    histogram({ positiveBuckets, negativeBuckets });
+  const values = [
+    sides([1], []),
+    sides([1, 0], [0]),
+    sides([1], []),
+    sides([0, 1], []),
+    sides([], [0, 1]),
+    sides([0], [0, 1, 0]),
+    { ...sides([], [0, 1]), schema: 1 },
+    { ...sides([0], [0, 1]), schema: 1, sum: 2 },
+  ];
+  const samples = values.map((value, i): AnySample => [i * 1000, value]);
+  for (const size of [1, 2, 3, 120]) {
+    const answer = run(at("changes(h[1m])", 10_000), seriesOf(mixedChunks(samples, size)));
+    assert.match(textOf(answer), /"value":\[10,"4"\]/, `chunks of ${size}`);
+  }
+});
+
 test("a late sample between two of a chunk can reveal a reset", () => {
   const inOrder = mixedChunks([
     [0, counted(1)],

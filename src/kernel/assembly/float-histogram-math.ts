@@ -261,6 +261,25 @@ export function areEqual(a: usize, b: usize): bool {
   return hasSameLayout(a, b) && areWordsEqual(a + COUNT, b + COUNT, indexesOf(a) - a - COUNT);
 }
 
+/** Empty buckets do not count: a chunk lists those of all its samples, so they depend on where chunks were cut. */
+export function hasChanged(a: usize, b: usize): bool {
+  if (hasSameLayout(a, b)) return !areWordsEqual(a + COUNT, b + COUNT, indexesOf(a) - a - COUNT);
+  if (schemaOf(a) != schemaOf(b) || thresholdOf(a) != thresholdOf(b) || conflictOf(a, b) != 0) return true;
+  if (!areWordsEqual(a + COUNT, b + COUNT, COUNTS - COUNT)) return true;
+  for (let side: u32 = 0; side < 2; side++) {
+    const aEnd = sideEnd(a, side);
+    const bEnd = sideEnd(b, side);
+    for (let i = sideStart(a, side), k = sideStart(b, side); ; i++, k++) {
+      while (i < aEnd && load<f64>(countAddress(a, i)) == 0) i++;
+      while (k < bEnd && load<f64>(countAddress(b, k)) == 0) k++;
+      if (i == aEnd && k == bEnd) break;
+      if (i == aEnd || k == bEnd || indexAt(indexesOf(a), i) != indexAt(indexesOf(b), k)) return true;
+      if (load<u64>(countAddress(a, i)) != load<u64>(countAddress(b, k))) return true;
+    }
+  }
+  return false;
+}
+
 /** Whether a counter was reset between `previous` and `h`, which directly follows it. */
 export function isReset(previous: usize, h: usize): bool {
   const hint = load<u32>(h, HINT);

@@ -8,7 +8,7 @@
  */
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "./buffer";
 import { HINT, HINT_NO_RESET, HINT_RESET, isGauge, recordIn, setRegister } from "./float-histogram";
-import { addTo, areEqual, hasFallen, isReset, multiply } from "./float-histogram-math";
+import { addTo, hasChanged, hasFallen, isReset, multiply } from "./float-histogram-math";
 import { appendRecord } from "./float-histogram-rows";
 
 export const ENTRY_BYTES: u32 = 16;
@@ -67,7 +67,7 @@ export function countTransitions(resetsOnly: bool): void {
   for (let i: u32 = 0, count = sampleCount(); i < count; i++) {
     if (i != 0) {
       const previous = sampleAt(i - 1);
-      total += <u32>(resetsOnly ? isReset(previous, sampleAt(i)) : !areEqual(previous, sampleAt(i)));
+      total += <u32>(resetsOnly ? isReset(previous, sampleAt(i)) : hasChanged(previous, sampleAt(i)));
     }
     store<u32>(entryOf(i), total, 12);
   }
