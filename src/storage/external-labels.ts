@@ -8,6 +8,7 @@ import { perform, type Work } from "../base/work.ts";
 import { compileMatcher } from "../model/compiled-matcher.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "./encoded-series.ts";
+import { mergeSetsInSteps } from "./merge.ts";
 import type { LabelsRequest, MatchRequest, SelectRequest, SeriesRequest } from "./queryable.ts";
 import { onlyShard } from "./series-shard.ts";
 
@@ -20,6 +21,7 @@ export interface SeriesStore {
 }
 
 const STEP_SERIES = 1024;
+const LIMIT_GROWTH = 8;
 
 type LabelRecord = Readonly<Record<string, string>>;
 
@@ -56,7 +58,13 @@ export function withExternalLabels(store: SeriesStore, external: LabelRecord): S
     series: async (request) => {
       const left = requestLeft(request, external);
       if (left === undefined) return emptySeriesSet();
-      return await perform(addLabels(await store.series(left), external), request.share);
+      const wanted = request.limit ?? 0;
+      for (let limit = wanted; ; limit *= LIMIT_GROWTH) {
+        const found = await store.series({ ...left, limit });
+        const set = await perform(distinctWithLabels(found, external), request.share);
+        // Fewer series than the limit must mean that there are no more.
+        if (set.seriesCount >= wanted || found.seriesCount < limit) return set;
+      }
     },
   };
 }
@@ -84,6 +92,17 @@ export function requestLeft<Request extends MatchRequest>(
     .map((matchers) => matchersLeft(matchers, external))
     .filter((matchers) => matchers !== undefined);
   return sets.length === 0 ? undefined : { ...request, matcherSets: sets };
+}
+
+/** Series that differ only in a label that is replaced become one. The set has no chunks. */
+function* distinctWithLabels(set: EncodedSeriesSet, external: LabelRecord): Work<EncodedSeriesSet> {
+  const labelled = yield* addLabels(set, external);
+  const pairsOf = ({ labelOffsets, seriesCount }: EncodedSeriesSet): number =>
+    labelOffsets[seriesCount] ?? 0;
+  const addedPairs = Object.keys(external).length * set.seriesCount;
+  if (pairsOf(labelled) === pairsOf(set) + addedPairs) return labelled;
+  // A single set would be returned as it is.
+  return { ...labelled, ...(yield* mergeSetsInSteps([labelled, labelled])) };
 }
 
 /** Puts the labels in their places among those of each series; the symbols stand behind those of the set. */
