@@ -1,12 +1,13 @@
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
-import type { Queryable } from "../../storage/queryable.ts";
+import { perform, type Work } from "../../base/work.ts";
+import type { MatchRequest, Queryable } from "../../storage/queryable.ts";
 import { type CallMetrics, sidecarCallMetrics } from "../metrics.ts";
 import { JSON_MAX_BYTES } from "./answer-json.ts";
-import { bodyOf, seriesOf } from "./answers.ts";
+import { bodyOf, seriesInSteps } from "./answers.ts";
 import { ClientPool } from "./client-pool.ts";
 import {
-  decodeStrings,
+  decodeList,
   encodeLabelsRequest,
   encodeLabelValuesRequest,
   encodeSelectRequest,
@@ -53,28 +54,41 @@ export class SidecarPool extends ClientPool<Entry> {
     const { readTimeoutMs: timeoutMs, responseSizeMaxBytes } = this.#options();
     const observer = { peer: http.peer, clock: this.#clock, metrics: this.#metrics };
     const to = { sidecar: http.peer.instanceId };
-    const caller = <Answer>(wantsSeries: boolean, decode: (response: RpcResponse) => Answer) => {
+    const caller = <Answer>(
+      wantsSeries: boolean,
+      decode: (response: RpcResponse) => Work<Answer>,
+    ) => {
       const answerMaxBytes = Math.min(
         responseSizeMaxBytes,
         wantsSeries ? Infinity : JSON_MAX_BYTES,
       );
-      return (name: SidecarCall, tenant: string, body: string, signal: AbortSignal | undefined) => {
+      return (
+        name: SidecarCall,
+        tenant: string,
+        body: string,
+        { signal, share }: Pick<MatchRequest, "signal" | "share">,
+      ) => {
         const path = SIDECAR_PATHS[name];
         const call = { path, tenant, body, timeoutMs, answerMaxBytes, wantsSeries, signal };
-        return observedCall(observer, SIDECAR_OPERATIONS[name], () => http.call(call), decode);
+        return observedCall(
+          observer,
+          SIDECAR_OPERATIONS[name],
+          () => http.call(call),
+          (response) => perform(decode(response), share),
+        );
       };
     };
-    const series = caller(true, seriesOf);
-    const texts = caller(false, (response) => decodeStrings(bodyOf(response)));
+    const series = caller(true, seriesInSteps);
+    const texts = caller(false, (response) => decodeList(bodyOf(response)));
     return {
       select: (tenant, request) =>
-        series("select", tenant, encodeSelectRequest(request, to), request.signal),
+        series("select", tenant, encodeSelectRequest(request, to), request),
       series: (tenant, request) =>
-        series("series", tenant, encodeSeriesRequest(request, to), request.signal),
+        series("series", tenant, encodeSeriesRequest(request, to), request),
       labelNames: (tenant, request) =>
-        texts("labelNames", tenant, encodeLabelsRequest(request, to), request.signal),
+        texts("labelNames", tenant, encodeLabelsRequest(request, to), request),
       labelValues: (tenant, name, request) =>
-        texts("labelValues", tenant, encodeLabelValuesRequest(name, request, to), request.signal),
+        texts("labelValues", tenant, encodeLabelValuesRequest(name, request, to), request),
     };
   }
 }

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Queryable } from "../../storage/queryable.ts";
 import type { SidecarReads } from "../sidecar.ts";
-import { answerJson } from "./answer-json.ts";
+import { listAnswer } from "./list-answer.ts";
 import {
   decodeLabelsRequest,
   decodeLabelValuesRequest,
@@ -36,13 +36,12 @@ export function sidecarRoutes(reads: SidecarReads): RpcRoute[] {
       kind: "series",
       set: await sidecar.series(tenant, decodeSeriesRequest(body, signal)),
     })),
-    route("labelNames", async (sidecar, { tenant, body, signal }) => ({
-      kind: "json",
-      text: answerJson(await sidecar.labelNames(tenant, decodeLabelsRequest(body, signal))),
-    })),
+    route("labelNames", async (sidecar, { tenant, body, signal }) =>
+      listAnswer(await sidecar.labelNames(tenant, decodeLabelsRequest(body, signal))),
+    ),
     route("labelValues", async (sidecar, { tenant, body, signal }) => {
       const { name, request } = decodeLabelValuesRequest(body, signal);
-      return { kind: "json", text: answerJson(await sidecar.labelValues(tenant, name, request)) };
+      return listAnswer(await sidecar.labelValues(tenant, name, request));
     }),
   ];
 }
