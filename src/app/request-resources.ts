@@ -10,6 +10,8 @@ import { budgetMetrics } from "./metrics.ts";
 const DEFAULT_PART = 1 / 2;
 /** Queries cannot take this part, so they never hold up a push. */
 const BODIES_PART = 1 / 4;
+/** For the reads of other processes' queries. */
+const PEERS_PART = 1 / 4;
 
 export function requestResources(
   { server }: Config,
@@ -17,13 +19,14 @@ export function requestResources(
   registry: Registry,
 ): Required<Pick<Machine, "turns" | "bodyBudget">> {
   const totalBytes = server.requestMemoryBudgetBytes || memoryBytes * DEFAULT_PART;
+  const partOf = (part: number): number => Math.floor(totalBytes * part);
+  // A budget that nobody has set refuses no query that could fit in memory.
+  const aloneBytesMax = server.requestMemoryBudgetBytes > 0 ? partOf(1 - BODIES_PART) : memoryBytes;
   const budgets = {
-    queries: new MemoryBudget({ limitBytes: Math.floor(totalBytes * (1 - BODIES_PART)) }),
-    bodies: new MemoryBudget({
-      limitBytes: Math.floor(totalBytes * BODIES_PART),
-      admitsOversized: true,
-    }),
+    queries: new MemoryBudget({ limitBytes: partOf(1 - BODIES_PART - PEERS_PART), aloneBytesMax }),
+    peers: new MemoryBudget({ limitBytes: partOf(PEERS_PART), aloneBytesMax }),
+    bodies: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
   };
   budgetMetrics(registry, budgets);
-  return { turns: new Turns(clock, budgets.queries), bodyBudget: budgets.bodies };
+  return { turns: new Turns(clock, budgets.queries, budgets.peers), bodyBudget: budgets.bodies };
 }

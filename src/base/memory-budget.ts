@@ -12,6 +12,8 @@ const FLAG = "-server.request-memory-budget-bytes";
 
 export interface MemoryBudgetOptions {
   readonly limitBytes: number;
+  /** What one request may use while no other runs. By default the limit. */
+  readonly aloneBytesMax?: number;
   /** Requests never fail, and one larger than the limit runs alone: for bodies, which have limits of their own. */
   readonly admitsOversized?: boolean;
 }
@@ -43,6 +45,7 @@ interface Wait {
 
 export class MemoryBudget {
   readonly limitBytes: number;
+  readonly #aloneBytesMax: number;
   readonly #admitsOversized: boolean;
   #usedBytes = 0;
   readonly #bytesByTenant = new Map<string, number>();
@@ -50,8 +53,13 @@ export class MemoryBudget {
   /** In the order of turns; without the leader. */
   readonly #waiting = new Map<string, Set<Holder>>();
 
-  constructor({ limitBytes, admitsOversized = false }: MemoryBudgetOptions) {
+  constructor({
+    limitBytes,
+    aloneBytesMax = limitBytes,
+    admitsOversized = false,
+  }: MemoryBudgetOptions) {
     this.limitBytes = limitBytes;
+    this.#aloneBytesMax = admitsOversized ? Infinity : aloneBytesMax;
     this.#admitsOversized = admitsOversized;
   }
 
@@ -89,9 +97,7 @@ export class MemoryBudget {
       return undefined;
     }
     const totalBytes = holder.waits.reduce((sum, wait) => sum + wait.bytes, holder.bytes + bytes);
-    if (totalBytes > this.limitBytes && !this.#admitsOversized) {
-      return Promise.reject(tooLarge(this.limitBytes));
-    }
+    if (totalBytes > this.#aloneBytesMax) return Promise.reject(tooLarge(this.#aloneBytesMax));
     if (holder.waits.length === 0 && this.#fits(holder, bytes)) {
       this.#add(holder, bytes);
       return undefined;
@@ -116,7 +122,8 @@ export class MemoryBudget {
     const leader = this.#leader;
     if (holder === leader) {
       if (this.#usedBytes + bytes <= this.limitBytes) return true;
-      return this.#admitsOversized && this.#usedBytes === holder.bytes + this.#stuckBytes();
+      if (this.#usedBytes + bytes > this.#aloneBytesMax) return false;
+      return this.#usedBytes === holder.bytes + this.#stuckBytes();
     }
     // What the leader waits for is not given to others, or it could starve.
     const claimedBytes = Math.min(leader?.waits[0]?.bytes ?? 0, this.limitBytes);
@@ -132,7 +139,7 @@ export class MemoryBudget {
     const leader = this.#leader;
     if (leader === undefined) return;
     this.#grant(leader);
-    if (!this.#admitsOversized) this.#evictFor(leader);
+    this.#evictFor(leader);
     for (const holder of this.#waiters()) {
       this.#grant(holder);
       if (holder.waits.length === 0) this.#dequeue(holder);
@@ -163,7 +170,7 @@ export class MemoryBudget {
   #evictFor(leader: Holder): void {
     const [wait] = leader.waits;
     if (wait === undefined) return;
-    let excessBytes = leader.bytes + wait.bytes + this.#stuckBytes() - this.limitBytes;
+    let excessBytes = leader.bytes + wait.bytes + this.#stuckBytes() - this.#aloneBytesMax;
     for (const holder of this.#waiters().sort((a, b) => b.bytes - a.bytes)) {
       if (excessBytes <= 0) return;
       excessBytes -= holder.bytes;
@@ -214,7 +221,7 @@ function ended(): OpError {
 function tooLarge(limitBytes: number): OpError {
   return new OpError(
     "max-query-memory",
-    `the query needs more than the ${limitBytes} bytes of memory that this process has for all queries: narrow its matchers or its time range, set limit, or raise ${FLAG}`,
+    `the query needs more than the ${limitBytes} bytes of memory that this process allows one query: narrow its matchers or its time range, set limit, or raise ${FLAG}`,
     { limit: limitBytes },
   );
 }

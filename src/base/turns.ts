@@ -25,6 +25,7 @@ interface Job {
 export class Turns {
   readonly #clock: Clock;
   readonly #budget: MemoryBudget | undefined;
+  readonly #peerBudget: MemoryBudget | undefined;
   /** In this iteration of the event loop. */
   #usedMs = 0;
   readonly #usedMsByTenant = new Map<string, number>();
@@ -32,8 +33,13 @@ export class Turns {
   readonly #waiting = new Map<string, Job[]>();
   #isScheduled = false;
 
-  constructor(clock: Clock, budget?: MemoryBudget) {
+  /**
+   * `peerBudget` is for reads that other processes ask for. A query holds memory while it waits for those, so with one budget two
+   * processes that query each other could wait for ever.
+   */
+  constructor(clock: Clock, budget?: MemoryBudget, peerBudget = budget) {
     this.#budget = budget;
+    this.#peerBudget = peerBudget;
     this.#clock = clock;
   }
 
@@ -48,22 +54,34 @@ export class Turns {
     };
   }
 
-  /** Calls `read` with a request that has a share: its own, or one whose memory is returned when `read` ends. */
+  /** Calls `read` with a request that has a share: its own, or one of the peers' budget. `read` must not wait for another process's. */
   within<Request extends SharedRequest, Result>(
     tenant: string,
     request: Request,
     read: (request: Request) => Promise<Result>,
   ): Promise<Result> {
     if (request.share !== undefined) return read(request);
-    return this.withShare(tenant, request.signal, (share) => read({ ...request, share }));
+    return this.#using(this.#peerBudget, tenant, request.signal, (share) =>
+      read({ ...request, share }),
+    );
   }
 
-  async withShare<Result>(
+  /** The share's memory is returned when `read` ends. */
+  withShare<Result>(
     tenant: string,
     signal: AbortSignal | undefined,
     read: (share: Share) => Promise<Result>,
   ): Promise<Result> {
-    const memory = this.#budget?.open(tenant, signal);
+    return this.#using(this.#budget, tenant, signal, read);
+  }
+
+  async #using<Result>(
+    budget: MemoryBudget | undefined,
+    tenant: string,
+    signal: AbortSignal | undefined,
+    read: (share: Share) => Promise<Result>,
+  ): Promise<Result> {
+    const memory = budget?.open(tenant, signal);
     try {
       return await read(this.shareOf(tenant, signal, memory));
     } finally {
@@ -72,8 +90,8 @@ export class Turns {
   }
 
   /** Counts a response that is being sent against the budget, until the result is called. */
-  hold(tenant: string, bytes: number): () => void {
-    const memory = this.#budget?.open(tenant);
+  hold(tenant: string, bytes: number, to: "client" | "peer" = "client"): () => void {
+    const memory = (to === "peer" ? this.#peerBudget : this.#budget)?.open(tenant);
     memory?.charge(bytes);
     return () => memory?.close();
   }

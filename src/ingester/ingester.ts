@@ -6,7 +6,6 @@ import type { Random } from "../base/random.ts";
 import { Turns } from "../base/turns.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
-import type { Share } from "../base/work.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
@@ -451,9 +450,7 @@ export class Ingester implements LocalIngester {
   async labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
     const open = this.#tenantToRead(tenant);
     if (open === undefined) return NO_STATISTICS;
-    const read = (share: Share): Promise<LabelStatistics> =>
-      open.head.labelStatistics({ ...request, share });
-    return await this.#turns.withShare(tenant, request.signal, read);
+    return await this.#turns.within(tenant, request, (own) => open.head.labelStatistics(own));
   }
 
   async lastSamples(tenant: string, ids: Uint8Array): Promise<BigInt64Array> {

@@ -77,7 +77,7 @@ export const READ_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "max-query-memory": rule(
     422,
     "execution",
-    "The query alone needs more than the part of `-server.request-memory-budget-bytes` that queries have.",
+    "The query alone needs more than three quarters of `-server.request-memory-budget-bytes` or, if that is not set, more than the memory of the process.",
   ),
   "not-implemented": rule(
     422,

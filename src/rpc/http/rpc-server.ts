@@ -22,6 +22,7 @@ import type { HttpMetrics, RouteMetrics } from "../../http/metrics.ts";
 import { HEADER_BYTES_MAX } from "../../http/options.ts";
 import type { ListenAddress } from "../../http/server.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
+import { sizeBytesOf } from "../../storage/encoded-series.ts";
 import { newRpcServerMetrics, type RpcServerMetrics } from "../metrics.ts";
 import { Admission, tenantOf } from "./admit-caller.ts";
 import { announcedBytes, failureText, readBody, sendAnswer, sendText } from "./exchange.ts";
@@ -317,8 +318,10 @@ export class RpcServer {
       const body = await readBody(request);
       if (body === undefined) return;
       const answer = await endpoint.route.answer({ tenant, body, signal: gone.signal });
-      if (!response.destroyed)
-        await sendAnswer(response, answer, this.#turns.shareOf(tenant, gone.signal));
+      if (response.destroyed) return;
+      if (answer.kind === "series")
+        response.once("close", this.#turns.hold(tenant, sizeBytesOf(answer.set), "peer"));
+      await sendAnswer(response, answer, this.#turns.shareOf(tenant, gone.signal));
     } catch (error) {
       this.#fail(error, call, response);
     } finally {
