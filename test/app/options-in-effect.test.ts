@@ -59,6 +59,7 @@ test("every option is read by the program, unless it says that it waits for a fe
   }
   await clock.advance(120_000);
   await app.stop();
+  await runOtherProtocols(seen);
   await runMember(seen);
   await runWithS3(seen);
   await runSidecar(seen);
@@ -69,6 +70,23 @@ test("every option is read by the program, unless it says that it waits for a fe
     .filter((name) => !OF_CACHE_SERVERS.test(name));
   assert.deepEqual(unread.sort(), Object.keys(ELSEWHERE).sort());
 });
+
+/** What only OTLP and remote write 2.0 read. */
+async function runOtherProtocols(seen: Set<string>): Promise<void> {
+  const config = withPort(defaultConfig());
+  const limits = { ...config.limits, requestRate: 0 };
+  const { app, server } = newApp({ config: noting({ ...config, limits }, [], seen) });
+  await app.start();
+  for (const [url, type, payload] of [
+    ["/otlp/v1/metrics", "application/json", "{}"],
+    ["/api/v1/push", "application/x-protobuf;proto=io.prometheus.write.v2.Request", "\0"],
+  ] as const) {
+    const headers = { "content-type": type };
+    const { statusCode, body } = await server.app.inject({ method: "POST", url, headers, payload });
+    assert.ok(statusCode < 300, body);
+  }
+  await app.stop();
+}
 
 /** What only a member of a cluster reads: gossip, calls to others, the rings of components. */
 async function runMember(seen: Set<string>): Promise<void> {

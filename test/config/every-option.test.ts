@@ -50,7 +50,7 @@ function textOf(yaml: string): string {
 
 function sampleOfNamed(kind: string, value: unknown): { text: string; means: unknown } {
   const names = kind.replace("list of ", "").split(" | ");
-  const other = names.find((name) => name !== "" && name !== String(value)) as string;
+  const other = names.find((name) => name !== '""' && name !== String(value)) as string;
   return { text: other, means: kind.startsWith("list of ") ? [other] : other };
 }
 
