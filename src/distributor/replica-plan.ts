@@ -1,5 +1,5 @@
 /**
- * Which replica gets which rows of a push. Pure.
+ * Which replica gets which rows of a push.
  *
  * Rows with the same replica set are a group: they fare alike, so quorum is counted by group (ring/quorum.ts). A replica gets
  * the rows of all groups that it is in, in one frame; replicas that are in the same groups get the same frame.
@@ -33,31 +33,79 @@ export function planReplicas(
 ): ReplicaPlan | ReplicaFault {
   const only = view.onlyWriteSet;
   if (only?.isEnough === true) return planOneGroup(only, kept);
+  const sets = setsOf(view);
   const count = kept?.length ?? tokens.length;
-  const groupOf = new Uint32Array(count);
-  const groupNumbers = new Map<number, number>();
-  const members: (readonly Member[])[] = [];
-  let [lastSet, lastGroup] = [-1, 0];
+  const used: KnownSet[] = [];
+  const setOfRow: KnownSet[] = [];
+  const plan = ++sets.plans;
   for (let at = 0; at < count; at++) {
     const token = tokens[kept === undefined ? at : (kept[at] ?? 0)] ?? 0;
-    const set = view.writeSetIndex(token);
-    if (set !== lastSet) {
-      const known = groupNumbers.get(set);
-      if (known === undefined) {
-        const writeSet = view.writeSetAt(set);
-        if (!writeSet.isEnough) return { fault: view.writeFault(token) ?? "empty ring" };
-        members.push(writeSet.members);
-      }
-      lastGroup = known ?? members.length - 1;
-      groupNumbers.set(set, lastGroup);
-      lastSet = set;
+    const index = view.writeSetIndex(token);
+    const set = sets.known[index] ?? learn(sets, view.writeSetAt(index));
+    if (set.plan !== plan) {
+      if (!set.isEnough) return { fault: view.writeFault(token) ?? "empty ring" };
+      set.plan = plan;
+      set.rowCount = 0;
+      used.push(set);
     }
-    groupOf[at] = lastGroup;
+    set.rowCount++;
+    setOfRow.push(set);
   }
   return {
-    groups: members.map((of) => ({ replicas: of.length, minSuccess: view.minSuccess })),
-    targets: targetsOf(members, groupOf, kept),
+    groups: used.map(({ group }) => group),
+    targets: targetsOf(used, setOfRow, kept),
   };
+}
+
+/**
+ * A push of a few hundred rows has nearly as many groups, so planning must not hash or allocate per group. These objects are kept
+ * with the view, and their counters are valid for the plan whose number they carry.
+ */
+interface KnownSets {
+  plans: number;
+  /** By `WriteSet.index`. */
+  readonly known: (KnownSet | undefined)[];
+  readonly replicas: Map<Member, Replica>;
+}
+
+interface KnownSet {
+  readonly group: QuorumGroup;
+  readonly replicas: readonly Replica[];
+  readonly isEnough: boolean;
+  plan: number;
+  rowCount: number;
+}
+
+interface Replica {
+  readonly member: Member;
+  plan: number;
+  groups: number[];
+  groupsHash: number;
+  rowCount: number;
+  /** Where its next row number goes. */
+  next: number;
+}
+
+const SETS_OF_VIEW = new WeakMap<RingView, KnownSets>();
+
+function setsOf(view: RingView): KnownSets {
+  const sets = SETS_OF_VIEW.get(view) ?? { plans: 0, known: [], replicas: new Map() };
+  if (sets.plans === 0) SETS_OF_VIEW.set(view, sets);
+  return sets;
+}
+
+function learn(sets: KnownSets, { index, members, minSuccess, isEnough }: WriteSet): KnownSet {
+  const replicas = members.map((member) => {
+    const fresh = { member, plan: 0, groups: [], groupsHash: 0, rowCount: 0, next: 0 };
+    const replica = sets.replicas.get(member) ?? fresh;
+    sets.replicas.set(member, replica);
+    return replica;
+  });
+  const group = { replicas: members.length, minSuccess };
+  const set = { group, replicas, isEnough, plan: 0, rowCount: 0 };
+  while (sets.known.length < index) sets.known.push(undefined);
+  sets.known[index] = set;
+  return set;
 }
 
 /** All rows have the same replicas: none need be looked up. */
@@ -72,43 +120,51 @@ function planOneGroup(
 }
 
 function targetsOf(
-  members: readonly (readonly Member[])[],
-  groupOf: Uint32Array,
+  used: readonly KnownSet[],
+  setOfRow: readonly KnownSet[],
   kept: Uint32Array | undefined,
 ): Target[] {
-  const groupsOf = new Map<Member, number[]>();
-  for (const [group, of] of members.entries()) {
-    for (const member of of) {
-      const groups = groupsOf.get(member);
-      if (groups === undefined) groupsOf.set(member, [group]);
-      else groups.push(group);
-    }
+  const replicas = replicasOf(used);
+  let total = 0;
+  for (const replica of replicas) {
+    replica.next = total;
+    total += replica.rowCount;
   }
-  const rowsByGroups = new Map<string, Uint32Array | undefined>();
-  return [...groupsOf].map(([member, groups]) => {
-    const key = groups.join();
-    if (!rowsByGroups.has(key)) {
-      const isAll = groups.length === members.length;
-      rowsByGroups.set(key, isAll ? kept : rowsIn(groups, members.length, groupOf, kept));
+  const allRows = new Uint32Array(total);
+  for (let at = 0; at < setOfRow.length; at++) {
+    const row = kept === undefined ? at : (kept[at] ?? 0);
+    for (const replica of (setOfRow[at] as KnownSet).replicas) allRows[replica.next++] = row;
+  }
+  const byHash = new Map<number, Target>();
+  return replicas.map(({ member, groups, groupsHash, rowCount, next }) => {
+    if (groups.length === used.length) return { member, groups, rows: kept };
+    const twin = byHash.get(groupsHash);
+    if (twin?.groups.length === groups.length && groups.every((g, at) => g === twin.groups[at])) {
+      return { member, groups, rows: twin.rows };
     }
-    return { member, groups, rows: rowsByGroups.get(key) };
+    const target = { member, groups, rows: allRows.subarray(next - rowCount, next) };
+    byHash.set(groupsHash, target);
+    return target;
   });
 }
 
-function rowsIn(
-  groups: readonly number[],
-  groupCount: number,
-  groupOf: Uint32Array,
-  kept: Uint32Array | undefined,
-): Uint32Array {
-  const isWanted = new Uint8Array(groupCount);
-  for (const group of groups) isWanted[group] = 1;
-  const rows = new Uint32Array(groupOf.length);
-  let count = 0;
-  for (let at = 0; at < groupOf.length; at++) {
-    if (isWanted[groupOf[at] ?? 0] === 1) {
-      rows[count++] = kept === undefined ? at : (kept[at] ?? 0);
+/** With their groups and numbers of rows in this plan. */
+function replicasOf(used: readonly KnownSet[]): Replica[] {
+  const found: Replica[] = [];
+  for (let group = 0; group < used.length; group++) {
+    const { replicas, plan, rowCount } = used[group] as KnownSet;
+    for (const replica of replicas) {
+      if (replica.plan !== plan) {
+        replica.plan = plan;
+        replica.groups = [];
+        replica.groupsHash = 1;
+        replica.rowCount = 0;
+        found.push(replica);
+      }
+      replica.groups.push(group);
+      replica.groupsHash = (Math.imul(replica.groupsHash, 0x01000193) + group) & 0x3fffffff;
+      replica.rowCount += rowCount;
     }
   }
-  return rows.subarray(0, count);
+  return found;
 }

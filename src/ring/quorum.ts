@@ -28,31 +28,28 @@ export type QuorumVerdict =
   /** `cause` is what the caller passed with the failure that decided. */
   | { readonly outcome: "refused" | "failed"; readonly cause: unknown; readonly group: number };
 
-type GroupOutcome = QuorumVerdict["outcome"];
-
 const PENDING: QuorumVerdict = { outcome: "pending" };
 const STORED: QuorumVerdict = { outcome: "stored" };
 
+/** The counters of a group, which follow each other in one array. */
+const SUCCEEDED = 0;
+const CLIENT_FAILED = 1;
+const SERVER_FAILED = 2;
+const DECIDED = 3;
+const FIELDS = 4;
+
 export class WriteQuorum {
-  readonly #replicas: Uint16Array;
-  readonly #minSuccess: Uint16Array;
-  readonly #succeeded: Uint16Array;
-  readonly #clientFailed: Uint16Array;
-  readonly #serverFailed: Uint16Array;
-  readonly #decided: Uint8Array;
+  readonly #groups: readonly QuorumGroup[];
+  readonly #counts: number[];
   #undecided: number;
   #refused: QuorumVerdict | undefined;
   #failed: QuorumVerdict | undefined;
   /** The last server's failure, for a group that ends with one of each: it is sent again, so that is its cause. */
-  readonly #serverCauses = new Map<number, unknown>();
+  #serverCauses: Map<number, unknown> | undefined;
 
   constructor(groups: readonly QuorumGroup[]) {
-    this.#replicas = Uint16Array.from(groups, ({ replicas }) => replicas);
-    this.#minSuccess = Uint16Array.from(groups, ({ minSuccess }) => minSuccess);
-    this.#succeeded = new Uint16Array(groups.length);
-    this.#clientFailed = new Uint16Array(groups.length);
-    this.#serverFailed = new Uint16Array(groups.length);
-    this.#decided = new Uint8Array(groups.length);
+    this.#groups = groups;
+    this.#counts = new Array<number>(FIELDS * groups.length).fill(0);
     this.#undecided = groups.length;
     assert(
       groups.every(({ replicas, minSuccess }) => replicas >= minSuccess && minSuccess > 0),
@@ -62,18 +59,15 @@ export class WriteQuorum {
 
   /** One replica has the rows of these groups. */
   succeeded(groups: Iterable<number>): void {
-    for (const group of groups) {
-      this.#count(this.#succeeded, group);
-      this.#decide(group, undefined);
-    }
+    for (const group of groups) this.#count(group, SUCCEEDED, undefined);
   }
 
   /** One replica does not have the rows of these groups. */
   failed(groups: Iterable<number>, family: ErrorFamily, cause: unknown): void {
+    this.#serverCauses ??= new Map();
     for (const group of groups) {
-      this.#count(family === "client" ? this.#clientFailed : this.#serverFailed, group);
       if (family === "server") this.#serverCauses.set(group, cause);
-      this.#decide(group, cause);
+      this.#count(group, family === "client" ? CLIENT_FAILED : SERVER_FAILED, cause);
     }
   }
 
@@ -83,41 +77,29 @@ export class WriteQuorum {
     return this.#refused ?? STORED;
   }
 
-  #count(counts: Uint16Array, group: number): void {
-    counts[group] = (counts[group] ?? 0) + 1;
-    assert(
-      this.#answers(group) <= (this.#replicas[group] ?? 0),
-      "each replica answers once for a group",
-    );
-  }
-
-  #answers(group: number): number {
-    return (
-      (this.#succeeded[group] ?? 0) +
-      (this.#clientFailed[group] ?? 0) +
-      (this.#serverFailed[group] ?? 0)
-    );
-  }
-
-  #decide(group: number, cause: unknown): void {
-    if (this.#decided[group] === 1) return;
-    const outcome = this.#outcome(group);
-    if (outcome === "pending") return;
-    this.#decided[group] = 1;
-    this.#undecided--;
-    if (outcome === "refused") this.#refused ??= { outcome, cause, group };
-    if (outcome === "failed") {
-      this.#failed ??= { outcome, cause: this.#serverCauses.get(group) ?? cause, group };
+  #count(group: number, field: number, cause: unknown): void {
+    const counts = this.#counts;
+    const at = FIELDS * group;
+    counts[at + field] = (counts[at + field] ?? 0) + 1;
+    const { replicas, minSuccess } = this.#groups[group] as QuorumGroup;
+    const succeeded = counts[at + SUCCEEDED] ?? 0;
+    const clientFailed = counts[at + CLIENT_FAILED] ?? 0;
+    const serverFailed = counts[at + SERVER_FAILED] ?? 0;
+    const answers = succeeded + clientFailed + serverFailed;
+    assert(answers <= replicas, "each replica answers once for a group");
+    if (counts[at + DECIDED] === 1) return;
+    if (succeeded < minSuccess) {
+      const mayFail = replicas - minSuccess;
+      if (clientFailed > mayFail) this.#refused ??= { outcome: "refused", cause, group };
+      else if (serverFailed > mayFail || answers === replicas) {
+        this.#failed ??= {
+          outcome: "failed",
+          cause: this.#serverCauses?.get(group) ?? cause,
+          group,
+        };
+      } else return;
     }
-  }
-
-  #outcome(group: number): GroupOutcome {
-    const replicas = this.#replicas[group] ?? 0;
-    const minSuccess = this.#minSuccess[group] ?? 0;
-    const mayFail = replicas - minSuccess;
-    if ((this.#succeeded[group] ?? 0) >= minSuccess) return "stored";
-    if ((this.#clientFailed[group] ?? 0) > mayFail) return "refused";
-    if ((this.#serverFailed[group] ?? 0) > mayFail) return "failed";
-    return this.#answers(group) === replicas ? "failed" : "pending";
+    counts[at + DECIDED] = 1;
+    this.#undecided--;
   }
 }
