@@ -274,7 +274,11 @@ export const modules: readonly Module<Parts>[] = [
         const pause = (): Promise<void> => new Promise((resolve) => void clock.after(0, resolve));
         registerOtlpRoutes(app, options, { distributor: part, limits, pause });
       });
-      return { part, start: async () => part.start(), stop: async () => part.stop() };
+      const stop = async (): Promise<void> => {
+        part.stop();
+        if (store instanceof ReplicatedStore) store.flush();
+      };
+      return { part, start: async () => part.start(), stop };
     },
   ),
 

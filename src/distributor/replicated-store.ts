@@ -19,6 +19,7 @@ import { mustKnow, renumbered } from "./direct-store.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
 import { mergeRejections, type ReplicaAnswer } from "./merge-rejections.ts";
 import type { ReplicationMetrics } from "./metrics.ts";
+import { PushJoiner } from "./push-joiner.ts";
 import { planReplicas, type Target } from "./replica-plan.ts";
 import { type DecodedPush, FINAL_REFUSALS, type PlacedRows, type RowStore } from "./row-store.ts";
 
@@ -45,9 +46,16 @@ type Attempt =
 
 export class ReplicatedStore implements RowStore {
   readonly #deps: ReplicatedStoreDependencies;
+  readonly #joiner: PushJoiner;
 
   constructor(deps: ReplicatedStoreDependencies) {
     this.#deps = deps;
+    this.#joiner = new PushJoiner(deps);
+  }
+
+  /** Before the clients close: the last replica's rows of a push that was answered may still be waiting. */
+  flush(): void {
+    this.#joiner.flush();
   }
 
   async store(push: DecodedPush): Promise<readonly RejectedSamples[]> {
@@ -83,6 +91,8 @@ export class ReplicatedStore implements RowStore {
     for (const { rows: numbers } of plan.targets) {
       if (!frames.has(numbers)) frames.set(numbers, push.frame(numbers));
     }
+    // The ingesters are asked for their last samples, which must include those of the old replica.
+    if (push.isFailover) this.flush();
     const shared = push.isFailover ? shareLastSamples(push, rows, plan, this.#deps) : undefined;
     const quorum = new WriteQuorum(plan.groups);
     const unanswered = new Set(plan.targets);
@@ -139,12 +149,11 @@ export class ReplicatedStore implements RowStore {
     frame: Uint8Array,
     { isAwaited, isRetry }: { readonly isAwaited: () => boolean; readonly isRetry: boolean },
   ): Promise<readonly RejectedSamples[]> {
-    const { metrics, clientFor } = this.#deps;
+    const { metrics } = this.#deps;
     const { id } = member.instance;
     metrics.appends.inc({ ingester: id });
     metrics.sentBytes.inc(frame.length);
     try {
-      const client = clientFor(member);
       const isFlagged = push.isFailover === true && hasCapability(member.instance, "ha-failover");
       const send = (bytes: Uint8Array): Promise<PushAnswer> => {
         const isNew = push.isInOrderOnly === true || hasHistograms(bytes);
@@ -153,14 +162,11 @@ export class ReplicatedStore implements RowStore {
           throw new OpError("unavailable", "it must be upgraded to store native histograms");
         }
         const flagged = push.isInOrderOnly ? asInOrderFrame(bytes) : bytes;
-        return client.pushFrame(
-          push.tenant,
-          isFlagged ? asFailoverFrame(flagged) : flagged,
-          undefined,
-          isRetry,
-        );
+        const sent = isFlagged ? asFailoverFrame(flagged) : flagged;
+        return this.#joiner.push(member, push.tenant, sent, isRetry);
       };
       const first = await send(frame);
+      if (first.unknownSeries.length === 0 && first.rejected.length === 0) return first.rejected;
       const rowOf = (index: number): number => (rows === undefined ? index : (rows[index] ?? 0));
       const rejected = renumbered(first.rejected, rowOf);
       if (first.unknownSeries.length === 0 || !isAwaited()) return rejected;

@@ -18,6 +18,8 @@ export const CAPABILITIES = [
   "ha-failover",
   // Stores, repairs, compacts and queries native histograms.
   "histograms",
+  // Accepts push frames with the joined flag.
+  "joined",
   // Tells distributors the last sample of series.
   "last-samples",
   // Serves its samples to ingesters that catch up.

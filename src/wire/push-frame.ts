@@ -34,13 +34,15 @@ export interface PushFrameMalformed {
 
 /** "MNPF" */
 const MAGIC = 0x46504e4d;
-const VERSION = 1;
+export const VERSION = 1;
 const VERSION_HISTOGRAMS = 2;
-const FLAG_ONE_SAMPLE = 1;
+export const FLAG_ONE_SAMPLE = 1;
 const FLAG_FAILOVER = 2;
 const FLAG_IN_ORDER = 4;
-const HEADER_BYTES = 20;
-const CRC_BYTES = 4;
+export const FLAG_JOINED = 8;
+export const JOINED_SERIES_MAX = 8192;
+export const HEADER_BYTES = 20;
+export const CRC_BYTES = 4;
 const LABELS_MAX = 65_535;
 
 // --------------------------------------------------------------------------------------------- encode
@@ -161,7 +163,7 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
     return fault(`version ${version} is unknown, only ${VERSION} and ${VERSION_HISTOGRAMS} are`, 4);
   }
   const flags = view.getUint16(6, true);
-  if ((flags & ~(FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER)) !== 0)
+  if ((flags & ~(FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED)) !== 0)
     return fault(`unknown flags ${flags}`, 6);
   const seriesCount = view.getUint32(8, true);
   const sampleCount = view.getUint32(12, true);
@@ -169,6 +171,10 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
   const oneSampleEach = (flags & FLAG_ONE_SAMPLE) !== 0;
   if (oneSampleEach && sampleCount !== seriesCount) {
     return fault(`one sample each, but ${seriesCount} series and ${sampleCount} samples`, 8);
+  }
+  const mayBeJoined = oneSampleEach && version === VERSION && seriesCount <= JOINED_SERIES_MAX;
+  if ((flags & FLAG_JOINED) !== 0 && !mayBeJoined) {
+    return fault(`a joined frame has up to ${JOINED_SERIES_MAX} series of one float each`, 6);
   }
   const perSeries = 16 + (oneSampleEach ? 0 : 1) + (labelBytes > 0 ? 1 : 0);
   const perSample = version === VERSION ? 9 : 10;

@@ -36,6 +36,7 @@ import { alloc, hasRoom } from "./memory";
 import { isMetricFull } from "./metric-limit";
 import { endsInHistogram, findOpenHistogram, lastFingerprint, setHistogramFlags } from "./open-histograms";
 import { compareToHistogram, CONFLICT, insertLate, insertLateHistogram, lateCount, lateSamples, SAME } from "./out-of-order";
+import { listRefusal, resetRefusalList } from "./refusal-list";
 import { BLOCK, blockRecord, blockRow, initBlock, setBlockRecord, warmBlock } from "./row-block";
 import * as S from "./series";
 import { findByWalId, SERIES } from "./wal-ids";
@@ -137,6 +138,7 @@ export function resetOutput(): void {
   resetBuffer(rows, 1 << 18);
   resetBuffer(entries, 1 << 18);
   resetBuffer(unknown, 1 << 16);
+  resetRefusalList();
 }
 
 /**
@@ -278,6 +280,7 @@ function count(field: usize, by: u32): void {
 
 function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32, histograms: u32): void {
   count(128 + (reason << 2), histograms);
+  listRefusal(reason, seriesIndex, time);
   const at = report + 24 + (<usize>reason << 4);
   // New series of a block are judged before the samples of known ones.
   if (load<u32>(at) == 0 || seriesIndex < load<u32>(at, 4)) {

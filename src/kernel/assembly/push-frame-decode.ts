@@ -9,7 +9,8 @@
 import { crc32c } from "./crc32c";
 import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "./guarded-buffer";
 import { appendBatch } from "./head";
-import { CRC_BYTES, FLAG_ONE_SAMPLE, FLAGS_KNOWN, HEADER_BYTES, MAGIC, VERSION } from "./push-frame";
+import { CRC_BYTES, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION } from "./push-frame";
+import { listRefusals } from "./refusal-list";
 
 const VERSION_HISTOGRAMS: u32 = 2;
 const KEEP_BYTES: u32 = 1 << 18;
@@ -41,6 +42,7 @@ export function appendFrame(at: usize, length: u32, seriesMax: u32, lateWindowMs
   if (!decode(at, length)) return -1;
   const ids = at + HEADER_BYTES;
   const values = ids + ((<usize>series) << 4);
+  listRefusals((load<u16>(at, 6) & FLAG_JOINED) != 0);
   const result = appendBatch(
     series,
     ids,
@@ -54,6 +56,7 @@ export function appendFrame(at: usize, length: u32, seriesMax: u32, lateWindowMs
     seriesMax,
     lateWindowMs,
   );
+  listRefusals(false);
   releaseLarge(sampleOffsets, KEEP_BYTES);
   releaseLarge(times, KEEP_BYTES);
   releaseLarge(labelOffsets, KEEP_BYTES);
@@ -77,6 +80,7 @@ function decode(at: usize, length: u32): bool {
   labelBytes = load<u32>(at, 16);
   const oneSampleEach = (flags & FLAG_ONE_SAMPLE) != 0;
   if (oneSampleEach && series != samples) return false;
+  if ((flags & FLAG_JOINED) != 0 && (!oneSampleEach || version != VERSION || series > JOINED_SERIES_MAX)) return false;
   if (bytesMin(oneSampleEach) > <u64>length) return false;
   const end = at + <usize>(length - CRC_BYTES);
   if (load<u32>(end) != crc32c(at, length - CRC_BYTES, 0)) return false;

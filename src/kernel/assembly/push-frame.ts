@@ -15,7 +15,9 @@ export const FLAG_ONE_SAMPLE: u32 = 1;
 const FLAG_FAILOVER: u32 = 2;
 /** The host reads this one too. */
 const FLAG_IN_ORDER: u32 = 4;
-export const FLAGS_KNOWN: u32 = FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER;
+export const FLAG_JOINED: u32 = 8;
+export const JOINED_SERIES_MAX: u32 = 8192;
+export const FLAGS_KNOWN: u32 = FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED;
 
 export const HEADER_BYTES: u32 = 20;
 export const CRC_BYTES: u32 = 4;

@@ -31,6 +31,8 @@ export interface HeadExports {
   entriesLength(): number;
   unknownAddress(): number;
   unknownLength(): number;
+  refusalListAddress(): number;
+  refusalListLength(): number;
   framesAddress(): number;
   framesLength(): number;
   resetFrames(): void;

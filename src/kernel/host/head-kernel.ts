@@ -12,6 +12,7 @@ import {
 } from "./head-memory.ts";
 import { HeadReader, type ReaderExports } from "./head-reader.ts";
 import { instantiateKernel } from "./module.ts";
+import { listedRefusals } from "./refusal-list.ts";
 
 /** The shape of rpc/ingester.ts' SeriesBatch. */
 export interface HeadBatch {
@@ -293,7 +294,7 @@ export class HeadKernel {
       createdSeries: view.getUint32(at + 12, true),
       isFull: view.getUint32(at + 120, true) !== 0,
       old: oldTimes(view, at + 104),
-      refused: this.#refusals(view, at + 24),
+      refused: listedRefusals(kernel, view, REFUSALS) ?? this.#refusals(view, at + 24),
       unknownSeries:
         unknown === 0 ? EMPTY : this.#memory.words(kernel.unknownAddress(), unknown / 4).slice(),
       entries: this.#entries(),

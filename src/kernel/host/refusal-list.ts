@@ -1,0 +1,18 @@
+import type { HeadExports } from "./head-exports.ts";
+
+/** One per sample, if the frame was a joined one (assembly/refusal-list.ts). */
+export function listedRefusals<Reason>(
+  kernel: HeadExports,
+  view: DataView,
+  reasons: readonly Reason[],
+): { reason: Reason; count: number; seriesIndex: number; timestampMs: number }[] | undefined {
+  const length = kernel.refusalListLength() / 16;
+  if (length === 0) return undefined;
+  const start = kernel.refusalListAddress() >>> 0;
+  return Array.from({ length }, (_, index) => ({
+    reason: reasons[view.getUint32(start + 16 * index, true)] as Reason,
+    count: 1,
+    seriesIndex: view.getUint32(start + 16 * index + 4, true),
+    timestampMs: Number(view.getBigInt64(start + 16 * index + 8, true)),
+  }));
+}
