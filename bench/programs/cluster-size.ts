@@ -14,8 +14,12 @@ const WARM_UP_END = 0.4;
 const SATURATED_END = 0.94;
 /** Below saturation few pushes overlap, so few are joined. */
 const PACED_SAMPLES_PER_SECOND = 50_000;
-/** All processes share this machine, and the first round creates every series at once. */
-const FLAGS = ["-distributor.remote-timeout=1m"];
+const FLAGS = [
+  // All processes share this machine, and the first round creates every series at once.
+  "-distributor.remote-timeout=1m",
+  // The comparison that follows a start would fall into one phase or another by chance.
+  "-ingester.repair.enabled=false",
+];
 
 interface Cost {
   readonly total: number;
