@@ -75,10 +75,19 @@ test("every option is read by the program, unless it says that it waits for a fe
 async function runOtherProtocols(seen: Set<string>): Promise<void> {
   const config = withPort(defaultConfig());
   const limits = { ...config.limits, requestRate: 0 };
-  const { app, server } = newApp({ config: noting({ ...config, limits }, [], seen) });
+  const { app, server, clock } = newApp({ config: noting({ ...config, limits }, [], seen) });
   await app.start();
+  const [startTimeUnixNano, timeUnixNano] = [1000, 0].map((ago) => `${clock.nowMs() - ago}000000`);
+  const dataPoints = [{ startTimeUnixNano, timeUnixNano, count: "1", bucketCounts: ["1"] }];
+  const metrics = [1, 2].map((aggregationTemporality) => ({
+    name: `h${aggregationTemporality}`,
+    histogram: { aggregationTemporality, dataPoints },
+  }));
+  const resource = { attributes: [{ key: "service.name", value: { stringValue: "a" } }] };
+  const scopeMetrics = [{ scope: { name: "s" }, metrics }];
+  const otlp = JSON.stringify({ resourceMetrics: [{ resource, scopeMetrics }] });
   for (const [url, type, payload] of [
-    ["/otlp/v1/metrics", "application/json", "{}"],
+    ["/otlp/v1/metrics", "application/json", otlp],
     ["/api/v1/push", "application/x-protobuf;proto=io.prometheus.write.v2.Request", "\0"],
   ] as const) {
     const headers = { "content-type": type };
