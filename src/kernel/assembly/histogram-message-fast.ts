@@ -3,6 +3,7 @@
  * largest cost of ingesting a histogram, and this takes one pass. Everything else, errors included, is for histogram-message.ts.
  */
 import * as H from "./histogram-record";
+import { decodeShortVarints, OVERRUN_BYTES } from "./short-varints";
 
 /** The caller makes room for a bucket per byte. */
 export const FAST_BYTES_MAX: usize = 1 << 14;
@@ -15,14 +16,12 @@ let varint: u64 = 0;
 // @ts-ignore: decorator
 @inline
 function takeVarint(p: usize): usize {
-  let value: u64 = 0;
-  let shift: u64 = 0;
-  let byte: u64;
-  do {
+  let byte: u64 = load<u8>(p++);
+  let value = byte & 127;
+  for (let shift: u64 = 7; byte >= 128 && shift < 70; shift += 7) {
     byte = load<u8>(p++);
     value |= (byte & 127) << shift;
-    shift += 7;
-  } while (byte >= 128 && shift < 70);
+  }
   varint = value;
   return byte < 128 ? p : usize.MAX_VALUE;
 }
@@ -68,8 +67,24 @@ function putSpans(p: usize, end: usize, to: usize): usize {
   return to;
 }
 
-/** As `putSpans`. The ends of the varints are found 32 bytes at a time, so that no branch depends on their lengths. */
+const SHORT_BYTES_MAX: u32 = 512;
+const SHORT_DELTAS: usize = memory.data(4 * SHORT_BYTES_MAX + OVERRUN_BYTES, 16);
+
+/** As `putSpans`. */
 function putDeltas(p: usize, end: usize, to: usize): usize {
+  if (p == end) return to;
+  const deltasEnd: usize = end - p > SHORT_BYTES_MAX ? 0 : decodeShortVarints(p, end, SHORT_DELTAS, true);
+  if (deltasEnd == 0) return putLongDeltas(p, end, to);
+  let count: i64 = 0;
+  for (let at = SHORT_DELTAS; at < deltasEnd; at += 4, to += 8) {
+    count += <i64>load<i32>(at);
+    store<i64>(to, count);
+  }
+  return to;
+}
+
+/** The ends of the varints are found 32 bytes at a time, so that no branch depends on their lengths. */
+function putLongDeltas(p: usize, end: usize, to: usize): usize {
   let count: u64 = 0;
   for (let block = p; block < end; block += 32) {
     let ends = ~<u32>(i8x16.bitmask(v128.load(block)) | (i8x16.bitmask(v128.load(block, 16)) << 16));
@@ -153,23 +168,28 @@ export function parseFast(p: usize, end: usize, record: usize): usize {
   const bounds = end - <usize>varint;
 
   let at = record + H.HEADER_BYTES;
-  for (let part: u32 = 0; part < 5; part++) {
-    let to: usize;
-    let field = H.SPAN_COUNTS + (<usize>part << 2);
-    if (part == 0) to = putSpans(positiveSpans, positiveSpansEnd, at);
-    else if (part == 1) to = putSpans(negativeSpans, negativeSpansEnd, at);
-    else if (part == 2) {
-      to = putDoubles(bounds, end, at);
-      field = H.BOUND_COUNT;
-    } else {
-      const from = part == 3 ? positives : negatives;
-      const until = part == 3 ? positivesEnd : positiveSpans;
-      to = float ? putDoubles(from, until, at) : putDeltas(from, until, at);
-      field -= 4;
-    }
-    if (to == 0) return 0;
-    store<u32>(record + field, <u32>(to - at) >> 3);
-    at = to;
+  at = counted(record + H.SPAN_COUNTS, at, putSpans(positiveSpans, positiveSpansEnd, at));
+  if (at != 0 && negativeSpans != negativeSpansEnd) {
+    at = counted(record + H.SPAN_COUNTS + 4, at, putSpans(negativeSpans, negativeSpansEnd, at));
+  }
+  if (at != 0 && bounds != end) at = counted(record + H.BOUND_COUNT, at, putDoubles(bounds, end, at));
+  if (at != 0) at = counted(record + H.BUCKET_COUNTS, at, putBuckets(positives, positivesEnd, at, float));
+  if (at != 0 && negatives != positiveSpans) {
+    at = counted(record + H.BUCKET_COUNTS + 4, at, putBuckets(negatives, positiveSpans, at, float));
   }
   return at;
+}
+
+// @ts-ignore: decorator
+@inline
+function putBuckets(p: usize, end: usize, to: usize, float: bool): usize {
+  return float ? putDoubles(p, end, to) : putDeltas(p, end, to);
+}
+
+/** Stores the number of items in [start, end) at `field`, and returns `end`. */
+// @ts-ignore: decorator
+@inline
+function counted(field: usize, start: usize, end: usize): usize {
+  store<u32>(field, <u32>(end - start) >> 3);
+  return end;
 }

@@ -11,6 +11,7 @@
 import { readVarint, varint, writeBytes, writeVarint } from "./canonical";
 import { addressOf, guardIntact, newBuffer, reserve } from "./guarded-buffer";
 import { hashHigh, hashLow, murmur3 } from "./hash";
+import { decodeShortVarints, OVERRUN_BYTES } from "./short-varints";
 
 /** Tags and lengths of a Label field, at most. */
 const LABEL_OVERHEAD_BYTES: u32 = 18;
@@ -66,24 +67,19 @@ export function clearRefs(): void {
 
 /** Appends the varints in [p, end). False if one is cut off. */
 export function readRefs(p: usize, end: usize): bool {
-  const start = reserve(refs, refCount << 2, (refCount + <u32>(end - p)) << 2);
-  let out = start + ((<usize>refCount) << 2);
-  while (p < end) {
-    const word: u32 = load<u16>(p);
-    if ((word & 0x8080) != 0x8080) {
-      // One or two bytes, without a branch: which it is cannot be predicted.
-      const more = (word >> 7) & 1;
-      store<u32>(out, (word & 0x7f) | (((word >> 8) << 7) & (0 - more)));
-      p += 1 + more;
-    } else {
+  if (p == end) return true;
+  const start = reserve(refs, refCount << 2, ((refCount + <u32>(end - p)) << 2) + OVERRUN_BYTES);
+  const first = start + ((<usize>refCount) << 2);
+  let out = decodeShortVarints(p, end, first, false);
+  if (out == 0) {
+    for (out = first; p < end; out += 4) {
       p = readVarint(p, end);
       if (p == 0) return false;
       store<u32>(out, <u32>min<u64>(varint, u32.MAX_VALUE));
     }
-    out += 4;
   }
   refCount = <u32>((out - start) >> 2);
-  return p == end;
+  return true;
 }
 
 /** False, with `badRef`, if a reference is out of range. */
