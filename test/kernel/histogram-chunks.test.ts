@@ -36,6 +36,20 @@ test("chunks give back every histogram of a series", () => {
   );
 });
 
+test("deltas of one, two and three bytes are read at every position of a message", () => {
+  for (const delta of [63, 64, 65, 8191, 8192, 8193]) {
+    for (const before of [...Array(18).keys(), 507, 508, 509, 510]) {
+      const positiveBuckets = [...Array<number>(before).fill(1), 1 + delta, 1];
+      const run = [histogram({ positiveBuckets, negativeBuckets: positiveBuckets.slice(0, -1) })];
+      assert.deepEqual(
+        meanings(decode(encode(run))),
+        meanings(timed(run)),
+        `${delta} at ${before}`,
+      );
+    }
+  }
+});
+
 test("new buckets stay in the chunk, and a counter reset starts the next", () => {
   const chunks = encode(
     [[1], [1, 2], [2, 2, 1], [9, 1, 1], [9, 1, 1]].map((positiveBuckets) =>

@@ -141,6 +141,18 @@ test("symbols may follow their series, and references may have three bytes", () 
   assert.deepEqual(rows.labels?.bytes, Uint8Array.from(canonicalLabels({ __name__: "m" })));
 });
 
+test("references are read where they change from one byte to two, and from two to three", () => {
+  const labels = { __name__: "m", a: "1", b: "2", c: "3", d: "4", e: "5" };
+  const kernel = newKernel();
+  for (const boundary of [128, 16_384]) {
+    for (let padding = boundary - 14; padding <= boundary; padding++) {
+      const body = compress(messageV2(requestV2([{ labels, samples: [[NOW, 1]] }], padding)));
+      const rows = rowsOf(kernel.decode(`t${padding}`, body, V2));
+      assert.deepEqual(rows.labels?.bytes, Uint8Array.from(canonicalLabels(labels)));
+    }
+  }
+});
+
 test("metadata of 2.0 names the family, and is handed over once a minute for each tenant", () => {
   const kernel = newKernel();
   const series = (name: string, type: number, help = "h"): SentSeries => ({
