@@ -11,6 +11,7 @@
  */
 
 const PAGE_BYTES: usize = 65536;
+const DOUBLING_PAGES: i32 = 512;
 
 let top: usize = 0;
 
@@ -27,12 +28,22 @@ export function alloc(size: usize): usize {
   const have = <u64>memory.size() * PAGE_BYTES;
   if (end > have) {
     const missing = <i32>((end - have + PAGE_BYTES - 1) / PAGE_BYTES);
-    // An eighth on top keeps the number of grow calls (and of view refreshes in the host) logarithmic.
-    const wanted = missing + memory.size() / 8;
+    const wanted = missing + pagesAhead();
     if (memory.grow(wanted) < 0 && memory.grow(missing) < 0) unreachable();
   }
   top = <usize>end;
   return at;
+}
+
+/**
+ * An eighth on top keeps the number of grow calls (and of view refreshes in the host) logarithmic. V8 counts a grown memory as
+ * newly allocated, so from 64 MB on each call costs a major collection. A large memory with a soft limit, which is a head's,
+ * therefore doubles; pages are not resident until they are used.
+ */
+function pagesAhead(): i32 {
+  const pages = memory.size();
+  if (pages < DOUBLING_PAGES || softLimit == u32.MAX_VALUE) return pages / 8;
+  return max<i32>(pages / 8, min<i32>(pages, <i32>(softLimit / PAGE_BYTES) - pages));
 }
 
 // @ts-ignore: decorator

@@ -110,7 +110,7 @@ export class Head {
       seriesCount: kernel.seriesCount,
       labelPairCount: kernel.labelPairCount,
       symbolTableBytes: kernel.symbolTableBytes,
-      memoryBytes: kernel.memoryBytes,
+      memoryBytes: kernel.usedBytes,
       minTimeMs: kernel.minTimeMs,
       maxTimeMs: kernel.maxTimeMs,
     };

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { HeadExports } from "../../src/kernel/host/head-exports.ts";
+import { instantiateKernel } from "../../src/kernel/host/module.ts";
+
+const MIB = 2 ** 20;
+
+/** The sizes that a memory has on its way to 256 MiB, from 64 MiB on. */
+function largeSizes(softLimitBytes?: number): number[] {
+  const kernel = instantiateKernel<HeadExports & { alloc(bytes: number): number }>();
+  if (softLimitBytes !== undefined) kernel.setSoftLimit(softLimitBytes);
+  const sizes = new Set<number>();
+  while (kernel.memoryUsed() < 256 * MIB) {
+    kernel.alloc(MIB);
+    sizes.add(kernel.memory.buffer.byteLength);
+  }
+  return [...sizes].filter((bytes) => bytes >= 64 * MIB);
+}
+
+test("a head's large memory grows in few steps", () => {
+  assert.equal(largeSizes(1024 * MIB).length, 3);
+});
+
+test("it doubles no further than its soft limit, and other memories do not double", () => {
+  for (const sizes of [largeSizes(200 * MIB), largeSizes()]) {
+    assert.ok(Math.max(...sizes) <= 258 * MIB * (1 + 1 / 8));
+    assert.ok(sizes.length > 3);
+  }
+});
