@@ -88,9 +88,9 @@ function announce(request: FastifyRequest, reply: FastifyReply, done: () => void
 
 function setWritten(reply: FastifyReply, written: PushCounts["written"]): void {
   void reply.headers({
-    "X-Prometheus-Remote-Write-Samples-Written": written.samples,
-    "X-Prometheus-Remote-Write-Histograms-Written": written.histograms,
-    "X-Prometheus-Remote-Write-Exemplars-Written": written.exemplars,
+    "x-prometheus-remote-write-samples-written": written.samples,
+    "x-prometheus-remote-write-histograms-written": written.histograms,
+    "x-prometheus-remote-write-exemplars-written": written.exemplars,
   });
 }
 
@@ -133,6 +133,7 @@ function whyUnsupported(request: FastifyRequest): string | undefined {
 function formatOf({ headers }: FastifyRequest): "1.0" | "2.0" | undefined {
   const type = headers["content-type"];
   if (type === undefined || type === "application/x-protobuf") return "1.0";
+  if (type === "application/x-protobuf;proto=io.prometheus.write.v2.Request") return "2.0";
   const [media = "", ...parameters] = type.split(";").map((part) => part.trim());
   if (media.toLowerCase() !== "application/x-protobuf") return undefined;
   const formats = new Set(
