@@ -1,6 +1,8 @@
 import { BYTES } from "./proto-reader.ts";
 
 const TWO_32 = 2 ** 32;
+const LARGE_BYTES = 4 * 2 ** 20;
+const GROWTH_BYTES_MAX = 2 ** 30;
 
 export function varintSize(value: number): number {
   let size = 1;
@@ -151,7 +153,11 @@ export class ProtoWriter {
 
   #grow(neededBytes: number): void {
     if (neededBytes > this.#bytesMax) throw this.#tooLarge();
-    const grown = Buffer.allocUnsafe(Math.min(2 * neededBytes, this.#bytesMax));
+    // Copying a large buffer would stall the thread, and pages that are never written take no memory.
+    const growth = neededBytes < LARGE_BYTES ? 2 : 32;
+    const grown = Buffer.allocUnsafe(
+      Math.min(growth * neededBytes, neededBytes + GROWTH_BYTES_MAX, this.#bytesMax),
+    );
     this.#bytes.copy(grown, 0, 0, this.length);
     this.#bytes = grown;
     this.#view = viewOf(grown);
