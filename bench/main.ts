@@ -5,7 +5,7 @@
  *   --scale=N     size of the load, 1 = the size of the budgets (default)
  *   --smoke       a size of seconds, to see that everything works; the figures mean nothing
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
- *   --baseline=D  a built checkout of another revision, which `isolation` measures too
+ *   --baseline=D  a built checkout of another revision, which the isolation programs measure too
  *   --write       put the figures into docs/performance.md
  *
  * Every figure is CPU, memory or time of the server's process as the kernel counts it; the sender runs here, on the
@@ -29,7 +29,7 @@ import { frontendHop } from "./programs/frontend-hop.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
 import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
 import { ingest } from "./programs/ingest.ts";
-import { isolation } from "./programs/isolation.ts";
+import { isolation, tenantIsolation } from "./programs/isolation.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { paced } from "./programs/paced.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
@@ -64,6 +64,7 @@ const PROGRAMS = [
   queries,
   writeLatencyUnderQuery,
   isolation,
+  tenantIsolation,
   ringLookup,
   replication,
   clusterSize,

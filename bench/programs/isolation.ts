@@ -53,21 +53,33 @@ export const isolation: BenchProgram = {
     const bodies = Array.from({ length: Math.ceil(seriesCount / BATCH_SERIES) }, (_, batch) =>
       bodyOf(batch * BATCH_SERIES, BATCH_SERIES, Date.now()),
     );
-    const kinds = [ours(MUNINN.name, [`-server.request-memory-budget-bytes=${BUDGET_BYTES}`])];
-    if (baseline !== undefined) kinds.push(ours(BASELINE, [], join(baseline, "bin/muninn.js")));
-    for (const kind of [...kinds, ...servers.filter(({ name }) => name === "Prometheus")]) {
+    const peers = servers.filter(({ name }) => name === "Prometheus");
+    for (const kind of [...releases(baseline), ...peers]) {
       await using server = await Server.start(kind);
       for (const body of bodies) await push(server, "bench", body);
       await measureReads(server, table);
       if (kind.tenant === undefined) continue;
       await measureOurs(server, table, seriesCount);
     }
-    for (const kind of kinds) {
+  },
+};
+
+export const tenantIsolation: BenchProgram = {
+  name: "isolation-tenants",
+  what: "the longest stall of a push during requests that list 10,000 tenants",
+  async run({ table, scale, baseline }: BenchContext) {
+    for (const kind of releases(baseline)) {
       await using server = await Server.start(kind);
       await measureTenants(server, table, scaled(10_000, scale, 50));
     }
   },
 };
+
+function releases(baseline: string | undefined): ServerKind[] {
+  const current = ours(MUNINN.name, [`-server.request-memory-budget-bytes=${BUDGET_BYTES}`]);
+  if (baseline === undefined) return [current];
+  return [current, ours(BASELINE, [], join(baseline, "bin/muninn.js"))];
+}
 
 function ours(name: string, flags: readonly string[], launcher?: string): ServerKind {
   return {
@@ -113,6 +125,7 @@ async function measureOurs(server: Server, table: FigureTable, seriesCount: numb
   const large = bodyOf(seriesCount, Math.round(0.85 * seriesCount), Date.now());
   const row = { id: "push", what: "a push of new series near the size limit" };
   await measureStall(server, table, row, () => push(server, "large", large));
+  if (server.kind.name === BASELINE) return;
   await get(`${server.url}/ingester/flush?wait=true&tenant=bench`, {}, "POST");
   for (const { id, what, path } of READS) {
     const inBlock = { id: `${id}-block`, what: `${what}, from a block` };
@@ -123,10 +136,17 @@ async function measureOurs(server: Server, table: FigureTable, seriesCount: numb
 async function measureTenants(server: Server, table: FigureTable, count: number): Promise<void> {
   const body = bodyOf(0, 1, Date.now());
   const tenants = Array.from({ length: count }, (_, i) => `tenant-${i}`);
+  const [startMs, startCpu] = [performance.now(), server.cpuSeconds()];
   await mapConcurrently(tenants, 8, async (tenant) => {
     await push(server, tenant, body);
     await read(server, queryPath("1"), tenant);
   });
+  table.add(
+    server.kind.name,
+    { id: "tenants-wall", unit: "s" },
+    (performance.now() - startMs) / 1000,
+  );
+  table.add(server.kind.name, { id: "tenants-cpu", unit: "s" }, server.cpuSeconds() - startCpu);
   const scrape = { id: "metrics", what: "a scrape of `/metrics` with 10,000 tenants" };
   await measureStall(server, table, scrape, () => get(`${server.url}/metrics`, {}));
   const pages = { id: "pages", what: "the status and tenant pages with 10,000 tenants" };
