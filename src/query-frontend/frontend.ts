@@ -52,7 +52,8 @@ export class QueryFrontend extends CachedLists implements QueryService {
   ): Promise<QueryResult> {
     const limits = this.#deps.limits.forTenant(tenant);
     const nowMs = this.#deps.clock.nowMs();
-    return await this.#pipeline({ tenant, request, limits, nowMs, signal, stats });
+    const share = this.#deps.turns?.shareOf(tenant, undefined);
+    return await this.#pipeline({ tenant, request, limits, nowMs, signal, stats, share });
   }
 
   explain(tenant: string, request: QueryRequest): Explanation {

@@ -1,15 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { finish, type Work } from "../../src/base/work.ts";
 import { compareLabels } from "../../src/model/labels.ts";
 import { resultJson } from "../../src/promql/engine/result-json.ts";
-import {
-  clipMatrix,
-  joinMatrices,
-  readMatrix,
-  writeMatrix,
-} from "../../src/query-frontend/split/matrix-text.ts";
+import * as inSteps from "../../src/query-frontend/split/matrix-text.ts";
 import { labelsOf } from "../testkit/memory-queryable.ts";
+
+const atOnce =
+  <Arguments extends unknown[], Result>(work: (...all: Arguments) => Work<Result>) =>
+  (...all: Arguments): Result =>
+    finish(work(...all));
+const clipMatrix = atOnce(inSteps.clipMatrix);
+const joinMatrices = atOnce(inSteps.joinMatrices);
+const readMatrix = atOnce(inSteps.readMatrix);
+const writeMatrix = atOnce(inSteps.writeMatrix);
 
 const COUNT = 12;
 const value = fc.oneof(fc.double(), fc.constantFrom(0, -0, 1e21, 1e-7, Infinity, -Infinity));
@@ -128,4 +133,24 @@ test("series of histograms, and those that change type, are joined and clipped",
       }
     }),
   );
+});
+
+test("a result with many series is read, joined, clipped and written in steps", () => {
+  const all = Array.from({ length: 3000 }, (_, i) => ({
+    labels: labelsOf({ id: `${(i * 7919) % 3000}` }),
+    values: i % 2 === 0 ? [i, null] : [null, i],
+  }));
+  const grid = { startMs: 0, stepMs: 1000, all } as const;
+  const stepped = <Result>(work: Work<Result>): Result => {
+    for (let steps = 0; ; steps++) {
+      const step = work.next();
+      if (step.done !== true) continue;
+      assert.ok(steps >= 10, `${steps} steps`);
+      return step.value;
+    }
+  };
+  const pieces = [0, 1].map((at) => stepped(inSteps.readMatrix(answer(grid, at, at + 1))));
+  const joined = stepped(inSteps.joinMatrices(pieces));
+  assert.equal(plain(stepped(inSteps.writeMatrix(joined))), plain(answer(grid, 0, 2)));
+  assert.deepEqual(stepped(inSteps.clipMatrix(joined, { startMs: 0, endMs: 0 })), pieces[0]);
 });

@@ -1,6 +1,8 @@
 /** Looks up and stores the cached extents of one range query. */
+
 import { maxOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
+import type { Share } from "../../base/work.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryWindow } from "../../query/window.ts";
 import type { Split } from "../split/intervals.ts";
@@ -16,6 +18,7 @@ export interface CachedQuery {
   readonly planned: PlannedQuery;
   readonly nowMs: number;
   readonly signal: AbortSignal;
+  readonly share?: Share | undefined;
 }
 
 /** What the cache has for one split. */
@@ -69,8 +72,9 @@ export class CachedExtents {
   store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): void {
     const state = this.#state;
     if (state === undefined) return;
-    const { planned, nowMs } = this.#query;
+    const { planned, nowMs, share } = this.#query;
     const options = {
+      share,
       stepMs: planned.window.stepMs,
       ttlMs: planned.limits.resultsCacheTtlMs,
       check: (extent: Extent): Validation => {

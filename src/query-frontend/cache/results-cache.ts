@@ -2,10 +2,12 @@
  * Range query results, one entry per split interval. The key covers everything but the samples:
  * query, step grid and options. Corrupt entries and those of other versions are misses.
  */
+
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { maxOf, minOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
+import { perform, type Share } from "../../base/work.ts";
 import type { Cache } from "../../cache/cache.ts";
 import { printLine } from "../../promql/syntax/printer.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
@@ -35,7 +37,7 @@ export interface KnownExtent extends Extent {
   /** When its first step that read the out-of-order window was evaluated, if any did. */
   readonly provisionalSinceMs?: number | undefined;
   /** Decompresses once. Rejects if corrupt. */
-  readonly matrix: () => Promise<MatrixText>;
+  readonly matrix: (share: Share | undefined) => Promise<MatrixText>;
   /** Already decompressed, so merging it with its neighbours is cheap. */
   readonly isRead: boolean;
   /** Undefined if the extent is new. */
@@ -50,6 +52,7 @@ interface RecentEntry {
 export interface EntryOptions {
   readonly stepMs: number;
   readonly ttlMs: number;
+  readonly share: Share | undefined;
   /** What to validate these steps against on a later hit. */
   readonly check: (extent: Extent) => Validation;
 }
@@ -98,16 +101,13 @@ export class ResultsCache {
     await Promise.all(this.#writes);
   }
 
-  async #write(
-    key: string,
-    extents: readonly KnownExtent[],
-    { stepMs, ttlMs, check }: EntryOptions,
-  ): Promise<void> {
-    const intact = await Promise.all(extents.map(isIntact));
+  async #write(key: string, extents: readonly KnownExtent[], options: EntryOptions): Promise<void> {
+    const { stepMs, ttlMs, share } = options;
+    const intact = await Promise.all(extents.map((extent) => isIntact(extent, share)));
     const usable = extents.filter((_, i) => intact[i]);
     const groups = neighbours(usable, stepMs).flatMap(joinable);
     const stored = await Promise.all(
-      groups.slice(-EXTENTS_MAX).map((group) => storedExtent(group, check)),
+      groups.slice(-EXTENTS_MAX).map((group) => storedExtent(group, options)),
     );
     this.#cache.set(key, encodeExtents(stored), ttlMs);
   }
@@ -161,7 +161,7 @@ function knownExtent(stored: StoredExtent): KnownExtent {
     infosOf,
     provisionalSinceMs,
     stored,
-    matrix: () => (matrix ??= decompressMatrix(body)),
+    matrix: (share) => (matrix ??= decompressMatrix(body, share)),
     get isRead() {
       return matrix !== undefined;
     },
@@ -194,7 +194,8 @@ export function clippedExtent(extent: KnownExtent, window: Extent): KnownExtent 
     infos,
     infosOf,
     provisionalSinceMs,
-    matrix: () => (matrix ??= extent.matrix().then((all) => clipMatrix(all, window))),
+    matrix: (share) =>
+      (matrix ??= extent.matrix(share).then((all) => perform(clipMatrix(all, window), share))),
     get isRead() {
       return extent.isRead;
     },
@@ -212,9 +213,9 @@ export function provisionalExtent(extent: KnownExtent, sinceMs: number | undefin
 }
 
 /** False if decompression was tried and failed. */
-async function isIntact(extent: KnownExtent): Promise<boolean> {
+async function isIntact(extent: KnownExtent, share: Share | undefined): Promise<boolean> {
   if (!extent.isRead) return true;
-  return await extent.matrix().then(
+  return await extent.matrix(share).then(
     () => true,
     () => false,
   );
@@ -228,7 +229,7 @@ function joinable(group: readonly KnownExtent[]): (readonly KnownExtent[])[] {
 
 async function storedExtent(
   group: readonly KnownExtent[],
-  check: EntryOptions["check"],
+  { check, share }: EntryOptions,
 ): Promise<StoredExtent> {
   const [first] = group as readonly [KnownExtent];
   const times = { startMs: first.startMs, endMs: (group.at(-1) ?? first).endMs };
@@ -243,6 +244,7 @@ async function storedExtent(
   if (group.length === 1 && first.stored !== undefined) {
     return { ...extent, body: first.stored.body };
   }
-  const matrices = await Promise.all(group.map((one) => one.matrix()));
-  return { ...extent, body: await compressMatrix(joinMatrices(matrices)) };
+  const matrices = await Promise.all(group.map((one) => one.matrix(share)));
+  const joined = await perform(joinMatrices(matrices), share);
+  return { ...extent, body: await compressMatrix(joined, share) };
 }

@@ -7,9 +7,11 @@
  *
  * External caches add a checksum (src/cache/entry-frame.ts).
  */
+
 import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
+import { perform, type Share } from "../../base/work.ts";
 import { type MatrixText, readMatrix, writeMatrix } from "../split/matrix-text.ts";
 import type { Extent } from "./extents.ts";
 import type { Validation } from "./validity.ts";
@@ -74,8 +76,8 @@ export function decodeExtents(entry: Uint8Array): StoredExtent[] {
   });
 }
 
-export async function compressMatrix(matrix: MatrixText): Promise<CompressedMatrix> {
-  const text = writeMatrix(matrix);
+export async function compressMatrix(matrix: MatrixText, share?: Share): Promise<CompressedMatrix> {
+  const text = await perform(writeMatrix(matrix), share);
   const options = { ...inOneGo(text.length), params: QUICKLY };
   const bytes = await compress(text, options);
   const hasHistograms = matrix.some(({ histograms }) => histograms.length > 0);
@@ -83,12 +85,12 @@ export async function compressMatrix(matrix: MatrixText): Promise<CompressedMatr
 }
 
 /** Rejects if corrupt. */
-export async function decompressMatrix({
-  bytes,
-  textBytes,
-}: CompressedMatrix): Promise<MatrixText> {
+export async function decompressMatrix(
+  { bytes, textBytes }: CompressedMatrix,
+  share?: Share,
+): Promise<MatrixText> {
   const options = { ...inOneGo(textBytes), maxOutputLength: Math.max(1, textBytes) };
-  return readMatrix(await decompress(bytes, options));
+  return await perform(readMatrix(await decompress(bytes, options)), share);
 }
 
 /** Avoids a thread pool round trip per 16 KiB. */

@@ -1,5 +1,6 @@
 /** Splits and merges `series` results without re-encoding the JSON object of each series. */
 import { Buffer } from "node:buffer";
+import { finish } from "../../base/work.ts";
 import { sortedByLabels } from "../split/labels-text.ts";
 
 /** Labels may contain braces. */
@@ -21,5 +22,5 @@ export function joinSeriesLists(lists: readonly (readonly string[])[]): string[]
   const longestFirst = lists.toSorted((left, right) => right.length - left.length);
   const all = [...new Set(longestFirst.flat())];
   // Usually the longest list contains the others, and needs no sort.
-  return all.length === longestFirst[0]?.length ? all : sortedByLabels(all, (text) => text);
+  return all.length === longestFirst[0]?.length ? all : finish(sortedByLabels(all, (text) => text));
 }

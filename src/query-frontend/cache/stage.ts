@@ -1,4 +1,5 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
+import { perform, type Share } from "../../base/work.ts";
 import { AnnotationPositions } from "../../promql/engine/annotation-positions.ts";
 import type { MatrixText } from "../split/matrix-text.ts";
 import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
@@ -18,7 +19,7 @@ interface CachedResult extends Omit<SplitResult, "matrix"> {
 /** Without a cache every split is a gap. */
 export function cacheStage(cache: FrontendCache | undefined): Stage {
   return async (query, next) => {
-    const { splits, stats } = query;
+    const { splits, stats, share } = query;
     if (splits === undefined) return await next(query);
     const { planned } = splits;
     const runner = new SplitRunner(query, planned, next);
@@ -35,7 +36,7 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
       runner.reserve(textBytes);
     }
     const [cached, fresh] = await Promise.all([
-      Promise.all(hits.map((hit) => readHit(hit, positions))),
+      Promise.all(hits.map((hit) => readHit(hit, positions, share))),
       runner.runJoined(gaps.map(({ window }) => window)),
     ]);
     for (const { window } of cached) stats.cachedSteps += stepsOf(window);
@@ -43,13 +44,14 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
     const isUsable = usableTest(planned.window, cached, fresh);
     const redone = await runner.run(cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])));
     entries.store(lookups, new Map(gaps.flatMap((gap) => extentFor(gap, fresh, positions))));
-    return mergeSplits([...fresh, ...cached.filter(isUsable), ...redone]);
+    return await perform(mergeSplits([...fresh, ...cached.filter(isUsable), ...redone]), share);
   };
 }
 
 async function readHit(
   { extent, window }: Found<KnownExtent>,
   positions: AnnotationPositions,
+  share: Share | undefined,
 ): Promise<CachedResult> {
   const { infos, infosOf, matrix } = clippedExtent(extent, window);
   return {
@@ -57,7 +59,7 @@ async function readHit(
     infos: infos.map((info) => positions.toPosition(info)),
     infosOf,
     warnings: [],
-    matrix: await matrix().catch(() => undefined),
+    matrix: await matrix(share).catch(() => undefined),
   };
 }
 

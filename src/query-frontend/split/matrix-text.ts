@@ -11,7 +11,8 @@
 import { Buffer } from "node:buffer";
 import { pushAll } from "../../base/arrays.ts";
 import { assert } from "../../base/assert.ts";
-import { sortedByLabels } from "./labels-text.ts";
+import type { Work } from "../../base/work.ts";
+import { STEP_SERIES, sortedByLabels } from "./labels-text.ts";
 
 export interface SeriesText {
   /** The labels object, one Latin-1 character per byte: the fastest lossless key. */
@@ -57,7 +58,7 @@ const HISTOGRAMS: ListSyntax = {
   nextAfterMark: "}],".length,
 };
 
-export function readMatrix(json: Uint8Array): MatrixText {
+export function* readMatrix(json: Uint8Array): Work<MatrixText> {
   const text = Buffer.from(json.buffer, json.byteOffset, json.byteLength);
   assert(isAt(text, 0, HEAD), "the result of a range query is a matrix");
   const matrix: SeriesText[] = [];
@@ -77,6 +78,7 @@ export function readMatrix(json: Uint8Array): MatrixText {
     const metric = rest.toString("latin1", SERIES_HEAD.length, at);
     matrix.push({ metric, points: readList(FLOATS), histograms: readList(HISTOGRAMS) });
     rest = rest.subarray(at + SERIES_END.length + COMMA.length);
+    if (matrix.length % STEP_SERIES === 0) yield;
   }
   return matrix;
 }
@@ -95,57 +97,83 @@ function isAt(text: Uint8Array, at: number, part: Uint8Array): boolean {
   return true;
 }
 
-export function writeMatrix(matrix: MatrixText): Buffer {
-  const parts: Uint8Array[] = [HEAD];
+export function* writeMatrix(matrix: MatrixText): Work<Buffer> {
+  let sizeBytes = 0;
+  yield* writeParts(matrix, ({ length }) => (sizeBytes += length));
+  const text = Buffer.allocUnsafe(sizeBytes);
+  let at = 0;
+  yield* writeParts(matrix, (part) => {
+    if (typeof part === "string") text.write(part, at, "latin1");
+    else text.set(part, at);
+    at += part.length;
+  });
+  return text;
+}
+
+function* writeParts(matrix: MatrixText, write: (part: Uint8Array | string) => void): Work<void> {
   const writeList = ({ head }: ListSyntax, runs: readonly Uint8Array[]): void => {
-    for (const [i, run] of runs.entries()) parts.push(i === 0 ? head : COMMA, run);
-    if (runs.length > 0) parts.push(LIST_END);
+    for (const [i, run] of runs.entries()) {
+      write(i === 0 ? head : COMMA);
+      write(run);
+    }
+    if (runs.length > 0) write(LIST_END);
   };
+  write(HEAD);
   for (const [i, { metric, points, histograms }] of matrix.entries()) {
-    if (i > 0) parts.push(COMMA);
-    parts.push(SERIES_HEAD, Buffer.from(metric, "latin1"));
+    if (i > 0) write(COMMA);
+    write(SERIES_HEAD);
+    write(metric);
     writeList(FLOATS, points);
     writeList(HISTOGRAMS, histograms);
-    parts.push(SERIES_END);
+    write(SERIES_END);
+    if ((i + 1) % STEP_SERIES === 0) yield;
   }
-  parts.push(END);
-  return Buffer.concat(parts);
+  write(END);
 }
 
 /** Concatenates the results of consecutive windows. */
-export function joinMatrices(matrices: readonly MatrixText[]): MatrixText {
+export function* joinMatrices(matrices: readonly MatrixText[]): Work<MatrixText> {
   const [first = [], ...others] = matrices.filter(({ length }) => length > 0);
   if (others.length === 0) return first;
   const byMetric = new Map<string, SeriesText & Record<"points" | "histograms", Uint8Array[]>>();
-  for (const { metric, points, histograms } of [first, ...others].flat()) {
-    const before = byMetric.get(metric);
-    if (before === undefined) {
-      byMetric.set(metric, { metric, points: [...points], histograms: [...histograms] });
-    } else {
-      pushAll(before.points, points);
-      pushAll(before.histograms, histograms);
+  let count = 0;
+  for (const matrix of matrices) {
+    for (const { metric, points, histograms } of matrix) {
+      const before = byMetric.get(metric);
+      if (before === undefined) {
+        byMetric.set(metric, { metric, points: [...points], histograms: [...histograms] });
+      } else {
+        pushAll(before.points, points);
+        pushAll(before.histograms, histograms);
+      }
+      if (++count % STEP_SERIES === 0) yield;
     }
   }
   const joined = [...byMetric.values()];
   // Without new series the first matrix's order holds.
-  return joined.length === first.length ? joined : sortedByLabels(joined, ({ metric }) => metric);
+  return joined.length === first.length
+    ? joined
+    : yield* sortedByLabels(joined, ({ metric }) => metric);
 }
 
 /** Keeps the points within the window, and drops series that have none. */
-export function clipMatrix(
+export function* clipMatrix(
   matrix: MatrixText,
   { startMs, endMs }: { readonly startMs: number; readonly endMs: number },
-): MatrixText {
+): Work<MatrixText> {
   const clip = (syntax: ListSyntax, runs: readonly Uint8Array[]): Uint8Array[] =>
     runs
       .map((run) => run.subarray(offsetOf(syntax, run, startMs), offsetOf(syntax, run, endMs + 1)))
       .filter(({ length }) => length > 0)
       .map(withoutComma);
-  return matrix.flatMap((series) => {
+  const clipped: SeriesText[] = [];
+  for (const [i, series] of matrix.entries()) {
     const points = clip(FLOATS, series.points);
     const histograms = clip(HISTOGRAMS, series.histograms);
-    return points.length + histograms.length === 0 ? [] : [{ ...series, points, histograms }];
-  });
+    if (points.length + histograms.length > 0) clipped.push({ ...series, points, histograms });
+    if ((i + 1) % STEP_SERIES === 0) yield;
+  }
+  return clipped;
 }
 
 const COMMA_BYTE = 0x2c;

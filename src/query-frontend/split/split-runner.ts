@@ -1,5 +1,6 @@
 /** Runs windows of one range query as queries of their own, and merges their results. */
 import { mapConcurrently } from "../../base/map-concurrently.ts";
+import { perform, type Work } from "../../base/work.ts";
 import { toldNotes } from "../../promql/engine/annotations.ts";
 import { tooMuchMemory } from "../../promql/engine/budget.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
@@ -79,7 +80,8 @@ export class SplitRunner {
       stats.askedBytes += body.length;
       this.reserve(body.length);
       const { decodedSamples } = own;
-      return { window, matrix: readMatrix(body), warnings, infos, decodedSamples };
+      const matrix = await perform(readMatrix(body), this.#parent.share);
+      return { window, matrix, warnings, infos, decodedSamples };
     } finally {
       addChildStats(stats, own);
       stats.pieces++;
@@ -88,10 +90,10 @@ export class SplitRunner {
   }
 }
 
-export function mergeSplits(results: readonly SplitResult[]): QueryResult {
+export function* mergeSplits(results: readonly SplitResult[]): Work<QueryResult> {
   const sorted = results.toSorted((left, right) => left.window.startMs - right.window.startMs);
   return {
-    body: writeMatrix(joinMatrices(sorted.map(({ matrix }) => matrix))),
+    body: yield* writeMatrix(yield* joinMatrices(sorted.map(({ matrix }) => matrix))),
     warnings: toldNotes(sorted.flatMap(({ warnings }) => warnings)),
     infos: toldNotes(sorted.flatMap(({ infos }) => infos)),
   };
