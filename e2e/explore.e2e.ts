@@ -266,6 +266,17 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
       await page.locator("#queries").getByRole("button", { name: "first_total" }).waitFor();
     }));
 
+  test("a name that PromQL must quote is chosen as a selector", async () => {
+    const samples = [{ timestampMs: Date.now() - 60_000, value: 1 }];
+    await muninn.push("dotted", [{ labels: { __name__: "http.server.größe" }, samples }]);
+    await visit("?tenant=dotted", async (page) => {
+      await page.getByRole("button", { name: "http.server.größe" }).click();
+      assert.equal(new URL(page.url()).searchParams.get("query"), '{"http.server.größe"}');
+      await page.reload();
+      await page.getByRole("img", { name: "Graph of 1 series" }).waitFor();
+    });
+  });
+
   test("of many series the first are shown, and the rest on demand", () =>
     visit("?tenant=team-c&query=many", async (page) => {
       await page.getByText("The first 100 of 300 series are drawn").waitFor();

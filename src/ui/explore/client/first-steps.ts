@@ -1,6 +1,7 @@
 /** What a person sees before the first query: how to send metrics, or, once there are some, names to begin with. */
 import type { ApiClient } from "./api-client.ts";
 import { button, element, part } from "./dom.ts";
+import { seriesText } from "./labels.ts";
 
 const NAMES_SHOWN = 60;
 
@@ -35,7 +36,7 @@ export class FirstSteps {
       element(
         "li",
         {},
-        button(name, () => this.#onChoose(name)),
+        button(name, () => this.#onChoose(seriesText({ __name__: name }))),
       ),
     );
     const more =
