@@ -83,7 +83,9 @@ async function runOtherProtocols(seen: Set<string>): Promise<void> {
     name: `h${aggregationTemporality}`,
     histogram: { aggregationTemporality, dataPoints },
   }));
-  const resource = { attributes: [{ key: "service.name", value: { stringValue: "a" } }] };
+  const resource = {
+    attributes: ["service.name", "host"].map((key) => ({ key, value: { stringValue: "a" } })),
+  };
   const scopeMetrics = [{ scope: { name: "s" }, metrics }];
   const otlp = JSON.stringify({ resourceMetrics: [{ resource, scopeMetrics }] });
   for (const [url, type, payload] of [
