@@ -99,38 +99,68 @@ function isPlain(bytes: Uint8Array, from: number, to: number): boolean {
   return true;
 }
 
+/** Series are read in stored order and written to their places, because reading them in sorted order misses the cache. */
 function toJson(
-  { labels, labelOffsets }: EncodedSeriesSet,
+  set: EncodedSeriesSet,
   order: Uint32Array,
-  { bytes, offsets }: TextColumn,
+  symbols: TextColumn,
 ): Uint8Array<ArrayBuffer> {
-  let sizeBytes = 2;
-  for (const series of order) {
+  const sizes = jsonSizes(set, symbols.offsets);
+  // 0: the series is left out.
+  const places = new Float64Array(set.seriesCount);
+  let end = 1;
+  for (let i = 0; i < order.length; i++) {
+    const series = order[i] as number;
+    places[series] = end;
+    end += sizes[series] as number;
+  }
+  const json = new Uint8Array(Math.max(2, end));
+  for (let series = 0; series < places.length; series++) {
+    const at = places[series] as number;
+    if (at > 0) writeSeries(set, series, symbols, json, at);
+  }
+  json[0] = 0x5b;
+  json[json.length - 1] = 0x5d;
+  return json;
+}
+
+/** Each with the comma that follows it. */
+function jsonSizes(
+  { labels, labelOffsets, seriesCount }: EncodedSeriesSet,
+  offsets: Uint32Array,
+): Uint32Array {
+  const sizes = new Uint32Array(seriesCount);
+  for (let series = 0; series < seriesCount; series++) {
     const end = 2 * (labelOffsets[series + 1] as number);
-    sizeBytes += 3;
+    let sizeBytes = 2;
     for (let i = 2 * (labelOffsets[series] as number); i < end; i++) {
       sizeBytes += 3 + lengthOf(offsets, labels[i] as number);
     }
+    sizes[series] = Math.max(sizeBytes, "{},".length);
   }
-  const json = new Uint8Array(sizeBytes);
-  let at = 0;
-  json[at++] = 0x5b;
-  for (const series of order) {
-    if (at > 1) json[at++] = COMMA;
-    json[at++] = 0x7b;
-    const first = 2 * (labelOffsets[series] as number);
-    const end = 2 * (labelOffsets[series + 1] as number);
-    for (let i = first; i < end; i++) {
-      if (i > first) json[at++] = i % 2 === 0 ? COMMA : COLON;
-      const symbol = labels[i] as number;
-      const length = lengthOf(offsets, symbol);
-      json[at++] = QUOTE;
-      copyText(bytes, offsets[symbol] as number, length, json, at);
-      at += length;
-      json[at++] = QUOTE;
-    }
-    json[at++] = 0x7d;
+  return sizes;
+}
+
+function writeSeries(
+  { labels, labelOffsets }: EncodedSeriesSet,
+  series: number,
+  { bytes, offsets }: TextColumn,
+  json: Uint8Array,
+  start: number,
+): void {
+  let at = start;
+  json[at++] = 0x7b;
+  const first = 2 * (labelOffsets[series] as number);
+  const end = 2 * (labelOffsets[series + 1] as number);
+  for (let i = first; i < end; i++) {
+    if (i > first) json[at++] = i % 2 === 0 ? COMMA : COLON;
+    const symbol = labels[i] as number;
+    const length = lengthOf(offsets, symbol);
+    json[at++] = QUOTE;
+    copyText(bytes, offsets[symbol] as number, length, json, at);
+    at += length;
+    json[at++] = QUOTE;
   }
-  json[at++] = 0x5d;
-  return json.subarray(0, at);
+  json[at++] = 0x7d;
+  json[at] = COMMA;
 }
