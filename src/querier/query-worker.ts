@@ -38,7 +38,7 @@ function runJob(job: Job): unknown {
   }
   const startedMs = threadCpuMs();
   const result = runQuery({ ...job, limits: { ...job.limits, checkHeap } });
-  freeBytes(job.sets.map(({ data }) => data));
+  freeBytes(job.sets.flatMap((set) => transferList(set)).map((buffer) => new Uint8Array(buffer)));
   if (!result.ok) return result;
   const stats = { ...result.stats, cpuMs: threadCpuMs() - startedMs };
   return moved({ ...result, stats }, result.json);

@@ -1,24 +1,32 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** Less than this is left to V8. */
+/** Above this, pages go back to the operating system too. */
 const BYTES_KEPT = 2 ** 29;
+/** V8 would let a thread's small heap grow by more than 100 MB before it collects. */
+const GROWTH_BYTES_MAX = 32 * 2 ** 20;
 /** A body that arrives in several chunks is in memory twice. */
 const YOUNG_BYTES_MAX = 12 * 2 ** 20;
 
 type Collect = (options: object) => void;
 
 let collect: Collect | undefined;
+/** The least that was in use at the end of a job since the last collection. */
+let leastBytes = Infinity;
 
 /**
  * For threads of a pool, at the end of a job: until the next one they stand still, and V8 with them. Gigabytes that a large query has left would
  * stay for as long.
  */
 export function collectLargeGarbage(): void {
-  const { total_heap_size: heapBytes, external_memory: outsideBytes } = getHeapStatistics();
-  if (heapBytes + outsideBytes < BYTES_KEPT) return;
-  // Others leave the pages in a pool.
-  collectGarbage("last-resort");
+  const heap = getHeapStatistics();
+  const usedBytes = heap.used_heap_size + heap.external_memory;
+  leastBytes = Math.min(leastBytes, usedBytes);
+  const isLarge = heap.total_heap_size + heap.external_memory >= BYTES_KEPT;
+  if (!isLarge && usedBytes - leastBytes < GROWTH_BYTES_MAX) return;
+  // A regular collection leaves the pages in a pool.
+  collectGarbage(isLarge ? "last-resort" : "regular");
+  leastBytes = Infinity;
 }
 
 export function collectGarbage(flavor: "regular" | "last-resort"): void {
@@ -40,10 +48,12 @@ export function youngGarbageCollector(): (bytes: number) => void {
 }
 
 function collector(): Collect {
-  if (collect !== undefined) return collect;
   // The function is there in contexts that are made after the flag. The compile cache is valid only for the same flags.
-  setFlagsFromString("--expose-gc");
-  collect = runInNewContext("gc") as Collect;
-  setFlagsFromString("--no-expose-gc");
+  // Flags belong to the process, so another thread may clear this one before the context exists.
+  while (collect === undefined) {
+    setFlagsFromString("--expose-gc");
+    collect = runInNewContext("globalThis.gc") as Collect | undefined;
+    setFlagsFromString("--no-expose-gc");
+  }
   return collect;
 }

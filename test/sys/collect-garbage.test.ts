@@ -13,6 +13,18 @@ test("what is large and in use by nobody is free again", () => {
   assert.ok(process.memoryUsage().arrayBuffers < sizeBytes);
 });
 
+test("garbage of small jobs is collected once it has added up, and not after each", () => {
+  collectLargeGarbage();
+  const profiler = new GCProfiler();
+  profiler.start();
+  for (let job = 0; job < 12; job++) {
+    assert.equal(new Uint8Array(4 * 2 ** 20).length, 4 * 2 ** 20);
+    collectLargeGarbage();
+  }
+  const major = profiler.stop().statistics.filter(({ gcType }) => gcType === "MarkSweepCompact");
+  assert.ok(major.length >= 1 && major.length <= 3, `${major.length} major collections`);
+});
+
 test("a stream of short-lived buffers is collected by minor collections", () => {
   const note = youngGarbageCollector();
   const profiler = new GCProfiler();

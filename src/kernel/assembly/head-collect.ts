@@ -292,12 +292,12 @@ function putHere(start: i64, end: i64, encoding: u32, source: usize, length: usi
 }
 
 function putChunk(start: i64, end: i64, encoding: u32, file: u32, offset: u32, length: u32): void {
-  putF64(column(5), <f64>start);
-  putF64(column(6), <f64>end);
-  putU8(column(7), encoding);
-  putU32(column(8), file);
-  putU32(column(9), offset);
-  putU32(column(10), length);
+  inline.always(putF64(column(5), <f64>start));
+  inline.always(putF64(column(6), <f64>end));
+  inline.always(putU8(column(7), encoding));
+  inline.always(putU32(column(8), file));
+  inline.always(putU32(column(9), offset));
+  inline.always(putU32(column(10), length));
   chunks++;
   bytes += length;
 }

@@ -297,8 +297,8 @@ interface HeldBytes {
 
 /** The decoder looks this far ahead. */
 const SLACK_BYTES = 64;
-/** Sets of one query that are held whole; what goes over is copied series by series, which is as fast for sets beyond the CPU's caches. */
-const HELD_BYTES_MAX = 8 * 1024 * 1024;
+/** Sets of one query that are held whole; what goes over is copied series by series, which costs a cache miss for each chunk. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The part of an EncodedSeriesSet that holds chunks. */
 export interface ChunkSource {

@@ -39,6 +39,8 @@ export class SetReader implements SeriesReader {
   readonly set: EncodedSeriesSet;
   readonly resolutionMs: number;
   readonly #symbols: (string | undefined)[];
+  /** By the symbol of its value. Series share most labels, and so they share the objects. */
+  readonly #labels: (Label | undefined)[];
   readonly #wanted: ReadonlySet<string> | undefined;
   readonly #text: Buffer;
   /** Annotations about histograms name the metric, so their series get it back where it was left out. */
@@ -55,6 +57,7 @@ export class SetReader implements SeriesReader {
     this.set = set;
     this.resolutionMs = coarsestOf(set, times);
     this.#symbols = Array.from<string | undefined>({ length: set.symbolOffsets.length - 1 });
+    this.#labels = this.#symbols.map(() => undefined);
     this.#wanted = labelsWanted === undefined ? undefined : new Set(labelsWanted);
     const { buffer, byteOffset, length } = set.symbolBytes;
     this.#text = Buffer.from(buffer, byteOffset, length);
@@ -109,7 +112,13 @@ export class SetReader implements SeriesReader {
     for (let i = labelOffsets[series]!; i < labelOffsets[series + 1]!; i++) {
       const name = this.symbol(labels[2 * i]!);
       if (this.#wanted?.has(name) === false) continue;
-      out.push({ name, value: this.symbol(labels[2 * i + 1]!) });
+      const value = labels[2 * i + 1]!;
+      let label = this.#labels[value];
+      if (label?.name !== name) {
+        label = { name, value: this.symbol(value) };
+        this.#labels[value] = label;
+      }
+      out.push(label);
     }
     return out;
   }

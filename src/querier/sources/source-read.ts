@@ -4,7 +4,8 @@ import type { SourceRead } from "../../storage/queryable.ts";
 /** Statistics of a series set. The blocks reader fills in the block and bucket fields. */
 export function sourceRead(source: SourceRead["source"], set: EncodedSeriesSet): SourceRead {
   let chunkBytes = 0;
-  for (const lengthBytes of set.chunkByteLengths) chunkBytes += lengthBytes;
+  const lengths = set.chunkByteLengths;
+  for (let chunk = 0; chunk < lengths.length; chunk++) chunkBytes += lengths[chunk] as number;
   return {
     source,
     series: set.seriesCount,

@@ -7,7 +7,7 @@
  * a walk over the pages in order makes the reads. That is linear: 48,000 ranges take about a millisecond.
  */
 const GAP_BYTES = 64 * 1024;
-const READ_BYTES_MAX = 4 * 1024 * 1024;
+const READ_BYTES_MAX = 1024 * 1024;
 const PAGE_SHIFT = 14;
 
 export class ReadPlan {
