@@ -48,8 +48,8 @@ export interface WorkerPoolOptions {
 
 const STOP_GRACE_MS = 50;
 const SPARE_IDLE_MS = 60_000;
-/** Of threads that stay. An idle one is blocked and never shrinks its heap, so V8's default would keep 64 MiB resident in each. */
-const YOUNG_MAX_MIB = 12;
+/** Of threads that stay: an idle one never shrinks its heap. With less, the labels of 10,000 series reach the old generation. */
+const YOUNG_MAX_MIB = 48;
 
 /**
  * One core is left to the main thread, which serves the writes. Never fewer than two threads, so that one heavy
