@@ -29,8 +29,13 @@ export class ProcessNetwork implements Network {
     return this.#host.listen(at, (stream) => this.#clock.run(() => onStream(stream)));
   }
 
-  dial(to: NetworkAddress, timeoutMs: number): Promise<Stream> {
-    return this.#host.dial(to, timeoutMs);
+  /** A process that is killed while it dials must not get the connection, or it would go on talking. */
+  async dial(to: NetworkAddress, timeoutMs: number): Promise<Stream> {
+    try {
+      return await this.#host.dial(to, timeoutMs);
+    } finally {
+      await new Promise<void>((resolve) => this.#clock.run(resolve));
+    }
   }
 
   lookup(name: string): Promise<string[]> {
