@@ -82,7 +82,7 @@ export const MONTH_QUESTIONS: readonly Question[] = [
   range(
     "month",
     "sum by (job) (rate(m[1h]))",
-    "200 series scraped every 5 m, 30 days from blocks, step 1 h",
+    "200 series scraped every 5 m, 30 days, step 1 h",
     30 * DAY_MS,
     HOUR_MS,
   ),
