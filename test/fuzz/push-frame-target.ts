@@ -11,6 +11,7 @@ import { type AppendReport, HeadKernel } from "../../src/kernel/host/head-kernel
 import {
   decodePushFrame,
   encodePushFrame,
+  FLAG_JOINED,
   readPushFrameHeader,
 } from "../../src/wire/push-frame.ts";
 import { type FrameRow, frameBatch, resealed } from "../testkit/push-frame.ts";
@@ -51,7 +52,9 @@ export class PushFrameTarget implements FuzzTarget {
     const head = this.#byFrame;
     const before = [head.seriesCount, head.minTimeMs, head.maxTimeMs];
     const decoded = decodePushFrame(frame);
-    const report = plain(head.appendFrame(frame, PLACE));
+    const appended = head.appendFrame(frame, PLACE);
+    const isJoined = ((frame[6] ?? 0) & FLAG_JOINED) !== 0;
+    const report = plain(appended && isJoined ? byReason(appended) : appended);
     assert.ok(head.guardsIntact, "a guard was overwritten");
     assert.ok(head.memoryBytes < MEMORY_BYTES_MAX, "the kernel takes too much memory");
     if ("malformed" in decoded) {
@@ -75,10 +78,18 @@ function plain(report: AppendReport | undefined): object | undefined {
   const { entries, rows, frames } = report;
   return {
     ...report,
+    refused: report.refused.toSorted((left, right) => left.reason.localeCompare(right.reason)),
     entries: Buffer.from(entries),
     rows: Buffer.from(rows),
     frames: Buffer.from(frames),
   };
+}
+
+/** A joined frame lists each refused sample, where a batch has the first and the count for each reason. */
+function byReason(report: AppendReport): AppendReport {
+  const sorted = report.refused.toSorted((left, right) => left.seriesIndex - right.seriesIndex);
+  const groups = [...Map.groupBy(sorted, ({ reason }) => reason).values()];
+  return { ...report, refused: groups.map((all) => ({ ...all[0]!, count: all.length })) };
 }
 
 function frameOf(generator: BodyGenerator): Uint8Array {
