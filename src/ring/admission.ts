@@ -33,7 +33,11 @@ export function awaitedBy(
   const writable = view.countUnits(old.filter(({ instance }) => !instance.readOnly));
   const spare = Math.min(view.options.replicationFactor, writable) - view.minSuccess;
   const unaware = holders.filter((member) => !hasAcknowledged(member));
-  return view.countUnits(unaware) <= spare ? [] : unaware;
+  // A silent predecessor may be running across a partition, on the original of this disk, and answer queries there.
+  const mayHaveTwin = own.serving && own.versions[ADMISSION_FACT] === "successor";
+  return view.countUnits(mayHaveTwin ? [...unaware, { instance: own }] : unaware) <= spare
+    ? []
+    : unaware;
 }
 
 /** For the log, /ready and the ring page; undefined if the instance is not waiting. */

@@ -19,7 +19,10 @@ export const REPLACED_BY_FACT = "replaced_by";
  */
 export const GONE_FACT = "gone_ms";
 export const LEFT_GONE_FACT = "left_gone_ms";
-/** On an ingester that takes no writes until others know it (admission.ts): "new", or "renamed" if they know its old name. */
+/**
+ * On an ingester that takes no writes until others know it (admission.ts): "new"; "renamed" if they know its old name; or
+ * "successor" if the instance of that name is only silent, not known to have ended.
+ */
 export const ADMISSION_FACT = "admission_as";
 /** The ingesters that it is waiting for, for people. */
 export const AWAITED_FACT = "awaited_ingesters";

@@ -15,6 +15,7 @@ import {
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "./instance.ts";
 import { goneBeforeMs, lossesOf } from "./losses.ts";
 import { isRepaired } from "./repair-facts.ts";
+import { hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import type { KeptTokens } from "./token-file.ts";
 import { seedWaitStartMs, unheardFact } from "./unheard-seeds.ts";
@@ -98,12 +99,16 @@ function joiningFacts(
   ring: RingDescriptor,
   { member, hasData }: { readonly member: Instance | undefined; readonly hasData: boolean },
   nowMs: number,
-  { seeds, predecessor }: Arrival,
+  { seeds, predecessor, address }: Arrival,
 ): Record<string, string | undefined> {
   if (seeds === undefined) return {};
   const startMs = seedWaitStartMs(ring, hasData, nowMs);
   const wasAdmitted = predecessor?.hasData === true && !isUnadmitted(predecessor);
-  const asStranger = wasAdmitted ? "renamed" : "new";
+  const asStranger = !wasAdmitted
+    ? "new"
+    : hasEnded(predecessor, address)
+      ? "renamed"
+      : "successor";
   return {
     [ADMISSION_FACT]: member?.hasData === true ? member.versions[ADMISSION_FACT] : asStranger,
     [UNHEARD_FACT]: startMs === 0 ? undefined : unheardFact(startMs, seeds),

@@ -52,6 +52,16 @@ test("only a renamed ingester counts itself among the old ring", () => {
   assert.deepEqual([awaited("new"), awaited("renamed")], [1, 0]);
 });
 
+test("the successor of a silent ingester serves reads, but needs all others for writes", () => {
+  const others = alive(...grow({ count: 2, tokenCount: 2 }));
+  const awaited = (serving: boolean, aware: number): number => {
+    const own = { ...NEW, serving, versions: { [ADMISSION_FACT]: "successor" } };
+    const view = viewOf([...others, ...alive(own)]);
+    return awaitedBy(view, own, (one) => others.slice(0, aware).includes(one)).length;
+  };
+  assert.deepEqual([awaited(false, 1), awaited(true, 1), awaited(true, 2)], [0, 1, 0]);
+});
+
 test("an ingester that waits for admission takes nobody's place in a shard", () => {
   const waiting = { ...NEW, tokens: Uint32Array.of(7) };
   const view = viewOf(alive(...grow({ count: 3, tokenCount: 2 }), waiting));
