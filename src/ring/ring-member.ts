@@ -138,7 +138,7 @@ export class RingMember {
     return { ...arrival, kept: this.#onDisk, predecessor };
   }
 
-  /** Heartbeats that arrive in the first period may be the last ones of a dead instance. */
+  /** A dead instance's last heartbeat may arrive late, after a partition for instance, so it takes two. */
   async #beats(id: string): Promise<boolean> {
     const { watch, logger } = this.#deps;
     const { heartbeatPeriodMs } = this.#options;
@@ -147,9 +147,14 @@ export class RingMember {
       "waiting for a heartbeat of the instance that had this data directory",
     );
     await this.#sleep(heartbeatPeriodMs);
+    return (await this.#beatsAgain(id)) && (await this.#beatsAgain(id));
+  }
+
+  async #beatsAgain(id: string): Promise<boolean> {
+    const { watch } = this.#deps;
     const before = watch.descriptor.get(id);
     for (let period = 1; period < SILENT_PERIODS; period++) {
-      await this.#sleep(heartbeatPeriodMs);
+      await this.#sleep(this.#options.heartbeatPeriodMs);
       const now = watch.descriptor.get(id);
       if (now?.heartbeatMs !== before?.heartbeatMs && now?.state !== "LEFT") return true;
     }

@@ -73,6 +73,16 @@ test("a disk can get its first name back, and nothing counts as gone", async () 
   assert.ok(witness.watch.view.losses.every(({ goneBeforeMs }) => goneBeforeMs === 0));
 });
 
+test("a killed ingester's last heartbeat, delayed, does not make its disk a copy", async () => {
+  const { witness, original, start } = await scene();
+  original.isCut = true;
+  await original.clock.advance(5_000);
+  const last = original.store.localState();
+  original.clock.after(7_000, () => witness.store.mergeRemoteState(last));
+  await start("b", original.disk, "10.0.0.2:9095");
+  assert.deepEqual(ids(witness.watch.view.members), ["b", "w"]);
+});
+
 test("a copy of a running ingester's disk joins as a new one, and takes nothing from it", async () => {
   const { witness, original, start } = await scene();
   const before = original.self;
