@@ -1,4 +1,5 @@
 /** Exemplars and metadata: their store in an ingester, and the clients that write and read them. */
+
 import { instanceId } from "../cluster/ring-names.ts";
 import { sendToLocal, sendToReplicas } from "../distributor/extras-replicas.ts";
 import { ExtrasWriter } from "../distributor/extras-writer.ts";
@@ -8,6 +9,7 @@ import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
 import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
 import { fromIngesters } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
+import { allLosses } from "../ring/losses.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import { ExtrasPool, extrasPushRoute, extrasReadRoutes } from "../rpc/http/extras-calls.ts";
 import { extrasCallMetrics } from "../rpc/metrics.ts";
@@ -124,6 +126,7 @@ export const extrasReaderModule = module(
     const ofRing = fromIngesters({
       clock,
       clientFor: extrasClients.ingesterFor,
+      losses: () => allLosses(rings.ingester.descriptor),
       shardOf: (tenant) => {
         const { ingestionTenantShardSize, queryIngestersWithinMs } = limits.forTenant(tenant);
         const nowMs = clock.nowMs();

@@ -15,11 +15,16 @@ import { hasSingleCopies, parseQuorums } from "./write-quorums.ts";
 /** Longer than ingesters keep samples by default. */
 const DAY_MS = 86_400_000;
 
-/** In the order of ids. */
-export function lossesOf(ring: RingDescriptor): Loss[] {
+/** Repaired ones too. */
+export function allLosses(ring: RingDescriptor): Loss[] {
   return [...ring.values()]
     .map((instance) => lossOf(instance, ring))
-    .filter(({ lostDataAtMs }) => lostDataAtMs > 0)
+    .filter(({ lostDataAtMs }) => lostDataAtMs > 0);
+}
+
+/** In the order of ids. */
+export function lossesOf(ring: RingDescriptor): Loss[] {
+  return allLosses(ring)
     .flatMap((loss) => (isRepaired(loss, ring) ? afterRepair(loss) : [loss]))
     .sort((left, right) => compareText(left.id, right.id));
 }

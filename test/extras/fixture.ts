@@ -27,7 +27,7 @@ import { newQueryStats } from "../../src/query/stats.ts";
 import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
 import { hashText } from "../../src/ring/hash-text.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import type { Member, RingView } from "../../src/ring/ring-view.ts";
+import type { Loss, Member, RingView } from "../../src/ring/ring-view.ts";
 import type { ExtrasClient } from "../../src/rpc/extras.ts";
 import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
@@ -81,6 +81,7 @@ export class ExtrasFixture {
   });
   readonly nodes: readonly Node[];
   limits: Limits;
+  losses: readonly Loss[] = [];
   warnings: readonly string[] = [];
   readonly #instances: readonly Instance[];
   readonly #options: Partial<IngesterExtrasOptions>;
@@ -110,7 +111,7 @@ export class ExtrasFixture {
     const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, known);
     const shardOf = () => ({ view: this.#view(), sinceMs: 0 });
     this.#reader = new ExtrasReader({
-      sources: [fromIngesters({ shardOf, clientFor, clock })],
+      sources: [fromIngesters({ shardOf, losses: () => this.losses, clientFor, clock })],
       deleted: new DeletedExemplars({ deletions, bucket, clock }),
       deletedTenants,
       queue: { run: ({ signal }, work) => work(new QueryDeadline(MINUTE, signal, clock)) },

@@ -16,7 +16,7 @@ test("writes and reads need two of three replicas", async () => {
   [first.isDown, second.isDown] = [false, true];
   assert.deepEqual(await fixture.exemplars("t"), ["a 0 {}"]);
   assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
-  assert.deepEqual(fixture.warnings, []);
+  assert.match(fixture.warnings.join(), /^exemplars or metadata may be missing: i-001 [^;]*$/);
   third.isDown = true;
   await assert.rejects(fixture.exemplars("t"), { code: "too-many-unhealthy-instances" });
   await assert.rejects(fixture.metadata("t"), { code: "too-many-unhealthy-instances" });
@@ -103,6 +103,19 @@ test("one upgraded replica stores everything, and is read during and after the u
   first.isOld = second.isOld = third.isDown = false;
   assert.deepEqual(await fixture.exemplars("t"), ["a 0 {}"]);
   assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
+  assert.deepEqual(fixture.warnings, []);
+  third.isDown = true;
+  assert.deepEqual(await fixture.exemplars("t"), []);
+  assert.match(fixture.warnings.join(), /may be missing: i-002/);
+});
+
+test("an ingester that left or lost its disk is named, since only its samples were saved", async () => {
+  const [fixture] = await three();
+  fixture.losses = [{ id: "i-009", zone: "", lostDataAtMs: NOW_MS, goneBeforeMs: 0 }];
+  await fixture.exemplars("t");
+  assert.deepEqual(fixture.warnings, [
+    "exemplars or metadata may be missing: i-009 left the ring or lost its disk",
+  ]);
 });
 
 test("federated requests label exemplars by tenant and merge metadata", async () => {

@@ -1,40 +1,43 @@
 /**
- * Exemplars and metadata are not repaired, and may have a single copy from a time of mixed versions. So every ingester of the tenant's
- * shard is read, and those beyond the quorum get some time to respond.
+ * Exemplars and metadata are neither repaired nor flushed, and may have a single copy, from a single process or a time of mixed
+ * versions. So every ingester of the tenant's shard is read, and each one that is absent or has lost its data is named in a warning.
  */
 import { BugError } from "../../../base/assert.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { hasCapability } from "../../../ring/capabilities.ts";
-import { planReads, type ReadPlan, ReadQuorum } from "../../../ring/reads.ts";
-import { describeMembers, type Member, type RingView } from "../../../ring/ring-view.ts";
+import { planReads, ReadQuorum } from "../../../ring/reads.ts";
+import { describeMembers, type Loss, type Member, type RingView } from "../../../ring/ring-view.ts";
 import type { ExtrasReads } from "../../../rpc/extras.ts";
 import { isClientError } from "../request-faults.ts";
 import type { ExtrasSource } from "./extras-source.ts";
 
 /** After the quorum, the others get this long or as long as the quorum took, whichever is more. */
 const STRAGGLER_WAIT_MS = 500;
+const MAY_BE_MISSING = "exemplars or metadata may be missing";
 const NOT_WAITED_FOR = new OpError("canceled", "no response in time");
 
 export interface FromIngestersDependencies {
   /** The ingesters that the tenant was written to since `sinceMs`. */
   readonly shardOf: (tenant: string) => { readonly view: RingView; readonly sinceMs: number };
+  /** Departures and lost disks, whether or not the samples were saved. */
+  readonly losses: () => readonly Loss[];
   readonly clientFor: (member: Member) => ExtrasReads;
   readonly clock: Clock;
 }
 
 export function fromIngesters({
   shardOf,
+  losses,
   clientFor,
   clock,
 }: FromIngestersDependencies): ExtrasSource {
-  return async (tenant, { signal, warn }, read) => {
+  return async (tenant, { signal, warn, minTimeMs }, read) => {
     const { view, sinceMs } = shardOf(tenant);
     const plan = planReads(view, sinceMs);
     if (plan.fault !== undefined) throw incomplete(plan.fault);
     const quorum = new ReadQuorum(plan);
     const capable = plan.ask.filter(isCapable);
-    const isMixed = !view.members.every(isCapable);
     for (const member of plan.ask) if (!isCapable(member)) quorum.answered(member);
     const faults = new Map(plan.missing.filter(isCapable).map((member) => [member, "unhealthy"]));
     const batches: Uint8Array[] = [];
@@ -63,8 +66,12 @@ export function fromIngesters({
       timer?.cancel();
       ended.abort(NOT_WAITED_FOR);
     }
-    if (faults.size > 0 && (isMixed || hasLosses(view, plan, sinceMs))) {
-      warn?.(`exemplars or metadata may be missing: ${faultsText(faults)}`);
+    if (faults.size > 0) warn?.(`${MAY_BE_MISSING}: ${faultsText(faults)}`);
+    const lost = losses().filter(({ lostDataAtMs }) => lostDataAtMs > Math.max(sinceMs, minTimeMs));
+    if (lost.length > 0) {
+      warn?.(
+        `${MAY_BE_MISSING}: ${lost.map(({ id }) => id).join(", ")} left the ring or lost its disk`,
+      );
     }
     return batches;
   };
@@ -72,11 +79,6 @@ export function fromIngesters({
 
 function isCapable({ instance }: Member): boolean {
   return hasCapability(instance, "exemplars");
-}
-
-/** Repaired and flushed losses count too: only samples were saved. */
-function hasLosses({ losses }: RingView, { thin }: ReadPlan, sinceMs: number): boolean {
-  return thin.length > 0 || losses.some(({ lostDataAtMs }) => lostDataAtMs > sinceMs);
 }
 
 function faultsText(faults: ReadonlyMap<Member, string>): string {

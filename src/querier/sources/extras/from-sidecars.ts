@@ -25,12 +25,16 @@ export function fromSidecars({
 }: FromSidecarsDependencies): ExtrasSource {
   return async (tenant, request, read) => {
     const { signal, partial, warn } = request;
-    const known = sidecars
-      .of(tenant)
-      .filter(({ member }) => hasCapability(member.instance, "exemplars"));
+    const known = sidecars.of(tenant);
     const { reads } = planSidecars(known, request, { index: undefined, nowMs: clock.nowMs() });
     const readOne = async ({ sidecar }: (typeof reads)[number]): Promise<Uint8Array[]> => {
       const { member } = sidecar;
+      if (!hasCapability(member.instance, "exemplars")) {
+        warn?.(
+          `exemplars or metadata may be missing: ${describeSidecar(sidecar)} is not upgraded yet`,
+        );
+        return [];
+      }
       const late = new AbortController();
       const timer = clock.after(TIMEOUT_MS, () =>
         late.abort(new OpError("sidecar-unavailable", `no response within ${TIMEOUT_MS} ms`)),

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fromSidecars } from "../../src/querier/sources/extras/from-sidecars.ts";
+import type { KnownSidecar } from "../../src/rpc/sidecar.ts";
+import { alive, instance, NOW_MS } from "../ring/fixture.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+test("a sidecar that cannot serve exemplars yet is named in a warning", async () => {
+  const [member] = alive(instance("s-1"));
+  const source = { labels: { cluster: "eu" }, labelSet: "eu", dataSinceMs: 0, claimedAtMs: 0 };
+  const sidecar = { member, source, heardAtMs: NOW_MS } as unknown as KnownSidecar;
+  const read = fromSidecars({
+    sidecars: { of: () => [sidecar] },
+    clientFor: () => assert.fail("it has no such route"),
+    clock: new TestClock(NOW_MS),
+  });
+  const warnings: string[] = [];
+  const request = { matcherSets: [], minTimeMs: 0, maxTimeMs: NOW_MS };
+  const warn = (text: string) => void warnings.push(text);
+  assert.deepEqual(await read("t", { ...request, warn }, () => assert.fail("not read")), []);
+  assert.match(warnings.join(), /may be missing: sidecar s-1 .* is not upgraded yet$/);
+});
