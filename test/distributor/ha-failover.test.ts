@@ -204,6 +204,15 @@ test("the overlap is dropped after a restart that forgot the election", async ()
   assert.deepEqual(await stored(cluster, "ahead"), [...scrapes("a", 0, 9), ...CONTINUED]);
 });
 
+test("after a restart, a backfill that never catches up is stored ten minutes later", async () => {
+  await using cluster = await afterOutage();
+  cluster.restartDistributor();
+  await cluster.push([sent("b", "gaps", [...scrapes("b", 2, 2), ...scrapes("b", 6, 6)])]);
+  await cluster.clock.advance(11 * 60_000);
+  assert.equal((await cluster.push([sent("b", "gaps", scrapes("b", 3, 5))])).status, 200);
+  assert.deepEqual(await stored(cluster, "gaps"), scrapes("b", 2, 6));
+});
+
 test("the first election in a new store drops no late sample", async () => {
   await using cluster = new RealReplicas();
   await cluster.setRing(

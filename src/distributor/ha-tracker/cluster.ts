@@ -60,6 +60,8 @@ export class Cluster {
     let endMs = this.#overlapEndMs;
     if (endMs === undefined && restartedAtMs !== undefined) {
       endMs = Math.min(this.#elected.electedAtMs, restartedAtMs) + OVERLAP_MARGIN_MS;
+      // No failover was seen, and a backfill never catches up.
+      this.#caughtUpMs ??= nowMs;
     }
     if (endMs === undefined) return undefined;
     if (latestSampleMs > endMs) this.#caughtUpMs ??= nowMs;
