@@ -1,21 +1,25 @@
+import { minOf } from "../base/arrays.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 
 export interface ReplicaAnswer {
-  /** How many of the push's replica sets it belongs to. */
-  readonly groups: number;
+  /** The push's replica sets that it belongs to. */
+  readonly groups: readonly number[];
   readonly rejected: readonly RejectedSamples[];
 }
 
 /**
  * What a push lost, where no replica got all rows and each counts only its own. Exact if every row's replicas have answered and
- * agree; otherwise an estimate, and never less than `decisive`, the answer that decided the quorum.
+ * agree; otherwise it errs towards too many, and is never less than `decisive`, the answer that decided the quorum.
  */
 export function mergeRejections(
   decisive: readonly RejectedSamples[],
   answers: readonly ReplicaAnswer[],
-  groups: number,
 ): RejectedSamples[] {
-  const copies = answers.reduce((sum, answer) => sum + answer.groups, 0) / groups;
+  const byGroup = Map.groupBy(
+    answers.flatMap(({ groups }) => groups),
+    (group) => group,
+  );
+  const copies = minOf(Array.from(byGroup.values(), ({ length }) => length));
   const all = answers.flatMap(({ rejected }) => rejected);
   const total = (
     list: readonly RejectedSamples[],

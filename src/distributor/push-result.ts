@@ -56,7 +56,7 @@ export function outcomeOf(
   if (!lostSamples && extras.refusals.length === 0) {
     return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
   }
-  const storedSamples = intake.samples - sum(rejected, ({ count }) => count);
+  const storedSamples = Math.max(0, intake.samples - sum(rejected, ({ count }) => count));
   const ofSamples = refusalsOf(intake, rejected, rowText);
   const full = ofSamples.find(({ id }) => id === "ingester-max-series");
   const text =
@@ -79,7 +79,7 @@ export function countsOf(intake: Intake, { rejected, extras }: Stored): PushCoun
   const rejectedHistograms = sum(rejected, ({ histograms }) => histograms ?? 0);
   const histograms = Math.max(0, rowHistograms - rejectedHistograms) + counts.droppedHistograms;
   return {
-    storedSamples: intake.samples - rejectedSamples,
+    storedSamples: Math.max(0, intake.samples - rejectedSamples),
     refusedSamples: counts.samples + counts.histograms - counts.ignoredHistograms - accepted,
     written: {
       samples: Math.max(0, accepted - histograms),

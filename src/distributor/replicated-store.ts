@@ -101,7 +101,7 @@ export class ReplicatedStore implements RowStore {
     return new Promise((resolve) => {
       const refuse = (decisive: readonly RejectedSamples[]): void => {
         counting?.cancel();
-        const rejected = mergeRejections(decisive, answers, plan.groups.length);
+        const rejected = mergeRejections(decisive, answers);
         resolve({ outcome: "stored", rejected });
       };
       const settle = (target: Target, failure: Failure | undefined): void => {
@@ -111,7 +111,7 @@ export class ReplicatedStore implements RowStore {
         if (failure === undefined) quorum.succeeded(target.groups);
         else quorum.failed(target.groups, failure.error ? "server" : "client", failure);
         if (failure?.error === undefined) {
-          answers.push({ groups: target.groups.length, rejected: failure?.rejected ?? [] });
+          answers.push({ groups: target.groups, rejected: failure?.rejected ?? [] });
         }
         const { verdict } = quorum;
         if (verdict.outcome === "stored") resolve({ outcome: "stored", rejected: [] });
