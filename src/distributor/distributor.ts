@@ -229,6 +229,7 @@ export class Distributor {
       this.#dependencies.logger.error({}, text);
     }
     if (rows.kind !== "rows") return unreadable(rows, format, this.#options.maxRecvMsgSizeBytes);
+    this.#largestRequestBytes = Math.max(this.#largestRequestBytes, rows.counts.decodedBytes);
     return await this.#pushRows(request, state, rows, retryAttempt);
   }
 
@@ -248,11 +249,11 @@ export class Distributor {
       rowSamples: rows.timestampsMs.length,
       ...this.#haDedup.elect(tenant, state, limits, rows),
     };
-    const hasNews = rows.zeros !== undefined || (rows.extras?.metadata.length ?? 0) > 0;
+    const hasPending = rows.zeros !== undefined || (rows.extras?.metadata.length ?? 0) > 0;
     const outcome =
       this.#overRateLimit(intake, state, retryAttempt) ??
       (await this.#storeAll(intake, state, rows, retryAttempt));
-    if (hasNews && outcome.status > 400) this.#kernel.repeatNews(tenant);
+    if (hasPending && outcome.status > 400) this.#kernel.resendPending(tenant);
     return outcome;
   }
 
@@ -334,7 +335,6 @@ export class Distributor {
 
   #account(tenant: string, state: TenantState, rows: IntakeRows): void {
     const { samples, histograms, exemplars, decodedBytes, unknownToTable } = rows.counts;
-    this.#largestRequestBytes = Math.max(this.#largestRequestBytes, decodedBytes);
     countIntake(state.counts, rows);
     this.#metrics.observeRequest(tenant, samples + histograms, exemplars, decodedBytes);
     if (unknownToTable > 0) this.#metrics.seriesChecked.inc(unknownToTable);

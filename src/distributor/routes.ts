@@ -5,6 +5,7 @@
  * byte of the body is read.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { must } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
 import type { Admission } from "./admission.ts";
 import type { Distributor } from "./distributor.ts";
@@ -12,7 +13,7 @@ import type { PushCounts, PushOutcome } from "./push-outcome.ts";
 
 declare module "fastify" {
   interface FastifyRequest {
-    /** Of a remote write request, once its head is accepted. */
+    /** Of a push, from when its head is accepted until its handler runs. */
     admission: Admission | undefined;
   }
 }
@@ -31,29 +32,7 @@ export function registerDistributorRoutes(
   distributor: Distributor,
   { maxRecvMsgSizeBytes }: { readonly maxRecvMsgSizeBytes: number },
 ): void {
-  app.decorateRequest("admission", undefined);
-  const admit = (
-    request: FastifyRequest,
-    reply: FastifyReply,
-    done: (error?: Error) => void,
-  ): void => {
-    const unsupported = whyUnsupported(request);
-    if (unsupported !== undefined) {
-      done(new OpError("unsupported-media-type", `${unsupported}; ${SUPPORTED}`));
-      return;
-    }
-    const announced = Number(request.headers["content-length"] ?? 0);
-    // A body that is too large is refused by the server before it is read: it needs no room.
-    const sizeBytes = announced <= maxRecvMsgSizeBytes ? announced : 0;
-    const admitted = distributor.admit(request.tenant, sizeBytes, retryAttempt(request));
-    if ("status" in admitted) {
-      done(errorOf(admitted));
-      return;
-    }
-    request.admission = admitted;
-    reply.raw.once("close", () => admitted.release());
-    done();
-  };
+  const admit = admissionHook(app, distributor, maxRecvMsgSizeBytes, whyUnsupported);
   for (const url of PATHS) {
     app.route({
       method: "POST",
@@ -64,19 +43,59 @@ export function registerDistributorRoutes(
       onRequest: [announce, app.requireTenant, admit],
       handler: async (request, reply) => {
         const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
-        const { admission } = request;
-        admission?.resize(body.length);
         const format = formatOf(request) ?? "1.0";
-        const outcome = await distributor.push(request.tenant, body, {
-          admission,
-          retryAttempt: retryAttempt(request),
-          format,
+        const outcome = await whileAdmitted(request, (admission) => {
+          admission.resize(body.length);
+          const context = { admission, retryAttempt: retryAttempt(request), format };
+          return distributor.push(request.tenant, body, context);
         });
         if (outcome.counts !== undefined) setWritten(reply, outcome.counts.written);
         if (outcome.status >= 300) throw errorOf(outcome);
         return reply.code(format === "2.0" && outcome.status === 200 ? 204 : outcome.status).send();
       },
     });
+  }
+}
+
+/** An onRequest hook that refuses a push before its body is read, or sets `request.admission`. */
+export function admissionHook(
+  app: FastifyInstance,
+  distributor: Distributor,
+  bodyBytesMax: number,
+  whyRefused: (request: FastifyRequest) => string | undefined,
+): (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void) => void {
+  if (!app.hasRequestDecorator("admission")) app.decorateRequest("admission", undefined);
+  return (request, reply, done) => {
+    const unsupported = whyRefused(request);
+    if (unsupported !== undefined) {
+      done(new OpError("unsupported-media-type", unsupported));
+      return;
+    }
+    const announced = Number(request.headers["content-length"] ?? 0);
+    // A body that is too large is refused by the server before it is read: it needs no room.
+    const sizeBytes = announced <= bodyBytesMax ? announced : 0;
+    const admitted = distributor.admit(request.tenant, sizeBytes, retryAttempt(request));
+    if ("status" in admitted) {
+      done(errorOf(admitted));
+      return;
+    }
+    request.admission = admitted;
+    reply.raw.once("close", () => request.admission?.release());
+    done();
+  };
+}
+
+/** Counts the push as in flight until `work` ends, even if the client hangs up: its body may be waiting in a queue. */
+export async function whileAdmitted<Result>(
+  request: FastifyRequest,
+  work: (admission: Admission) => Promise<Result>,
+): Promise<Result> {
+  const admission = must(request.admission, "the hook has admitted the push");
+  request.admission = undefined;
+  try {
+    return await work(admission);
+  } finally {
+    admission.release();
   }
 }
 
@@ -122,9 +141,9 @@ function whyUnsupported(request: FastifyRequest): string | undefined {
   const type = request.headers["content-type"];
   const encoding = request.headers["content-encoding"];
   if (type !== undefined && formatOf(request) === undefined)
-    return `the Content-Type ${quoted(type)} is not supported`;
+    return `the Content-Type ${quoted(type)} is not supported; ${SUPPORTED}`;
   if (encoding !== undefined && encoding.trim().toLowerCase() !== "snappy") {
-    return `the Content-Encoding ${quoted(encoding)} is not supported`;
+    return `the Content-Encoding ${quoted(encoding)} is not supported; ${SUPPORTED}`;
   }
   return undefined;
 }

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { request } from "node:http";
 import { after, before, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { registerDistributorRoutes } from "../../src/distributor/routes.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { namedSeries, wireSeries, writeBody } from "../testkit/remote-write.ts";
@@ -128,6 +130,32 @@ test("429 and 500 come with Retry-After", async () => {
   fixture.ingester.failure = new Error("broken");
   await check(good, { status: 500, text: /send data to ingesters/, retryAfter: true });
   fixture.ingester.failure = undefined;
+});
+
+test("a push whose client hangs up stays in flight until its work ends", async (t) => {
+  const [started, stored] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const { distributor } = newFixture();
+  t.mock.method(distributor, "push", async () => {
+    started.resolve();
+    await stored.promise;
+    return { kind: "stored", status: 200, message: "" };
+  });
+  const { server: own } = newHttpFixture();
+  own.routes((app) => registerDistributorRoutes(app, distributor, { maxRecvMsgSizeBytes: 1000 }));
+  const closed = new Promise<void>((resolve) => own.onAnswer(() => resolve()));
+  const { port } = await own.listen();
+  t.after(() => own.shutdown());
+  const client = request({ port, host: "127.0.0.1", method: "POST", path: "/api/v1/push" });
+  client.setHeader("x-scope-orgid", "t").setHeader("content-type", "application/x-protobuf");
+  client.on("error", () => undefined).end(good);
+  await started.promise;
+  client.destroy();
+  await closed;
+  await setImmediate();
+  assert.equal(distributor.status().inflightRequests, 1);
+  stored.resolve();
+  await setImmediate();
+  assert.equal(distributor.status().inflightRequests, 0);
 });
 
 test("405 for a GET", async () => {

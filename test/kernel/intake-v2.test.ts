@@ -175,7 +175,7 @@ test("metadata of 2.0 names the family, and is handed over once a minute for eac
   assert.deepEqual(families("t", 1, bodyV2(series("h_sum", 3, "new help"))), ["h"]);
   assert.equal(families("other", 1)?.length, 3);
   assert.equal(families("t", 2)?.length, 3);
-  kernel.repeatNews("t");
+  kernel.resendPending("t");
   kernel.decodeAgain("t", bodyV2(...all), { ...V2, minute: 2 });
   assert.equal(families("t", 2)?.length, 3);
 });

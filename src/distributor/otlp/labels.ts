@@ -127,7 +127,7 @@ export class LabelTranslator {
     writePlanned(out, this.#reader, this.#plan, attributes);
   }
 
-  /** The labels of the resource's `target_info` but the metric name. Undefined if it would say nothing, or of nobody. */
+  /** The labels of the resource's `target_info` but the metric name. Undefined without attributes, or without job and instance. */
   targetInfo(): Buffer | undefined {
     const describes = ({ key }: Key): boolean => !IDENTIFYING.includes(key);
     const identifies = ({ label }: Key): boolean => label === "job" || label === "instance";

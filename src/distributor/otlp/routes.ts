@@ -1,6 +1,5 @@
 /** OTLP/HTTP for metrics, at Mimir's path and at Prometheus'. See docs/otlp.md. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { OpError } from "../../base/errors.ts";
 import type { ErrorFormat } from "../../http/server.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import {
@@ -11,7 +10,7 @@ import {
 } from "../../wire/otlp/responses.ts";
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
-import { errorOf, quoted } from "../routes.ts";
+import { admissionHook, errorOf, quoted, whileAdmitted } from "../routes.ts";
 import { lossOf } from "./loss.ts";
 import { type OtlpOptions, OtlpReceiver, SIZE_FLAG } from "./receiver.ts";
 
@@ -32,35 +31,15 @@ export function registerOtlpRoutes(
   { distributor, limits, pause }: OtlpDependencies,
 ): void {
   const receiver = new OtlpReceiver(options, pause);
-  const admissions = new WeakMap<FastifyRequest, Admission>();
-  const admit = (
+  const admit = admissionHook(app, distributor, options.maxOtlpRequestSizeBytes, whyUnsupported);
+  const handler = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    done: (error?: Error) => void,
-  ): void => {
-    const unsupported = whyUnsupported(request);
-    if (unsupported !== undefined) {
-      done(new OpError("unsupported-media-type", `${unsupported}; ${SUPPORTED}`));
-      return;
-    }
-    const announced = Number(request.headers["content-length"] ?? 0);
-    const admitted = distributor.admit(
-      request.tenant,
-      announced <= options.maxOtlpRequestSizeBytes ? announced : 0,
-    );
-    if ("status" in admitted) {
-      done(errorOf(admitted));
-      return;
-    }
-    admissions.set(request, admitted);
-    reply.raw.once("close", () => admitted.release());
-    done();
-  };
-  const handler = async (request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> => {
+    admission: Admission,
+  ): Promise<FastifyReply> => {
     const { tenant } = request;
     const encoding = encodingOf(request) ?? "protobuf";
     const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
-    const admission = admissions.get(request) as Admission;
     admission.resize(bytes.length);
     distributor.countsOf(tenant).otlpRequests++;
     const isGzip = compressionOf(request) === "gzip";
@@ -89,7 +68,8 @@ export function registerOtlpRoutes(
       bodyLimit: options.maxOtlpRequestSizeBytes,
       config: { access: "write", bodyLimitFlag: SIZE_FLAG, errorFormat },
       onRequest: [app.requireTenant, admit],
-      handler,
+      handler: (request, reply) =>
+        whileAdmitted(request, (admission) => handler(request, reply, admission)),
     });
   }
 }
@@ -115,9 +95,9 @@ function compressionOf(request: FastifyRequest): string {
 
 function whyUnsupported(request: FastifyRequest): string | undefined {
   if (encodingOf(request) === undefined) {
-    return `the Content-Type ${quoted(request.headers["content-type"] ?? "")} is not supported`;
+    return `the Content-Type ${quoted(request.headers["content-type"] ?? "")} is not supported; ${SUPPORTED}`;
   }
   const compression = compressionOf(request);
   if (compression === "gzip" || compression === "identity") return undefined;
-  return `the Content-Encoding ${quoted(compression)} is not supported`;
+  return `the Content-Encoding ${quoted(compression)} is not supported; ${SUPPORTED}`;
 }

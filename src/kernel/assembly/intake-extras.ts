@@ -110,12 +110,12 @@ export function listSeriesMetadata(type: u32, helpRef: u32, unitRef: u32): void 
   // The symbols' hashes are seeded with the tenant.
   const salt = (((<u64>setting(GENERATION)) << 32) | type) * 0x9e3779b97f4a7c15;
   const hash = load<u64>(name) + rotl<u64>(load<u64>(help, 8), 21) + rotl<u64>(load<u64>(unit), 42) + salt;
-  if (!isNews(hash)) return;
+  if (!isPending(hash)) return;
   const bytes = <u64>load<u32>(name, 20) + load<u32>(help, 20) + load<u32>(unit, 20);
   appendMetadata(bytes, nameRef, helpRef, unitRef, type);
 }
 
-function isNews(hash: u64): bool {
+function isPending(hash: u64): bool {
   if (seen == 0) seen = alloc(SEEN_SLOTS << 3);
   const minute = <u16>setting(MINUTE);
   const mark = (hash & ~(<u64>0xffff)) | minute;

@@ -1,4 +1,4 @@
-/** Exemplars and metric metadata of a request, from the lists that kernel/assembly/intake-extras.ts draws. */
+/** Exemplars and metric metadata of a request, from the lists that kernel/assembly/intake-extras.ts builds. */
 import protobuf from "protobufjs/light.js";
 import type { Symbols } from "./intake-symbols.ts";
 

@@ -83,7 +83,7 @@ interface KnownTenant {
   readonly name: Uint8Array;
   /** By number - 1. */
   pairs: HaPair[];
-  /** See `repeatNews`. */
+  /** See `resendPending`. */
   generation: number;
 }
 
@@ -113,7 +113,7 @@ export class IntakeKernel {
   /** Decodes a body, up to the labels of known series, which stay bytes. */
   decode(tenant: string, body: Uint8Array, limits: IntakeLimits): IntakeAnswer {
     const answer = this.#guarded(() => this.#run(tenant, body, limits, "first"));
-    if (answer.kind !== "rows") this.repeatNews(tenant);
+    if (answer.kind !== "rows") this.resendPending(tenant);
     return answer;
   }
 
@@ -143,7 +143,7 @@ export class IntakeKernel {
   }
 
   /** Zeros and the metadata of 2.0 are handed over once. Call this if they were not stored, and they come with the next requests. */
-  repeatNews(tenant: string): void {
+  resendPending(tenant: string): void {
     const known = this.#tenants.get(tenant);
     if (known !== undefined) known.generation++;
   }
