@@ -165,21 +165,21 @@ function* labelValuesJson(
   const bySeries = labels.toSorted(
     (left, right) => right.seriesCount - left.seriesCount || compareText(left.name, right.name),
   );
-  const told: object[] = [];
+  const listed: object[] = [];
   for (const { name, valueCount, seriesCount: count, values, valueSeriesCounts } of bySeries) {
     const at = (i: number): ValueCount => ({
       value: values[i] as string,
       seriesCount: valueSeriesCounts[i] as number,
     });
     const first = yield* firstOfInSteps({ length: values.length, at }, limit, bySeriesCount);
-    told.push({
+    listed.push({
       label_name: name,
       label_values_count: valueCount,
       series_count: count,
       cardinality: first.map((one) => ({ label_value: one.value, series_count: one.seriesCount })),
     });
   }
-  return counted(warnings, { series_count_total: seriesCount, labels: told });
+  return counted(warnings, { series_count_total: seriesCount, labels: listed });
 }
 
 function bySeriesCount(left: ValueCount, right: ValueCount): number {

@@ -122,6 +122,7 @@ export const queryModules: readonly Module<Parts>[] = [
         ring: rings.querier,
         clientOptions: rpc.clientOptions,
         limits,
+        turns: machine.turns,
         clock: machine.clock,
         registry,
       });

@@ -138,6 +138,7 @@ export class Rpc {
     });
     this.#server = new RpcServer(await this.#serverOptions(), {
       ...common,
+      turns: machine.turns,
       httpMetrics,
       lifeMs: () => this.#local?.lifeMs(),
       ringDigest: () => ringDigest(rings.ingester.view),

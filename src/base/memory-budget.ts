@@ -10,6 +10,9 @@ export const UNCOUNTED_BYTES = 256 * 1024;
 const WAITING_PER_TENANT_MAX = 1000;
 const FLAG = "-server.request-memory-budget-bytes";
 
+/** Of this process. A peer's error with the same code is a plain OpError. */
+export class MemoryExhausted extends OpError {}
+
 export interface MemoryBudgetOptions {
   readonly limitBytes: number;
   /** What one request may use while no other runs. By default the limit. */
@@ -227,7 +230,7 @@ function tooLarge(limitBytes: number): OpError {
 }
 
 function exhausted(): OpError {
-  return new OpError(
+  return new MemoryExhausted(
     "memory-exhausted",
     `other requests are using the memory budget of this process: retry, send fewer large requests at a time, or raise ${FLAG}`,
   );

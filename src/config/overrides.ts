@@ -233,9 +233,9 @@ export class Overrides implements LimitsSource {
   }
 
   #failed(errors: readonly string[]): void {
-    const isNews = errors.join("\n") !== this.#errors.join("\n");
+    const isPending = errors.join("\n") !== this.#errors.join("\n");
     this.#errors = errors;
-    if (!isNews) return;
+    if (!isPending) return;
     this.#logger.warn(
       { err: errors.join("; ") },
       "failed to reload the runtime configuration: the previous limits stay in effect",

@@ -450,7 +450,11 @@ export class Ingester implements LocalIngester {
   async labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
     const open = this.#tenantToRead(tenant);
     if (open === undefined) return NO_STATISTICS;
-    return await this.#turns.within(tenant, request, (own) => open.head.labelStatistics(own));
+    // The caller's share is for merging: it has no budget and cannot be cancelled.
+    const scan = { ...request, share: undefined };
+    return await this.#turns.within<LabelStatisticsRequest, LabelStatistics>(tenant, scan, (own) =>
+      open.head.labelStatistics(own),
+    );
   }
 
   async lastSamples(tenant: string, ids: Uint8Array): Promise<BigInt64Array> {

@@ -226,6 +226,10 @@ function limitMetrics(registers: Registry[], gauges: () => IngesterGauges) {
 }
 
 function gaugeMetrics(registers: Registry[], read: () => IngesterGauges): Gauge[] {
+  // The gauges of one scrape share one pass over the heads.
+  let pass: Promise<HeadGauges> | undefined;
+  const heads = (gauges: IngesterGauges): Promise<HeadGauges> =>
+    (pass ??= gauges.heads().finally(() => (pass = undefined)));
   const gauge = (
     name: string,
     help: string,
@@ -246,22 +250,22 @@ function gaugeMetrics(registers: Registry[], read: () => IngesterGauges): Gauge[
     gauge(
       "cortex_ingester_memory_series",
       "Series in all heads.",
-      async (g) => (await g.heads()).series,
+      async (g) => (await heads(g)).series,
     ),
     gauge(
       "cortex_ingester_tsdb_symbol_table_size_bytes",
       "Bytes of label names and values in all heads.",
-      async (g) => (await g.heads()).symbolTableBytes,
+      async (g) => (await heads(g)).symbolTableBytes,
     ),
     gauge(
       "cortex_ingester_tsdb_head_min_timestamp_seconds",
       "Oldest sample time of all heads.",
-      async (g) => seconds((await g.heads()).minTimeMs),
+      async (g) => seconds((await heads(g)).minTimeMs),
     ),
     gauge(
       "cortex_ingester_tsdb_head_max_timestamp_seconds",
       "Newest sample time of all heads.",
-      async (g) => seconds((await g.heads()).maxTimeMs),
+      async (g) => seconds((await heads(g)).maxTimeMs),
     ),
     gauge(
       "cortex_ingester_inflight_push_requests",
@@ -280,13 +284,13 @@ function gaugeMetrics(registers: Registry[], read: () => IngesterGauges): Gauge[
     ),
     gauge(
       "muninn_ingester_head_memory_bytes",
-      "Wasm kernel memory of all heads.",
-      async (g) => (await g.heads()).headMemoryBytes,
+      "Wasm kernel memory that all heads have allocated.",
+      async (g) => (await heads(g)).headMemoryBytes,
     ),
     gauge(
       "muninn_ingester_pending_chunk_bytes",
       "Closed chunks waiting to be written to a head-chunk file.",
-      async (g) => (await g.heads()).pendingChunkBytes,
+      async (g) => (await heads(g)).pendingChunkBytes,
     ),
   ];
 }

@@ -2,6 +2,7 @@
 
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
+import type { Turns } from "../../base/turns.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { QuerierOptions } from "../../query/options.ts";
 import { QueryQueue } from "../../query/queue.ts";
@@ -32,6 +33,7 @@ export interface SchedulerComponentDependencies {
   readonly clientOptions: () => RpcClientOptions;
   readonly limits: LimitsSource;
   readonly clock: Clock;
+  readonly turns?: Turns | undefined;
   readonly registry: Registry;
 }
 
@@ -43,13 +45,13 @@ export class SchedulerComponent implements Queriers {
   readonly #pool: QuerierPool;
 
   constructor(options: QuerierOptions, dependencies: SchedulerComponentDependencies) {
-    const { ring, clientOptions, clock, registry } = dependencies;
+    const { ring, clientOptions, clock, turns, registry } = dependencies;
     const limits = federatedLimits(dependencies.limits);
     this.#options = options;
     this.#clock = clock;
     const callMetrics = querierCallMetrics(registry);
     const clientFor = (peer: Peer): HttpQuerierClient =>
-      new HttpQuerierClient(peer, clientOptions(), { clock, metrics: callMetrics });
+      new HttpQuerierClient(peer, clientOptions(), { clock, turns, metrics: callMetrics });
     this.#pool = new QuerierPool({ ring, clientFor, limits, clock });
     const gate = this.#pool.newGate(options);
     this.#metrics = schedulerMetrics(registry);

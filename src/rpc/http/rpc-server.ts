@@ -37,6 +37,7 @@ type AnyServer = Server | TlsServer;
 
 export interface RpcServerDependencies {
   readonly clock: Clock;
+  readonly turns?: Turns | undefined;
   readonly logger: Logger;
   readonly registry: Registry;
   /** Of the public server: calls are counted beside its requests, under Mimir's names of routes. */
@@ -96,7 +97,7 @@ export class RpcServer {
   constructor(options: RpcServerOptions, deps: RpcServerDependencies) {
     this.#options = options;
     this.#clock = deps.clock;
-    this.#turns = new Turns(deps.clock);
+    this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#logger = deps.logger;
     this.#httpMetrics = deps.httpMetrics;
     this.#metrics = newRpcServerMetrics(deps.registry, () => this.#sockets.size);

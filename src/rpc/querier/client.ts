@@ -52,6 +52,7 @@ export interface QuerierClient extends Omit<QueryService, "explain" | "query">, 
 
 export interface HttpQuerierClientDependencies {
   readonly clock: Clock;
+  readonly turns?: Turns | undefined;
   readonly metrics: CallMetrics;
 }
 
@@ -67,7 +68,7 @@ export class HttpQuerierClient implements QuerierClient {
     this.#options = options;
     const querier: Peer = { ...peer, component: "querier" };
     this.#observer = { ...deps, peer: querier };
-    this.#turns = new Turns(this.#observer.clock);
+    this.#turns = deps.turns ?? new Turns(deps.clock);
     const streams = {
       path: QUERIER_PATHS.query,
       timeoutMs: options.readTimeoutMs + DEADLINE_GRACE_MS,
