@@ -60,8 +60,10 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
     parameters: { query: `${selector}[10m]`, time: seconds(endMs) },
   }));
 
+  let answered = 0;
   const differences = async (muninn: Muninn, question: Question): Promise<string[]> => {
     const theirs = await ask(prometheus.url, question);
+    if (theirs.data?.result.length) answered++;
     const found: string[] = [];
     for (const tenant of JSON.stringify(question).includes(CUSTOM) ? ["v2"] : TENANTS) {
       const ours = await ask(`${muninn.url}/prometheus`, question, tenant);
@@ -81,10 +83,12 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
   let stage = 0;
   const queriesAgree = async (muninn: Muninn): Promise<void> => {
     const found: string[] = [];
+    answered = 0;
     for (const question of [...everything, ...questions(startMs, endMs, SEED + stage++)]) {
       found.push(...(await differences(muninn, question)));
     }
     assert.equal(found.length, 0, found.slice(0, 20).join("\n"));
+    assert.ok(answered > RUNS / 4, `only ${answered} responses of Prometheus have data`);
   };
   const exemplarsAgree = async (): Promise<void> => {
     const expected = await exemplarsOf(new Api(prometheus.url), endMs);

@@ -63,16 +63,17 @@ describe("generated queries have the same answers", { skip: unlessInstalled("pro
   });
 
   test(`SEED=${SEED} RUNS=${RUNS}`, async () => {
-    const waiting = fc.sample(
-      questions.filter(({ node }) => !some(node, meetsBugOfPrometheus)),
-      { numRuns: RUNS, seed: SEED },
-    );
+    const waiting = fc.sample(questions, { numRuns: RUNS, seed: SEED });
+    let explained = 0;
     const differing: Question[] = [];
     let answered = 0;
     const worker = async (): Promise<void> => {
       for (let one = waiting.pop(); one !== undefined; one = waiting.pop()) {
         const replies = await pair.ask(one.node, one.times);
-        if (replyDifference(one.node, replies) !== undefined) differing.push(one);
+        if (replyDifference(one.node, replies) !== undefined) {
+          if (some(one.node, meetsBugOfPrometheus)) explained++;
+          else differing.push(one);
+        }
         const result = replies.theirs.body.data?.result;
         if (result !== undefined && result.length > 0) answered++;
       }
@@ -82,6 +83,7 @@ describe("generated queries have the same answers", { skip: unlessInstalled("pro
     for (const one of differing.slice(0, SHOWN_MAX)) shown.push(await report(pair, one));
     assert.equal(differing.length, 0, `${differing.length} differ\n\n${shown.join("\n\n")}`);
     assert.ok(answered > RUNS / 3, `only ${answered} answers of Prometheus have data`);
+    assert.ok(explained <= RUNS / 100, `${explained} differences are too many to be all known`);
   });
 });
 

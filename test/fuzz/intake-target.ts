@@ -91,8 +91,15 @@ export class IntakeTarget implements FuzzTarget {
       ...(this.#limits.ha === undefined ? {} : { ha: this.#limits.ha }),
     });
     assert.deepEqual(rows, twin.rows);
+    // The twin has no table, and intake-v2-target.ts checks the rest.
+    const { unknownToTable, labelBytes, droppedExemplars, droppedHistograms } = answer.counts;
+    const { rowHistograms, ignoredHistograms, reducedHistograms } = answer.counts;
     const { rows: _, ...twinCounts } = twin;
-    assert.partialDeepStrictEqual(answer.counts, twinCounts);
+    assert.deepEqual(answer.counts, {
+      ...twinCounts,
+      ...{ unknownToTable, labelBytes, droppedExemplars, droppedHistograms },
+      ...{ rowHistograms, ignoredHistograms, reducedHistograms },
+    });
     this.#checkMessages(answer);
     this.#checkMessages(this.#kernel.decode("strict", body.bytes, TIGHT_LIMITS));
     this.#checkCuts(body.bytes, generator);

@@ -114,7 +114,7 @@ export class IntakeV2Target implements FuzzTarget {
       );
     }
     for (const limits of [V2, REDUCING]) {
-      this.#kernel.repeatNews("t");
+      this.#kernel.resendPending("t");
       const rows = rowsOf(this.#kernel.decode("t", body, limits));
       for (const problem of rows.problems) {
         const text = problemText(problem, TENANT_LIMITS);
