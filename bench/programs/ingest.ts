@@ -21,7 +21,7 @@ const WAL = {
   id: "wal-bytes",
   what: "WAL size per sample",
   unit: "B",
-  budgetBeside: timesPeers({ Prometheus: 1 }),
+  budget: 9,
 };
 
 export const ingest: BenchProgram = {

@@ -124,7 +124,12 @@ async function measureOurs(server: Server, table: FigureTable, seriesCount: numb
   // At full size 95 MB before compression; the limit is 100 MiB.
   const large = bodyOf(seriesCount, Math.round(0.85 * seriesCount), Date.now());
   const row = { id: "push", what: "a push of new series near the size limit" };
-  await measureStall(server, table, row, () => push(server, "large", large));
+  await measureStall(server, table, row, () =>
+    push(server, "large", large).catch((error: unknown) => {
+      // An older release may refuse this push, after it has stalled the others.
+      if (server.kind.name !== BASELINE) throw error;
+    }),
+  );
   if (server.kind.name === BASELINE) return;
   await get(`${server.url}/ingester/flush?wait=true&tenant=bench`, {}, "POST");
   for (const { id, what, path } of READS) {

@@ -15,6 +15,7 @@ const MEMORY = {
   id: "memory-per-series",
   what: "Resident memory of the process per series, a million series × 6 samples",
   unit: "B",
+  budget: 1024,
 };
 /** Garbage of the last requests is not what a series costs. */
 const SETTLE_MS = 3000;
