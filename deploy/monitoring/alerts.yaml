@@ -153,7 +153,7 @@ groups:
           runbook: docs/runbook.md#muninningesternearlimit
 
       - alert: MuninnWalBlocked
-        expr: muninn_wal_blocked{job=~".*muninn.*"} == 1
+        expr: muninn_wal_blocked{job=~".*muninn.*"} == 1 or muninn_exemplars_wal_blocked{job=~".*muninn.*"} == 1
         for: 1m
         labels:
           severity: critical
