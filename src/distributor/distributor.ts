@@ -320,7 +320,9 @@ export class Distributor {
     if (zeros) await store(copiedPush({ ...whole, isInOrderOnly: true }, zeros, () => zeros));
     for (const [at, group] of intake.groups.entries()) {
       const fresh = (at === 0 && zeros === undefined) || intake.large ? rows : whole.again();
-      for (const one of await store({ ...whole, ...group, rows: fresh })) rejected.push(one);
+      for (const one of await store({ ...whole, ...group, rows: fresh })) {
+        rejected.push(group.isFailover ? { ...one, isFailover: true } : one);
+      }
     }
     return rejected;
   }

@@ -180,6 +180,9 @@ function isHistogramCode(code: RejectCode): code is HistogramCode {
   return code in HISTOGRAM_CAUSES;
 }
 
+const AFTER_FAILOVER =
+  " from an HA replica for ten minutes after an HA failover or a restart; send it again later, or without the replica label";
+
 /** What an ingester did not store. `series` is its first series, as text. */
 export function rejectedText(rejected: RejectedSamples, tenant: string, series: string): string {
   const affected = `, timestamp: ${timeText(BigInt(rejected.timestampMs))}, series: '${series}'`;
@@ -187,7 +190,7 @@ export function rejectedText(rejected: RejectedSamples, tenant: string, series: 
   switch (rejected.reason) {
     case "sample-out-of-order":
       return withId(
-        `${prefix}a sample is older than the newest one of its series, and out-of-order samples are not accepted${affected}`,
+        `${prefix}a sample is older than the newest one of its series, and out-of-order samples are not accepted${rejected.isFailover ? AFTER_FAILOVER : ""}${affected}`,
         rejected.reason,
       );
     case "sample-timestamp-too-old":

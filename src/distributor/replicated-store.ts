@@ -108,14 +108,16 @@ export class ReplicatedStore implements RowStore {
         // It answers after the time is over: its rows count for nothing any more.
         if (!unanswered.delete(target)) return;
         if (unanswered.size === 0) timer.cancel();
-        if (failure === undefined) quorum.succeeded(target.groups);
+        if (failure === undefined || isOnlyGaps(push, failure)) quorum.succeeded(target.groups);
         else quorum.failed(target.groups, failure.error ? "server" : "client", failure);
         if (failure?.error === undefined) {
           answers.push({ groups: target.groups, rejected: failure?.rejected ?? [] });
         }
         const { verdict } = quorum;
-        if (verdict.outcome === "stored") resolve({ outcome: "stored", rejected: [] });
-        else if (verdict.outcome === "refused" || verdict.outcome === "failed") {
+        if (verdict.outcome === "stored") {
+          const rejected = push.isFailover ? sharedGaps(answers, view.minSuccess) : [];
+          resolve({ outcome: "stored", rejected });
+        } else if (verdict.outcome === "refused" || verdict.outcome === "failed") {
           const cause = verdict.cause as Failure;
           const { rejected } = cause;
           if (rejected === undefined || frames.size === 1) resolve(attemptOf(cause));
@@ -189,6 +191,22 @@ interface Failure {
   readonly rejected?: readonly RejectedSamples[];
   readonly error?: OpError;
   readonly mayRetry?: boolean;
+}
+
+/** After a failover an ingester refuses samples in a gap of its series. It may only have missed what the others have there. */
+function isOnlyGaps({ isFailover }: DecodedPush, { rejected }: Failure): boolean {
+  return isFailover === true && rejected?.every(isGap) === true;
+}
+
+function isGap({ reason }: RejectedSamples): boolean {
+  return reason === "sample-out-of-order";
+}
+
+/** A gap is real only if a quorum has it. */
+function sharedGaps(answers: readonly ReplicaAnswer[], minSuccess: number): RejectedSamples[] {
+  const gaps = answers.map((one) => ({ ...one, rejected: one.rejected.filter(isGap) }));
+  const found = gaps.filter(({ rejected }) => rejected.length > 0);
+  return found.length < minSuccess ? [] : mergeRejections(found[0]?.rejected ?? [], gaps);
 }
 
 function attemptOf({ rejected, error, mayRetry }: Failure): Attempt {

@@ -66,7 +66,7 @@ export interface SeriesBatch {
   /** Absent: all samples are floats. */
   readonly histograms?: HistogramColumn | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
-  /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates. */
+  /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates, other late ones out of order. */
   readonly isFailover?: boolean | undefined;
   /** Zeros at created timestamps: a sample that cannot be appended in order is dropped, and none is listed as rejected. */
   readonly isInOrderOnly?: boolean | undefined;
@@ -93,6 +93,8 @@ export interface RejectedSamples {
   readonly timestampMs: number;
   /** Limit or window that was passed, where the reason has one (series per user; out-of-order window in ms). */
   readonly limit?: number;
+  /** Set by the distributor: they were sent with the failover flag. */
+  readonly isFailover?: boolean;
 }
 
 export type RejectReason =

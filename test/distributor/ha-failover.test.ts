@@ -94,6 +94,60 @@ test("a backfill is stored once the new replica has long caught up", async () =>
   assert.deepEqual(await stored(cluster, "gaps"), scrapes("b", 2, 14));
 });
 
+/** The push gets 400, and stores nothing; without the replica label it is stored. */
+async function assertRefused(cluster: RealReplicas, samples: readonly Sample[]): Promise<void> {
+  const before = await stored(cluster, "gaps");
+  const outcome = await cluster.push([sent("b", "gaps", samples)]);
+  assert.equal(outcome.status, 400);
+  assert.match(JSON.stringify(outcome), /HA failover.*without the replica label/);
+  assert.match(JSON.stringify(outcome), new RegExp(`request: ${samples.length} sample`));
+  assert.deepEqual(await stored(cluster, "gaps"), before);
+  assert.equal((await cluster.push([namedSeries("gaps", { cluster: "c" }, samples)])).status, 200);
+  assert.equal((await stored(cluster, "gaps")).length, before.length + samples.length);
+}
+
+for (const [where, had, backfill] of [
+  ["before the series' first sample", scrapes("b", 8, 12), scrapes("b", 1, 6)],
+  ["in a gap", [...scrapes("b", 0, 4), ...scrapes("b", 9, 12)], scrapes("b", 5, 7)],
+  [
+    "between two distant samples",
+    [...scrapes("b", 0, 0), ...scrapes("b", 14, 14)],
+    scrapes("b", 3, 9),
+  ],
+  [
+    "in a gap of a closed chunk",
+    [...scrapes("b", -100, -80), ...scrapes("b", -70, 40)],
+    scrapes("b", -78, -72),
+  ],
+] as const) {
+  for (const after of ["a failover", "a restart"]) {
+    test(`after ${after}, a backfill ${where} is refused, not discarded`, async () => {
+      await using cluster = await afterOutage();
+      if (after === "a restart") cluster.restartDistributor();
+      assert.equal((await cluster.push([sent("b", "gaps", had)])).status, 200);
+      await assertRefused(cluster, backfill);
+    });
+  }
+}
+
+// A two-hour range ends after scrape -44, and the next chunk is full with scrape 76.
+for (const [chunk, first, from, last] of [
+  ["a full chunk", -43, 20, 90],
+  ["a chunk that has just ended with its range", -60, -48, -43],
+] as const) {
+  test(`a replica that lags into ${chunk} is not refused`, async () => {
+    await using cluster = await afterOutage();
+    await cluster.clock.advance(20 * 60_000);
+    await cluster.push([sent("a", "long", scrapes("a", first, last))]);
+    await cluster.clock.advance(31_000);
+    const { status } = await cluster.push([sent("b", "long", scrapes("b", from, last + 2))]);
+    assert.equal(status, 200);
+    const read = await stored(cluster, "long");
+    assert.deepEqual(read.slice(0, last - first + 1), scrapes("a", first, last));
+    assert.deepEqual(read.slice(-2), scrapes("b", last + 1, last + 2));
+  });
+}
+
 test("an ingester without the capability gets a frame without the failover flag", async () => {
   await using cluster = await afterOutage(1);
   await cluster.push([sent("b", "ahead", scrapes("b", 9, 9))]);

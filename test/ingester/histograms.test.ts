@@ -146,6 +146,15 @@ test("after an HA failover the overlap is dropped, but not a gauge's fall or a l
   assert.deepEqual(await readMixed(fixture), meanings(expected));
 });
 
+test("after an HA failover a histogram in a gap is refused", async () => {
+  const fixture = await IngesterFixture.start();
+  const had = [15, 30, 45, 120, 135].map((seconds): MixedSample => [1000 * seconds, counts(1)]);
+  await pushMixed(fixture, { h: had });
+  const late = [37, 80].map((seconds): MixedSample => [1000 * seconds, counts(1)]);
+  assert.deepEqual(await pushMixed(fixture, { h: late }, true), ["sample-out-of-order 1"]);
+  assert.deepEqual(await readMixed(fixture), meanings({ h: had }));
+});
+
 test("the sum of a histogram is not reported as a last float sample, but with its message", async () => {
   const fixture = await IngesterFixture.start();
   const series = {

@@ -21,7 +21,7 @@ import * as S from "./series";
 import { openChunkBytes, sealOpenChunk } from "./xor-append";
 
 export const CLOSED_BYTES: usize = 32;
-const MAX_TIME: usize = 8;
+export const MAX_TIME: usize = 8;
 export const FILE: usize = 16;
 export const DATA_OFFSET: usize = 20;
 const DATA_LENGTH: usize = 24;

@@ -1,20 +1,28 @@
 /**
  * After an HA failover, the new replica may send times that the old one has covered already. The two scrape at different
- * moments, so their samples interleaved look like counter resets. Each series is judged by its own last sample, because the old
+ * moments, so their samples interleaved look like counter resets. Each series is judged by its own samples, because the old
  * replica may have sent some series further than others.
  */
+import { CHUNK_FLAGS, CLOSED_BYTES, MAX_TIME, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
 import { lastRecord, sampleCount } from "./histogram-chunk-state";
 import * as H from "./histogram-record";
-import { endsInHistogram, openHistograms } from "./open-histograms";
+import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
+import { lateCount, lateSamples, OOO_SAMPLE } from "./out-of-order";
 import * as S from "./series";
+import { findInOpenChunk, NEIGHBOURS } from "./xor-append";
 
 /** Replicas can read a counter in the opposite order of their timestamps only within the duration of a scrape. */
 const SKEW_MAX_MS: i64 = 10_000;
 /** For a series whose interval is not known. */
 const SKEW_DEFAULT_MS: i64 = 1000;
+/** Samples that are further apart have a gap between them, whatever the series' interval seems to be. */
+const SPACING_MAX_MS: i64 = 150_000;
+/** An ordinary lag. It often reaches into a closed chunk, whose samples are on disk and cannot be looked at here. */
+const LAG_MS: i64 = 300_000;
+const FULL_CHUNK_SAMPLES: i64 = 120;
 
-/** Whether the series has this time covered: it is not after the last sample, or just after it with a lower value or count. */
-export function isCovered(record: usize, time: i64, value: u64, histogram: usize): bool {
+/** Whether the sample cannot continue the series: it is not after the last one, or just after it with a lower value or count. */
+export function isBehind(record: usize, time: i64, value: u64, histogram: usize): bool {
   const last = load<i64>(record, S.LAST_TIME);
   if (last == i64.MIN_VALUE) return false;
   if (time <= last) return true;
@@ -22,7 +30,49 @@ export function isCovered(record: usize, time: i64, value: u64, histogram: usize
     histogram != 0
       ? hasLowerCount(openHistograms(record), histogram)
       : !endsInHistogram(record) && reinterpret<f64>(value) < load<f64>(record, S.LAST_VALUE);
-  return isLower && <u64>(time - last) < <u64>skewMs(record, last);
+  return isLower && <u64>(time - last) < <u64>skewMs(intervalMs(record));
+}
+
+/** Of a sample that is behind: whether the series has samples around its time. If not, dropping it would lose data. */
+export function isCovered(record: usize, time: i64): bool {
+  const last = load<i64>(record, S.LAST_TIME);
+  if (time >= last || hasLateSample(record, time)) return true;
+  const interval = intervalMs(record);
+  let before = i64.MIN_VALUE;
+  let after = last;
+  if (load<u32>(record, S.OPEN_CHUNK) != 0) after = load<i64>(record, S.OPEN_MIN_TIME);
+  if (time > after) {
+    if (endsInHistogram(record)) findOpenHistogram(record, time);
+    else findInOpenChunk(record, time, 0);
+    return isBetween(load<i64>(NEIGHBOURS), time, load<i64>(NEIGHBOURS, 8), interval);
+  }
+  for (let i: u32 = 0; i < load<u32>(record, S.CLOSED_COUNT); i++) {
+    const closed = <usize>load<u32>(record, S.CLOSED) + <usize>i * CLOSED_BYTES;
+    if (load<u8>(closed, CHUNK_FLAGS) & OUT_OF_ORDER_CHUNK) continue;
+    const from = load<i64>(closed);
+    const to = load<i64>(closed, MAX_TIME);
+    if (to < time) before = max<i64>(before, to);
+    else if (from >= time) after = min<i64>(after, from);
+    else return last - time <= LAG_MS || abs<i64>(to - from - (FULL_CHUNK_SAMPLES - 1) * interval) < interval;
+  }
+  return isBetween(before, time, after, interval);
+}
+
+/** `before` and `after` are consecutive samples; the first may be i64.MIN. */
+function isBetween(before: i64, time: i64, after: i64, interval: i64): bool {
+  const skew = <u64>skewMs(interval);
+  if (<u64>(after - time) <= skew || <u64>(time - before) <= skew) return true;
+  const spacing = interval == 0 ? SPACING_MAX_MS : min<i64>(SPACING_MAX_MS, interval + interval / 2);
+  // The series may have appeared between two scrapes of the old replica.
+  if (before == i64.MIN_VALUE) return <u64>(after - time) < <u64>min<i64>(interval, spacing);
+  return <u64>(after - before) <= <u64>spacing;
+}
+
+function hasLateSample(record: usize, time: i64): bool {
+  for (let i: u32 = 0; i < lateCount(record); i++) {
+    if (load<i64>(lateSamples(record) + <usize>i * OOO_SAMPLE) == time) return true;
+  }
+  return false;
 }
 
 function hasLowerCount(state: usize, histogram: usize): bool {
@@ -34,10 +84,15 @@ function countOf(histogram: usize): f64 {
   return H.isFloat(histogram) ? load<f64>(histogram, H.COUNT) : <f64>load<u64>(histogram, H.COUNT);
 }
 
-/** Half the mean interval of the open chunk, so that the next regular sample is never dropped. */
-function skewMs(record: usize, last: i64): i64 {
+/** The mean interval of the open chunk; 0 if it is not known. */
+function intervalMs(record: usize): i64 {
   const state = openHistograms(record);
   const samples = <i64>(state != 0 ? sampleCount(state) : <u32>load<u8>(record, S.OPEN_SAMPLES));
-  if (load<u32>(record, S.OPEN_CHUNK) == 0 || samples < 2) return SKEW_DEFAULT_MS;
-  return min<i64>(SKEW_MAX_MS, (last - load<i64>(record, S.OPEN_MIN_TIME)) / (samples - 1) / 2);
+  if (load<u32>(record, S.OPEN_CHUNK) == 0 || samples < 2) return 0;
+  return (load<i64>(record, S.LAST_TIME) - load<i64>(record, S.OPEN_MIN_TIME)) / (samples - 1);
+}
+
+/** Half the interval, so that the next regular sample is never dropped. */
+function skewMs(interval: i64): i64 {
+  return interval == 0 ? SKEW_DEFAULT_MS : min<i64>(SKEW_MAX_MS, interval / 2);
 }

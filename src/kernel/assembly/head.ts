@@ -27,7 +27,7 @@
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./buffer";
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength, markFiles, minClosedTime } from "./closed-chunks";
-import { isCovered } from "./failover";
+import { isBehind, isCovered } from "./failover";
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./head-histograms";
 import { createFromLabels, labelsAreWhole } from "./head-series";
 import { fingerprint, STALE_SUM, SUM } from "./histogram-record";
@@ -294,10 +294,7 @@ function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32, histogra
 // @ts-ignore: decorator
 @inline
 function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool {
-  if (isFailover && isCovered(record, time, value, 0)) {
-    count(4, 1);
-    return false;
-  }
+  if (isFailover && isBehind(record, time, value, 0)) return leaveOut(record, seriesIndex, time, 0);
   const last = load<i64>(record, S.LAST_TIME);
   if (time > last && time >= inOrderFloor) {
     appendInOrder(record, time, value);
@@ -306,6 +303,13 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool
     return true;
   }
   return appendLate(record, seriesIndex, time, value, 0);
+}
+
+/** A gap is not filled after a failover: other ingesters may have the old replica's samples there. */
+function leaveOut(record: usize, seriesIndex: u32, time: i64, histograms: u32): bool {
+  if (isCovered(record, time)) count(4, 1);
+  else refuse(REASON_OUT_OF_ORDER, seriesIndex, time, 1, histograms);
+  return false;
 }
 
 /** False if the sample is a float. */
@@ -318,10 +322,7 @@ function takeMessage(messages: usize, offset: usize): bool {
 }
 
 function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: usize): bool {
-  if (isFailover && isCovered(record, time, 0, histogram)) {
-    count(4, 1);
-    return false;
-  }
+  if (isFailover && isBehind(record, time, 0, histogram)) return leaveOut(record, seriesIndex, time, 1);
   if (time <= load<i64>(record, S.LAST_TIME) || time < inOrderFloor) {
     return appendLate(record, seriesIndex, time, load<u64>(histogram, SUM), histogram);
   }

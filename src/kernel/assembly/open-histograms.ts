@@ -12,7 +12,7 @@ import { chunkAddress, chunkLength, releaseChunk, SLACK_BYTES } from "./histogra
 import * as H from "./histogram-record";
 import { allocArea, releaseArea } from "./memory";
 import * as S from "./series";
-import { releaseOpenChunk } from "./xor-append";
+import { NEIGHBOURS, releaseOpenChunk } from "./xor-append";
 
 let iterator: usize = 0;
 
@@ -64,6 +64,7 @@ export function findOpenHistogram(record: usize, time: i64): usize {
   if (iterator == 0) iterator = newHistogramIterator();
   openHistogramChunk(iterator, H.encodingOf(C.lastRecord(state)), chunkAddress(state), chunkLength(state));
   while (nextHistogram(iterator) > 0) {
+    store<i64>(NEIGHBOURS + (histogramTime(iterator) < time ? 0 : 8), histogramTime(iterator));
     if (histogramTime(iterator) >= time) return histogramTime(iterator) == time ? histogramRecord(iterator) : 0;
   }
   return 0;
