@@ -10,7 +10,17 @@ const PIECE_BYTES = 256 * 1024;
  */
 export function bodyOf(parts: readonly Uint8Array[]): Buffer | Readable {
   if (lengthOf(parts) <= PIECE_BYTES) return Buffer.concat(parts);
-  return Readable.from(pieces(parts), { objectMode: false, highWaterMark: PIECE_BYTES });
+  return streamOf([...pieces(parts)].reverse());
+}
+
+/** Lets go of each piece as it is read: a response's stream survives until a major GC. */
+function streamOf(lastFirst: Buffer[]): Readable {
+  return new Readable({
+    highWaterMark: PIECE_BYTES,
+    read() {
+      this.push(lastFirst.pop() ?? null);
+    },
+  });
 }
 
 export function lengthOf(parts: readonly Uint8Array[]): number {

@@ -277,7 +277,7 @@ export class HttpServer {
     app.addContentTypeParser("application/x-protobuf", parse);
     app.addHook("onRoute", (route) => this.#onRoute(route));
     app.addHook("onRequest", (request, reply, done) => {
-      this.#onRequest(request, reply);
+      this.#onRequest(request, reply, noteGarbage);
       if (this.#guard === undefined) done();
       else this.#guard.admit(request, reply, done);
     });
@@ -330,7 +330,11 @@ export class HttpServer {
     return found ?? this.#metrics.forRoute(method, UNMATCHED_ROUTE);
   }
 
-  #onRequest(request: FastifyRequest, reply: FastifyReply): void {
+  #onRequest(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    noteGarbage: HttpServerDependencies["noteGarbage"],
+  ): void {
     const metrics = this.#metricsOf(request);
     const response = reply.raw;
     const startMs = this.#clock.monotonicMs();
@@ -350,6 +354,7 @@ export class HttpServer {
       metrics.durationFor(status).observe(durationMs / 1000);
       metrics.requestBytes.observe(requestBytes);
       metrics.responseBytes.observe(responseBytes);
+      noteGarbage?.(responseBytes);
       this.#requestLog.write(request, { status, durationMs, requestBytes, responseBytes });
       const answered = { route: metrics.route, access: request.routeOptions.config.access, status };
       for (const listener of this.#answerListeners) listener(request, answered);

@@ -34,8 +34,8 @@ export function collectGarbage(flavor: "regular" | "last-resort"): void {
 }
 
 /**
- * V8 starts a major collection after every 64 MB of new buffers, and a minor one only when the JavaScript heap asks for it. Request bodies
- * die young, so a minor collection in time saves the major ones. The result is called with the size of each body.
+ * V8 starts a major collection after every 64 MB of new buffers, and a minor one only when the JavaScript heap asks for it. Bodies of requests
+ * and responses die young, so a minor collection in time saves the major ones. The result is called with the size of each body.
  */
 export function youngGarbageCollector(): (bytes: number) => void {
   let sinceBytes = 0;

@@ -4,7 +4,17 @@
  * imports this one, and this one imports the rest.
  */
 import { workerData } from "node:worker_threads";
+import { move, transferableSymbol, valueSymbol } from "piscina";
 
-const { default: run } = (await import(workerData as string)) as { default: unknown };
+const { default: run } = (await import(workerData as string)) as {
+  default: (job: unknown) => unknown;
+};
 
-export default run;
+/** The result travels in a box, which the pool empties (worker-pool.ts). */
+export default async function runBoxed(job: unknown): Promise<unknown> {
+  const result = await run(job);
+  if (typeof result !== "object" || result === null || !(valueSymbol in result)) return { result };
+  const moved = result as Record<symbol, unknown>;
+  const box = { result: moved[valueSymbol] };
+  return move({ [transferableSymbol]: moved[transferableSymbol] as object, [valueSymbol]: box });
+}

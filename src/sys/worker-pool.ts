@@ -134,7 +134,12 @@ class PiscinaPool implements WorkerPool {
   ): Promise<unknown> {
     try {
       if (this.#closed) throw new OpError("stopping", "the query workers are shutting down");
-      return await this.#pool.run(job, { transferList: [...transfer], signal });
+      const options = { transferList: [...transfer], signal };
+      const box = (await this.#pool.run(job, options)) as { result: unknown };
+      const { result } = box;
+      // Piscina's tasks, with their results, survive until a major GC. Large results would bring one on every second.
+      box.result = undefined;
+      return result;
     } catch (error) {
       throw explained(error);
     } finally {
