@@ -22,7 +22,9 @@ import {
   putF64,
   putU32,
   putU8,
+  reserve,
   resetBuffer,
+  setBufferLength,
 } from "./buffer";
 import { CLOSED_BYTES, closedLength, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
 import { lastRecord, lastTime } from "./histogram-chunk-state";
@@ -233,7 +235,7 @@ function putNewest(record: usize, minTime: i64, maxTime: i64): bool {
 
 function putChunks(record: usize, minTime: i64, maxTime: i64): void {
   const first = chunks;
-  putClosed(record, minTime, maxTime, 0);
+  const hasOutOfOrder = putClosed(record, minTime, maxTime, 0);
   if (
     load<u32>(record, S.OPEN_CHUNK) != 0 &&
     load<i64>(record, S.OPEN_MIN_TIME) <= maxTime &&
@@ -245,7 +247,7 @@ function putChunks(record: usize, minTime: i64, maxTime: i64): void {
   }
   const inOrder = chunks;
   // In-order chunks before late ones: the sort below is stable, so they win where both begin at the same time.
-  putClosed(record, minTime, maxTime, 1);
+  if (hasOutOfOrder) putClosed(record, minTime, maxTime, 1);
   const late = lateCount(record);
   if (late != 0) {
     const samples = lateSamples(record);
@@ -271,35 +273,65 @@ function putLateHistograms(samples: usize, count: u32): void {
   }
 }
 
-function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): void {
-  const closed = <usize>load<u32>(record, S.CLOSED_COUNT);
-  const at = <usize>load<u32>(record, S.CLOSED);
-  for (let i: usize = 0; i < closed; i++) {
-    const chunk = at + i * CLOSED_BYTES;
-    const start = load<i64>(chunk);
-    const end = load<i64>(chunk, 8);
-    if (start > maxTime || end < minTime || <u32>(load<u8>(chunk, 26) & OUT_OF_ORDER_CHUNK) != flags) continue;
+/** Puts the closed chunks in the time range whose out-of-order flag is `flags`. Returns whether it has passed over others. */
+function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): bool {
+  let from = <usize>load<u32>(record, S.CLOSED);
+  let to = from + <usize>load<u32>(record, S.CLOSED_COUNT) * CLOSED_BYTES;
+  while (from < to && isOutside(from, minTime, maxTime)) from += CLOSED_BYTES;
+  while (from < to && isOutside(to - CLOSED_BYTES, minTime, maxTime)) to -= CLOSED_BYTES;
+  if (from == to) return false;
+  const most = (to - from) / CLOSED_BYTES;
+  const starts = reserve(column(5), most << 3);
+  const ends = reserve(column(6), most << 3);
+  const encodings = reserve(column(7), most);
+  const files = reserve(column(8), most << 2);
+  const offsets = reserve(column(9), most << 2);
+  const lengths = reserve(column(10), most << 2);
+  let hasOthers = false;
+  let count: usize = 0;
+  let total: u64 = 0;
+  for (let chunk = from; chunk < to; chunk += CLOSED_BYTES) {
+    if (isOutside(chunk, minTime, maxTime)) continue;
+    if (<u32>(load<u8>(chunk, 26) & OUT_OF_ORDER_CHUNK) != flags) {
+      hasOthers = true;
+      continue;
+    }
     const length = closedLength(chunk);
-    putChunk(start, end, load<u8>(chunk, 27), load<u32>(chunk, 16), load<u32>(chunk, 20), length);
+    store<f64>(starts + (count << 3), <f64>load<i64>(chunk));
+    store<f64>(ends + (count << 3), <f64>load<i64>(chunk, 8));
+    store<u8>(encodings + count, load<u8>(chunk, 27));
+    store<u32>(files + (count << 2), load<u32>(chunk, 16));
+    store<u32>(offsets + (count << 2), load<u32>(chunk, 20));
+    store<u32>(lengths + (count << 2), length);
+    total += length;
+    count++;
   }
+  chunks += <u32>count;
+  bytes += total;
+  setBufferLength(column(5), <usize>chunks << 3);
+  setBufferLength(column(6), <usize>chunks << 3);
+  setBufferLength(column(7), chunks);
+  for (let i: usize = 8; i <= 10; i++) setBufferLength(column(i), <usize>chunks << 2);
+  return hasOthers;
+}
+
+// @ts-ignore: decorator
+@inline
+function isOutside(closed: usize, minTime: i64, maxTime: i64): bool {
+  return load<i64>(closed) > maxTime || load<i64>(closed, 8) < minTime;
 }
 
 function putHere(start: i64, end: i64, encoding: u32, source: usize, length: usize): void {
-  const data = column(11);
-  putChunk(start, end, encoding, 0, dataBytes, <u32>length);
-  dataBytes += <u32>length;
-  putBytes(data, source, length);
-}
-
-function putChunk(start: i64, end: i64, encoding: u32, file: u32, offset: u32, length: u32): void {
   inline.always(putF64(column(5), <f64>start));
   inline.always(putF64(column(6), <f64>end));
   inline.always(putU8(column(7), encoding));
-  inline.always(putU32(column(8), file));
-  inline.always(putU32(column(9), offset));
-  inline.always(putU32(column(10), length));
+  inline.always(putU32(column(8), 0));
+  inline.always(putU32(column(9), dataBytes));
+  inline.always(putU32(column(10), <u32>length));
+  putBytes(column(11), source, length);
   chunks++;
   bytes += length;
+  dataBytes += <u32>length;
 }
 
 /** Stable insertion sort of the chunks from `first` on by their min time; lists are short and nearly sorted. */

@@ -7,6 +7,9 @@ import { copyText } from "../../base/text-column.ts";
 import { finish, inSteps, type Share, type Work } from "../../base/work.ts";
 import { type PlannedRead, ReadPlan } from "./read-plan.ts";
 
+/** In place of a file number, which begin at 1: the range lies in the tail, which the caller fills. */
+export const IN_TAIL = 0;
+
 /** Ranges of bytes as parallel arrays: range i is `lengths[i]` bytes of file `files[i]` at `offsets[i]`. */
 export interface ByteRanges {
   readonly files: Uint32Array;
@@ -32,8 +35,8 @@ export interface RangeSource {
   path(file: number): string;
 }
 
-/** Reads under way at a time in one call: as many as libuv has threads. */
-const PARALLEL_READS = 4;
+/** Reads under way at a time in one call. WAL writes need one of libuv's four threads too. */
+const PARALLEL_READS = 2;
 const STEP_RANGES = 16_384;
 
 interface FilePlan {
@@ -132,7 +135,8 @@ class RangeReading {
       const file = files[index] as number;
       const offset = offsets[index] as number;
       const length = lengths[index] as number;
-      if (filePlan?.file !== file) filePlan = this.#planOf(file);
+      if (file === IN_TAIL) continue;
+      if (filePlan === undefined || filePlan.file !== file) filePlan = this.#planOf(file);
       if (offset >= filePlan.writtenBytes) {
         this.#pendingBytes += length;
         continue;
@@ -179,12 +183,17 @@ class RangeReading {
   ): void {
     const { files, offsets, lengths } = this.#ranges;
     const used = placed.usedBytes;
+    const tailAt = this.#data.length - this.#tailBytes;
     let filePlan: FilePlan | undefined;
     for (let index = from; index < to; index++) {
       const file = files[index] as number;
       const offset = offsets[index] as number;
       const length = lengths[index] as number;
-      if (filePlan?.file !== file) filePlan = this.#planOf(file);
+      if (file === IN_TAIL) {
+        this.#starts[index] = tailAt + offset;
+        continue;
+      }
+      if (filePlan === undefined || filePlan.file !== file) filePlan = this.#planOf(file);
       if (offset >= filePlan.writtenBytes) {
         const at = placed.pendingBytes;
         if (filePlan.pending === undefined)

@@ -1,16 +1,18 @@
 import { OpError } from "../../base/errors.ts";
-import { copyBytes, finish, inSteps, perform, type Share, type Work } from "../../base/work.ts";
+import { freeBytes } from "../../base/free-bytes.ts";
+import { copyBytes, finish, perform, type Share, type Work } from "../../base/work.ts";
 import type { CollectedSeries } from "../../kernel/host/collected-series.ts";
 import type { CollectFailure, HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import type { SelectRequest } from "../../storage/queryable.ts";
-import type { ByteRanges, HeadChunkFiles, RangeBytes } from "../head-chunks/head-chunk-files.ts";
+import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
+import { IN_TAIL } from "../head-chunks/range-reader.ts";
 import { selectRefs } from "./select-refs.ts";
 
 type Request = Omit<SelectRequest, "matchers">;
 
-const STEP_CHUNKS = 32_768;
+const STEP_CHUNKS = 131_072;
 
 /** The matching series of a head with their chunks, from the kernel and the head-chunk files. */
 export async function selectChunks(
@@ -37,9 +39,7 @@ export async function chunksOfRefs(
 
 interface Found {
   readonly series: CollectedSeries;
-  /** Indices of the chunks that lie in files, and where. */
-  readonly closed: Uint32Array;
-  readonly ranges: ByteRanges;
+  readonly hasClosedChunks: boolean;
 }
 
 function* collectMatching(
@@ -65,51 +65,30 @@ function* collect(
     ...request.limits,
   });
   if (typeof series === "string") throw limitError(series, request.limits);
-  const { chunkFiles, chunkByteOffsets, chunkByteLengths } = series;
-  let count = 0;
-  yield* inSteps(chunkFiles.length, 4 * STEP_CHUNKS, (from, to) => {
-    for (let chunk = from; chunk < to; chunk++) if (chunkFiles[chunk] !== 0) count++;
-  });
-  const column = (): Uint32Array => new Uint32Array(count);
-  const [closed, files, offsets, lengths] = [column(), column(), column(), column()];
-  let at = 0;
-  yield* inSteps(count > 0 ? chunkFiles.length : 0, STEP_CHUNKS, (from, to) => {
-    for (let chunk = from; chunk < to; chunk++) {
-      if (chunkFiles[chunk] === 0) continue;
-      closed[at] = chunk;
-      files[at] = chunkFiles[chunk] as number;
-      offsets[at] = chunkByteOffsets[chunk] as number;
-      lengths[at++] = chunkByteLengths[chunk] as number;
-    }
-  });
-  return { series, closed, ranges: { files, offsets, lengths } };
+  return { series, hasClosedChunks: yield* hasClosed(series.chunkFiles) };
+}
+
+function* hasClosed(chunkFiles: Uint32Array): Work<boolean> {
+  for (let chunk = 0; chunk < chunkFiles.length; chunk++) {
+    if (chunkFiles[chunk] !== IN_TAIL) return true;
+    if ((chunk + 1) % STEP_CHUNKS === 0) yield;
+  }
+  return false;
 }
 
 /** Reads the closed chunks from their files, in front of the bytes that the kernel gave. */
 async function withClosedChunks(
   files: HeadChunkFiles,
-  found: Found,
+  { series: { chunkFiles, ...set }, hasClosedChunks }: Found,
   share: Share | undefined,
 ): Promise<EncodedSeriesSet> {
-  const { chunkFiles: _, ...set } = found.series;
-  if (found.closed.length === 0) return set;
-  const read = await files.readRanges(found.ranges, set.data.length, share);
-  await perform(placeChunks(found, read), share);
-  return { ...set, data: read.data };
-}
-
-function* placeChunks({ series, closed }: Found, { data, starts }: RangeBytes): Work<void> {
-  const { chunkFiles, chunkByteOffsets: offsets } = series;
-  const openAt = data.length - series.data.length;
-  yield* copyBytes(series.data, data, openAt);
-  yield* inSteps(chunkFiles.length, STEP_CHUNKS, (from, to) => {
-    for (let chunk = from; chunk < to; chunk++) {
-      if (chunkFiles[chunk] === 0) offsets[chunk] = (offsets[chunk] as number) + openAt;
-    }
-  });
-  yield* inSteps(closed.length, STEP_CHUNKS, (from, to) => {
-    for (let i = from; i < to; i++) offsets[closed[i] as number] = starts[i] as number;
-  });
+  if (!hasClosedChunks) return set;
+  const { chunkByteOffsets: offsets, chunkByteLengths: lengths, data: tail } = set;
+  const ranges = { files: chunkFiles, offsets, lengths };
+  const { data, starts } = await files.readRanges(ranges, tail.length, share);
+  await perform(copyBytes(tail, data, data.length - tail.length), share);
+  freeBytes([chunkFiles, offsets, tail]);
+  return { ...set, chunkByteOffsets: starts, data };
 }
 
 export function limitError(failure: CollectFailure, limits: SelectRequest["limits"]): OpError {
