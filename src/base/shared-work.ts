@@ -1,5 +1,8 @@
 import { untilAborted } from "./until-aborted.ts";
 
+/** Without a reason, `abort` would make an exception with a stack for every request. */
+const UNWANTED = new DOMException("This operation was aborted", "AbortError");
+
 interface Shared<Result> {
   readonly result: Promise<Result>;
   readonly controller: AbortController;
@@ -28,7 +31,7 @@ export class SharedWork<Result> {
       shared.waiting--;
       if (shared.waiting === 0) {
         this.#forget(key, shared);
-        shared.controller.abort(signal.reason);
+        shared.controller.abort(signal.aborted ? signal.reason : UNWANTED);
       }
     }
   }

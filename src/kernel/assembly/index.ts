@@ -72,6 +72,7 @@ export { purgeSlice } from "./label-index";
 export { closeIdleSlice, closingSliceEnd, collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
 export { beginCollect, collect, collectLabels, columnAddress, columnLength, collectKeys, endCollect } from "./head-collect";
 export { describePairs, listPairs } from "./head-index";
+export { sortValues, valuesAt } from "./sorted-values";
 export { exportPairs, exportSeries, replayEntries } from "./head-entries";
 export {
   knownSeriesCount,

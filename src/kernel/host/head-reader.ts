@@ -1,5 +1,5 @@
 import { OpError } from "../../base/errors.ts";
-import { copyText, type TextColumn } from "../../base/text-column.ts";
+import { copyText, stringsOf, type TextColumn } from "../../base/text-column.ts";
 import { finish, inSteps, type Work } from "../../base/work.ts";
 import { type CollectedPiece, type CollectedSeries, joinPieces } from "./collected-series.ts";
 import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
@@ -59,6 +59,8 @@ export interface ReaderExports {
   listPairs(nameId: number, after: number, count: number, out: number): number;
   describePairs(ids: number, count: number, out: number): void;
   pairEnd(): number;
+  sortValues(area: number, count: number): void;
+  valuesAt(count: number): number;
   collect(
     refs: number,
     count: number,
@@ -215,6 +217,23 @@ export class HeadReader {
       yield ids;
       if (count < size) return;
     }
+  }
+
+  /** Ids of all pairs of a name, if there are at most `countMax`. */
+  fewPairs(nameId: number, countMax: number): Uint32Array | undefined {
+    const at = this.#memory.input(4 * (countMax + 1));
+    const count = this.#kernel.listPairs(nameId, -1, countMax + 1, at);
+    return count > countMax ? undefined : this.#memory.words(at, count).slice();
+  }
+
+  /** In byte order. The pairs have one name and some series each; `sizeBytes` is that of all their values. */
+  sortedValues(ids: Uint32Array, sizeBytes: number): string[] {
+    const valuesAt = this.#kernel.valuesAt(ids.length);
+    const at = this.#memory.input(valuesAt + sizeBytes);
+    this.#memory.words(at, ids.length).set(ids);
+    this.#kernel.sortValues(at, ids.length);
+    const bytes = this.#memory.slice(at + valuesAt, sizeBytes);
+    return stringsOf({ bytes, offsets: this.#memory.words(at, ids.length + 1) }, 0, ids.length);
   }
 
   pairs(ids: Uint32Array): PairBatch {

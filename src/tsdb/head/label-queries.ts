@@ -1,3 +1,4 @@
+import { STRING_BYTES } from "../../base/text-column.ts";
 import type { Work } from "../../base/work.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { PairBatch } from "../../kernel/host/pair-batch.ts";
@@ -25,6 +26,9 @@ interface Selection {
 
 const STEP_NAMES = 256;
 const STEP_SERIES = 1024;
+/** Up to here, the kernel sorts the values of a label in one step. */
+const FEW_VALUES = 2048;
+const FEW_VALUES_BYTES = 128 * 1024;
 /** Longer postings are searched instead of read. */
 const SHORT_POSTINGS = 16;
 
@@ -72,6 +76,11 @@ export function* labelValues(
   const selection = yield* selectionOf(reader, sets);
   const nameId = reader.tryNameId(name);
   if (nameId === undefined) return [];
+  const few = fewValues(reader, nameId, selection);
+  if (few !== undefined) {
+    yield few.length * STRING_BYTES;
+    return limit > 0 ? few.slice(0, limit) : few;
+  }
   const values = new FirstTexts(limit);
   for (const all of reader.pairBatches(nameId)) {
     const pairs = reader.pairs(all);
@@ -81,6 +90,27 @@ export function* labelValues(
     yield;
   }
   return yield* values.strings();
+}
+
+/** Undefined: too many for one step. */
+function fewValues(
+  reader: HeadReader,
+  nameId: number,
+  selection: Selection | undefined,
+): string[] | undefined {
+  const ids = reader.fewPairs(nameId, FEW_VALUES);
+  if (ids === undefined) return undefined;
+  const pairs = reader.pairs(ids);
+  const used = new Uint32Array(ids.length);
+  let count = 0;
+  let sizeBytes = 0;
+  for (let index = 0; index < ids.length; index++) {
+    if (!isUsed(pairs, index, selection)) continue;
+    used[count++] = ids[index] as number;
+    sizeBytes += pairs.valueBytes(index);
+  }
+  if (sizeBytes > FEW_VALUES_BYTES) return undefined;
+  return reader.sortedValues(used.subarray(0, count), sizeBytes);
 }
 
 /** The series selected that have samples in the range, without chunks. Throws OpError "max-series-per-query". */

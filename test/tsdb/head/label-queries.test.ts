@@ -56,6 +56,24 @@ describe("label queries of a head", () => {
     );
   });
 
+  it("sort values alike, whether they take one step or several", () => {
+    const text = fc.string({
+      unit: fc.constantFrom("a", "b", "\0", "ü", "prefix-8"),
+      minLength: 1,
+    });
+    const many = (count: number, padding = ""): string[] =>
+      Array.from({ length: count }, (_, i) => `${padding}${(i * 7919) % 10_007}`);
+    const examples: [string[]][] = [[many(2048)], [many(2049)], [many(2000, "x".repeat(100))]];
+    fc.assert(
+      fc.property(fc.uniqueArray(text, { maxLength: 70, size: "max" }), (values) => {
+        const list = values.map((value) => ({ labels: [{ name: "pod", value }], timeMs: 1000 }));
+        const found = finish(labelValues(headOf(list).reader, "pod", [], { limit: 0 }));
+        assert.deepEqual(found, sorted(values, 0));
+      }),
+      { numRuns: 100, examples },
+    );
+  });
+
   it("give the label sets of the series in the time range", () => {
     const range = fc.record({
       minTimeMs: fc.integer({ min: 995, max: 1025 }),
