@@ -28,5 +28,5 @@ export function requestResources(
     bodies: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
   };
   budgetMetrics(registry, budgets);
-  return { turns: new Turns(clock, budgets.queries, budgets.peers), bodyBudget: budgets.bodies };
+  return { turns: new Turns(clock, budgets), bodyBudget: budgets.bodies };
 }

@@ -113,12 +113,14 @@ export class MemoryBudget {
         return Promise.reject(exhausted());
       this.#waiting.set(holder.tenant, queue.add(holder));
     }
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    holder.waits.push({ bytes, resolve, reject });
+    this.#admit();
+    // It has become the leader.
+    if (holder.waits.length === 0 && holder.failure === undefined) return undefined;
     const abort = (): void => this.#fail(holder, () => signal?.reason as Error);
     signal?.addEventListener("abort", abort, { once: true });
-    return new Promise<void>((resolve, reject) => {
-      holder.waits.push({ bytes, resolve, reject });
-      this.#admit();
-    }).finally(() => signal?.removeEventListener("abort", abort));
+    return promise.finally(() => signal?.removeEventListener("abort", abort));
   }
 
   #fits(holder: Holder, bytes: number): boolean {

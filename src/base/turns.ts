@@ -22,10 +22,21 @@ interface Job {
   readonly reject: (error: unknown) => void;
 }
 
+/**
+ * A request may hold memory of one part while it waits for work that needs a later part, never the same or an earlier one.
+ * So no two requests wait for each other, also across processes.
+ */
+export interface BudgetParts {
+  /** Results of splits, until the query frontend has joined and cached them. */
+  readonly splits?: MemoryBudget | undefined;
+  readonly queries?: MemoryBudget | undefined;
+  /** Reads that other processes ask for. */
+  readonly peers?: MemoryBudget | undefined;
+}
+
 export class Turns {
   readonly #clock: Clock;
-  readonly #budget: MemoryBudget | undefined;
-  readonly #peerBudget: MemoryBudget | undefined;
+  readonly #budgets: BudgetParts;
   /** In this iteration of the event loop. */
   #usedMs = 0;
   readonly #usedMsByTenant = new Map<string, number>();
@@ -33,13 +44,8 @@ export class Turns {
   readonly #waiting = new Map<string, Job[]>();
   #isScheduled = false;
 
-  /**
-   * `peerBudget` is for reads that other processes ask for. A query holds memory while it waits for those, so with one budget two
-   * processes that query each other could wait for ever.
-   */
-  constructor(clock: Clock, budget?: MemoryBudget, peerBudget = budget) {
-    this.#budget = budget;
-    this.#peerBudget = peerBudget;
+  constructor(clock: Clock, budgets: BudgetParts = {}) {
+    this.#budgets = budgets;
     this.#clock = clock;
   }
 
@@ -61,7 +67,7 @@ export class Turns {
     read: (request: Request) => Promise<Result>,
   ): Promise<Result> {
     if (request.share !== undefined) return read(request);
-    return this.#using(this.#peerBudget, tenant, request.signal, (share) =>
+    return this.#using("peers", tenant, request.signal, (share) =>
       read({ ...request, share }),
     );
   }
@@ -72,16 +78,16 @@ export class Turns {
     signal: AbortSignal | undefined,
     read: (share: Share) => Promise<Result>,
   ): Promise<Result> {
-    return this.#using(this.#budget, tenant, signal, read);
+    return this.#using("queries", tenant, signal, read);
   }
 
   async #using<Result>(
-    budget: MemoryBudget | undefined,
+    part: keyof BudgetParts,
     tenant: string,
     signal: AbortSignal | undefined,
     read: (share: Share) => Promise<Result>,
   ): Promise<Result> {
-    const memory = budget?.open(tenant, signal);
+    const memory = this.open(part, tenant, signal);
     try {
       return await read(this.shareOf(tenant, signal, memory));
     } finally {
@@ -89,9 +95,14 @@ export class Turns {
     }
   }
 
+  /** The caller closes it. Undefined: memory is not counted. */
+  open(part: keyof BudgetParts, tenant: string, signal?: AbortSignal): MemoryAccount | undefined {
+    return this.#budgets[part]?.open(tenant, signal);
+  }
+
   /** Counts a response that is being sent against the budget, until the result is called. */
-  hold(tenant: string, bytes: number, to: "client" | "peer" = "client"): () => void {
-    const memory = (to === "peer" ? this.#peerBudget : this.#budget)?.open(tenant);
+  hold(tenant: string, bytes: number, part: keyof BudgetParts = "queries"): () => void {
+    const memory = this.open(part, tenant);
     memory?.charge(bytes);
     return () => memory?.close();
   }

@@ -14,7 +14,7 @@ import {
 } from "../query/planning.ts";
 import type { QueryRequest } from "../query/service.ts";
 import type { QueryWindow } from "../query/window.ts";
-import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+import { type EncodedSeriesSet, transferList } from "../storage/encoded-series.ts";
 
 /** Widens a selector for deduplication, which needs all labels and a time margin. */
 export function withReplicas({
@@ -51,6 +51,10 @@ export function jobFor(
     limits: { ...evaluateLimits(limits, options), stop: newStopFlag() },
     sets,
   };
+}
+
+export function queryJobBuffers({ sets }: QueryJob): ArrayBuffer[] {
+  return sets.flatMap((set) => transferList(set));
 }
 
 /** Throws the worker's failure, if any. Undefined: the query needs finer data. */

@@ -47,7 +47,7 @@ import type {
   Queryable,
   SourceRead,
 } from "../storage/queryable.ts";
-import { jobFor, unwrapResult, withReplicas } from "./evaluation.ts";
+import { jobFor, queryJobBuffers, unwrapResult, withReplicas } from "./evaluation.ts";
 import type { QuerierMetrics } from "./metrics.ts";
 import type { QueryThreads } from "./query-threads.ts";
 import { type SeriesJob, seriesJobBytes } from "./series-job.ts";
@@ -111,7 +111,7 @@ export class Querier implements QueryService {
       const { sets, lacksRaw } = await this.#fetch(tenant, planned, { deadline, share }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
-      return await this.#evaluate(tenant, { ...planned, options }, sets, deadline, stats);
+      return await this.#evaluate(tenant, { ...planned, options }, sets, { deadline, share }, stats);
     });
     if (result !== undefined) return result;
     assert(bounded.length > 0, "only checked reads ask for finer data");
@@ -209,16 +209,15 @@ export class Querier implements QueryService {
     tenant: string,
     { request, window, limits, options }: PlannedQuery,
     sets: readonly EncodedSeriesSet[],
-    deadline: QueryDeadline,
+    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
   ): Promise<QueryResult | undefined> {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = jobFor(request, window, sets, limits, options);
-    const transfer = sets.flatMap((set) => transferList(set));
-    const { stop } = job.limits;
+    const within = { share, signal: deadline.signal, stop: job.limits.stop };
     try {
-      const run = threads.run(tenant, job, transfer, deadline.signal, stop);
+      const run = threads.runWithin(tenant, job, { ...within, transferOf: queryJobBuffers });
       const result = unwrapResult((await run) as WorkerResult);
       if (result === undefined) return undefined;
       stats.peakSamples = result.stats.peakSamples;

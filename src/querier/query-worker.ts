@@ -4,7 +4,7 @@ import { move, transferableSymbol, valueSymbol } from "piscina";
 import { freeBytes } from "../base/free-bytes.ts";
 import runQuery, { type QueryJob } from "../promql/engine/worker.ts";
 import { xxhashLoaded } from "../promql/engine/xxhash64.ts";
-import { transferList } from "../storage/encoded-series.ts";
+import { type EncodedSeriesSet, transferList } from "../storage/encoded-series.ts";
 import { collectLargeGarbage } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { threadCpuMs } from "../sys/thread-cpu.ts";
@@ -12,12 +12,13 @@ import { checkHeap } from "../sys/thread-heap.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
 import { type ReadJob, runReadJob } from "./remote-read/read-job.ts";
 import { runSeriesJob, type SeriesJob } from "./series-job.ts";
+import { type MemoryLine, type ReturnedJob, ThreadMemory } from "./thread-memory.ts";
 
 // Pushes take priority over queries.
 moveThreadToBackground();
 saveCompiledModules();
 
-type Job = QueryJob | ReadJob | SeriesJob;
+type Job = (QueryJob | ReadJob | SeriesJob) & { readonly memory?: MemoryLine };
 
 export default async function run(job: Job): Promise<unknown> {
   await xxhashLoaded;
@@ -27,23 +28,39 @@ export default async function run(job: Job): Promise<unknown> {
 }
 
 function runJob(job: Job): unknown {
+  const memory = new ThreadMemory(job.memory);
+  const { result, bytes } = resultOf(job, memory.reserve);
+  const buffers = setsOf(job).flatMap((set) => transferList(set));
+  if (memory.isRefused) return moved({ returned: job } satisfies ReturnedJob, buffers);
+  freeBytes(buffers.map((buffer) => new Uint8Array(buffer)));
+  return bytes === undefined ? result : moved(result, [bytes.buffer]);
+}
+
+/** `bytes`: the part of the result that is moved. */
+function resultOf(
+  job: Job,
+  reserve: (totalBytes: number) => void,
+): { readonly result: object; readonly bytes?: Uint8Array } {
   if ("kind" in job) {
     if (job.kind === "series") {
       const json = runSeriesJob(job);
-      freeBytes(transferList(job.set).map((buffer) => new Uint8Array(buffer)));
-      return moved(json, json);
+      return { result: json, bytes: json };
     }
-    const result = runReadJob(job);
-    return result.ok ? moved(result, result.bytes) : result;
+    const result = runReadJob(job, reserve);
+    return result.ok ? { result, bytes: result.bytes } : { result };
   }
   const startedMs = threadCpuMs();
-  const result = runQuery({ ...job, limits: { ...job.limits, checkHeap } });
-  freeBytes(job.sets.flatMap((set) => transferList(set)).map((buffer) => new Uint8Array(buffer)));
-  if (!result.ok) return result;
+  const result = runQuery({ ...job, limits: { ...job.limits, checkHeap, reserve } });
+  if (!result.ok) return { result };
   const stats = { ...result.stats, cpuMs: threadCpuMs() - startedMs };
-  return moved({ ...result, stats }, result.json);
+  return { result: { ...result, stats }, bytes: result.json };
 }
 
-function moved(result: object, { buffer }: Uint8Array): unknown {
-  return move({ [transferableSymbol]: [buffer], [valueSymbol]: result });
+function setsOf(job: Job): readonly EncodedSeriesSet[] {
+  if (!("kind" in job)) return job.sets;
+  return job.kind === "series" ? [job.set] : job.parts.map(({ set }) => set);
+}
+
+function moved(result: object, buffers: readonly ArrayBufferLike[]): unknown {
+  return move({ [transferableSymbol]: buffers, [valueSymbol]: result });
 }

@@ -9,7 +9,7 @@ const MIB = 2 ** 20;
 
 function setUp(budget?: MemoryBudget) {
   const clock = new SteppingClock();
-  const turns = new Turns(clock, budget);
+  const turns = new Turns(clock, { queries: budget, peers: budget });
   const steps: string[] = [];
   function* work(name: string, count: number, stepMs: number): Work<string> {
     for (let step = 0; step < count; step++) {

@@ -76,7 +76,7 @@ function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Grou
     const key = groupKey(expr, series.labels);
     let group = groups.get(key);
     if (group === undefined) {
-      context.budget.hold(grid.count);
+      context.budget.holdLabelled(grid.count);
       const labels = groupLabels(expr, series.labels);
       const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
       group = newGroup(op, grid.count, { labels, dropName: series.dropName && keepsName });
@@ -279,7 +279,7 @@ function countValues(context: EvalContext, expr: Aggregate, grid: Grid, emit: Em
       const key = groupKey(counted, labels);
       let row = rows.get(key);
       if (row === undefined) {
-        context.budget.hold(grid.count);
+        context.budget.holdLabelled(grid.count);
         held += grid.count;
         if (record !== undefined) context.budget.holdText(2 * text.length);
         row = {

@@ -12,6 +12,8 @@ export interface EvaluateLimits {
   readonly stop?: StopFlag;
   /** Throws if the thread has no memory left, whatever was estimated. */
   readonly checkHeap?: () => void;
+  /** Takes the evaluation's memory, in all and without chunks, from the process's budget. May throw. */
+  readonly reserve?: (totalBytes: number) => void;
 }
 
 /** A number, and whether it is there. */
@@ -22,6 +24,9 @@ const HISTOGRAM_BYTES_PER_SAMPLE = 32;
 
 /** Of a series that is held, beside its samples: labels, their key, and the objects around them. */
 const ROW_BYTES = 1000;
+
+/** For each step of the longest grid: times, and the columns of the series that is passing through. */
+const WORKING_BYTES_PER_STEP = 48;
 
 /** Between two of them a heap grows by little. */
 const STOP_CHECKS_PER_HEAP_CHECK = 256;
@@ -40,6 +45,9 @@ export class QueryBudget {
   #held = 0;
   #rowBytes = 0;
   #peak = 0;
+  /** These two count towards the process's budget only. */
+  #labelBytes = 0;
+  #workingBytes = 0;
   #stopChecks = 0;
 
   /** `chunkBytes`: what the query has fetched, which stays until it is over. */
@@ -83,6 +91,12 @@ export class QueryBudget {
   holdRow(steps: number): void {
     this.#rowBytes += ROW_BYTES;
     this.hold(steps);
+  }
+
+  /** A series of the result or a group, with so many samples. */
+  holdLabelled(samples: number): void {
+    this.#labelBytes += ROW_BYTES;
+    this.hold(samples);
   }
 
   releaseRow(steps: number): void {
@@ -129,6 +143,11 @@ export class QueryBudget {
   #checkMemory(moreBytes: number): void {
     const samples = this.#held + (this.#rowBytes + moreBytes) / BYTES_PER_SAMPLE;
     if (samples > this.#samplesByMemory) throw tooMuchMemory(this.#limits.memoryBytesMax ?? 0);
+    this.#reserve(samples * BYTES_PER_SAMPLE);
+  }
+
+  #reserve(heldBytes: number): void {
+    this.#limits.reserve?.(heldBytes + this.#labelBytes + this.#workingBytes);
   }
 
   release(samples: number): void {
@@ -146,6 +165,8 @@ export class QueryBudget {
   /** Before arrays of `steps` are made. */
   checkSteps(steps: number): void {
     if (steps > this.#samplesMax || steps > STEPS_MAX) throw tooManySamples();
+    this.#workingBytes = Math.max(this.#workingBytes, steps * WORKING_BYTES_PER_STEP);
+    this.#reserve(this.#held * BYTES_PER_SAMPLE + this.#rowBytes);
   }
 }
 

@@ -175,7 +175,7 @@ function finished(evaluator: Evaluator, expr: Expr, grid: Grid): GridSeries[] {
   evaluator.vector(expr, grid, (series) => {
     const points = countPresent(series.present);
     if (points === 0) return;
-    evaluator.budget.hold(points);
+    evaluator.budget.holdLabelled(points);
     const labels =
       delayedNameRemoval && series.dropName ? dropMetadata(series.labels) : series.labels;
     guard?.check(labels);
@@ -241,7 +241,7 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
     while (low < high && times[low]! <= afterMs) low++;
     while (high > low && times[high - 1]! > ends.firstEndMs) high--;
     if (low === high && histograms.length === 0) return;
-    evaluator.budget.hold(high - low);
+    evaluator.budget.holdLabelled(high - low);
     const labels = dropName ? dropMetadata(full) : full;
     guard.check(labels);
     const floats = { labels, timesMs: times.slice(low, high), values: values.slice(low, high) };

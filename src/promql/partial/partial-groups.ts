@@ -122,7 +122,7 @@ export class MergedGroups implements GroupSource {
       const key = labelKey(part.labels);
       let group = groups.get(key);
       if (group === undefined) {
-        this.#budget.hold(part.values.length);
+        this.#budget.holdLabelled(part.values.length);
         group = newGroup(op, part.values.length, part);
         groups.set(key, group);
       }

@@ -4,10 +4,11 @@
  */
 
 import snappy from "snappyjs";
-import { concatBytes } from "../../base/concat-bytes.ts";
+import { concatBytes, joinBytes } from "../../base/concat-bytes.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
+import { freeBytes } from "../../base/free-bytes.ts";
 import { SetReader } from "../../promql/engine/set-reader.ts";
-import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { type EncodedSeriesSet, sizeBytesOf } from "../../storage/encoded-series.ts";
 import { chunkBytes, describeOpaqueChunk, findOpaqueChunk } from "../../storage/opaque-chunks.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import { SampleCodec } from "../../tsdb/block/sample-codec.ts";
@@ -43,15 +44,27 @@ const FRAME_BYTES = 1024 * 1024;
 /** Towards the limit of a response, so many bytes of histograms count as one more sample. */
 const SAMPLE_BYTES = 16;
 
-export function runReadJob({ format, parts, samplesMax }: ReadJob): ReadJobResult {
+/** Merged chunks, their frames, and the response. */
+const COPIES_OF_CHUNKS = 3;
+/** The series, their query's result, the response, and that compressed. */
+const COPIES_OF_SAMPLES = 4;
+
+/** `reserve` is told what the job needs in all, and may throw. */
+export function runReadJob(
+  { format, parts, samplesMax }: ReadJob,
+  reserve: (totalBytes: number) => void = () => {},
+): ReadJobResult {
   try {
     for (const part of parts) refuseOpaqueChunks(part);
     if (format === "chunks") {
-      const frames = new FrameList();
+      reserve(COPIES_OF_CHUNKS * parts.reduce((sum, { set }) => sum + sizeBytesOf(set), 0));
+      const frames = new FrameList(reserve);
       for (const [index, part] of parts.entries()) frames.add(part, index);
-      return { ok: true, bytes: concatBytes(Buffer.concat(frames.all)), samples: frames.samples };
+      const bytes = joinBytes(frames.all);
+      freeBytes(frames.all);
+      return { ok: true, bytes, samples: frames.samples };
     }
-    const results = new ResultList(samplesMax);
+    const results = new ResultList(samplesMax, reserve);
     const result = encodeList(parts.map((part) => results.encode(part)));
     return { ok: true, bytes: concatBytes(snappy.compress(result)), samples: results.samples };
   } catch (error) {
@@ -75,6 +88,12 @@ class FrameList {
   readonly all: Uint8Array[] = [];
   samples = 0;
   readonly #merger = new ChunkMerger();
+  readonly #reserve: (totalBytes: number) => void;
+  #sizeBytes = 0;
+
+  constructor(reserve: (totalBytes: number) => void) {
+    this.#reserve = reserve;
+  }
 
   add({ set, minTimeMs, maxTimeMs }: ReadPart, queryIndex: number): void {
     // Any chunk may hold samples outside its bounds (encoded-series.ts), so all are clipped.
@@ -97,7 +116,11 @@ class FrameList {
         });
         sizeBytes += data.length;
         if (sizeBytes < FRAME_BYTES && chunk + 1 < end) continue;
-        this.all.push(encodeReadFrame({ labels, chunks }, queryIndex));
+        const frame = encodeReadFrame({ labels, chunks }, queryIndex);
+        this.all.push(frame);
+        this.#sizeBytes += frame.length;
+        // Frames repeat labels that the set has once.
+        this.#reserve(COPIES_OF_CHUNKS * this.#sizeBytes);
         chunks = [];
         sizeBytes = 0;
       }
@@ -111,8 +134,11 @@ class ResultList {
   readonly #samplesMax: number;
   #histogramBytes = 0;
   readonly #codec = new SampleCodec();
+  readonly #reserve: (totalBytes: number) => void;
+  #sizeBytes = 0;
 
-  constructor(samplesMax: number) {
+  constructor(samplesMax: number, reserve: (totalBytes: number) => void) {
+    this.#reserve = reserve;
     this.#samplesMax = samplesMax;
   }
 
@@ -126,7 +152,10 @@ class ResultList {
       );
       this.#count(times.length, histograms?.bytes.length ?? 0);
       if (times.length === 0) continue;
-      all.push(encodeTimeSeries(reader.labels(series), times, values, histograms));
+      const encoded = encodeTimeSeries(reader.labels(series), times, values, histograms);
+      all.push(encoded);
+      this.#sizeBytes += encoded.length;
+      this.#reserve(COPIES_OF_SAMPLES * this.#sizeBytes);
     }
     return encodeList(all);
   }

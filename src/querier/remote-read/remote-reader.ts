@@ -43,7 +43,8 @@ export class RemoteReader {
     return await queue.run({ tenant, signal, stats }, (deadline) =>
       this.#deps.turns.withShare(tenant, deadline.signal, async (share) => {
         const parts = await this.#fetch(tenant, questions, limits, { deadline, share }, stats);
-        return { format, bytes: await this.#encode(tenant, format, parts, deadline, stats) };
+        const bytes = await this.#encode(tenant, format, parts, { deadline, share }, stats);
+        return { format, bytes };
       }),
     );
   }
@@ -87,15 +88,17 @@ export class RemoteReader {
     tenant: string,
     format: ReadJob["format"],
     parts: readonly ReadPart[],
-    deadline: QueryDeadline,
+    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
   ): Promise<Uint8Array> {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const samplesMax = Math.min(SAMPLES_MAX, this.#options.samplesMax);
     const job: ReadJob = { kind: "remote-read", format, parts, samplesMax };
-    const transfer = parts.flatMap(({ set }) => transferList(set));
-    const result = (await threads.run(tenant, job, transfer, deadline.signal)) as ReadJobResult;
+    const transferOf = ({ parts }: ReadJob): ArrayBuffer[] =>
+      parts.flatMap(({ set }) => transferList(set));
+    const within = { share, signal: deadline.signal, transferOf };
+    const result = (await threads.runWithin(tenant, job, within)) as ReadJobResult;
     stats.evaluationMs = clock.monotonicMs() - startMs;
     if (result.ok) {
       stats.decodedSamples = result.samples;

@@ -321,7 +321,7 @@ export class RpcServer {
       const answer = await endpoint.route.answer({ tenant, body, signal: gone.signal });
       if (response.destroyed) return;
       if (answer.kind === "series")
-        response.once("close", this.#turns.hold(tenant, sizeBytesOf(answer.set), "peer"));
+        response.once("close", this.#turns.hold(tenant, sizeBytesOf(answer.set), "peers"));
       await sendAnswer(response, answer, this.#turns.shareOf(tenant, gone.signal));
     } catch (error) {
       this.#fail(error, call, response);
