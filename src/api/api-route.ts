@@ -16,6 +16,8 @@ export interface ApiRoute {
   readonly isForOneTenant?: boolean;
   /** Also served at `/api/v1/…`, as in Mimir. */
   readonly isAlsoAtRoot?: boolean;
+  /** No cache or other request holds a large response of it, so that is freed once sent. */
+  readonly ownsResponse?: boolean;
   /** Rejects with an OpError for failures that the client or operator can fix. */
   readonly handle: (call: Call) => Promise<JsonParts | Buffer | RawResponse>;
 }

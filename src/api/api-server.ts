@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import { freeLargeBytes } from "../base/free-bytes.ts";
 import type { Logger } from "../base/logger.ts";
 import { UNCOUNTED_BYTES } from "../base/memory-budget.ts";
 import type { Turns } from "../base/turns.ts";
@@ -89,6 +90,7 @@ export class ApiServer {
       void reply.headers({ ...headers, "content-length": outcome.responseBytes });
       if (turns !== undefined && outcome.responseBytes > UNCOUNTED_BYTES) {
         whenClosed(reply, turns.hold(tenant, outcome.responseBytes));
+        if (route.ownsResponse === true) whenSent(reply, () => freeLargeBytes(parts));
       }
       return bodyOf(parts);
     } catch (error) {
@@ -152,6 +154,14 @@ function callerOf({ ip, headers }: FastifyRequest, { op }: ApiRoute): Caller {
 function whenClosed({ raw }: FastifyReply, run: () => void): void {
   if (raw.closed) run();
   else raw.once("close", run);
+}
+
+/** Not if the client has gone: a write or the compressor may still be reading the body then. */
+function whenSent({ raw }: FastifyReply, run: () => void): void {
+  const { socket } = raw;
+  raw.once("finish", () => {
+    if (socket?.destroyed === false) run();
+  });
 }
 
 /** Aborts if the connection closes before the response is sent. */

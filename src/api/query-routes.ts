@@ -40,6 +40,7 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
       methods: ["GET", "POST"],
       path: "query",
       op: "query",
+      ownsResponse: true,
       handle: async (call) => {
         const { parameters } = call;
         const limit = limitOf(parameters);
@@ -52,6 +53,7 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
       methods: ["GET", "POST"],
       path: "query_range",
       op: "query_range",
+      ownsResponse: true,
       handle: async (call) => {
         const { parameters } = call;
         const limit = limitOf(parameters);

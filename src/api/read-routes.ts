@@ -41,6 +41,7 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
       methods: ["POST"],
       path: "read",
       op: "query_remote_read",
+      ownsResponse: true,
       handle: async (call) => {
         const { tenant, signal, stats } = call;
         const request = requestOf(call.body);

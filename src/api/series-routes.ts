@@ -47,6 +47,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       methods: ["GET", "POST"],
       path: "series",
       op: "series",
+      ownsResponse: true,
       handle: async (call) => {
         const { tenant, parameters, signal } = call;
         if (parameters.getAll("match[]").length === 0) {

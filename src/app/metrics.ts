@@ -42,12 +42,12 @@ export function budgetMetrics(
     });
   gauge(
     "muninn_request_memory_bytes",
-    "Memory that requests hold of the budget, for `queries`, for the reads of `peers` and for request `bodies`.",
+    "Memory that requests hold of the budget, for `queries`, for the results of their `splits`, for the reads of `peers` and for request `bodies`.",
     ({ usedBytes }) => usedBytes,
   );
   gauge(
     "muninn_request_memory_limit_bytes",
-    "The three parts of -server.request-memory-budget-bytes.",
+    "The parts of -server.request-memory-budget-bytes.",
     ({ limitBytes }) => limitBytes,
   );
   gauge(

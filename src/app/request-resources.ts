@@ -6,12 +6,15 @@ import type { Config } from "../config/config.ts";
 import type { Machine } from "./machine.ts";
 import { budgetMetrics } from "./metrics.ts";
 
-/** The rest is for heads, caches and PromQL evaluation. */
+/** The rest is for heads and caches. */
 const DEFAULT_PART = 1 / 2;
 /** Queries cannot take this part, so they never hold up a push. */
 const BODIES_PART = 1 / 4;
 /** For the reads of other processes' queries. */
 const PEERS_PART = 1 / 4;
+/** For results that the query frontend has yet to join. */
+const SPLITS_PART = 1 / 8;
+const QUERIES_PART = 1 - BODIES_PART - PEERS_PART - SPLITS_PART;
 
 export function requestResources(
   { server }: Config,
@@ -23,7 +26,8 @@ export function requestResources(
   // A budget that nobody has set refuses no query that could fit in memory.
   const aloneBytesMax = server.requestMemoryBudgetBytes > 0 ? partOf(1 - BODIES_PART) : memoryBytes;
   const budgets = {
-    queries: new MemoryBudget({ limitBytes: partOf(1 - BODIES_PART - PEERS_PART), aloneBytesMax }),
+    splits: new MemoryBudget({ limitBytes: partOf(SPLITS_PART), aloneBytesMax }),
+    queries: new MemoryBudget({ limitBytes: partOf(QUERIES_PART), aloneBytesMax }),
     peers: new MemoryBudget({ limitBytes: partOf(PEERS_PART), aloneBytesMax }),
     bodies: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
   };

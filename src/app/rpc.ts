@@ -166,6 +166,7 @@ export class Rpc {
 
   async #serverOptions(): Promise<RpcServerOptions> {
     const { server } = this.#context.config;
+    const { bodyBudget } = this.#context.machine;
     const tls = await watchServerTls(server, this.#deps.files, (renewed) =>
       this.#server?.replaceCertificates(renewed),
     );
@@ -178,7 +179,7 @@ export class Rpc {
       bodySizeMaxBytes: server.rpcMaxRecvMsgSizeBytes,
       // One of the largest calls must fit.
       bodiesSizeMaxBytes: Math.max(
-        RPC_SERVER_DEFAULTS.bodiesSizeMaxBytes,
+        Math.min(RPC_SERVER_DEFAULTS.bodiesSizeMaxBytes, bodyBudget?.limitBytes ?? Infinity),
         server.rpcMaxRecvMsgSizeBytes,
       ),
       shutdownTimeoutMs: server.gracefulShutdownTimeoutMs,

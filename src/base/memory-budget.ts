@@ -26,6 +26,7 @@ export interface MemoryAccount {
   reserve(bytes: number): Promise<void> | undefined;
   /** Counts memory that is already allocated. */
   charge(bytes: number): void;
+  release(bytes: number): void;
   /** Returns everything; reservations that wait are rejected. */
   close(): void;
 }
@@ -88,6 +89,11 @@ export class MemoryBudget {
       reserve: (bytes) => this.#reserve(holder, bytes),
       charge: (bytes) => {
         if (holder.failure === undefined && bytes > UNCOUNTED_BYTES) this.#add(holder, bytes);
+      },
+      release: (bytes) => {
+        if (holder.bytes === 0) return;
+        this.#add(holder, -Math.min(bytes, holder.bytes));
+        this.#admit();
       },
       close: () => this.#close(holder),
     };

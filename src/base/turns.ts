@@ -67,9 +67,7 @@ export class Turns {
     read: (request: Request) => Promise<Result>,
   ): Promise<Result> {
     if (request.share !== undefined) return read(request);
-    return this.#using("peers", tenant, request.signal, (share) =>
-      read({ ...request, share }),
-    );
+    return this.#using("peers", tenant, request.signal, (share) => read({ ...request, share }));
   }
 
   /** The share's memory is returned when `read` ends. */

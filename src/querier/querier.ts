@@ -111,7 +111,13 @@ export class Querier implements QueryService {
       const { sets, lacksRaw } = await this.#fetch(tenant, planned, { deadline, share }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
-      return await this.#evaluate(tenant, { ...planned, options }, sets, { deadline, share }, stats);
+      return await this.#evaluate(
+        tenant,
+        { ...planned, options },
+        sets,
+        { deadline, share },
+        stats,
+      );
     });
     if (result !== undefined) return result;
     assert(bounded.length > 0, "only checked reads ask for finer data");

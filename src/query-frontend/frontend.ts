@@ -5,6 +5,7 @@ import { newQueryStats, type QueryStats } from "../query/stats.ts";
 import { alignWindow, checkExpressionSize } from "../query/window.ts";
 import { CachedLists, type CachedListsDependencies } from "./cache/cached-lists.ts";
 import { cacheStage } from "./cache/stage.ts";
+import { ResultMemory } from "./result-memory.ts";
 import { type ShardDependencies, type ShardOptions, shardStage } from "./shard/stage.ts";
 import { type SplitOptions, splitStage } from "./split/stage.ts";
 import { chain, type Handler, type Stage } from "./stage.ts";
@@ -53,7 +54,12 @@ export class QueryFrontend extends CachedLists implements QueryService {
     const limits = this.#deps.limits.forTenant(tenant);
     const nowMs = this.#deps.clock.nowMs();
     const share = this.#deps.turns?.shareOf(tenant, undefined);
-    return await this.#pipeline({ tenant, request, limits, nowMs, signal, stats, share });
+    const memory = new ResultMemory(this.#deps.turns, tenant, signal);
+    try {
+      return await this.#pipeline({ tenant, request, limits, nowMs, signal, stats, share, memory });
+    } finally {
+      memory.close();
+    }
   }
 
   explain(tenant: string, request: QueryRequest): Explanation {

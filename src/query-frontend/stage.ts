@@ -4,6 +4,7 @@ import type { Limits } from "../model/limits.ts";
 import type { PlannedQuery } from "../query/planned-query.ts";
 import type { QueryRequest, QueryResult } from "../query/service.ts";
 import type { QueryStats } from "../query/stats.ts";
+import type { ResultMemory } from "./result-memory.ts";
 import type { Split } from "./split/intervals.ts";
 
 export interface FrontendQuery {
@@ -16,6 +17,7 @@ export interface FrontendQuery {
   readonly stats: QueryStats;
   /** Never cancelled: other queries and cache writes may wait for its work. */
   readonly share?: Share | undefined;
+  readonly memory: ResultMemory;
   /** Set by the split stage for the cache stage, which passes each missing window on as a query of its own. */
   readonly splits?: Splits | undefined;
 }

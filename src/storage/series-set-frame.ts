@@ -132,7 +132,6 @@ export class SeriesSetReceiver {
 
   *finishInSteps(): Work<DecodedSeriesSet> {
     const bytes = this.#bytes;
-    yield bytes.length;
     if (this.#filledBytes !== bytes.length) {
       return malformed(`expected ${bytes.length} bytes, got ${this.#filledBytes}`);
     }

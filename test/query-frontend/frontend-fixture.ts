@@ -1,5 +1,6 @@
 /** A querier over series in memory, and a frontend before it: whatever one answers, the other must. */
 import { Registry } from "prom-client";
+import type { Turns } from "../../src/base/turns.ts";
 import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
 import type { Cache } from "../../src/cache/cache.ts";
 import { MemoryCache } from "../../src/cache/memory-cache.ts";
@@ -45,6 +46,7 @@ export interface FrontendFixtureOptions {
   /** Absent: in memory. */
   readonly cache?: Cache;
   readonly threads?: number;
+  readonly turns?: Turns;
   /** Whose index says how many series a query reads; absent: one without any. */
   readonly indexed?: IngesterClient;
 }
@@ -56,6 +58,7 @@ export function frontendFixture(
     splitIntervalMs,
     cache = new MemoryCache({ sizeMaxBytes: 2 ** 28 }, clock),
     threads = 1,
+    turns,
     indexed = new MemoryIngester(),
   }: FrontendFixtureOptions,
 ): FrontendFixture {
@@ -63,7 +66,7 @@ export function frontendFixture(
   const limits = { forTenant: () => own, version: 1 };
   const component = new QuerierComponent(
     { threads },
-    { sources: [ingesters], limits, clock, registry: new Registry() },
+    { sources: [ingesters], limits, clock, turns, registry: new Registry() },
   );
   const { querier, reader } = component;
   const results = new ResultsCache(cache);
@@ -92,6 +95,7 @@ export function frontendFixture(
     estimates: new QueryEstimates({ statistics, indexes, clock }),
     limits,
     clock,
+    turns,
     cache: { results, lists: cache, invalidation, metrics: frontendCacheMetrics(registry) },
   };
   const frontendWith: FrontendFixture["frontendWith"] = ({ splitIntervalMs, seriesPerShard }) =>

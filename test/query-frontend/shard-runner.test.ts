@@ -1,4 +1,5 @@
 /** A query in shards has the answer of the whole one, byte by byte but for the last digits of sums that are not exact. */
+
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import fc from "fast-check";
@@ -8,6 +9,7 @@ import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
 import { type PlannedQuery, planRequest } from "../../src/query/planned-query.ts";
 import type { QueryRequest, QueryService } from "../../src/query/service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
+import { ResultMemory } from "../../src/query-frontend/result-memory.ts";
 import { isShardable, sliceCountFor } from "../../src/query-frontend/shard/shard-count.ts";
 import {
   type QueryPart,
@@ -63,8 +65,10 @@ function inParts(
       const parts = partsOf(planned);
       if (parts.length > 0) {
         const query = { tenant, request, limits: own, nowMs: DATA_END_MS, signal, stats };
-        const { result } = await runPartitioned(query, { planned, parts }, (part) =>
-          fixture.querier.query(tenant, part.request, signal, part.stats),
+        const { result } = await runPartitioned(
+          { ...query, memory: new ResultMemory(undefined, "t", query.signal) },
+          { planned, parts },
+          (part) => fixture.querier.query(tenant, part.request, signal, part.stats),
         );
         if (result !== undefined) {
           answered[choosesSeries(planned) ? "choices" : "others"]++;

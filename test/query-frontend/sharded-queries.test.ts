@@ -7,6 +7,7 @@ import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
 import { planRequest } from "../../src/query/planned-query.ts";
 import type { QueryService } from "../../src/query/service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
+import { ResultMemory } from "../../src/query-frontend/result-memory.ts";
 import { shardCountFor } from "../../src/query-frontend/shard/shard-count.ts";
 import { runPartitioned, shardsOf } from "../../src/query-frontend/shard/shard-runner.ts";
 import { NO_STATISTICS } from "../../src/storage/label-statistics.ts";
@@ -142,8 +143,10 @@ test("groups that would fill the memory of whoever puts them together are left w
   const planned = planRequest(request, limits, QUERIER_DEFAULTS, NOW_MS);
   const { signal } = new AbortController();
   const query = { tenant: "t", request, limits, nowMs: NOW_MS, signal, stats: newQueryStats() };
-  const { result } = await runPartitioned(query, { planned, parts: shardsOf(1) }, (part) =>
-    querier.query("t", part.request, signal, part.stats),
+  const { result } = await runPartitioned(
+    { ...query, memory: new ResultMemory(undefined, "t", query.signal) },
+    { planned, parts: shardsOf(1) },
+    (part) => querier.query("t", part.request, signal, part.stats),
   );
   assert.equal(result, undefined);
   assert.deepEqual(answers, [0]);

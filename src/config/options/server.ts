@@ -175,7 +175,7 @@ export const serverOptions = {
   requestMemoryBudgetBytes: size({
     yaml: "server.request_memory_budget_bytes",
     default: "0",
-    doc: "Memory that the requests of this process may hold together: half for what queries read and return, a quarter for the reads of other processes, a quarter for request bodies. Past it they wait, tenants taking turns. 0 is half of the cgroup's memory limit, or of the machine's memory.",
+    doc: "Memory that the requests of this process may hold together: half for what queries read, compute and return, a quarter for the reads of other processes, a quarter for request bodies. Past it they wait, tenants taking turns. 0 is half of the cgroup's memory limit, or of the machine's memory.",
   }),
 };
 

@@ -68,8 +68,8 @@ export class CachedExtents {
     return lookups;
   }
 
-  /** `results`: the new extents, by the gap that they fill. */
-  store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): void {
+  /** `results`: the new extents, by the gap that they fill. Resolves when they are written. */
+  async store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): Promise<void> {
     const state = this.#state;
     if (state === undefined) return;
     const { planned, nowMs, share } = this.#query;
@@ -82,6 +82,7 @@ export class CachedExtents {
         return { checkedAtMs: nowMs, blocks: state.blocksMark(reads, this.#resolutionMaxMs) };
       },
     };
+    const writes: (Promise<void> | undefined)[] = [];
     for (const { key, known, gaps } of lookups) {
       const added = gaps
         .filter(({ isCacheable }) => isCacheable)
@@ -90,8 +91,9 @@ export class CachedExtents {
         .map((extent) => (this.#isProvisional(extent) ? provisionalExtent(extent, nowMs) : extent));
       const isDue = added.length > 0 || known.some((extent) => this.#hasSettled(extent));
       if (key !== undefined && isDue)
-        this.#cache?.results.write(key, [...known, ...added], options);
+        writes.push(this.#cache?.results.write(key, [...known, ...added], options));
     }
+    await Promise.all(writes.filter((write) => write !== undefined));
   }
 
   get #isEnabled(): boolean {

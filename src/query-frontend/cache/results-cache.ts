@@ -91,9 +91,10 @@ export class ResultsCache {
   }
 
   /** Replaces the entry in the background. `extents`: the new ones and the still valid old ones. */
-  write(key: string, extents: readonly KnownExtent[], options: EntryOptions): void {
+  write(key: string, extents: readonly KnownExtent[], options: EntryOptions): Promise<void> {
     const write = this.#write(key, extents, options).finally(() => this.#writes.delete(write));
     this.#writes.add(write);
+    return write;
   }
 
   /** Resolves when all pending writes are done. */

@@ -11,6 +11,7 @@
 import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
+import { freeLargeBytes } from "../../base/free-bytes.ts";
 import { perform, type Share } from "../../base/work.ts";
 import { type MatrixText, readMatrix, writeMatrix } from "../split/matrix-text.ts";
 import type { Extent } from "./extents.ts";
@@ -81,7 +82,9 @@ export async function compressMatrix(matrix: MatrixText, share?: Share): Promise
   const options = { ...inOneGo(text.length), params: QUICKLY };
   const bytes = await compress(text, options);
   const hasHistograms = matrix.some(({ histograms }) => histograms.length > 0);
-  return { bytes, textBytes: text.length, ...(hasHistograms && { hasHistograms }) };
+  const textBytes = text.length;
+  freeLargeBytes([text]);
+  return { bytes, textBytes, ...(hasHistograms && { hasHistograms }) };
 }
 
 /** Rejects if corrupt. */

@@ -1,5 +1,5 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
-import { perform, type Share } from "../../base/work.ts";
+import type { Share } from "../../base/work.ts";
 import { AnnotationPositions } from "../../promql/engine/annotation-positions.ts";
 import type { MatrixText } from "../split/matrix-text.ts";
 import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
@@ -19,7 +19,7 @@ interface CachedResult extends Omit<SplitResult, "matrix"> {
 /** Without a cache every split is a gap. */
 export function cacheStage(cache: FrontendCache | undefined): Stage {
   return async (query, next) => {
-    const { splits, stats, share } = query;
+    const { splits, stats, share, memory, signal } = query;
     if (splits === undefined) return await next(query);
     const { planned } = splits;
     const runner = new SplitRunner(query, planned, next);
@@ -30,11 +30,10 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
     const lookups = await entries.lookUp(splits.windows, splits.intervalMs);
     const gaps = lookups.flatMap((lookup) => lookup.gaps);
     const hits = lookups.flatMap((lookup) => lookup.found);
-    for (const { extent } of hits) {
-      const textBytes = extent.stored?.body.textBytes ?? 0;
-      stats.cachedBytes += textBytes;
-      runner.reserve(textBytes);
-    }
+    const textBytes = hits.reduce((sum, hit) => sum + (hit.extent.stored?.body.textBytes ?? 0), 0);
+    stats.cachedBytes += textBytes;
+    runner.count(textBytes);
+    await memory.reserve(textBytes);
     const [cached, fresh] = await Promise.all([
       Promise.all(hits.map((hit) => readHit(hit, positions, share))),
       runner.runJoined(gaps.map(({ window }) => window)),
@@ -43,8 +42,14 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
 
     const isUsable = usableTest(planned.window, cached, fresh);
     const redone = await runner.run(cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])));
-    entries.store(lookups, new Map(gaps.flatMap((gap) => extentFor(gap, fresh, positions))));
-    return await perform(mergeSplits([...fresh, ...cached.filter(isUsable), ...redone]), share);
+    const added = new Map(gaps.flatMap((gap) => extentFor(gap, fresh, positions)));
+    const stored = entries.store(lookups, added);
+    const joined = memory.join(
+      mergeSplits([...fresh, ...cached.filter(isUsable), ...redone]),
+      signal,
+    );
+    memory.freeAfter(Promise.all([stored, Promise.allSettled([joined])]), runner.bodies);
+    return await joined;
   };
 }
 

@@ -36,21 +36,41 @@ export interface PartitionedResult {
 /** `query.stats` must be new. The caller aborts the parts still in flight after a failure. */
 export async function runPartitioned(
   query: FrontendQuery,
+  parts: PartitionedQuery,
+  next: Handler,
+): Promise<PartitionedResult> {
+  const { memory } = query;
+  let heldBytes = 0;
+  try {
+    return await runParts(query, parts, next, async (run) => {
+      const result = await memory.receive(run);
+      heldBytes += result.body.length;
+      return result;
+    });
+  } finally {
+    memory.release(heldBytes);
+  }
+}
+
+async function runParts(
+  query: FrontendQuery,
   { planned, parts }: PartitionedQuery,
   next: Handler,
+  hold: (run: () => Promise<QueryResult>) => Promise<QueryResult>,
 ): Promise<PartitionedResult> {
   const { nowMs, stats } = query;
   const { request, window, limits } = planned;
   const { startMs, endMs } = window;
   const whole = request.whole ?? { startMs, endMs, nowMs };
   const run = async (part: QueryPart & Pick<QueryRequest, "given">): Promise<QueryResult> => {
-    const own = newQueryStats();
+    let own = newQueryStats();
+    const attempt = (): Promise<QueryResult> => {
+      // A dropped attempt must not count against the limits.
+      own = newQueryStats();
+      return next({ ...query, request: { ...request, ...window, whole, ...part }, stats: own });
+    };
     try {
-      return await next({
-        ...query,
-        request: { ...request, ...window, whole, ...part },
-        stats: own,
-      });
+      return await (part.given === undefined ? hold(attempt) : attempt());
     } finally {
       addChildStats(stats, own);
     }

@@ -100,6 +100,7 @@ function isAt(text: Uint8Array, at: number, part: Uint8Array): boolean {
 export function* writeMatrix(matrix: MatrixText): Work<Buffer> {
   let sizeBytes = 0;
   yield* writeParts(matrix, ({ length }) => (sizeBytes += length));
+  yield sizeBytes;
   const text = Buffer.allocUnsafe(sizeBytes);
   let at = 0;
   yield* writeParts(matrix, (part) => {

@@ -13,6 +13,10 @@ import { joinMatrices, type MatrixText, readMatrix, writeMatrix } from "./matrix
 
 /** Fewer windows than this run at once, without a probe. */
 const PROBED_WINDOWS_MIN = 4;
+/** A result, and the copy that is compressed for the cache. */
+const COPIES = 2;
+/** The objects of a series in a MatrixText. */
+const SERIES_BYTES = 400;
 
 export interface SplitResult {
   readonly window: QueryWindow;
@@ -26,6 +30,8 @@ export class SplitRunner {
   readonly #planned: PlannedQuery;
   readonly #next: Handler;
   #resultBytes = 0;
+  /** What the matrices of the results are views of. */
+  readonly bodies: Uint8Array[] = [];
 
   constructor(parent: FrontendQuery, planned: PlannedQuery, next: Handler) {
     this.#parent = parent;
@@ -52,7 +58,7 @@ export class SplitRunner {
   }
 
   /** Each split respects the memory limit; their combined results must too. */
-  reserve(bytes: number): void {
+  count(bytes: number): void {
     const { maxEstimatedMemoryConsumptionPerQueryBytes: bytesMax } = this.#parent.limits;
     this.#resultBytes += bytes;
     if (bytesMax > 0 && this.#resultBytes > bytesMax) throw tooMuchMemory(bytesMax);
@@ -62,25 +68,27 @@ export class SplitRunner {
     window: QueryWindow,
     pieces: number,
   ): Promise<SplitResult & { readonly decodedSamples: number }> {
-    const { nowMs, stats } = this.#parent;
+    const { nowMs, stats, memory, share } = this.#parent;
     const { startMs, endMs } = this.#planned.window;
     const request = {
       ...this.#planned.request,
       ...window,
       whole: { startMs, endMs, nowMs, pieces },
     };
-    const own = newQueryStats();
+    let own = newQueryStats();
+    const run = async (): Promise<QueryResult> => {
+      // A dropped attempt must not count against the limits.
+      own = newQueryStats();
+      return await this.#next({ ...this.#parent, request, stats: own, splits: undefined });
+    };
     try {
-      const { body, warnings, infos } = await this.#next({
-        ...this.#parent,
-        request,
-        stats: own,
-        splits: undefined,
-      });
+      const { body, warnings, infos } = await memory.receive(run, COPIES);
       stats.askedBytes += body.length;
-      this.reserve(body.length);
+      this.count(body.length);
+      this.bodies.push(body);
       const { decodedSamples } = own;
-      const matrix = await perform(readMatrix(body), this.#parent.share);
+      const matrix = await perform(readMatrix(body), share);
+      await memory.reserve(SERIES_BYTES * matrix.length);
       return { window, matrix, warnings, infos, decodedSamples };
     } finally {
       addChildStats(stats, own);

@@ -3,6 +3,8 @@
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { OpError } from "../../base/errors.ts";
+import { freeLargeBytes } from "../../base/free-bytes.ts";
+import type { Turns } from "../../base/turns.ts";
 import type { Share } from "../../base/work.ts";
 import { answerFor, type ErrorAnswer } from "../../http/errors.ts";
 import { lengthOf } from "../../http/long-body.ts";
@@ -11,7 +13,7 @@ import { encodeSeriesSet, frameBlocks, frameSizeBytes } from "../../storage/seri
 import { encodeListAnswer } from "./list-answer.ts";
 import { encodeFailure } from "./messages.ts";
 import { PREAMBLE_HEADER } from "./protocol.ts";
-import type { RpcAnswer } from "./rpc-route.ts";
+import type { RpcAnswer, RpcRoute } from "./rpc-route.ts";
 
 /** Frames up to this size are sent in one piece: copying them costs less than many small writes. */
 const ONE_PIECE_BYTES = 64 * 1024;
@@ -42,16 +44,42 @@ export function readBody(request: IncomingMessage): Promise<Buffer | undefined> 
   });
 }
 
+/** `hold` is told what stays in memory while the answer is sent. */
 export async function sendAnswer(
   response: ServerResponse,
   answer: RpcAnswer,
   share: Share,
+  hold: (parts: readonly ArrayBufferView[]) => void,
 ): Promise<void> {
   if (answer.kind === "done") response.writeHead(204).end();
   else if (answer.kind === "json") sendText(response, 200, answer.text);
-  else if (answer.kind === "list") sendParts(response, await share.run(encodeListAnswer(answer)));
-  else if (answer.kind === "bytes") sendBytes(response, answer.bytes, Buffer.from(answer.preamble));
-  else await sendSeries(response, answer.set, Buffer.from(answer.preamble ?? "", "utf8"));
+  else if (answer.kind === "list") {
+    const parts = await share.run(encodeListAnswer(answer));
+    hold(parts);
+    sendParts(response, parts);
+  } else if (answer.kind === "bytes") {
+    hold([answer.bytes]);
+    sendBytes(response, answer.bytes, Buffer.from(answer.preamble));
+  } else {
+    hold(Object.values(answer.set).filter((column) => ArrayBuffer.isView(column)));
+    await sendSeries(response, answer.set, Buffer.from(answer.preamble ?? "", "utf8"));
+  }
+}
+
+/** Counts an answer in the part of the budget that its work used, until the result is called. `isSent`: no write refers to it any more. */
+export function holdAnswer(
+  turns: Turns,
+  { forTenant, ownsAnswer }: RpcRoute,
+  tenant: string,
+  parts: readonly ArrayBufferView[],
+): (isSent: boolean) => void {
+  const sizeBytes = parts.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  // Only a querier is called for several tenants.
+  const release = turns.hold(tenant, sizeBytes, forTenant === "several" ? "queries" : "peers");
+  return (isSent) => {
+    if (isSent && ownsAnswer === true) freeLargeBytes(parts);
+    release();
+  };
 }
 
 /** What the caller gets for anything that was thrown; also the status and how loudly to log it. */

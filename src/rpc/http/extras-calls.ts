@@ -65,6 +65,7 @@ export function extrasPushRoute(writes: ExtrasWrites): RpcRoute {
     method: "POST",
     forTenant: true,
     isStreamed: true,
+    isPush: true,
     answer: async ({ tenant, body }) => {
       const rejected = await writes.push(tenant, body);
       if (rejected.length === 0) return { kind: "done" };

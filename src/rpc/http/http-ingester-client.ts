@@ -73,7 +73,7 @@ export class HttpIngesterClient implements IngesterClient {
   }
 
   labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
-    const call = this.#read("labelNames", tenant, encodeLabelsRequest(request), request.signal);
+    const call = this.#read("labelNames", tenant, encodeLabelsRequest(request), request);
     return this.#run(
       "labelNames",
       () => this.#reads.call(call),
@@ -83,7 +83,7 @@ export class HttpIngesterClient implements IngesterClient {
 
   labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
     const body = encodeLabelValuesRequest(name, request);
-    const call = this.#read("labelValues", tenant, body, request.signal);
+    const call = this.#read("labelValues", tenant, body, request);
     return this.#run(
       "labelValues",
       () => this.#reads.call(call),
@@ -97,7 +97,7 @@ export class HttpIngesterClient implements IngesterClient {
 
   labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
     const body = encodeStatisticsRequest(request);
-    const call = this.#read("labelStatistics", tenant, body, request.signal);
+    const call = this.#read("labelStatistics", tenant, body, request);
     return this.#run(
       "labelStatistics",
       () => this.#reads.call(call),
@@ -106,7 +106,7 @@ export class HttpIngesterClient implements IngesterClient {
   }
 
   lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
-    const call = this.#read("lastSamples", tenant, ids, signal);
+    const call = this.#read("lastSamples", tenant, ids, { signal });
     return this.#run(
       "lastSamples",
       () => this.#reads.call(call),
@@ -115,7 +115,7 @@ export class HttpIngesterClient implements IngesterClient {
   }
 
   lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {
-    const call = this.#read("lateSamples", tenant, "{}", signal);
+    const call = this.#read("lateSamples", tenant, "{}", { signal });
     return this.#run(
       "lateSamples",
       () => this.#reads.call(call),
@@ -124,7 +124,7 @@ export class HttpIngesterClient implements IngesterClient {
   }
 
   allUserStats(signal?: AbortSignal): Promise<readonly UserStats[]> {
-    const call = this.#read("userStats", "", "{}", signal);
+    const call = this.#read("userStats", "", "{}", { signal });
     return this.#run(
       "userStats",
       () => this.#reads.call(call),
@@ -144,7 +144,7 @@ export class HttpIngesterClient implements IngesterClient {
     { signal, share }: Pick<SelectRequest, "signal" | "share">,
   ): Promise<EncodedSeriesSet> {
     const call: OutgoingCall = {
-      ...this.#read(name, tenant, body, signal),
+      ...this.#read(name, tenant, body, { signal, share }),
       answerMaxBytes: this.#options.responseSizeMaxBytes,
       wantsSeries: true,
     };
@@ -159,7 +159,7 @@ export class HttpIngesterClient implements IngesterClient {
     call: IngesterCall,
     tenant: string,
     body: Uint8Array | string,
-    signal: AbortSignal | undefined,
+    { signal, share }: Pick<OutgoingCall, "signal" | "share">,
   ): OutgoingCall {
     return {
       path: PATHS[call],
@@ -168,6 +168,7 @@ export class HttpIngesterClient implements IngesterClient {
       timeoutMs: this.#options.readTimeoutMs,
       answerMaxBytes: Math.min(this.#options.responseSizeMaxBytes, JSON_MAX_BYTES),
       signal,
+      share,
     };
   }
 

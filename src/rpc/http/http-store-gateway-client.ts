@@ -52,9 +52,9 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     tenant: string,
     request: LabelsRequest & BlocksWanted,
   ): Promise<BlocksAnswer<string[]>> {
-    const { blocks, signal } = request;
+    const { blocks } = request;
     const body = encodeLabelsRequest(request, { blocks });
-    return this.#run("labelNames", this.#call("labelNames", tenant, body, signal), (response) =>
+    return this.#run("labelNames", this.#call("labelNames", tenant, body, request), (response) =>
       perform(decodeBlocksAnswer(bodyOf(response)), request.share),
     );
   }
@@ -64,9 +64,9 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     name: string,
     request: LabelsRequest & BlocksWanted,
   ): Promise<BlocksAnswer<string[]>> {
-    const { blocks, signal } = request;
+    const { blocks } = request;
     const body = encodeLabelValuesRequest(name, request, { blocks });
-    return this.#run("labelValues", this.#call("labelValues", tenant, body, signal), (response) =>
+    return this.#run("labelValues", this.#call("labelValues", tenant, body, request), (response) =>
       perform(decodeBlocksAnswer(bodyOf(response)), request.share),
     );
   }
@@ -91,7 +91,7 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     { signal, share }: Pick<SelectRequest, "signal" | "share">,
   ): Promise<BlocksAnswer<EncodedSeriesSet>> {
     const call: OutgoingCall = {
-      ...this.#call(name, tenant, body, signal),
+      ...this.#call(name, tenant, body, { signal, share }),
       answerMaxBytes: this.#options.responseSizeMaxBytes,
       wantsSeries: true,
     };
@@ -105,7 +105,7 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     call: StoreGatewayCall,
     tenant: string,
     body: string,
-    signal: AbortSignal | undefined,
+    { signal, share }: Pick<OutgoingCall, "signal" | "share">,
   ): OutgoingCall {
     return {
       path: STORE_GATEWAY_PATHS[call],
@@ -114,6 +114,7 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
       timeoutMs: this.#options.readTimeoutMs,
       answerMaxBytes: Math.min(this.#options.responseSizeMaxBytes, JSON_MAX_BYTES),
       signal,
+      share,
     };
   }
 

@@ -1,5 +1,7 @@
 /** Server's side of a stream of calls: each message is a call of the same route, answered in whatever order they finish. */
 import { OpError } from "../../base/errors.ts";
+import { UNCOUNTED_BYTES } from "../../base/memory-budget.ts";
+import type { BodyRoom } from "./body-room.ts";
 import { Outbox, type Socket } from "./outbox.ts";
 import { GOING_AWAY } from "./protocol.ts";
 import type { RpcAnswer } from "./rpc-route.ts";
@@ -11,10 +13,9 @@ import {
 } from "./stream-message.ts";
 
 export interface IncomingStreamDependencies {
-  /** Takes room for a body, which `giveBack` ends; false if there is none, for the reason that `whyNoRoom` gives. */
-  readonly take: (sizeBytes: number) => boolean;
-  readonly whyNoRoom: (sizeBytes: number) => OpError;
-  readonly giveBack: (sizeBytes: number) => void;
+  readonly room: BodyRoom;
+  /** See holdAnswer. */
+  readonly hold: (tenant: string, bytes: Uint8Array) => (isSent: boolean) => void;
   readonly tenantOf: (name: string) => string | OpError;
   /** Never rejects. */
   readonly answer: (tenant: string, body: Buffer) => Promise<StreamAnswer>;
@@ -39,13 +40,13 @@ export class IncomingStream {
   /** `head`: what came behind the request. */
   constructor(socket: Socket, head: Buffer, deps: IncomingStreamDependencies) {
     this.#deps = deps;
-    this.#reader = new MessageReader(deps.take);
+    this.#reader = new MessageReader(deps.room.take);
     this.#outbox = new Outbox(socket);
     socket.setTimeout(0);
     socket.on("data", (piece: Buffer) => this.#receive(piece));
     socket.on("end", () => socket.end());
     socket.on("error", () => undefined);
-    socket.once("close", () => deps.giveBack(this.#reader.partialBytes));
+    socket.once("close", () => deps.room.giveBack(this.#reader.partialBytes));
     this.#receive(head);
   }
 
@@ -59,14 +60,17 @@ export class IncomingStream {
   }
 
   async #serve({ call, name, body, sizeBytes }: StreamMessage): Promise<void> {
-    const { answer, refusal, whyNoRoom, giveBack } = this.#deps;
+    const { answer, refusal, room, hold } = this.#deps;
     if (body === undefined) {
-      this.#send(call, refusal(whyNoRoom(sizeBytes)));
+      this.#send(call, refusal(room.whyNoRoom(sizeBytes)));
       return;
     }
     const tenant = this.#deps.tenantOf(name);
-    this.#send(call, tenant instanceof OpError ? refusal(tenant) : await answer(tenant, body));
-    giveBack(sizeBytes);
+    const answered = tenant instanceof OpError ? refusal(tenant) : await answer(tenant, body);
+    this.#send(call, answered);
+    room.giveBack(sizeBytes);
+    const { bytes = NO_BODY } = answered;
+    if (bytes.length > UNCOUNTED_BYTES) this.#outbox.afterWrites(hold(tenant as string, bytes));
   }
 
   #send(call: number, { status, text, bytes }: StreamAnswer): void {

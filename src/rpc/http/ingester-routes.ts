@@ -27,6 +27,7 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
         return isAllStored ? DONE : json(encodePushAnswer(answer));
       }),
       isStreamed: true,
+      isPush: true,
     },
     forTenant("select", async ({ tenant, body, signal }) => ({
       kind: "series",
@@ -65,7 +66,14 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
 
 function forTenant(call: IngesterCall, answer: RpcRoute["answer"]): RpcRoute {
   const operation = OPERATIONS[call];
-  return { method: "POST", path: PATHS[call], operation, forTenant: true, answer };
+  return {
+    method: "POST",
+    path: PATHS[call],
+    operation,
+    forTenant: true,
+    ownsAnswer: true,
+    answer,
+  };
 }
 
 function json(text: string): RpcAnswer {

@@ -10,7 +10,7 @@ export interface RpcServerOptions {
   readonly tls?: RpcServerTls | undefined;
   /** Bodies of requests. */
   readonly bodySizeMaxBytes: number;
-  /** Of all requests that are being read or handled. */
+  /** Of all pushes that are being read or handled, and again of all other calls. */
   readonly bodiesSizeMaxBytes: number;
   /** Longest time for a whole request to arrive. */
   readonly readTimeoutMs: number;

@@ -28,6 +28,13 @@ export class Outbox {
     for (const part of parts) if (part.length > 0) socket.write(part);
   }
 
+  /** Calls back when all that was written so far has been sent, or the connection has ended. */
+  afterWrites(done: (isSent: boolean) => void): void {
+    const socket = this.#socket;
+    if (socket.writable) socket.write("", (error) => done(!error && !socket.destroyed));
+    else done(false);
+  }
+
   /** For a message that no other one will follow in this turn. */
   writeNow(...parts: readonly Uint8Array[]): void {
     const sizeBytes = parts.reduce((sum, { length }) => sum + length, 0);

@@ -6,11 +6,19 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import type { Admit } from "../../base/retry-for-memory.ts";
 import { failureOf } from "./answers.ts";
 import { request as httpRequest } from "./node-http.ts";
 import type { RpcClientOptions } from "./options.ts";
 import { Outbox, type Socket } from "./outbox.ts";
-import { answerTooLarge, malformedAnswer, type Peer, timedOut, unreachable } from "./peer-error.ts";
+import {
+  answerTooLarge,
+  malformedAnswer,
+  NO_ROOM,
+  type Peer,
+  timedOut,
+  unreachable,
+} from "./peer-error.ts";
 import { GOING_AWAY, memberHeaders, STREAM_PROTOCOL } from "./protocol.ts";
 import { reasonOf } from "./reason-of.ts";
 import { type BytesResponse, bytesResponse } from "./rpc-connection.ts";
@@ -41,6 +49,7 @@ interface PendingCall {
   readonly reject: (error: OpError) => void;
   readonly signal: AbortSignal | undefined;
   readonly onAbort: () => void;
+  readonly admit: Admit | undefined;
 }
 
 interface WaitingCall {
@@ -63,12 +72,17 @@ export class OutgoingStreams {
     this.#clock = clock;
   }
 
-  /** Rejects with an OpError if there is no answer, or `signal` fires; an answer of any status is a value. */
-  call(tenant: string, body: Uint8Array, signal?: AbortSignal): Promise<BytesResponse> {
+  /** Rejects with an OpError if there is no answer, or `signal` fires; an answer of any status is a value. `admit`: on exclusive streams only. */
+  call(
+    tenant: string,
+    body: Uint8Array,
+    signal?: AbortSignal,
+    admit?: Admit,
+  ): Promise<BytesResponse> {
     if (signal?.aborted === true) return Promise.reject(reasonOf(signal));
     const stream = this.#stream();
     if (stream instanceof OpError) return Promise.reject(stream);
-    return stream.call(tenant, body, signal);
+    return stream.call(tenant, body, signal, admit);
   }
 
   /** Calls under way may finish. May be called again. */
@@ -161,7 +175,12 @@ class OutgoingStream {
     return !this.#isClosed && !this.#isFinishing && this.#lastCall < CALL_NUMBER_MAX;
   }
 
-  call(tenant: string, body: Uint8Array, signal?: AbortSignal): Promise<BytesResponse> {
+  call(
+    tenant: string,
+    body: Uint8Array,
+    signal?: AbortSignal,
+    admit?: Admit,
+  ): Promise<BytesResponse> {
     const call = ++this.#lastCall;
     const header = messageHeader({ call, code: 0, name: tenant }, body.length);
     if (this.#outbox === undefined) this.#waiting.push({ call, header, body });
@@ -173,7 +192,7 @@ class OutgoingStream {
       };
       signal?.addEventListener("abort", onAbort);
       const sentMs = this.#clock.monotonicMs();
-      this.#pending.set(call, { sentMs, resolve, reject, signal, onAbort });
+      this.#pending.set(call, { sentMs, resolve, reject, signal, onAbort, admit });
       this.#timer ??= this.#clock.after(this.#options.timeoutMs, () => this.#lookAtTimes());
     });
   }
@@ -228,9 +247,10 @@ class OutgoingStream {
 
   #isWanted(sizeBytes: number): boolean {
     const { answerMaxBytes, isExclusive } = this.#options;
-    if (sizeBytes <= answerMaxBytes) return true;
-    if (isExclusive) this.end(answerTooLarge(this.#peer, answerMaxBytes, sizeBytes));
-    return false;
+    if (!isExclusive) return sizeBytes <= answerMaxBytes;
+    if (sizeBytes > answerMaxBytes) this.end(answerTooLarge(this.#peer, answerMaxBytes, sizeBytes));
+    else if (this.#pending.get(this.#lastCall)?.admit?.(sizeBytes) === false) this.end(NO_ROOM);
+    return !this.#isClosed;
   }
 
   #settle({ call, code, name, body, sizeBytes }: StreamMessage): void {

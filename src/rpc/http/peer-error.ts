@@ -126,3 +126,6 @@ export function remoteError(peer: Peer, { code, message, data }: Failure): OpErr
   const text = `${peerName(peer)} refused the call: ${message}`;
   return new OpError(code, text, { ...data, instance: peer.instanceId, httpStatus: 500 });
 }
+
+/** Ends a call whose response has to wait for the memory budget; see retryForMemory. */
+export const NO_ROOM = new OpError("canceled", "there is no memory for the response yet");

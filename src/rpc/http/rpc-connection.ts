@@ -6,10 +6,19 @@ import { createRequire } from "node:module";
 import type { Dispatcher, Pool } from "undici";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import { type Admit, retryForMemory } from "../../base/retry-for-memory.ts";
+import type { Share } from "../../base/work.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { SeriesSetReceiver } from "../../storage/series-set-frame.ts";
 import type { RpcClientOptions } from "./options.ts";
-import { answerTooLarge, malformedAnswer, type Peer, timedOut, unreachable } from "./peer-error.ts";
+import {
+  answerTooLarge,
+  malformedAnswer,
+  NO_ROOM,
+  type Peer,
+  timedOut,
+  unreachable,
+} from "./peer-error.ts";
 import { memberHeaders, PREAMBLE_HEADER, RING_HEADER } from "./protocol.ts";
 import { reasonOf } from "./reason-of.ts";
 
@@ -19,6 +28,8 @@ const require = createRequire(import.meta.url);
 const FAILURE_SIZE_MAX_BYTES = 1024 * 1024;
 /** For servers that do not say how long they keep a connection. */
 const KEEP_ALIVE_MS = 10_000;
+/** Joining a larger answer at its end would hold up the thread. */
+const JOINED_BYTES_MAX = 2 ** 20;
 
 export interface OutgoingCall {
   readonly path: string;
@@ -31,6 +42,8 @@ export interface OutgoingCall {
   /** The answer is a series set frame. */
   readonly wantsSeries?: boolean;
   readonly signal?: AbortSignal | undefined;
+  /** The answer is reserved in it. If that has to wait, the call is made again afterwards, so it must be a read. */
+  readonly share?: Share | undefined;
 }
 
 export interface BytesResponse {
@@ -75,12 +88,16 @@ export class RpcConnection {
 
   /** Rejects with an OpError if there is no answer, or `signal` fires; an answer of any status is a value. */
   call(call: OutgoingCall): Promise<RpcResponse> {
+    return retryForMemory(call.share, (admit) => this.#dispatch(call, admit));
+  }
+
+  #dispatch(call: OutgoingCall, admit: Admit): Promise<RpcResponse> {
     const { path, tenant, body, signal } = call;
     const pool = this.#pool;
     if (pool instanceof OpError) return Promise.reject(pool);
     if (signal?.aborted === true) return Promise.reject(reasonOf(signal));
     return new Promise((resolve, reject) => {
-      const pending = new PendingCall(this.peer, call, this.#clock, { resolve, reject });
+      const pending = new PendingCall(this.peer, call, this.#clock, { admit, resolve, reject });
       const headers =
         tenant === "" ? [...this.#headers] : [...this.#headers, TENANT_HEADER, tenant];
       pool.dispatch({ path, method: "POST", headers, body }, pending);
@@ -129,6 +146,7 @@ function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
 }
 
 interface Waiter {
+  readonly admit: Admit;
   readonly resolve: (response: RpcResponse) => void;
   readonly reject: (error: OpError) => void;
 }
@@ -145,6 +163,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
   #status = 0;
   #sizeBytes = 0;
   #chunks: Buffer[] = [];
+  #whole: Buffer | undefined;
   #receiver: SeriesSetReceiver | undefined;
   #preambleBytes = 0;
   #preambleBytesLeft = 0;
@@ -181,9 +200,13 @@ class PendingCall implements Dispatcher.DispatchHandler {
     const limitBytes = this.#limitBytes;
     if (!(sizeBytes <= limitBytes)) {
       this.#fail(answerTooLarge(this.#peer, limitBytes, sizeBytes));
+    } else if (status === 200 && !this.#waiter.admit(sizeBytes)) {
+      this.#fail(NO_ROOM);
     } else if (status === 200 && this.#call.wantsSeries === true) {
       this.#preambleBytesLeft = Math.min(this.#preambleBytes, sizeBytes);
       this.#receiver = new SeriesSetReceiver(sizeBytes - this.#preambleBytesLeft);
+    } else if (sizeBytes > JOINED_BYTES_MAX) {
+      this.#whole = Buffer.allocUnsafeSlow(sizeBytes);
     }
   }
 
@@ -199,6 +222,8 @@ class PendingCall implements Dispatcher.DispatchHandler {
       this.#preambleBytesLeft -= preamble.length;
       if (preamble.length > 0) this.#chunks.push(preamble);
       this.#receiver.append(chunk.subarray(preamble.length));
+    } else if (this.#whole !== undefined) {
+      chunk.copy(this.#whole, this.#sizeBytes - chunk.length);
     } else {
       this.#chunks.push(chunk);
     }
@@ -212,7 +237,8 @@ class PendingCall implements Dispatcher.DispatchHandler {
     } else if (this.#status === 200 && this.#call.wantsSeries === true) {
       this.#waiter.reject(malformedAnswer(this.#peer, "the response has no Content-Length"));
     } else {
-      const only = this.#chunks.length === 1 ? this.#chunks[0] : undefined;
+      const only =
+        this.#chunks.length === 1 ? this.#chunks[0] : this.#whole?.subarray(0, this.#sizeBytes);
       const bytes = only ?? Buffer.concat(this.#chunks);
       this.#waiter.resolve(bytesResponse(this.#status, bytes, this.#preambleBytes));
     }
@@ -232,7 +258,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
     if (!this.#settle()) return;
     this.#failure = failure;
     this.#chunks = [];
-    this.#receiver = undefined;
+    this.#whole = this.#receiver = undefined;
     this.#waiter.reject(failure);
     this.#controller?.abort(failure);
   }

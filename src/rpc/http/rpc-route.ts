@@ -11,6 +11,10 @@ export interface RpcRoute {
   readonly forTenant: boolean | "several";
   /** The call can be made on a stream too. */
   readonly isStreamed?: boolean;
+  /** Its bodies are limited apart from those of reads, so that reads cannot fail a push. */
+  readonly isPush?: boolean;
+  /** Nothing else holds the series or bytes of its answers, so they are freed once sent. */
+  readonly ownsAnswer?: boolean;
   /** Rejects with an OpError for whatever the caller is to know. */
   readonly answer: (call: RpcCall) => Promise<RpcAnswer>;
 }

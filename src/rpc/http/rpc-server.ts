@@ -22,10 +22,17 @@ import type { HttpMetrics, RouteMetrics } from "../../http/metrics.ts";
 import { HEADER_BYTES_MAX } from "../../http/options.ts";
 import type { ListenAddress } from "../../http/server.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
-import { sizeBytesOf } from "../../storage/encoded-series.ts";
 import { newRpcServerMetrics, type RpcServerMetrics } from "../metrics.ts";
 import { Admission, tenantOf } from "./admit-caller.ts";
-import { announcedBytes, failureText, readBody, sendAnswer, sendText } from "./exchange.ts";
+import { BodyRoom } from "./body-room.ts";
+import {
+  announcedBytes,
+  failureText,
+  holdAnswer,
+  readBody,
+  sendAnswer,
+  sendText,
+} from "./exchange.ts";
 import { IncomingStream, type StreamAnswer, streamAnswer } from "./incoming-stream.ts";
 import { createServer } from "./node-http.ts";
 import type { RpcServerOptions, RpcServerTls } from "./options.ts";
@@ -51,9 +58,10 @@ export interface RpcServerDependencies {
 interface Endpoint {
   readonly route: RpcRoute;
   readonly metrics: RouteMetrics;
+  readonly room: BodyRoom;
 }
 
-/** A request that may be read and answered. */
+/** A request that may be read and answered. Its body has taken its room. */
 interface AdmittedCall {
   readonly endpoint: Endpoint;
   readonly tenant: string;
@@ -61,7 +69,6 @@ interface AdmittedCall {
 }
 
 const FLAGS = "-server.rpc-listen-address and -server.rpc-listen-port";
-const SIZE_FLAG = "-server.rpc-max-recv-msg-size";
 /** Refusals are logged at most this often for each code: a flood of strangers must not fill the log. */
 const REFUSAL_LOG_PERIOD_MS = 60_000;
 /** node:http's number for a caller that hung up; nginx' and Mimir's too. */
@@ -90,7 +97,7 @@ export class RpcServer {
   readonly #unfinished = new Set<ServerResponse>();
   readonly #streams = new Set<IncomingStream>();
   readonly #refusalsLoggedMs = new Map<string, number>();
-  #bodiesSizeBytes = 0;
+  readonly #rooms: Readonly<Record<"pushes" | "reads", BodyRoom>>;
   #shutdown: Promise<void> | undefined;
 
   /** Throws an Error if the certificate or key is none. */
@@ -103,6 +110,7 @@ export class RpcServer {
     this.#metrics = newRpcServerMetrics(deps.registry, () => this.#sockets.size);
     this.#admission = new Admission(options, deps.lifeMs);
     this.#ringDigest = deps.ringDigest;
+    this.#rooms = { pushes: new BodyRoom(options), reads: new BodyRoom(options) };
     this.#server = newServer(options);
     this.#prepareServer();
     this.register([HEALTH]);
@@ -112,7 +120,8 @@ export class RpcServer {
     for (const route of routes) {
       assert(!this.#endpoints.has(route.path), `${route.path} is registered twice`);
       const metrics = this.#httpMetrics.forRoute(route.method, route.operation);
-      this.#endpoints.set(route.path, { route, metrics });
+      const room = this.#rooms[route.isPush === true ? "pushes" : "reads"];
+      this.#endpoints.set(route.path, { route, metrics, room });
     }
   }
 
@@ -208,15 +217,8 @@ export class RpcServer {
       `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${STREAM_PROTOCOL}\r\n\r\n`,
     );
     const stream = new IncomingStream(socket, head, {
-      take: (sizeBytes) => {
-        if (!this.#hasRoom(sizeBytes)) return false;
-        this.#bodiesSizeBytes += sizeBytes;
-        return true;
-      },
-      whyNoRoom: (sizeBytes) => this.#whyNoRoom(sizeBytes),
-      giveBack: (sizeBytes) => {
-        this.#bodiesSizeBytes -= sizeBytes;
-      },
+      room: endpoint.room,
+      hold: (tenant, bytes) => holdAnswer(this.#turns, endpoint.route, tenant, [bytes]),
       tenantOf: (name) => tenantOf(name, endpoint.route.forTenant === "several"),
       answer: (tenant, body) =>
         this.#answerOnStream(endpoint, { tenant, body, signal: gone.signal }),
@@ -275,35 +277,12 @@ export class RpcServer {
     const tenant =
       forTenant === false ? "" : tenantOf(tenantHeader(request), forTenant === "several");
     if (tenant instanceof OpError) return tenant;
-    const sizeBytes = this.#sizeOf(request);
-    return sizeBytes instanceof OpError ? sizeBytes : { endpoint, tenant, sizeBytes };
-  }
-
-  #sizeOf(request: IncomingMessage): number | OpError {
     const sizeBytes = announcedBytes(request);
     if (sizeBytes === undefined) {
       return new OpError("rpc-malformed-request", "the call has no Content-Length");
     }
-    return this.#hasRoom(sizeBytes) ? sizeBytes : this.#whyNoRoom(sizeBytes);
-  }
-
-  #hasRoom(sizeBytes: number): boolean {
-    const { bodySizeMaxBytes, bodiesSizeMaxBytes } = this.#options;
-    return sizeBytes <= bodySizeMaxBytes && this.#bodiesSizeBytes + sizeBytes <= bodiesSizeMaxBytes;
-  }
-
-  #whyNoRoom(sizeBytes: number): OpError {
-    const { bodySizeMaxBytes, bodiesSizeMaxBytes } = this.#options;
-    if (sizeBytes > bodySizeMaxBytes) {
-      return new OpError(
-        "body-too-large",
-        `the request body of ${sizeBytes} bytes is larger than the limit of ${bodySizeMaxBytes} bytes; the limit is set by ${SIZE_FLAG}`,
-      );
-    }
-    return new OpError(
-      "rpc-overloaded",
-      `in-flight calls use ${this.#bodiesSizeBytes} bytes on this instance, and the limit is ${bodiesSizeMaxBytes} bytes: try again`,
-    );
+    const { room } = endpoint;
+    return room.take(sizeBytes) ? { endpoint, tenant, sizeBytes } : room.whyNoRoom(sizeBytes);
   }
 
   async #serve(
@@ -313,20 +292,24 @@ export class RpcServer {
   ): Promise<void> {
     const { endpoint, tenant, sizeBytes } = call;
     const gone = new AbortController();
-    this.#bodiesSizeBytes += sizeBytes;
     this.#watch(endpoint.metrics, sizeBytes, response, gone);
     try {
       const body = await readBody(request);
       if (body === undefined) return;
       const answer = await endpoint.route.answer({ tenant, body, signal: gone.signal });
       if (response.destroyed) return;
-      if (answer.kind === "series")
-        response.once("close", this.#turns.hold(tenant, sizeBytesOf(answer.set), "peers"));
-      await sendAnswer(response, answer, this.#turns.shareOf(tenant, gone.signal));
+      const hold = (parts: readonly ArrayBufferView[]): void => {
+        if (response.destroyed) return;
+        const end = holdAnswer(this.#turns, endpoint.route, tenant, parts);
+        let isSent = false;
+        response.once("finish", () => (isSent = !request.socket.destroyed));
+        response.once("close", () => end(isSent));
+      };
+      await sendAnswer(response, answer, this.#turns.shareOf(tenant, gone.signal), hold);
     } catch (error) {
       this.#fail(error, call, response);
     } finally {
-      this.#bodiesSizeBytes -= sizeBytes;
+      endpoint.room.giveBack(sizeBytes);
     }
   }
 

@@ -69,7 +69,7 @@ export class SidecarPool extends ClientPool<Entry> {
         { signal, share }: Pick<MatchRequest, "signal" | "share">,
       ) => {
         const path = SIDECAR_PATHS[name];
-        const call = { path, tenant, body, timeoutMs, answerMaxBytes, wantsSeries, signal };
+        const call = { path, tenant, body, timeoutMs, answerMaxBytes, wantsSeries, signal, share };
         return observedCall(
           observer,
           SIDECAR_OPERATIONS[name],

@@ -24,6 +24,7 @@ export function sidecarRoutes(reads: SidecarReads): RpcRoute[] {
     path: SIDECAR_PATHS[name],
     operation: SIDECAR_OPERATIONS[name],
     forTenant: true,
+    ownsAnswer: true,
     answer: async (call) =>
       await answer(reads(parsed("request", addressed, call.body).sidecar), call),
   });

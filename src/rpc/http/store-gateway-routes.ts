@@ -50,6 +50,7 @@ function route(call: StoreGatewayCall, answer: RpcRoute["answer"]): RpcRoute {
     path: STORE_GATEWAY_PATHS[call],
     operation: STORE_GATEWAY_OPERATIONS[call],
     forTenant: true,
+    ownsAnswer: true,
     answer,
   };
 }

@@ -7,6 +7,8 @@
  * decimal digits how many bytes of the body are a preamble.
  */
 const HEADER_BYTES = 12;
+/** Joining a larger message at its end would hold up the thread. Pages take no memory before they are written. */
+const JOINED_BYTES_MAX = 2 ** 20;
 export const BODY_MAX_BYTES = 0xffff_ffff;
 
 export interface StreamMessage {
@@ -40,6 +42,8 @@ export class MessageReader {
   #header: Buffer | undefined;
   #isSkipping = false;
   #pieces: Buffer[] = [];
+  /** In place of the pieces of a large message. */
+  #whole: Buffer | undefined;
   /** Of the header or, once that is there, of what it announces. */
   #missingBytes = HEADER_BYTES;
 
@@ -69,13 +73,15 @@ export class MessageReader {
   }
 
   #keep(piece: Buffer): void {
-    if (piece.length > 0 && !this.#isSkipping) this.#pieces.push(piece);
+    if (this.#whole !== undefined) piece.copy(this.#whole, this.#whole.length - this.#missingBytes);
+    else if (piece.length > 0 && !this.#isSkipping) this.#pieces.push(piece);
   }
 
   #completed(last: Buffer): Buffer {
-    if (this.#pieces.length === 0) return last;
+    if (this.#pieces.length === 0 && this.#whole === undefined) return last;
     this.#keep(last);
-    const bytes = Buffer.concat(this.#pieces);
+    const bytes = this.#whole ?? Buffer.concat(this.#pieces);
+    this.#whole = undefined;
     this.#pieces = [];
     return bytes;
   }
@@ -84,6 +90,8 @@ export class MessageReader {
     this.#header = header;
     this.#missingBytes = sizeOf(header) + nameSizeOf(header);
     this.#isSkipping = !this.#isWanted(sizeOf(header));
+    if (!this.#isSkipping && this.#missingBytes > JOINED_BYTES_MAX)
+      this.#whole = Buffer.allocUnsafeSlow(this.#missingBytes);
   }
 
   #end(header: Buffer, bytes: Buffer): StreamMessage {

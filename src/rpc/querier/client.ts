@@ -1,6 +1,8 @@
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import { retryForMemory } from "../../base/retry-for-memory.ts";
 import { Turns } from "../../base/turns.ts";
+import type { Share } from "../../base/work.ts";
 import type {
   LabelsQuery,
   ListResult,
@@ -86,7 +88,11 @@ export class HttpQuerierClient implements QuerierClient {
     stats: QueryStats,
   ): Promise<QueryResult> {
     const call = (): Promise<RpcResponse> =>
-      this.#queries.call(tenant, encodeQueryRequest(request), signal);
+      this.#turns.withShare(tenant, signal, (share) =>
+        retryForMemory(share, (admit) =>
+          this.#queries.call(tenant, encodeQueryRequest(request), signal, admit),
+        ),
+      );
     return addingStats(stats, () =>
       observedCall(this.#observer, QUERIER_OPERATIONS.query, call, (response) => {
         const { stats: spent, warnings, infos } = decodeQueryPreamble(preambleOf(response));
@@ -117,8 +123,8 @@ export class HttpQuerierClient implements QuerierClient {
     signal: AbortSignal,
   ): Promise<ListResult<string>> {
     const body = encodeLabelsQuery(request);
-    return this.#call("labelNames", { tenant, body, signal }, (response) =>
-      this.#turns.shareOf(tenant, signal).run(decodeListResult(bodyOf(response))),
+    return this.#call("labelNames", { tenant, body, signal }, (response, share) =>
+      share.run(decodeListResult(bodyOf(response))),
     );
   }
 
@@ -129,8 +135,8 @@ export class HttpQuerierClient implements QuerierClient {
     signal: AbortSignal,
   ): Promise<ListResult<string>> {
     const body = encodeLabelValuesQuery(name, request);
-    return this.#call("labelValues", { tenant, body, signal }, (response) =>
-      this.#turns.shareOf(tenant, signal).run(decodeListResult(bodyOf(response))),
+    return this.#call("labelValues", { tenant, body, signal }, (response, share) =>
+      share.run(decodeListResult(bodyOf(response))),
     );
   }
 
@@ -154,7 +160,7 @@ export class HttpQuerierClient implements QuerierClient {
   #call<Result>(
     name: QuerierCall,
     request: Pick<OutgoingCall, "tenant" | "body" | "signal">,
-    decode: (response: RpcResponse) => Result | Promise<Result>,
+    decode: (response: RpcResponse, share: Share) => Result | Promise<Result>,
   ): Promise<Result> {
     const { readTimeoutMs: timeoutMs, responseSizeMaxBytes } = this.#options;
     const isText = name === "labelNames" || name === "labelValues";
@@ -166,11 +172,13 @@ export class HttpQuerierClient implements QuerierClient {
         ? Math.min(responseSizeMaxBytes, JSON_MAX_BYTES)
         : responseSizeMaxBytes,
     };
-    return observedCall(
-      this.#observer,
-      QUERIER_OPERATIONS[name],
-      () => this.#connection.call(call),
-      decode,
+    return this.#turns.withShare(request.tenant, request.signal, (share) =>
+      observedCall(
+        this.#observer,
+        QUERIER_OPERATIONS[name],
+        () => this.#connection.call({ ...call, share }),
+        (response) => decode(response, share),
+      ),
     );
   }
 }

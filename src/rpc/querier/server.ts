@@ -99,6 +99,7 @@ export class QuerierServer {
       path: QUERIER_PATHS[call],
       operation: QUERIER_OPERATIONS[call],
       forTenant: "several",
+      ownsAnswer: true,
       isStreamed: call === "query",
       answer: async (request) => {
         if (this.#isFinishing) throw new OpError("stopping", "the querier is shutting down");

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Registry } from "prom-client";
+import type { Turns } from "../../../src/base/turns.ts";
 import { HttpMetrics } from "../../../src/http/metrics.ts";
 import { HttpIngesterClient } from "../../../src/rpc/http/http-ingester-client.ts";
 import { ingesterRoutes } from "../../../src/rpc/http/ingester-routes.ts";
@@ -33,7 +34,7 @@ export class RpcFixture implements AsyncDisposable {
   /** When the life of the ingester here began. */
   lifeMs: number | undefined;
 
-  private constructor(options: Partial<RpcServerOptions>) {
+  private constructor(options: Partial<RpcServerOptions>, turns: Turns | undefined) {
     this.server = new RpcServer(
       {
         ...RPC_SERVER_DEFAULTS,
@@ -44,6 +45,7 @@ export class RpcFixture implements AsyncDisposable {
       },
       {
         clock: this.clock,
+        turns,
         logger: this.logger,
         registry: this.registry,
         httpMetrics: new HttpMetrics(this.registry, { connections: () => 0, connectionsMax: 0 }),
@@ -55,8 +57,9 @@ export class RpcFixture implements AsyncDisposable {
   static async open(
     ingester: IngesterClient,
     options: Partial<RpcServerOptions> = {},
+    turns?: Turns,
   ): Promise<RpcFixture> {
-    const fixture = new RpcFixture(options);
+    const fixture = new RpcFixture(options, turns);
     fixture.server.register(ingesterRoutes(ingester));
     fixture.port = (await fixture.server.listen()).port;
     return fixture;

@@ -1,0 +1,41 @@
+import { OpError } from "../../base/errors.ts";
+import type { RpcServerOptions } from "./options.ts";
+
+const SIZE_FLAG = "-server.rpc-max-recv-msg-size";
+
+/** Limits the bodies of calls that are being read or handled. */
+export class BodyRoom {
+  readonly #options: RpcServerOptions;
+  #usedBytes = 0;
+
+  constructor(options: RpcServerOptions) {
+    this.#options = options;
+  }
+
+  /** False: there is no room, for the reason that `whyNoRoom` gives. */
+  readonly take = (sizeBytes: number): boolean => {
+    const { bodySizeMaxBytes, bodiesSizeMaxBytes } = this.#options;
+    if (sizeBytes > bodySizeMaxBytes || this.#usedBytes + sizeBytes > bodiesSizeMaxBytes)
+      return false;
+    this.#usedBytes += sizeBytes;
+    return true;
+  };
+
+  readonly giveBack = (sizeBytes: number): void => {
+    this.#usedBytes -= sizeBytes;
+  };
+
+  readonly whyNoRoom = (sizeBytes: number): OpError => {
+    const { bodySizeMaxBytes, bodiesSizeMaxBytes } = this.#options;
+    if (sizeBytes > bodySizeMaxBytes) {
+      return new OpError(
+        "body-too-large",
+        `the request body of ${sizeBytes} bytes is larger than the limit of ${bodySizeMaxBytes} bytes; the limit is set by ${SIZE_FLAG}`,
+      );
+    }
+    return new OpError(
+      "rpc-overloaded",
+      `in-flight calls use ${this.#usedBytes} bytes on this instance, and the limit is ${bodiesSizeMaxBytes} bytes: try again`,
+    );
+  };
+}
