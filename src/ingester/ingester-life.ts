@@ -79,6 +79,7 @@ export class IngesterLife {
       );
     }
     this.#hasNewSamples = true;
+    this.#deps.member.noteWrite();
     return this.#deps.holdings?.notePush(tenant);
   }
 

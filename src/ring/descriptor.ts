@@ -124,12 +124,19 @@ function isSameHead(left: Instance, right: Instance): boolean {
   );
 }
 
-export function isSameVersions(left: Instance["versions"], right: Instance["versions"]): boolean {
+/** The value of `ignored` may differ. */
+export function isSameVersions(
+  left: Instance["versions"],
+  right: Instance["versions"],
+  ignored?: string,
+): boolean {
   if (left === right) return true;
   const names = Object.keys(left);
   return (
     names.length === Object.keys(right).length &&
-    names.every((name) => Object.hasOwn(right, name) && left[name] === right[name])
+    names.every(
+      (name) => Object.hasOwn(right, name) && (left[name] === right[name] || name === ignored),
+    )
   );
 }
 

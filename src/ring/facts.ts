@@ -28,6 +28,8 @@ export const ADMISSION_FACT = "admission_as";
 export const AWAITED_FACT = "awaited_ingesters";
 /** When the cluster started, a space, and the seeds that have never joined it: unheard-seeds.ts. */
 export const UNHEARD_FACT = "unheard_seeds";
+/** The `progressMs` that an ingester's token file has reached. It changes as often as the heartbeat. */
+export const PROGRESS_FACT = "disk_ms";
 
 const NAMES_MAX = 3;
 const NAME_LENGTH_MAX = 80;

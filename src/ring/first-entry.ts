@@ -7,6 +7,7 @@ import {
   type Facts,
   GONE_FACT,
   LEFT_GONE_FACT,
+  PROGRESS_FACT,
   QUORUMS_FACT,
   TENANTS_FACT,
   UNHEARD_FACT,
@@ -17,7 +18,7 @@ import { goneBeforeMs, lossesOf } from "./losses.ts";
 import { isRepaired } from "./repair-facts.ts";
 import { hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
-import type { KeptTokens } from "./token-file.ts";
+import { isOlderThan, type KeptTokens } from "./token-file.ts";
 import { seedWaitStartMs, unheardFact } from "./unheard-seeds.ts";
 import {
   AHEAD_MS,
@@ -64,7 +65,9 @@ export function firstEntry(
   const keptTokens = kept?.tokens ?? NO_TOKENS;
   const tokens = before !== undefined && before.tokens.length > 0 ? before.tokens : keptTokens;
   const stamp = Math.max(nowMs, (known?.heartbeatMs ?? 0) + 1, (predecessor?.heartbeatMs ?? 0) + 1);
-  const hasLostDisk = known?.hasData === true && !isDiskOf(known, kept);
+  const hasLostDisk =
+    (known?.hasData === true && !isDiskOf(known, kept)) ||
+    (predecessor !== undefined && isOlderThan(kept, predecessor));
   const lifeMs = predecessor === undefined ? member?.registeredAtMs : undefined;
   const loss: Inherited = hasLostDisk
     ? { lostDataAtMs: stamp }
@@ -75,6 +78,7 @@ export function firstEntry(
     ...joiningFacts(ring, { member, hasData }, nowMs, arrival),
     ...inheritedFacts(self, [known, predecessor], nowMs, arrival),
     [GONE_FACT]: loss.goneBeforeMs?.toString(),
+    [PROGRESS_FACT]: kept?.progressMs?.toString(),
   };
   return {
     id: self.id,
@@ -115,9 +119,9 @@ function joiningFacts(
   };
 }
 
-/** The token file goes with the disk: without it, or with that of another life, the samples of the entry are not here. */
+/** The token file goes with the disk: without it, or with an older one or that of another life, samples of the entry are not here. */
 function isDiskOf(known: Instance, kept: KeptTokens | undefined): boolean {
-  if (kept === undefined || kept.tokens.length === 0) return false;
+  if (kept === undefined || kept.tokens.length === 0 || isOlderThan(kept, known)) return false;
   return (kept.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
 }
 

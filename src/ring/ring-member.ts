@@ -10,7 +10,7 @@ import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { Admission } from "./admission.ts";
 import { ringOf, withoutTokens } from "./descriptor.ts";
-import { ADMISSION_FACT, AWAITED_FACT, QUORUMS_FACT } from "./facts.ts";
+import { ADMISSION_FACT, AWAITED_FACT, PROGRESS_FACT, QUORUMS_FACT } from "./facts.ts";
 import type { Arrival } from "./first-entry.ts";
 import type { Instance } from "./instance.ts";
 import { type Clearance, Lifecycle, type LifecycleOptions } from "./lifecycle.ts";
@@ -18,13 +18,15 @@ import type { RingMetrics } from "./metrics.ts";
 import { RING_VALUE } from "./ring-value.ts";
 import type { RingWatch } from "./ring-watch.ts";
 import { hasEnded, predecessorOf, renamed, replacedBy } from "./succession.ts";
-import { type KeptTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
+import { isOlderThan, type KeptTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
 import { quorumOf } from "./write-quorums.ts";
 
 /** So many heartbeat periods without one, and the earlier name of this disk counts as dead. */
 const SILENT_PERIODS = 3;
 /** How long `tellFacts` waits for the others to be told. Pushes wait for it. */
 const TELL_WAIT_MS = 250;
+/** Progress is published a little before a heartbeat is due, and so replaces it. */
+const PROGRESS_PERIODS = 0.8;
 
 export interface RingMemberOptions extends LifecycleOptions {
   readonly key: string;
@@ -66,6 +68,11 @@ export class RingMember {
   /** Begins when `#telling` ends. */
   #nextTelling: Promise<void> | undefined;
   #writing: Promise<void> = Promise.resolve();
+  /** For the token file, and what a write of it has last put on disk. */
+  #progressMs: number | undefined;
+  #durableProgressMs: number | undefined;
+  #progressTimer: Timer | undefined;
+  #hasNewWrites = false;
   #hasServed = false;
   #isGone = false;
   /** When the timer fires. */
@@ -88,6 +95,14 @@ export class RingMember {
   async enter(address: string): Promise<void> {
     const { watch, logger, announce } = this.#deps;
     const arrival = await this.#arrive(address);
+    const earlier = arrival.predecessor ?? watch.descriptor.get(this.#options.id);
+    if (earlier !== undefined && arrival.isCopy !== true && isOlderThan(arrival.kept, earlier)) {
+      logger.warn(
+        { ring: watch.name, instance: earlier.id, file: this.#options.tokensFile },
+        "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
+      );
+    }
+    this.#progressMs = arrival.kept?.progressMs;
     const instance = this.#lifecycle.enter(watch.descriptor, watch.nowMs(), arrival);
     logger.info(
       { ring: watch.name, instance: instance.id, tokens: instance.tokens.length },
@@ -206,8 +221,43 @@ export class RingMember {
       await new Promise<void>((resolve) => this.#activeWaiters.add(resolve));
     }
     // A crash now must find them again: what is acknowledged from here on lies where they say.
-    await this.#writing;
+    await this.#recordProgress();
     await Promise.all([this.#succession, this.#announce()]);
+  }
+
+  /** The disk is about to get samples that an earlier snapshot of it lacks. */
+  noteWrite(): void {
+    this.#hasNewWrites = true;
+    if (this.#progressTimer !== undefined || this.#options.seeds === undefined) return;
+    const { clock, watch } = this.#deps;
+    const periodMs = PROGRESS_PERIODS * this.#options.heartbeatPeriodMs;
+    const leftMs = (this.#progressMs ?? 0) + periodMs - watch.nowMs();
+    const delayMs = Math.max(1, Math.min(periodMs, leftMs));
+    this.#progressTimer = clock.after(delayMs, () => void this.#onProgressDue());
+  }
+
+  async #onProgressDue(): Promise<void> {
+    await this.#recordProgress();
+    this.#progressTimer = undefined;
+    if (this.#hasNewWrites && !this.#isGone) this.noteWrite();
+  }
+
+  /** Resolves when the token file is written. Publishes only what is durable, so that no crash looks like a restore. */
+  async #recordProgress(): Promise<void> {
+    const { instance } = this;
+    this.#hasNewWrites = false;
+    const isRecorded = instance !== undefined && this.#options.seeds !== undefined && !this.#isGone;
+    if (isRecorded) {
+      this.#progressMs = Math.max(
+        Math.floor(this.#deps.watch.nowMs()),
+        (this.#progressMs ?? 0) + 1,
+      );
+      this.#keepTokens(instance);
+    }
+    await this.#writing;
+    if (isRecorded && this.#durableProgressMs !== undefined) {
+      this.setFacts({ [PROGRESS_FACT]: String(this.#durableProgressMs) });
+    }
   }
 
   setReadOnly(readOnly: boolean): void {
@@ -234,7 +284,9 @@ export class RingMember {
       if (finalSleepMs > 0) await this.#sleep(finalSleepMs);
     }
     const isFlushed = drain !== undefined && (await drain());
+    if (this.#progressTimer !== undefined) await this.#recordProgress();
     this.#isGone = true;
+    this.#progressTimer?.cancel();
     this.#admitting?.stop();
     this.#timer?.cancel();
     this.#listening?.cancel();
@@ -307,7 +359,9 @@ export class RingMember {
     if (serving) this.#hasServed = true;
     const hasLeft = state === "LEFT";
     if (tokensFile === undefined || (!hasLeft && !this.#hasServed)) return;
-    const kept = hasLeft ? undefined : { tokens, registeredAtMs, quorums: versions[QUORUMS_FACT] };
+    const kept = hasLeft
+      ? undefined
+      : { tokens, registeredAtMs, quorums: versions[QUORUMS_FACT], progressMs: this.#progressMs };
     if (isSameFile(kept, this.#onDisk)) return;
     this.#onDisk = kept;
     const { files, logger } = this.#deps;
@@ -315,6 +369,7 @@ export class RingMember {
       try {
         if (kept === undefined) await files.remove(tokensFile);
         else await writeTokenFile(files, tokensFile, kept);
+        this.#durableProgressMs = kept?.progressMs;
       } catch (error) {
         logger.error({ err: error, file: tokensFile }, "failed to persist the tokens");
       }
@@ -327,6 +382,7 @@ function isSameFile(left: KeptTokens | undefined, right: KeptTokens | undefined)
   return (
     left?.tokens === right?.tokens &&
     left?.registeredAtMs === right?.registeredAtMs &&
-    left?.quorums === right?.quorums
+    left?.quorums === right?.quorums &&
+    left?.progressMs === right?.progressMs
   );
 }

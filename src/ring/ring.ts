@@ -5,6 +5,7 @@
  */
 import { LRUCache } from "lru-cache";
 import { EMPTY_RING, isSameVersions, type RingDescriptor } from "./descriptor.ts";
+import { PROGRESS_FACT } from "./facts.ts";
 import { HeartbeatWatch } from "./heartbeat-watch.ts";
 import { type Instance, isMember } from "./instance.ts";
 import { lossesOf } from "./losses.ts";
@@ -129,7 +130,7 @@ export function isSameButHeartbeat(left: Instance, right: Instance): boolean {
       left.tokens === right.tokens &&
       left.zone === right.zone &&
       left.address === right.address &&
-      isSameVersions(left.versions, right.versions) &&
+      isSameVersions(left.versions, right.versions, PROGRESS_FACT) &&
       left.serving === right.serving &&
       left.hasData === right.hasData &&
       left.lostDataAtMs === right.lostDataAtMs &&

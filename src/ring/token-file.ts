@@ -6,6 +6,8 @@
 import { CorruptionError, errorMessage } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { TOKENS_PER_INSTANCE_MAX } from "./codec.ts";
+import { PROGRESS_FACT } from "./facts.ts";
+import type { Instance } from "./instance.ts";
 import { TOKEN_SPACE } from "./token-table.ts";
 import { parseQuorums, quorumsText } from "./write-quorums.ts";
 
@@ -15,6 +17,13 @@ export interface KeptTokens {
   readonly registeredAtMs: number | undefined;
   /** Under which quorums the samples on this disk were written (write-quorums.ts); absent in files of release 06bb0de. */
   readonly quorums?: string | undefined;
+  /** Rises with each start in a cluster and while pushes arrive. It is written here first, so the ring never has a later one. */
+  readonly progressMs?: number | undefined;
+}
+
+/** Whether the disk has been put back to a state from before what the entry tells of it. */
+export function isOlderThan(kept: KeptTokens | undefined, { versions }: Instance): boolean {
+  return kept !== undefined && (kept.progressMs ?? 0) < Number(versions[PROGRESS_FACT]);
 }
 
 /** undefined: there is no file. Throws a CorruptionError if it is not what was written. */
@@ -35,12 +44,13 @@ export async function readTokenFile(
 export async function writeTokenFile(
   files: FileSystem,
   path: string,
-  { tokens, registeredAtMs, quorums }: KeptTokens,
+  { tokens, registeredAtMs, quorums, progressMs }: KeptTokens,
 ): Promise<void> {
   const text = JSON.stringify({
     tokens: [...tokens],
     registered_at_ms: registeredAtMs,
     write_quorums: quorums,
+    progress_ms: progressMs,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -63,18 +73,23 @@ function parseTokens(text: string, path: string): KeptTokens {
   if (tokens.length > TOKENS_PER_INSTANCE_MAX) return fail(`${tokens.length} tokens are too many`);
   const numbers = tokens as unknown[];
   if (!numbers.every(isToken)) return fail("a token is not a number from 0 to 4294967295");
-  const sinceMs = (content as { registered_at_ms?: unknown }).registered_at_ms;
-  if (sinceMs !== undefined && !(Number.isSafeInteger(sinceMs) && (sinceMs as number) > 0)) {
-    return fail("registered_at_ms is not a time in milliseconds");
-  }
+  const timeOf = (key: string): number | undefined => {
+    const time = (content as Record<string, unknown>)[key];
+    if (time === undefined || (Number.isSafeInteger(time) && (time as number) > 0)) {
+      return time as number | undefined;
+    }
+    return fail(`${key} is not a time in milliseconds`);
+  };
+  const [registeredAtMs, progressMs] = [timeOf("registered_at_ms"), timeOf("progress_ms")];
   const quorums = (content as { write_quorums?: unknown }).write_quorums;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
   }
   return {
     ...(quorums !== undefined && { quorums }),
+    ...(progressMs !== undefined && { progressMs }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),
-    registeredAtMs: sinceMs as number | undefined,
+    registeredAtMs,
   };
 }
 

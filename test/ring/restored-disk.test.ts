@@ -1,0 +1,132 @@
+/** A disk that is put back to an earlier state. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
+import { during } from "../app/app-fixture.ts";
+import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { exchange, RingNode, TOKENS_FILE } from "./member-fixture.ts";
+
+class Scene {
+  readonly clock = new TestClock();
+  readonly witness = new RingNode("w", { clock: this.clock });
+  readonly #nodes = [this.witness];
+  node = this.witness;
+
+  static async start(): Promise<Scene> {
+    const scene = new Scene();
+    exchange(scene.clock, scene.#nodes);
+    await scene.witness.join("10.0.0.9:9095");
+    await scene.restart("a");
+    return scene;
+  }
+
+  /** Kills the process, if it runs, and starts another at its address. */
+  async restart(id: string, disk?: MemoryFileSystem): Promise<void> {
+    if (this.node !== this.witness) this.node.isCut = true;
+    this.node = new RingNode(id, {
+      clock: this.clock,
+      member: { seeds: [] },
+      ...(disk && { disk }),
+    });
+    this.node.reaches.add("w");
+    this.node.store.mergeRemoteState(this.witness.store.localState());
+    this.#nodes.push(this.node);
+    await this.node.join();
+    await this.clock.advance(400);
+  }
+
+  async push(seconds: number): Promise<void> {
+    for (let second = 0; second < seconds; second++) {
+      this.node.member.noteWrite();
+      await this.clock.advance(1000);
+    }
+  }
+
+  async stop(): Promise<void> {
+    await during(this.clock, this.node.member.leave({ unregister: false }));
+    await this.clock.advance(400);
+  }
+
+  get gone(): string[] {
+    const { losses } = this.witness.watch.view;
+    return losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0).map(({ id }) => id);
+  }
+}
+
+const SINCE: Record<string, (scene: Scene) => Promise<unknown>> = {
+  "pushes and a kill": (scene) => scene.push(5),
+  "a push and a stop": (scene) => scene.push(1).then(() => scene.stop()),
+  "a restart": (scene) => scene.restart("a", scene.node.disk.copy()),
+  "pushes, a kill and an eviction": async (scene) => {
+    await scene.push(5);
+    scene.node.isCut = true;
+    scene.witness.watch.forget("a");
+  },
+};
+
+for (const [since, happen] of Object.entries(SINCE)) {
+  for (const id of ["a", "renamed"]) {
+    test(`a snapshot from before ${since} is a loss under the name "${id}"`, async () => {
+      const scene = await Scene.start();
+      await scene.push(1);
+      const snapshot = scene.node.disk.copy();
+      await happen(scene);
+      await scene.restart(id, snapshot);
+      assert.deepEqual(scene.gone, [id]);
+      assert.match(JSON.stringify(scene.node.logger), /older than/);
+      const { losses } = scene.witness.watch.view;
+      await scene.restart(id, scene.node.disk.copy());
+      assert.deepEqual(
+        scene.witness.watch.view.losses.map(({ lostDataAtMs }) => lostDataAtMs),
+        losses.map(({ lostDataAtMs }) => lostDataAtMs),
+        "the next restart is no new loss",
+      );
+    });
+  }
+}
+
+test("stops, kills and power cuts at any moment are no loss", async () => {
+  const scene = await Scene.start();
+  const random = new SeededRandom(1);
+  for (let round = 0; round < 18; round++) {
+    await scene.push(round % 7);
+    scene.node.member.noteWrite();
+    if (round % 3 === 0) await scene.stop();
+    const { disk } = scene.node;
+    await scene.restart(
+      `a-${round >> 2}`.replace("-0", ""),
+      round % 3 === 1 ? disk.crash(random) : disk.copy(),
+    );
+    assert.deepEqual(scene.gone, [], `round ${round}`);
+  }
+});
+
+test("progress that could not be written to the disk is not published", async (t) => {
+  const scene = await Scene.start();
+  t.mock.method(scene.node.disk, "writeFileAtomic", () => Promise.reject(new Error("ENOSPC")));
+  await scene.push(10);
+  await scene.restart("a", scene.node.disk.copy());
+  assert.deepEqual(scene.gone, []);
+});
+
+test("a snapshot from before the upgrade from release 06bb0de is a loss", async () => {
+  const scene = await Scene.start();
+  const disk = scene.node.disk.copy();
+  const { tokens, registeredAtMs } = (await readTokenFile(disk, TOKENS_FILE))!;
+  await writeTokenFile(disk, TOKENS_FILE, { tokens, registeredAtMs });
+  await scene.restart("a", disk);
+  assert.deepEqual(scene.gone, ["a"]);
+});
+
+test("progress makes no new view of the ring, and an idle ingester writes none", async (t) => {
+  const scene = await Scene.start();
+  const { version } = scene.witness.watch;
+  await scene.push(20);
+  await scene.clock.advance(5000);
+  assert.equal(scene.witness.watch.version, version);
+  const { mock } = t.mock.method(scene.node.disk, "writeFileAtomic");
+  await scene.clock.advance(20_000);
+  assert.equal(mock.callCount(), 0);
+});
