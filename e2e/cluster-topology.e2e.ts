@@ -175,7 +175,6 @@ test("disks come back under new names, a copy joins as a new member, and all old
   await push(first.muninn, "m", nowMs);
 
   await first.stop();
-  await asOfRelease(first.dataDirectory);
   const renamed = await members.start("a2", "a", a);
   await members.count("m", nowMs);
   await second.kill();
@@ -202,6 +201,37 @@ test("disks come back under new names, a copy joins as a new member, and all old
   await members.count("m", nowMs);
   const ring = await ringOf(copy.muninn);
   assert.deepEqual(ring.map(({ id }) => id).sort(), ["copy", "f", "g"]);
+});
+
+test("a disk restored from a snapshot counts as lost, and a killed one does not", async () => {
+  await using folder = await temporaryFolder("topology");
+  const [a, b, c] = await threePlaces();
+  await using members = new Members(folder.path, [a, b, c]);
+  const [first, second, third] = await Promise.all([
+    members.start("a", "a", a),
+    members.start("b", "b", b),
+    members.start("c", "c", c),
+  ]);
+  await members.are("a", "b", "c");
+  const nowMs = Date.now();
+  await push(first.muninn, "early", nowMs);
+  const snapshot = join(folder.path, "snapshot");
+  await first.kill();
+  await cp(first.dataDirectory, snapshot, { recursive: true });
+  await first.start();
+  await third.stop();
+  await push(first.muninn, "m", nowMs);
+  await members.count("m", nowMs);
+
+  await first.kill();
+  await third.start();
+  await rm(first.dataDirectory, { recursive: true });
+  await cp(snapshot, first.dataDirectory, { recursive: true });
+  await first.start();
+  await members.count("m", nowMs);
+  await second.stop();
+  const { warnings } = await count(third.muninn, "m", nowMs);
+  assert.match(warnings.join(), /may be missing: a left the ring or lost the disk/);
 });
 
 test("a new member waits while two of three are dead, says so, and joins when they are forgotten", async () => {

@@ -1,4 +1,4 @@
-/** Keeps the list of unheard seeds in an ingester's entry (ring/unheard-seeds.ts) current, until it is empty or has expired. */
+/** Keeps the list of unheard seeds in an ingester's entry (ring/unheard-seeds.ts) current, until it is empty. */
 import { type Clock, every } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Gossip } from "../gossip/gossip.ts";
@@ -6,7 +6,7 @@ import type { KvStore } from "../gossip/kv/kv-store.ts";
 import { UNHEARD_FACT } from "../ring/facts.ts";
 import type { RingMember } from "../ring/ring-member.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { SEED_WAIT_MS, unheardFact, unheardSinceMs } from "../ring/unheard-seeds.ts";
+import { unheardFact, unheardSinceMs } from "../ring/unheard-seeds.ts";
 import { isLiveAt, metaTexts, others } from "./members.ts";
 import { RING_KEYS } from "./ring-names.ts";
 
@@ -47,30 +47,29 @@ export class SeedWatch {
   }
 
   #update(): void {
-    const { gossip, store, member, clock } = this.#deps;
+    const { gossip, store, member } = this.#deps;
     if (member.instance === undefined || this.#isStopped) return;
     const startMs = unheardSinceMs(member.instance.versions);
     if (startMs === 0) return this.stop();
-    if (!this.#hasBegun) this.#begin(startMs);
+    if (!this.#hasBegun) this.#begin();
     for (const { meta } of others(gossip)) {
       const id = metaTexts(meta)["ingester"];
       if (id !== undefined) this.#entering.add(id);
     }
     for (const id of store.get(RING_KEYS.ingester, RING_VALUE).keys()) this.#entering.delete(id);
     const silent = [...this.#unheard.values()].flat().filter((one) => !this.#isHeard(one));
-    const isOver = clock.nowMs() >= startMs + SEED_WAIT_MS;
-    const names = isOver ? [] : [...new Set([...silent, ...this.#entering])];
+    const names = [...new Set([...silent, ...this.#entering])];
     void member.tellFacts({ [UNHEARD_FACT]: unheardFact(startMs, names) });
   }
 
-  #begin(startMs: number): void {
+  #begin(): void {
     const { gossip, clock } = this.#deps;
     this.#hasBegun = true;
     this.#subscriptions.push(
       // Outside the step of gossip that reports the change.
       gossip.onMemberChange(() => queueMicrotask(() => this.#probe())),
       every(clock, PROBE_MS, () => {
-        this.#log(startMs);
+        this.#log();
         this.#probe();
       }),
     );
@@ -108,15 +107,15 @@ export class SeedWatch {
     this.#update();
   }
 
-  #log(startMs: number): void {
+  #log(): void {
     const seeds = [...this.#unheard]
       .filter(([, silent]) => silent.length > 0)
       .map(([seed]) => seed);
     if (seeds.length === 0 || seeds.join() === this.#logged) return;
     this.#logged = seeds.join();
     this.#deps.logger.warn(
-      { seeds, until: new Date(startMs + SEED_WAIT_MS).toISOString() },
-      "seeds of this new cluster have never joined; queries that reach back to its start warn until they do",
+      { seeds },
+      "seeds of this new cluster have never joined; queries warn until they do, or until they are removed from -memberlist.join",
     );
   }
 }

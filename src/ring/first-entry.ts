@@ -164,7 +164,7 @@ function inheritedFacts(
   { zone }: Self,
   earlier: readonly (Instance | undefined)[],
   nowMs: number,
-  { kept, quorum }: Arrival,
+  { kept, quorum, seeds }: Arrival,
 ): Facts {
   if (quorum === undefined) return {};
   const entries = earlier.filter((entry) => entry !== undefined);
@@ -176,6 +176,10 @@ function inheritedFacts(
   // A single process of release 06bb0de leaves no record but its token file.
   const isUnknown = kept !== undefined && kept.quorums === undefined && entries.length === 0;
   if (isUnknown) quorums.push({ ...SINGLE_COPY, untilMs });
+  // Queries ignore old quorums, but a process that has been stopped for days has not uploaded its head.
+  const isJoining = seeds !== undefined && entries.length === 0;
+  const hasOnlyCopies = quorums.some((one) => one.copies === 1 && one.untilMs > 0);
+  if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
   // In its new zone it may be beside the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
   return {

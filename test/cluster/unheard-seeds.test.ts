@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { Rings } from "../../src/cluster/rings.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
-import { SEED_WAIT_MS, unheardSeedsWarning } from "../../src/ring/unheard-seeds.ts";
+import { unheardSeedsWarning } from "../../src/ring/unheard-seeds.ts";
 import { during } from "../app/app-fixture.ts";
 import { Processes } from "./processes.ts";
 
 interface Started {
-  warning(minTimeMs?: number): string | undefined;
+  warning(): string | undefined;
   enter(): Promise<void>;
   stop(): Promise<void>;
 }
@@ -22,7 +22,7 @@ async function gossiping(all: Processes, host: number, joinMembers: string[]): P
   await all.start(cluster);
   rings.start();
   return {
-    warning: (minTimeMs = 0) => unheardSeedsWarning(rings.ingester.view.members, minTimeMs),
+    warning: () => unheardSeedsWarning(rings.ingester.view.members),
     async enter() {
       await member.enter(`10.0.0.${host}:9095`);
       await during(all.clock, member.ready());
@@ -43,12 +43,11 @@ async function start(all: Processes, host: number, joinMembers: string[]): Promi
 
 const SEEDS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
 
-test("queries back to the cluster's start warn until the last seed is in the ring", async () => {
+test("queries warn until the last seed is in the ring", async () => {
   const all = new Processes();
   const second = await start(all, 2, SEEDS);
   const third = await start(all, 3, SEEDS);
   assert.match(third.warning() ?? "", /: 10\.0\.0\.1:7946 of -memberlist\.join has never joined/);
-  assert.equal(third.warning(all.clock.nowMs() + 3_600_000), undefined);
 
   // Neither a restart nor the loss of the founder ends it.
   await third.stop();
@@ -70,14 +69,14 @@ test("a stale seed stops counting when it is removed from the list", async () =>
   assert.equal((await start(all, 2, ["10.0.0.2"])).warning(), undefined);
 });
 
-test("a stale seed stops counting after 12 hours", async (t) => {
+test("a seed that is days late still counts", async (t) => {
   const all = new Processes();
   const only = await start(all, 2, SEEDS);
   assert.notEqual(only.warning(), undefined);
-  const laterMs = all.clock.nowMs() + SEED_WAIT_MS;
+  const laterMs = all.clock.nowMs() + 3 * 86_400_000;
   t.mock.method(all.clock, "nowMs", () => laterMs);
   await all.clock.advance(6_000);
-  assert.equal(only.warning(), undefined);
+  assert.notEqual(only.warning(), undefined);
 });
 
 test("a stale seed of a member that joins an established cluster is no reason to warn", async () => {

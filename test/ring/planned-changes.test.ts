@@ -39,6 +39,16 @@ test("the only copy of a former single process is waited for, until it is old", 
   assert.equal(reasonToKeep(view, view.members[0] as Member, NOW_MS), undefined);
 });
 
+test("a former single process that joins days late is waited for", () => {
+  const [single, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
+  const stoppedMs = NOW_MS - 3 * 86_400_000;
+  const kept = { tokens: single.tokens, registeredAtMs: 1, quorums: `1/1@${stoppedMs}` };
+  const arrival = { address: "a:1", kept, quorum: { copies: 2, zones: 1 }, seeds: [] };
+  const { versions } = firstEntry(ringOf(others), single, NOW_MS, arrival);
+  const view = viewOf(alive(told(single, versions), ...others));
+  assert.equal(outcome(view, [1, 2], [], NOW_MS - 13 * 3_600_000), "pending");
+});
+
 test("the bucket is listed when a former single process joins, and when its blocks are moved", () => {
   const [single, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
   const changes = (facts: Instance["versions"]): string =>

@@ -49,6 +49,7 @@ for (const text of [
   '{"tokens":[0.5]}',
   '{"tokens":["1"]}',
   '{"tokens":[1],"registered_at_ms":"x"}',
+  '{"tokens":[1],"progress_ms":-1}',
   '{"tokens":[1],"write_quorums":"2/1"}',
 ]) {
   test(`a file that holds ${JSON.stringify(text)} is named as damaged`, async () => {

@@ -61,12 +61,12 @@ export class AcrossDepartures implements Queryable {
     const { samples, ring, retainedSinceMs } = this.#deps;
     for (let attempt = 1; ; attempt++) {
       const before = bucketChangesOf(ring.view);
-      const unheardBefore = unheardSeedsWarning(ring.view.members, minTimeMs);
+      const unheardBefore = unheardSeedsWarning(ring.view.members);
       const result = await read(samples);
       const isSteady = bucketChangesOf(ring.view) === before;
       if (!isSteady && attempt < ATTEMPTS_MAX) continue;
       if (!isSteady) warn?.(RING_KEEPS_CHANGING);
-      const unheard = unheardBefore ?? unheardSeedsWarning(ring.view.members, minTimeMs);
+      const unheard = unheardBefore ?? unheardSeedsWarning(ring.view.members);
       if (unheard !== undefined) warn?.(unheard);
       if (minTimeMs >= retainedSinceMs()) return result;
       const warning = localBlocksWarning(ring.view.members, tenant, minTimeMs);
