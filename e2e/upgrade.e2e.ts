@@ -61,8 +61,9 @@ for (const [fixture, when] of [
       await check(muninn, "flushed", AFTER_UPGRADE);
       assert.equal((await muninn.stop()).code, 0);
     }
-    const { write_quorums: quorums, ...identity } = await readTokens();
+    const { write_quorums: quorums, progress_ms: progressMs, ...identity } = await readTokens();
     assert.deepEqual(identity, tokens);
+    assert.ok(progressMs > tokens.registered_at_ms);
     assert.match(quorums, /^1\/1@\d+$/);
 
     await using empty = await temporaryFolder("upgrade-empty");
