@@ -3,7 +3,7 @@
  *
  *     slots      power of two × u64, open addressing, linear probing:
  *                low half  entry number + 1 (0 = free) · high half  upper 32 bits of the raw hash's h1 ("mark");
- *                the home of a slot is mark & mask, so growing and deleting never look at entries
+ *                the home of a slot is mark & mask, so deleting never looks at other entries
  *     entries    in segments of 16,384 × 48 bytes, addressed through a directory (they never move):
  *                0 raw h1 u64 · 8 raw h2 u64 · 16 id h1 u64 · 24 id h2 u64 · 32 ring token u32
  *                36 tenant u32 (0 = free) · 40 touched u8, then 24 bits for intake-extras.ts
@@ -15,7 +15,8 @@
  *
  * The raw hash is seeded with the tenant, so tenants share nothing; the tenant number is compared as well.
  */
-import { alloc, allocArea, releaseArea } from "./memory";
+import { alloc, releaseArea } from "./memory";
+import * as T from "./next-table";
 
 /** In place of an HA pair: relabelling drops the series. */
 export const DROPPED: u32 = 0xfffffffe;
@@ -24,11 +25,11 @@ const ENTRY_BYTES: usize = 48;
 const SEGMENT_SHIFT: u32 = 14;
 const SEGMENT_ENTRIES: u32 = 1 << SEGMENT_SHIFT;
 const SEGMENTS_MAX: u32 = 4096;
-const SLOTS_MIN: u32 = 1024;
 
 let directory: usize = 0;
 let slots: usize = 0;
 let slotCount: u32 = 0;
+const nextSlots = memory.data(T.NEXT_TABLE_BYTES, 4);
 /** Entries ever handed out: numbers below it are used or in the free list. */
 let entryEnd: u32 = 0;
 let segmentCount: u32 = 0;
@@ -134,7 +135,10 @@ export function insertSeries(
   haPair: u32,
 ): usize {
   if (liveCount >= entriesMax) return 0;
-  if ((<u64>liveCount + 1) * 4 > (<u64>slotCount) * 3) growSlots();
+  if (slotCount == 0) {
+    slots = T.firstTable();
+    slotCount = T.FIRST_CAPACITY;
+  }
   const entry = takeEntry();
   const at = entryAt(entry);
   store<u64>(at, low);
@@ -145,8 +149,11 @@ export function insertSeries(
   store<u32>(at, tenant, 36);
   store<u32>(at, 1, 40);
   store<u32>(at, haPair, 44);
-  placeSlot((<u64>(<u32>(low >> 32)) << 32) | (entry + 1));
+  placeSlot(slots, slotCount - 1, entry);
+  // Entries are reused, so the copying may have passed this one.
+  if (entry < load<u32>(nextSlots, T.COPIED)) placeSlot(load<u32>(nextSlots), 2 * slotCount - 1, entry);
   liveCount++;
+  if (T.isOverloaded(liveCount, slotCount) && T.clearStep(nextSlots, slotCount)) copyStep();
   nextGuess = entry + 1;
   return at;
 }
@@ -168,24 +175,25 @@ function takeEntry(): u32 {
   return entryEnd++;
 }
 
-function placeSlot(slot: u64): void {
-  const mask = slotCount - 1;
-  let position = <u32>(slot >> 32) & mask;
+function placeSlot(slots: usize, mask: u32, entry: u32): void {
+  const mark = load<u32>(entryAt(entry), 4);
+  let position = mark & mask;
   while (load<u64>(slots + ((<usize>position) << 3)) != 0) position = (position + 1) & mask;
-  store<u64>(slots + ((<usize>position) << 3), slot);
+  store<u64>(slots + ((<usize>position) << 3), (<u64>mark << 32) | (entry + 1));
 }
 
-function growSlots(): void {
-  const before = slots;
-  const beforeCount = slotCount;
-  slotCount = beforeCount == 0 ? SLOTS_MIN : beforeCount * 2;
-  slots = allocArea((<usize>slotCount) << 3);
-  memory.fill(slots, 0, (<usize>slotCount) << 3);
-  for (let i: u32 = 0; i < beforeCount; i++) {
-    const slot = load<u64>(before + ((<usize>i) << 3));
-    if (slot != 0) placeSlot(slot);
+function copyStep(): void {
+  let entry = load<u32>(nextSlots, T.COPIED);
+  for (let left = T.COPIES_PER_INSERT; left > 0 && entry < entryEnd; entry++) {
+    if (load<u32>(entryAt(entry), 36) == 0) continue;
+    placeSlot(load<u32>(nextSlots), 2 * slotCount - 1, entry);
+    left--;
   }
-  if (before != 0) releaseArea(before, (<usize>beforeCount) << 3);
+  store<u32>(nextSlots, entry, T.COPIED);
+  if (entry < entryEnd) return;
+  releaseArea(slots, (<usize>slotCount) << 3);
+  slots = T.takeSuccessor(nextSlots);
+  slotCount <<= 1;
 }
 
 /**
@@ -204,7 +212,8 @@ export function sweepKnownSeries(part: u32, parts: u32): u32 {
       store<u8>(at, 0, 40);
       continue;
     }
-    removeSlot(<u32>(load<u64>(at) >> 32), entry);
+    removeSlot(slots, slotCount - 1, entry);
+    if (entry < load<u32>(nextSlots, T.COPIED)) removeSlot(load<u32>(nextSlots), 2 * slotCount - 1, entry);
     store<u32>(at, 0, 36);
     store<u32>(at, freeEntry, 16);
     freeEntry = entry + 1;
@@ -215,9 +224,8 @@ export function sweepKnownSeries(part: u32, parts: u32): u32 {
 }
 
 /** Deletion by moving back (Knuth 6.4 R): no tombstones, so probe chains stay short however much churns. */
-function removeSlot(mark: u32, entry: u32): void {
-  const mask = slotCount - 1;
-  let hole = mark & mask;
+function removeSlot(slots: usize, mask: u32, entry: u32): void {
+  let hole = load<u32>(entryAt(entry), 4) & mask;
   while (<u32>load<u64>(slots + ((<usize>hole) << 3)) != entry + 1) hole = (hole + 1) & mask;
   let position = hole;
   while (true) {

@@ -21,6 +21,7 @@
  */
 import { alloc, allocArea, releaseArea } from "./memory";
 import { putBytes, putU8, putVarint } from "./buffer";
+import * as T from "./next-table";
 import { addRef, dropRemoved } from "./postings";
 import { grownWords, seriesEnd, seriesLive } from "./series";
 import { findByWalId, NO_WAL_ID, PAIRS, reindex } from "./wal-ids";
@@ -63,6 +64,7 @@ let nextWalId: u64 = 0;
 let pairsLive: u32 = 0;
 let pairTable: usize = 0;
 let pairTableCapacity: u32 = 0;
+const nextPairTable = memory.data(T.NEXT_TABLE_BYTES, 4);
 /** Bytes of names and values, for cortex_ingester_tsdb_symbol_table_size_bytes. */
 let symbolBytes: usize = 0;
 
@@ -222,7 +224,7 @@ export function internPair(
 
 /** At most how many bytes the tables grow by for `count` new names and pairs. */
 export function indexGrowth(count: u32): u64 {
-  const ofPairs: u64 = (pairsLive + count) * 4 > pairTableCapacity * 3 ? <u64>pairTableCapacity << 4 : 0;
+  const ofPairs = T.successorGrowth(nextPairTable, pairsLive + count, pairTableCapacity);
   // Per name 32 bytes of the records' area and two table slots, doubled.
   return ofPairs + (namesCount + count > namesCapacity ? <u64>namesCapacity * 80 : 0);
 }
@@ -341,8 +343,12 @@ function addPair(walId: u64, nameId: u32, valueAt: usize, valueLength: usize, ha
   putPair(pairId, nameId, valueAt, valueLength, hash);
   store<u64>(pairRecord(pairId), walId, PAIR_WAL_ID);
   skipPairWalIds(walId + 1);
-  if (pairsLive * 4 > pairTableCapacity * 3) growPairTable();
-  else putPairSlot(pairId, hash);
+  if (pairTableCapacity == 0) {
+    pairTable = T.firstTable();
+    pairTableCapacity = T.FIRST_CAPACITY;
+  }
+  T.putSlot(pairTable, pairTableCapacity, hash, hash, pairId);
+  if (T.isOverloaded(pairsLive, pairTableCapacity) && T.clearStep(nextPairTable, pairTableCapacity)) copyStep();
   return pairId;
 }
 
@@ -375,29 +381,35 @@ function putPair(pairId: u32, nameId: u32, valueAt: usize, valueLength: usize, h
   pairsLive++;
 }
 
-/** Doubles the table and fills it from the pairs themselves (the new one included). */
-function growPairTable(): void {
-  const oldBytes = <usize>pairTableCapacity << 3;
-  if (oldBytes != 0) releaseArea(pairTable, oldBytes);
-  pairTableCapacity = pairTableCapacity == 0 ? 64 : pairTableCapacity << 1;
-  pairTable = allocArea(<usize>pairTableCapacity << 3);
-  rebuildPairTable();
+function copyStep(): void {
+  const from = load<u32>(nextPairTable, T.COPIED);
+  const end = copyPairs(load<u32>(nextPairTable), pairTableCapacity << 1, from, T.COPIES_PER_INSERT);
+  store<u32>(nextPairTable, end, T.COPIED);
+  if (end == pairsEnd) adoptSuccessor();
+}
+
+function adoptSuccessor(): void {
+  releaseArea(pairTable, <usize>pairTableCapacity << 3);
+  pairTable = T.takeSuccessor(nextPairTable);
+  pairTableCapacity <<= 1;
 }
 
 function rebuildPairTable(): void {
+  // A successor may hold removed pairs too.
+  if (load<u32>(nextPairTable) != 0) adoptSuccessor();
   memory.fill(pairTable, 0, <usize>pairTableCapacity << 3);
-  for (let id: u32 = 0; id < pairsEnd; id++) {
-    if (pairExists(id)) putPairSlot(id, load<u32>(pairRecord(id), PAIR_HASH));
-  }
+  copyPairs(pairTable, pairTableCapacity, 0, u32.MAX_VALUE);
 }
 
-function putPairSlot(pairId: u32, hash: u32): void {
-  const mask = pairTableCapacity - 1;
-  let slot = hash & mask;
-  while (load<u32>(pairTable + (<usize>slot << 3), 4) != 0) slot = (slot + 1) & mask;
-  const entry = pairTable + (<usize>slot << 3);
-  store<u32>(entry, hash);
-  store<u32>(entry, pairId + 1, 4);
+/** Puts up to `count` pairs into a table, from the id `id` on. Returns where to go on. */
+function copyPairs(table: usize, capacity: u32, id: u32, count: u32): u32 {
+  for (; count > 0 && id < pairsEnd; id++) {
+    if (!pairExists(id)) continue;
+    const hash = load<u32>(pairRecord(id), PAIR_HASH);
+    T.putSlot(table, capacity, hash, hash, id);
+    count--;
+  }
+  return id;
 }
 
 export function addPosting(pairId: u32, ref: u32): void {

@@ -24,6 +24,7 @@
  * Refs are not reused within a kernel instance (a rebuild of the head renumbers them); a page whose series are all gone is given back.
  */
 import { alloc, allocArea, releaseArea } from "./memory";
+import * as T from "./next-table";
 import { NO_WAL_ID } from "./wal-ids";
 
 export const RECORD_BYTES: usize = 88;
@@ -70,7 +71,7 @@ let liveCount: u32 = 0;
 
 let table: usize = 0;
 let tableCapacity: u32 = 0;
-let tableUsed: u32 = 0;
+const nextTable = memory.data(T.NEXT_TABLE_BYTES, 4);
 
 export function seriesEnd(): u32 {
   return nextRef;
@@ -256,41 +257,37 @@ export function grownWords(old: usize, oldCapacity: u32, capacity: u32): usize {
 
 /** Bytes by which the next series grows the id table. */
 export function tableGrowth(): u64 {
-  return (tableUsed + 1) * 4 > tableCapacity * 3 ? <u64>tableCapacity << 4 : 0;
+  return T.successorGrowth(nextTable, liveCount + 1, tableCapacity);
 }
 
 function insertId(h1: u64, ref: u32): void {
-  if ((tableUsed + 1) * 4 > tableCapacity * 3) growTable();
-  putSlot(h1, ref);
-  tableUsed++;
-}
-
-function putSlot(h1: u64, ref: u32): void {
-  const mask = tableCapacity - 1;
-  let slot = <u32>(h1 >> 32) & mask;
-  while (load<u32>(table + (<usize>slot << 3), 4) != 0) slot = (slot + 1) & mask;
-  const at = table + (<usize>slot << 3);
-  store<u32>(at, <u32>h1);
-  store<u32>(at, ref + 1, 4);
-}
-
-function growTable(): void {
-  const oldTable = table;
-  const oldCapacity = tableCapacity;
-  tableCapacity = oldCapacity == 0 ? 64 : oldCapacity << 1;
-  table = allocArea(<usize>tableCapacity << 3);
-  memory.fill(table, 0, <usize>tableCapacity << 3);
-  for (let i: u32 = 0; i < oldCapacity; i++) {
-    const refPlusOne = load<u32>(oldTable + (<usize>i << 3), 4);
-    if (refPlusOne != 0) putSlot(load<u64>(recordOf(refPlusOne - 1)), refPlusOne - 1);
+  if (tableCapacity == 0) {
+    table = T.firstTable();
+    tableCapacity = T.FIRST_CAPACITY;
   }
-  if (oldCapacity != 0) releaseArea(oldTable, <usize>oldCapacity << 3);
+  T.putSlot(table, tableCapacity, <u32>(h1 >> 32), <u32>h1, ref);
+  if (T.isOverloaded(liveCount, tableCapacity) && T.clearStep(nextTable, tableCapacity)) copyStep();
+}
+
+function copyStep(): void {
+  let ref = nextLive(load<u32>(nextTable, T.COPIED), nextRef);
+  for (let left = T.COPIES_PER_INSERT; left > 0 && ref < nextRef; left--) {
+    const h1 = load<u64>(recordOf(ref));
+    T.putSlot(load<u32>(nextTable), tableCapacity << 1, <u32>(h1 >> 32), <u32>h1, ref);
+    ref = nextLive(ref + 1, nextRef);
+  }
+  store<u32>(nextTable, ref, T.COPIED);
+  if (ref < nextRef) return;
+  releaseArea(table, <usize>tableCapacity << 3);
+  table = T.takeSuccessor(nextTable);
+  tableCapacity <<= 1;
 }
 
 /** Takes a series out of the table and of its page. Its chunk areas and labels are the caller's to release. */
 export function removeSeries(ref: u32): void {
   const record = recordOf(ref);
-  removeSlot(load<u64>(record), ref);
+  removeSlot(table, tableCapacity - 1, load<u64>(record), ref);
+  if (ref < load<u32>(nextTable, T.COPIED)) removeSlot(load<u32>(nextTable), 2 * tableCapacity - 1, load<u64>(record), ref);
   store<u8>(record, 0, FLAGS);
   liveCount--;
   const pageIndex = ref >> PAGE_SERIES_LOG2;
@@ -308,8 +305,7 @@ export function removeSeries(ref: u32): void {
 }
 
 /** Backward-shift deletion keeps probe sequences whole without tombstones. */
-function removeSlot(h1: u64, ref: u32): void {
-  const mask = tableCapacity - 1;
+function removeSlot(table: usize, mask: u32, h1: u64, ref: u32): void {
   let slot = <u32>(h1 >> 32) & mask;
   while (load<u32>(table + (<usize>slot << 3), 4) != ref + 1) slot = (slot + 1) & mask;
   let hole = slot;
@@ -327,7 +323,6 @@ function removeSlot(h1: u64, ref: u32): void {
     next = (next + 1) & mask;
   }
   store<u64>(table + (<usize>hole << 3), 0);
-  tableUsed--;
 }
 
 /** Series whose last in-order sample is not older than `since`. */
