@@ -92,7 +92,7 @@ export class ApiServer {
         whenClosed(reply, turns.hold(tenant, outcome.responseBytes));
         if (route.ownsResponse === true) whenSent(reply, () => freeLargeBytes(parts));
       }
-      return bodyOf(parts);
+      return bodyOf(parts, clock);
     } catch (error) {
       outcome.error = error;
       this.#countRefusal(tenant, error);

@@ -10,6 +10,8 @@ import { gunzipSync } from "node:zlib";
 import compress from "@fastify/compress";
 import fastify from "fastify";
 import { bodyOf, lengthOf } from "../../src/http/long-body.ts";
+import { SystemClock } from "../../src/sys/system-clock.ts";
+import { SteppingClock } from "../testkit/stepping-clock.ts";
 
 const PARTS = [Buffer.from("head "), Buffer.alloc(10_000_000, "0123456789"), Buffer.from(" tail")];
 
@@ -28,7 +30,7 @@ async function serving(body: () => Buffer | Readable) {
 }
 
 test("a large body arrives whole, compressed or not", async () => {
-  await using server = await serving(() => bodyOf(PARTS));
+  await using server = await serving(() => bodyOf(PARTS, new SystemClock()));
   const whole = Buffer.concat(PARTS);
   const plain = await server.ask("identity");
   assert.equal(plain.headers["content-length"], String(whole.length));
@@ -40,7 +42,7 @@ test("a large body arrives whole, compressed or not", async () => {
 
 test("nothing more is compressed for a client that has gone", async () => {
   let body: Buffer | Readable | undefined;
-  await using server = await serving(() => (body = bodyOf(PARTS)));
+  await using server = await serving(() => (body = bodyOf(PARTS, new SystemClock())));
   const answer = await server.ask("gzip");
   answer.destroy();
   assert.ok(body instanceof Readable);
@@ -48,5 +50,15 @@ test("nothing more is compressed for a client that has gone", async () => {
 });
 
 test("a small body is one buffer", () => {
-  assert.deepEqual(bodyOf([Buffer.from("a"), Buffer.from("b")]), Buffer.from("ab"));
+  assert.deepEqual(
+    bodyOf([Buffer.from("a"), Buffer.from("b")], new SystemClock()),
+    Buffer.from("ab"),
+  );
+});
+
+test("a reader that keeps up gets one piece in each iteration of the event loop", async () => {
+  const clock = new SteppingClock(0);
+  const { result, iterations } = await clock.drive(buffer(bodyOf(PARTS, clock) as Readable));
+  assert.equal(result.length, lengthOf(PARTS));
+  assert.ok(iterations >= 40, `${iterations} iterations`);
 });
