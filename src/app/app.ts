@@ -109,10 +109,10 @@ export class App implements Overview {
     ];
   };
 
-  readonly tenants = (): readonly TenantView[] => {
+  readonly tenants = async (): Promise<readonly TenantView[]> => {
     const { ingester, distributor } = this.parts;
     const sending = distributor?.status().tenants;
-    return (ingester?.ingester.status.tenants ?? []).map((status) => ({
+    return ((await ingester?.ingester.status.tenantsInSlices()) ?? []).map((status) => ({
       tenant: status.tenant,
       seriesCount: status.seriesCount,
       samplesCount: sending?.get(status.tenant)?.counts.samplesReceived ?? 0,

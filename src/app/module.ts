@@ -32,7 +32,7 @@ export interface Overview {
   services(): readonly ServiceView[];
   readiness(): Readiness;
   notices(): readonly string[];
-  tenants(): readonly TenantView[];
+  tenants(): Promise<readonly TenantView[]> | readonly TenantView[];
   /** "ingester is starting: replaying WAL: …". */
   whyStarting(): string;
 }

@@ -60,3 +60,13 @@ export function* fillInSteps<Column extends Uint8Array | Uint32Array | Float64Ar
   });
   return target;
 }
+
+/** One step for each item. */
+export function* mapInSteps<Item, Result>(
+  items: readonly Item[],
+  map: (item: Item) => Result,
+): Work<Result[]> {
+  const results: Result[] = [];
+  for (const item of items) if (results.push(map(item)) < items.length) yield;
+  return results;
+}

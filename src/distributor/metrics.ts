@@ -1,4 +1,5 @@
 import { Counter, Gauge, type Registry } from "prom-client";
+import { type DerivedMetric, type MetricSample, registerDerived } from "../http/derived-metric.ts";
 import { FastHistogram, type HistogramSeries } from "../http/fast-histogram.ts";
 import type { InstanceLimits } from "./options.ts";
 
@@ -205,63 +206,53 @@ function requestHistograms(
 }
 
 function registerTenantMetrics(registry: Registry, state: () => DistributorState): void {
-  for (const [name, field, help] of TENANT_COUNTERS) {
-    new Counter({
-      name,
-      help,
-      labelNames: ["user"],
-      registers: [registry],
-      collect() {
-        this.reset();
-        for (const [user, { counts }] of state().tenants) this.inc({ user }, counts[field]);
+  const register = (
+    family: Omit<DerivedMetric, "samples">,
+    samplesOf: (user: string, counts: TenantCounts) => MetricSample[],
+  ): void =>
+    registerDerived(registry, {
+      ...family,
+      *samples() {
+        const { tenants } = state();
+        for (const user of Array.from(tenants.keys())) {
+          const tenant = tenants.get(user);
+          if (tenant !== undefined) yield* samplesOf(user, tenant.counts);
+        }
       },
     });
+  for (const [name, field, help] of TENANT_COUNTERS) {
+    register({ name, help, type: "counter", labelNames: ["user"] }, (user, counts) => [
+      { labels: { user }, value: counts[field] },
+    ]);
   }
   for (const [name, field, help] of DISCARD_COUNTERS) {
-    new Counter({
-      name,
-      help,
-      labelNames: ["reason", "user"],
-      registers: [registry],
-      collect() {
-        this.reset();
-        for (const [user, { counts }] of state().tenants) {
-          for (const [reason, count] of counts[field]) this.inc({ reason, user }, count);
-        }
-      },
-    });
+    register({ name, help, type: "counter", labelNames: ["reason", "user"] }, (user, counts) =>
+      Array.from(counts[field], ([reason, value]) => ({ labels: { reason, user }, value })),
+    );
   }
-  registerDiscardedSamples(registry, state);
-  new Gauge({
-    name: "cortex_distributor_latest_seen_sample_timestamp_seconds",
-    help: "Unix timestamp of the tenant's newest sample.",
-    labelNames: ["user"],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const [user, { counts }] of state().tenants) {
-        if (counts.latestSampleSeconds > 0) this.set({ user }, counts.latestSampleSeconds);
-      }
+  register(
+    {
+      name: "cortex_discarded_samples_total",
+      help: "Samples discarded, by reason.",
+      type: "counter",
+      // `group` is Mimir's; nothing sets it yet.
+      labelNames: ["reason", "user", "group"],
     },
-  });
-}
-
-/** The label `group` is Mimir's; nothing sets it yet. */
-function registerDiscardedSamples(registry: Registry, state: () => DistributorState): void {
-  new Counter({
-    name: "cortex_discarded_samples_total",
-    help: "Samples discarded, by reason.",
-    labelNames: ["reason", "user", "group"],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const [user, { counts }] of state().tenants) {
-        for (const [reason, count] of counts.discardedSamples) {
-          this.inc({ reason, user, group: "" }, count);
-        }
-      }
+    (user, { discardedSamples }) =>
+      Array.from(discardedSamples, ([reason, value]) => ({
+        labels: { reason, user, group: "" },
+        value,
+      })),
+  );
+  register(
+    {
+      name: "cortex_distributor_latest_seen_sample_timestamp_seconds",
+      help: "Unix timestamp of the tenant's newest sample.",
+      type: "gauge",
+      labelNames: ["user"],
     },
-  });
+    (user, { latestSampleSeconds: value }) => (value > 0 ? [{ labels: { user }, value }] : []),
+  );
 }
 
 function registerInstanceGauges(registry: Registry, state: () => DistributorState): void {

@@ -6,7 +6,8 @@
  *     counts[bounds.length]        observations above the last bound
  *     counts[bounds.length + 1]    sum of the values
  */
-import type { Histogram, Registry } from "prom-client";
+import type { Registry } from "prom-client";
+import { type MetricSample, registerDerived } from "./derived-metric.ts";
 
 export interface HistogramSeries {
   observe(value: number): void;
@@ -33,18 +34,17 @@ export class FastHistogram<Name extends string> {
 
   constructor(options: FastHistogramOptions<Name>, registry: Registry) {
     this.#options = options;
-    const metric = {
-      name: options.name,
-      help: options.help,
+    const { name, help, labelNames } = options;
+    registerDerived(registry, {
+      name,
+      help,
       type: "histogram",
-      labelNames: options.labelNames,
-      get: async () => this.#snapshot(),
+      labelNames,
+      samples: () => this.#samples(),
       reset: () => {
         for (const entry of this.#entries) entry.counts.fill(0);
       },
-    };
-    // What the registry and the generator of docs/metrics.md read.
-    registry.registerMetric(metric as unknown as Histogram);
+    });
   }
 
   /** A new series: the caller keeps it, and asks once for each set of labels. */
@@ -64,15 +64,14 @@ export class FastHistogram<Name extends string> {
     };
   }
 
-  #snapshot(): object {
-    const { name, help, labelNames } = this.#options;
-    const values = [...this.#entries].flatMap((entry) => this.#samplesOf(entry));
-    return { name, help, type: "histogram", labelNames, values, aggregator: "sum" };
+  *#samples(): Generator<MetricSample> {
+    // A copy: a series that is removed and made again during a scrape must not come twice.
+    for (const entry of Array.from(this.#entries)) yield* this.#samplesOf(entry);
   }
 
-  #samplesOf({ labels, counts }: Entry<Name>): object[] {
+  #samplesOf({ labels, counts }: Entry<Name>): MetricSample[] {
     const { name, bounds } = this.#options;
-    const samples: object[] = [];
+    const samples: MetricSample[] = [];
     let cumulative = 0;
     for (let index = 0; index <= bounds.length; index++) {
       cumulative += counts[index] ?? 0;

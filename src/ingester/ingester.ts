@@ -6,6 +6,7 @@ import type { Random } from "../base/random.ts";
 import { Turns } from "../base/turns.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
+import { mapInSteps } from "../base/work.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
@@ -44,7 +45,7 @@ import { recoverTenants } from "./recover.ts";
 import type { LocalData } from "./repair/local-data.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping } from "./shipping.ts";
-import type { IngesterState, IngesterStatus } from "./status.ts";
+import type { IngesterState, IngesterStatus, TenantStatus } from "./status.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
 import { type Tenant, Tenants } from "./tenants.ts";
@@ -227,14 +228,15 @@ export class Ingester implements LocalIngester {
 
   get status(): IngesterStatus {
     const all = this.#tenants;
+    const statusOf = ({ name, head }: Tenant): TenantStatus => ({ tenant: name, ...head.stats });
     return {
       state: this.#state,
       replay: this.#replay,
       blocked: this.#wal?.blocked?.message,
-      // On demand: /ready reads the other fields, and thousands of heads take long.
       get tenants() {
-        return all.allLive().map(({ name, head }) => ({ tenant: name, ...head.stats }));
+        return all.allLive().map(statusOf);
       },
+      tenantsInSlices: () => this.#mapTenants(statusOf),
     };
   }
 
@@ -470,11 +472,15 @@ export class Ingester implements LocalIngester {
 
   async allUserStats(): Promise<UserStats[]> {
     this.#mustRead();
-    return this.#tenants.allLive().map(({ name, head, rate }) => ({
+    return await this.#mapTenants(({ name, head, rate }) => ({
       tenant: name,
       seriesCount: head.seriesCount,
       samplesPerSecond: rate.perSecond,
     }));
+  }
+
+  #mapTenants<View>(viewOf: (tenant: Tenant) => View): Promise<View[]> {
+    return this.#turns.shareOf("", undefined).run(mapInSteps(this.#tenants.allLive(), viewOf));
   }
 
   #tenantToRead(tenant: string): Tenant | undefined {

@@ -9,10 +9,12 @@ export interface IngesterStatus {
   readonly replay: ReplayProgress | undefined;
   /** Why the disk refuses writes, while it does. */
   readonly blocked: string | undefined;
+  /** Read on demand: thousands of heads take tens of milliseconds. */
   readonly tenants: readonly TenantStatus[];
+  tenantsInSlices(): Promise<readonly TenantStatus[]>;
 }
 
-interface TenantStatus {
+export interface TenantStatus {
   readonly tenant: string;
   readonly seriesCount: number;
   readonly labelPairCount: number;

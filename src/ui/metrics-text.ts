@@ -1,5 +1,6 @@
 /** The text of `registry.metrics()`, made in slices: with 10,000 tenants it has hundreds of thousands of lines. */
 import { Buffer } from "node:buffer";
+import { Readable } from "node:stream";
 import type { Registry } from "prom-client";
 import { afterIo, type Clock } from "../base/clock.ts";
 import { SLICE_MS } from "../base/turns.ts";
@@ -15,6 +16,8 @@ interface Metric {
   readonly getForPromString?: unknown;
   readonly hashMap: Readonly<Record<string, unknown>>;
   readonly collect?: unknown;
+  /** Of derived metrics. */
+  readonly samples?: () => Iterable<unknown>;
 }
 
 interface Formatter {
@@ -22,9 +25,13 @@ interface Formatter {
   getMetricsAsString(metric: Pick<Metric, "get">): Promise<string>;
 }
 
-export async function metricsText(registry: Registry, clock: Clock): Promise<Buffer[]> {
+/** A stream, because tens of megabytes that are kept until the end bring on a major GC. */
+export function metricsText(registry: Registry, clock: Clock): Readable {
+  return Readable.from(slices(registry, clock), { objectMode: false });
+}
+
+async function* slices(registry: Registry, clock: Clock): AsyncGenerator<Buffer> {
   const formatter = registry as unknown as Formatter;
-  const parts: Buffer[] = [];
   let text = "";
   let sliceStartMs = clock.monotonicMs();
   for (const [index, metric] of formatter.getMetricsAsArray().entries()) {
@@ -36,13 +43,13 @@ export async function metricsText(registry: Registry, clock: Clock): Promise<Buf
       text += isFirst ? lines : lines.slice(lines.indexOf("\n", lines.indexOf("\n") + 1));
       isFirst = false;
       if (clock.monotonicMs() - sliceStartMs < SLICE_MS) continue;
-      parts.push(Buffer.from(text));
+      yield Buffer.from(text);
       text = "";
       await new Promise<void>((resolve) => afterIo(clock, resolve));
       sliceStartMs = clock.monotonicMs();
     }
   }
-  return [...parts, Buffer.from(`${text}\n`)];
+  yield Buffer.from(`${text}\n`);
 }
 
 /** Metrics like this one with a part of its samples each; at least one. */
@@ -55,8 +62,15 @@ async function* piecesOf(metric: Metric): AsyncGenerator<Pick<Metric, "get">> {
     }
     return;
   }
-  const { values, ...family } = await metric.get();
-  for (let from = 0; from === 0 || from < values.length; from += STEP_SAMPLES) {
-    yield { get: async () => ({ ...family, values: values.slice(from, from + STEP_SAMPLES) }) };
+  const { values, ...family } =
+    metric.samples === undefined ? await metric.get() : { ...metric, values: metric.samples() };
+  const rest = Iterator.from(values);
+  for (let isFirst = true; ; isFirst = false) {
+    const step: unknown[] = [];
+    for (let next = rest.next(); next.done !== true; next = rest.next()) {
+      if (step.push(next.value) === STEP_SAMPLES) break;
+    }
+    if (step.length === 0 && !isFirst) return;
+    yield { get: async () => ({ ...family, values: step }) };
   }
 }

@@ -7,7 +7,6 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { wantsJson } from "../http/accept.ts";
 import { OPERATOR, PUBLIC } from "../http/access.ts";
-import { bodyOf } from "../http/long-body.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
 import { type BlocksPagesSources, blocksLinks, registerBlocksPages } from "./blocks-pages.ts";
@@ -53,7 +52,7 @@ export interface PagesSources {
   readonly clock: Clock;
   services(): readonly ServiceView[];
   readiness(): Readiness;
-  tenants(): readonly TenantView[];
+  tenants(): Promise<readonly TenantView[]> | readonly TenantView[];
   /** What an operator should know: "object storage is configured but…". */
   notices(): readonly string[];
   /** YAML, secrets masked. */
@@ -115,7 +114,7 @@ export function registerPages(
       rejections: sources.health?.rejections() ?? [],
       readiness: sources.readiness(),
       notices: sources.notices(),
-      tenants: sources.tenants(),
+      tenants: await sources.tenants(),
       cluster: sources.cluster,
       blocks: sources.blocks,
       hasIngester: isAlso("ingester"),
@@ -178,7 +177,7 @@ function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSo
   });
   app.get("/metrics", { config: { access: "monitor" } }, async (_request, reply) => {
     void reply.type(sources.registry.contentType);
-    return bodyOf(await metricsText(sources.registry, sources.clock));
+    return metricsText(sources.registry, sources.clock);
   });
   app.get("/services", OPERATOR, (request, reply) => {
     const services = sources.services();

@@ -29,7 +29,7 @@ test("what one process stored, the next one on the same disk has", async () => {
   const second = newApp({ disk });
   await second.app.start();
   assert.deepEqual(
-    second.app.tenants().map(({ tenant, seriesCount }) => [tenant, seriesCount]),
+    (await second.app.tenants()).map(({ tenant, seriesCount }) => [tenant, seriesCount]),
     [["team-a", 1]],
   );
   await second.app.stop();

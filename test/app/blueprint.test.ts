@@ -137,7 +137,7 @@ effect(["multitenancy_enabled"], "a push without a tenant is refused", async () 
   await using open = await start(["multitenancy_enabled: true", "multitenancy_enabled: false"]);
   assert.equal(await open.send(now, {}), 200);
   assert.deepEqual(
-    open.app.tenants().map((view) => view.tenant),
+    (await open.app.tenants()).map((view) => view.tenant),
     ["anonymous"],
   );
 });

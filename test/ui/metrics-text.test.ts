@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { text } from "node:stream/consumers";
 import test from "node:test";
 import { Counter, Gauge, Histogram, Registry, Summary } from "prom-client";
 import { FastHistogram } from "../../src/http/fast-histogram.ts";
@@ -26,7 +27,7 @@ test("/metrics of many tenants is prom-client's text, made in many slices", asyn
     fast.series({ user: `${i}` }).observe(i);
   }
   const clock = new SteppingClock(10);
-  const { result, iterations } = await clock.drive(metricsText(registry, clock));
-  assert.equal(Buffer.concat(result).toString(), await registry.metrics());
+  const { result, iterations } = await clock.drive(text(metricsText(registry, clock)));
+  assert.equal(result, await registry.metrics());
   assert.ok(iterations > 40, `${iterations} slices`);
 });

@@ -64,7 +64,7 @@ export class TenantUsage implements UsageSource {
     const { rings, distributor, haTracker } = this.#parts;
     const limits = this.#parts.limits.forTenant(tenant);
     const usage = [await this.#largestMetric(tenant, limits.maxGlobalSeriesPerMetric)];
-    const held = this.#context.overview.tenants().find((view) => view.tenant === tenant);
+    const held = (await this.#context.overview.tenants()).find((view) => view.tenant === tenant);
     if (held !== undefined && !this.#parts.cluster.isAlone) {
       usage.push({
         title: "Series in this ingester, against its share",

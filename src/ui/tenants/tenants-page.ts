@@ -18,7 +18,7 @@ const ROWS_MAX = 200;
 const NEAR_LIMIT = 0.8;
 
 export interface TenantsSources {
-  tenants(): readonly TenantView[];
+  tenants(): Promise<readonly TenantView[]> | readonly TenantView[];
   userLimits(tenant: string): Readonly<Record<string, unknown>>;
   readonly health?: HealthSource | undefined;
   readonly usage?: UsageSource | undefined;
@@ -38,7 +38,7 @@ export function registerTenantsPage(
         node: health.node,
         rejections: health.rejections().map(rejectionJson),
       };
-      return reply.send({ tenants: sources.tenants(), ...own });
+      return reply.send({ tenants: await sources.tenants(), ...own });
     }
     const parameters = requestParameters(request);
     const chosen = parseTenant(parameters.get("tenant") ?? undefined);
@@ -53,7 +53,7 @@ export function registerTenantsPage(
 
 async function allTenants(sources: TenantsSources, parameters: URLSearchParams): Promise<Html> {
   const usage = await sources.usage?.cluster();
-  const heads = sources.tenants();
+  const heads = await sources.tenants();
   const rejected = sources.health?.rejections().map(({ tenant }) => tenant) ?? [];
   const names = new Set([
     ...(usage?.tenants ?? []),
@@ -85,7 +85,7 @@ async function oneTenant(
     { title: "Samples stored per second", setting: "ingestion_rate", ...own.samplesPerSecond },
     ...details,
   ];
-  const heads = sources.tenants().filter((view) => view.tenant === tenant);
+  const heads = (await sources.tenants()).filter((view) => view.tenant === tenant);
   return html`<h1>Tenant ${tenant}</h1><p class="soft" data-key="back"><a href="?">All tenants</a></p>
 ${warnings(usage)}
 ${rejections(sources, tenant)}
