@@ -25,7 +25,7 @@ const LENGTH_BYTES = 5;
 
 /** Splitting costs copies, so ordinary pushes stay whole. A piece is stored without a pause. */
 const WHOLE_BYTES_MAX = 8 * 2 ** 20;
-const PIECE_BYTES_MAX = 2 ** 19;
+const PIECE_BYTES_MAX = 2 ** 17;
 const STEP_SAMPLES = 16_384;
 
 /** The earlier pieces can cause these themselves, so a retry of the whole push would meet them again. */

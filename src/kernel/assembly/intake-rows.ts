@@ -79,6 +79,17 @@ export function beginRows(decodedBytes: u32): void {
   reserve(labelOffsets, 0, 4 * 256);
 }
 
+const RESERVED_BYTES_MAX: u32 = 120 << 20;
+
+/** For a large body, where doubling would copy tens of megabytes in one step. Pages that stay unused take no memory. */
+export function reserveRows(decodedBytes: u32): void {
+  const bytes = min(decodedBytes, RESERVED_BYTES_MAX);
+  reserve(labels, 0, bytes);
+  reserve(ids, 0, bytes >> 2);
+  reserve(times, 0, bytes >> 1);
+  reserve(values, 0, bytes >> 1);
+}
+
 /** Writes the ends of the last row. */
 export function endRows(): void {
   store<u32>(addressOf(offsets) + ((<usize>rowCount) << 2), sampleCount);

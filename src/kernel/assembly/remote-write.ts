@@ -31,6 +31,7 @@ import {
   labels,
   newRowBuffers,
   offsets,
+  reserveRows,
   rowCount,
   rowGuardsIntact,
   sampleCount,
@@ -40,7 +41,7 @@ import {
 } from "./intake-rows";
 import { beginRequest, latestTime, prepareSeries, tenantName, wanted } from "./intake-series";
 import { gathered, prepareSymbols, symbols, symbolsIntact } from "./intake-symbols";
-import { PAUSED, stepEnd } from "./intake-steps";
+import { isStepped, PAUSED, stepEnd } from "./intake-steps";
 import { relabelledIntact } from "./relabel";
 import { beginRequestV1, walkRequestV1 } from "./remote-write-v1";
 import { beginRequestV2, walkRequestV2 } from "./remote-write-v2";
@@ -156,6 +157,7 @@ export function intake(bodyLength: u32): i32 {
   setHaLabels(labelsAt, clusterLabelLength, labelsAt + clusterLabelLength, load<u16>(control, 62));
   beginHaPairs();
   beginRows(<u32>declared);
+  if (isStepped()) reserveRows(<u32>declared);
   beginExtras();
   beginRequest(start, format == FORMAT_V2);
   if (format == FORMAT_V2) beginRequestV2(start, start + decodedBytes);

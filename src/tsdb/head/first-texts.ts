@@ -34,10 +34,12 @@ export class FirstTexts {
   *strings(): Work<string[]> {
     const order = yield* this.#order();
     yield order.length * STRING_BYTES + this.#usedBytes;
+    // At its full length: growing would copy it in one step.
     const strings: string[] = [];
+    strings.length = order.length;
     yield* inSteps(order.length, STEP_TEXTS, (from, to) => {
       const column = this.#gather(order.subarray(from, to));
-      for (const text of stringsOf(column, 0, to - from)) strings.push(text);
+      for (const [i, text] of stringsOf(column, 0, to - from).entries()) strings[from + i] = text;
     });
     return strings;
   }
