@@ -3,25 +3,24 @@
  * the other pushes one sample at a time, back to back. Besides the longest push, the CPU time that the server's main thread used
  * during it is reported, which is nearly the same on a busy machine.
  */
+import { once } from "node:events";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { compressSync } from "snappy";
+import { Worker } from "node:worker_threads";
 import { request } from "undici";
 import { mapConcurrently } from "../../src/base/map-concurrently.ts";
-import { encodeWriteRequest } from "../../src/wire/remote-write.ts";
 import type { FigureTable } from "../figure.ts";
-import { mainThreadCpuMs } from "../process-usage.ts";
 import { MUNINN } from "../servers/kinds.ts";
 import { Server, type ServerKind } from "../servers/server.ts";
+import { BATCH_SERIES, bodyOf, push } from "./isolation-load.ts";
+import type { LongestPush } from "./isolation-probe.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
 const BASELINE = "Baseline";
 const GAIN = 20;
 const CPU_RATIO = 1.5;
 const BUDGET_BYTES = 2 * 2 ** 30;
-const BATCH_SERIES = 5000;
 const CONCURRENT_SERIES_CALLS = 20;
-const ALL_SERIES = `series?match[]=${encodeURIComponent('{__name__=~".+"}')}`;
+const ALL_SERIES = `series?match[]=${encodeURIComponent('{id=~".+"}')}`;
 
 const READS = [
   { id: "values", what: "values of the unique label", path: "label/id/values", hasCpuBudget: true },
@@ -31,8 +30,13 @@ const READS = [
     what: "a regex matcher on it",
     path: queryPath('count({id=~"[0-9a-f]+77[0-9]"})'),
   },
-  { id: "all", what: "a selector for all series", path: queryPath('count({__name__=~".+"})') },
-  { id: "series", what: "`/series` of all series", path: ALL_SERIES, hasCpuBudget: true },
+  { id: "all", what: "a query that returns all series", path: queryPath('{__name__=~".+"}') },
+  {
+    id: "series",
+    what: "`/series` of all series, by the unique label",
+    path: ALL_SERIES,
+    hasCpuBudget: true,
+  },
   { id: "series-limit", what: "the same with `limit=10`", path: `${ALL_SERIES}&limit=10` },
 ] as const;
 
@@ -156,7 +160,7 @@ async function measureTenants(server: Server, table: FigureTable, count: number)
   await measureStall(server, table, scrape, () => get(`${server.url}/metrics`, {}));
   const pages = { id: "pages", what: "the status and tenant pages with 10,000 tenants" };
   await measureStall(server, table, pages, async () => {
-    for (const path of ["/", "/ingester/tenants", "/distributor/all_user_stats"]) {
+    for (const path of ["/status", "/ingester/tenants", "/distributor/all_user_stats"]) {
       await get(server.url + path, { accept: "text/html" });
     }
   });
@@ -168,19 +172,7 @@ async function measureStall(
   { id, what }: { readonly id: string; readonly what: string },
   work: () => Promise<unknown>,
 ): Promise<void> {
-  const probe = (): Promise<void> => push(server, "other", bodyOf(0, 1, Date.now(), "probe"));
-  await probe();
-  const state = { isDone: false, wallMs: 0, cpuMs: 0 };
-  const probing = (async () => {
-    while (!state.isDone) {
-      const [startMs, startCpuMs] = [performance.now(), mainThreadCpuMs(server.pid)];
-      await probe();
-      state.wallMs = Math.max(state.wallMs, performance.now() - startMs);
-      state.cpuMs = Math.max(state.cpuMs, mainThreadCpuMs(server.pid) - startCpuMs);
-      await sleep(2);
-    }
-  })();
-  await Promise.all([probing, work().finally(() => (state.isDone = true))]);
+  const state = await longestPush(server, work);
   const budgetBeside = (values: ReadonlyMap<string, number>): number | undefined => {
     const before = values.get(BASELINE);
     return before === undefined ? undefined : before / GAIN;
@@ -197,48 +189,25 @@ async function measureStall(
     table.add(name, { id: `busy-${id}`, unit: "ms", budgetBeside }, state.cpuMs);
 }
 
-function bodyOf(from: number, count: number, timeMs: number, name = "requests_total"): Buffer {
-  const label = (key: string, value: string) => ({
-    name: Buffer.from(key),
-    value: Buffer.from(value),
+async function longestPush(
+  { writeUrl, pid }: Server,
+  work: () => Promise<unknown>,
+): Promise<LongestPush> {
+  const probe = new Worker(new URL("./isolation-probe.ts", import.meta.url), {
+    workerData: { writeUrl, pid },
   });
-  const samples = [{ value: 1, timestamp: BigInt(timeMs) }];
-  const parts: Uint8Array[] = [];
-  for (let first = from; first < from + count; first += BATCH_SERIES) {
-    const timeseries = Array.from(
-      { length: Math.min(BATCH_SERIES, from + count - first) },
-      (_, i) => {
-        const n = first + i;
-        const id =
-          (Math.imul(n, 0x9e3779b1) >>> 0).toString(16).padStart(8, "0") +
-          String(n).padStart(8, "0");
-        const labels = [
-          label("__name__", name),
-          label("id", id),
-          label("job", `job-${n % 20}`),
-          label("pod", `pod-${n % 1000}`),
-        ];
-        return { labels, samples };
-      },
-    );
-    parts.push(encodeWriteRequest({ timeseries }));
+  try {
+    await once(probe, "message");
+    const working = work().then(() => probe.postMessage("stop"));
+    const [[longest]] = await Promise.all([once(probe, "message"), working]);
+    return longest as LongestPush;
+  } finally {
+    await probe.terminate();
   }
-  return compressSync(Buffer.concat(parts));
 }
 
 function queryPath(query: string): string {
   return `query?query=${encodeURIComponent(query)}&lookback_delta=1h`;
-}
-
-async function push(server: Server, tenant: string, body: Buffer): Promise<void> {
-  const headers = {
-    "content-encoding": "snappy",
-    "content-type": "application/x-protobuf",
-    "x-scope-orgid": tenant,
-  };
-  const answer = await request(server.writeUrl, { method: "POST", headers, body });
-  const text = await answer.body.text();
-  if (answer.statusCode >= 300) throw new Error(`a push failed: ${answer.statusCode} ${text}`);
 }
 
 function read(server: Server, path: string, tenant = "bench"): Promise<void> {
