@@ -13,6 +13,7 @@ import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 export const QUERY = "sum by (job) (rate(m[5m]))";
 const INTERVAL_MS = 15_000;
 export const STEP_MS = 60_000;
+export const JOBS = 20;
 const WARM_UPS = 3;
 const RUNS = 20;
 
@@ -40,7 +41,7 @@ export const query24h: BenchProgram = {
       }
       table.add(kind.name, CPU, ((server.cpuSeconds() - before) * 1000) / RUNS);
       table.add(kind.name, LATENCY, quantile(Float64Array.from(latenciesMs).sort(), 0.5));
-      assert.ok(result !== undefined && result.result.length === 20, "20 jobs");
+      assert.ok(result !== undefined && result.result.length === JOBS, `${JOBS} jobs`);
       // VictoriaMetrics has a rate of its own (no extrapolation): only the shape can be compared.
       if (kind.name === "VictoriaMetrics") continue;
       expected ??= result;
@@ -59,18 +60,22 @@ export function buildDay(seriesCount: number, hours: number): Load {
   });
 }
 
+async function queryDay(server: Server, load: Load): Promise<MatrixResult> {
+  return (await server.api.get("query_range", dayParameters(server, load))) as MatrixResult;
+}
+
 /**
  * Steps lie half a second before a scrape round begins, where no target has a sample: a range that is open on
  * the left (Prometheus 3, Muninn) and one that is not (Prometheus 2) then hold the same samples.
  */
-export async function queryDay(server: Server, load: Load): Promise<MatrixResult> {
+export function dayParameters(server: Server, load: Load): Record<string, string> {
   const endMs = load.endMs - 500;
   const startMs = load.timing.startMs - 500 + 10 * STEP_MS;
-  return (await server.api.get("query_range", {
+  return {
     query: QUERY,
     start: seconds(startMs),
     end: seconds(endMs),
     step: seconds(STEP_MS),
     ...server.kind.queryParameters,
-  })) as MatrixResult;
+  };
 }

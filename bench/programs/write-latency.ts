@@ -1,10 +1,12 @@
 /** Pushes at 50,000 samples a second, alone and while a heavy query runs over and over: the query must not delay them. */
-import { buildLoad } from "../loadgen/load.ts";
+import assert from "node:assert/strict";
+import { discardingGet } from "../loadgen/discarding-get.ts";
+import { buildLoad, type Load } from "../loadgen/load.ts";
 import { quantile, send } from "../loadgen/sender.ts";
 import { Server } from "../servers/server.ts";
 import { expectSeries } from "./checks.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
-import { buildDay, queryDay } from "./query-24h.ts";
+import { buildDay, dayParameters, JOBS, STEP_MS } from "./query-24h.ts";
 
 const SAMPLES_PER_SECOND = 50_000;
 const ALONE = {
@@ -68,3 +70,15 @@ export const writeLatencyUnderQuery: BenchProgram = {
     }
   },
 };
+
+/** A point of the result takes more than this. */
+const POINT_BYTES_MIN = 16;
+
+async function queryDay(server: Server, load: Load): Promise<void> {
+  const parameters = dayParameters(server, load);
+  const url = new URL(`${server.url}${server.kind.queryPrefix}/api/v1/query_range`);
+  url.search = new URLSearchParams(parameters).toString();
+  const sizeBytes = await discardingGet(url, server.kind.tenant);
+  const steps = (Number(parameters["end"]) - Number(parameters["start"])) / (STEP_MS / 1000);
+  assert.ok(sizeBytes > JOBS * steps * POINT_BYTES_MIN, `a result of only ${sizeBytes} bytes`);
+}
