@@ -272,7 +272,12 @@ export const modules: readonly Module<Parts>[] = [
         app.addHook("onRequest", gate.hook);
         registerDistributorRoutes(app, part, options);
         const pause = (): Promise<void> => new Promise((resolve) => void clock.after(0, resolve));
-        registerOtlpRoutes(app, options, { distributor: part, limits, pause });
+        registerOtlpRoutes(app, options, {
+          distributor: part,
+          limits,
+          pause,
+          noteGarbage: machine.noteGarbage,
+        });
       });
       const stop = async (): Promise<void> => {
         part.stop();

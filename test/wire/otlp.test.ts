@@ -212,6 +212,31 @@ test("string attributes of every length, and times of every size, survive JSON",
   }
 });
 
+test("the shortcuts for compact JSON accept and write what the general path does", () => {
+  const outcome = (text: string): Buffer | "refused" => {
+    try {
+      return transcode(text);
+    } catch {
+      return "refused";
+    }
+  };
+  const digits = fc.string({ unit: fc.constantFrom(..."0012345789.-e".split("")), maxLength: 18 });
+  const decimal = fc.tuple(fc.nat(1e9), fc.nat(1e7)).map((parts) => parts.join("."));
+  const text = fc.string({
+    unit: fc.constantFrom(...'ab#]! ü"\\\n\u001f'.split("")),
+    maxLength: 12,
+  });
+  fc.assert(
+    fc.property(fc.oneof(digits, decimal), fc.oneof(text, fc.constant("a")), (number, value) => {
+      const point = `{"attributes":[{"key":"k","value":{"stringValue":"${value}"}}],"asDouble":${number}}`;
+      const request = `{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"gauge":{"dataPoints":[${point}]}}]}]}]}`;
+      // Shortcuts stop 160 bytes before the end.
+      assert.deepEqual(outcome(request + " ".repeat(200)), outcome(request));
+    }),
+    { numRuns: 1000 },
+  );
+});
+
 test("JSON in its other forms: snake case, enum names, exact 64-bit numbers, nulls, unknown fields", () => {
   const other = `{"future":[{"a":[1,"}\\"",null]}],"resource_metrics":[{"resource":null,"scope_metrics":[{"metrics":[
     {"sum":{"data_points":[{"as_double":"1.5","time_unix_nano":1700000000000999999,"flags":1e0,

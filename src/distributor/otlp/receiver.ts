@@ -2,6 +2,7 @@
 import { promisify } from "node:util";
 import { gunzip, gunzipSync } from "node:zlib";
 import { OpError } from "../../base/errors.ts";
+import { freeBytes } from "../../base/free-bytes.ts";
 import { QueryGate } from "../../base/query-gate.ts";
 import type { OtlpLimits } from "../../model/limits.ts";
 import { jsonToProtobuf } from "../../wire/otlp/json.ts";
@@ -60,7 +61,10 @@ export class OtlpReceiver {
       const steps = this.#steps(plain, body.encoding, limits);
       for (;;) {
         const step = steps.next();
-        if (step.done === true) return step.value;
+        if (step.done === true) {
+          if (body.isGzip) free(plain);
+          return step.value;
+        }
         await pause();
       }
     } finally {
@@ -80,12 +84,14 @@ export class OtlpReceiver {
       yield* jsonToProtobuf(plain, out, SLICE_BYTES);
       request = out.written;
     }
-    return yield* translate(request, {
+    const translation = yield* translate(request, {
       limits,
       bytesMax,
       sliceBytes: SLICE_BYTES,
       tooLarge: () => tooLarge("as Prometheus series", bytesMax, "-distributor.max-recv-msg-size"),
     });
+    if (request !== plain) free(request);
+    return translation;
   }
 
   async #gunzip(bytes: Buffer, pause: () => Promise<void>): Promise<Buffer> {
@@ -110,6 +116,11 @@ export class OtlpReceiver {
         : notGzip(error);
     }
   }
+}
+
+/** zlib keeps its output alive until a major GC. Small buffers may share Node's pool. */
+function free(bytes: Buffer): void {
+  if (bytes.length > Buffer.poolSize) freeBytes([bytes]);
 }
 
 function isOverLimit(error: unknown): boolean {

@@ -23,12 +23,13 @@ export interface OtlpDependencies {
   readonly limits: LimitsSource;
   /** Lets the event loop turn. */
   readonly pause: () => Promise<void>;
+  readonly noteGarbage?: ((bytes: number) => void) | undefined;
 }
 
 export function registerOtlpRoutes(
   app: FastifyInstance,
   options: OtlpOptions,
-  { distributor, limits, pause }: OtlpDependencies,
+  { distributor, limits, pause, noteGarbage }: OtlpDependencies,
 ): void {
   const receiver = new OtlpReceiver(options, pause);
   const admit = admissionHook(app, distributor, options.maxOtlpRequestSizeBytes, whyUnsupported);
@@ -48,6 +49,7 @@ export function registerOtlpRoutes(
       { tenant, bytes, encoding, isGzip, isAbandoned },
       limits.forTenant(tenant),
     );
+    noteGarbage?.(translation.body.buffer.byteLength);
     admission.resize(bytes.length + translation.body.length);
     const outcome = await distributor.push(tenant, translation.body, {
       admission,

@@ -18,6 +18,9 @@ export type ScalarType =
 export interface JsonField {
   readonly name: string;
   readonly nameBytes: Uint8Array;
+  /** `"name":`, to be compared four bytes at a time. */
+  readonly key: DataView;
+  readonly keyBytes: number;
   readonly number: number;
   readonly type: ScalarType | JsonMessage;
   readonly isRepeated: boolean;
@@ -35,6 +38,8 @@ function message(fields: Fields, into: JsonMessage = []): JsonMessage {
     const named = (text: string): JsonField => ({
       name,
       nameBytes: new TextEncoder().encode(text),
+      key: new DataView(new TextEncoder().encode(`"${text}":`).buffer),
+      keyBytes: text.length + 3,
       number,
       type,
       isRepeated: name !== key,

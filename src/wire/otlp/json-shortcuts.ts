@@ -1,14 +1,22 @@
 /**
- * The two things that make up most of an OTLP/JSON body, in the spelling that senders use: string attributes and 64-bit integers
- * in quotes. Each function writes the field and returns the position behind it, or returns -1 and writes nothing.
+ * What makes up most of an OTLP/JSON body, in the spelling that senders use: keys, string attributes, 64-bit integers in quotes and
+ * short decimals. Each `write…` function writes the field and returns the position behind it, or returns -1 and writes nothing.
+ * `json` must have SHORTCUT_BYTES from `start` on, which saves checking bounds.
  */
+import type { JsonField, JsonMessage } from "./json-schema.ts";
 import { BYTES, FIXED64 } from "./proto-reader.ts";
 import { copyShort, type ProtoWriter } from "./proto-writer.ts";
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
+const POINT = 0x2e;
+const COMMA = 0x2c;
+const CLOSE_OBJECT = 0x7d;
 /** Of key and value together, so that every length takes one byte. */
 const TEXT_BYTES_MAX = 120;
+export const SHORTCUT_BYTES = TEXT_BYTES_MAX + 40;
+/** So many digits, and the powers of ten up to here, are exact as doubles. */
+const DIGITS_MAX = 15;
 
 /** Four ASCII characters as a little-endian word. */
 function word(text: string): number {
@@ -24,6 +32,22 @@ const [STRING_0, STRING_1, STRING_2, STRING_3] = [
   word('e":"'),
 ];
 
+/** The field whose key, with its colon, begins at `start`. */
+export function fieldAt(
+  message: JsonMessage,
+  json: DataView,
+  start: number,
+): JsonField | undefined {
+  for (const field of message) {
+    const { key } = field;
+    const last = field.keyBytes - 4;
+    let at = 0;
+    while (at < last && key.getInt32(at, true) === json.getInt32(start + at, true)) at += 4;
+    if (at >= last && key.getInt32(last, true) === json.getInt32(start + last, true)) return field;
+  }
+  return undefined;
+}
+
 /** `{"key":"…","value":{"stringValue":"…"}}` without escapes. */
 export function writeStringAttribute(
   out: ProtoWriter,
@@ -31,8 +55,6 @@ export function writeStringAttribute(
   json: DataView,
   start: number,
 ): number {
-  // Near the end the general path takes over, which saves checking bounds here.
-  if (start + TEXT_BYTES_MAX + 40 > json.byteLength) return -1;
   if (json.getInt32(start, true) !== KEY_0 || json.getInt32(start + 4, true) !== KEY_1) return -1;
   const keyStart = start + 8;
   const keyEnd = plainEnd(json, keyStart, keyStart + TEXT_BYTES_MAX);
@@ -66,6 +88,14 @@ export function writeStringAttribute(
 /** The first quote, backslash or control character, or `limit`. */
 function plainEnd(json: DataView, start: number, limit: number): number {
   let at = start;
+  for (; at + 4 <= limit; at += 4) {
+    const bytes = json.getInt32(at, true);
+    // Subtracting sets the top bit of an ASCII byte that is less than the subtrahend.
+    const quotes = ((bytes ^ 0x22222222) - 0x01010101) | 0;
+    const backslashes = ((bytes ^ 0x5c5c5c5c) - 0x01010101) | 0;
+    const controls = (bytes - 0x20202020) | 0;
+    if (((quotes | backslashes | controls) & ~bytes & 0x80808080) !== 0) break;
+  }
   for (; at < limit; at++) {
     const byte = json.getUint8(at);
     if (byte === QUOTE || byte === BACKSLASH || byte < 0x20) break;
@@ -80,7 +110,6 @@ export function writeQuotedFixed64(
   json: DataView,
   start: number,
 ): number {
-  if (start + 22 > json.byteLength) return -1;
   // value = upper * 2^16 + lower. One number would round beyond 15 digits.
   let lower = 0;
   let upper = 0;
@@ -100,4 +129,33 @@ export function writeQuotedFixed64(
   view.setUint16(to + 3, upper % 0x10000, true);
   view.setUint32(to + 5, Math.floor(upper / 0x10000), true);
   return at + 1;
+}
+
+/** Up to DIGITS_MAX digits, with a point or without, before a comma or a brace. One division of exact numbers rounds correctly. */
+export function writeShortDecimal(
+  out: ProtoWriter,
+  field: number,
+  json: DataView,
+  start: number,
+): number {
+  let digits = 0;
+  let divisor = 1;
+  let point = -1;
+  let at = start;
+  for (; at < start + DIGITS_MAX; at++) {
+    const digit = json.getUint8(at) - 0x30;
+    if (digit === POINT - 0x30 && point < 0) point = at;
+    else if (digit < 0 || digit > 9) break;
+    else {
+      digits = digits * 10 + digit;
+      if (point >= 0) divisor *= 10;
+    }
+  }
+  const next = json.getUint8(at);
+  const wholeDigits = (point < 0 ? at : point) - start;
+  if ((next !== COMMA && next !== CLOSE_OBJECT) || wholeDigits === 0 || point === at - 1) return -1;
+  if (wholeDigits > 1 && json.getUint8(start) === 0x30) return -1;
+  out.varint((field << 3) | FIXED64);
+  out.double(digits / divisor);
+  return at;
 }

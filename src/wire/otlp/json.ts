@@ -11,7 +11,13 @@ import {
   KEY_VALUE,
   type ScalarType,
 } from "./json-schema.ts";
-import { writeQuotedFixed64, writeStringAttribute } from "./json-shortcuts.ts";
+import {
+  fieldAt,
+  SHORTCUT_BYTES,
+  writeQuotedFixed64,
+  writeShortDecimal,
+  writeStringAttribute,
+} from "./json-shortcuts.ts";
 import { FIXED64, VARINT } from "./proto-reader.ts";
 import { type ProtoWriter, viewOf } from "./proto-writer.ts";
 
@@ -64,6 +70,8 @@ class Transcoder {
   readonly #json: Buffer;
   readonly #view: DataView;
   readonly #out: ProtoWriter;
+  /** From here on the general path reads everything. */
+  readonly #shortcutsEnd: number;
   readonly #stack: Frame[] = [
     { message: EXPORT_REQUEST, field: undefined, opened: -1, isEmpty: true },
   ];
@@ -76,6 +84,7 @@ class Transcoder {
   constructor(json: Buffer, out: ProtoWriter) {
     this.#json = json;
     this.#view = viewOf(json);
+    this.#shortcutsEnd = json.length - SHORTCUT_BYTES;
     this.#text = json;
     this.#out = out;
     this.#expect(OPEN_OBJECT);
@@ -107,6 +116,13 @@ class Transcoder {
   }
 
   #key(message: JsonMessage): JsonField | undefined {
+    const position = this.#position;
+    const known =
+      position < this.#shortcutsEnd ? fieldAt(message, this.#view, position) : undefined;
+    if (known !== undefined) {
+      this.#position += known.keyBytes;
+      return known;
+    }
     this.#string();
     this.#expect(COLON);
     const text = this.#text;
@@ -147,11 +163,14 @@ class Transcoder {
   }
 
   #shortcut({ type, number }: JsonField, first: number): boolean {
+    if (this.#position >= this.#shortcutsEnd) return false;
     let end = -1;
     if (type === KEY_VALUE)
       end = writeStringAttribute(this.#out, number, this.#view, this.#position);
     else if (first === QUOTE && type === "fixed64")
       end = writeQuotedFixed64(this.#out, number, this.#view, this.#position);
+    else if (type === "double")
+      end = writeShortDecimal(this.#out, number, this.#view, this.#position);
     if (end >= 0) this.#position = end;
     return end >= 0;
   }
