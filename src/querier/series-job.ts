@@ -1,10 +1,11 @@
 /** Sorts label sets and encodes the `series` response on a worker thread. No text becomes a string unless it needs escaping. */
 import { Buffer } from "node:buffer";
 import { ByteWriter } from "../base/byte-writer.ts";
-import { copyText, type TextColumn } from "../base/text-column.ts";
+import type { TextColumn } from "../base/text-column.ts";
 import { inSteps, type Work } from "../base/work.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import { sortTexts } from "../tsdb/cut/sort-texts.ts";
+import { copyShort, viewOf } from "../wire/otlp/proto-writer.ts";
 
 export interface SeriesJob {
   readonly kind: "series";
@@ -115,9 +116,13 @@ function toJson(
     end += sizes[series] as number;
   }
   const json = new Uint8Array(Math.max(2, end));
+  const [source, target] = [
+    { view: viewOf(symbols.bytes), offsets: symbols.offsets },
+    viewOf(json),
+  ];
   for (let series = 0; series < places.length; series++) {
     const at = places[series] as number;
-    if (at > 0) writeSeries(set, series, symbols, json, at);
+    if (at > 0) writeSeries(set, series, source, target, at);
   }
   json[0] = 0x5b;
   json[json.length - 1] = 0x5d;
@@ -144,23 +149,21 @@ function jsonSizes(
 function writeSeries(
   { labels, labelOffsets }: EncodedSeriesSet,
   series: number,
-  { bytes, offsets }: TextColumn,
-  json: Uint8Array,
+  { view, offsets }: { readonly view: DataView; readonly offsets: Uint32Array },
+  json: DataView,
   start: number,
 ): void {
   let at = start;
-  json[at++] = 0x7b;
+  json.setUint8(at++, 0x7b);
   const first = 2 * (labelOffsets[series] as number);
   const end = 2 * (labelOffsets[series + 1] as number);
   for (let i = first; i < end; i++) {
-    if (i > first) json[at++] = i % 2 === 0 ? COMMA : COLON;
+    if (i > first) json.setUint8(at++, i % 2 === 0 ? COMMA : COLON);
     const symbol = labels[i] as number;
-    const length = lengthOf(offsets, symbol);
-    json[at++] = QUOTE;
-    copyText(bytes, offsets[symbol] as number, length, json, at);
-    at += length;
-    json[at++] = QUOTE;
+    json.setUint8(at++, QUOTE);
+    at = copyShort(json, at, view, offsets[symbol] as number, offsets[symbol + 1] as number);
+    json.setUint8(at++, QUOTE);
   }
-  json[at++] = 0x7d;
-  json[at] = COMMA;
+  json.setUint8(at++, 0x7d);
+  json.setUint8(at, COMMA);
 }
