@@ -165,7 +165,21 @@ export class Cluster {
     const isKnown = this.#report(acquainted);
     if (acquainted.verdict === "gives-up") void this.#goOnAsking(gossip);
     else this.#sayIsSettled(gossip);
+    if (!isKnown) this.#joinFirstSender(gossip);
     if (joinMembers.length > 0) this.#rejoinLater(!isKnown);
+  }
+
+  /** The only seed has nobody to ask after a restart, and the next periodic state exchange is up to half a minute away. */
+  #joinFirstSender(gossip: Gossip): void {
+    let isJoining = false;
+    const join = async (address: string): Promise<void> => {
+      isJoining = true;
+      if ((await gossip.join([address])).joined > 0) listening.cancel();
+      isJoining = false;
+    };
+    const listening = gossip.onPacket((from) => {
+      if (!isJoining && !this.#isStopped) void join(addressText(from));
+    });
   }
 
   #getAcquainted(gossip: Gossip, retryMs: number): Promise<Acquainted> {

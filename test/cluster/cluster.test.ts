@@ -201,6 +201,22 @@ test("one whose list names nobody who is up finds those who send it packets", as
   await during(processes.clock, Promise.all([again.stop(), second.stop()]));
 });
 
+test("the only seed, restarted, has the ring within seconds of the next packet", async () => {
+  const processes = new Processes();
+  const seed = { joinMembers: ["10.0.0.1"], nodeName: "seed" };
+  const second = processes.at(2, { joinMembers: seed.joinMembers });
+  await processes.start(processes.at(1, seed));
+  await processes.start(second);
+  await during(processes.clock, announce(second, ONE));
+  processes.network.crash("10.0.0.1");
+  processes.disks.delete(1);
+  const again = processes.at(1, seed);
+  await processes.start(again);
+  await processes.clock.advance(2_500);
+  assert.deepEqual([...again.store.get(KEY, RING_VALUE).keys()], [ONE.id]);
+  await during(processes.clock, Promise.all([again.stop(), second.stop()]));
+});
+
 test("one that is to find somebody, and does not, fails with the reasons and the flag", async () => {
   const processes = new Processes();
   const joinMembers = ["10.0.0.8", "10.0.0.9:1234"];
