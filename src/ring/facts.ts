@@ -13,6 +13,8 @@ export const TENANTS_FACT = "tenant_filter";
 export const LOCAL_BLOCKS_FACT = "local_blocks";
 /** On a tombstone: the name under which its disk went on. */
 export const REPLACED_BY_FACT = "replaced_by";
+/** On an ingester that took the name of another disk's entry: one of that entry's tokens, a space, and its PROGRESS_FACT. */
+export const DISPLACED_FACT = "displaced_disk";
 /**
  * Until when samples are really gone; the rest of what `lossAtMs` counts is in the bucket or under another name. There are two
  * keys because whoever forgets a member copies its facts to the tombstone.

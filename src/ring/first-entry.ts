@@ -4,6 +4,7 @@ import { isUnadmitted } from "./admission.ts";
 import type { RingDescriptor } from "./descriptor.ts";
 import {
   ADMISSION_FACT,
+  DISPLACED_FACT,
   type Facts,
   GONE_FACT,
   LEFT_GONE_FACT,
@@ -16,7 +17,7 @@ import {
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "./instance.ts";
 import { goneBeforeMs, lossesOf } from "./losses.ts";
 import { isRepaired } from "./repair-facts.ts";
-import { hasEnded } from "./succession.ts";
+import { displacedFact, displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import { isOlderThan, type KeptTokens } from "./token-file.ts";
 import { seedWaitStartMs, unheardFact } from "./unheard-seeds.ts";
@@ -63,11 +64,21 @@ export function firstEntry(
   const member = known !== undefined && isMember(known) ? known : undefined;
   const before = predecessor ?? member;
   const keptTokens = kept?.tokens ?? NO_TOKENS;
-  const tokens = before !== undefined && before.tokens.length > 0 ? before.tokens : keptTokens;
+  const displacedMs = displacedProgressMs(kept, ring);
+  // The entry of this name is that of another disk, which may come back under a new one.
+  const takesName =
+    member !== undefined &&
+    (predecessor !== undefined || displacedMs !== undefined) &&
+    !member.tokens.some((token) => keptTokens.includes(token));
+  const inherited = (takesName ? predecessor : before)?.tokens ?? NO_TOKENS;
+  const tokens = inherited.length > 0 ? inherited : keptTokens;
   const stamp = Math.max(nowMs, (known?.heartbeatMs ?? 0) + 1, (predecessor?.heartbeatMs ?? 0) + 1);
+  const isRestored =
+    (predecessor !== undefined && isOlderThan(kept, predecessor)) ||
+    (kept?.progressMs ?? 0) < (displacedMs ?? 0);
   const hasLostDisk =
-    (known?.hasData === true && !isDiskOf(known, kept)) ||
-    (predecessor !== undefined && isOlderThan(kept, predecessor));
+    isRestored || (known?.hasData === true && (takesName || !isDiskOf(known, kept)));
+  const swapped = takesName && !isRestored ? displaced(ring, member, predecessor) : undefined;
   const lifeMs = predecessor === undefined ? member?.registeredAtMs : undefined;
   const loss: Inherited = hasLostDisk
     ? { lostDataAtMs: stamp }
@@ -78,6 +89,7 @@ export function firstEntry(
     ...joiningFacts(ring, { member, hasData }, nowMs, arrival),
     ...inheritedFacts(self, [known, predecessor], nowMs, arrival),
     [GONE_FACT]: loss.goneBeforeMs?.toString(),
+    [DISPLACED_FACT]: hasLostDisk ? swapped : member?.versions[DISPLACED_FACT],
     [PROGRESS_FACT]: kept?.progressMs?.toString(),
   };
   return {
@@ -123,6 +135,20 @@ function joiningFacts(
 function isDiskOf(known: Instance, kept: KeptTokens | undefined): boolean {
   if (kept === undefined || kept.tokens.length === 0 || isOlderThan(kept, known)) return false;
   return (kept.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
+}
+
+/** If disks swap names, the only loss is that of the overwritten entry, and ends when its disk is back. */
+function displaced(
+  ring: RingDescriptor,
+  member: Instance,
+  predecessor?: Instance,
+): string | undefined {
+  const hasLostMore = lossesOf(ring).some(
+    (loss) =>
+      loss.goneBeforeMs !== 0 &&
+      (loss.id === member.id || (loss.id === predecessor?.id && isMember(predecessor))),
+  );
+  return hasLostMore ? undefined : displacedFact(member);
 }
 
 /** An empty disk under a forgotten name loses nothing more if repair has made up for the old one. */

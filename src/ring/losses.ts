@@ -10,6 +10,7 @@ import {
 import { compareText, type Instance, isMember, lossAtMs } from "./instance.ts";
 import { isRepaired } from "./repair-facts.ts";
 import type { Loss, RingView } from "./ring-view.ts";
+import { isDisplacedDiskBack } from "./succession.ts";
 import { hasSingleCopies, parseQuorums } from "./write-quorums.ts";
 
 /** Longer than ingesters keep samples by default. */
@@ -44,7 +45,8 @@ function lossOf(instance: Instance, ring: RingDescriptor): Loss {
   const successor = isMember(instance) ? undefined : versions[REPLACED_BY_FACT];
   if (successor === undefined) {
     const lostDataAtMs = lossAtMs(instance);
-    return { id, zone, versions, lostDataAtMs, goneBeforeMs: goneBeforeMs(instance) };
+    const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
+    return { id, zone, versions, lostDataAtMs, goneBeforeMs: isBack ? 0 : goneBeforeMs(instance) };
   }
   // The tombstone may arrive before the entry of the new name.
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;

@@ -3,7 +3,13 @@
  * tokens and the start of its life is the one that it had before. Files of release 06bb0de have both.
  */
 import { type RingDescriptor, tombstone } from "./descriptor.ts";
-import { LEFT_GONE_FACT, REPLACED_BY_FACT, withFacts } from "./facts.ts";
+import {
+  DISPLACED_FACT,
+  LEFT_GONE_FACT,
+  PROGRESS_FACT,
+  REPLACED_BY_FACT,
+  withFacts,
+} from "./facts.ts";
 import { type Instance, isMember } from "./instance.ts";
 import type { KeptTokens } from "./token-file.ts";
 
@@ -37,6 +43,33 @@ export function hasEnded(predecessor: Instance, ownAddress: string): boolean {
 export function renamed(kept: KeptTokens, predecessor: Instance): KeptTokens {
   const lifeMs = Math.max(kept.registeredAtMs ?? 0, predecessor.registeredAtMs);
   return { ...kept, registeredAtMs: lifeMs + 1 };
+}
+
+/** The value of DISPLACED_FACT for the entry that is overwritten. */
+export function displacedFact({ tokens, versions }: Instance): string {
+  return `${tokens[0]} ${versions[PROGRESS_FACT] ?? 0}`;
+}
+
+/** Whether the disk whose name this instance took serves queries under another. It counts its own loss, if it has one. */
+export function isDisplacedDiskBack({ id, versions }: Instance, ring: RingDescriptor): boolean {
+  const token = Number.parseInt(versions[DISPLACED_FACT] ?? "", 10);
+  if (Number.isNaN(token)) return false;
+  return ring
+    .values()
+    .some((other) => other.id !== id && other.serving && other.tokens.includes(token));
+}
+
+/** How far this disk had come when its entry was overwritten; undefined if it never was. */
+export function displacedProgressMs(
+  kept: KeptTokens | undefined,
+  ring: RingDescriptor,
+): number | undefined {
+  let latestMs: number | undefined;
+  for (const { versions } of ring.values()) {
+    const [token = -1, progressMs = 0] = versions[DISPLACED_FACT]?.split(" ").map(Number) ?? [];
+    if (kept?.tokens.includes(token)) latestMs = Math.max(latestMs ?? 0, progressMs);
+  }
+  return latestMs;
 }
 
 /** The tombstone of the old name. It shows no loss, also to release 06bb0de: the successor carries any. */
