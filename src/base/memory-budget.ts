@@ -22,6 +22,7 @@ export interface MemoryBudgetOptions {
 }
 
 export interface MemoryAccount {
+  readonly heldBytes: number;
   /** Undefined: granted. Otherwise see Share.reserve. */
   reserve(bytes: number): Promise<void> | undefined;
   /** Counts memory that is already allocated. */
@@ -86,6 +87,9 @@ export class MemoryBudget {
       failure: undefined,
     };
     return {
+      get heldBytes() {
+        return holder.bytes;
+      },
       reserve: (bytes) => this.#reserve(holder, bytes),
       charge: (bytes) => {
         if (holder.failure === undefined && bytes > UNCOUNTED_BYTES) this.#add(holder, bytes);

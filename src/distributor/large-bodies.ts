@@ -59,7 +59,7 @@ export class LargeBodies {
 }
 
 /** A snappy block begins with its decoded length, as a varint. */
-function declaredBytes(body: Uint8Array): number {
+export function declaredBytes(body: Uint8Array): number {
   let length = 0;
   for (let i = 0; i < 5; i++) {
     const byte = body[i] ?? 0;

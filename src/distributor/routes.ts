@@ -7,8 +7,10 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { must } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
+import { reserveDecoded } from "../http/body.ts";
 import type { Admission } from "./admission.ts";
 import type { Distributor } from "./distributor.ts";
+import { declaredBytes } from "./large-bodies.ts";
 import type { PushCounts, PushOutcome } from "./push-outcome.ts";
 
 declare module "fastify" {
@@ -47,7 +49,9 @@ export function registerDistributorRoutes(
         const outcome = await whileAdmitted(request, (admission) => {
           admission.resize(body.length);
           const context = { admission, retryAttempt: retryAttempt(request), format };
-          return distributor.push(request.tenant, body, context);
+          const push = (): Promise<PushOutcome> => distributor.push(request.tenant, body, context);
+          const decodedBytes = Math.min(declaredBytes(body), maxRecvMsgSizeBytes);
+          return reserveDecoded(request, decodedBytes)?.then(push) ?? push();
         });
         if (outcome.counts !== undefined) setWritten(reply, outcome.counts.written);
         if (outcome.status >= 300) throw errorOf(outcome);

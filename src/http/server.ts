@@ -55,6 +55,7 @@ declare module "fastify" {
     bodyMemory: MemoryAccount | undefined;
   }
   interface FastifyInstance {
+    readonly bodyBudget: MemoryBudget | undefined;
     /** `app.get(path, { onRequest: app.requireTenant }, …)`: 401 or 400 before the body is read. */
     requireTenant: TenantHook;
   }
@@ -259,6 +260,7 @@ export class HttpServer {
   #prepareApp({ bodyBudget, noteGarbage }: HttpServerDependencies): void {
     const app = this.#app;
     app.decorate("requireTenant", tenantHook(this.#options));
+    app.decorate("bodyBudget", bodyBudget);
     app.decorateRequest("tenant", "");
     app.decorateRequest("caller", undefined);
     app.decorateRequest("failure", undefined);

@@ -36,7 +36,7 @@ export interface FixtureOptions {
   readonly bucket?: Bucket;
   readonly deps?: Pick<
     IngesterDependencies,
-    "deletedTenants" | "perMetric" | "wasmInstancesMax" | "seriesMax" | "ring"
+    "deletedTenants" | "perMetric" | "wasmInstancesMax" | "seriesMax" | "ring" | "turns"
   >;
   readonly wal?: Partial<WalOptions>;
   readonly ingester?: Partial<IngesterOptions>;

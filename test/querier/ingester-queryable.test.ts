@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
+import { MemoryExhausted } from "../../src/base/memory-budget.ts";
 import {
   decodeSeries,
   labelSetsOf,
@@ -447,4 +448,20 @@ test("late samples: whoever answers, what came to two of three is known", async 
   assert.deepEqual(await ring.queryable.lateSamples("t"), { knownSinceMs: 4, hours: [late] });
   ring.ingester("a").behaviour = FAILS;
   await assert.rejects(ring.queryable.lateSamples("t"), { code: "too-many-unhealthy-instances" });
+});
+
+test("this process's lack of memory ends a read; an ingester's is made up for by another", async () => {
+  const failing = (error: Error): RingFixture => {
+    const ring = ringFixture(three());
+    let calls = 0;
+    for (const id of ["a", "b", "c"]) {
+      const ingester = ring.ingester(id);
+      const select = ingester.select.bind(ingester);
+      ingester.select = (...call) => (calls++ === 0 ? Promise.reject(error) : select(...call));
+    }
+    return ring;
+  };
+  const own = new MemoryExhausted("memory-exhausted", "full");
+  assert.equal(await refused(failing(own)), own);
+  assert.deepEqual(await selected(failing(new OpError("memory-exhausted", "full"))), [UP]);
 });

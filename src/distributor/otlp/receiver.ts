@@ -96,8 +96,7 @@ export class OtlpReceiver {
 
   async #gunzip(bytes: Buffer, pause: () => Promise<void>): Promise<Buffer> {
     const bytesMax = this.#options.maxOtlpRequestSizeBytes;
-    // Gzip ends with the size of the content. It is only a hint: the sender may lie.
-    const statedBytes = bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4);
+    const statedBytes = gzipStatedBytes(bytes);
     try {
       // The thread pool costs a small body more than the work itself.
       if (Math.max(bytes.length, statedBytes) <= SLICE_BYTES) {
@@ -121,6 +120,11 @@ export class OtlpReceiver {
 /** zlib keeps its output alive until a major GC. Small buffers may share Node's pool. */
 function free(bytes: Buffer): void {
   if (bytes.length > Buffer.poolSize) freeBytes([bytes]);
+}
+
+/** Gzip ends with the size of the content. It is only a hint: the sender may lie. */
+export function gzipStatedBytes(bytes: Buffer): number {
+  return bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4);
 }
 
 function isOverLimit(error: unknown): boolean {

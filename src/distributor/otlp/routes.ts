@@ -1,5 +1,6 @@
 /** OTLP/HTTP for metrics, at Mimir's path and at Prometheus'. See docs/otlp.md. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { reserveDecoded } from "../../http/body.ts";
 import type { ErrorFormat } from "../../http/server.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import {
@@ -12,7 +13,7 @@ import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
 import { admissionHook, errorOf, quoted, whileAdmitted } from "../routes.ts";
 import { lossOf } from "./loss.ts";
-import { type OtlpOptions, OtlpReceiver, SIZE_FLAG } from "./receiver.ts";
+import { gzipStatedBytes, type OtlpOptions, OtlpReceiver, SIZE_FLAG } from "./receiver.ts";
 
 const PATHS = ["/otlp/v1/metrics", "/api/v1/otlp/v1/metrics"];
 const SUPPORTED =
@@ -45,12 +46,15 @@ export function registerOtlpRoutes(
     distributor.countsOf(tenant).otlpRequests++;
     const isGzip = compressionOf(request) === "gzip";
     const isAbandoned = (): boolean => reply.raw.destroyed;
+    const plainBytes = isGzip ? gzipStatedBytes(bytes) : bytes.length;
+    await reserveDecoded(request, Math.min(plainBytes, options.maxOtlpRequestSizeBytes));
     const translation = await receiver.translate(
       { tenant, bytes, encoding, isGzip, isAbandoned },
       limits.forTenant(tenant),
     );
     noteGarbage?.(translation.body.buffer.byteLength);
     admission.resize(bytes.length + translation.body.length);
+    await reserveDecoded(request, translation.body.length);
     const outcome = await distributor.push(tenant, translation.body, {
       admission,
       format: "1.0-uncompressed",

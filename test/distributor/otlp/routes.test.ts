@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { request as httpRequest } from "node:http";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
@@ -209,3 +210,31 @@ for (const type of ["application/x-protobuf", "application/json"]) {
     assert.ok(pauses.count >= 18);
   });
 }
+
+test("a push whose client hangs up stays in flight until its work ends", async (t) => {
+  const [started, stored] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const { distributor, dependencies } = newFixture();
+  const push = distributor.push.bind(distributor);
+  t.mock.method(distributor, "push", async (tenant: string, body: Uint8Array) => {
+    started.resolve();
+    await stored.promise;
+    return await push(tenant, body, { format: "1.0-uncompressed" });
+  });
+  const { server } = newHttpFixture();
+  const parts = { distributor, limits: dependencies.limits, pause: setImmediate };
+  server.routes((app) => registerOtlpRoutes(app, DISTRIBUTOR_DEFAULTS, parts));
+  const closed = new Promise<void>((resolve) => server.onAnswer(() => resolve()));
+  const { port } = await server.listen();
+  t.after(() => server.shutdown());
+  const client = httpRequest({ port, host: "127.0.0.1", method: "POST", path: "/otlp/v1/metrics" });
+  client.setHeader("x-scope-orgid", "t").setHeader("content-type", "application/x-protobuf");
+  client.on("error", () => undefined).end(encodeOtlp(request(GOOD)));
+  await started.promise;
+  client.destroy();
+  await closed;
+  await setImmediate();
+  assert.equal(distributor.status().inflightRequests, 1);
+  stored.resolve();
+  await setImmediate();
+  assert.equal(distributor.status().inflightRequests, 0);
+});
