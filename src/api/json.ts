@@ -1,5 +1,6 @@
 /** Wraps encoded JSON in the Prometheus API envelope without parsing it again. */
 import { Buffer } from "node:buffer";
+import type { Work } from "../base/work.ts";
 
 const HEAD = Buffer.from('{"status":"success","data":');
 const TAIL = Buffer.from("}");
@@ -39,15 +40,21 @@ const BACKSLASH = 0x5c;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 const LIST_END = 0x5d;
+const STEP_BYTES = 128 * 1024;
 
 /** The first `limit` series of a vector or matrix; undefined if nothing would be cut. */
-export function firstSeries(data: Uint8Array, limit: number): JsonParts | undefined {
+export function* firstSeries(data: Uint8Array, limit: number): Work<JsonParts | undefined> {
   const listStart = Buffer.from(data.buffer, data.byteOffset, data.byteLength).indexOf(LIST_START);
   if (listStart < 0) return undefined;
   let depth = 0;
   let complete = 0;
   let inString = false;
+  let stepEnd = STEP_BYTES;
   for (let i = listStart + LIST_START.length - 1; i < data.length; i++) {
+    if (i >= stepEnd) {
+      stepEnd += STEP_BYTES;
+      yield;
+    }
     const byte = data[i];
     if (byte === QUOTE) inString = !inString;
     if (inString) {

@@ -1,4 +1,5 @@
 /** `query`, `query_range` and `explain`. */
+import { perform } from "../base/work.ts";
 import { badData } from "../query/errors.ts";
 import type { QueryRequest } from "../query/service.ts";
 import { cacheStats, type QueryStats, storageStats } from "../query/stats.ts";
@@ -26,7 +27,10 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
     const result = await querier.query(tenant, { ...request, noStore }, signal, stats);
     let data: JsonParts = [result.body];
     let { warnings } = result;
-    const cut = request.limit > 0 ? firstSeries(result.body, request.limit) : undefined;
+    const cut =
+      request.limit > 0
+        ? await perform(firstSeries(result.body, request.limit), call.share)
+        : undefined;
     if (cut !== undefined) {
       data = cut;
       warnings = [...warnings, TRUNCATED];

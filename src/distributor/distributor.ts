@@ -20,6 +20,7 @@ import { EwmaRate } from "../base/ewma-rate.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { Turns } from "../base/turns.ts";
+import { finish } from "../base/work.ts";
 import { answerFor } from "../http/errors.ts";
 import { type IntakeAnswer, IntakeKernel, type IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
@@ -209,7 +210,11 @@ export class Distributor {
     });
     const { version: limitsVersion } = this.#dependencies.limits;
     const request = { tenant, body, limits, limitsVersion, intakeLimits: forKernel, oldMembers };
-    if (this.#largeBodies.includes(body, format)) {
+    const isLargeBody = this.#largeBodies.includes(body, format);
+    let rows = isLargeBody ? undefined : this.#kernel.decodeIfQuick(tenant, body, forKernel);
+    // The kernel has restarted with an empty memory: what does not fit now never will.
+    if (rows?.kind === "out-of-memory") rows = this.#kernel.decodeIfQuick(tenant, body, forKernel);
+    if (rows === undefined) {
       const large = { tenant, body, seed: this.#dependencies.random.uint32() };
       return await this.#largeBodies.decode(large, forKernel, async (rows, share) => {
         if (rows.kind !== "rows") return unreadable(rows, format, forKernel.decodedBytesMax);
@@ -221,9 +226,6 @@ export class Distributor {
         );
       });
     }
-    let rows = this.#kernel.decode(tenant, body, forKernel);
-    // The kernel has restarted with an empty memory: what does not fit now never will.
-    if (rows.kind === "out-of-memory") rows = this.#kernel.decode(tenant, body, forKernel);
     if (rows.kind === "out-of-memory") {
       const text = "the distributor's Wasm kernel ran out of memory and was restarted";
       this.#dependencies.logger.error({}, text);
@@ -315,9 +317,12 @@ export class Distributor {
     const store = (push: DecodedPush): Promise<readonly RejectedSamples[]> =>
       isInPieces ? storeInPieces(push, this.#options, this.#dependencies) : this.#store.store(push);
     const whole = this.#decodedPush(intake, rows);
-    const zeros = zeroRows(rows, intake.kept);
+    const [share, findZeros] = [intake.large?.share, zeroRows(rows, intake.kept)];
+    // The rows of the shared kernel do not outlast an await.
+    const zeros = share === undefined ? finish(findZeros) : await share.run(findZeros);
     // The sender did not ask for these, so it is not told of those that are rejected.
-    if (zeros) await store(copiedPush({ ...whole, isInOrderOnly: true }, zeros, () => zeros));
+    if (zeros)
+      await store({ ...copiedPush({ ...whole, isInOrderOnly: true }, zeros, () => zeros), share });
     for (const [at, group] of intake.groups.entries()) {
       const fresh = (at === 0 && zeros === undefined) || intake.large ? rows : whole.again();
       for (const one of await store({ ...whole, ...group, rows: fresh })) {

@@ -37,15 +37,6 @@ export function histogramsOf(
   return kept.bytes.length === 0 ? undefined : kept;
 }
 
-/** From each sample's message, which is empty for a float. */
-export function columnOf(messages: readonly Uint8Array[]): HistogramColumn | undefined {
-  const offsets = new Uint32Array(messages.length + 1);
-  messages.forEach((message, at) => {
-    offsets[at + 1] = (offsets[at] ?? 0) + message.length;
-  });
-  return offsets.at(-1) === 0 ? undefined : { offsets, bytes: Buffer.concat(messages) };
-}
-
 export function idsOf(ids: Uint8Array, rows: Uint32Array): Uint8Array {
   const kept = new Uint8Array(16 * rows.length);
   rows.forEach((row, index) => {

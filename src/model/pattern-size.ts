@@ -3,7 +3,7 @@
  * compiling, which takes some ten microseconds for each: `a{1000}` is short.
  */
 export function patternSize(pattern: string): number {
-  let size = 0;
+  let size = foldingSize(pattern);
   /** Size of what a repetition that comes next would repeat. */
   let last = 0;
   const groups: number[] = [];
@@ -38,6 +38,23 @@ export function patternSize(pattern: string): number {
   }
   return size;
 }
+
+/** With `(?i)`, the parser folds each character of a range. Whatever may be the end of a range counts, as if that began at zero. */
+function foldingSize(pattern: string): number {
+  if (!IGNORES_CASE.test(pattern)) return 0;
+  let characters = 0;
+  for (const [, hex, literal = ""] of pattern.matchAll(WIDE_RANGE_END)) {
+    const last = hex === undefined ? (literal.codePointAt(0) ?? 0) : Number.parseInt(hex, 16);
+    characters += Math.min(last, FOLDED_MAX);
+  }
+  return Math.floor(characters / FOLDED_PER_INSTRUCTION);
+}
+
+const IGNORES_CASE = /\(\?[msU]*i/;
+const WIDE_RANGE_END = /-(?:\\x\{([\da-fA-F]+)\}|(\P{ASCII}))/gu;
+/** No later character has a case. */
+const FOLDED_MAX = 0x1e943;
+const FOLDED_PER_INSTRUCTION = 100;
 
 /** `\pL` has hundreds of ranges. */
 const UNICODE_CLASS_SIZE = 10;

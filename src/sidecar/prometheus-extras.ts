@@ -2,6 +2,7 @@
 import { z } from "zod";
 import type { Clock } from "../base/clock.ts";
 import { TimeSlices } from "../base/time-slices.ts";
+import type { Share } from "../base/work.ts";
 import { packLabels } from "../model/extras.ts";
 import { withLabels } from "../model/labels.ts";
 import { parseFloatGo } from "../promql/syntax/go-text.ts";
@@ -30,7 +31,7 @@ const TIME_MAX_MS = 8.64e15;
 export async function readExemplars(
   prometheus: Prometheus,
   external: LabelRecord,
-  request: ExemplarsRequest,
+  request: ExemplarsRequest & { readonly share?: Share | undefined },
   clock: Clock,
 ): Promise<Uint8Array> {
   const batch = new BatchWriter();
@@ -41,9 +42,9 @@ export async function readExemplars(
     start: String(Math.max(left.minTimeMs, -TIME_MAX_MS) / 1000),
     end: String(Math.min(left.maxTimeMs, TIME_MAX_MS) / 1000),
   });
-  const found = await prometheus.get(`query_exemplars?${parameters.toString()}`, (data) =>
-    exemplarSeries.parse(data ?? []),
-  );
+  const path = `query_exemplars?${parameters.toString()}`;
+  const read = (part: unknown): z.infer<typeof exemplarSeries> => exemplarSeries.parse(part ?? []);
+  const found = await prometheus.list(path, read, request);
   const slices = new TimeSlices(clock, request.signal);
   let count = 0;
   for (const { seriesLabels, exemplars } of found) {

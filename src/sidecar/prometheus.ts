@@ -4,8 +4,9 @@ import snappy from "snappyjs";
 import { parse } from "yaml";
 import { z } from "zod";
 import { errorMessage, OpError } from "../base/errors.ts";
+import { sortInSteps } from "../base/sort-in-steps.ts";
 import { compareText } from "../base/text-order.ts";
-import { finish } from "../base/work.ts";
+import { inSteps, perform, type Share, type Work } from "../base/work.ts";
 import type { Labels } from "../model/labels.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import type { SeriesStore } from "../storage/external-labels.ts";
@@ -18,12 +19,13 @@ import type {
 import { onlyShard } from "../storage/series-shard.ts";
 import type { HttpByteClient, HttpClient, HttpRequest } from "../sys/http-client.ts";
 import {
-  decodeReadAnswer,
+  decodeReadAnswerInSteps,
   encodeReadRequest,
   READ_CONTENT_TYPE,
   type ReadSeries,
 } from "../wire/remote-read.ts";
 import { readSeriesSet } from "./read-series-set.ts";
+import { readResponseList } from "./response-list.ts";
 import {
   isClassicName,
   pathName,
@@ -35,6 +37,11 @@ import {
 export interface PrometheusOptions {
   readonly url: string;
   readonly timeoutMs: number;
+}
+
+interface Reader {
+  readonly share?: Share | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Some versions answer an empty list with null. */
@@ -55,6 +62,9 @@ const configuration = z.object({
 
 /** What proxies commonly allow for a request line. */
 const GET_LENGTH_MAX = 8000;
+/** A response, the objects that it is parsed into, and the result. */
+const PARSED_BYTES_PER_BYTE = 5;
+const STEP_TEXTS = 8192;
 
 export class Prometheus implements SeriesStore {
   readonly #url: string;
@@ -77,9 +87,9 @@ export class Prometheus implements SeriesStore {
   }
 
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
-    const { matchers, minTimeMs, maxTimeMs, limits, shard, signal } = request;
+    const { matchers, minTimeMs, maxTimeMs, limits, shard, signal, share } = request;
     const question = { minTimeMs, maxTimeMs, matchers: withNonEmptyMatcher(matchers) };
-    const answer = await this.#answered("read", async (url): Promise<ReadSeries[]> => {
+    const response = await this.#answered("read", async (url): Promise<Uint8Array> => {
       const { status, contentType, body } = await this.#client.exchange({
         url,
         headers: {
@@ -95,24 +105,25 @@ export class Prometheus implements SeriesStore {
       if (!contentType.startsWith(READ_CONTENT_TYPE)) {
         throw new Error("it does not stream chunks: Prometheus 2.13 or later is needed");
       }
-      return decodeReadAnswer(body);
+      return body;
     });
-    return finish(onlyShard(readSeriesSet(answer, limits), shard));
+    const frames = decodeReadAnswerInSteps(response);
+    const answer = await this.#parsed("read", response.length, frames, request);
+    const set = await perform(readSeriesSet(answer, limits), share);
+    return await perform(onlyShard(set, shard), share);
   }
 
   async labelNames(request: LabelsRequest): Promise<string[]> {
     const asked = await this.#askable(request);
     if (asked === undefined) return [];
-    return await this.get(`labels?${parametersOf(asked)}`, (data) =>
-      sortedTexts(texts.parse(data)),
-    );
+    return await this.#texts(`labels?${parametersOf(asked)}`, request);
   }
 
   async labelValues(name: string, request: LabelsRequest): Promise<string[]> {
     const asked = await this.#askable(request, name);
     if (asked === undefined) return [];
     const path = `label/${pathName(name)}/values?${parametersOf(asked)}`;
-    return await this.get(path, (data) => sortedTexts(texts.parse(data)));
+    return await this.#texts(path, request);
   }
 
   async series(request: SeriesRequest): Promise<EncodedSeriesSet> {
@@ -121,10 +132,16 @@ export class Prometheus implements SeriesStore {
     const asked = await this.#askable({ ...request, matcherSets: sets });
     if (asked === undefined) return emptySeriesSet();
     const path = `series?${parametersOf(asked)}`;
-    return await this.get(path, (data) => {
-      const found = labelSets.parse(data).map((labels) => ({ labels: sorted(labels), chunks: [] }));
-      return readSeriesSet(found, { seriesMax: request.seriesMax, chunksMax: 0, chunkBytesMax: 0 });
-    });
+    const read = (part: unknown): ReadSeries[] =>
+      labelSets.parse(part).map((labels) => ({ labels: sorted(labels), chunks: [] }));
+    const found = await this.list(path, read, request);
+    const limits = { seriesMax: request.seriesMax, chunksMax: 0, chunkBytesMax: 0 };
+    return await perform(readSeriesSet(found, limits), request.share);
+  }
+
+  async #texts(path: string, request: Reader): Promise<string[]> {
+    const found = await this.list(path, (part) => texts.parse(part), request);
+    return await perform(sortedTexts(found), request.share);
   }
 
   /**
@@ -143,6 +160,36 @@ export class Prometheus implements SeriesStore {
 
   /** `path` is relative to `/api/v1/`; `read` gets the `data` of the response. */
   async get<Answer>(path: string, read: (data: unknown) => Answer): Promise<Answer> {
+    const text = await this.#text(path);
+    return await this.#answered(path, async () =>
+      read((JSON.parse(text) as { data?: unknown }).data),
+    );
+  }
+
+  /** As `get`, for a list of any length: `read` gets a part of it at a time. */
+  async list<Item>(
+    path: string,
+    read: (part: unknown) => readonly Item[],
+    reader: Reader,
+  ): Promise<Item[]> {
+    const text = await this.#text(path);
+    return await this.#parsed(path, text.length, readResponseList(text, read), reader);
+  }
+
+  async #parsed<Result>(
+    path: string,
+    sizeBytes: number,
+    parse: Work<Result>,
+    { share, signal }: Reader,
+  ): Promise<Result> {
+    await share?.reserve(PARSED_BYTES_PER_BYTE * sizeBytes);
+    // A cancelled request says nothing about Prometheus.
+    return await this.#answered(path, async () => await perform(parse, share)).catch(
+      (error: unknown) => Promise.reject((signal?.reason ?? error) as Error),
+    );
+  }
+
+  async #text(path: string): Promise<string> {
     return await this.#answered(path, async (url) => {
       const { status, body } = await this.#client.request({
         ...requestFor(url),
@@ -156,7 +203,7 @@ export class Prometheus implements SeriesStore {
         );
       }
       if (status !== 200) throw refused(status, body);
-      return read((JSON.parse(body) as { data?: unknown }).data);
+      return body;
     });
   }
 
@@ -204,6 +251,11 @@ function sorted(labels: Readonly<Record<string, string>>): Labels {
 }
 
 /** Queriers merge lists without sorting them again. */
-function sortedTexts(list: string[]): string[] {
-  return list.sort(compareText).filter((text, i) => text !== list[i - 1]);
+function* sortedTexts(list: readonly string[]): Work<string[]> {
+  const all = yield* sortInSteps(list, compareText);
+  const distinct: string[] = [];
+  yield* inSteps(all.length, STEP_TEXTS, (from, to) => {
+    for (let i = from; i < to; i++) if (all[i] !== all[i - 1]) distinct.push(all[i] as string);
+  });
+  return distinct;
 }

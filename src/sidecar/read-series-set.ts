@@ -1,14 +1,18 @@
 import { pushAll } from "../base/arrays.ts";
+import { ByteWriter } from "../base/byte-writer.ts";
+import { fillInSteps, inSteps, type Work } from "../base/work.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { SelectLimits } from "../storage/queryable.ts";
 import { checkSelectLimits } from "../storage/select-limits.ts";
 import type { ReadChunk, ReadSeries } from "../wire/remote-read.ts";
 
+const STEP_ITEMS = 256;
+
 /** The answer of a remote read as any storage gives it. Throws the OpError of a limit that is passed. */
-export function readSeriesSet(
+export function* readSeriesSet(
   answer: readonly ReadSeries[],
   limits: SelectLimits,
-): EncodedSeriesSet {
+): Work<EncodedSeriesSet> {
   const symbols = new Symbols();
   const labels: number[] = [];
   const labelOffsets = [0];
@@ -36,14 +40,15 @@ export function readSeriesSet(
     chunkOffsets[chunkOffsets.length - 1] = chunks.length;
     const found = { series: labelOffsets.length - 1, chunks: chunks.length, bytes: sizeBytes };
     checkSelectLimits(found, limits);
+    yield;
   }
   return {
     seriesCount: labelOffsets.length - 1,
-    ...symbols.columns(),
+    ...(yield* symbols.columns()),
     labelOffsets: Uint32Array.from(labelOffsets),
-    labels: Uint32Array.from(labels),
+    labels: yield* fillInSteps(new Uint32Array(labels.length), (at) => labels[at] as number),
     chunkOffsets: Uint32Array.from(chunkOffsets),
-    ...chunkColumns(chunks, sizeBytes),
+    ...(yield* chunkColumns(chunks, sizeBytes)),
   };
 }
 
@@ -58,22 +63,45 @@ class Symbols {
     return number;
   }
 
-  columns(): Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets"> {
+  *columns(): Work<Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets">> {
     const symbolOffsets = new Uint32Array(this.#numbers.size + 1);
-    const texts = [...this.#numbers.keys()].map((text) => Buffer.from(text, "utf8"));
-    let at = 0;
-    texts.forEach(({ length }, i) => {
-      at += length;
-      symbolOffsets[i + 1] = at;
-    });
-    return { symbolBytes: Uint8Array.from(Buffer.concat(texts)), symbolOffsets };
+    const texts = new ByteWriter();
+    for (const [text, number] of this.#numbers) {
+      texts.append(Buffer.from(text, "utf8"));
+      symbolOffsets[number + 1] = texts.length;
+      if (number % STEP_ITEMS === 0) yield;
+    }
+    return { symbolBytes: texts.written.slice(), symbolOffsets };
   }
 }
 
-function chunkColumns(
-  chunks: readonly ReadChunk[],
-  sizeBytes: number,
-): Pick<
+function* chunkColumns(chunks: readonly ReadChunk[], sizeBytes: number): Work<ChunkColumns> {
+  const { length } = chunks;
+  const columns = {
+    chunkMinTimesMs: new Float64Array(length),
+    chunkMaxTimesMs: new Float64Array(length),
+    chunkEncodings: new Uint8Array(length),
+    chunkByteOffsets: new Uint32Array(length),
+    chunkByteLengths: new Uint32Array(length),
+    data: new Uint8Array(sizeBytes),
+  };
+  let at = 0;
+  yield* inSteps(length, STEP_ITEMS, (from, to) => {
+    for (let i = from; i < to; i++) {
+      const { minTimeMs, maxTimeMs, encoding, data } = chunks[i] as ReadChunk;
+      columns.chunkMinTimesMs[i] = minTimeMs;
+      columns.chunkMaxTimesMs[i] = maxTimeMs;
+      columns.chunkEncodings[i] = encoding;
+      columns.chunkByteOffsets[i] = at;
+      columns.chunkByteLengths[i] = data.length;
+      columns.data.set(data, at);
+      at += data.length;
+    }
+  });
+  return columns;
+}
+
+type ChunkColumns = Pick<
   EncodedSeriesSet,
   | "chunkMinTimesMs"
   | "chunkMaxTimesMs"
@@ -81,21 +109,4 @@ function chunkColumns(
   | "chunkByteOffsets"
   | "chunkByteLengths"
   | "data"
-> {
-  const data = new Uint8Array(sizeBytes);
-  const chunkByteOffsets = new Uint32Array(chunks.length);
-  let at = 0;
-  chunks.forEach((chunk, i) => {
-    chunkByteOffsets[i] = at;
-    data.set(chunk.data, at);
-    at += chunk.data.length;
-  });
-  return {
-    chunkMinTimesMs: Float64Array.from(chunks, ({ minTimeMs }) => minTimeMs),
-    chunkMaxTimesMs: Float64Array.from(chunks, ({ maxTimeMs }) => maxTimeMs),
-    chunkEncodings: Uint8Array.from(chunks, ({ encoding }) => encoding),
-    chunkByteOffsets,
-    chunkByteLengths: Uint32Array.from(chunks, ({ data: { length } }) => length),
-    data,
-  };
-}
+>;

@@ -13,6 +13,7 @@
 import type { Registry } from "prom-client";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
+import { Turns } from "../base/turns.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ExtrasReads } from "../rpc/extras.ts";
@@ -40,6 +41,7 @@ export interface SidecarDependencies extends SourceIdDependencies {
   /** Names of the queriers that are too old to read sidecars. */
   readonly oldQueriers: () => readonly string[];
   readonly clock: Clock;
+  readonly turns?: Turns | undefined;
   readonly registry: Registry;
 }
 
@@ -72,6 +74,7 @@ export class Sidecar {
   readonly #deps: SidecarDependencies;
   readonly #metrics: SidecarMetrics;
   readonly #prometheus: Prometheus;
+  readonly #turns: Turns;
   readonly #stopped = new AbortController();
   readonly #timers: Timer[] = [];
   #labelled: Labelled | undefined;
@@ -86,6 +89,7 @@ export class Sidecar {
     this.tenant = options.tenant;
     this.#options = options;
     this.#deps = deps;
+    this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#metrics = sidecarMetrics(deps.registry);
     const prometheus = { url: options.prometheusUrl, timeoutMs: PROMETHEUS_TIMEOUT_MS };
     this.#prometheus = new Prometheus(prometheus, deps.httpClient);
@@ -116,20 +120,27 @@ export class Sidecar {
   }
 
   readonly reads: SidecarReads = (instanceId) => {
+    const turns = this.#turns;
     const store = (tenant: string): SeriesStore =>
       withExternalLabels(this.#prometheus, this.#labelsFor(instanceId, tenant));
     return {
-      select: async (tenant, request) => await store(tenant).select(request),
-      series: async (tenant, request) => await store(tenant).series(request),
-      labelNames: async (tenant, request) => await store(tenant).labelNames(request),
-      labelValues: async (tenant, name, request) => await store(tenant).labelValues(name, request),
+      select: (tenant, request) =>
+        turns.within(tenant, request, async (own) => await store(tenant).select(own)),
+      series: (tenant, request) =>
+        turns.within(tenant, request, async (own) => await store(tenant).series(own)),
+      labelNames: (tenant, request) =>
+        turns.within(tenant, request, async (own) => await store(tenant).labelNames(own)),
+      labelValues: (tenant, name, request) =>
+        turns.within(tenant, request, async (own) => await store(tenant).labelValues(name, own)),
     };
   };
 
   readonly extras = (instanceId: string): ExtrasReads => ({
     exemplars: async (tenant, request) => {
       const labels = this.#labelsFor(instanceId, tenant);
-      return await readExemplars(this.#prometheus, labels, request, this.#deps.clock);
+      return await this.#turns.within(tenant, request, (own) =>
+        readExemplars(this.#prometheus, labels, own, this.#deps.clock),
+      );
     },
     metadata: async (tenant, request) => {
       this.#labelsFor(instanceId, tenant);

@@ -7,6 +7,7 @@
  */
 import protobuf from "protobufjs/light.js";
 import { OpError } from "../base/errors.ts";
+import { finish, type Work } from "../base/work.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
 import type { HistogramColumn } from "../model/histogram.ts";
 import type { Label } from "../model/labels.ts";
@@ -217,6 +218,10 @@ export function encodeList(messages: readonly Uint8Array[]): Uint8Array {
 
 /** Throws OpError "corruption". */
 export function decodeReadAnswer(bytes: Uint8Array): ReadSeries[] {
+  return finish(decodeReadAnswerInSteps(bytes));
+}
+
+export function* decodeReadAnswerInSteps(bytes: Uint8Array): Work<ReadSeries[]> {
   const all: ReadSeries[] = [];
   try {
     const reader = protobuf.Reader.create(bytes);
@@ -234,6 +239,7 @@ export function decodeReadAnswer(bytes: Uint8Array): ReadSeries[] {
       }) as { readonly series: ReadSeries[] };
       for (const series of answer.series) all.push(series);
       reader.skip(4 + length);
+      yield;
     }
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { firstSeries, type JsonParts, success, withMember } from "../../src/api/json.ts";
+import { finish } from "../../src/base/work.ts";
+import { CountingShare } from "../testkit/count-steps.ts";
 
 const text = (parts: JsonParts): string => Buffer.concat(parts).toString();
 
@@ -17,7 +19,7 @@ test("cutting a list of series equals slicing the parsed list", () => {
     fc.property(fc.array(series), fc.integer({ min: 1, max: 6 }), (result, limit) => {
       const json = Buffer.from(JSON.stringify({ resultType: "matrix", result }));
       const want = result.length > limit ? result.slice(0, limit) : undefined;
-      const cut = firstSeries(json, limit);
+      const cut = finish(firstSeries(json, limit));
       const got = cut && (JSON.parse(text(cut)) as { result: unknown });
       assert.deepEqual(
         got?.result,
@@ -33,7 +35,7 @@ test("what is no list of series is not cut", () => {
     '{"resultType":"string","result":[1,"\\"result\\":[{"]}',
     '{"resultType":"vector","result":[]}',
   ]) {
-    assert.equal(firstSeries(Buffer.from(json), 1), undefined);
+    assert.equal(finish(firstSeries(Buffer.from(json), 1)), undefined);
   }
 });
 
@@ -47,4 +49,14 @@ test("the envelope keeps the bytes and leaves empty notes out", () => {
     text(success(withMember([data], "b", [2]), { warnings: ['w"'], infos: ["i"] })),
     '{"status":"success","data":{"a":1,"b":[2]},"warnings":["w\\""],"infos":["i"]}',
   );
+});
+
+test("a large result is cut in steps", async () => {
+  const one = { metric: { a: '\\"{'.repeat(10_000) }, value: [1, "1"] };
+  const result = Array.from({ length: 100 }, () => one);
+  const share = new CountingShare();
+  const json = Buffer.from(JSON.stringify({ resultType: "vector", result }));
+  const cut = (await share.run(firstSeries(json, 99))) ?? [];
+  assert.deepEqual(JSON.parse(text(cut)), { resultType: "vector", result: result.slice(1) });
+  assert.ok(share.steps >= 10);
 });

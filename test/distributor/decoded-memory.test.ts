@@ -41,13 +41,21 @@ for (const [url, { encoding, payload }] of Object.entries(PUSHES)) {
     const { distributor, dependencies } = newFixture();
     const gate = Promise.withResolvers<void>();
     const push = distributor.push.bind(distributor);
-    const { mock } = t.mock.method(distributor, "push", async (...call: Parameters<typeof push>) => {
-      await gate.promise;
-      return await push(...call);
-    });
+    const { mock } = t.mock.method(
+      distributor,
+      "push",
+      async (...call: Parameters<typeof push>) => {
+        await gate.promise;
+        return await push(...call);
+      },
+    );
     server.routes((app) => {
       registerDistributorRoutes(app, distributor, DISTRIBUTOR_DEFAULTS);
-      registerOtlpRoutes(app, DISTRIBUTOR_DEFAULTS, { ...dependencies, distributor, pause: settle });
+      registerOtlpRoutes(app, DISTRIBUTOR_DEFAULTS, {
+        ...dependencies,
+        distributor,
+        pause: settle,
+      });
     });
     t.after(() => server.app.close());
     const headers = {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { OpError } from "../../src/base/errors.ts";
+import { Turns } from "../../src/base/turns.ts";
 import { DirectStore } from "../../src/distributor/direct-store.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
@@ -13,6 +14,7 @@ import type { SeriesBatch } from "../../src/rpc/ingester.ts";
 import { asInOrderFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
+import { CountingShare } from "../testkit/count-steps.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { compress } from "../testkit/remote-write.ts";
 import {
@@ -290,5 +292,37 @@ test("the counts are exact when real ingesters reject floats and histograms, how
       many("h_new", 9, NOW - 7_200_000),
     ];
     assert.deepEqual(await push(...late), [400, 10, 5, 79]);
+  }
+});
+
+test("a small body with many exemplars or created timestamps is read in steps, and loses none", async (t) => {
+  const count = 10_000;
+  for (const more of [{ exemplars: [EXEMPLAR] }, { created: NOW - 5000 }]) {
+    const { dependencies, setLimits, clock } = newFixture();
+    setLimits({ createdTimestampZeroIngestionEnabled: true, ingestionBurstSize: 10 * count });
+    const [turns, share] = [new Turns(clock), new CountingShare()];
+    t.mock.method(turns, "shareOf", () => share);
+    let stored = 0;
+    const distributor = new Distributor(DISTRIBUTOR_DEFAULTS, {
+      ...dependencies,
+      registry: new Registry(),
+      turns,
+      store: {
+        store: async ({ rows }) => {
+          stored += rows.timestampsMs.length;
+          return [];
+        },
+      },
+      extras: {
+        store: async (_tenant, _limits, { exemplars }) => {
+          stored += exemplars.length;
+          return NO_EXTRAS;
+        },
+      },
+    });
+    const body = bodyV2(...Array.from({ length: count }, (_, i) => float(`m${i}`, more)));
+    assert.equal((await distributor.push("t", body, { format: "2.0" })).status, 200);
+    assert.equal(stored, 2 * count);
+    assert.ok(share.steps > 20, String(share.steps));
   }
 });

@@ -10,6 +10,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import snappyjs from "snappyjs";
 import { SeededRandom } from "../../src/base/random.ts";
+import { finish } from "../../src/base/work.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { problemText } from "../../src/distributor/messages.ts";
 import { zeroRows } from "../../src/distributor/zero-samples.ts";
@@ -121,7 +122,7 @@ export class IntakeV2Target implements FuzzTarget {
         assert.ok(text.includes(`(err-mimir-${problem.code})`) && text.length < 1024, text);
         this.messageIds.add(problem.code);
       }
-      assert.ok((zeroRows(rows, undefined)?.seriesCount ?? 0) <= rows.seriesCount);
+      assert.ok((finish(zeroRows(rows, undefined))?.seriesCount ?? 0) <= rows.seriesCount);
       const kept = histogramsOf(rows);
       for (const one of kept ?? []) assert.ok(isValid(one), JSON.stringify(one));
       const isJudged = rows.rejections.every(({ code }) =>

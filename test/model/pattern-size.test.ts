@@ -48,3 +48,12 @@ test("is not far below what the engine makes of it", () => {
     { numRuns: 3000 },
   );
 });
+
+test("a wide range that ignores case counts by its width: each of its characters is folded", () => {
+  for (const flags of ["(?i)", "(?si:a)"]) {
+    for (const range of ["[A-\\x{1e900}]", "[^A-\u{1e900}]"])
+      assert.ok(patternSize(flags + range.repeat(30)) > 32_768, flags + range);
+  }
+  assert.ok(patternSize("[A-\\x{1e900}]") < 20);
+  assert.ok(patternSize("(?i)[a-z0-9][а-я]") < 50);
+});

@@ -5,6 +5,7 @@ import { finish, type Work } from "../../src/base/work.ts";
 import { compareLabels } from "../../src/model/labels.ts";
 import { resultJson } from "../../src/promql/engine/result-json.ts";
 import * as inSteps from "../../src/query-frontend/split/matrix-text.ts";
+import { CountingShare } from "../testkit/count-steps.ts";
 import { labelsOf } from "../testkit/memory-queryable.ts";
 
 const atOnce =
@@ -153,4 +154,13 @@ test("a result with many series is read, joined, clipped and written in steps", 
   const joined = stepped(inSteps.joinMatrices(pieces));
   assert.equal(plain(stepped(inSteps.writeMatrix(joined))), plain(answer(grid, 0, 2)));
   assert.deepEqual(stepped(inSteps.clipMatrix(joined, { startMs: 0, endMs: 0 })), pieces[0]);
+});
+
+test("a few long series are read and written in steps too", async () => {
+  const values = Array.from({ length: 11_000 }, (_, at) => [at, "0.12345678901234567"]);
+  const result = Array.from({ length: 40 }, (_, i) => ({ metric: { i: String(i) }, values }));
+  const json = Buffer.from(JSON.stringify({ resultType: "matrix", result }));
+  const [reading, writing] = [new CountingShare(), new CountingShare()];
+  assert.ok(json.equals(await writing.run(inSteps.writeMatrix(await reading.run(inSteps.readMatrix(json))))));
+  assert.ok(reading.steps >= 10 && writing.steps >= 10);
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { finish } from "../../src/base/work.ts";
 import { readSeriesSet } from "../../src/sidecar/read-series-set.ts";
 
 const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
@@ -18,15 +19,15 @@ test("a series that goes on in the next frame is one; limits hold; chunks keep t
     { labels: a, chunks: [chunk(3)] },
     { labels: b, chunks: [chunk(4, 2), chunk(5)] },
   ];
-  const set = readSeriesSet(answer, NO_LIMITS);
+  const set = finish(readSeriesSet(answer, NO_LIMITS));
   assert.deepEqual([set.seriesCount, [...set.chunkOffsets]], [2, [0, 3, 5]]);
   assert.deepEqual([...set.data], [0, 1, 1, 0, 1, 2, 0, 1, 3, 0, 1, 4, 0, 1, 5]);
   assert.deepEqual([...set.chunkEncodings], [1, 1, 1, 2, 1]);
-  assert.throws(() => readSeriesSet(answer, { ...NO_LIMITS, seriesMax: 1 }), {
+  assert.throws(() => finish(readSeriesSet(answer, { ...NO_LIMITS, seriesMax: 1 })), {
     code: "max-series-per-query",
   });
-  assert.throws(() => readSeriesSet(answer, { ...NO_LIMITS, chunksMax: 3 }), {
+  assert.throws(() => finish(readSeriesSet(answer, { ...NO_LIMITS, chunksMax: 3 })), {
     code: "max-chunks-per-query",
   });
-  assert.equal(readSeriesSet([], NO_LIMITS).seriesCount, 0);
+  assert.equal(finish(readSeriesSet([], NO_LIMITS)).seriesCount, 0);
 });

@@ -1,5 +1,6 @@
 /** What the intake kernel made of a request, read from its control block and buffers (kernel/assembly/intake-report.ts). */
 import { assert } from "../../base/assert.ts";
+import type { Work } from "../../base/work.ts";
 import type { HaPair } from "./ha-pairs.ts";
 import { type IntakeExtras, readExtras } from "./intake-extras.ts";
 import {
@@ -104,8 +105,14 @@ interface Decoded {
   readonly hasSymbols: boolean;
 }
 
+/** Exemplars, metadata and zeros: `readRows` makes an object of each. */
+export function listedCount(control: DataView): number {
+  const count = (at: number): number => control.getUint32(at, true);
+  return count(80) + count(FIELD.metadataListed) + count(FIELD.zerosListed);
+}
+
 /** `control` is a view of the kernel's memory. */
-export function readRows(control: DataView, decoded: Decoded): IntakeRows {
+export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows> {
   const { output, pairs } = decoded;
   const memory = control.buffer;
   const rows = control.getUint32(64, true);
@@ -134,8 +141,8 @@ export function readRows(control: DataView, decoded: Decoded): IntakeRows {
         ? undefined
         : column(OUTPUT.histogramBytes, OUTPUT.histogramOffsets, samples),
     tokens: new Uint32Array(memory, output(OUTPUT.tokens), rows),
-    extras: extrasOf(control, decoded),
-    zeros: zerosOf(control, decoded),
+    extras: yield* extrasOf(control, decoded),
+    zeros: yield* zerosOf(control, decoded),
     counts,
     latestTimeMs: latest === NO_TIME ? undefined : Number(latest),
     rejections: problems.length === 0 ? [] : rejectionsOf(control),
@@ -173,13 +180,13 @@ function symbolsOf(control: DataView, { output, hasSymbols }: Decoded): Symbols 
   return new Symbols(Buffer.from(control.buffer), output(OUTPUT.symbols), count);
 }
 
-function extrasOf(control: DataView, decoded: Decoded): IntakeExtras | undefined {
+function* extrasOf(control: DataView, decoded: Decoded): Work<IntakeExtras | undefined> {
   const bytes = control.getUint32(FIELD.exemplarListBytes, true);
   const count = control.getUint32(FIELD.metadataListed, true);
   const excessExemplars = control.getUint32(FIELD.excessExemplars, true);
   const excessMetadata = control.getUint32(FIELD.excessMetadata, true);
   if (bytes + count + excessExemplars + excessMetadata === 0) return undefined;
-  return readExtras({
+  return yield* readExtras({
     memory: Buffer.from(control.buffer),
     symbols: symbolsOf(control, decoded),
     exemplars: { at: decoded.output(OUTPUT.exemplars), bytes, excess: excessExemplars },
@@ -187,14 +194,15 @@ function extrasOf(control: DataView, decoded: Decoded): IntakeExtras | undefined
   });
 }
 
-function zerosOf(control: DataView, { output }: Decoded): IntakeRows["zeros"] {
+function* zerosOf(control: DataView, { output }: Decoded): Work<IntakeRows["zeros"]> {
   const length = control.getUint32(FIELD.zerosListed, true);
   if (length === 0) return undefined;
   const list = new Float64Array(control.buffer, output(OUTPUT.zeros), 2 * length);
-  return Array.from({ length }, (_, at) => ({
-    row: list[2 * at] ?? 0,
-    timeMs: list[2 * at + 1] ?? 0,
-  }));
+  const zeros: { row: number; timeMs: number }[] = [];
+  for (let at = 0; at < length; at++) {
+    if (zeros.push({ row: list[2 * at] ?? 0, timeMs: list[2 * at + 1] ?? 0 }) % 8192 === 0) yield;
+  }
+  return zeros;
 }
 
 function rejectionsOf(control: DataView): Rejection[] {

@@ -1,5 +1,6 @@
 /** Exemplars and metric metadata of a request, from the lists that kernel/assembly/intake-extras.ts builds. */
 import protobuf from "protobufjs/light.js";
+import type { Work } from "../../base/work.ts";
 import type { Symbols } from "./intake-symbols.ts";
 
 /** Copies, the same for either protocol version. */
@@ -69,6 +70,8 @@ const SUFFIXES: Readonly<Record<string, RegExp>> = {
 /** Well above the 128 characters that an exemplar's labels may have. Bounds what references to long symbols expand to. */
 const EXEMPLAR_LABEL_BYTES_MAX = 4096;
 
+const STEP_ITEMS = 256;
+
 const valueAndTime = { value: { type: "double", id: 2 }, timestamp: { type: "int64", id: 3 } };
 const root = protobuf.Root.fromJSON({
   nested: {
@@ -100,7 +103,7 @@ type MetadataMessage = Readonly<Record<"name" | "help" | "unit", Buffer>> & { ty
 
 type Skip = (kind: SkippedExtras["kind"], cause: SkippedExtras["cause"], count?: number) => void;
 
-export function readExtras(lists: ExtrasLists): IntakeExtras {
+export function* readExtras(lists: ExtrasLists): Work<IntakeExtras> {
   const skipped = new Map<string, SkippedExtras>();
   const skip: Skip = (kind, cause, count = 1) => {
     const before = skipped.get(kind + cause)?.count ?? 0;
@@ -108,20 +111,24 @@ export function readExtras(lists: ExtrasLists): IntakeExtras {
   };
   skip("exemplars", "too-many", lists.exemplars.excess);
   skip("metadata", "too-many", lists.metadata.excess);
-  const exemplars = readExemplars(lists, skip);
-  const metadata = readMetadata(lists, skip);
+  const exemplars = yield* readExemplars(lists, skip);
+  const metadata = yield* readMetadata(lists, skip);
   return { exemplars, metadata, skipped: [...skipped.values()] };
 }
 
-function readExemplars({ memory, symbols, exemplars }: ExtrasLists, skip: Skip): IntakeExemplar[] {
+function* readExemplars(
+  { memory, symbols, exemplars }: ExtrasLists,
+  skip: Skip,
+): Work<IntakeExemplar[]> {
   const list = Buffer.from(memory.subarray(exemplars.at, exemplars.at + exemplars.bytes));
   const found: IntakeExemplar[] = [];
-  for (let at = 0; at < list.length; ) {
+  for (let at = 0, count = 0; at < list.length; ) {
     const seriesId = list.subarray(at, at + 16);
     const [token, haNumber] = [list.readUInt32LE(at + 16), list.readUInt32LE(at + 20)];
     const seriesLabels = list.subarray(at + 32, at + 32 + list.readUInt32LE(at + 24));
     let left = list.readUInt32LE(at + 28);
     for (at += 32 + seriesLabels.length; left > 0; left--, at += 8) {
+      if (++count % STEP_ITEMS === 0) yield;
       const start = list.readUInt32LE(at);
       const bytes = memory.subarray(start, start + list.readUInt32LE(at + 4));
       const message = tryDecode(symbols ? exemplarV2Type : exemplarType, bytes) as
@@ -156,7 +163,10 @@ function labelsOf(
   }));
 }
 
-function readMetadata({ memory, symbols, metadata }: ExtrasLists, skip: Skip): IntakeMetadata[] {
+function* readMetadata(
+  { memory, symbols, metadata }: ExtrasLists,
+  skip: Skip,
+): Work<IntakeMetadata[]> {
   const found = new Map<string, IntakeMetadata>();
   for (let index = 0; index < metadata.count; index++) {
     const word = (at: number): number => memory.readUInt32LE(metadata.at + 16 * index + 4 * at);
@@ -171,6 +181,7 @@ function readMetadata({ memory, symbols, metadata }: ExtrasLists, skip: Skip): I
           );
     if (one === undefined) skip("metadata", "malformed");
     else found.set(JSON.stringify(one), one);
+    if ((index + 1) % STEP_ITEMS === 0) yield;
   }
   return [...found.values()];
 }

@@ -1,8 +1,8 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
-import { copyBytes, type Work } from "../../base/work.ts";
+import { copyBytes, finish, type Work } from "../../base/work.ts";
 import { HA_OFF, type HaControl, type HaLabels, type HaPair, readHaPairs } from "./ha-pairs.ts";
-import { type IntakeRows, readRows } from "./intake-answer.ts";
+import { type IntakeRows, listedCount, readRows } from "./intake-answer.ts";
 import {
   CONTROL_BYTES,
   FAILURES,
@@ -75,6 +75,9 @@ export interface HistogramLimits {
 
 export type IntakeAnswer = IntakeRows | IntakeFailure;
 
+/** Each takes a few microseconds. */
+const QUICK_ITEMS_MAX = 8192;
+
 /** Row numbers: those rows with their labels. */
 type Pass = "first" | "again" | Uint32Array;
 
@@ -117,6 +120,17 @@ export class IntakeKernel {
     return answer;
   }
 
+  /** As `decode`. Undefined if the body has so many exemplars, metadata and zeros that it has to be decoded in steps. */
+  decodeIfQuick(tenant: string, body: Uint8Array, limits: IntakeLimits): IntakeAnswer | undefined {
+    const answer = this.#guarded(() => {
+      const code = this.#intake(tenant, body, limits, "first");
+      if (code >= 0 && listedCount(this.#control) > QUICK_ITEMS_MAX) return undefined;
+      return finish(this.#answer(tenant, limits, code));
+    });
+    if (answer !== undefined && answer.kind !== "rows") this.resendPending(tenant);
+    return answer;
+  }
+
   /** As `decode`. No other method may be called until it has ended. */
   *decodeInSteps(
     tenant: string,
@@ -131,7 +145,8 @@ export class IntakeKernel {
       let code = this.#kernel.intake(body.length);
       for (; code === PAUSED; code = this.#kernel.resumeIntake()) yield;
       this.#kernel.setIntakeStep(0);
-      return this.#answer(tenant, limits, code);
+      this.#notePairs(tenant);
+      return yield* this.#answer(tenant, limits, code);
     } catch (error) {
       return this.#recover(error);
     }
@@ -251,7 +266,7 @@ export class IntakeKernel {
   }
 
   /** A trap can only mean that the memory is full (4 GiB): its state is unknown, so a new one takes its place. */
-  #guarded(run: () => IntakeAnswer): IntakeAnswer {
+  #guarded<Answer>(run: () => Answer): Answer | IntakeFailure {
     try {
       return run();
     } catch (error) {
@@ -267,9 +282,15 @@ export class IntakeKernel {
   }
 
   #run(tenant: string, body: Uint8Array, limits: IntakeLimits, pass: Pass): IntakeAnswer {
+    return finish(this.#answer(tenant, limits, this.#intake(tenant, body, limits, pass)));
+  }
+
+  #intake(tenant: string, body: Uint8Array, limits: IntakeLimits, pass: Pass): number {
     const bodyAt = this.#prepare(tenant, body.length, limits, pass);
     new Uint8Array(this.#kernel.memory.buffer, bodyAt, body.length).set(body);
-    return this.#answer(tenant, limits, this.#kernel.intake(body.length));
+    const code = this.#kernel.intake(body.length);
+    this.#notePairs(tenant);
+    return code;
   }
 
   /** Writes all input but the body, and returns where that goes. */
@@ -296,13 +317,17 @@ export class IntakeKernel {
     return bodyAt;
   }
 
-  #answer(tenant: string, limits: IntakeLimits, code: number): IntakeAnswer {
+  #notePairs(tenant: string): void {
     const known = this.#tenant(tenant);
     this.#refresh();
     for (const pair of this.#newPairs()) known.pairs.push(pair);
+  }
+
+  *#answer(tenant: string, limits: IntakeLimits, code: number): Work<IntakeAnswer> {
+    const known = this.#tenant(tenant);
     if (code < 0) return this.#failure(code);
     this.#hasRows = true;
-    return readRows(this.#control, {
+    return yield* readRows(this.#control, {
       output: (which) => this.#kernel.intakeOutput(which),
       pairs: limits.ha === undefined ? undefined : known.pairs,
       hasSymbols: limits.format === "2.0",

@@ -32,6 +32,7 @@ const SERIES_END = Buffer.from("}");
 const LIST_END = Buffer.from("]");
 const COMMA = Buffer.from(",");
 const METRIC_END = Buffer.from('},"');
+const STEP_BYTES = 512 * 1024;
 const NO_RUNS: readonly Uint8Array[] = [];
 
 /** How to find one's way in a list of points. */
@@ -73,12 +74,14 @@ export function* readMatrix(json: Uint8Array): Work<MatrixText> {
     at = found + end.length;
     return [rest.subarray(start, at - LIST_END.length)];
   };
-  while (isAt(rest, 0, SERIES_HEAD)) {
+  for (let stepStart = rest.length; isAt(rest, 0, SERIES_HEAD); ) {
     at = endOfMetric(rest);
     const metric = rest.toString("latin1", SERIES_HEAD.length, at);
     matrix.push({ metric, points: readList(FLOATS), histograms: readList(HISTOGRAMS) });
     rest = rest.subarray(at + SERIES_END.length + COMMA.length);
-    if (matrix.length % STEP_SERIES === 0) yield;
+    if (matrix.length % STEP_SERIES > 0 && stepStart - rest.length < STEP_BYTES) continue;
+    stepStart = rest.length;
+    yield;
   }
   return matrix;
 }
@@ -112,10 +115,12 @@ export function* writeMatrix(matrix: MatrixText): Work<Buffer> {
 }
 
 function* writeParts(matrix: MatrixText, write: (part: Uint8Array | string) => void): Work<void> {
+  let stepBytes = 0;
   const writeList = ({ head }: ListSyntax, runs: readonly Uint8Array[]): void => {
     for (const [i, run] of runs.entries()) {
       write(i === 0 ? head : COMMA);
       write(run);
+      stepBytes += run.length;
     }
     if (runs.length > 0) write(LIST_END);
   };
@@ -127,7 +132,9 @@ function* writeParts(matrix: MatrixText, write: (part: Uint8Array | string) => v
     writeList(FLOATS, points);
     writeList(HISTOGRAMS, histograms);
     write(SERIES_END);
-    if ((i + 1) % STEP_SERIES === 0) yield;
+    if ((i + 1) % STEP_SERIES > 0 && stepBytes < STEP_BYTES) continue;
+    stepBytes = 0;
+    yield;
   }
   write(END);
 }
