@@ -52,8 +52,8 @@ export class QuerierComponent {
     this.#threads = new QueryThreads({
       file: workerFile ?? ENGINE_FILE,
       threads: threads ?? defaultQueryThreads(),
-      // Every admitted query may wait for a thread.
-      queueMax: this.#options.concurrentMax,
+      // Every admitted query may wait for a thread, and so may `series` requests, which take no slot.
+      queueMax: this.#options.concurrentMax + this.#options.waitingPerTenantMax,
     });
     const gate = this.#newGate();
     this.#metrics = querierMetrics(registry, { gate, threads: this.#threads });

@@ -52,7 +52,13 @@ function open(limitBytes: number) {
     const request = { questions, acceptedTypes: [type] };
     return (await component.reader.read("t", request, NEVER, newQueryStats())).bytes;
   };
-  return { budget, query, read, [Symbol.asyncDispose]: () => component.close() };
+  return {
+    budget,
+    query,
+    read,
+    service: component.querier,
+    [Symbol.asyncDispose]: () => component.close(),
+  };
 }
 
 const LARGE: Record<string, (querier: ReturnType<typeof open>) => Promise<Uint8Array>> = {
@@ -104,4 +110,14 @@ test("a query that waits for memory can be cancelled", async () => {
   client.abort();
   await assert.rejects(waiting, { code: "canceled" });
   assert.equal(querier.budget.usedBytes, 63 * MIB);
+});
+
+test("series requests that wait for a thread do not get admitted queries refused", async () => {
+  await using querier = open(64 * MIB);
+  const matcherSets = [[{ name: "__name__", type: "=", value: "few" } as const]];
+  const request = { matcherSets, startMs: END_MS - 1000, endMs: END_MS, limit: 0 };
+  const lists = Array.from({ length: 20 }, () => querier.service.series("t", request, NEVER));
+  const queries = Array.from({ length: 20 }, () => querier.query("count(few)"));
+  const outcomes = await Promise.allSettled([...lists, ...queries]);
+  assert.deepEqual(new Set(outcomes.map(({ status }) => status)), new Set(["fulfilled"]));
 });

@@ -161,6 +161,10 @@ test("a few long series are read and written in steps too", async () => {
   const result = Array.from({ length: 40 }, (_, i) => ({ metric: { i: String(i) }, values }));
   const json = Buffer.from(JSON.stringify({ resultType: "matrix", result }));
   const [reading, writing] = [new CountingShare(), new CountingShare()];
-  assert.ok(json.equals(await writing.run(inSteps.writeMatrix(await reading.run(inSteps.readMatrix(json))))));
+  assert.ok(
+    json.equals(
+      await writing.run(inSteps.writeMatrix(await reading.run(inSteps.readMatrix(json)))),
+    ),
+  );
   assert.ok(reading.steps >= 10 && writing.steps >= 10);
 });
