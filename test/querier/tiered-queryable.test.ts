@@ -164,6 +164,17 @@ test("old data does not depend on ingesters, but the doubt is told", async () =>
   await assert.rejects(store.queryable.select("t", range(0, 200)), /two are dead/);
 });
 
+test("a query of the present fails without ingesters, also while the ring is new", async () => {
+  const failing = new MemoryQueryable({});
+  failing.select = () =>
+    Promise.reject(new OpError("too-many-unhealthy-instances", "two are dead"));
+  const store = new TieredFixture([failing]);
+  [store.freshSinceMs, store.completeSinceMs] = [150, 1000];
+  store.add(indexed("old", 0, 100), samples(0, 100));
+  await assert.rejects(store.queryable.select("t", range(0, 200)), /two are dead/);
+  assert.equal((await store.queryable.select("t", range(0, 149))).warnings?.length, 1);
+});
+
 test("statistics say what came from where", async () => {
   const { store } = fixture();
   const reads: unknown[] = [];

@@ -22,6 +22,9 @@ export interface AllSamplesDependencies
   readonly registry: Registry;
 }
 
+/** A range becomes a block an hour after its end, at the earliest. */
+const FRESH_MS = 3_600_000;
+
 /** `ingesterRetentionMs`: the default for ingesters that publish none; 0 is unlimited. */
 export function allSamples(
   {
@@ -40,6 +43,8 @@ export function allSamples(
     ingesters,
     completeSinceMs: sinceMs,
     retainedSinceMs,
+    freshSinceMs: () =>
+      ingesterRing.view.members.length > 0 ? clock.nowMs() - FRESH_MS : Infinity,
     isAlone,
     blocks,
   });

@@ -46,6 +46,8 @@ export interface TieredDependencies {
   readonly completeSinceMs: () => number;
   /** Start of the ingesters' retention. */
   readonly retainedSinceMs: () => number;
+  /** Samples from this time on are normally in no block yet. */
+  readonly freshSinceMs: () => number;
   /** Ingester and compactor run in this process, so their clocks agree. */
   readonly isAlone?: boolean;
   readonly blocks: Pick<BlocksReader, "plan" | "select" | "labelNames" | "labelValues" | "series">;
@@ -60,7 +62,7 @@ interface TierPlan {
   readonly scope: BlocksScope | undefined;
   /** The range read from ingesters; undefined if downsampled blocks cover everything. */
   readonly recent: ChosenRange | undefined;
-  /** The range ends before `completeSinceMs`: ingesters add only samples not yet uploaded. */
+  /** The range ends before `completeSinceMs` and `freshSinceMs`: ingesters add only samples not yet uploaded. */
   readonly isOld: boolean;
   readonly warnings: readonly string[];
 }
@@ -196,7 +198,8 @@ export class TieredQueryable implements Queryable {
     const { minTimeMs, maxTimeMs } = request;
     const whole = { minTimeMs, maxTimeMs };
     const completeSinceMs = this.#deps.completeSinceMs();
-    const isOld = maxTimeMs < completeSinceMs;
+    // In a new ring, or after a loss, `completeSinceMs` lies in the future.
+    const isOld = maxTimeMs < Math.min(completeSinceMs, this.#deps.freshSinceMs());
     if (minTimeMs >= completeSinceMs) {
       return { scope: undefined, recent: whole, isOld, warnings: [] };
     }

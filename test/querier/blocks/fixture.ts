@@ -42,6 +42,7 @@ export class TieredFixture {
   completeSinceMs = 0;
   /** By default ingesters keep nothing that the bucket could have. */
   retainedSinceMs = Number.POSITIVE_INFINITY;
+  freshSinceMs = Number.POSITIVE_INFINITY;
   readonly queryable: TieredQueryable;
 
   constructor(ingesters: readonly Queryable[]) {
@@ -65,6 +66,7 @@ export class TieredFixture {
       ingesters: mergedQueryable(ingesters),
       completeSinceMs: () => this.completeSinceMs,
       retainedSinceMs: () => this.retainedSinceMs,
+      freshSinceMs: () => this.freshSinceMs,
       blocks,
     });
   }
