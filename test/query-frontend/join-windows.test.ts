@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { splitWindow } from "../../src/query-frontend/split/intervals.ts";
-import { joinWindows, typicalWindow } from "../../src/query-frontend/split/join-windows.ts";
+import {
+  evenWindows,
+  joinWindows,
+  typicalWindow,
+} from "../../src/query-frontend/split/join-windows.ts";
 
 const DAY_MS = 86_400_000;
 const stepMs = 3_600_000;
@@ -29,4 +33,10 @@ test("neighbours with little to read are one question, up to eight days", () => 
 test("no step between two questions is asked for", () => {
   const apart = days.filter((_, i) => i !== 3);
   assert.deepEqual(lengths(0, apart), [2.5, 8, 8, 13 / 24]);
+});
+
+test("even windows have the same steps, and lengths that differ by one step at most", () => {
+  const window = (startMs: number, endMs: number) => ({ startMs, endMs, stepMs: 10 });
+  assert.deepEqual(evenWindows([window(5, 85), window(95, 105)]), [window(5, 45), window(55, 105)]);
+  assert.deepEqual(evenWindows([window(5, 5), window(15, 15)]), [window(5, 5), window(15, 15)]);
 });

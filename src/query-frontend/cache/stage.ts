@@ -1,6 +1,7 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
 import type { Share } from "../../base/work.ts";
 import { AnnotationPositions } from "../../promql/engine/annotation-positions.ts";
+import { evenWindows } from "../split/join-windows.ts";
 import type { MatrixText } from "../split/matrix-text.ts";
 import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
 import type { Stage } from "../stage.ts";
@@ -29,6 +30,9 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
 
     const lookups = await entries.lookUp(splits.windows, splits.intervalMs);
     const gaps = lookups.flatMap((lookup) => lookup.gaps);
+    const windows = gaps.map(({ window }) => window);
+    // Only cache entries need splits to be aligned.
+    const isUncached = lookups.every(({ key }) => key === undefined);
     const hits = lookups.flatMap((lookup) => lookup.found);
     const textBytes = hits.reduce((sum, hit) => sum + (hit.extent.stored?.body.textBytes ?? 0), 0);
     stats.cachedBytes += textBytes;
@@ -36,7 +40,7 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
     await memory.reserve(textBytes);
     const [cached, fresh] = await Promise.all([
       Promise.all(hits.map((hit) => readHit(hit, positions, share))),
-      runner.runJoined(gaps.map(({ window }) => window)),
+      runner.runJoined(isUncached && windows.length === 2 ? evenWindows(windows) : windows),
     ]);
     for (const { window } of cached) stats.cachedSteps += stepsOf(window);
 

@@ -32,6 +32,17 @@ export function joinWindows(
   return joined;
 }
 
+/** As many windows over the same steps, equally long, so that they finish together. `windows` are adjacent and in time order. */
+export function evenWindows(windows: readonly QueryWindow[]): QueryWindow[] {
+  const [first, last] = [windows[0], windows.at(-1)];
+  if (first === undefined || last === undefined) return [];
+  const { startMs, stepMs } = first;
+  const steps = lengthMs({ ...first, endMs: last.endMs }) / stepMs;
+  const startOf = (i: number): number =>
+    startMs + Math.floor((i * steps) / windows.length) * stepMs;
+  return windows.map((_, i) => ({ startMs: startOf(i), endMs: startOf(i + 1) - stepMs, stepMs }));
+}
+
 function lengthMs({ startMs, endMs, stepMs }: QueryWindow): number {
   return endMs - startMs + stepMs;
 }
