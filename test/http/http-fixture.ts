@@ -18,7 +18,8 @@ export function newHttpFixture(
   options: Partial<HttpOptions> = {},
   bodyBudget?: MemoryBudget,
 ): HttpFixture {
-  const clock = new TestClock();
+  // Long responses are written piece by piece, also while virtual time stands still.
+  const clock = Object.assign(new TestClock(), { afterIo: setImmediate });
   const logger = new MemoryLogger();
   const registry = new Registry();
   const fileSystem = new MemoryFileSystem();
