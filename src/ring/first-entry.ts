@@ -82,7 +82,8 @@ export function firstEntry(
   const lifeMs = predecessor === undefined ? member?.registeredAtMs : undefined;
   const loss: Inherited = hasLostDisk
     ? { lostDataAtMs: stamp }
-    : (repairedLoss(ring, known, kept) ?? inheritedLoss(known, predecessor, kept));
+    : (repairedLoss(ring, known, kept) ??
+      unlessCopied(inheritedLoss(known, predecessor, kept), arrival, stamp));
   // Tokens in a file tell of a life in which it was ACTIVE.
   const hasData = member?.hasData === true || keptTokens.length > 0;
   const facts = {
@@ -161,6 +162,19 @@ function repairedLoss(
   if (!isRepaired({ ...known, lostDataAtMs: lossAtMs(known) }, ring)) return undefined;
   const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
   return isOpen ? undefined : { lostDataAtMs: lossAtMs(known), goneBeforeMs: 0 };
+}
+
+/**
+ * A predecessor that has only fallen silent may have taken its last samples on another copy of this disk. Nothing is known to be
+ * gone, so queries do not warn, but they wait for all ingesters until repair has compared the replicas.
+ */
+function unlessCopied(
+  loss: Inherited,
+  { predecessor, address }: Arrival,
+  nowMs: number,
+): Inherited {
+  if (predecessor === undefined || hasEnded(predecessor, address)) return loss;
+  return { lostDataAtMs: nowMs, goneBeforeMs: loss.goneBeforeMs ?? loss.lostDataAtMs };
 }
 
 function inheritedLoss(

@@ -133,11 +133,11 @@ export class RingMember {
     if (kept === undefined || found === undefined) return arrival;
     const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
     const isEntered = watch.descriptor.get(id)?.registeredAtMs === kept.registeredAtMs;
-    if (!hasEnded(found, address) && (await this.#beats(found.id))) {
+    if (!hasEnded(found, address) && (await this.#isCopyOf(found, kept))) {
       if (isEntered) return arrival;
       logger.warn(
         fields,
-        "the data directory is a copy of a running instance's: joining as a new one",
+        "the data directory is a copy of another instance's: joining as a new one",
       );
       return { ...arrival, isCopy: true };
     }
@@ -151,6 +151,13 @@ export class RingMember {
     // Before the ring hears of it, or a restart would take the file for that of another disk.
     await writeTokenFile(files, tokensFile, this.#onDisk);
     return { ...arrival, kept: this.#onDisk, predecessor };
+  }
+
+  /** An instance that has come further than this disk has another one, even if it is silent now. */
+  async #isCopyOf(found: Instance, kept: KeptTokens): Promise<boolean> {
+    if (await this.#beats(found.id)) return true;
+    const latest = this.#deps.watch.descriptor.get(found.id) ?? found;
+    return latest.state !== "LEFT" && isOlderThan(kept, latest);
   }
 
   /** A dead instance's last heartbeat may arrive late, after a partition for instance, so it takes two. */

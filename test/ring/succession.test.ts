@@ -1,6 +1,7 @@
 /** A disk that comes back under another name, and a copy of one. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { PROGRESS_FACT } from "../../src/ring/facts.ts";
 import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -57,11 +58,25 @@ for (const [how, address, waitMs] of [
     const [renamed, tookMs] = await start("b", original.disk, address);
     assert.equal(tookMs, waitMs);
     assert.deepEqual(ids(witness.watch.view.members), ["b", "w"]);
-    assert.deepEqual(witness.watch.view.losses, []);
+    // After a silence the disk may be a copy that lacks the last samples: queries wait for all, without a warning.
+    assert.deepEqual(
+      witness.watch.view.losses.map(({ id, goneBeforeMs }) => [id, goneBeforeMs]),
+      waitMs > 0 ? [["b", 0]] : [],
+    );
     assert.deepEqual(renamed.self.tokens, tokens);
     assert.notEqual(renamed.self.registeredAtMs, registeredAtMs, "calls for the old name fail");
   });
 }
+
+test("a disk that is behind its silent entry joins as a copy, and the entry stays", async () => {
+  const { witness, original, start } = await scene();
+  original.member.setFacts({ [PROGRESS_FACT]: "1" });
+  await original.clock.advance(400);
+  original.isCut = true;
+  const [copy] = await start("b", original.disk, "10.0.0.2:9095");
+  assert.deepEqual(ids(witness.watch.view.members), ["a", "b", "w"]);
+  assert.notDeepEqual(copy.self.tokens, original.self.tokens);
+});
 
 test("a disk can get its first name back, and nothing counts as gone", async () => {
   const { witness, original, start } = await scene();
