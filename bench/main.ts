@@ -29,7 +29,7 @@ import { frontendHop } from "./programs/frontend-hop.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
 import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
 import { ingest } from "./programs/ingest.ts";
-import { isolation, tenantIsolation } from "./programs/isolation.ts";
+import { BASELINE, isolation, tenantIsolation } from "./programs/isolation.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { paced } from "./programs/paced.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
@@ -141,7 +141,10 @@ function record(program: string, measured: readonly Figure[], othersPercent: num
   const page = withResults(readFileSync(PAGE, "utf8"), {
     program,
     figures: measured,
-    peerVersions: new Map(peers.map((kind) => [kind.name, Server.versionOf(kind)])),
+    peerVersions: new Map([
+      [BASELINE, ""],
+      ...peers.map((kind) => [kind.name, Server.versionOf(kind)] as const),
+    ]),
     machine: `${cpus().length} × ${model}, ${Math.round(totalmem() / 2 ** 30)} GiB`,
     date: new Date().toISOString().slice(0, 10),
     othersPercent,

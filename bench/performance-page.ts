@@ -34,7 +34,7 @@ function tableOf(run: Run): string {
     figures.some(({ values }) => values.has(name)),
   );
   const hasBudgets = figures.some(({ budget }) => budget !== undefined);
-  const header = ["Figure", "What", "Muninn", ...peers.map((peer) => peer.join(" "))];
+  const header = ["Figure", "What", "Muninn", ...peers.map((peer) => peer.join(" ").trim())];
   if (hasBudgets) header.push("Budget");
   const rows = figures.map((figure) => [
     `\`${figure.id}\``,

@@ -15,7 +15,7 @@ import { BATCH_SERIES, bodyOf, push } from "./isolation-load.ts";
 import type { LongestPush } from "./isolation-probe.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
-const BASELINE = "Baseline";
+export const BASELINE = "Baseline";
 const GAIN = 20;
 const CPU_RATIO = 1.5;
 const BUDGET_BYTES = 2 * 2 ** 30;
