@@ -28,7 +28,7 @@ export function watchedRing(ring: RingWatch, gossip: GossipNews | undefined): Ri
     last = { key, quorum: whatIf(new RingView(members, ring.view.options)) };
     return last.quorum;
   };
-  const restart = () => restartSafety(ring.view, ring.descriptor, new Set(gossip.failing().keys()));
+  const restart = () => restartSafety(ring.view, ring.descriptor, notHeardFrom(ring, gossip));
   return {
     name: ring.name,
     tokensOf: (id) => ring.tokensOf(id),
@@ -38,6 +38,18 @@ export function watchedRing(ring: RingWatch, gossip: GossipNews | undefined): Ri
     events: () => [...gossipEvents(ring, gossip), ...ring.events()].sort((a, b) => b.atMs - a.atMs),
     ...(ringKind(ring.name).hasQuorum && { restart }),
   };
+}
+
+/** A restarted process is back in gossip before it replaces its old entry, which is still ACTIVE and caught up. */
+function notHeardFrom(ring: RingWatch, gossip: GossipNews): Set<string> {
+  const ids = new Set(gossip.failing().keys());
+  const backAtMs = new Map(gossip.events().map(({ id, atMs }) => [id, atMs]));
+  if (backAtMs.size === 0) return ids;
+  const { instances, nowMs } = ring.status();
+  for (const { id, heartbeatAgeMs } of instances) {
+    if (nowMs - heartbeatAgeMs < (backAtMs.get(id) ?? -Infinity)) ids.add(id);
+  }
+  return ids;
 }
 
 function withGossip(

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { watchedRing } from "../../src/ui/ring/watched-ring.ts";
+import { exchange, RingNode } from "../ring/member-fixture.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+test("a restart is not safe between a member's return to gossip and its next heartbeat", async () => {
+  const clock = new TestClock();
+  const [witness, other] = [new RingNode("w", { clock }), new RingNode("b", { clock })];
+  exchange(clock, [witness, other]);
+  await witness.join("10.0.0.9:9095");
+  await other.join("10.0.0.1:9095");
+  await clock.advance(1_000);
+  other.isCut = true;
+  await clock.advance(8_000);
+  const back = { atMs: clock.nowMs(), id: "b", isReachable: true };
+  const page = watchedRing(witness.watch, { failing: () => new Map(), events: () => [back] });
+  assert.deepEqual(page.restart?.(), { verdict: "wait", reasons: ["b does not respond"] });
+  other.isCut = false;
+  await clock.advance(6_000);
+  assert.equal(page.restart?.().verdict, "never", "two members, and nobody to wait for");
+});
