@@ -191,3 +191,16 @@ test("long lists of series come from a querier as they are", async () => {
   assert.equal(await seriesCount(frontend), stored.length);
   assert.equal(ingester.signals.length, calls + 1);
 });
+
+test("a part that loses its memory to another part of the same request runs again after it", async (t) => {
+  await using fixture = opened([seriesAt("old", 5 * DAY_MS), seriesAt("new", 0)]);
+  const labelValues = fixture.querier.labelValues.bind(fixture.querier);
+  let running = 0;
+  t.mock.method(fixture.querier, "labelValues", async (...call: Parameters<typeof labelValues>) => {
+    if (running > 0) throw new OpError("memory-exhausted", "other requests are using the budget");
+    running++;
+    await settle();
+    return await labelValues(...call).finally(() => running--);
+  });
+  assert.deepEqual((await pods(fixture.frontend)).items, ["new", "old"]);
+});

@@ -7,6 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
+import { OpError } from "../../base/errors.ts";
 import { SharedWork } from "../../base/shared-work.ts";
 import { TIME_MIN_MS } from "../../http/time-parameter.ts";
 import type { Limits } from "../../model/limits.ts";
@@ -78,9 +79,9 @@ export class LabelsCache {
       { ...query, startMs: window.minTimeMs, endMs: minTimeMs - 1 },
       { ...query, startMs: maxTimeMs + 1 },
     ].filter(({ startMs, endMs }) => startMs <= endMs);
-    const lists = await Promise.all([
-      this.#ofDays(request, middle, signal),
-      ...ends.map((end) => load(end, signal)),
+    const lists = await allParts([
+      () => this.#ofDays(request, middle, signal),
+      ...ends.map((end) => () => load(end, signal)),
     ]);
     return await joined(request, lists, signal);
   }
@@ -122,6 +123,17 @@ export class LabelsCache {
     }
     return list;
   }
+}
+
+/** The parts compete for the memory budget. Those that lose run again, one at a time, once the others have ended. */
+async function allParts<List>(parts: readonly (() => Promise<List>)[]): Promise<List[]> {
+  const unlessExhausted = (error: unknown): undefined => {
+    if (!(error instanceof OpError) || error.code !== "memory-exhausted") throw error;
+  };
+  const first = await Promise.all(parts.map((part) => part().catch(unlessExhausted)));
+  const lists: List[] = [];
+  for (const [at, part] of parts.entries()) lists.push(first[at] ?? (await part()));
+  return lists;
 }
 
 function isSmall(items: readonly string[]): boolean {
