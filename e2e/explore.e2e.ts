@@ -174,6 +174,9 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
         await page.keyboard.type("absent_");
         assert.equal(await queryOf(page), "rate(absent_up)");
         assert.equal(await page.locator(".server-error").count(), 0);
+        // The linter's mark must be drawn without breaking the content security policy.
+        await page.locator(".cm-lintRange-error").first().waitFor();
+        await page.screenshot();
       },
       { expected: [/status of 400/] },
     ));

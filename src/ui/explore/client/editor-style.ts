@@ -33,6 +33,11 @@ export const EDITOR_THEME = EditorView.theme({
   "& .cm-matchingBracket, &.cm-focused .cm-matchingBracket": {
     backgroundColor: "color-mix(in srgb, var(--accent) 22%, transparent)",
   },
+  // The linter's own underline is a data: image, which the content security policy refuses.
+  ".cm-lintRange.cm-lintRange": {
+    backgroundImage: "none",
+    textDecoration: "underline dotted var(--bad)",
+  },
   ".server-error": {
     textDecoration: "underline wavy var(--bad)",
     textDecorationSkipInk: "none",
