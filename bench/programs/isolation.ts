@@ -5,6 +5,7 @@
  */
 import { once } from "node:events";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { request } from "undici";
 import { mapConcurrently } from "../../src/base/map-concurrently.ts";
@@ -16,6 +17,7 @@ import type { LongestPush } from "./isolation-probe.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 
 export const BASELINE = "Baseline";
+const SETTLE_MS = 3000;
 const GAIN = 20;
 const CPU_RATIO = 1.5;
 const BUDGET_BYTES = 2 * 2 ** 30;
@@ -98,6 +100,8 @@ function ours(name: string, flags: readonly string[], launcher?: string): Server
 
 async function measureReads(server: Server, table: FigureTable): Promise<void> {
   for (const row of READS) {
+    // The first request, before any warm-up, stalls longest.
+    await measureStall(server, table, row, () => read(server, row.path));
     const before = server.cpuSeconds();
     await read(server, row.path);
     await read(server, row.path);
@@ -107,7 +111,6 @@ async function measureReads(server: Server, table: FigureTable): Promise<void> {
     };
     const cpu = { id: `${row.id}-cpu`, what: `CPU of ${row.what}`, unit: "s", budgetBeside };
     table.add(server.kind.name, cpu, (server.cpuSeconds() - before) / 2);
-    await measureStall(server, table, row, () => read(server, row.path));
   }
 }
 
@@ -156,6 +159,8 @@ async function measureTenants(server: Server, table: FigureTable, count: number)
     (performance.now() - startMs) / 1000,
   );
   table.add(server.kind.name, { id: "tenants-cpu", unit: "s" }, server.cpuSeconds() - startCpu);
+  // Opening so many heads ends with major GCs, which are not the scrape's.
+  await sleep(SETTLE_MS);
   const scrape = { id: "metrics", what: "a scrape of `/metrics` with 10,000 tenants" };
   await measureStall(server, table, scrape, () => get(`${server.url}/metrics`, {}));
   const pages = { id: "pages", what: "the status and tenant pages with 10,000 tenants" };
