@@ -1,11 +1,11 @@
 /** Sorts label sets and encodes the `series` response on a worker thread. No text becomes a string unless it needs escaping. */
 import { Buffer } from "node:buffer";
 import { ByteWriter } from "../base/byte-writer.ts";
+import { copyShort, viewOf } from "../base/data-view.ts";
 import type { TextColumn } from "../base/text-column.ts";
 import { inSteps, type Work } from "../base/work.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import { sortTexts } from "../tsdb/cut/sort-texts.ts";
-import { copyShort, viewOf } from "../wire/otlp/proto-writer.ts";
 
 export interface SeriesJob {
   readonly kind: "series";

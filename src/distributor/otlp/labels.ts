@@ -2,11 +2,13 @@
  * The labels of translated series, encoded as in remote write. Of equal names, the first here wins:
  * the metric name, scope labels, `job` and `instance`, the point's attributes, promoted resource attributes.
  */
+
+import { copyShort, viewOf } from "../../base/data-view.ts";
 import { compareText } from "../../base/text-order.ts";
 import type { OtlpLimits } from "../../model/limits.ts";
 import { type Attribute, valueOf } from "../../wire/otlp/attributes.ts";
 import type { ProtoReader, Span } from "../../wire/otlp/proto-reader.ts";
-import { copyShort, type ProtoWriter, varintSize, viewOf } from "../../wire/otlp/proto-writer.ts";
+import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
 import type { Scope } from "../../wire/otlp/request.ts";
 import { labelName, type NameRules } from "./names.ts";
 

@@ -3,9 +3,11 @@
  * short decimals. Each `write…` function writes the field and returns the position behind it, or returns -1 and writes nothing.
  * `json` must have SHORTCUT_BYTES from `start` on, which saves checking bounds.
  */
+
+import { copyShort } from "../../base/data-view.ts";
 import type { JsonField, JsonMessage } from "./json-schema.ts";
 import { BYTES, FIXED64 } from "./proto-reader.ts";
-import { copyShort, type ProtoWriter } from "./proto-writer.ts";
+import type { ProtoWriter } from "./proto-writer.ts";
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;

@@ -3,6 +3,8 @@
  *
  * JSON.parse would block for seconds on a large body, need many times its size, and round 64-bit integers.
  */
+
+import { viewOf } from "../../base/data-view.ts";
 import { OpError } from "../../base/errors.ts";
 import {
   EXPORT_REQUEST,
@@ -19,7 +21,7 @@ import {
   writeStringAttribute,
 } from "./json-shortcuts.ts";
 import { FIXED64, VARINT } from "./proto-reader.ts";
-import { type ProtoWriter, viewOf } from "./proto-writer.ts";
+import type { ProtoWriter } from "./proto-writer.ts";
 
 const DEPTH_MAX = 200;
 const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a];

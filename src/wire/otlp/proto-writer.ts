@@ -1,3 +1,4 @@
+import { viewOf } from "../../base/data-view.ts";
 import { BYTES } from "./proto-reader.ts";
 
 const TWO_32 = 2 ** 32;
@@ -8,22 +9,6 @@ export function varintSize(value: number): number {
   let size = 1;
   for (let limit = 128; value >= limit; limit *= 128) size++;
   return size;
-}
-
-/** Gives the position behind the copy. For a few dozen bytes this beats a call into native code. */
-export function copyShort(
-  target: DataView,
-  at: number,
-  source: DataView,
-  start: number,
-  end: number,
-): number {
-  let to = at;
-  let from = start;
-  for (; from + 4 <= end; from += 4, to += 4)
-    target.setInt32(to, source.getInt32(from, true), true);
-  for (; from < end; from++) target.setUint8(to++, source.getUint8(from));
-  return to;
 }
 
 /** Writes protobuf into a buffer that grows up to a limit. */
@@ -162,8 +147,4 @@ export class ProtoWriter {
     this.#bytes = grown;
     this.#view = viewOf(grown);
   }
-}
-
-export function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
