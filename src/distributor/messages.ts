@@ -181,7 +181,7 @@ function isHistogramCode(code: RejectCode): code is HistogramCode {
 }
 
 const AFTER_FAILOVER =
-  " from an HA replica for ten minutes after an HA failover or a restart; send it again later, or without the replica label";
+  " from an HA replica for ten minutes after an HA failover or a restart; if it is within the tenant's out-of-order window, send it again later or without the replica label";
 
 /** What an ingester did not store. `series` is its first series, as text. */
 export function rejectedText(rejected: RejectedSamples, tenant: string, series: string): string {
