@@ -93,7 +93,7 @@ export class ReplicatedStore implements RowStore {
     }
     // The ingesters are asked for their last samples, which must include those of the old replica.
     if (push.isFailover) this.flush();
-    const shared = push.isFailover ? shareLastSamples(push, rows, plan, this.#deps) : undefined;
+    const shared = push.isFailover ? shareLastSamples(push, frames, plan, this.#deps) : undefined;
     const quorum = new WriteQuorum(plan.groups);
     const unanswered = new Set(plan.targets);
     const answers: ReplicaAnswer[] = [];

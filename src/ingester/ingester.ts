@@ -13,7 +13,6 @@ import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import {
   type LocalIngester,
-  NO_SAMPLE,
   type PushAnswer,
   type RejectedSamples,
   type SeriesBatch,
@@ -33,14 +32,15 @@ import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import { type ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
 import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
+import { FailoverReads, withGaps } from "./failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
 import { LateLog, oldBeforeMs } from "./late-log.ts";
+import { logReport } from "./log-report.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
-import { batchRows, frameRows, type PushRows } from "./push-rows.ts";
-import { RECORD } from "./record-types.ts";
+import { batchRows, decodeRows, frameRows, type PushRows } from "./push-rows.ts";
 import { recoverTenants } from "./recover.ts";
 import type { LocalData } from "./repair/local-data.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
@@ -94,6 +94,7 @@ export class Ingester implements LocalIngester {
   #series = 0;
   readonly #turns: Turns;
   readonly #seriesLimit: SeriesLimit;
+  readonly #failover: FailoverReads;
 
   constructor(options: IngesterOptions, deps: IngesterDependencies) {
     this.#options = options;
@@ -101,6 +102,7 @@ export class Ingester implements LocalIngester {
     this.#tenants = new Tenants(options, deps);
     this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#seriesLimit = new SeriesLimit(deps);
+    this.#failover = new FailoverReads(this.#turns);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
       this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants: this.#tenants });
@@ -358,27 +360,17 @@ export class Ingester implements LocalIngester {
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
     tenant.lastPushMs = this.#deps.clock.nowMs();
     // Views end with the next call of the head: the log copies before `append` returns.
-    const logged = this.#log(tenant.name, report);
+    const logged = logReport(this.#wal as Wal, tenant.name, report);
     this.#count(tenant, report);
     this.#seriesLimit.noteCreated(tenant, report.createdSeries);
-    const answer: PushAnswer = {
-      unknownSeries: report.unknownSeries,
-      rejected: report.refused.map((refusal) => this.#rejected(refusal, limits)),
-    };
+    const rejected = report.refused.map((refusal) => this.#rejected(refusal, limits));
     await (admitted === undefined ? logged : Promise.all([logged, admitted]));
     if (report.isFull) throw tenant.head.fullError();
-    return answer;
-  }
-
-  /** Entries go first: they define what the rows refer to. */
-  #log(tenant: string, report: AppendReport): Promise<unknown> {
-    const wal = this.#wal as Wal;
-    const writes: Promise<void>[] = [];
-    if (report.entries.length > 0) writes.push(wal.append(tenant, RECORD.entries, report.entries));
-    if (report.rows.length > 0 || report.duplicateSamples > 0) {
-      writes.push(wal.append(tenant, RECORD.rows, report.rows));
-    }
-    return writes.length === 1 ? (writes[0] as Promise<void>) : Promise.all(writes);
+    const { unknownSeries, unchecked } = report;
+    if (unchecked === undefined) return { unknownSeries, rejected };
+    const gaps = await this.#failover.gapsAmong(tenant, unchecked);
+    this.#countSamples(tenant, unchecked.length - (gaps?.count ?? 0), gaps ? [gaps] : []);
+    return { unknownSeries, rejected: gaps ? withGaps(rejected, gaps) : rejected };
   }
 
   #rejected(refusal: Refusal, limits: Limits): RejectedSamples {
@@ -398,12 +390,9 @@ export class Ingester implements LocalIngester {
     return { reason, ...common, limit: limits.maxGlobalSeriesPerUser };
   }
 
-  #count({ name: user, rate }: Tenant, report: AppendReport): void {
-    const { metrics } = this.#deps;
-    const samples = report.acceptedSamples + report.duplicateSamples;
-    this.#admission.stored(samples);
-    rate.add(samples);
-    metrics.ingestedSamples.inc({ user }, samples);
+  #count(tenant: Tenant, report: AppendReport): void {
+    const [{ metrics }, user] = [this.#deps, tenant.name];
+    this.#countSamples(tenant, report.acceptedSamples + report.duplicateSamples, report.refused);
     if (report.createdSeries > 0) {
       this.#series += report.createdSeries;
       metrics.seriesCreated.inc({ user }, report.createdSeries);
@@ -411,7 +400,14 @@ export class Ingester implements LocalIngester {
     if (report.outOfOrderSamples > 0) {
       metrics.outOfOrderSamples.inc({ user }, report.outOfOrderSamples);
     }
-    for (const { count } of report.refused) metrics.ingestedSamplesFailures.inc({ user }, count);
+  }
+
+  #countSamples({ name: user, rate }: Tenant, samples: number, refused: readonly Refusal[]): void {
+    const { metrics } = this.#deps;
+    this.#admission.stored(samples);
+    rate.add(samples);
+    metrics.ingestedSamples.inc({ user }, samples);
+    for (const { count } of refused) metrics.ingestedSamplesFailures.inc({ user }, count);
   }
 
   #countSeries(): void {
@@ -459,10 +455,9 @@ export class Ingester implements LocalIngester {
     );
   }
 
-  async lastSamples(tenant: string, ids: Uint8Array): Promise<BigInt64Array> {
+  async lastSamples(tenant: string, frame: Uint8Array): Promise<BigInt64Array> {
     this.#mustRead();
-    const head = this.#tenants.getLive(tenant)?.head;
-    return head?.lastSamples(ids) ?? new BigInt64Array(ids.length / 8).fill(NO_SAMPLE);
+    return await this.#failover.lastSamples(this.#tenants.getLive(tenant), decodeRows(frame));
   }
 
   async lateSamples(tenant: string): Promise<LateSamples> {

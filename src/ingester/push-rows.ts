@@ -54,14 +54,20 @@ export function frameRows(frame: Uint8Array): PushRows {
       const report = head.appendFrame(frame, { ...limits, isFailover: isFailoverFrame(frame) });
       if (report) return report;
       // The kernel says no more than that; its twin says why.
-      const decoded = decodePushFrame(frame);
-      if ("malformed" in decoded) throw malformedError(decoded);
+      decodeRows(frame);
       assert(hasHistograms(frame), "the kernel refused a push frame that its twin can read");
       throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
     kept: () => rows,
   };
   return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
+}
+
+/** Throws "push-frame-malformed". */
+export function decodeRows(frame: Uint8Array): SeriesBatch {
+  const decoded = decodePushFrame(frame);
+  if ("malformed" in decoded) throw malformedError(decoded);
+  return decoded;
 }
 
 /** See `SeriesBatch.isInOrderOnly`. */

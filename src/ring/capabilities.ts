@@ -20,8 +20,8 @@ export const CAPABILITIES = [
   "histograms",
   // Accepts push frames with the joined flag.
   "joined",
-  // Tells distributors the last sample of series.
-  "last-samples",
+  // Tells distributors the last samples of a push's series. Replaces "last-samples".
+  "last-other",
   // Serves its samples to ingesters that catch up.
   "repair",
   // Queries the sidecars of the ring.

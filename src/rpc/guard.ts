@@ -92,8 +92,10 @@ export class GuardedIngester implements IngesterClient {
     return this.readGuard.run(0, () => this.#ingester.labelStatistics(tenant, request));
   }
 
-  lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
-    return this.readGuard.run(ids.length, () => this.#ingester.lastSamples(tenant, ids, signal));
+  lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
+    return this.readGuard.run(frame.length, () =>
+      this.#ingester.lastSamples(tenant, frame, signal),
+    );
   }
 
   lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {

@@ -30,17 +30,15 @@ export interface IngesterClient extends IngesterReads {
     isNeeded?: boolean,
   ): Promise<PushAnswer>;
   /**
-   * For each SeriesId of 16 bytes: the time of its last sample in the head, or NO_SAMPLE, then the bits of the value. A histogram
-   * has NO_SAMPLE there and follows after the last id (last-histograms.ts).
+   * For each row of a push frame: the series' last sample in the head that is not one of the frame's, which an earlier attempt
+   * may have stored. Stores nothing. See last-samples.ts.
    */
-  lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
+  lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
   /** Of the head of the tenant there. */
   labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics>;
   /** Of each tenant that has a head there. */
   allUserStats(signal?: AbortSignal): Promise<readonly UserStats[]>;
 }
-
-export const NO_SAMPLE = -(2n ** 63n);
 
 /** An ingester in the same process takes rows as they lie in memory too. */
 export interface LocalIngester extends IngesterClient {

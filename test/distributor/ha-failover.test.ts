@@ -119,6 +119,16 @@ for (const [where, had, backfill] of [
     [...scrapes("b", -100, -80), ...scrapes("b", -70, 40)],
     scrapes("b", -78, -72),
   ],
+  [
+    "in a gap of a chunk that has just closed",
+    [...scrapes("b", -70, -54), ...scrapes("b", -47, -42)],
+    scrapes("b", -52, -49),
+  ],
+  [
+    "in a gap of a closed chunk that spans 120 scrapes",
+    [...scrapes("b", -163, -100), ...scrapes("b", -90, 12)],
+    scrapes("b", -98, -92),
+  ],
 ] as const) {
   for (const after of ["a failover", "a restart"]) {
     test(`after ${after}, a backfill ${where} is refused, not discarded`, async () => {
@@ -134,6 +144,7 @@ for (const [where, had, backfill] of [
 for (const [chunk, first, from, last] of [
   ["a full chunk", -43, 20, 90],
   ["a chunk that has just ended with its range", -60, -48, -43],
+  ["a chunk that ended with its range ten minutes ago", -60, -55, -4],
 ] as const) {
   test(`a replica that lags into ${chunk} is not refused`, async () => {
     await using cluster = await afterOutage();
@@ -233,13 +244,7 @@ test("a failed forwarding is repeated if the quorum needs that ingester", async 
   assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
 });
 
-for (const [missing, expected] of [
-  [["i-002"], [...scrapes("a", 0, 6), ...scrapes("b", 12, 12)]],
-  [
-    ["i-001", "i-002"],
-    [...scrapes("a", 0, 6), ...CONTINUED],
-  ],
-] as const) {
+for (const missing of [["i-002"], ["i-001", "i-002"]]) {
   test(`a retry leaves no overlap where the first attempt missed ${missing.join(" and ")}`, async () => {
     await using cluster = await afterMissedPush();
     {
@@ -247,9 +252,51 @@ for (const [missing, expected] of [
       await cluster.push(LAGGING);
     }
     assert.equal((await cluster.push(LAGGING)).status, 200);
-    assert.deepEqual(await stored(cluster, "behind"), expected);
+    assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
   });
 }
+
+/** i-002 misses `old`. Only i-000 stores the first attempt at `lagging`, and i-001 stays down for the retry. */
+async function retryWithoutPeer(
+  cluster: RealReplicas,
+  old: readonly TimeSeries[],
+  lagging: readonly TimeSeries[],
+): Promise<void> {
+  const down = { pushFrame: fails, lastSamples: fails };
+  {
+    using _ = replace(cluster, ["i-002"], down);
+    assert.equal((await cluster.push(old)).status, 200);
+    await cluster.clock.advance(31_000);
+    using _second = replace(cluster, ["i-001"], { pushFrame: fails });
+    assert.ok((await cluster.push(lagging)).status >= 500);
+  }
+  using _ = replace(cluster, ["i-001"], down);
+  assert.equal((await cluster.push(lagging)).status, 200);
+}
+
+for (const [shape, rows] of Object.entries({
+  "one row": [scrapes("b", 6, 12)],
+  "a row per sample": scrapes("b", 6, 12).map((sample) => [sample]),
+})) {
+  test(`a retry leaves no overlap when the only peer has stored the push: ${shape}`, async () => {
+    await using cluster = await afterOutage();
+    const lagging = rows.map((samples) => sent("b", "behind", samples));
+    await retryWithoutPeer(cluster, [sent("a", "behind", scrapes("a", 7, 10))], lagging);
+    assert.deepEqual(await stored(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+  });
+}
+
+test("a retry of many series finds the old replica's last samples in closed chunks", async () => {
+  await using cluster = await afterOutage();
+  const names = Array.from({ length: 600 }, (_, at) => `m${at}`);
+  const all = (replica: "a" | "b", from: number, to: number) =>
+    names.map((name) => sent(replica, name, scrapes(replica, from, to)));
+  await retryWithoutPeer(cluster, all("a", -50, -46), all("b", -49, -40));
+  for (const name of ["m0", "m255", "m256", "m599"]) {
+    const expected = [...scrapes("a", -46, -46), ...scrapes("b", -45, -40)];
+    assert.deepEqual(await stored(cluster, name), expected);
+  }
+});
 
 test("the overlap is dropped after a restart that forgot the election", async () => {
   await using cluster = await afterOutage();
@@ -323,26 +370,38 @@ test("only a failover costs a lookup, and ingesters that agree get no extra push
   assert.deepEqual(calls(), [1, 2]);
 });
 
-test("an ingester that missed the old replica's last histogram is sent that histogram", async () => {
-  const asHistograms = (samples: readonly Sample[]) =>
-    samples.map(
-      ([timeMs, count]) => [timeMs, histogram({ positiveBuckets: [count], sum: count })] as const,
-    );
-  const series = (replica: "a" | "b", from: number, to: number): TimeSeries => ({
-    ...sent(replica, "h", []),
-    histograms: asHistograms(scrapes(replica, from, to)).map(([timeMs, one]) =>
-      encodeHistogram(one, timeMs),
-    ),
-  });
-  await using cluster = await afterOutage();
-  {
-    using _ = replace(cluster, ["i-002"], { pushFrame: fails });
-    assert.equal((await cluster.push([series("a", 7, 10)])).status, 200);
-  }
-  await cluster.clock.advance(31_000);
-  assert.equal((await cluster.push([series("b", 6, 12)])).status, 200);
+function asHistograms(samples: readonly Sample[]) {
+  return samples.map(
+    ([timeMs, count]) => [timeMs, histogram({ positiveBuckets: [count], sum: count })] as const,
+  );
+}
+
+function histogramSeries(replica: "a" | "b", from: number, to: number): TimeSeries {
+  const samples = asHistograms(scrapes(replica, from, to));
+  const histograms = samples.map(([timeMs, one]) => encodeHistogram(one, timeMs));
+  return { ...sent(replica, "h", []), histograms };
+}
+
+async function assertHistogramsContinued(cluster: RealReplicas): Promise<void> {
   assert.deepEqual(
     (await readMixed(cluster.ingester("i-002")))["h"],
     meanings({ h: asHistograms(CONTINUED) })["h"],
   );
+}
+
+test("an ingester that missed the old replica's last histogram is sent that histogram", async () => {
+  await using cluster = await afterOutage();
+  {
+    using _ = replace(cluster, ["i-002"], { pushFrame: fails });
+    assert.equal((await cluster.push([histogramSeries("a", 7, 10)])).status, 200);
+  }
+  await cluster.clock.advance(31_000);
+  assert.equal((await cluster.push([histogramSeries("b", 6, 12)])).status, 200);
+  await assertHistogramsContinued(cluster);
+});
+
+test("a retry of histograms leaves no overlap when the only peer has stored the push", async () => {
+  await using cluster = await afterOutage();
+  await retryWithoutPeer(cluster, [histogramSeries("a", 7, 10)], [histogramSeries("b", 6, 12)]);
+  await assertHistogramsContinued(cluster);
 });

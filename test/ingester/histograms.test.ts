@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Histogram, RESET_HINT } from "../../src/model/histogram.ts";
-import { NO_SAMPLE } from "../../src/rpc/ingester.ts";
-import { lastHistograms } from "../../src/rpc/last-histograms.ts";
+import { decodeLastSamples } from "../../src/rpc/last-samples.ts";
 import { decodeHistogram, encodeHistogram } from "../../src/wire/histogram.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
 import { histogramFixtures } from "../testkit/histogram-fixtures.ts";
@@ -155,6 +154,18 @@ test("after an HA failover a histogram in a gap is refused", async () => {
   assert.deepEqual(await readMixed(fixture), meanings({ h: had }));
 });
 
+test("after an HA failover gaps in a closed and in the open chunk are refused together", async () => {
+  const fixture = await IngesterFixture.start();
+  const at = (seconds: number[], value: number | Histogram) =>
+    seconds.map((one): MixedSample => [1000 * one, value]);
+  // The change of type closes the first chunk.
+  const had = [...at([15, 30, 45, 120, 135], counts(1)), ...at([150, 165, 180, 195, 270], 1)];
+  await pushMixed(fixture, { h: had });
+  const late = at([37, 80, 157, 230], counts(1));
+  assert.deepEqual(await pushMixed(fixture, { h: late }, true), ["sample-out-of-order 2"]);
+  assert.deepEqual(await readMixed(fixture), meanings({ h: had }));
+});
+
 test("the sum of a histogram is not reported as a last float sample, but with its message", async () => {
   const fixture = await IngesterFixture.start();
   const series = {
@@ -168,19 +179,16 @@ test("the sum of a histogram is not reported as a last float sample, but with it
     ],
   } as const;
   await pushMixed(fixture, series);
-  const last = await fixture.ingester.lastSamples("t", mixedBatch(series).ids);
-  assert.deepEqual([...last.subarray(0, 4)], [NO_SAMPLE, 0n, 2000n, 0n]);
-  const found = [...lastHistograms(last, 2)!];
+  const next = encodePushFrame(mixedBatch({ h: [[3000, 1]], f: [[3000, 1]] }));
+  const last = await fixture.ingester.lastSamples("t", next);
+  assert.deepEqual([...last.subarray(0, 4)], [-(2n ** 63n), 0n, 2000n, 0n]);
+  const [h, f] = decodeLastSamples(last, 2)!;
   assert.deepEqual(
-    found.map(([index, { timeMs, message }]) => [
-      index,
-      timeMs,
-      decodeHistogram(message).histogram,
-    ]),
-    [[0, 2000n, decodeHistogram(encodeHistogram(counts(1))).histogram]],
+    [h!.time, decodeHistogram(h!.message!).histogram, f!.message],
+    [2000n, decodeHistogram(encodeHistogram(counts(1))).histogram, undefined],
   );
   for (let words = 5; words < last.length; words++)
-    assert.equal(lastHistograms(last.subarray(0, words), 2), undefined);
+    assert.equal(decodeLastSamples(last.subarray(0, words), 2), undefined);
 });
 
 test("a batch with an invalid histogram is refused as a whole", async () => {

@@ -76,8 +76,8 @@ export class SimRpc {
       },
       labelStatistics: (tenant, request) =>
         call((ingester) => ingester.labelStatistics(tenant, request), request.signal),
-      lastSamples: (tenant, ids, signal) =>
-        call((ingester) => ingester.lastSamples(tenant, ids, signal), signal),
+      lastSamples: (tenant, frame, signal) =>
+        call((ingester) => ingester.lastSamples(tenant, frame, signal), signal),
       lateSamples: (tenant, signal) =>
         call((ingester) => ingester.lateSamples(tenant, signal), signal),
       allUserStats: (signal) => call((ingester) => ingester.allUserStats(signal), signal),

@@ -47,9 +47,8 @@ export class MemoryIngester implements IngesterClient {
     return this.#run(request.signal, async () => this.statistics);
   }
 
-  /** Echoes the ids. */
-  lastSamples(_tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
-    return this.#run(signal, async () => new BigInt64Array(new Uint8Array(ids).buffer));
+  lastSamples(_tenant: string, _frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
+    return this.#run(signal, async () => new BigInt64Array(0));
   }
 
   lateSamples(_tenant: string, signal?: AbortSignal): Promise<LateSamples> {

@@ -34,14 +34,12 @@ export class OwnSamples {
   /** By series of the page, chunks with the timestamps that are here. The head is read first, so a cut in between hides nothing. */
   async of(tenant: Tenant, page: EncodedSeriesSet, span: TimeSpan): Promise<EncodedChunk[][]> {
     const ids = new Uint32Array(4 * page.seriesCount);
-    const found: EncodedChunk[][] = [];
     for (let series = 0; series < page.seriesCount; series++) {
       ids.set(seriesIdOf(page, series), 4 * series);
-      found.push([]);
     }
+    if (page.seriesCount === 0) return [];
+    const found = await tenant.head.scan.chunksOfIds(ids, span);
     const search = { page, ids, span, found };
-    if (page.seriesCount === 0) return found;
-    await searchHead(tenant, search);
     for (const { ulid, minTimeMs, maxTimeMs } of tenant.blocks.metas) {
       if (minTimeMs > span.maxTimeMs || maxTimeMs <= span.minTimeMs) continue;
       await tenant.blocks.readOne(ulid, (block) => this.#searchBlock(block, search));
@@ -85,24 +83,6 @@ export class OwnSamples {
     });
     this.#summaries.set(meta.ulid, summary);
     return summary;
-  }
-}
-
-async function searchHead({ head }: Tenant, { ids, span, found }: Search): Promise<void> {
-  const { scan } = head;
-  const refOf = scan.reader.refsOfIds(ids);
-  const refs = new Uint32Array(refOf.filter((ref) => ref >= 0));
-  const set = await scan.select(refs, span);
-  // The set has the order of the refs, less those without a chunk in the span.
-  const isWhole = set.seriesCount === refs.length;
-  let series = -1;
-  for (let i = 0; i < set.seriesCount; i++) {
-    const id = isWhole ? undefined : seriesIdOf(set, i);
-    for (series++; series < refOf.length; series++) {
-      const isIt = id === undefined || (ids[4 * series] === id[0] && ids[4 * series + 1] === id[1]);
-      if (isIt && (refOf[series] as number) >= 0) break;
-    }
-    chunksOf(set, i, span, found[series]);
   }
 }
 

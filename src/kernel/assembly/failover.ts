@@ -3,6 +3,7 @@
  * moments, so their samples interleaved look like counter resets. Each series is judged by its own samples, because the old
  * replica may have sent some series further than others.
  */
+import { bufferAddress, bufferLength, newBuffer, putBytes, putF64, putU32, resetBuffer } from "./buffer";
 import { CHUNK_FLAGS, CLOSED_BYTES, MAX_TIME, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
 import { lastRecord, sampleCount } from "./histogram-chunk-state";
 import * as H from "./histogram-record";
@@ -17,9 +18,35 @@ const SKEW_MAX_MS: i64 = 10_000;
 const SKEW_DEFAULT_MS: i64 = 1000;
 /** Samples that are further apart have a gap between them, whatever the series' interval seems to be. */
 const SPACING_MAX_MS: i64 = 150_000;
-/** An ordinary lag. It often reaches into a closed chunk, whose samples are on disk and cannot be looked at here. */
-const LAG_MS: i64 = 300_000;
-const FULL_CHUNK_SAMPLES: i64 = 120;
+
+export const IN_GAP: u32 = 0;
+export const COVERED: u32 = 1;
+/** Within a closed chunk. Its samples are on disk, so the host looks (src/ingester/failover-reads.ts). */
+const UNCHECKED: u32 = 2;
+
+/** SeriesId · f64 time · u32 series index · u32 1 for a histogram */
+let unchecked: usize = 0;
+
+export function resetUnchecked(): void {
+  if (unchecked != 0) resetBuffer(unchecked, 1 << 12);
+}
+
+export function uncheckedAddress(): usize {
+  return bufferAddress(unchecked);
+}
+
+export function uncheckedLength(): usize {
+  return unchecked == 0 ? 0 : bufferLength(unchecked);
+}
+
+function listUnchecked(record: usize, seriesIndex: u32, time: i64, histograms: u32): u32 {
+  if (unchecked == 0) unchecked = newBuffer();
+  putBytes(unchecked, record, 16);
+  putF64(unchecked, <f64>time);
+  putU32(unchecked, seriesIndex);
+  putU32(unchecked, histograms);
+  return UNCHECKED;
+}
 
 /** Whether the sample cannot continue the series: it is not after the last one, or just after it with a lower value or count. */
 export function isBehind(record: usize, time: i64, value: u64, histogram: usize): bool {
@@ -34,9 +61,9 @@ export function isBehind(record: usize, time: i64, value: u64, histogram: usize)
 }
 
 /** Of a sample that is behind: whether the series has samples around its time. If not, dropping it would lose data. */
-export function isCovered(record: usize, time: i64): bool {
+export function coverage(record: usize, seriesIndex: u32, time: i64, histograms: u32): u32 {
   const last = load<i64>(record, S.LAST_TIME);
-  if (time >= last || hasLateSample(record, time)) return true;
+  if (time >= last || hasLateSample(record, time)) return COVERED;
   const interval = intervalMs(record);
   let before = i64.MIN_VALUE;
   let after = last;
@@ -44,7 +71,7 @@ export function isCovered(record: usize, time: i64): bool {
   if (time > after) {
     if (endsInHistogram(record)) findOpenHistogram(record, time);
     else findInOpenChunk(record, time, 0);
-    return isBetween(load<i64>(NEIGHBOURS), time, load<i64>(NEIGHBOURS, 8), interval);
+    return isBetween(load<i64>(NEIGHBOURS), time, load<i64>(NEIGHBOURS, 8), interval) ? COVERED : IN_GAP;
   }
   for (let i: u32 = 0; i < load<u32>(record, S.CLOSED_COUNT); i++) {
     const closed = <usize>load<u32>(record, S.CLOSED) + <usize>i * CLOSED_BYTES;
@@ -53,9 +80,9 @@ export function isCovered(record: usize, time: i64): bool {
     const to = load<i64>(closed, MAX_TIME);
     if (to < time) before = max<i64>(before, to);
     else if (from >= time) after = min<i64>(after, from);
-    else return last - time <= LAG_MS || abs<i64>(to - from - (FULL_CHUNK_SAMPLES - 1) * interval) < interval;
+    else return listUnchecked(record, seriesIndex, time, histograms);
   }
-  return isBetween(before, time, after, interval);
+  return isBetween(before, time, after, interval) ? COVERED : IN_GAP;
 }
 
 /** `before` and `after` are consecutive samples; the first may be i64.MIN. */

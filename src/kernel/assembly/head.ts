@@ -27,7 +27,7 @@
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./buffer";
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength, markFiles, minClosedTime } from "./closed-chunks";
-import { isBehind, isCovered } from "./failover";
+import { COVERED, coverage, IN_GAP, isBehind, resetUnchecked } from "./failover";
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./head-histograms";
 import { createFromLabels, labelsAreWhole } from "./head-series";
 import { fingerprint, STALE_SUM, SUM } from "./histogram-record";
@@ -139,6 +139,7 @@ export function resetOutput(): void {
   resetBuffer(entries, 1 << 18);
   resetBuffer(unknown, 1 << 16);
   resetRefusalList();
+  resetUnchecked();
 }
 
 /**
@@ -307,8 +308,9 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool
 
 /** A gap is not filled after a failover: other ingesters may have the old replica's samples there. */
 function leaveOut(record: usize, seriesIndex: u32, time: i64, histograms: u32): bool {
-  if (isCovered(record, time)) count(4, 1);
-  else refuse(REASON_OUT_OF_ORDER, seriesIndex, time, 1, histograms);
+  const found = coverage(record, seriesIndex, time, histograms);
+  if (found == COVERED) count(4, 1);
+  else if (found == IN_GAP) refuse(REASON_OUT_OF_ORDER, seriesIndex, time, 1, histograms);
   return false;
 }
 

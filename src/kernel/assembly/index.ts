@@ -98,6 +98,7 @@ export { powersOfTen } from "./number-text";
 export { activeHistogramBuckets, countActiveHistograms } from "./open-histograms";
 export { headsArea, pointsArea, writePoints } from "./points-json";
 export { appendFrame, appendFrameGuardsIntact } from "./push-frame-decode";
+export { uncheckedAddress, uncheckedLength } from "./failover";
 export { refusalListAddress, refusalListLength } from "./refusal-list";
 export {
   encodeAllRows,

@@ -33,6 +33,8 @@ export interface HeadExports {
   unknownLength(): number;
   refusalListAddress(): number;
   refusalListLength(): number;
+  uncheckedAddress(): number;
+  uncheckedLength(): number;
   framesAddress(): number;
   framesLength(): number;
   resetFrames(): void;

@@ -13,6 +13,7 @@ import {
 import { HeadReader, type ReaderExports } from "./head-reader.ts";
 import { instantiateKernel } from "./module.ts";
 import { listedRefusals } from "./refusal-list.ts";
+import { type UncheckedSample, uncheckedSamples } from "./unchecked-samples.ts";
 
 /** The shape of rpc/ingester.ts' SeriesBatch. */
 export interface HeadBatch {
@@ -83,6 +84,8 @@ export interface AppendReport {
   /** Of the accepted samples before `oldBeforeMs`; undefined if there were none. */
   readonly old: SampleTimes | undefined;
   readonly refused: readonly Refusal[];
+  /** Counted neither as duplicates nor as refused. */
+  readonly unchecked: readonly UncheckedSample[] | undefined;
   readonly unknownSeries: Uint32Array;
   /** WAL payloads; empty if there is nothing to log. Entries go to the log before rows. */
   readonly entries: Uint8Array;
@@ -186,7 +189,7 @@ export class HeadKernel {
     return { series, buckets: this.#kernel.activeHistogramBuckets() };
   }
 
-  /** What follows the reader's `lastSamples` in an answer, as a view: see src/rpc/last-histograms.ts. */
+  /** What follows the reader's `lastSamples` in an answer, as a view: see src/rpc/last-samples.ts. */
   lastHistograms(ids: Uint8Array): Uint8Array {
     this.#kernel.resetBuffer(this.#log, KEEP_BYTES);
     for (let from = 0; 16 * from < ids.length; from += IDS_AT_ONCE) {
@@ -295,6 +298,7 @@ export class HeadKernel {
       isFull: view.getUint32(at + 120, true) !== 0,
       old: oldTimes(view, at + 104),
       refused: listedRefusals(kernel, view, REFUSALS) ?? this.#refusals(view, at + 24),
+      unchecked: uncheckedSamples(kernel, this.#memory),
       unknownSeries:
         unknown === 0 ? EMPTY : this.#memory.words(kernel.unknownAddress(), unknown / 4).slice(),
       entries: this.#entries(),

@@ -13,7 +13,6 @@ import type { CallMetrics } from "../metrics.ts";
 import { JSON_MAX_BYTES } from "./answer-json.ts";
 import { bodyOf, seriesInSteps } from "./answers.ts";
 import {
-  decodeLastSamples,
   decodeLateSamples,
   decodeList,
   decodePushAnswer,
@@ -23,6 +22,7 @@ import {
   encodeSelectRequest,
   encodeSeriesRequest,
   encodeStatisticsRequest,
+  lastSamplesOf,
 } from "./messages.ts";
 import { type CallObserver, observedCall } from "./observed-call.ts";
 import type { RpcClientOptions } from "./options.ts";
@@ -105,12 +105,12 @@ export class HttpIngesterClient implements IngesterClient {
     );
   }
 
-  lastSamples(tenant: string, ids: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
-    const call = this.#read("lastSamples", tenant, ids, { signal });
+  lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array> {
+    const call = this.#read("lastSamples", tenant, frame, { signal });
     return this.#run(
       "lastSamples",
       () => this.#reads.call(call),
-      (response) => decodeLastSamples(bodyOf(response), ids),
+      (response) => lastSamplesOf(bodyOf(response), frame),
     );
   }
 

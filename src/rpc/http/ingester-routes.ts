@@ -5,7 +5,6 @@ import {
   decodeLabelsRequest,
   decodeLabelValuesRequest,
   decodeSelectRequest,
-  decodeSeriesIds,
   decodeSeriesRequest,
   decodeStatisticsRequest,
   encodePushAnswer,
@@ -50,7 +49,7 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
       ),
     ),
     forTenant("lastSamples", async ({ tenant, body, signal }) => {
-      const last = await ingester.lastSamples(tenant, decodeSeriesIds(body), signal);
+      const last = await ingester.lastSamples(tenant, body, signal);
       const bytes = new Uint8Array(last.buffer, last.byteOffset, last.byteLength);
       return { kind: "bytes", bytes, preamble: "" };
     }),

@@ -21,8 +21,9 @@ import {
   type SeriesRequest,
 } from "../../storage/queryable.ts";
 import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
+import { readPushFrameHeader } from "../../wire/push-frame.ts";
 import type { PushAnswer } from "../ingester.ts";
-import { lastHistograms } from "../last-histograms.ts";
+import { decodeLastSamples } from "../last-samples.ts";
 import { splitListAnswer } from "./list-answer.ts";
 
 const count = z.int().nonnegative();
@@ -249,17 +250,14 @@ export function decodeLateSamples(body: Buffer): LateSamples {
   return parsed("answer", lateSamples, body);
 }
 
-export function decodeSeriesIds(body: Buffer): Uint8Array {
-  if (body.length % 16 === 0) return body;
-  throw malformed("request", `${body.length} bytes are not a list of series ids`);
-}
-
-export function decodeLastSamples(body: Buffer, ids: Uint8Array): BigInt64Array {
+export function lastSamplesOf(body: Buffer, frame: Uint8Array): BigInt64Array {
+  const header = readPushFrameHeader(frame);
+  const rowCount = "malformed" in header ? 0 : header.seriesCount;
   const words = body.length % 8 === 0 && new BigInt64Array(new Uint8Array(body).buffer);
-  if (words && lastHistograms(words, ids.length / 16)) return words;
+  if (words && decodeLastSamples(words, rowCount)) return words;
   throw malformed(
     "answer",
-    `expected ${ids.length} bytes of samples and whole histograms, got ${body.length} bytes`,
+    `expected ${16 * rowCount} bytes of samples and whole histograms, got ${body.length} bytes`,
   );
 }
 

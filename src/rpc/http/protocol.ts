@@ -17,7 +17,7 @@ export const PATHS = {
   labelValues: `${INGESTER}/label-values`,
   series: `${INGESTER}/series`,
   labelStatistics: `${INGESTER}/label-statistics`,
-  lastSamples: `${INGESTER}/last-samples`,
+  lastSamples: `${INGESTER}/last-other-samples`,
   lateSamples: `${INGESTER}/late-samples`,
   userStats: `${INGESTER}/user-stats`,
 } as const;

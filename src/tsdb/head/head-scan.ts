@@ -1,5 +1,8 @@
+import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { seriesIdOf } from "../block/block-digest.ts";
+import { chunksOf } from "../block/series-chunks.ts";
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { chunksOfRefs } from "./select-chunks.ts";
 
@@ -30,6 +33,27 @@ export class HeadScan {
       maxTimeMs,
       limits: NO_LIMITS,
     });
+  }
+
+  /** For SeriesIds of four words each: the chunks, narrowed to the span. */
+  async chunksOfIds(ids: Uint32Array, span: TimeRange): Promise<EncodedChunk[][]> {
+    const refOf = this.reader.refsOfIds(ids);
+    const found = Array.from(refOf, (): EncodedChunk[] => []);
+    const refs = new Uint32Array(refOf.filter((ref) => ref >= 0));
+    const set = await this.select(refs, span);
+    // The set has the order of the refs, less those without a chunk in the span.
+    const isWhole = set.seriesCount === refs.length;
+    let series = -1;
+    for (let i = 0; i < set.seriesCount; i++) {
+      const id = isWhole ? undefined : seriesIdOf(set, i);
+      for (series++; series < refOf.length; series++) {
+        const isIt =
+          id === undefined || (ids[4 * series] === id[0] && ids[4 * series + 1] === id[1]);
+        if (isIt && (refOf[series] as number) >= 0) break;
+      }
+      chunksOf(set, i, span, found[series]);
+    }
+    return found;
   }
 
   /** The time ranges of all chunks of `count` refs from `fromRef` on. Reads no file. */

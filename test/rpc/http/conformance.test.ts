@@ -7,10 +7,22 @@ import type { IngesterClient } from "../../../src/rpc/ingester.ts";
 import { emptySeriesSet } from "../../../src/storage/encoded-series.ts";
 import { NO_STATISTICS } from "../../../src/storage/label-statistics.ts";
 import type { LabelsRequest, SelectRequest } from "../../../src/storage/queryable.ts";
+import { encodePushFrame } from "../../../src/wire/push-frame.ts";
 import { MemoryIngester } from "../../testkit/memory-ingester.ts";
 import { decodeSeries, labelSetsOf, testSeries } from "../../testkit/memory-queryable.ts";
+import { seriesBatch } from "../../testkit/series-batch.ts";
 import { seriesSet } from "../../testkit/series-set.ts";
 import { RpcFixture } from "./rpc-fixture.ts";
+
+function frameOfRows(length: number): Uint8Array {
+  const row = { labels: { __name__: "m" }, samples: [[1, 1]] as const };
+  return encodePushFrame(
+    seriesBatch(
+      Array.from({ length }, () => row),
+      false,
+    ),
+  );
+}
 
 const SERIES = [
   testSeries({ __name__: "up", job: "a" }, 1000, 15_000, [1, 0, Number.NaN, -0]),
@@ -152,9 +164,11 @@ function conformance(name: string, open: (ingester: MemoryIngester) => Promise<O
     });
 
     test("last samples keep every bit", async () => {
-      await using opened = await open(new MemoryIngester());
       const words = BigInt64Array.of(-(2n ** 63n), 0n, 1_700_000_000_000n, 0x7ff0000000000002n);
-      assert.deepEqual(await opened.client.lastSamples("t", new Uint8Array(words.buffer)), words);
+      await using opened = await open(
+        Object.assign(new MemoryIngester(), { lastSamples: async () => words }),
+      );
+      assert.deepEqual(await opened.client.lastSamples("t", frameOfRows(2)), words);
     });
 
     test("last histograms follow the samples", async () => {
@@ -162,7 +176,7 @@ function conformance(name: string, open: (ingester: MemoryIngester) => Promise<O
       await using opened = await open(
         Object.assign(new MemoryIngester(), { lastSamples: async () => words }),
       );
-      assert.deepEqual(await opened.client.lastSamples("t", new Uint8Array(16)), words);
+      assert.deepEqual(await opened.client.lastSamples("t", frameOfRows(1)), words);
     });
 
     test("late samples", async () => {
