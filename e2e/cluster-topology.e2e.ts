@@ -234,6 +234,38 @@ test("a disk restored from a snapshot counts as lost, and a killed one does not"
   assert.match(warnings.join(), /may be missing: a left the ring or lost the disk/);
 });
 
+for (const keepsTokens of [false, true]) {
+  const how = keepsTokens ? "with its tokens file" : "as documented";
+  test(`a snapshot from the moment before a crash, restored ${how}, hides no sample`, async () => {
+    await using folder = await temporaryFolder("topology");
+    const [a, b, c] = await threePlaces();
+    await using members = new Members(folder.path, [a, b, c]);
+    const [first, second, third] = await Promise.all([
+      members.start("a", "a", a),
+      members.start("b", "b", b),
+      members.start("c", "c", c),
+    ]);
+    await members.are("a", "b", "c");
+    const nowMs = Date.now();
+    await push(first.muninn, "early", nowMs);
+    await third.stop();
+    const [wal, snapshot] = [join(first.dataDirectory, "wal"), join(folder.path, "snapshot")];
+    await cp(wal, snapshot, { recursive: true });
+    await push(first.muninn, "m", nowMs);
+    await first.kill();
+    // Only the WAL goes back, as if the tokens file had not changed since the snapshot.
+    await rm(wal, { recursive: true });
+    await cp(snapshot, wal, { recursive: true });
+    if (!keepsTokens) await rm(join(first.dataDirectory, "tokens"));
+    await Promise.all([first.start(), third.start()]);
+    await members.count("m", nowMs);
+    if (keepsTokens) return;
+    await second.stop();
+    const { warnings } = await count(third.muninn, "m", nowMs);
+    assert.match(warnings.join(), /may be missing: a left the ring or lost the disk/);
+  });
+}
+
 test("a new member waits while two of three are dead, says so, and joins when they are forgotten", async () => {
   await using folder = await temporaryFolder("topology");
   const [a, b, c] = await threePlaces();

@@ -32,6 +32,8 @@ export const AWAITED_FACT = "awaited_ingesters";
 export const UNHEARD_FACT = "unheard_seeds";
 /** The `progressMs` that an ingester's token file has reached. It changes as often as the heartbeat. */
 export const PROGRESS_FACT = "disk_ms";
+/** When an ingester came back from a crash. Its disk may lack the last writes, until repair has compared it with its peers. */
+export const UNVERIFIED_FACT = "unverified_ms";
 
 const NAMES_MAX = 3;
 const NAME_LENGTH_MAX = 80;

@@ -12,6 +12,7 @@ import {
   QUORUMS_FACT,
   TENANTS_FACT,
   UNHEARD_FACT,
+  UNVERIFIED_FACT,
   withFacts,
 } from "./facts.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "./instance.ts";
@@ -92,6 +93,7 @@ export function firstEntry(
     [GONE_FACT]: loss.goneBeforeMs?.toString(),
     [DISPLACED_FACT]: hasLostDisk ? swapped : member?.versions[DISPLACED_FACT],
     [PROGRESS_FACT]: kept?.progressMs?.toString(),
+    [UNVERIFIED_FACT]: unverifiedFact(predecessor ?? known, arrival, stamp),
   };
   return {
     id: self.id,
@@ -130,6 +132,17 @@ function joiningFacts(
     [ADMISSION_FACT]: member?.hasData === true ? member.versions[ADMISSION_FACT] : asStranger,
     [UNHEARD_FACT]: startMs === 0 ? undefined : unheardFact(startMs, seeds),
   };
+}
+
+/** After a crash, the ring cannot tell the disk from a snapshot of its last seconds, or from what a power cut has left of it. */
+function unverifiedFact(
+  before: Instance | undefined,
+  { kept, seeds }: Arrival,
+  nowMs: number,
+): string | undefined {
+  if (seeds === undefined || kept === undefined || before?.hasData !== true) return undefined;
+  const isStopped = before.state === "LEAVING" && !before.serving;
+  return isStopped ? before.versions[UNVERIFIED_FACT] : String(nowMs);
 }
 
 /** The token file goes with the disk: without it, or with an older one or that of another life, samples of the entry are not here. */

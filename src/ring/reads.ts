@@ -10,11 +10,15 @@
  * for. If then others are missing too, the answer says that it may be incomplete. What was flushed to
  * the bucket before the unit left is no reason for that.
  *
+ * **Crashes.** An ingester that is back from a crash may lack its last writes, so all are waited for until repair has run. Mostly it
+ * lacks nothing, so this is no reason for a warning.
+ *
  * **Thin writes.** Samples from before the replication factor or the number of zones was raised have fewer copies than the present
  * quorum gives (write-quorums.ts). While an ingester has some, all are asked, and the answer waits until those that are not
  * heard cannot have been a whole quorum of that time; if they can, it says so.
  */
 import { maxOf } from "../base/arrays.ts";
+import { UNVERIFIED_FACT } from "./facts.ts";
 import type { Instance } from "./instance.ts";
 import {
   answersReads,
@@ -40,7 +44,9 @@ export interface ReadPlan {
   readonly mayFail: number;
   /** Too many are missing: what to tell the client. `mayFail` is 0 then. */
   readonly fault: string | undefined;
-  /** Of these instances acknowledged samples may be gone. If there are any, all that are asked are waited for. */
+  /** A sample may be on fewer instances than a quorum, so all that are asked are waited for. */
+  readonly needsAll: boolean;
+  /** Of these instances acknowledged samples may be gone. */
   readonly lost: readonly Loss[];
   /** Those of `lost` that did not flush to the bucket first. */
   readonly gone: readonly Loss[];
@@ -68,6 +74,9 @@ export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): Rea
     byZone: view.spansZones,
     mayFail: fault === undefined ? left : 0,
     fault,
+    needsAll:
+      lost.length > 0 ||
+      ask.some(({ instance }) => Number(instance.versions[UNVERIFIED_FACT]) > sinceMs),
     lost,
     gone: lost.filter(({ lostDataAtMs, goneBeforeMs = lostDataAtMs }) => goneBeforeMs > sinceMs),
     thin: thinWrites(view, Math.max(sinceMs, minTimeMs)),
@@ -162,7 +171,7 @@ export class ReadQuorum {
   get verdict(): "pending" | "enough" | "failed" {
     if (this.#isHopeless || this.#failed.size > this.#mayFail) return "failed";
     // Those that failed are among the unanswered.
-    const mayLack = this.#plan.lost.length > 0 ? this.#failed.size : this.#mayFail;
+    const mayLack = this.#plan.needsAll ? this.#failed.size : this.#mayFail;
     if (this.#unanswered > mayLack) return "pending";
     return this.#awaited.size > 0 && this.#exposed.length > 0 ? "pending" : "enough";
   }

@@ -3,7 +3,7 @@
  * send a digest of their ring with each answer, and a querier with another one fetches their state before it trusts its plan.
  */
 import type { Clock } from "../base/clock.ts";
-import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT } from "./facts.ts";
+import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT, UNVERIFIED_FACT } from "./facts.ts";
 import { hashText } from "./hash-text.ts";
 import type { RingView } from "./ring-view.ts";
 import { parseQuorums, quorumText } from "./write-quorums.ts";
@@ -20,6 +20,7 @@ export function ringDigest(view: RingView): string {
     .filter(({ instance }) => instance.hasData)
     .map(({ instance: { id, zone, registeredAtMs, readOnly, versions } }) => [
       [id, zone, registeredAtMs, readOnly, versions[TENANTS_FACT], versions[LOCAL_BLOCKS_FACT]],
+      versions[UNVERIFIED_FACT],
       parseQuorums(versions[QUORUMS_FACT] ?? "")
         .filter(({ untilMs }) => untilMs > 0)
         .map(quorumText),

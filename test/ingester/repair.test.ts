@@ -4,6 +4,8 @@ import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { RepairStateFile } from "../../src/ingester/repair/repair-state.ts";
+import { UNVERIFIED_FACT } from "../../src/ring/facts.ts";
+import { planReads } from "../../src/ring/reads.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -38,6 +40,18 @@ test("an ingester that was down copies exactly what it missed, with no out-of-or
   await cluster.untilSafe();
   await assertSame(cluster, "a", "b");
   assert.equal(await cluster.counted("a", "blocks"), 0, "nothing is copied twice");
+});
+
+test("after a crash, queries wait for all ingesters until it has caught up", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.crash("a");
+  await cluster.push("b", "t", samples("m", 1, [NOW]));
+  await cluster.start("a");
+  const { versions } = cluster.member("a").instance!;
+  cluster.change("a", { versions: { ...versions, [UNVERIFIED_FACT]: String(NOW) } });
+  assert.equal(planReads(cluster.ring.view).needsAll, true);
+  await cluster.until(() => !planReads(cluster.ring.view).needsAll);
+  await assertSame(cluster, "a", "b");
 });
 
 test("missed histograms are copied from a block and from a head, and only once", async () => {

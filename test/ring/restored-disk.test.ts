@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
+import { UNVERIFIED_FACT } from "../../src/ring/facts.ts";
+import { planReads } from "../../src/ring/reads.ts";
+import { ringDigest } from "../../src/ring/ring-digest.ts";
 import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
 import { during } from "../app/app-fixture.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -102,6 +105,26 @@ test("stops, kills and power cuts at any moment are no loss", async () => {
     assert.deepEqual(scene.gone, [], `round ${round}`);
   }
 });
+
+for (const id of ["a", "renamed"]) {
+  test(`after a kill, queries wait for all until the disk of "${id}" is verified`, async () => {
+    const scene = await Scene.start();
+    const view = () => scene.witness.watch.view;
+    await scene.push(5);
+    const digest = ringDigest(view());
+    await scene.restart(id, scene.node.disk.copy());
+    assert.equal(planReads(view()).needsAll, true);
+    assert.equal(planReads(view(), scene.clock.nowMs()).needsAll, false, "past the look-back");
+    assert.notEqual(ringDigest(view()), digest, "an outdated querier must notice");
+    await scene.stop();
+    await scene.restart(id, scene.node.disk.copy());
+    assert.equal(planReads(view()).needsAll, true, "a clean restart verifies nothing");
+    scene.node.member.setFacts({ [UNVERIFIED_FACT]: undefined });
+    await scene.stop();
+    await scene.restart(id, scene.node.disk.copy());
+    assert.equal(planReads(view()).needsAll, false);
+  });
+}
 
 test("progress that could not be written to the disk is not published", async (t) => {
   const scene = await Scene.start();

@@ -2,6 +2,7 @@
 import { every, type Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { hasCapability } from "../../ring/capabilities.ts";
+import { UNVERIFIED_FACT } from "../../ring/facts.ts";
 import {
   allLosses,
   formatRepairFacts,
@@ -270,6 +271,7 @@ export class ReplicaRepair {
     const requests = this.#store.mayHaveLeftOut ? [] : this.#requests;
     const copied = state.phase === "done" ? [...losses, ...requests] : [];
     const facts = formatRepairFacts({ state, copied, closed });
+    if (state.phase === "done") facts[UNVERIFIED_FACT] = undefined;
     const told = member.instance?.versions ?? {};
     if (Object.entries(facts).some(([key, value]) => told[key] !== value)) member.setFacts(facts);
     metrics.peersBehind.set(state.phase === "off" ? 0 : this.#behind.length);

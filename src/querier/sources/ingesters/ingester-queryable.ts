@@ -231,10 +231,11 @@ function boundsOf({ signal, minTimeMs }: Pick<SelectRequest, "signal" | "minTime
 }
 
 /** A plan's assumptions about where samples are. */
-function premisesOf({ ask, missing, lost, thin }: ReadPlan): Set<string> {
+function premisesOf({ ask, missing, lost, thin, needsAll }: ReadPlan): Set<string> {
   return new Set([
     ...[...ask, ...missing].map(({ instance }) => `${instance.id} ${instance.registeredAtMs}`),
     ...lost.map(({ id, lostDataAtMs }) => `lost ${id} ${lostDataAtMs}`),
     ...thin.map(({ id, copies, zones }) => `thin ${id} ${copies} ${zones}`),
+    ...(needsAll ? ["all"] : []),
   ]);
 }

@@ -77,7 +77,7 @@ export class QuorumRead<Result> {
     const mayFail = Math.max(0, Math.min(plan.mayFail, units.length - 1));
     this.#quorum = new ReadQuorum({ ...plan, mayFail });
     this.#unsent = [...units];
-    const needsAll = plan.lost.length > 0 || plan.thin.length > 0 || !options.minimizeRequests;
+    const needsAll = plan.needsAll || plan.thin.length > 0 || !options.minimizeRequests;
     this.#unitsWanted = needsAll ? units.length : units.length - mayFail;
   }
 
