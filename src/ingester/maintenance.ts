@@ -133,7 +133,7 @@ export class Maintenance {
       await this.#try("removing old blocks", undefined, () => this.#removeOldBlocks(tenant));
       await this.#try("closing idle chunks", undefined, () => this.#closeIdleChunks(tenant));
       await this.#try("closing an idle tenant", undefined, () => this.#closeIfIdle(tenant));
-      if (this.#tenants.get(tenant.name) === tenant) this.#countActive(tenant);
+      await this.#countActive(tenant);
     }
     await this.#try("writing a checkpoint", metrics.checkpointCreationsFailed, async () => {
       const { closed, deleted } = this.#removed;
@@ -245,12 +245,15 @@ export class Maintenance {
     }
   }
 
-  #countActive(tenant: Tenant): void {
-    const sinceMs = this.#deps.clock.nowMs() - this.#options.activeSeriesIdleTimeoutMs;
-    this.#deps.metrics.activeSeries.set({ user: tenant.name }, tenant.head.countActive(sinceMs));
-    const { series, buckets } = tenant.head.countActiveHistograms(sinceMs);
-    this.#deps.metrics.activeHistogramSeries.set({ user: tenant.name }, series);
-    this.#deps.metrics.activeHistogramBuckets.set({ user: tenant.name }, buckets);
+  async #countActive(tenant: Tenant): Promise<void> {
+    const [{ clock, metrics }, user] = [this.#deps, tenant.name];
+    const work = tenant.head.census(clock.nowMs() - this.#options.activeSeriesIdleTimeoutMs);
+    let step = work.next();
+    for (; step.done !== true; step = work.next()) await this.#pause();
+    if (this.#tenants.get(user) !== tenant) return;
+    metrics.activeSeries.set({ user }, step.value.activeSeries);
+    metrics.activeHistogramSeries.set({ user }, step.value.activeHistograms);
+    metrics.activeHistogramBuckets.set({ user }, step.value.activeBuckets);
   }
 
   /** Lets requests that wait go first. */

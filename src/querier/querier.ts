@@ -11,7 +11,7 @@ import { maxOf } from "../base/arrays.ts";
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Turns } from "../base/turns.ts";
-import type { Share } from "../base/work.ts";
+import { perform, type Share } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
 import type { QueryAnswer as WorkerResult } from "../promql/engine/worker.ts";
@@ -195,7 +195,7 @@ export class Querier implements QueryService {
       const bounded = { ...selector, minTimeMs, limits: selectLimits(limits), signal, share };
       const { shard } = request;
       const set = await queryable.select(tenant, { ...bounded, shard, partial, observe });
-      countFetched([set], stats);
+      await perform(countFetched([set], stats), share);
       checkFetched(stats, limits);
       return set;
     });

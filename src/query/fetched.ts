@@ -1,5 +1,7 @@
 /** Counts fetched series and chunks, and enforces their limits. */
+import type { Work } from "../base/work.ts";
 import type { Limits } from "../model/limits.ts";
+import { chunkBytesOf } from "../storage/chunk-bytes.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { SelectLimits } from "../storage/queryable.ts";
 import { checkSelectLimits } from "../storage/select-limits.ts";
@@ -25,13 +27,12 @@ export function checkFetched(
   checkSelectLimits({ series, chunks, bytes }, selectLimits(limits));
 }
 
-/** Call before the sets are transferred to a worker. Does not touch the chunk data. */
-export function countFetched(sets: readonly EncodedSeriesSet[], stats: QueryStats): void {
-  for (const { seriesCount, chunkByteLengths } of sets) {
-    stats.fetchedSeries += seriesCount;
-    stats.fetchedChunks += chunkByteLengths.length;
-    let sizeBytes = 0;
-    for (let i = 0; i < chunkByteLengths.length; i++) sizeBytes += chunkByteLengths[i] as number;
+/** Call before the sets are transferred to a worker. */
+export function* countFetched(sets: readonly EncodedSeriesSet[], stats: QueryStats): Work<void> {
+  for (const set of sets) {
+    const sizeBytes = yield* chunkBytesOf(set);
+    stats.fetchedSeries += set.seriesCount;
+    stats.fetchedChunks += set.chunkByteLengths.length;
     stats.fetchedChunkBytes += sizeBytes;
   }
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { finish } from "../../src/base/work.ts";
 import {
   assertSameSamples,
   batchOf,
@@ -180,7 +181,7 @@ describe("truncating a head kernel", () => {
     }));
     head.append(batchOf(rows, true));
     assert.deepEqual(
-      [0, 11, 30, 31].map((since) => head.kernel.reader.countActive(since)),
+      [0, 11, 30, 31].map((since) => finish(head.kernel.reader.census(since)).activeSeries),
       [3, 2, 1, 0],
     );
   });
@@ -197,7 +198,7 @@ describe("truncating a head kernel", () => {
       head.append(batchOf(rows, true, labels));
       head.truncate(round * 10, 1000);
     }
-    assert.equal(head.kernel.reader.countActive(0), 1500);
+    assert.equal(finish(head.kernel.reader.census(0)).activeSeries, 1500);
     assert.equal(head.readAll().size, 1500);
     const state = [...head.exportState(10_000)];
     const copy = new LoggedHead(1n, head.frames).mustReplay(state);

@@ -95,7 +95,7 @@ export {
 export { alloc, allocArea, memoryUsed, releaseArea, setSoftLimit } from "./memory";
 export { limitSeriesPerMetric } from "./metric-limit";
 export { powersOfTen } from "./number-text";
-export { activeHistogramBuckets, countActiveHistograms } from "./open-histograms";
+export { census } from "./census";
 export { headsArea, pointsArea, writePoints } from "./points-json";
 export { appendFrame, appendFrameGuardsIntact } from "./push-frame-decode";
 export { uncheckedAddress, uncheckedLength } from "./failover";
@@ -120,7 +120,7 @@ export {
 } from "./remote-write";
 export { setIntakeStep } from "./intake-steps";
 export { listTokens } from "./ring-token";
-export { countActive, countChunks, listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
+export { listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
 export { addRow, newSumsArea } from "./row-sums";
 export { decodeSeries } from "./series-decode";
 export { findLastSamples, findRefs, listIds, putLastHistograms } from "./series-ids";

@@ -92,25 +92,3 @@ export function restoreOpenHistograms(record: usize, bytes: usize, length: u32):
   if (!isWhole) releaseOpen(record);
   return isWhole;
 }
-
-/** What `countActiveHistograms` found besides: the buckets of those series' last samples. */
-let activeBuckets: f64 = 0;
-
-export function activeHistogramBuckets(): f64 {
-  return activeBuckets;
-}
-
-/** Series whose last in-order sample is a histogram not older than `since`. */
-export function countActiveHistograms(since: i64): u32 {
-  let active: u32 = 0;
-  activeBuckets = 0;
-  const end = S.seriesEnd();
-  for (let ref = S.nextLive(0, end); ref < end; ref = S.nextLive(ref + 1, end)) {
-    const record = S.recordOf(ref);
-    if (!endsInHistogram(record) || load<i64>(record, S.LAST_TIME) < since) continue;
-    active++;
-    const state = openHistograms(record);
-    if (state != 0) activeBuckets += <f64>H.totalBuckets(C.lastRecord(state));
-  }
-  return active;
-}

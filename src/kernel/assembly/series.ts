@@ -325,17 +325,7 @@ function removeSlot(table: usize, mask: u32, h1: u64, ref: u32): void {
   store<u64>(table + (<usize>hole << 3), 0);
 }
 
-/** Series whose last in-order sample is not older than `since`. */
-export function countActive(since: i64): u32 {
-  let active: u32 = 0;
-  const end = seriesEnd();
-  for (let ref = nextLive(0, end); ref < end; ref = nextLive(ref + 1, end)) {
-    if (load<i64>(recordOf(ref), LAST_TIME) >= since) active++;
-  }
-  return active;
-}
-
-/** Refs in [fromRef, toRef) of the series that `countActive` counts, ascending, u32. */
+/** Refs in [fromRef, toRef) of the series whose last in-order sample is not older than `since`, ascending, u32. */
 export function listActive(since: i64, fromRef: u32, toRef: u32, out: usize): u32 {
   let active: u32 = 0;
   const end = min<u32>(toRef, seriesEnd());
@@ -345,15 +335,4 @@ export function listActive(since: i64, fromRef: u32, toRef: u32, out: usize): u3
     active++;
   }
   return active;
-}
-
-/** Chunks in files and in memory; samples that came late are in none. */
-export function countChunks(): u32 {
-  let chunks: u32 = 0;
-  const end = seriesEnd();
-  for (let ref = nextLive(0, end); ref < end; ref = nextLive(ref + 1, end)) {
-    const record = recordOf(ref);
-    chunks += load<u32>(record, CLOSED_COUNT) + (load<u32>(record, OPEN_CHUNK) != 0 ? 1 : 0);
-  }
-  return chunks;
 }

@@ -37,12 +37,38 @@ export function* joinPieces(
 ): Work<CollectedSeries> {
   const [only] = pieces;
   if (only !== undefined && pieces.length === 1) return only.series;
-  const joiner = new Joiner(pieces, keyEnd);
+  const joiner = new Joiner(yield* allocate(pieces), keyEnd);
   for (const piece of pieces) {
     joiner.add(piece);
     yield;
   }
   return joiner.result;
+}
+
+/** Clearing a large column takes a while, so each is a step. */
+function* allocate(pieces: readonly CollectedPiece[]): Work<CollectedSeries> {
+  function* column<Array>(Type: new (length: number) => Array, name: Column): Work<Array> {
+    yield;
+    const total = pieces.reduce((sum, { series }) => sum + series[name].length, 0);
+    const isOffsets = name === "labelOffsets" || name === "chunkOffsets";
+    return new Type(isOffsets ? seriesCount + 1 : total);
+  }
+  const seriesCount = pieces.reduce((sum, { series }) => sum + series.seriesCount, 0);
+  return {
+    seriesCount,
+    symbolBytes: yield* column(Uint8Array, "symbolBytes"),
+    symbolOffsets: yield* column(Uint32Array, "symbolOffsets"),
+    labelOffsets: yield* column(Uint32Array, "labelOffsets"),
+    labels: yield* column(Uint32Array, "labels"),
+    chunkOffsets: yield* column(Uint32Array, "chunkOffsets"),
+    chunkMinTimesMs: yield* column(Float64Array, "chunkMinTimesMs"),
+    chunkMaxTimesMs: yield* column(Float64Array, "chunkMaxTimesMs"),
+    chunkEncodings: yield* column(Uint8Array, "chunkEncodings"),
+    chunkFiles: yield* column(Uint32Array, "chunkFiles"),
+    chunkByteOffsets: yield* column(Uint32Array, "chunkByteOffsets"),
+    chunkByteLengths: yield* column(Uint32Array, "chunkByteLengths"),
+    data: yield* column(Uint8Array, "data"),
+  };
 }
 
 class Joiner {
@@ -55,27 +81,9 @@ class Joiner {
   #chunks = 0;
   #dataBytes = 0;
 
-  constructor(pieces: readonly CollectedPiece[], keyEnd: number) {
-    const total = (column: Column): number =>
-      pieces.reduce((sum, { series }) => sum + series[column].length, 0);
-    const seriesCount = total("labelOffsets") - pieces.length;
-    const chunkCount = total("chunkFiles");
+  constructor(all: CollectedSeries, keyEnd: number) {
+    this.#all = all;
     this.#symbolOfKey = new Uint32Array(keyEnd);
-    this.#all = {
-      seriesCount,
-      symbolBytes: new Uint8Array(total("symbolBytes")),
-      symbolOffsets: new Uint32Array(total("symbolOffsets")),
-      labelOffsets: new Uint32Array(seriesCount + 1),
-      labels: new Uint32Array(total("labels")),
-      chunkOffsets: new Uint32Array(seriesCount + 1),
-      chunkMinTimesMs: new Float64Array(chunkCount),
-      chunkMaxTimesMs: new Float64Array(chunkCount),
-      chunkEncodings: new Uint8Array(chunkCount),
-      chunkFiles: new Uint32Array(chunkCount),
-      chunkByteOffsets: new Uint32Array(chunkCount),
-      chunkByteLengths: new Uint32Array(chunkCount),
-      data: new Uint8Array(total("data")),
-    };
   }
 
   get result(): CollectedSeries {

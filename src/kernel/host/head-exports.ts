@@ -54,8 +54,6 @@ export interface HeadExports {
   finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
   closeIdleSlice(before: bigint, fromRef: number, toRef: number): number;
   closingSliceEnd(fromRef: number, toRef: number): number;
-  countActiveHistograms(since: bigint): number;
-  activeHistogramBuckets(): number;
   putLastHistograms(ids: number, count: number, firstIndex: number, out: number): void;
   exportPairs(log: number, from: number, bytesMax: number, dense: number): number;
   exportSeries(log: number, from: number, bytesMax: number): number;

@@ -183,12 +183,6 @@ export class HeadKernel {
     return time === INT64_MAX ? undefined : Number(time);
   }
 
-  /** Series whose last sample is a histogram since that time, and the buckets of their open chunks. */
-  countActiveHistograms(sinceMs: number): { series: number; buckets: number } {
-    const series = this.#kernel.countActiveHistograms(toInt64(sinceMs));
-    return { series, buckets: this.#kernel.activeHistogramBuckets() };
-  }
-
   /** What follows the reader's `lastSamples` in an answer, as a view: see src/rpc/last-samples.ts. */
   lastHistograms(ids: Uint8Array): Uint8Array {
     this.#kernel.resetBuffer(this.#log, KEEP_BYTES);

@@ -23,6 +23,14 @@ export interface CollectRequest extends TimeRange {
   readonly chunkBytesMax: number;
 }
 
+export interface Census {
+  readonly activeSeries: number;
+  /** Active series whose last sample is a histogram, and the buckets of those samples. */
+  readonly activeHistograms: number;
+  readonly activeBuckets: number;
+  readonly chunks: number;
+}
+
 export type CollectFailure = "too-many-series" | "too-many-chunks" | "too-many-bytes";
 
 const FAILURES: readonly CollectFailure[] = [
@@ -42,10 +50,9 @@ const SLICE_IDS = 32_768;
 const RESULT_BYTES_MAX = 2 ** 31;
 
 export interface ReaderExports {
-  countActive(since: bigint): number;
+  census(since: bigint, fromRef: number, toRef: number, out: number): void;
   listActive(since: bigint, fromRef: number, toRef: number, out: number): number;
   listTokens(name: number, nameLength: number, fromRef: number, toRef: number, out: number): number;
-  countChunks(): number;
   listIds(fromRef: number, toRef: number, out: number): number;
   findRefs(ids: number, count: number): void;
   findLastSamples(ids: number, count: number): void;
@@ -99,8 +106,19 @@ export class HeadReader {
     this.#memory = memory;
   }
 
-  countActive(sinceMs: number): number {
-    return this.#kernel.countActive(BigInt(Math.trunc(sinceMs)));
+  /** A series is active if its last sample is not before `sinceMs`. */
+  *census(sinceMs: number): Work<Census> {
+    const total = { activeSeries: 0, activeHistograms: 0, activeBuckets: 0, chunks: 0 };
+    yield* inSteps(this.refEnd, SLICE_IDS, (from, to) => {
+      const at = this.#memory.input(32);
+      this.#kernel.census(toInt64(sinceMs), from, to, at);
+      const { view } = this.#memory;
+      total.activeSeries += view.getFloat64(at, true);
+      total.activeHistograms += view.getFloat64(at + 8, true);
+      total.activeBuckets += view.getFloat64(at + 16, true);
+      total.chunks += view.getFloat64(at + 24, true);
+    });
+    return total;
   }
 
   /** Above every ref, and every name id. */
@@ -160,11 +178,6 @@ export class HeadReader {
       samples.set(this.#memory.slice(at, slice.length), from);
     }
     return new BigInt64Array(samples.buffer);
-  }
-
-  /** Goes through all series. */
-  countChunks(): number {
-    return this.#kernel.countChunks();
   }
 
   /** A name stays when its last series has gone. */

@@ -1,7 +1,7 @@
 /** Serves remote read with the queue, limits, timeout and threads of queries. */
 
 import { OpError } from "../../base/errors.ts";
-import type { Share } from "../../base/work.ts";
+import { perform, type Share } from "../../base/work.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { QueryDeadline } from "../../query/deadline.ts";
 import { badData } from "../../query/errors.ts";
@@ -75,10 +75,8 @@ export class RemoteReader {
       return { ...range, set };
     });
     const parts = await deadline.race(Promise.all(results));
-    countFetched(
-      parts.map(({ set }) => set),
-      stats,
-    );
+    const sets = parts.map(({ set }) => set);
+    await perform(countFetched(sets, stats), share);
     checkFetched(stats, limits);
     stats.fetchMs = clock.monotonicMs() - startMs;
     return parts;

@@ -84,7 +84,7 @@ export class TieredQueryable implements Queryable {
     if (scope === undefined && tiers.warnings.length === 0) {
       // No merge follows, so the ingesters may drop labels.
       const set = await this.#deps.ingesters.select(tenant, request);
-      request.observe?.(sourceRead("ingesters", set));
+      request.observe?.(await perform(sourceRead("ingesters", set), request.share));
       return set;
     }
     const warnings = [...tiers.warnings];
@@ -92,7 +92,7 @@ export class TieredQueryable implements Queryable {
     const ingested = this.#recent(tiers, emptySeriesSet, warn, async () => {
       const wanted = { ...withEveryLabel(this.#withoutShipped(request, scope)), ...recent };
       const set = await this.#deps.ingesters.select(tenant, wanted);
-      request.observe?.(sourceRead("ingesters", set));
+      request.observe?.(await perform(sourceRead("ingesters", set), request.share));
       const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
       return isCut ? await perform(clipSeriesSet(set, recent), request.share) : set;
     });

@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
-import { finish, type Work } from "../../base/work.ts";
+import { finish, perform, type Work } from "../../base/work.ts";
 import type { CutSeries } from "../../kernel/host/cut-columns.ts";
 import {
   type AppendOptions,
@@ -9,7 +9,7 @@ import {
   type HeadBatch,
   HeadKernel,
 } from "../../kernel/host/head-kernel.ts";
-import type { HeadReader } from "../../kernel/host/head-reader.ts";
+import type { Census, HeadReader } from "../../kernel/host/head-reader.ts";
 import {
   compileInSteps,
   compileSetsInSteps,
@@ -124,12 +124,8 @@ export class Head {
     return this.#kernel.maxTimeMs;
   }
 
-  countActive(sinceMs: number): number {
-    return this.#kernel.reader.countActive(sinceMs);
-  }
-
-  countActiveHistograms(sinceMs: number): { series: number; buckets: number } {
-    return this.#kernel.countActiveHistograms(sinceMs);
+  census(sinceMs: number): Work<Census> {
+    return this.#kernel.reader.census(sinceMs);
   }
 
   /** Ring tokens of all series, in slices between which the caller may pause. */
@@ -419,12 +415,10 @@ export class Head {
     ...request
   }: LabelStatisticsRequest): Promise<LabelStatistics> {
     const kernel = this.#kernel;
+    const census = await perform(this.census(request.activeSinceMs ?? -Infinity), share);
     return {
-      seriesCount:
-        request.activeSinceMs === undefined
-          ? kernel.seriesCount
-          : kernel.reader.countActive(request.activeSinceMs),
-      chunkCount: kernel.reader.countChunks(),
+      seriesCount: census.activeSeries,
+      chunkCount: census.chunks,
       minTimeMs: kernel.minTimeMs ?? null,
       maxTimeMs: kernel.maxTimeMs ?? null,
       labels: await this.#read({ matcherSets: [matchers], share }, (reader, [compiled = []]) =>

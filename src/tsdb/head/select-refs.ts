@@ -106,7 +106,20 @@ function addPairs(reader: HeadReader, condition: Condition, ids: Uint32Array): v
 }
 
 function isSmall({ pairCount, refCount }: Condition): boolean {
-  return pairCount === 1 || (pairCount <= DIRECT_PAIRS && refCount <= STEP_REFS);
+  return pairCount <= DIRECT_PAIRS && refCount <= STEP_REFS;
+}
+
+/** Views of a pair's postings, a step's worth each. The list may change between two of them, so each is sought by its first ref. */
+function* postingsInSlices(reader: HeadReader, pairId: number): Generator<Uint32Array> {
+  for (let next = 0; ; ) {
+    const all = reader.postings(pairId);
+    const from = below(all, next).length;
+    const slice = all.subarray(from, from + STEP_REFS);
+    next = (slice.at(-1) ?? 0) + 1;
+    const isLast = slice.length < STEP_REFS;
+    yield slice;
+    if (isLast) return;
+  }
 }
 
 function postingsOf(reader: HeadReader, { batches }: Condition): Uint32Array[] {
@@ -115,7 +128,17 @@ function postingsOf(reader: HeadReader, { batches }: Condition): Uint32Array[] {
 
 function* refsOf(reader: HeadReader, condition: Condition, end: number): Work<Uint32Array> {
   if (isSmall(condition)) return below(union(postingsOf(reader, condition)), end);
-  return yield* (yield* unite(reader, condition, end)).toRefs();
+  if (condition.pairCount > 1) return yield* (yield* unite(reader, condition, end)).toRefs();
+  // The count is from after `end` was taken, so it covers all refs below that.
+  const refs = new Uint32Array(condition.refCount);
+  let length = 0;
+  for (const slice of postingsInSlices(reader, condition.batches[0]?.[0] as number)) {
+    const wanted = below(slice, end);
+    refs.set(wanted, length);
+    length += wanted.length;
+    yield;
+  }
+  return refs.subarray(0, length);
 }
 
 /** Those of `refs` that have one of the pairs, or that have none. */
@@ -130,7 +153,9 @@ function* filter(
   const isFew = refs.length * condition.pairCount * SMALL_RATIO <= condition.refCount;
   if (
     refs.length <= STEP_REFS &&
-    (isSmall(condition) || (isFew && condition.pairCount <= DIRECT_PAIRS))
+    (isSmall(condition) ||
+      condition.pairCount === 1 ||
+      (isFew && condition.pairCount <= DIRECT_PAIRS))
   ) {
     const lists = postingsOf(reader, condition);
     if (!isWanted) return lists.reduce((left, list) => subtract(left, [list]), refs);
@@ -154,8 +179,14 @@ function* unite(
     let stepRefs = 0;
     for (let i = 0; i < ids.length; i++) {
       const [from, count] = [pairs.refsAt(i), pairs.refCount(i)];
-      if (among === undefined) set.add(pairs.words, from, from + count);
-      else set.add(intersect([among, pairs.refs(i)]));
+      if (among !== undefined) set.add(intersect([among, pairs.refs(i)]));
+      else if (count <= STEP_REFS) set.add(pairs.words, from, from + count);
+      else {
+        for (const slice of postingsInSlices(reader, ids[i] as number)) {
+          set.add(slice);
+          yield;
+        }
+      }
       stepRefs += among === undefined ? count : 16 * among.length;
       if (stepRefs < STEP_REFS) continue;
       yield;

@@ -113,7 +113,7 @@ export class BlocksReader {
     const merged = await mergeSelected(done.results, request);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
-      ...sourceRead("blocks", merged),
+      ...(await perform(sourceRead("blocks", merged), request.share)),
       blocks: [...done.blocks.keys()],
       resolutionsMs: [...new Set(resolutionsMs)].sort((left, right) => left - right),
       ...(scope.plan.lacksRawUntilMs !== undefined && { lacksRaw: true }),
