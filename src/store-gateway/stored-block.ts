@@ -64,6 +64,8 @@ export class StoredBlock {
   readonly #path: string;
   readonly #deps: StoredBlockDependencies;
   #open: Promise<OpenBlock> | undefined;
+  /** The last operation on the header's file, settled or not. */
+  #fileWork: Promise<unknown> = Promise.resolve();
   #users = 0;
   #usedAtMs: number;
   #isOnDisk = false;
@@ -124,8 +126,15 @@ export class StoredBlock {
   /** Fetches the header, if it is not on disk. */
   async prepare(tally: ReadTally): Promise<void> {
     if (this.#isOnDisk || this.isOpen) return;
-    this.#isOnDisk = await this.#isThere();
-    if (!this.#isOnDisk) await this.#fetch(tally);
+    this.#users++;
+    try {
+      await this.#inTurn(async () => {
+        this.#isOnDisk = await this.#isThere();
+        if (!this.#isOnDisk) await this.#fetch(tally);
+      });
+    } finally {
+      this.#users--;
+    }
   }
 
   /** Frees its memory, unless somebody uses it. */
@@ -141,11 +150,24 @@ export class StoredBlock {
   /** From memory and disk. False: it is in use, and must not be forgotten. */
   async remove(): Promise<boolean> {
     if (this.#users > 0) return false;
-    await this.unload();
-    await this.#deps.files.remove(this.#path);
-    this.#isOnDisk = false;
-    // Somebody may have opened it meanwhile.
-    return !this.isOpen;
+    await this.#inTurn(async () => {
+      // A load that was asked for since waits behind this.
+      if (this.#users > 0) return;
+      await this.unload();
+      await this.#deps.files.remove(this.#path);
+      this.#isOnDisk = false;
+    });
+    return !this.isOpen && this.#users === 0;
+  }
+
+  /** Two fetches would write one temporary file, and a removal could take the file from under a load. */
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const done = this.#fileWork.then(work);
+    this.#fileWork = done.then(
+      () => undefined,
+      () => undefined,
+    );
+    return done;
   }
 
   #opened(tally: ReadTally): Promise<OpenBlock> {
@@ -153,7 +175,7 @@ export class StoredBlock {
     if (damage !== undefined && this.#deps.clock.monotonicMs() < damage.untilMs) {
       return Promise.reject(damage.error);
     }
-    this.#open ??= this.#load(tally).catch((error: unknown) => {
+    this.#open ??= this.#inTurn(() => this.#load(tally)).catch((error: unknown) => {
       this.#open = undefined;
       throw error;
     });

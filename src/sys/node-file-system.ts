@@ -17,6 +17,7 @@ function defaultPoolSize(): number {
  */
 export class NodeFileSystem implements FileSystem {
   readonly #pool: DescriptorPool;
+  readonly #replacing = new Map<string, Promise<void>>();
 
   constructor(descriptorsMax = defaultPoolSize()) {
     this.#pool = new DescriptorPool(descriptorsMax);
@@ -53,7 +54,19 @@ export class NodeFileSystem implements FileSystem {
     return await this.#pool.withSlot(() => readFile(path));
   }
 
+  /** Writes to one path share a temporary file, so they take turns. */
   async writeFileAtomic(path: string, bytes: Uint8Array): Promise<void> {
+    const write = (): Promise<void> => this.#replace(path, bytes);
+    const written = this.#replacing.get(path)?.then(write, write) ?? write();
+    this.#replacing.set(path, written);
+    try {
+      await written;
+    } finally {
+      if (this.#replacing.get(path) === written) this.#replacing.delete(path);
+    }
+  }
+
+  async #replace(path: string, bytes: Uint8Array): Promise<void> {
     const temporary = `${path}.tmp`;
     try {
       await this.#pool.withSlot(async () => {

@@ -127,16 +127,17 @@ test("a block that is asked for while its header is removed is not forgotten whi
   await markDeleted(fixture.bucket, "t", block, 1000);
   const remove = files.remove.bind(files);
   const request = { ...EVERYTHING, matchers: UP, blocks: [block] };
-  let isAsked = false;
+  let answer: ReturnType<typeof fixture.gateway.select> | undefined;
   files.remove = async (path) => {
     if (path.endsWith(block)) {
-      isAsked = true;
-      assert.deepEqual((await fixture.component.gateway.select("t", request)).blocks, [block]);
+      answer = fixture.component.gateway.select("t", request);
+      await new Promise<void>((resolve) => fixture.clock.after(1000, resolve));
     }
     await remove(path);
   };
   await fixture.clock.advance(2 * syncPeriodMs + MINUTE_MS);
-  assert.ok(isAsked);
+  assert.deepEqual((await answer)?.blocks, [block]);
+  assert.deepEqual(await files.list(`${DIRECTORY}/t`), [block]);
   const known = () => fixture.component.status.blocks.map(({ isInMemory }) => isInMemory);
   assert.deepEqual(known(), [true]);
   files.remove = remove;
@@ -210,4 +211,26 @@ test("when the ring changes, each block has its headers on three gateways again"
     all.map(() => 3),
   );
   for (const { component } of gateways) await component.stop();
+});
+
+test("a query during the background fetch of a header shares that fetch", async (t) => {
+  const fixture = newGateway();
+  const { clock, component, files, logger } = fixture;
+  const blocks = await putBlocks(fixture, 1);
+  const rename = files.rename.bind(files);
+  const written = Promise.withResolvers<void>();
+  const { mock } = t.mock.method(files, "rename", async (from: string, to: string) => {
+    await written.promise;
+    await rename(from, to);
+  });
+  await component.start();
+  await clock.advance(MINUTE_MS);
+  assert.equal(mock.callCount(), 1);
+  const answer = component.gateway.select("t", { ...EVERYTHING, matchers: UP, blocks });
+  await clock.advance(1000);
+  written.resolve();
+  assert.deepEqual((await answer).blocks, blocks);
+  assert.equal(mock.callCount(), 1);
+  assert.doesNotMatch(JSON.stringify(logger.lines), /failed/);
+  await component.stop();
 });

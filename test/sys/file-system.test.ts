@@ -93,6 +93,13 @@ conformance("many buffers go out in one write", async (fs, root) => {
   assert.equal(text((await fs.readFile(`${root}/file`)).subarray(3)), wanted);
 });
 
+conformance("of concurrent atomic writes to one file, the last one stays", async (fs, root) => {
+  const texts = ["the longest text", "a text", "last"];
+  await Promise.all(texts.map((one) => fs.writeFileAtomic(`${root}/file`, bytes(one))));
+  assert.equal(text(await fs.readFile(`${root}/file`)), "last");
+  assert.deepEqual(await fs.list(root), ["file"]);
+});
+
 conformance("rename replaces; an open file outlives its name", async (fs, root) => {
   await fs.writeFileAtomic(`${root}/old`, bytes("old"));
   await fs.writeFileAtomic(`${root}/new`, bytes("new"));
