@@ -48,6 +48,7 @@ export const queryModules: readonly Module<Parts>[] = [
         ring: rings.ingester,
         clientFor: rpc.ingesterFor,
         catchUpWith: (id) => rings.catchUp.with(id),
+        isUnreachable: (id) => cluster.reachability?.failing().has(id) === true,
         limits,
         clock: machine.clock,
         metrics: ingesterReadMetrics(registry),

@@ -168,6 +168,11 @@ export class ReadQuorum {
     if (this.#waiting.has(unit)) this.#failed.add(unit);
   }
 
+  /** A quorum has answered, although the plan may wait for more. */
+  get hasQuorum(): boolean {
+    return this.#unanswered <= this.#mayFail;
+  }
+
   get verdict(): "pending" | "enough" | "failed" {
     if (this.#isHopeless || this.#failed.size > this.#mayFail) return "failed";
     // Those that failed are among the unanswered.

@@ -5,6 +5,7 @@ import type { Limits } from "../../src/model/limits.ts";
 import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
 import {
   IngesterQueryable,
+  type IngesterQueryableDependencies,
   type IngesterQueryableOptions,
 } from "../../src/querier/sources/ingesters/ingester-queryable.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -132,6 +133,7 @@ export interface RingFixtureOptions {
   readonly ring?: Partial<RingViewOptions>;
   readonly queryable?: Partial<IngesterQueryableOptions>;
   readonly limits?: Partial<Limits>;
+  readonly deps?: Partial<IngesterQueryableDependencies>;
 }
 
 export function ringFixture(
@@ -173,6 +175,7 @@ export function ringFixture(
     limits: { forTenant: () => limits, version: 1 },
     clock,
     metrics: ingesterReadMetrics(registry),
+    ...options.deps,
   });
   return {
     clock,

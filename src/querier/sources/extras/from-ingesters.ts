@@ -36,7 +36,8 @@ export function fromIngesters({
     const { view, sinceMs } = shardOf(tenant);
     const plan = planReads(view, sinceMs);
     if (plan.fault !== undefined) throw incomplete(plan.fault);
-    const quorum = new ReadQuorum(plan);
+    // All are asked anyway, and one that is much slower than the quorum gets a warning.
+    const quorum = new ReadQuorum({ ...plan, needsAll: false, thin: [] });
     const capable = plan.ask.filter(isCapable);
     for (const member of plan.ask) if (!isCapable(member)) quorum.answered(member);
     const faults = new Map(plan.missing.filter(isCapable).map((member) => [member, "unhealthy"]));

@@ -49,6 +49,8 @@ export interface IngesterQueryableDependencies {
   readonly clientFor: (member: Member) => IngesterReads;
   /** After a response: whether our ring is at least as new as the instance's (ring-digest.ts). */
   readonly catchUpWith?: (instanceId: string) => Promise<boolean>;
+  /** Whether gossip suspects the ingester or has declared it dead. */
+  readonly isUnreachable?: (instanceId: string) => boolean;
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: IngesterReadMetrics;
@@ -162,8 +164,11 @@ export class IngesterQueryable implements IngesterReads {
         const isCurrent = (await Promise.all(responders.map((id) => catchUpWith(id)))).every(
           Boolean,
         );
-        const holds = premisesOf(this.#planOf(read)).isSubsetOf(premisesOf(plan));
-        if (!holds && attempt < ATTEMPTS_MAX) continue;
+        const [before, now] = [premisesOf(plan), premisesOf(this.#planOf(read))];
+        const holds = now.isSubsetOf(before);
+        // A loss may have been repaired already.
+        const mayClear = results.doubt !== undefined && now.size < before.size;
+        if ((!holds || mayClear) && attempt < ATTEMPTS_MAX) continue;
         if (holds && isCurrent) return results;
         return { ...results, doubt: holds ? RING_OUTDATED : RING_KEEPS_CHANGING };
       }
@@ -178,10 +183,10 @@ export class IngesterQueryable implements IngesterReads {
 
   async #fetch<Result>(
     plan: ReadPlan,
-    { signal }: Read,
+    { tenant, signal }: Read,
     call: IngesterCall<Result>,
   ): Promise<Results<Result> & { readonly responders: readonly string[] }> {
-    const { clock, clientFor, metrics } = this.#deps;
+    const { clock, clientFor, metrics, ring, isUnreachable } = this.#deps;
     const units = readUnits(plan, {
       isLocal: (member) => this.#isLocal(member),
       expectedMs: (instanceId) => this.#latencies.expectedMs(instanceId),
@@ -195,6 +200,11 @@ export class IngesterQueryable implements IngesterReads {
       clock,
       latencies: this.#latencies,
       onRequest: (reason) => metrics.requests.inc({ reason }),
+      healthOf: ({ instance: { id } }) => {
+        const { members } = ring.shard({ tenant, size: 0 });
+        if (members.some((one) => one.instance.id === id && !one.isAlive)) return "unhealthy";
+        return isUnreachable?.(id) === true ? "suspected" : "healthy";
+      },
     });
     const results = await read.run(signal);
     return { results, isAlone, doubt: read.doubt, responders: read.responders };

@@ -4,7 +4,7 @@
  * "too-many-unhealthy-instances"; a client error ends the read at once.
  */
 import { BugError } from "../../../base/assert.ts";
-import type { Clock, Timer } from "../../../base/clock.ts";
+import { type Clock, every, type Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { type ReadPlan, ReadQuorum } from "../../../ring/reads.ts";
 import { describeMembers, type Member } from "../../../ring/ring-view.ts";
@@ -35,6 +35,8 @@ export interface QuorumReadDependencies {
   readonly clock: Clock;
   readonly latencies: LatencyTracker;
   readonly onRequest: (reason: RequestReason) => void;
+  /** As known now. "suspected": gossip cannot reach it, but its heartbeat has not timed out. */
+  readonly healthOf: (member: Member) => "healthy" | "suspected" | "unhealthy";
 }
 
 interface Failure {
@@ -43,6 +45,8 @@ interface Failure {
 }
 
 const NOT_WAITED_FOR = new OpError("canceled", "the read finished without this instance");
+const STOPPED_RESPONDING = new OpError("ingester-timeout", "it has stopped responding");
+const HEALTH_CHECK_MS = 1000;
 
 /** Single use. */
 export class QuorumRead<Result> {
@@ -56,8 +60,8 @@ export class QuorumRead<Result> {
   readonly #unitsWanted: number;
   #unitsSent = 0;
   readonly #failedUnits = new Set<ReadUnit>();
-  /** Start time of each in-flight call. */
-  readonly #pending = new Map<Member, number>();
+  /** The calls in flight. */
+  readonly #pending = new Map<Member, { readonly unit: ReadUnit; readonly startMs: number }>();
   readonly #results = new Map<Member, Result>();
   readonly #failures: Failure[] = [];
   readonly #requests = new AbortController();
@@ -86,12 +90,14 @@ export class QuorumRead<Result> {
     signal?.throwIfAborted();
     const stop = (): void => this.#end.reject(signal?.reason);
     signal?.addEventListener("abort", stop, { once: true });
+    const checks = every(this.#deps.clock, HEALTH_CHECK_MS, () => this.#giveUpOnDead());
     try {
       if (this.#quorum.verdict === "pending") this.#sendWanted("first");
       this.#judge();
       await this.#end.promise;
     } finally {
       signal?.removeEventListener("abort", stop);
+      checks.cancel();
       this.#timer?.cancel();
       this.#abortPending();
     }
@@ -139,18 +145,29 @@ export class QuorumRead<Result> {
     const { clock, latencies } = this.#deps;
     const { signal } = this.#requests;
     const startMs = clock.monotonicMs();
-    this.#pending.set(member, startMs);
+    this.#pending.set(member, { unit, startMs });
     try {
       const result = await this.#call(member, signal);
-      if (signal.aborted) return;
+      if (signal.aborted || !this.#pending.has(member)) return;
       latencies.observe(member.instance.id, clock.monotonicMs() - startMs);
       this.#results.set(member, result);
       this.#quorum.answered(member);
     } catch (error) {
-      if (signal.aborted) return;
+      if (signal.aborted || !this.#pending.has(member)) return;
       this.#failed(member, unit, error);
     } finally {
       this.#pending.delete(member);
+    }
+    this.#judge();
+  }
+
+  /** A call to a frozen or unreachable ingester never fails by itself. Suspicion may be wrong, so it must not fail the read. */
+  #giveUpOnDead(): void {
+    for (const [member, { unit }] of [...this.#pending]) {
+      const health = this.#deps.healthOf(member);
+      if (health === "healthy" || (health === "suspected" && !this.#quorum.hasQuorum)) continue;
+      this.#pending.delete(member);
+      this.#failed(member, unit, STOPPED_RESPONDING);
     }
     this.#judge();
   }
@@ -176,7 +193,7 @@ export class QuorumRead<Result> {
 
   #abortPending(): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    for (const [member, startMs] of this.#pending) {
+    for (const [member, { startMs }] of this.#pending) {
       this.#deps.latencies.tookAtLeast(member.instance.id, nowMs - startMs);
     }
     this.#requests.abort(NOT_WAITED_FOR);
