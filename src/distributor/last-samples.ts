@@ -9,7 +9,7 @@ import { hasCapability } from "../ring/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";
-import { decodeLastSamples, type LastSample } from "../rpc/last-samples.ts";
+import { decodeLastSamples, type LastSample, sampleColumns } from "../rpc/last-samples.ts";
 import { asFailoverFrame, encodePushFrame } from "../wire/push-frame.ts";
 import type { ReplicaPlan, Target } from "./replica-plan.ts";
 import { type DecodedPush, FINAL_REFUSALS } from "./row-store.ts";
@@ -133,16 +133,11 @@ async function step<Result>(
 }
 
 function frameOf(push: DecodedPush, chosen: readonly ForwardedSample[]): Uint8Array {
-  const messages = chosen.map(({ message }) => message ?? new Uint8Array(0));
-  let sizeBytes = 0;
-  const offsets = Uint32Array.from([0, ...messages.map(({ length }) => (sizeBytes += length))]);
   // With labels, since the ingester may have missed the whole series.
   const frame = encodePushFrame({
     ...push.withLabels(Uint32Array.from(chosen, ({ row }) => row)),
     sampleOffsets: new Uint32Array(chosen.length + 1).map((_, at) => at),
-    timestampsMs: BigInt64Array.from(chosen, ({ time }) => time),
-    values: new Float64Array(BigInt64Array.from(chosen, ({ bits }) => bits).buffer),
-    histograms: { offsets, bytes: Buffer.concat(messages) },
+    ...sampleColumns(chosen),
   });
   return asFailoverFrame(frame);
 }

@@ -32,14 +32,14 @@ import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import { type ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
 import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
-import { FailoverReads, withGaps } from "./failover-reads.ts";
+import { FailoverReads } from "./failover/failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
 import { LateLog, oldBeforeMs } from "./late-log.ts";
-import { logReport } from "./log-report.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
 import { logBytes, PushAdmission } from "./push-admission.ts";
+import { logReport, rejectedOf, withGaps } from "./push-report.ts";
 import { batchRows, decodeRows, frameRows, type PushRows } from "./push-rows.ts";
 import { recoverTenants } from "./recover.ts";
 import type { LocalData } from "./repair/local-data.ts";
@@ -102,7 +102,7 @@ export class Ingester implements LocalIngester {
     this.#tenants = new Tenants(options, deps);
     this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#seriesLimit = new SeriesLimit(deps);
-    this.#failover = new FailoverReads(this.#turns);
+    this.#failover = new FailoverReads(deps.clock, this.#turns);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
       this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants: this.#tenants });
@@ -180,11 +180,12 @@ export class Ingester implements LocalIngester {
         await maintenance.run();
         this.#countSeries();
       }),
-      every(clock, RATE_TICK_MS, () => this.#tickRates()),
+      every(clock, RATE_TICK_MS, () => this.#tick()),
     ];
   }
 
-  #tickRates(): void {
+  #tick(): void {
+    this.#failover.dropIdle();
     this.#admission.tick(RATE_TICK_MS);
     for (const { rate } of this.#tenants.all()) rate.tick(RATE_TICK_MS);
   }
@@ -291,9 +292,12 @@ export class Ingester implements LocalIngester {
     try {
       let open = this.#tenants.getLive(tenant);
       const counting = open && this.#seriesLimit.countFor(open, rows.size);
-      if (counting) {
+      const flushed =
+        open && rows.failoverRows && this.#failover.flushedSamples(open, rows.failoverRows);
+      if (counting || flushed) {
         rows = rows.kept();
-        await counting;
+        const [, earlier] = await Promise.all([counting, flushed]);
+        if (earlier?.timestampsMs.length) await this.#pushEarlier(tenant, batchRows(earlier));
         this.#askLog(rows.size);
         open = this.#tenants.getLive(tenant);
       }
@@ -301,6 +305,12 @@ export class Ingester implements LocalIngester {
     } finally {
       this.#admission.leave(sizeBytes);
     }
+  }
+
+  async #pushEarlier(name: string, rows: PushRows): Promise<void> {
+    this.#askLog(rows.size);
+    const tenant = this.#tenants.getLive(name);
+    if (tenant !== undefined) await this.#pushOpen(tenant, rows);
   }
 
   async #pushNew(name: string, rows: PushRows): Promise<PushAnswer> {
@@ -374,20 +384,11 @@ export class Ingester implements LocalIngester {
   }
 
   #rejected(refusal: Refusal, limits: Limits): RejectedSamples {
-    const { reason, ...common } = refusal;
-    if (reason === "sample-timestamp-too-old") {
-      return { reason, ...common, limit: limits.outOfOrderTimeWindowMs };
-    }
-    if (reason === "max-series-per-metric") {
-      return { reason, ...common, limit: limits.maxGlobalSeriesPerMetric };
-    }
-    if (reason !== "max-series-per-user") return { reason, ...common };
     const { maxSeries } = this.#deps.instanceLimits();
-    if (maxSeries > 0 && this.#series >= maxSeries) {
-      this.#deps.metrics.instanceRejected.inc({ reason: "ingester_max_series" });
-      return { reason: "ingester-max-series", ...common, limit: maxSeries };
-    }
-    return { reason, ...common, limit: limits.maxGlobalSeriesPerUser };
+    const isFull = maxSeries > 0 && this.#series >= maxSeries;
+    if (refusal.reason !== "max-series-per-user" || !isFull) return rejectedOf(refusal, limits);
+    this.#deps.metrics.instanceRejected.inc({ reason: "ingester_max_series" });
+    return { ...refusal, reason: "ingester-max-series", limit: maxSeries };
   }
 
   #count(tenant: Tenant, report: AppendReport): void {

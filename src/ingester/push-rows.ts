@@ -23,6 +23,8 @@ export interface PushRows {
   /** For admission, before anything is decoded. */
   readonly size: PushSize;
   append(head: Head, limits: AppendLimits): AppendReport;
+  /** Set after an HA failover: gives a copy of the rows. */
+  readonly failoverRows?: (() => SeriesBatch) | undefined;
   /** The same rows in arrays that stay as they are over an await. */
   kept(): PushRows;
 }
@@ -38,6 +40,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
       labelBytes: batch.labels?.bytes.length ?? 0,
     },
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
+    failoverRows: batch.isFailover ? () => copyBatch(batch) : undefined,
     kept: () => batchRows(copyBatch(batch)),
   };
   return batch.isInOrderOnly ? inOrderOnly(rows) : rows;
@@ -58,6 +61,7 @@ export function frameRows(frame: Uint8Array): PushRows {
       assert(hasHistograms(frame), "the kernel refused a push frame that its twin can read");
       throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
+    failoverRows: isFailoverFrame(frame) ? () => decodeRows(frame) : undefined,
     kept: () => rows,
   };
   return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;

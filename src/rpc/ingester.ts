@@ -30,7 +30,7 @@ export interface IngesterClient extends IngesterReads {
     isNeeded?: boolean,
   ): Promise<PushAnswer>;
   /**
-   * For each row of a push frame: the series' last sample in the head that is not one of the frame's, which an earlier attempt
+   * For each row of a push frame: the series' last sample that is not one of the frame's, which an earlier attempt
    * may have stored. Stores nothing. See last-samples.ts.
    */
   lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;

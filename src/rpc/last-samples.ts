@@ -1,4 +1,5 @@
 /** The answer of `IngesterClient.lastSamples`: two words per row, then the histograms (docs/rpc.md). */
+import type { SeriesBatch } from "./ingester.ts";
 
 export interface LastSample {
   readonly time: bigint;
@@ -45,4 +46,18 @@ export function encodeLastSamples(samples: readonly (LastSample | undefined)[]):
     at += wordsOf(one);
   }
   return answer;
+}
+
+/** For a batch that carries these samples. */
+export function sampleColumns(
+  samples: readonly LastSample[],
+): Pick<SeriesBatch, "timestampsMs" | "values" | "histograms"> {
+  const messages = samples.map(({ message }) => message ?? new Uint8Array(0));
+  let sizeBytes = 0;
+  const offsets = Uint32Array.from([0, ...messages.map(({ length }) => (sizeBytes += length))]);
+  return {
+    timestampsMs: BigInt64Array.from(samples, ({ time }) => time),
+    values: new Float64Array(BigInt64Array.from(samples, ({ bits }) => bits).buffer),
+    histograms: { offsets, bytes: Buffer.concat(messages) },
+  };
 }

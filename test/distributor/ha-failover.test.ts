@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ingester } from "../../src/ingester/ingester.ts";
+import type { Limits } from "../../src/model/limits.ts";
 import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
 import type { TimeSeries } from "../../src/wire/remote-write.ts";
@@ -26,8 +27,8 @@ function sent(replica: string, name: string, samples: readonly Sample[]): TimeSe
 }
 
 /** Replica a sent `ahead` up to now and `behind` up to a minute ago, and has been silent for the failover timeout. */
-async function afterOutage(oldIngesters = 0): Promise<RealReplicas> {
-  const cluster = new RealReplicas();
+async function afterOutage(oldIngesters = 0, limits: Partial<Limits> = {}): Promise<RealReplicas> {
+  const cluster = new RealReplicas(limits);
   const instances = grow({ count: 3, tokenCount: 8 }).map((one, at) =>
     at < oldIngesters ? one : { ...one, versions: OWN_CAPABILITIES },
   );
@@ -405,3 +406,89 @@ test("a retry of histograms leaves no overlap when the only peer has stored the 
   await retryWithoutPeer(cluster, [histogramSeries("a", 7, 10)], [histogramSeries("b", 6, 12)]);
   await assertHistogramsContinued(cluster);
 });
+
+async function flushAll(cluster: RealReplicas): Promise<void> {
+  for (const id of IDS) await cluster.ingester(id).flush();
+}
+
+for (const [shape, pushes] of Object.entries({
+  "in one push": [[scrapes("b", 6, 12)]],
+  "a row per sample": [scrapes("b", 6, 12).map((sample) => [sample])],
+  "a push per sample": scrapes("b", 6, 12).map((sample) => [[sample]]),
+  "from the old replica's last scrape": [[scrapes("b", 10, 12)]],
+})) {
+  test(`a failover just after a flush leaves no overlap: ${shape}`, async () => {
+    await using cluster = await afterOutage();
+    await flushAll(cluster);
+    for (const rows of pushes) {
+      const push = ["ahead", "fresh"].flatMap((name) => rows.map((row) => sent("b", name, row)));
+      assert.equal((await cluster.push(push)).status, 200);
+    }
+    for (const id of IDS) {
+      assert.deepEqual(await distinct(cluster, "ahead", id), [...scrapes("a", 0, 9), ...CONTINUED]);
+      assert.deepEqual(await distinct(cluster, "fresh", id), pushes.flat(2));
+    }
+  });
+}
+
+/** The head may repeat samples of a block. */
+async function distinct(cluster: RealReplicas, name: string, id?: string): Promise<Sample[]> {
+  return [...new Map(await stored(cluster, name, id))].sort(([a], [b]) => a - b);
+}
+
+test("after a flush, a series continues where it stopped, not where the others did", async () => {
+  await using cluster = await afterOutage();
+  await flushAll(cluster);
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  const expected = [...scrapes("a", 0, 6), ...scrapes("b", 7, 12)];
+  assert.deepEqual(await distinct(cluster, "behind"), expected);
+});
+
+test("last samples that the peers have flushed reach an ingester that missed them", async () => {
+  await using cluster = await afterMissedPush();
+  await flushAll(cluster);
+  assert.equal((await cluster.push(LAGGING)).status, 200);
+  assert.deepEqual(await distinct(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+  assert.deepEqual(await distinct(cluster, "unseen"), CONTINUED);
+});
+
+test("after a flush, a backfill into a gap of a block is refused, not discarded", async () => {
+  await using cluster = await afterOutage();
+  await cluster.push([sent("b", "gaps", [...scrapes("b", 0, 4), ...scrapes("b", 9, 12)])]);
+  await flushAll(cluster);
+  const outcome = await cluster.push([sent("b", "gaps", scrapes("b", 5, 7))]);
+  assert.equal(outcome.status, 400);
+  assert.match(JSON.stringify(outcome), /request: 3 sample/);
+});
+
+/** Replica a's samples up to scrape 10 are over an hour behind the head, so they are stored as late ones. */
+async function duringBacklog(old: TimeSeries): Promise<RealReplicas> {
+  const cluster = await afterOutage(0, { outOfOrderTimeWindowMs: 4 * 3_600_000 });
+  await cluster.clock.advance(90 * 60_000);
+  await cluster.push([namedSeries("other", {}, [[cluster.clock.nowMs(), 1]])]);
+  {
+    using _ = replace(cluster, ["i-002"], { pushFrame: fails });
+    assert.equal((await cluster.push([old])).status, 200);
+  }
+  await cluster.clock.advance(31_000);
+  return cluster;
+}
+
+for (const isFlushed of [false, true]) {
+  const when = `in a backlog of late samples${isFlushed ? ", after a flush" : ""}`;
+  test(`a failover ${when} leaves no overlap`, async () => {
+    await using cluster = await duringBacklog(sent("a", "behind", scrapes("a", 7, 10)));
+    if (isFlushed) await flushAll(cluster);
+    assert.equal((await cluster.push([sent("b", "behind", scrapes("b", 6, 12))])).status, 200);
+    assert.deepEqual(await distinct(cluster, "behind"), [...scrapes("a", 0, 6), ...CONTINUED]);
+    const all = [...scrapes("a", 0, 9), ...CONTINUED];
+    assert.deepEqual(await distinct(cluster, "behind", "i-000"), all);
+  });
+
+  test(`a failover of histograms ${when} leaves no overlap`, async () => {
+    await using cluster = await duringBacklog(histogramSeries("a", 6, 10));
+    if (isFlushed) await flushAll(cluster);
+    assert.equal((await cluster.push([histogramSeries("b", 6, 12)])).status, 200);
+    await assertHistogramsContinued(cluster);
+  });
+}

@@ -3,6 +3,7 @@
  * so looking each of them up in the block itself would read all of the block again for every page.
  */
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
@@ -13,6 +14,8 @@ const SLICE_SERIES = 256;
 const SLICE_CHUNKS = 512;
 /** Chunks of histograms are many times larger than those of floats. */
 const SLICE_BYTES = 128 * 1024;
+/** Series that lie closer together in an index are read at once, with what is between them. A ref counts 16 bytes. */
+const NEAR_REFS = 1024;
 
 export class BlockSummary {
   /** Samples outside of it are not described. */
@@ -92,6 +95,27 @@ export class BlockSummary {
       slot = slot + 3 === slots.length ? 0 : slot + 3;
     }
     return slot;
+  }
+}
+
+/** Adds the chunks of each ref to the list in `found` that `seriesByRef` names. */
+export async function addChunks(
+  block: Block,
+  seriesByRef: ReadonlyMap<number, number>,
+  span: TimeSpan,
+  found: readonly EncodedChunk[][],
+): Promise<void> {
+  for (const near of neighbours(Uint32Array.from(seriesByRef.keys()).sort())) {
+    const { refs, set } = await block.selectRefs(near, span, "without-labels");
+    refs.forEach((ref, i) => void chunksOf(set, i, span, found[seriesByRef.get(ref) ?? -1]));
+  }
+}
+
+function* neighbours(refs: Uint32Array): Generator<Uint32Array> {
+  for (let from = 0, to = 1; from < refs.length; to++) {
+    if (to < refs.length && (refs[to] as number) - (refs[to - 1] as number) <= NEAR_REFS) continue;
+    yield refs.subarray(from, to);
+    from = to;
   }
 }
 

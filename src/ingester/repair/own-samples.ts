@@ -7,10 +7,7 @@ import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 import type { Tenant } from "../tenants.ts";
-import { BlockSummary } from "./block-summary.ts";
-
-/** Series that lie closer together in an index are read at once, with what is between them. A ref counts 16 bytes. */
-const NEAR_REFS = 1024;
+import { addChunks, BlockSummary } from "./block-summary.ts";
 
 interface Search {
   readonly page: EncodedSeriesSet;
@@ -61,10 +58,7 @@ export class OwnSamples {
       if (isSame) for (const chunk of theirs) found[series]?.push(chunk);
       else seriesByRef.set(summary.refAt(row), series);
     }
-    for (const near of neighbours(Uint32Array.from(seriesByRef.keys()).sort())) {
-      const { refs, set } = await block.selectRefs(near, span, "without-labels");
-      refs.forEach((ref, i) => void chunksOf(set, i, span, found[seriesByRef.get(ref) ?? -1]));
-    }
+    await addChunks(block, seriesByRef, span, found);
   }
 
   async #summaryOf(block: Block, { minTimeMs, maxTimeMs }: TimeSpan): Promise<BlockSummary> {
@@ -83,13 +77,5 @@ export class OwnSamples {
     });
     this.#summaries.set(meta.ulid, summary);
     return summary;
-  }
-}
-
-function* neighbours(refs: Uint32Array): Generator<Uint32Array> {
-  for (let from = 0, to = 1; from < refs.length; to++) {
-    if (to < refs.length && (refs[to] as number) - (refs[to - 1] as number) <= NEAR_REFS) continue;
-    yield refs.subarray(from, to);
-    from = to;
   }
 }

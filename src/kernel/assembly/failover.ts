@@ -4,11 +4,12 @@
  * replica may have sent some series further than others.
  */
 import { bufferAddress, bufferLength, newBuffer, putBytes, putF64, putU32, resetBuffer } from "./buffer";
-import { CHUNK_FLAGS, CLOSED_BYTES, MAX_TIME, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
+import { CHUNK_FLAGS, CLOSED_BYTES, MAX_TIME, maxClosedTime, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
 import { lastRecord, sampleCount } from "./histogram-chunk-state";
 import * as H from "./histogram-record";
+import { lateHistogram } from "./late-histograms";
 import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
-import { lateCount, lateSamples, OOO_SAMPLE } from "./out-of-order";
+import { hasLateHistograms, lateCount, lateSamples, newestLate, OOO_SAMPLE } from "./out-of-order";
 import * as S from "./series";
 import { findInOpenChunk, NEIGHBOURS } from "./xor-append";
 
@@ -21,7 +22,7 @@ const SPACING_MAX_MS: i64 = 150_000;
 
 export const IN_GAP: u32 = 0;
 export const COVERED: u32 = 1;
-/** Within a closed chunk. Its samples are on disk, so the host looks (src/ingester/failover-reads.ts). */
+/** Not next to the open chunk: its neighbours may be on disk, so the host looks (src/ingester/failover). */
 const UNCHECKED: u32 = 2;
 
 /** SeriesId · f64 time · u32 series index · u32 1 for a histogram */
@@ -51,19 +52,32 @@ function listUnchecked(record: usize, seriesIndex: u32, time: i64, histograms: u
 /** Whether the sample cannot continue the series: it is not after the last one, or just after it with a lower value or count. */
 export function isBehind(record: usize, time: i64, value: u64, histogram: usize): bool {
   const last = load<i64>(record, S.LAST_TIME);
+  const late = newestLate(record);
+  if (late != 0) return isBehindLate(record, late, time, value, histogram);
+  if (time <= maxClosedTime(record, last)) return true;
   if (last == i64.MIN_VALUE) return false;
-  if (time <= last) return true;
+  const state = openHistograms(record);
   const isLower =
     histogram != 0
-      ? hasLowerCount(openHistograms(record), histogram)
+      ? state != 0 && hasLowerCount(histogram, lastRecord(state))
       : !endsInHistogram(record) && reinterpret<f64>(value) < load<f64>(record, S.LAST_VALUE);
   return isLower && <u64>(time - last) < <u64>skewMs(intervalMs(record));
+}
+
+function isBehindLate(record: usize, late: usize, time: i64, value: u64, histogram: usize): bool {
+  if (time <= load<i64>(late)) return true;
+  if (<u64>(time - load<i64>(late)) >= <u64>SKEW_DEFAULT_MS || hasLateHistograms(record) != (histogram != 0)) return false;
+  if (histogram == 0) return reinterpret<f64>(value) < load<f64>(late, 8);
+  return hasLowerCount(histogram, lateHistogram(lateSamples(record), lateCount(record) - 1));
 }
 
 /** Of a sample that is behind: whether the series has samples around its time. If not, dropping it would lose data. */
 export function coverage(record: usize, seriesIndex: u32, time: i64, histograms: u32): u32 {
   const last = load<i64>(record, S.LAST_TIME);
-  if (time >= last || hasLateSample(record, time)) return COVERED;
+  const late = newestLate(record);
+  const newest = late != 0 ? load<i64>(late) : maxClosedTime(record, last);
+  if (time >= newest || time == last || hasLateSample(record, time)) return COVERED;
+  if (time > last) return listUnchecked(record, seriesIndex, time, histograms);
   const interval = intervalMs(record);
   let before = i64.MIN_VALUE;
   let after = last;
@@ -82,7 +96,8 @@ export function coverage(record: usize, seriesIndex: u32, time: i64, histograms:
     else if (from >= time) after = min<i64>(after, from);
     else return listUnchecked(record, seriesIndex, time, histograms);
   }
-  return isBetween(before, time, after, interval) ? COVERED : IN_GAP;
+  if (isBetween(before, time, after, interval)) return COVERED;
+  return before == i64.MIN_VALUE ? listUnchecked(record, seriesIndex, time, histograms) : IN_GAP;
 }
 
 /** `before` and `after` are consecutive samples; the first may be i64.MIN. */
@@ -102,9 +117,9 @@ function hasLateSample(record: usize, time: i64): bool {
   return false;
 }
 
-function hasLowerCount(state: usize, histogram: usize): bool {
-  if (state == 0 || H.isStaleRecord(histogram) || <u32>load<u8>(histogram, H.HINT) == H.HINT_GAUGE) return false;
-  return !H.isStaleRecord(lastRecord(state)) && countOf(histogram) < countOf(lastRecord(state));
+function hasLowerCount(histogram: usize, stored: usize): bool {
+  if (H.isStaleRecord(histogram) || <u32>load<u8>(histogram, H.HINT) == H.HINT_GAUGE) return false;
+  return !H.isStaleRecord(stored) && countOf(histogram) < countOf(stored);
 }
 
 function countOf(histogram: usize): f64 {

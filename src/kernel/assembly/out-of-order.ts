@@ -7,7 +7,7 @@
  * A buffer holds one type: a sample of the other closes it.
  */
 import { leavesRange } from "./chunk-range";
-import { closeChunk, OUT_OF_ORDER_CHUNK, putClosedHistograms } from "./closed-chunks";
+import { closeChunk, maxClosedTime, OUT_OF_ORDER_CHUNK, putClosedHistograms } from "./closed-chunks";
 import { HEAD_CHUNK_BYTES_MAX } from "./histogram-chunk-write";
 import { fingerprint, isStaleRecord, STALE_SUM, SUM } from "./histogram-record";
 import { encodeLate, keepMessage, lateChunk, lateHistogram, messageBytes, releaseMessages } from "./late-histograms";
@@ -43,6 +43,14 @@ export function lateCount(record: usize): u32 {
 @inline
 export function lateSamples(record: usize): usize {
   return <usize>load<u32>(record, S.OUT_OF_ORDER) + OOO_HEADER;
+}
+
+/** The buffer's last sample if it is the series' newest, as in a backlog that is too old for the open chunk; otherwise 0. */
+export function newestLate(record: usize): usize {
+  const count = lateCount(record);
+  if (count == 0) return 0;
+  const at = lateSamples(record) + <usize>(count - 1) * OOO_SAMPLE;
+  return load<i64>(at) >= maxClosedTime(record, load<i64>(record, S.LAST_TIME)) && load<i64>(at) > load<i64>(record, S.LAST_TIME) ? at : 0;
 }
 
 export function hasLateHistograms(record: usize): bool {

@@ -1,0 +1,177 @@
+/** What a push after an HA failover needs to know of its series' earlier samples (docs/formats/ha-replica.md). */
+import { maxOf, minOf } from "../../base/arrays.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Turns } from "../../base/turns.ts";
+import type { Refusal } from "../../kernel/host/head-kernel.ts";
+import type { UncheckedSample } from "../../kernel/host/unchecked-samples.ts";
+import type { SeriesBatch } from "../../rpc/ingester.ts";
+import {
+  decodeLastSamples,
+  encodeLastSamples,
+  type LastSample,
+  sampleColumns,
+} from "../../rpc/last-samples.ts";
+import { histogramAt, type Samples } from "../../tsdb/block/sample-codec.ts";
+import type { Tenant } from "../tenants.ts";
+import { type Lookup, SamplesById } from "./samples-by-id.ts";
+
+/** The same two as in the kernel, which checks open chunks (assembly/failover.ts). */
+const SKEW_MAX_MS = 10_000;
+const SPACING_MAX_MS = 150_000;
+/** Read around the samples in question: enough to tell a series' interval. */
+const CONTEXT_MS = 10 * 60_000;
+
+export class FailoverReads {
+  readonly #samples: SamplesById;
+
+  constructor(clock: Clock, turns: Turns) {
+    this.#samples = new SamplesById(clock, turns);
+  }
+
+  dropIdle(): void {
+    this.#samples.dropIdle();
+  }
+
+  /** Those samples around whose time the series has none. Dropping them without an error would lose data. */
+  async gapsAmong(
+    tenant: Tenant,
+    samples: readonly UncheckedSample[],
+  ): Promise<Refusal | undefined> {
+    const lookups = Array.from(Map.groupBy(samples, ({ id }) => id.join()).values(), (own) => {
+      const timesMs = own.map(({ timestampMs }) => timestampMs);
+      const [minTimeMs, maxTimeMs] = [minOf(timesMs) - CONTEXT_MS, maxOf(timesMs) + CONTEXT_MS];
+      return { id: (own[0] as UncheckedSample).id, minTimeMs, maxTimeMs, own };
+    });
+    const found = await this.#samples.read(tenant, lookups, ({ own }, { times }) => {
+      const intervalMs = medianInterval(times);
+      return own.filter(({ timestampMs }) => !isCovered(times, timestampMs, intervalMs));
+    });
+    const gaps = found.flat();
+    if (gaps[0] === undefined) return undefined;
+    const { seriesIndex, timestampMs } = gaps[0];
+    const histograms = gaps.filter(({ isHistogram }) => isHistogram).length;
+    const refusal = { count: gaps.length, seriesIndex, timestampMs };
+    return { reason: "sample-out-of-order", ...refusal, ...(histograms > 0 && { histograms }) };
+  }
+
+  /** See IngesterClient. */
+  async lastSamples(tenant: Tenant | undefined, batch: SeriesBatch): Promise<BigInt64Array> {
+    if (tenant === undefined) return encodeLastSamples(Array.from({ length: batch.seriesCount }));
+    const last = decodeLastSamples(tenant.head.lastSamples(batch.ids), batch.seriesCount) ?? [];
+    const bits = bitsOf(batch.values);
+    const mayBeFlushed = overlapsBlocks(tenant, batch);
+    const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
+    const series = seriesAmong(batch, (row) => {
+      const one = last[row];
+      // If the head has the series, its last sample is on disk.
+      if (one === undefined) return mayBeFlushed || refs[row] !== -1;
+      return samplesOf(batch, row).some(
+        (at) => batch.timestampsMs[at] === one.time && bits[at] === one.bits,
+      );
+    });
+    await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
+      const stored = bitsOf(samples.values);
+      const at = samples.times.findLastIndex((timeMs, i) => pushed.get(timeMs) !== stored[i]);
+      for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
+    });
+    return encodeLastSamples(last);
+  }
+
+  /**
+   * A flush takes series out of the head. This gives their last two samples as a batch to append first, so that the head knows
+   * where each series stopped and its interval. Undefined, and nothing is awaited, if there can be none. `rows` is called at once.
+   */
+  flushedSamples(tenant: Tenant, rows: () => SeriesBatch): Promise<SeriesBatch> | undefined {
+    if (tenant.blocks.isEmpty) return undefined;
+    const batch = rows();
+    if (!overlapsBlocks(tenant, batch)) return undefined;
+    const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
+    // The others are sent again, with their labels.
+    const hasLabels = (row: number): boolean =>
+      batch.labels?.offsets[row] !== batch.labels?.offsets[row + 1];
+    const series = seriesAmong(batch, (row) => refs[row] === -1 && hasLabels(row));
+    return series.length === 0 ? undefined : this.#lastTwo(tenant, batch, series);
+  }
+
+  async #lastTwo(
+    tenant: Tenant,
+    batch: SeriesBatch,
+    series: readonly PushedSeries[],
+  ): Promise<SeriesBatch> {
+    const byRow = Array.from({ length: batch.seriesCount }, (): LastSample[] => []);
+    await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
+      const { times } = samples;
+      if ((times.at(-1) ?? -Infinity) + SKEW_MAX_MS < minOf([...pushed.keys()])) return;
+      const indices = [times.length - 2, times.length - 1].filter((at) => at >= 0);
+      // In every row, since only some may have the labels.
+      for (const row of rows) byRow[row] = indices.map((at) => sampleAt(samples, at));
+    });
+    let count = 0;
+    const sampleOffsets = Uint32Array.from([0, ...byRow.map(({ length }) => (count += length))]);
+    return { ...batch, ...sampleColumns(byRow.flat()), sampleOffsets, isFailover: true };
+  }
+}
+
+function medianInterval(times: Float64Array): number {
+  const intervals = times.subarray(1).map((timeMs, at) => timeMs - (times[at] as number));
+  return intervals.sort()[(intervals.length - 1) >> 1] ?? Infinity;
+}
+
+function isCovered(times: Float64Array, timeMs: number, intervalMs: number): boolean {
+  const next = times.findIndex((stored) => stored >= timeMs);
+  const beforeMs = (next < 0 ? times.at(-1) : times[next - 1]) ?? -Infinity;
+  const afterMs = times[next] ?? Infinity;
+  const distanceMs = Math.min(timeMs - beforeMs, afterMs - timeMs);
+  if (distanceMs <= Math.min(SKEW_MAX_MS, intervalMs / 2)) return true;
+  // The series may have appeared between two scrapes of the old replica.
+  if (next === 0) return times.length > 1 && distanceMs < Math.min(SPACING_MAX_MS, intervalMs);
+  return afterMs - beforeMs <= Math.min(SPACING_MAX_MS, 1.5 * intervalMs);
+}
+
+function overlapsBlocks({ blocks }: Tenant, { timestampsMs }: SeriesBatch): boolean {
+  const untilMs = maxOf(blocks.metas.map(({ maxTimeMs }) => maxTimeMs)) + SKEW_MAX_MS;
+  return !blocks.isEmpty && timestampsMs.some((timeMs) => timeMs < untilMs);
+}
+
+function idWords({ ids, seriesCount }: SeriesBatch): Uint32Array {
+  return new Uint32Array(new Uint8Array(ids).buffer, 0, 4 * seriesCount);
+}
+
+interface PushedSeries extends Lookup {
+  readonly rows: readonly number[];
+  /** Value bits by time. */
+  readonly pushed: ReadonlyMap<number, bigint>;
+}
+
+/** The series that have a wanted row, each with all its rows. */
+function seriesAmong(batch: SeriesBatch, isWanted: (row: number) => boolean): PushedSeries[] {
+  const allRows = Array.from({ length: batch.seriesCount }, (_, row) => row);
+  if (!allRows.some(isWanted)) return [];
+  const bits = bitsOf(batch.values);
+  const ids = idWords(batch);
+  const idOf = (row: number): Uint32Array => ids.subarray(4 * row, 4 * row + 4);
+  return [...Map.groupBy(allRows, (row) => idOf(row).join()).values()].flatMap((rows) => {
+    const samples = rows.some(isWanted) ? rows.flatMap((row) => samplesOf(batch, row)) : [];
+    if (samples.length === 0) return [];
+    const pushed = new Map(samples.map((at) => [Number(batch.timestampsMs[at]), bits[at] ?? 0n]));
+    const minTimeMs = minOf([...pushed.keys()]) - CONTEXT_MS;
+    return { id: idOf(rows[0] ?? 0), minTimeMs, maxTimeMs: Number.MAX_SAFE_INTEGER, rows, pushed };
+  });
+}
+
+function samplesOf({ sampleOffsets }: SeriesBatch, row: number): number[] {
+  const [from = 0, to = 0] = sampleOffsets.subarray(row, row + 2);
+  return Array.from({ length: to - from }, (_, at) => from + at);
+}
+
+function sampleAt(samples: Samples, at: number): LastSample {
+  return {
+    time: BigInt(samples.times[at] ?? 0),
+    bits: bitsOf(samples.values)[at] ?? 0n,
+    message: histogramAt(samples, at)?.slice(),
+  };
+}
+
+function bitsOf(values: Float64Array): BigInt64Array {
+  return new BigInt64Array(values.buffer, values.byteOffset, values.length);
+}

@@ -1,0 +1,38 @@
+/** Turns what the head reports of a push into WAL records and the answer. */
+import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
+import type { Limits } from "../model/limits.ts";
+import type { RejectedSamples } from "../rpc/ingester.ts";
+import type { Wal } from "../tsdb/wal/wal.ts";
+import { RECORD } from "./record-types.ts";
+
+/** Entries go first: they define what the rows refer to. */
+export function logReport(wal: Wal, tenant: string, report: AppendReport): Promise<unknown> {
+  const writes: Promise<void>[] = [];
+  if (report.entries.length > 0) writes.push(wal.append(tenant, RECORD.entries, report.entries));
+  if (report.rows.length > 0 || report.duplicateSamples > 0 || report.unchecked !== undefined) {
+    writes.push(wal.append(tenant, RECORD.rows, report.rows));
+  }
+  return writes.length === 1 ? (writes[0] as Promise<void>) : Promise.all(writes);
+}
+
+export function rejectedOf(refusal: Refusal, limits: Limits): RejectedSamples {
+  switch (refusal.reason) {
+    case "sample-timestamp-too-old":
+      return { ...refusal, limit: limits.outOfOrderTimeWindowMs };
+    case "max-series-per-metric":
+      return { ...refusal, limit: limits.maxGlobalSeriesPerMetric };
+    case "max-series-per-user":
+      return { ...refusal, limit: limits.maxGlobalSeriesPerUser };
+    default:
+      return refusal;
+  }
+}
+
+/** An answer has one entry for each reason. */
+export function withGaps(rejected: readonly RejectedSamples[], gaps: Refusal): RejectedSamples[] {
+  const same = rejected.find(({ reason }) => reason === gaps.reason);
+  if (same === undefined) return [...rejected, gaps];
+  const histograms = (same.histograms ?? 0) + (gaps.histograms ?? 0);
+  const both = { ...same, count: same.count + gaps.count, ...(histograms > 0 && { histograms }) };
+  return rejected.map((one) => (one === same ? both : one));
+}
