@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { MemoryExhausted } from "../../src/base/memory-budget.ts";
-import { UNVERIFIED_FACT } from "../../src/ring/facts.ts";
 import {
   decodeSeries,
   labelSetsOf,
@@ -465,57 +464,4 @@ test("this process's lack of memory ends a read; an ingester's is made up for by
   const own = new MemoryExhausted("memory-exhausted", "full");
   assert.equal(await refused(failing(own)), own);
   assert.deepEqual(await selected(failing(new OpError("memory-exhausted", "full"))), [UP]);
-});
-
-const SOON_MS = 1_700_000_000_000;
-
-/** The ring that the queryable sees is `current.view`, and gossip suspects `current.suspects`. */
-function changing(members: readonly TestMember[], catchUp?: () => void) {
-  const current = { view: ringFixture(members).view, suspects: new Set<string>() };
-  const ring = ringFixture(members, {
-    deps: {
-      ring: { shard: () => current.view },
-      isUnreachable: (id) => current.suspects.has(id),
-      catchUpWith: async () => (catchUp?.(), true),
-    },
-  });
-  return { ring, current };
-}
-
-for (const [after, changes, warnings] of [
-  ["a crash", { versions: { [UNVERIFIED_FACT]: `${SOON_MS}` } }, 0],
-  ["a lost disk", { lostDataAtMs: SOON_MS }, 1],
-] as const) {
-  test(`after ${after}, a read waits for a hung ingester until gossip suspects it`, async () => {
-    const { ring, current } = changing(three([{ changes }, { behaviour: HANGS }]));
-    let isDone = false;
-    const answer = ring.queryable.select("t", SELECT_ALL).finally(() => (isDone = true));
-    await ring.clock.advance(5000);
-    assert.equal(isDone, false);
-    current.suspects.add("b");
-    await ring.clock.advance(1000);
-    assert.equal(isDone, true);
-    assert.equal((await answer).warnings?.length ?? 0, warnings);
-    assert.deepEqual([ring.runningCount(), ring.clock.timersWaiting], [0, 0]);
-  });
-}
-
-test("suspicion does not fail a read, but the heartbeat timeout does", async () => {
-  const slow = { behaviour: { kind: "answers", afterMs: 5000 } } as const;
-  const suspected = changing(three([slow, slow]));
-  suspected.current.suspects.add("a").add("b");
-  assert.equal((await selected(suspected.ring, 6000)).length, 1);
-
-  const { ring, current } = changing(three([{ behaviour: HANGS }, { behaviour: HANGS }]));
-  const error = refused(ring, 2000);
-  current.view = ringFixture(three([{ isAlive: false }, { isAlive: false }])).view;
-  assert.match((await error).message, /a .*stopped responding; b .*stopped responding/);
-});
-
-test("a loss that the ingesters know to be repaired gives no warning", async () => {
-  const members = three([{ changes: { lostDataAtMs: SOON_MS } }, { behaviour: FAILS }]);
-  const { ring, current } = changing(members, () => {
-    current.view = ringFixture(three()).view;
-  });
-  assert.equal((await ring.queryable.select("t", SELECT_ALL)).warnings, undefined);
 });

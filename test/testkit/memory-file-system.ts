@@ -66,7 +66,18 @@ export class MemoryFileSystem implements FileSystem {
     return this.#file(path).live.copy();
   }
 
-  async writeFileAtomic(path: string, bytes: Uint8Array): Promise<void> {
+  writeFileAtomic(path: string, bytes: Uint8Array): Promise<void> {
+    const write = (): Promise<void> => this.#replace(path, bytes);
+    const written = this.#replacing.get(path)?.then(write, write) ?? write();
+    this.#replacing.set(path, written);
+    return written.finally(
+      () => this.#replacing.get(path) === written && this.#replacing.delete(path),
+    );
+  }
+
+  readonly #replacing = new Map<string, Promise<void>>();
+
+  async #replace(path: string, bytes: Uint8Array): Promise<void> {
     const temporary = `${path}.tmp`;
     try {
       const handle = await this.open(temporary, "write");
