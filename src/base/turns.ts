@@ -4,7 +4,7 @@ import type { MemoryAccount, MemoryBudget } from "./memory-budget.ts";
 import type { Share, Work } from "./work.ts";
 
 /** Work of all tenants in one iteration of the event loop. A push needs several iterations. */
-export const SLICE_MS = 2;
+export const SLICE_MS = 1;
 /** New work of a tenant may run this long even if the slice is used up, so that small queries never queue behind others' large ones. */
 const GRACE_MS = 0.5;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
-import { Turns } from "../../src/base/turns.ts";
+import { SLICE_MS, Turns } from "../../src/base/turns.ts";
 import type { Work } from "../../src/base/work.ts";
 import { SteppingClock } from "../testkit/stepping-clock.ts";
 
@@ -26,7 +26,7 @@ function setUp(budget?: MemoryBudget) {
 
 test("however many requests there are, an iteration of the event loop does one slice", async () => {
   const { clock, steps, run } = setUp();
-  const all = Promise.all(Array.from({ length: 20 }, (_, i) => run("a", `${i}`, 5)));
+  const all = Promise.all(Array.from({ length: 20 }, (_, i) => run("a", `${i}`, 5, SLICE_MS / 2)));
   const perIteration: number[] = [];
   await clock.drive(all, () => perIteration.push(steps.splice(0).length));
   assert.deepEqual(new Set([...perIteration, steps.length]), new Set([2]));
@@ -51,7 +51,7 @@ test("a small request of another tenant does not wait", async () => {
 test("work that nobody waits for any more is not done", async () => {
   const { clock, steps, run } = setUp();
   const controller = new AbortController();
-  const running = run("a", "a", 100, 1, controller.signal);
+  const running = run("a", "a", 100, SLICE_MS / 2, controller.signal);
   controller.abort(new Error("gone"));
   await assert.rejects(clock.drive(running), /gone/);
   assert.equal(steps.length, 2);

@@ -41,7 +41,7 @@ const FAILURES: readonly CollectFailure[] = [
 
 const POSTINGS_AT = 12;
 /** Refs of a piece, and pairs of a batch. The first batch is small, since it often settles a question. */
-const PIECE_REFS = 4096;
+const PIECE_REFS = 2048;
 const BATCH_PAIRS = 1024;
 const FIRST_BATCH_PAIRS = 64;
 /** Ids cross into and out of the kernel this many at a time, so that reads work in a full head. */
