@@ -23,6 +23,7 @@ export async function discardingGet(url: URL, tenant: string | undefined): Promi
     `GET ${url.pathname}${url.search} HTTP/1.1`,
     `host: ${url.host}`,
     "connection: close",
+    "cache-control: no-store",
     ...(tenant === undefined ? [] : [`x-scope-orgid: ${tenant}`]),
   ];
   socket.write(`${lines.join("\r\n")}\r\n\r\n`);

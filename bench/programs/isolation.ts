@@ -10,6 +10,7 @@ import { Worker } from "node:worker_threads";
 import { request } from "undici";
 import { mapConcurrently } from "../../src/base/map-concurrently.ts";
 import type { FigureTable } from "../figure.ts";
+import { discardingGet } from "../loadgen/discarding-get.ts";
 import { MUNINN } from "../servers/kinds.ts";
 import { Server, type ServerKind } from "../servers/server.ts";
 import { BATCH_SERIES, bodyOf, push } from "./isolation-load.ts";
@@ -151,7 +152,8 @@ async function measureTenants(server: Server, table: FigureTable, count: number)
   const [startMs, startCpu] = [performance.now(), server.cpuSeconds()];
   await mapConcurrently(tenants, 8, async (tenant) => {
     await push(server, tenant, body);
-    await read(server, queryPath("1"), tenant);
+    const url = `${server.url}${server.kind.queryPrefix}/api/v1/${queryPath("1")}`;
+    await get(url, { "x-scope-orgid": tenant, "cache-control": "no-store" });
   });
   table.add(
     server.kind.name,
@@ -215,9 +217,8 @@ function queryPath(query: string): string {
   return `query?query=${encodeURIComponent(query)}&lookback_delta=1h`;
 }
 
-function read(server: Server, path: string, tenant = "bench"): Promise<void> {
-  const headers = { "x-scope-orgid": tenant, "cache-control": "no-store" };
-  return get(`${server.url}${server.kind.queryPrefix}/api/v1/${path}`, headers);
+function read(server: Server, path: string): Promise<number> {
+  return discardingGet(new URL(`${server.url}${server.kind.queryPrefix}/api/v1/${path}`), "bench");
 }
 
 async function get(url: string, headers: Record<string, string>, method = "GET"): Promise<void> {
