@@ -452,14 +452,16 @@ test("last samples that the peers have flushed reach an ingester that missed the
   assert.deepEqual(await distinct(cluster, "unseen"), CONTINUED);
 });
 
-test("after a flush, a backfill into a gap of a block is refused, not discarded", async () => {
-  await using cluster = await afterOutage();
-  await cluster.push([sent("b", "gaps", [...scrapes("b", 0, 4), ...scrapes("b", 9, 12)])]);
-  await flushAll(cluster);
-  const outcome = await cluster.push([sent("b", "gaps", scrapes("b", 5, 7))]);
-  assert.equal(outcome.status, 400);
-  assert.match(JSON.stringify(outcome), /request: 3 sample/);
-});
+for (const last of [9, 12]) {
+  test(`after a flush, a backfill into a gap of a block up to scrape ${last} is refused`, async () => {
+    await using cluster = await afterOutage();
+    await cluster.push([sent("b", "gaps", [...scrapes("b", 0, 4), ...scrapes("b", 9, last)])]);
+    await flushAll(cluster);
+    const outcome = await cluster.push([sent("b", "gaps", scrapes("b", 5, 7))]);
+    assert.equal(outcome.status, 400);
+    assert.match(JSON.stringify(outcome), /request: 3 sample/);
+  });
+}
 
 /** Replica a's samples up to scrape 10 are over an hour behind the head, so they are stored as late ones. */
 async function duringBacklog(old: TimeSeries): Promise<RealReplicas> {

@@ -15,8 +15,9 @@ import { histogramAt, type Samples } from "../../tsdb/block/sample-codec.ts";
 import type { Tenant } from "../tenants.ts";
 import { type Lookup, SamplesById } from "./samples-by-id.ts";
 
-/** The same two as in the kernel, which checks open chunks (assembly/failover.ts). */
+/** The same three as in the kernel, which checks open chunks (assembly/failover.ts). */
 const SKEW_MAX_MS = 10_000;
+const SKEW_DEFAULT_MS = 1000;
 const SPACING_MAX_MS = 150_000;
 /** Read around the samples in question: enough to tell a series' interval. */
 const CONTEXT_MS = 10 * 60_000;
@@ -122,9 +123,10 @@ function isCovered(times: Float64Array, timeMs: number, intervalMs: number): boo
   const beforeMs = (next < 0 ? times.at(-1) : times[next - 1]) ?? -Infinity;
   const afterMs = times[next] ?? Infinity;
   const distanceMs = Math.min(timeMs - beforeMs, afterMs - timeMs);
+  if (times.length < 2) return distanceMs <= SKEW_DEFAULT_MS;
   if (distanceMs <= Math.min(SKEW_MAX_MS, intervalMs / 2)) return true;
   // The series may have appeared between two scrapes of the old replica.
-  if (next === 0) return times.length > 1 && distanceMs < Math.min(SPACING_MAX_MS, intervalMs);
+  if (next === 0) return distanceMs < Math.min(SPACING_MAX_MS, intervalMs);
   return afterMs - beforeMs <= Math.min(SPACING_MAX_MS, 1.5 * intervalMs);
 }
 

@@ -19,6 +19,8 @@ const SKEW_MAX_MS: i64 = 10_000;
 const SKEW_DEFAULT_MS: i64 = 1000;
 /** Samples that are further apart have a gap between them, whatever the series' interval seems to be. */
 const SPACING_MAX_MS: i64 = 150_000;
+/** With fewer in the open chunk, a gap could pass for the interval. */
+const INTERVAL_SAMPLES_MIN: i64 = 8;
 
 export const IN_GAP: u32 = 0;
 export const COVERED: u32 = 1;
@@ -77,7 +79,7 @@ export function coverage(record: usize, seriesIndex: u32, time: i64, histograms:
   const late = newestLate(record);
   const newest = late != 0 ? load<i64>(late) : maxClosedTime(record, last);
   if (time >= newest || time == last || hasLateSample(record, time)) return COVERED;
-  if (time > last) return listUnchecked(record, seriesIndex, time, histograms);
+  if (time > last || openSamples(record) < INTERVAL_SAMPLES_MIN) return listUnchecked(record, seriesIndex, time, histograms);
   const interval = intervalMs(record);
   let before = i64.MIN_VALUE;
   let after = last;
@@ -126,11 +128,16 @@ function countOf(histogram: usize): f64 {
   return H.isFloat(histogram) ? load<f64>(histogram, H.COUNT) : <f64>load<u64>(histogram, H.COUNT);
 }
 
+function openSamples(record: usize): i64 {
+  if (load<u32>(record, S.OPEN_CHUNK) == 0) return 0;
+  const state = openHistograms(record);
+  return <i64>(state != 0 ? sampleCount(state) : <u32>load<u8>(record, S.OPEN_SAMPLES));
+}
+
 /** The mean interval of the open chunk; 0 if it is not known. */
 function intervalMs(record: usize): i64 {
-  const state = openHistograms(record);
-  const samples = <i64>(state != 0 ? sampleCount(state) : <u32>load<u8>(record, S.OPEN_SAMPLES));
-  if (load<u32>(record, S.OPEN_CHUNK) == 0 || samples < 2) return 0;
+  const samples = openSamples(record);
+  if (samples < 2) return 0;
   return (load<i64>(record, S.LAST_TIME) - load<i64>(record, S.OPEN_MIN_TIME)) / (samples - 1);
 }
 
