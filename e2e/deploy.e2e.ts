@@ -8,14 +8,15 @@ import { checkCompose } from "./deploy/compose.ts";
 import { checkHelm, find, render, statefulSet } from "./deploy/helm.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { ROOT, shell } from "./harness/installed.ts";
-import { unlessInstalled } from "./harness/requirements.ts";
+import { findProgram, unlessInstalled } from "./harness/requirements.ts";
 import { S3_PROGRAMS, S3Server } from "./harness/s3-server.ts";
 
 const MONITORING = join(ROOT, "deploy/monitoring");
 const VALUES = { image: { repository: "muninn" }, s3: { endpoint: "s3:9000", bucket: "metrics" } };
 
 test("the alerts pass their promtool tests", { skip: unlessInstalled("promtool") }, async () => {
-  assert.match(await shell(MONITORING, "promtool", "test", "rules", "alerts.test.yaml"), /SUCCESS/);
+  const promtool = findProgram("promtool") ?? "promtool";
+  assert.match(await shell(MONITORING, promtool, "test", "rules", "alerts.test.yaml"), /SUCCESS/);
 });
 
 test("every alert has a test and a runbook entry", async () => {
