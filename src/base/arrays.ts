@@ -17,3 +17,18 @@ export function minOf(values: Iterable<number>): number {
 export function pushAll<T>(target: T[], values: Iterable<NoInfer<T>>): void {
   for (const value of values) target.push(value);
 }
+
+/** The index of the first item for which `isBefore` is false, or the length. */
+export function lowerBound<Item>(
+  sorted: ArrayLike<Item>,
+  isBefore: (item: Item) => boolean,
+): number {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(sorted[middle] as Item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -20,7 +20,7 @@ export const CAPABILITIES = [
   "histograms",
   // Accepts push frames with the joined flag.
   "joined",
-  // Tells distributors the last samples of a push's series. Replaces "last-samples".
+  // Tells distributors the last samples of a push's series. The name "last-samples" is retired.
   "last-other",
   // Serves its samples to ingesters that catch up.
   "repair",

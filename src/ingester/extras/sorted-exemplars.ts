@@ -1,3 +1,4 @@
+import { lowerBound } from "../../base/arrays.ts";
 import { compareExemplars, type Exemplar } from "../../model/extras.ts";
 
 /** Inserting into or removing from one array of 100,000 would take 0.1 ms each time. */
@@ -55,16 +56,4 @@ export class SortedExemplars {
     const chunk = chunks[chunkAt] as Exemplar[];
     return { chunk, chunkAt, at: lowerBound(chunk, isBefore) };
   }
-}
-
-/** The index of the first item that is not before. */
-function lowerBound<Item>(sorted: readonly Item[], isBefore: (item: Item) => boolean): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(sorted[middle] as Item)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -1,5 +1,5 @@
 /** What a push after an HA failover needs to know of its series' earlier samples (docs/formats/ha-replica.md). */
-import { maxOf, minOf } from "../../base/arrays.ts";
+import { lowerBound, maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Turns } from "../../base/turns.ts";
 import type { Refusal } from "../../kernel/host/head-kernel.ts";
@@ -119,8 +119,8 @@ function medianInterval(times: Float64Array): number {
 }
 
 function isCovered(times: Float64Array, timeMs: number, intervalMs: number): boolean {
-  const next = times.findIndex((stored) => stored >= timeMs);
-  const beforeMs = (next < 0 ? times.at(-1) : times[next - 1]) ?? -Infinity;
+  const next = lowerBound(times, (storedMs) => storedMs < timeMs);
+  const beforeMs = times[next - 1] ?? -Infinity;
   const afterMs = times[next] ?? Infinity;
   const distanceMs = Math.min(timeMs - beforeMs, afterMs - timeMs);
   if (times.length < 2) return distanceMs <= SKEW_DEFAULT_MS;
