@@ -1,6 +1,7 @@
 import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import { Serial } from "../base/serial.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { BlockCutter } from "./block-cutter.ts";
 import type { Checkpoint } from "./checkpoint.ts";
@@ -35,7 +36,7 @@ export class Maintenance {
   readonly #checkpoint: Checkpoint;
   /** Until when a tenant's head was cut last; unknown after a restart. */
   readonly #cutUntilMs = new WeakMap<Tenant, number>();
-  #last: Promise<void> = Promise.resolve();
+  readonly #serial = new Serial();
   #removingDeleted: Promise<void> | undefined;
   /** Since the last checkpoint. */
   #removed = { closed: 0, deleted: 0 };
@@ -57,16 +58,16 @@ export class Maintenance {
 
   /** Resolves when no run is under way. */
   async finished(): Promise<void> {
-    await this.#last;
+    await this.#serial.idle;
   }
 
   async run(): Promise<void> {
-    await this.#afterOthers(() => this.#runAll());
+    await this.#serial.run(() => this.#runAll());
   }
 
   /** Cuts all that the heads have, of one tenant or (undefined) of all. Rejects with the first failure, when all were tried. */
   async flush(name?: string): Promise<void> {
-    await this.#afterOthers(async () => {
+    await this.#serial.run(async () => {
       const failures: unknown[] = [];
       for (const tenant of this.#tenants.allLive()) {
         if (name !== undefined && tenant.name !== name) continue;
@@ -91,7 +92,7 @@ export class Maintenance {
     const deleted = [...this.#tenants.all()].filter((tenant) => this.#tenants.isDeleted(tenant));
     if (deleted.length === 0) return;
     await this.#deps.uploadsFinished();
-    await this.#afterOthers(async () => {
+    await this.#serial.run(async () => {
       for (const tenant of deleted) {
         await this.#try("removing a deleted tenant", undefined, () => this.#remove(tenant));
       }
@@ -117,12 +118,6 @@ export class Maintenance {
     if (this.#tenants.get(tenant.name) !== tenant) return;
     this.#forgetMetrics(tenant.name);
     await this.#tenants.remove(tenant.name);
-  }
-
-  async #afterOthers(work: () => Promise<void>): Promise<void> {
-    const done = this.#last.then(work);
-    this.#last = done.catch(() => undefined);
-    await done;
   }
 
   async #runAll(): Promise<void> {

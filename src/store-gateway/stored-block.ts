@@ -13,6 +13,7 @@ import type { ByteSource } from "../base/byte-source.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
+import { Serial } from "../base/serial.ts";
 import { type IndexHeader, openIndexHeader } from "../blocks/index-header-file.ts";
 import { blockFile, INDEX_FILE } from "../blocks/layout.ts";
 import { Block } from "../tsdb/block/block.ts";
@@ -64,8 +65,8 @@ export class StoredBlock {
   readonly #path: string;
   readonly #deps: StoredBlockDependencies;
   #open: Promise<OpenBlock> | undefined;
-  /** The last operation on the header's file, settled or not. */
-  #fileWork: Promise<unknown> = Promise.resolve();
+  /** Two fetches would write one temporary file, and a removal could take the file from under a load. */
+  readonly #fileWork = new Serial();
   #users = 0;
   #usedAtMs: number;
   #isOnDisk = false;
@@ -128,7 +129,7 @@ export class StoredBlock {
     if (this.#isOnDisk || this.isOpen) return;
     this.#users++;
     try {
-      await this.#inTurn(async () => {
+      await this.#fileWork.run(async () => {
         this.#isOnDisk = await this.#isThere();
         if (!this.#isOnDisk) await this.#fetch(tally);
       });
@@ -150,7 +151,7 @@ export class StoredBlock {
   /** From memory and disk. False: it is in use, and must not be forgotten. */
   async remove(): Promise<boolean> {
     if (this.#users > 0) return false;
-    await this.#inTurn(async () => {
+    await this.#fileWork.run(async () => {
       // A load that was asked for since waits behind this.
       if (this.#users > 0) return;
       await this.unload();
@@ -160,25 +161,17 @@ export class StoredBlock {
     return !this.isOpen && this.#users === 0;
   }
 
-  /** Two fetches would write one temporary file, and a removal could take the file from under a load. */
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const done = this.#fileWork.then(work);
-    this.#fileWork = done.then(
-      () => undefined,
-      () => undefined,
-    );
-    return done;
-  }
-
   #opened(tally: ReadTally): Promise<OpenBlock> {
     const damage = this.#damage;
     if (damage !== undefined && this.#deps.clock.monotonicMs() < damage.untilMs) {
       return Promise.reject(damage.error);
     }
-    this.#open ??= this.#inTurn(() => this.#load(tally)).catch((error: unknown) => {
-      this.#open = undefined;
-      throw error;
-    });
+    this.#open ??= this.#fileWork
+      .run(() => this.#load(tally))
+      .catch((error: unknown) => {
+        this.#open = undefined;
+        throw error;
+      });
     return this.#open;
   }
 
