@@ -19,7 +19,7 @@ export interface FileSystem {
   remove(path: string): Promise<void>;
   /** Recursive; a missing folder is fine. */
   removeDirectory(path: string): Promise<void>;
-  /** False: something is in it, or it is gone. */
+  /** False: something is in it, it is gone, or it is a link or a mount point. */
   removeEmptyDirectory(path: string): Promise<boolean>;
   /** Makes creations, renames and removals in the folder durable. */
   syncDirectory(path: string): Promise<void>;
@@ -37,6 +37,8 @@ export interface FileStat {
   readonly sizeBytes: number;
   readonly isDirectory: boolean;
   readonly modifiedMs: number;
+  /** The path is a symbolic link, and the other fields describe its target. */
+  readonly isLink?: true;
 }
 
 /** An open file; all access is positional, the caller keeps the offset. */

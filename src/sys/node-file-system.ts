@@ -1,5 +1,5 @@
 import { constants } from "node:fs";
-import { mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
+import { lstat, mkdir, open, readdir, readFile, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { isMainThread } from "node:worker_threads";
 import type { FileHandle, FileStat, FileSystem, OpenOptions } from "../base/file-system.ts";
@@ -32,8 +32,10 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async stat(path: string): Promise<FileStat> {
-    const found = await stat(path);
+    const entry = await lstat(path);
+    const found = entry.isSymbolicLink() ? await stat(path) : entry;
     return {
+      ...(entry.isSymbolicLink() && { isLink: true }),
       sizeBytes: found.size,
       isDirectory: found.isDirectory(),
       modifiedMs: Math.trunc(found.mtimeMs),
@@ -105,7 +107,7 @@ export class NodeFileSystem implements FileSystem {
       return true;
     } catch (error) {
       const { code = "" } = error as NodeJS.ErrnoException;
-      if (["ENOTEMPTY", "EEXIST", "ENOENT"].includes(code)) return false;
+      if (["ENOTEMPTY", "EEXIST", "ENOENT", "ENOTDIR", "EBUSY"].includes(code)) return false;
       throw error;
     }
   }

@@ -8,11 +8,13 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
 import type { Random } from "../../base/random.ts";
 import { newUlid } from "../../base/ulid.ts";
 import { markForDeletion } from "../../blocks/marks.ts";
 import { uploadBlock } from "../../blocks/upload-block.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
@@ -22,6 +24,14 @@ import { blockSizeBytes, currentTombstones, downloadBlock } from "./download-blo
 import { describeOutputs } from "./outputs.ts";
 import { errorCode, type Task, type TaskFailure } from "./task.ts";
 import type { Workshop } from "./workshop.ts";
+
+const ULID = /^[0-9A-Z]{26}$/;
+const JOBS_LAYOUT: Layout = [
+  {
+    name: ULID,
+    inside: [{ name: /^(?:in|out)$/, inside: [{ name: ULID, inside: BLOCK_LAYOUT }] }],
+  },
+];
 
 export interface JobRunnerDependencies {
   readonly bucket: Bucket;
@@ -43,7 +53,6 @@ export class JobRunner {
   readonly #directory: string;
   readonly #deps: JobRunnerDependencies;
 
-  /** Nothing else may be in the directory. */
   constructor(directory: string, deps: JobRunnerDependencies) {
     this.#directory = directory;
     this.#deps = deps;
@@ -51,7 +60,7 @@ export class JobRunner {
 
   /** Removes what an earlier life has left. */
   async start(): Promise<void> {
-    await this.#deps.files.removeDirectory(this.#directory);
+    await removeOwnFiles(this.#deps.files, this.#directory, JOBS_LAYOUT);
     await this.#deps.files.makeDirectory(this.#directory);
   }
 

@@ -1,7 +1,12 @@
 /** Disk space for uploads under way. */
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
+import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
 import type { Workshop } from "../jobs/workshop.ts";
+
+/** One file on its way to the bucket, or a block to validate. */
+const FOLDER_LAYOUT: Layout = [{ name: /^file$/ }, ...BLOCK_LAYOUT];
 
 export class Scratch {
   readonly #directory: string;
@@ -17,7 +22,7 @@ export class Scratch {
   }
 
   async clear(): Promise<void> {
-    await this.#files.removeDirectory(this.#directory);
+    await removeOwnFiles(this.#files, this.#directory, [{ name: /^\d+$/, inside: FOLDER_LAYOUT }]);
   }
 
   /** Lends an empty folder with room for so many bytes. The disk may be the write-ahead log's too, so a client must not fill it. */
@@ -34,7 +39,8 @@ export class Scratch {
       );
     } finally {
       this.#reservedBytes -= sizeBytes;
-      await this.#files.removeDirectory(folder);
+      await removeOwnFiles(this.#files, folder, FOLDER_LAYOUT);
+      await this.#files.removeEmptyDirectory(folder);
     }
   }
 }

@@ -1,8 +1,16 @@
+import type { Layout } from "../../base/own-files.ts";
+
 /** Names of the files of a block, relative to its directory. */
 export const META_FILE = "meta.json";
 export const INDEX_FILE = "index";
 export const CHUNKS_DIRECTORY = "chunks";
 export const TOMBSTONES_FILE = "tombstones";
+
+/** The files of a block, and the temporary ones of their atomic writes. */
+export const BLOCK_LAYOUT: Layout = [
+  { name: /^(?:index|(?:meta\.json|tombstones)(?:\.tmp)?)$/ },
+  { name: /^chunks$/, inside: [{ name: /^\d{6,}$/ }] },
+];
 
 /** "chunks/000001": segments are counted from 1. */
 export function segmentFile(segment: number): string {
