@@ -5,8 +5,8 @@ import { OpError } from "../base/errors.ts";
 import type { Work } from "../base/work.ts";
 import type { Matcher } from "./matchers.ts";
 import { patternSize } from "./pattern-size.ts";
+import { CountingRegex, limitedTest, testedCharactersMax } from "./regex-work.ts";
 import { literalPrefix, type Piece, parseSimplePattern } from "./simple-pattern.ts";
-import { TimedPattern, testedCharactersMax } from "./timed-pattern.ts";
 
 /**
  * Matchers made ready for use, with what an index can use of them.
@@ -56,23 +56,21 @@ export const REGEX_SIZE_MAX = 1 << 15;
 const TESTS_MAX = 32;
 
 export interface PatternCacheOptions {
-  /** Times the tests: a pattern that is tried on many values must not hold up the thread. */
-  readonly clock: Clock;
+  /** Not used. */
+  readonly clock?: Clock;
   readonly patternsMax?: number;
 }
 
-/** Compiled patterns, kept between calls of `compileMatcher` by who owns this object. */
+/** Compiled patterns, shared by all tenants. An entry holds nothing about the requests that used it. */
 export class PatternCache {
-  readonly #clock: Clock;
-  readonly #patterns: LRUCache<string, ValueSet>;
+  readonly #patterns: LRUCache<string, ValueSet | CountingRegex>;
 
-  constructor({ clock, patternsMax = CACHED_PATTERNS_MAX }: PatternCacheOptions) {
-    this.#clock = clock;
+  constructor({ patternsMax = CACHED_PATTERNS_MAX }: PatternCacheOptions = {}) {
     this.#patterns = new LRUCache({
       max: patternsMax,
       maxSize: CACHED_PATTERN_CHARACTERS_MAX,
-      sizeCalculation: ({ isCostly }, pattern) =>
-        isCostly === true ? CACHED_REGEX_CHARACTERS : pattern.length + 1,
+      sizeCalculation: (entry, pattern) =>
+        entry instanceof CountingRegex ? CACHED_REGEX_CHARACTERS : pattern.length + 1,
     });
   }
 
@@ -82,15 +80,21 @@ export class PatternCache {
 
   /** @internal For compileMatcher. */
   compiled(pattern: string): ValueSet {
-    const known = this.#patterns.get(pattern);
-    if (known) return known;
-    const set = compilePattern(pattern, this.#clock);
-    this.#patterns.set(pattern, set);
-    return set;
+    let entry = this.#patterns.get(pattern);
+    if (entry === undefined) {
+      entry = compileSimple(pattern) ?? new CountingRegex(parseRegex(pattern));
+      this.#patterns.set(pattern, entry);
+    }
+    return entry instanceof CountingRegex
+      ? regexSet(pattern, entry.regex, limitedTest(entry))
+      : entry;
   }
 }
 
-/** Throws OpError "bad-data" for a pattern that Go would not compile either. */
+/**
+ * Throws OpError "bad-data" for a pattern that Go would not compile either. With a cache, the result is for one request: it has its
+ * own budget of work (regex-work.ts).
+ */
 export function compileMatcher(matcher: Matcher, cache?: PatternCache): CompiledMatcher {
   const isPattern = matcher.type === "=~" || matcher.type === "!~";
   const accepted = !isPattern
@@ -154,8 +158,8 @@ function literalSet(values: readonly string[]): ValueSet {
   return { matches: (value) => accepted.has(value), only: [...accepted] };
 }
 
-function compilePattern(pattern: string, clock?: Clock): ValueSet {
-  return compileSimple(pattern) ?? compileRegex(pattern, clock);
+function compilePattern(pattern: string): ValueSet {
+  return compileSimple(pattern) ?? compileRegex(pattern);
 }
 
 /** Whether a pattern takes the regular expression engine. */
@@ -242,10 +246,12 @@ function prefixOf(prefix: string): { prefix?: string } {
   return prefix === "" ? {} : { prefix };
 }
 
-function compileRegex(pattern: string, clock: Clock | undefined): ValueSet {
+function compileRegex(pattern: string): ValueSet {
   const regex = parseRegex(pattern);
-  const timed = clock === undefined ? undefined : new TimedPattern(regex, clock);
-  const test = (value: string) => timed?.matches(value) ?? regex.testExact(value);
+  return regexSet(pattern, regex, (value) => regex.testExact(value));
+}
+
+function regexSet(pattern: string, regex: RE2JS, test: (value: string) => boolean): ValueSet {
   const costs = { isCostly: true, charactersMax: testedCharactersMax(regex) } as const;
   const prefix = literalPrefix(pattern);
   if (prefix === "") return { matches: test, ...costs };

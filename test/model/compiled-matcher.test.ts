@@ -5,7 +5,6 @@ import { RE2JS } from "re2js";
 import { OpError } from "../../src/base/errors.ts";
 import { compileMatcher, PatternCache } from "../../src/model/compiled-matcher.ts";
 import type { MatchType } from "../../src/model/matchers.ts";
-import { TestClock } from "../testkit/test-clock.ts";
 
 function compile(type: MatchType, value: string) {
   return compileMatcher({ type, name: "job", value });
@@ -224,19 +223,19 @@ describe("compileMatcher", () => {
 
 describe("PatternCache", () => {
   it("keeps patterns, and not more than it may", () => {
-    const cache = new PatternCache({ clock: new TestClock(), patternsMax: 2 });
+    const cache = new PatternCache({ patternsMax: 2 });
     const compileWith = (value: string) =>
       compileMatcher({ type: "=~", name: "job", value }, cache);
     for (const value of ["a.c", "b", "a.c", "c[0-9]"]) compileWith(value);
     assert.equal(cache.size, 2);
-    assert.deepEqual(compileWith("a.c"), compileWith("a.c"), "the same function");
+    assert.deepEqual(compileWith("a.*c"), compileWith("a.*c"), "the same function");
     assert.equal(compileWith("a.c").matches("abc"), true);
     compileMatcher({ type: "=", name: "job", value: "not a pattern" }, cache);
     assert.equal(cache.size, 2);
   });
 
   it("does not keep what is too large", () => {
-    const cache = new PatternCache({ clock: new TestClock() });
+    const cache = new PatternCache();
     compileMatcher({ type: "=~", name: "job", value: "a".repeat(600_000) }, cache);
     assert.equal(cache.size, 0);
   });

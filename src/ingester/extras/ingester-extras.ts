@@ -81,7 +81,7 @@ export class IngesterExtras implements ExtrasClient {
     this.#options = options;
     this.#deps = deps;
     this.#metrics = extrasMetrics(deps.registry, this.#totals);
-    this.#patterns = new PatternCache(deps);
+    this.#patterns = new PatternCache();
   }
 
   async start(): Promise<void> {
