@@ -14,9 +14,19 @@ export class SystemClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): Timer {
-    const timeout = setTimeout(run, Math.min(Math.max(delayMs, 0), TIMEOUT_MS_MAX));
+    let immediate: NodeJS.Immediate | undefined;
+    // Node runs timers before it polls. After a pause, calls would time out although their responses have arrived.
+    const afterPoll = (): void => {
+      immediate = setImmediate(run);
+    };
+    const timeout = setTimeout(afterPoll, Math.min(Math.max(delayMs, 0), TIMEOUT_MS_MAX));
     timeout.unref();
-    return { cancel: () => clearTimeout(timeout) };
+    return {
+      cancel: () => {
+        clearTimeout(timeout);
+        clearImmediate(immediate);
+      },
+    };
   }
 
   afterIo(run: () => void): void {
