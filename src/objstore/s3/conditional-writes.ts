@@ -59,9 +59,13 @@ export class ConditionalWrites {
       await this.#put(input, {});
       return true;
     }
+    return await this.#isWritten(input, conditionOf(etag, dialect));
+  }
+
+  async #isWritten(input: PutObjectCommandInput, condition: Condition): Promise<boolean> {
     const mark = `${this.#random.uint32().toString(16)}-${this.#random.uint32().toString(16)}`;
     const marked = { ...input, Metadata: { [MARK]: mark } };
-    const outcome = await this.#put(marked, conditionOf(etag, dialect));
+    const outcome = await this.#put(marked, condition);
     if (outcome.isWritten || outcome.attempts === 1) return outcome.isWritten;
     // An earlier attempt may have written it, and only its answer was lost.
     return (await this.#markOf(marked)) === mark;
@@ -106,7 +110,7 @@ export class ConditionalWrites {
   async #tryOut(bucket: Bucket, besideKey: string): Promise<Dialect> {
     const key = `${besideKey}~conditional-writes-${this.#random.uint32().toString(16)}`;
     const probe = this.#inputOf(key, Buffer.from("May be deleted.\n"));
-    const isWritten = async (condition: Condition) => (await this.#put(probe, condition)).isWritten;
+    const isWritten = (condition: Condition) => this.#isWritten(probe, condition);
     try {
       await this.#put(probe, {});
       const etag = (await bucket.attributes(key))?.etag;
