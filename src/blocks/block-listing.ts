@@ -5,6 +5,8 @@ import {
   blockFile,
   blockFolders,
   downsampledFolder,
+  isBlockFile,
+  isTenantFile,
   isUlid,
   MARK_FILES,
   MARKERS_DIRECTORY,
@@ -30,19 +32,30 @@ export interface ListedBlock {
   readonly marks: ListedFiles;
 }
 
+export interface TenantListing {
+  /** Complete and partial blocks by ULID, in ULID order. */
+  readonly blocks: ReadonlyMap<string, ListedBlock>;
+  /** Keys of the first objects and folders that are not part of our layout. */
+  readonly foreign: readonly string[];
+  /** There is a bucket index, or another of our objects outside the blocks. */
+  readonly hasTenantFiles: boolean;
+}
+
+const FOREIGN_MAX = 20;
+
 /**
- * Complete and partial blocks by ULID, in ULID order. The listing is recursive because tombstones and Thanos' marks can appear beside
+ * The listing is recursive because tombstones and Thanos' marks can appear beside
  * meta.json at any time, and nothing else announces them.
  */
-export async function listBlocks(
+export async function listTenant(
   bucket: Bucket,
   tenant: string,
   signal?: AbortSignal,
-): Promise<ReadonlyMap<string, ListedBlock>> {
+): Promise<TenantListing> {
   // Markers first: a block is marked after its replacement is uploaded, so the second listing has the replacement.
   const markers = await listFiles(bucket, markersDirectory(tenant), signal);
   const downsampled = downsampledFolder(tenant);
-  const { inRoot, inDownsampled } = await listDirectories(bucket, tenant, signal);
+  const { inRoot, inDownsampled, ...rest } = await listDirectories(bucket, tenant, signal);
   const downsampledMarkers = inDownsampled.get(MARKERS_DIRECTORY);
   const blocks = new Map<string, ListedBlock>();
   for (const ulid of [...new Set([...inRoot.keys(), ...inDownsampled.keys()])].sort()) {
@@ -71,7 +84,7 @@ export async function listBlocks(
       });
     }
   }
-  return blocks;
+  return { blocks, ...rest };
 }
 
 export function listBlockFiles(
@@ -113,17 +126,30 @@ async function listFiles(
 async function listDirectories(bucket: Bucket, tenant: string, signal: AbortSignal | undefined) {
   const inRoot = new Map<string, Map<string, ListedFile>>();
   const inDownsampled = new Map<string, Map<string, ListedFile>>();
+  const foreign = new Set<string>();
+  let hasTenantFiles = false;
   const downsampled = `${downsampledFolder(tenant)}/`;
   for await (const { key, attributes } of bucket.list(`${tenant}/`, signal ? { signal } : {})) {
     const isDownsampled = key.startsWith(downsampled);
     const begin = isDownsampled ? downsampled.length : tenant.length + 1;
     const end = key.indexOf("/", begin);
-    if (attributes === undefined || end === -1) continue;
+    // Consoles of S3 make such objects to show a folder.
+    if (attributes === undefined || key.endsWith("/")) continue;
+    const name = key.slice(begin, end === -1 ? undefined : end);
+    const isBlock = end !== -1 && isUlid(name);
+    const isOurs =
+      end === -1
+        ? !isDownsampled && isTenantFile(name)
+        : name === MARKERS_DIRECTORY || (isBlock && isBlockFile(key.slice(end + 1)));
+    if (!isOurs && foreign.size < FOREIGN_MAX) {
+      foreign.add(end === -1 || isBlock ? key : key.slice(0, end + 1));
+    }
+    hasTenantFiles ||= isOurs && end === -1;
+    if (!isOurs || end === -1) continue;
     const directories = isDownsampled ? inDownsampled : inRoot;
-    const name = key.slice(begin, end);
     const files = directories.get(name) ?? new Map<string, ListedFile>();
     const { sizeBytes, modifiedMs } = attributes;
     directories.set(name, files.set(key.slice(end + 1), { key, sizeBytes, modifiedMs }));
   }
-  return { inRoot, inDownsampled };
+  return { inRoot, inDownsampled, foreign: [...foreign], hasTenantFiles };
 }

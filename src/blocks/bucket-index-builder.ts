@@ -2,14 +2,13 @@
  * A bucket index made from what lies in the bucket: two listings, and one meta.json for each block that was not known before.
  */
 
-import { z } from "zod";
 import { CorruptionError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
-import { type ListedBlock, listBlocks } from "./block-listing.ts";
+import { type ListedBlock, listTenant, type TenantListing } from "./block-listing.ts";
 import type {
   BucketIndex,
   DamagedBlock,
@@ -18,11 +17,14 @@ import type {
 } from "./bucket-index.ts";
 import { tombstonesVersion } from "./bucket-tombstones.ts";
 import { copyOf } from "./copy-of.ts";
+import { type DeletionMark, readDeletionMark } from "./deletion-mark.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
   DELETION_MARK_FILE,
   downsampledFolder,
+  INDEX_FILE,
+  isDataFile,
   META_FILE,
 } from "./layout.ts";
 import { withLineage } from "./lineage.ts";
@@ -32,22 +34,25 @@ import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.
 const REQUESTS_MAX = 32;
 /** A block of a year names some thousand sources. */
 const META_MAX_BYTES = 16 * 1024 * 1024;
-const MARK_MAX_BYTES = 64 * 1024;
 const OUT_OF_ORDER_HINT = "from-out-of-order";
 
-export interface BuiltBucketIndex {
+export interface BuiltBucketIndex extends Omit<TenantListing, "blocks"> {
   readonly index: BucketIndex;
   /** By ULID. */
   readonly listed: ReadonlyMap<string, ListedBlock>;
-  /** ULIDs of directories without meta.json: uploads under way or given up, deletions under way. */
+  /** ULIDs of the other folders without meta.json: uploads in progress or abandoned, and deletions in progress. */
   readonly partial: readonly string[];
-  /** Blocks whose meta.json cannot be read: the index names them apart from the others. */
+  /** Blocks whose meta.json is corrupt or lost: the index names them apart from the others. */
   readonly damaged: readonly DamagedBlock[];
 }
 
 export interface BuildOptions {
   readonly nowMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** An earlier index, in place of `previous`, which tells a block that lost its meta.json from an unfinished upload. */
+  readonly indexed?: BucketIndex | "unreadable" | undefined;
+  /** In place of the marks in `previous`, which may have been removed and written again since. */
+  readonly markOf?: (block: ListedBlock) => Promise<DeletionMark | "unreadable" | undefined>;
 }
 
 /**
@@ -58,11 +63,15 @@ export async function buildBucketIndex(
   bucket: Bucket,
   tenant: string,
   previous: BucketIndex | undefined,
-  { nowMs, signal }: BuildOptions,
+  { nowMs, signal, indexed = previous, markOf }: BuildOptions,
 ): Promise<BuiltBucketIndex> {
-  const listed = await listBlocks(bucket, tenant, signal);
+  const { blocks: listed, ...listing } = await listTenant(bucket, tenant, signal);
   const all = [...listed.values()];
-  const marks = await deletionMarks(bucket, all, previous, signal);
+  const marks = await deletionMarks(
+    all,
+    markOf ? undefined : previous,
+    markOf ?? ((block) => readDeletionMark(bucket, block, signal)),
+  );
   const known = new Map<string, IndexedBlock | DamagedBlock | undefined>(
     previous === undefined || previous.lacksResolutions === true
       ? []
@@ -72,9 +81,22 @@ export async function buildBucketIndex(
   await mapConcurrently(unknown, REQUESTS_MAX, async (block) => {
     known.set(block.ulid, await readBlock(bucket, tenant, block, signal));
   });
+  const marked = new Set(marks.map(({ ulid }) => ulid));
+  const ranges = indexedRanges(indexed === "unreadable" ? undefined : indexed);
   const found = all.map((block) => {
-    const read = block.files.has(META_FILE) ? known.get(block.ulid) : undefined;
-    return read === undefined || "message" in read ? read : withTombstones(read, block);
+    const { ulid, files } = block;
+    const range = ranges.get(ulid);
+    const read = files.has(META_FILE) ? known.get(ulid) : undefined;
+    if (read !== undefined) {
+      return "message" in read ? { ...read, ...(range && { range }) } : withTombstones(read, block);
+    }
+    const wasComplete =
+      indexed === "unreadable"
+        ? files.has(INDEX_FILE)
+        : ranges.has(ulid) && files.keys().some(isDataFile);
+    if (!wasComplete || marked.has(ulid)) return undefined;
+    const message = `${blockFile(block.folder, ulid, META_FILE)} is missing`;
+    return { ulid, message, ...(range && { range }) };
   });
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
   const blocks = await withLineage(
@@ -94,6 +116,7 @@ export async function buildBucketIndex(
       ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
       updatedAtMs: nowMs,
     },
+    ...listing,
     listed,
     partial: [...listed.keys()].filter((_, i) => found[i] === undefined),
     damaged,
@@ -122,38 +145,39 @@ function withTombstones(known: IndexedBlock, { files }: ListedBlock): IndexedBlo
   return tombstones === undefined ? block : { ...block, tombstones };
 }
 
+/** Of every block that an index names; undefined for a corrupt one that was never read. */
+function indexedRanges(index: BucketIndex | undefined): Map<string, DamagedBlock["range"]> {
+  const ranges = new Map(index?.damagedBlocks?.map(({ ulid, range }) => [ulid, range]));
+  for (const { ulid, minTimeMs, maxTimeMs } of index?.blocks ?? []) {
+    ranges.set(ulid, { minTimeMs, maxTimeMs });
+  }
+  return ranges;
+}
+
 async function deletionMarks(
-  bucket: Bucket,
   blocks: readonly ListedBlock[],
   previous: BucketIndex | undefined,
-  signal: AbortSignal | undefined,
+  markOf: NonNullable<BuildOptions["markOf"]>,
 ): Promise<IndexedDeletionMark[]> {
   const known = new Map(previous?.deletionMarks.map((mark) => [mark.ulid, mark]));
-  const found = blocks.flatMap(({ ulid, marks }) => {
-    const file = marks.get(DELETION_MARK_FILE);
-    return file === undefined ? [] : [{ ulid, ...file }];
-  });
-  return mapConcurrently(found, REQUESTS_MAX, async ({ key, ulid, modifiedMs }) => {
-    const mark = known.get(ulid);
-    if (mark !== undefined) return mark;
-    const bytes = await bucket.get(key, MARK_MAX_BYTES, signal);
-    // A mark that cannot be read is a mark all the same: the object says when it was made.
-    return { ulid, deletionTimeMs: deletionTimeOf(bytes) ?? modifiedMs };
-  });
+  const listed = blocks.filter(({ marks }) => marks.has(DELETION_MARK_FILE));
+  const found = await mapConcurrently(
+    listed,
+    REQUESTS_MAX,
+    async (block) => known.get(block.ulid) ?? indexedMark(block.ulid, await markOf(block)),
+  );
+  return found.filter((mark) => mark !== undefined);
 }
 
-function deletionTimeOf(bytes: Uint8Array | undefined): number | undefined {
-  if (bytes === undefined) return undefined;
-  try {
-    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
-    const seconds = markSchema.safeParse(value).data?.deletion_time;
-    return seconds === undefined ? undefined : seconds * 1000;
-  } catch {
-    return undefined;
-  }
+/** Undefined if the mark must not hide the block: it cannot be read, or is for an upload that may have finished since. */
+export function indexedMark(
+  ulid: string,
+  mark: DeletionMark | "unreadable" | undefined,
+): IndexedDeletionMark | undefined {
+  if (typeof mark !== "object" || mark.cause.reason === "abandoned-upload") return undefined;
+  const { timeMs: deletionTimeMs, cause } = mark;
+  return { ulid, deletionTimeMs, ...("successors" in cause && { successors: cause.successors }) };
 }
-
-const markSchema = z.object({ deletion_time: z.number().int() });
 
 /** Undefined: the block is partial. */
 async function readBlock(

@@ -42,7 +42,11 @@ const blockSchema = z.object({
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
 });
 
-const markSchema = z.object({ block_id: ulid, deletion_time: time });
+const markSchema = z.object({
+  block_id: ulid,
+  deletion_time: time,
+  successors: z.array(z.string()).optional(),
+});
 
 // Go writes an empty list as null.
 const indexSchema = z.object({
@@ -51,7 +55,12 @@ const indexSchema = z.object({
   block_deletion_marks: z.array(markSchema).nullish(),
   downsampled_blocks: z.array(blockSchema).optional(),
   downsampled_deletion_marks: z.array(markSchema).optional(),
-  damaged_blocks: z.array(z.object({ ulid, message: z.string() })).optional(),
+  damaged_blocks: z
+    .array(
+      z.object({ ulid, message: z.string(), min_time: time.optional(), max_time: time.optional() }),
+    )
+    .optional(),
+  partial_blocks: z.array(z.object({ ulid, files: z.string(), since_ms: z.number() })).optional(),
   updated_at: time,
   written_by: z.string().nullish(),
 });
@@ -84,9 +93,10 @@ export async function writeBucketIndex(
 export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array> {
   const downsampled = index.blocks.filter(({ resolutionMs }) => resolutionMs > 0);
   const ulids = new Set(downsampled.map((block) => block.ulid));
-  const marks = index.deletionMarks.map(({ ulid: block, deletionTimeMs }) => ({
+  const marks = index.deletionMarks.map(({ ulid: block, deletionTimeMs, successors }) => ({
     block_id: block,
     deletion_time: toSeconds(deletionTimeMs),
+    ...(successors && { successors: [...successors] }),
   }));
   const json: IndexJson = {
     version: VERSION,
@@ -94,7 +104,18 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
     block_deletion_marks: marks.filter((mark) => !ulids.has(mark.block_id)),
     downsampled_blocks: downsampled.map(blockToJson),
     downsampled_deletion_marks: marks.filter((mark) => ulids.has(mark.block_id)),
-    ...(index.damagedBlocks && { damaged_blocks: [...index.damagedBlocks] }),
+    ...(index.damagedBlocks && {
+      damaged_blocks: index.damagedBlocks.map(({ range, ...block }) => ({
+        ...block,
+        ...(range && { min_time: range.minTimeMs, max_time: range.maxTimeMs }),
+      })),
+    }),
+    ...(index.partialBlocks && {
+      partial_blocks: index.partialBlocks.map(({ sinceMs, ...block }) => ({
+        ...block,
+        since_ms: sinceMs,
+      })),
+    }),
     updated_at: toSeconds(index.updatedAtMs),
     // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
     written_by: index.hasDownsampledInRoot ? null : WRITER,
@@ -113,7 +134,21 @@ export async function decodeBucketIndex(
   return {
     blocks: [...(json.blocks ?? []), ...(json.downsampled_blocks ?? [])].map(blockFromJson),
     deletionMarks: marks.map(markFromJson),
-    ...(json.damaged_blocks && { damagedBlocks: json.damaged_blocks }),
+    ...(json.damaged_blocks && {
+      damagedBlocks: json.damaged_blocks.map(
+        ({ min_time: minTimeMs, max_time: maxTimeMs, ...block }) => ({
+          ...block,
+          ...(minTimeMs !== undefined &&
+            maxTimeMs !== undefined && { range: { minTimeMs, maxTimeMs } }),
+        }),
+      ),
+    }),
+    ...(json.partial_blocks && {
+      partialBlocks: json.partial_blocks.map(({ since_ms: sinceMs, ...block }) => ({
+        ...block,
+        sinceMs,
+      })),
+    }),
     updatedAtMs: json.updated_at * 1000,
     ...writerFlags(json),
   };
@@ -207,11 +242,9 @@ function blockFromJson(json: BlockJson): IndexedBlock {
   };
 }
 
-function markFromJson(json: {
-  readonly block_id: string;
-  readonly deletion_time: number;
-}): IndexedDeletionMark {
-  return { ulid: json.block_id, deletionTimeMs: json.deletion_time * 1000 };
+function markFromJson(json: z.infer<typeof markSchema>): IndexedDeletionMark {
+  const { block_id: block, deletion_time: seconds, successors } = json;
+  return { ulid: block, deletionTimeMs: seconds * 1000, ...(successors && { successors }) };
 }
 
 function toSeconds(timeMs: number): number {

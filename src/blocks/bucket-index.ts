@@ -5,8 +5,10 @@
 export interface BucketIndex {
   readonly blocks: readonly IndexedBlock[];
   readonly deletionMarks: readonly IndexedDeletionMark[];
-  /** Blocks whose meta.json cannot be read, so that nobody knows what time they are of. Absent: none. */
+  /** Blocks whose meta.json is corrupt, or has gone since they were indexed. Absent: none. */
   readonly damagedBlocks?: readonly DamagedBlock[];
+  /** Folders that never had a meta.json, as the compactor has watched them. Absent: none. */
+  readonly partialBlocks?: readonly PartialBlock[];
   readonly updatedAtMs: number;
   /** Written by Mimir, which does not know resolutions: those of its blocks have to be read from their meta.json. */
   readonly lacksResolutions?: true;
@@ -51,10 +53,22 @@ export interface TombstonesVersion {
 export interface IndexedDeletionMark {
   readonly ulid: string;
   readonly deletionTimeMs: number;
+  /** The blocks that together have its samples, if the mark says so. */
+  readonly successors?: readonly string[];
 }
 
 export interface DamagedBlock {
   readonly ulid: string;
   /** What is wrong with it, for people. */
   readonly message: string;
+  /** As it was last indexed. Absent: unknown. */
+  readonly range?: Pick<IndexedBlock, "minTimeMs" | "maxTimeMs">;
+}
+
+export interface PartialBlock {
+  readonly ulid: string;
+  /** Changes when any of its files does. */
+  readonly files: string;
+  /** Since when it has been like this, by the bucket's clock. */
+  readonly sinceMs: number;
 }

@@ -9,6 +9,8 @@ export const DELETION_MARK_FILE = "deletion-mark.json";
 export const NO_COMPACT_MARK_FILE = "no-compact-mark.json";
 export const NO_DOWNSAMPLE_MARK_FILE = "no-downsample-mark.json";
 export const MARK_FILES = [NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE, DELETION_MARK_FILE];
+export const UPLOADING_META_FILE = "uploading-meta.json";
+export const VALIDATION_FILE = "validation.json";
 const BUCKET_INDEX_FILE = "bucket-index.json.gz";
 export const MARKERS_DIRECTORY = "markers";
 
@@ -20,6 +22,40 @@ const ULID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/;
 
 export function isUlid(text: string): boolean {
   return ULID.test(text);
+}
+
+const DATA_FILE = /^(?:index|chunks\/\d{6,})$/;
+/** The last two are caches of Mimir and of early Thanos. */
+const OTHER_BLOCK_FILES: ReadonlySet<string> = new Set([
+  META_FILE,
+  ...MARK_FILES,
+  UPLOADING_META_FILE,
+  VALIDATION_FILE,
+  "tombstones",
+  "sparse-index-header",
+  "index.cache.json",
+]);
+const TENANT_FILE =
+  /^(?:bucket-index\.json\.gz|series-deletions(?:-finished)?\.json|sidecar-[^/]+\.json)$/;
+
+/** The index or a chunk file. `path` is within the block's folder. */
+export function isDataFile(path: string): boolean {
+  return DATA_FILE.test(path);
+}
+
+/** Anything else in a block's folder is another program's, and is never deleted. */
+export function isBlockFile(path: string): boolean {
+  return isDataFile(path) || OTHER_BLOCK_FILES.has(path);
+}
+
+/** One of our objects directly in a tenant's folder. */
+export function isTenantFile(name: string): boolean {
+  return TENANT_FILE.test(name);
+}
+
+/** The copy of a block's mark in `markers/`. */
+export function isMarkerCopy(name: string): boolean {
+  return isUlid(name.slice(0, 26)) && name[26] === "-" && MARK_FILES.includes(name.slice(27));
 }
 
 /** Prometheus and Mimir cannot read downsampled chunks, and ignore a folder whose name is not a ULID. */

@@ -12,7 +12,14 @@ import { openFileSource } from "../../base/file-source.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import { listBlockFiles } from "../../blocks/block-listing.ts";
-import { blockFile, CHUNKS_DIRECTORY, isUlid, META_FILE } from "../../blocks/layout.ts";
+import {
+  blockFile,
+  CHUNKS_DIRECTORY,
+  isUlid,
+  META_FILE,
+  UPLOADING_META_FILE,
+  VALIDATION_FILE,
+} from "../../blocks/layout.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { missing } from "../../objstore/errors.ts";
@@ -34,10 +41,8 @@ import {
 import {
   HEARTBEAT_PERIOD_MS,
   readState,
-  UPLOADING_META_FILE,
   type UploadId,
   type UploadState,
-  VALIDATION_FILE,
   writeValidation,
 } from "./upload-state.ts";
 

@@ -1,13 +1,11 @@
 /** How far an upload is, kept in the block's folder in Mimir's files so that any compactor can go on with it. */
 import { z } from "zod";
 import { foldersWithBlock } from "../../blocks/block-listing.ts";
-import { blockFile } from "../../blocks/layout.ts";
+import { blockFile, UPLOADING_META_FILE, VALIDATION_FILE } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../../tsdb/block/block-meta-json.ts";
 
-export const UPLOADING_META_FILE = "uploading-meta.json";
-export const VALIDATION_FILE = "validation.json";
 export const HEARTBEAT_PERIOD_MS = 60_000;
 const HEARTBEAT_TIMEOUT_MS = 5 * HEARTBEAT_PERIOD_MS;
 const FILE_BYTES_MAX = 8 << 20;

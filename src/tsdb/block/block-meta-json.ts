@@ -1,8 +1,8 @@
 /** Reads meta.json: the names of Prometheus and Thanos for what block-meta.ts describes. */
 import { z } from "zod";
 import { CorruptionError } from "../../base/errors.ts";
-import type { BlockMeta, ThanosSection } from "./block-meta.ts";
-import { META_VERSION } from "./format-block-meta.ts";
+import type { AppliedEdits, BlockMeta, BlockOrigin, ThanosSection } from "./block-meta.ts";
+import { META_VERSION, ORIGIN_VERSION } from "./format-block-meta.ts";
 
 /** Go writes "null" for an empty list or map. */
 function nullable<Schema extends z.ZodType>(schema: Schema) {
@@ -22,6 +22,37 @@ const thanosSchema = z.object({
     z.object({ series_max_size: count.optional(), chunk_max_size: count.optional() }),
   ),
   upload_time: z.string().optional(),
+});
+
+export const editsSchema = z
+  .object({
+    deletions: z.array(z.string()),
+    expiry: z
+      .object({
+        rules: z.array(z.object({ selector: z.string(), expired: z.boolean() })),
+        others_expired: z.boolean(),
+      })
+      .optional(),
+  })
+  .transform(
+    ({ deletions, expiry }): AppliedEdits => ({
+      deletions,
+      ...(expiry && {
+        expiry: {
+          rules: expiry.rules.map(({ selector, expired }) => ({ selector, hasExpired: expired })),
+          othersExpired: expiry.others_expired,
+        },
+      }),
+    }),
+  );
+
+const originSchema = z.object({
+  version: z.literal(ORIGIN_VERSION),
+  block: z.string(),
+  inputs: z.array(z.string()),
+  ancestors: z.array(z.string()),
+  replaces: z.array(z.string()),
+  edits: editsSchema,
 });
 
 const metaSchema = z.object({
@@ -44,6 +75,7 @@ const metaSchema = z.object({
     hints: nullable(z.array(z.string())),
   }),
   thanos: nullable(thanosSchema),
+  muninn: z.unknown().optional(),
 });
 
 /** Throws a CorruptionError that names `file`. */
@@ -54,7 +86,8 @@ export function parseBlockMeta(bytes: Uint8Array, file: string): BlockMeta {
     const where = issue === undefined ? "" : `${issue.path.join(".")}: ${issue.message}`;
     throw new CorruptionError(`not the meta.json of a block: ${where}`, { file, offsetBytes: 0 });
   }
-  const { ulid, minTime, maxTime, stats, compaction, thanos } = parsed.data;
+  const { ulid, minTime, maxTime, stats, compaction, thanos, muninn } = parsed.data;
+  const origin = readOrigin(muninn, ulid);
   return {
     ulid,
     minTimeMs: minTime,
@@ -78,7 +111,16 @@ export function parseBlockMeta(bytes: Uint8Array, file: string): BlockMeta {
       ...(compaction.hints && { hints: compaction.hints }),
     },
     ...(thanos && { thanos: readThanos(thanos) }),
+    ...(origin && { origin }),
   };
+}
+
+/** A record that cannot be read, or was copied from another block, proves nothing. The block itself is still good. */
+function readOrigin(section: unknown, ulid: string): BlockOrigin | undefined {
+  const record = section === undefined ? undefined : originSchema.safeParse(section).data;
+  if (record?.block !== ulid) return undefined;
+  const { inputs, ancestors, replaces, edits } = record;
+  return { inputs, ancestors, replaces, edits };
 }
 
 function parseJson(bytes: Uint8Array, file: string): unknown {

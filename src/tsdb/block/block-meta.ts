@@ -12,6 +12,34 @@ export interface BlockMeta {
   readonly compaction: CompactionHistory;
   /** Absent in blocks that Prometheus made. */
   readonly thanos?: ThanosSection;
+  /** Only in blocks that a Muninn compactor made. */
+  readonly origin?: BlockOrigin;
+}
+
+/** What a block was made from, recorded by the job that made and verified it (docs/formats/replacements.md). */
+export interface BlockOrigin {
+  /** The blocks that the job read: "ULID", followed by " " and the id of its tombstones if it had any. */
+  readonly inputs: readonly string[];
+  /** ULIDs of the inputs, of their inputs, and so on. The most distant ones may be missing. */
+  readonly ancestors: readonly string[];
+  /** ULIDs of the blocks of the same resolution that this one makes redundant. */
+  readonly replaces: readonly string[];
+  readonly edits: AppliedEdits;
+}
+
+/** What was left out on purpose. */
+export interface AppliedEdits {
+  /** IDs of series deletions. */
+  readonly deletions: readonly string[];
+  readonly expiry?: SeriesExpiry;
+}
+
+/** The series of a block whose retention period is over. */
+export interface SeriesExpiry {
+  /** In order: the first that selects a series decides. */
+  readonly rules: readonly { readonly selector: string; readonly hasExpired: boolean }[];
+  /** Of series that no rule selects. */
+  readonly othersExpired: boolean;
 }
 
 export interface BlockStats {

@@ -1,12 +1,13 @@
 /** Writes meta.json; block-meta-json.ts reads it. Apart from it, because threads that write blocks need no library to check what they read. */
 import { CHUNKS_DIRECTORY } from "./block-files.ts";
-import type { BlockMeta, ThanosSection } from "./block-meta.ts";
+import type { AppliedEdits, BlockMeta, ThanosSection } from "./block-meta.ts";
 
 export const META_VERSION = 1;
+export const ORIGIN_VERSION = 1;
 const THANOS_VERSION = 1;
 
 export function formatBlockMeta(meta: BlockMeta): Uint8Array {
-  const { compaction, thanos } = meta;
+  const { compaction, thanos, origin } = meta;
   const json = {
     ulid: meta.ulid,
     minTime: meta.minTimeMs,
@@ -26,8 +27,22 @@ export function formatBlockMeta(meta: BlockMeta): Uint8Array {
     },
     version: META_VERSION,
     ...(thanos && { thanos: thanosJson(thanos) }),
+    ...(origin && {
+      muninn: {
+        version: ORIGIN_VERSION,
+        block: meta.ulid,
+        ...origin,
+        edits: editsJson(origin.edits),
+      },
+    }),
   };
   return new TextEncoder().encode(`${JSON.stringify(json, undefined, "\t")}\n`);
+}
+
+export function editsJson({ deletions, expiry }: AppliedEdits): object {
+  if (expiry === undefined) return { deletions };
+  const rules = expiry.rules.map(({ selector, hasExpired }) => ({ selector, expired: hasExpired }));
+  return { deletions, expiry: { rules, others_expired: expiry.othersExpired } };
 }
 
 function thanosJson(thanos: ThanosSection): object {
