@@ -1,6 +1,7 @@
 import { maxOf } from "../../base/arrays.ts";
 import { compactedSource } from "../../blocks/block-source.ts";
 import { copyOfHint } from "../../blocks/copy-of.ts";
+import { commonStamp, withStamp } from "../../blocks/ingested.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -37,7 +38,7 @@ export function describeOutputs(
     ...(replacesSources && { parents }),
     ...(hints.length === 0 ? {} : { hints }),
   };
-  return shards.map((shard) => ({
+  const outputs = shards.map((shard) => ({
     ulid: nextUlid(),
     minTimeMs,
     maxTimeMs,
@@ -51,6 +52,7 @@ export function describeOutputs(
       source: compactedSource(blocks.map(({ thanos }) => thanos?.source ?? "")),
     },
   }));
+  return outputs.map((output) => withStamp(output, commonStamp(blocks)));
 }
 
 function isCopy({ kind }: Job): boolean {

@@ -1,0 +1,71 @@
+/**
+ * Proof that a block holds only samples that this cluster's ingesters received for this tenant.
+ * `thanos.source` cannot say that: Mimir, Thanos and other Muninn clusters write the same words.
+ * The proof is the compaction hint `muninn:ingested:STAMP:ULID` (docs/formats/bucket-layout.md).
+ */
+import { createHash } from "node:crypto";
+import { OpError } from "../base/errors.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+
+const HINT = "muninn:ingested:";
+const ID_KEY = "__mimir_cluster/muninn-bucket-id";
+const ID_MAX_BYTES = 1024;
+
+type Hinted = Pick<BlockMeta, "ulid" | "compaction">;
+
+/** Undefined if the bucket has no usable ID. Rejects if it is unavailable. */
+export async function readStamp(
+  bucket: Bucket,
+  tenant: string,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    const attributes = await bucket.attributes(ID_KEY, signal);
+    const id = attributes && (await bucket.get(ID_KEY, ID_MAX_BYTES, signal));
+    if (attributes === undefined || id === undefined) return undefined;
+    // With the modification time, a copy of another bucket's ID is a different ID.
+    const scope = ` ${Math.floor(attributes.modifiedMs / 1000)} ${tenant}`;
+    return createHash("sha256").update(id).update(scope).digest("hex").slice(0, 16);
+  } catch (error) {
+    return unlessUnavailable(error);
+  }
+}
+
+/** As `readStamp`, but gives a bucket without an ID the random text `newId`. */
+export async function ensureStamp(
+  bucket: Bucket,
+  tenant: string,
+  newId: string,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
+  const known = await readStamp(bucket, tenant, signal);
+  if (known !== undefined) return known;
+  await bucket.putIf(ID_KEY, new TextEncoder().encode(newId), undefined).catch(unlessUnavailable);
+  return await readStamp(bucket, tenant, signal);
+}
+
+/** A block without proof is only read more often, so a refused request must not stop uploads or queries. */
+function unlessUnavailable(error: unknown): undefined {
+  if (!(error instanceof OpError) || error.code === "object-storage-unavailable") throw error;
+}
+
+/** Undefined if the block has none, or only one that was copied from another block. */
+export function stampOf({ ulid, compaction }: Hinted): string | undefined {
+  const own = compaction.hints?.find((hint) => hint.startsWith(HINT) && hint.endsWith(`:${ulid}`));
+  return own?.slice(HINT.length, -ulid.length - 1);
+}
+
+/** Replaces any stamp that the block has. */
+export function withStamp<Block extends Hinted>(block: Block, stamp: string | undefined): Block {
+  const { hints: all = [], ...compaction } = block.compaction;
+  const hints = all.filter((hint) => !hint.startsWith(HINT));
+  if (stamp !== undefined) hints.push(`${HINT}${stamp}:${block.ulid}`);
+  return { ...block, compaction: { ...compaction, ...(hints.length > 0 && { hints }) } };
+}
+
+/** The stamp for a block that is made of these: the one that all of them have. */
+export function commonStamp(blocks: readonly Hinted[]): string | undefined {
+  const stamps = new Set(blocks.map(stampOf));
+  return stamps.size === 1 ? [...stamps][0] : undefined;
+}
