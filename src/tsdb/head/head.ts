@@ -26,7 +26,13 @@ import type {
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { HeadRebuild, isSparse } from "./head-rebuild.ts";
 import { HeadScan } from "./head-scan.ts";
-import { labelNames, labelValues, type MatcherSets, seriesLabels } from "./label-queries.ts";
+import {
+  type LabelsWanted,
+  labelNames,
+  labelValues,
+  type MatcherSets,
+  seriesLabels,
+} from "./label-queries.ts";
 import { labelStatistics } from "./label-statistics.ts";
 import { OpenReads } from "./open-reads.ts";
 import { selectChunks } from "./select-chunks.ts";
@@ -398,11 +404,26 @@ export class Head {
   }
 
   labelNames(request: LabelsRequest): Promise<string[]> {
-    return this.#read(request, (reader, sets) => labelNames(reader, sets, request));
+    return this.#listLabels(request, labelNames);
   }
 
   labelValues(name: string, request: LabelsRequest): Promise<string[]> {
-    return this.#read(request, (reader, sets) => labelValues(reader, name, sets, request));
+    return this.#listLabels(request, (reader, sets, own) => labelValues(reader, name, sets, own));
+  }
+
+  /**
+   * As in Prometheus, a range that overlaps the head gets all its labels. But late samples or an import can stretch our head
+   * over days, so a range that ends before the 1.5 chunk ranges that Prometheus' would hold is checked series by series.
+   */
+  async #listLabels(
+    request: LabelsRequest,
+    list: (reader: HeadReader, sets: MatcherSets, wanted: LabelsWanted) => Work<string[]>,
+  ): Promise<string[]> {
+    const { minTimeMs = Infinity, maxTimeMs = -Infinity } = this.#kernel;
+    if (request.maxTimeMs < minTimeMs || request.minTimeMs > maxTimeMs) return [];
+    const isOld = request.maxTimeMs < maxTimeMs - 1.5 * this.#options.chunkRangeMs;
+    const wanted = { limit: request.limit, range: isOld ? request : undefined };
+    return await this.#read(request, (reader, sets) => list(reader, sets, wanted));
   }
 
   series(request: SeriesRequest): Promise<EncodedSeriesSet> {

@@ -13,8 +13,8 @@ import { limitError } from "./select-chunks.ts";
 import { selectRefs } from "./select-refs.ts";
 
 /**
- * Label names and values of a head, answered from the index alone: what has no series (any more) is left out, and as in
- * Prometheus the times of the samples play no part. Label sets of series are those with samples in the time range.
+ * Label names and values of a head, answered from its index: what has no series (any more) is left out.
+ * Label sets of series are those with samples in the time range.
  * An answer is the union over the matcher sets; an empty list of sets, or an empty set, asks for everything.
  */
 export type MatcherSets = readonly (readonly CompiledMatcher[])[];
@@ -22,6 +22,15 @@ export type MatcherSets = readonly (readonly CompiledMatcher[])[];
 interface Selection {
   readonly refs: Uint32Array;
   readonly set: RefSet;
+}
+
+type TimeRange = Pick<SeriesRequest, "minTimeMs" | "maxTimeMs">;
+
+export interface LabelsWanted {
+  /** 0 = unlimited. */
+  readonly limit: number;
+  /** Only series with samples in it count. Absent: all series, which is much cheaper. */
+  readonly range?: TimeRange | undefined;
 }
 
 const STEP_NAMES = 256;
@@ -32,13 +41,13 @@ const FEW_VALUES_BYTES = 128 * 1024;
 /** Longer postings are searched instead of read. */
 const SHORT_POSTINGS = 16;
 
-/** Names of the labels that the series selected have, in byte order of UTF-8. `limit` 0 = unlimited. */
+/** Names of the labels that the series selected have, in byte order of UTF-8. */
 export function* labelNames(
   reader: HeadReader,
   sets: MatcherSets,
-  { limit }: { readonly limit: number },
+  { limit, range }: LabelsWanted,
 ): Work<string[]> {
-  const selection = yield* selectionOf(reader, sets);
+  const selection = yield* selectionOf(reader, sets, range);
   const names = new FirstTexts(limit);
   const end = reader.nameEnd;
   for (let from = 0; from < end; from += STEP_NAMES) {
@@ -71,9 +80,9 @@ export function* labelValues(
   reader: HeadReader,
   name: string,
   sets: MatcherSets,
-  { limit }: { readonly limit: number },
+  { limit, range }: LabelsWanted,
 ): Work<string[]> {
-  const selection = yield* selectionOf(reader, sets);
+  const selection = yield* selectionOf(reader, sets, range);
   const nameId = reader.tryNameId(name);
   if (nameId === undefined) return [];
   const few = fewValues(reader, nameId, selection);
@@ -133,7 +142,7 @@ function* firstRefs(
   reader: HeadReader,
   refs: Uint32Array,
   limit: number,
-  range: Pick<SeriesRequest, "minTimeMs" | "maxTimeMs">,
+  range: TimeRange,
 ): Work<Uint32Array> {
   const first = new FirstTexts(limit);
   for (let from = 0; from < refs.length; ) {
@@ -160,9 +169,22 @@ function* selectedRefs(reader: HeadReader, sets: MatcherSets): Work<Uint32Array 
   return yield* all.toRefs();
 }
 
-function* selectionOf(reader: HeadReader, sets: MatcherSets): Work<Selection | undefined> {
+function* selectionOf(
+  reader: HeadReader,
+  sets: MatcherSets,
+  range: TimeRange | undefined,
+): Work<Selection | undefined> {
   const refs = yield* selectedRefs(reader, sets);
-  return refs && { refs, set: yield* RefSet.of(refs) };
+  if (range === undefined) return refs && { refs, set: yield* RefSet.of(refs) };
+  const all = refs ?? (yield* selectRefs(reader, []));
+  const set = new RefSet(reader.refEnd);
+  for (let from = 0; from < all.length; ) {
+    const found = reader.sortKeys(all.subarray(from, from + STEP_SERIES), range);
+    from += found.done;
+    set.add(found.refs);
+    yield;
+  }
+  return { refs: yield* set.toRefs(), set };
 }
 
 function isUsed(pairs: PairBatch, index: number, selection: Selection | undefined): boolean {
