@@ -58,8 +58,10 @@ const root = protobuf.Root.fromJSON({
         minTimeMs: { type: "int64", id: 1 },
         maxTimeMs: { type: "int64", id: 2 },
         matchers: { rule: "repeated", type: "LabelMatcher", id: 3 },
+        hints: { type: "ReadHints", id: 4 },
       },
     },
+    ReadHints: { fields: { startMs: { type: "int64", id: 3 }, endMs: { type: "int64", id: 4 } } },
     LabelMatcher: {
       fields: {
         type: { type: "int32", id: 1 },
@@ -117,12 +119,14 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
     }) as {
       readonly queries: readonly (Omit<ReadQuestion, "matchers"> & {
         readonly matchers: readonly (Omit<Matcher, "type"> & { readonly type: number })[];
+        readonly hints: { readonly startMs: number; readonly endMs: number } | null;
       })[];
       readonly acceptedResponseTypes: readonly number[];
     };
-    const questions = request.queries.map(({ minTimeMs, maxTimeMs, matchers }) => ({
-      minTimeMs,
-      maxTimeMs,
+    // A query has the range of the client's whole expression, its hints that of one selector. 0 is unset.
+    const questions = request.queries.map(({ minTimeMs, maxTimeMs, matchers, hints }) => ({
+      minTimeMs: hints?.startMs || minTimeMs,
+      maxTimeMs: hints?.endMs || maxTimeMs,
       matchers: matchers.map(({ type, name, value }) => ({ type: matchTypeOf(type), name, value })),
     }));
     return { questions, acceptedTypes: request.acceptedResponseTypes };

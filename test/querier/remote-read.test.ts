@@ -54,8 +54,9 @@ async function ask(api: QueryFixture, request: Uint8Array) {
 }
 
 /** Both ways, which must say the same. */
-async function read(api: QueryFixture, question: ReadQuestion): Promise<Answer> {
-  const streamed = await ask(api, encodeReadRequest(question));
+async function read(api: QueryFixture, question: ReadQuestion | Uint8Array): Promise<Answer> {
+  const request = question instanceof Uint8Array ? question : encodeReadRequest(question);
+  const streamed = await ask(api, request);
   assert.equal(streamed.statusCode, 200, streamed.body);
   assert.equal(
     streamed.headers["content-type"],
@@ -74,7 +75,7 @@ async function read(api: QueryFixture, question: ReadQuestion): Promise<Answer> 
   }
 
   // An old client does not say what it accepts: the field at the end of the request.
-  const old = await ask(api, encodeReadRequest(question).slice(0, -3));
+  const old = await ask(api, request.slice(0, -3));
   assert.equal(old.statusCode, 200, old.body);
   assert.equal(old.headers["content-type"], "application/x-protobuf");
   assert.equal(old.headers["content-encoding"], "snappy");
@@ -274,4 +275,30 @@ test("an answer may have more frames than a call may have arguments", () => {
   const parts = Array.from({ length: 1000 }, () => ({ set, minTimeMs: 0, maxTimeMs: 1 }));
   const answer = runReadJob({ kind: "remote-read", format: "chunks", parts, samplesMax: 0 });
   assert.equal(answer.ok ? answer.samples : answer.message, 130_000);
+});
+
+test("the range of the hints replaces that of the query, bound by bound", async () => {
+  const ReadRequest = protobuf
+    .parse(
+      `syntax = "proto3";
+      message ReadRequest { repeated Query queries = 1; repeated int32 accepted = 2; }
+      message Query { int64 start = 1; int64 end = 2; Hints hints = 4; }
+      message Hints { int64 step = 1; string func = 2; int64 start = 3; int64 end = 4; }`,
+    )
+    .root.lookupType("ReadRequest");
+  const t = [testSeries({ __name__: "up" }, 1000, 1000, [1, 2, 3, 4, 5, 6])];
+  await using api = queryFixture([new MemoryQueryable({ t })]);
+  for (const [hints, values] of [
+    [{ start: 3000, end: 4000, step: 15_000, func: "rate" }, [3, 4]],
+    [{ start: 4000 }, [4, 5]],
+    [{ end: 3000 }, [2, 3]],
+    [{ step: 15_000 }, [2, 3, 4, 5]],
+    [{ start: 1000, end: 6000 }, [1, 2, 3, 4, 5, 6]],
+    [{ start: 4000, end: 3000 }, []],
+  ] as const) {
+    const request = { queries: [{ start: 2000, end: 5000, hints }], accepted: [1] };
+    const found = await read(api, Uint8Array.from(ReadRequest.encode(request).finish()));
+    const got = found.flatMap(({ samples }) => samples.map(([, value]) => value));
+    assert.deepEqual(got, values, JSON.stringify(hints));
+  }
 });
