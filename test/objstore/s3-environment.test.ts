@@ -6,6 +6,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { type TestContext, test } from "node:test";
+import { connect as openS3 } from "../../src/objstore/s3/connection.ts";
 import {
   checksumOf,
   type Environment,
@@ -15,6 +16,8 @@ import {
 } from "../../src/objstore/s3/options.ts";
 import { proxyEnvironment } from "../../src/objstore/s3/proxy.ts";
 import { pemFile } from "../testkit/client-tls.ts";
+import { SILENT } from "../testkit/loggers.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { S3_DEFAULTS, s3Client } from "./s3-client.ts";
 
 const BODY = Uint8Array.of(1);
@@ -100,6 +103,28 @@ test("Amazon's endpoint follows the bucket's region", () => {
   }
   const named = { ...S3_DEFAULTS, endpoint: "s3.eu-west-1.amazonaws.com" };
   assert.equal(regionOf(named, { AWS_REGION: "us-east-2" }), "eu-west-1");
+});
+
+test("the client is given the regional host for Amazon's global one", async () => {
+  const regional = "s3.eu-south-1.amazonaws.com";
+  for (const [changes, env, host] of [
+    [{ endpoint: "s3.amazonaws.com", region: "eu-south-1" }, {}, regional],
+    [{ endpoint: "https://s3.amazonaws.com:443/", region: "eu-south-1" }, {}, regional],
+    [{ endpoint: "s3.amazonaws.com" }, { AWS_REGION: "eu-south-1" }, regional],
+    [{}, { AWS_DEFAULT_REGION: "eu-south-1" }, regional],
+    [{ region: "cn-north-1" }, {}, "s3.cn-north-1.amazonaws.com.cn"],
+    [{ endpoint: "s3.amazonaws.com.test", region: "eu-south-1" }, {}, "s3.amazonaws.com.test"],
+  ] as const) {
+    const options = { ...S3_DEFAULTS, accessKeyId: "key", secretAccessKey: "secret", ...changes };
+    // Sends nothing.
+    const { client } = await openS3(options, {
+      files: new MemoryFileSystem(),
+      logger: SILENT,
+      env,
+    });
+    assert.equal((await client.config.endpoint?.())?.hostname, host);
+    client.destroy();
+  }
 });
 
 test("small and large bodies go through HTTPS_PROXY, with our certificates", async (context) => {

@@ -36,7 +36,7 @@ export async function connect(
   const { accessKeyId, secretAccessKey, http } = options;
   const { connectTimeoutMs, responseTimeoutMs, idleTimeoutMs, connectionsMax } = http;
   const maxSockets = connectionsMax === 0 ? Number.POSITIVE_INFINITY : connectionsMax;
-  const endpoint = endpointUrl(options);
+  const endpoint = endpointUrl(options, env);
   const proxyEnv = proxyEnvironment(env, new URL(endpoint));
   const agent = { keepAlive: true, maxSockets, timeout: idleTimeoutMs, proxyEnv };
   const config: S3ClientConfig = {

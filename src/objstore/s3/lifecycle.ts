@@ -9,7 +9,7 @@ export class S3Lifecycle {
   readonly #bucketName: string;
 
   constructor(options: S3Options, deps: S3BucketDeps) {
-    const name = `s3 bucket "${options.bucketName}" at ${endpointUrl(options)}`;
+    const name = `s3 bucket "${options.bucketName}" at ${endpointUrl(options, deps.env)}`;
     this.#bucketName = options.bucketName;
     this.#requests = new S3Requests(name, options, deps, { ...deps, options: S3_RETRIES });
   }

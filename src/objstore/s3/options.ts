@@ -51,14 +51,17 @@ export interface S3Encryption {
   readonly kmsEncryptionContext: string;
 }
 
-export function endpointUrl({ endpoint, region, insecure }: S3Options): string {
-  const url = /^https?:\/\//.test(endpoint)
-    ? endpoint
-    : `${insecure ? "http" : "https"}://${endpoint === "" ? `s3.${region || DEFAULT_REGION}.amazonaws.com` : endpoint}`;
-  return url.replace(/\/+$/, "");
+/** Amazon's global host serves only some regions, and a new bucket only after a day, so the region's own is used. */
+export function endpointUrl(options: S3Options, env: Environment = {}): string {
+  const region = regionOf(options, env);
+  const host = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
+  const endpoint = options.endpoint === "" ? host : options.endpoint.replace(GLOBAL_HOST, host);
+  const scheme = /^https?:\/\//.test(endpoint) ? "" : options.insecure ? "http://" : "https://";
+  return `${scheme}${endpoint}`.replace(/\/+$/, "");
 }
 
 const DEFAULT_REGION = "us-east-1";
+const GLOBAL_HOST = /(?<=^|\/\/)s3\.amazonaws\.com(?=[:/]|$)/i;
 
 /** Amazon's endpoints name their region: s3.eu-west-1.amazonaws.com, s3.dualstack.eu-west-1.amazonaws.com, s3-eu-west-1.… */
 const NAMED_REGION = /(?<=s3[.-](?:dualstack\.|fips\.)?)[a-z]+-[a-z-]+-\d+(?=\.amazonaws\.com)/;
@@ -72,7 +75,7 @@ export function regionOf({ endpoint, region }: S3Options, env: Environment = {})
 /** For a bucket that turns out to be in this region. Amazon serves it only at that region's endpoint. */
 export function inRegion(options: S3Options, region: string): S3Options {
   const endpoint = options.endpoint
-    .replace(/(?<=^|\/\/)s3\.amazonaws\.com/, `s3.${DEFAULT_REGION}.amazonaws.com`)
+    .replace(GLOBAL_HOST, `s3.${DEFAULT_REGION}.amazonaws.com`)
     .replace(NAMED_REGION, region)
     .replace(`s3-${region}.amazonaws.com`, `s3.${region}.amazonaws.com`);
   return { ...options, region, endpoint };
@@ -92,7 +95,7 @@ export function checksumOf(options: S3Options, env: Environment = {}): Checksum 
 }
 
 function isAmazon(endpoint: string): boolean {
-  return endpoint === "" || /\.amazonaws\.com(?:\.cn)?(?::\d+)?$/.test(endpoint);
+  return endpoint === "" || /\.amazonaws\.com(?:\.cn)?(?::\d+)?\/*$/.test(endpoint);
 }
 
 /** A name with dots in the host would not fit the server's certificate. */

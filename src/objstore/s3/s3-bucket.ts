@@ -1,5 +1,9 @@
 /** A bucket of Amazon S3, or of a server that speaks its protocol: https://docs.aws.amazon.com/AmazonS3/latest/API/ */
-import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
+import type {
+  GetObjectCommandOutput,
+  ListObjectsV2CommandOutput,
+  PutObjectCommandInput,
+} from "@aws-sdk/client-s3";
 import { type ByteSource, memorySource } from "../../base/byte-source.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
@@ -22,6 +26,9 @@ export interface S3BucketDeps extends ConnectionDeps {
 /** About 6 seconds in the mean. */
 export const S3_RETRIES: RetryOptions = { attemptsMax: 7, delayMinMs: 100, delayMaxMs: 10_000 };
 
+/** The default page size of a listing. */
+const PAGE_KEYS = 1000;
+
 /** Of a server that does not say how long a body is, or sends more than that. */
 type Body = AsyncIterable<Uint8Array> & { destroy?: () => void; on?: (...args: unknown[]) => void };
 
@@ -33,7 +40,7 @@ export class S3Bucket implements Bucket {
   readonly #conditional: ConditionalWrites;
 
   constructor(options: S3Options, deps: S3BucketDeps, retries: RetryOptions = S3_RETRIES) {
-    this.name = `s3 bucket "${options.bucketName}" at ${endpointUrl(options)}`;
+    this.name = `s3 bucket "${options.bucketName}" at ${endpointUrl(options, deps.env)}`;
     this.#options = options;
     this.#checksum = checksumOf(options, deps.env);
     const retrier = { ...deps, options: retries };
@@ -219,6 +226,7 @@ export class S3Bucket implements Bucket {
 
   async *list(prefix: string, options: ListOptions = {}): AsyncGenerator<ListedObject> {
     const { delimiter, startAfter = "", signal } = options;
+    const tokens = new Set<string>();
     let token: string | undefined;
     do {
       const input = {
@@ -228,11 +236,11 @@ export class S3Bucket implements Bucket {
         ...(startAfter !== "" && { StartAfter: startAfter }),
         ...(token !== undefined && { ContinuationToken: token }),
       };
-      const page = await this.#requests.send(
-        `listing ${prefix || "it"}`,
-        signal,
-        ({ sdk, client }) => client.send(new sdk.ListObjectsV2Command(input), abortable(signal)),
-      );
+      const doing = `listing ${prefix || "it"}`;
+      const page = await this.#requests.send(doing, signal, async ({ sdk, client }) => {
+        const found = await client.send(new sdk.ListObjectsV2Command(input), abortable(signal));
+        return { ...found, next: nextToken(found, tokens) };
+      });
       const objects = (page.Contents ?? []).map(({ Key = "", Size = 0, LastModified }) => ({
         key: Key,
         attributes: { sizeBytes: Size, modifiedMs: LastModified?.getTime() ?? 0 },
@@ -243,7 +251,8 @@ export class S3Bucket implements Bucket {
         // S3 compares with what is in a folder, not with its name.
         if (compareText(entry.key, startAfter) > 0) yield entry;
       }
-      token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+      token = page.next;
+      if (token !== undefined) tokens.add(token);
     } while (token !== undefined);
   }
 
@@ -298,6 +307,27 @@ export class S3Bucket implements Bucket {
       throw error;
     }
   }
+}
+
+/** Undefined: the listing is complete. Throws if it cannot be completed, since a missing key would be taken for a deleted one. */
+function nextToken(
+  page: ListObjectsV2CommandOutput,
+  used: ReadonlySet<string>,
+): string | undefined {
+  const { IsTruncated, NextContinuationToken: token = "" } = page;
+  if (IsTruncated === false) return undefined;
+  if (used.has(token)) throw new Error("the server repeats a continuation token");
+  if (token !== "") return token;
+  if (IsTruncated === true) {
+    throw new Error(
+      "the listing is truncated but has no continuation token; the server must support ListObjectsV2",
+    );
+  }
+  // Without IsTruncated, only a page that is not full is known to be the last.
+  const count = (page.Contents?.length ?? 0) + (page.CommonPrefixes?.length ?? 0);
+  const isListing = count > 0 || page.Name !== undefined || page.KeyCount !== undefined;
+  if (isListing && count < (page.MaxKeys || PAGE_KEYS)) return undefined;
+  throw new Error("the response does not say whether the listing is complete");
 }
 
 function bodyOf({ Body }: GetObjectCommandOutput): Body {
