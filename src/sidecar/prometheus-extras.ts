@@ -8,7 +8,7 @@ import { withLabels } from "../model/labels.ts";
 import { parseFloatGo } from "../promql/syntax/go-text.ts";
 import { checkExemplarCount, type ExemplarsRequest, type MetadataRequest } from "../rpc/extras.ts";
 import type { LabelRecord } from "../rpc/sidecar.ts";
-import { requestLeft } from "../storage/external-labels.ts";
+import { requestLeft, withoutEmpty } from "../storage/external-labels.ts";
 import { BatchWriter } from "../wire/extras-batch.ts";
 import type { Prometheus } from "./prometheus.ts";
 import { selectorOf } from "./selectors.ts";
@@ -30,11 +30,12 @@ const TIME_MAX_MS = 8.64e15;
 
 export async function readExemplars(
   prometheus: Prometheus,
-  external: LabelRecord,
+  given: LabelRecord,
   request: ExemplarsRequest & { readonly share?: Share | undefined },
   clock: Clock,
 ): Promise<Uint8Array> {
   const batch = new BatchWriter();
+  const external = withoutEmpty(given);
   const left = requestLeft(request, external);
   if (left === undefined) return batch.written;
   const parameters = new URLSearchParams({

@@ -26,8 +26,10 @@ export function* readSeriesSet(
       symbols.numberOf(value),
     ]);
     const key = numbers.join();
-    // It goes on in the next frame.
-    if (key !== before || labelOffsets.length === 1) {
+    // A series may go on in the next frame. One that starts over is another, which got the same labels from external ones.
+    const startsOver =
+      (series.chunks[0]?.minTimeMs ?? Infinity) < (chunks.at(-1)?.minTimeMs ?? -Infinity);
+    if (key !== before || startsOver || labelOffsets.length === 1) {
       pushAll(labels, numbers);
       labelOffsets.push(labels.length / 2);
       chunkOffsets.push(chunks.length);

@@ -1,16 +1,19 @@
 /**
  * The external labels of a block (those that a Prometheus gives to all that it sends away) belong to each of its series and are not in its
- * index, nor in what Prometheus itself answers. Here both answer as if they were. Where a series has such a label itself, the external one counts, as in Thanos.
+ * index, nor in what Prometheus itself answers. Here both answer as if they were. Where a series has such a label itself, the external one counts, as in Thanos,
+ * and series that differ in nothing else become one.
  */
 
 import { compareText } from "../base/text-order.ts";
 import { perform, type Work } from "../base/work.ts";
 import { compileMatcher } from "../model/compiled-matcher.ts";
+import { formatLabelName } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "./encoded-series.ts";
-import { mergeSetsInSteps } from "./merge.ts";
+import { distinctSeries } from "./merge.ts";
 import type { LabelsRequest, MatchRequest, SelectRequest, SeriesRequest } from "./queryable.ts";
 import { onlyShard } from "./series-shard.ts";
+import { SymbolTexts } from "./symbol-texts.ts";
 
 /** A Queryable of one tenant. */
 export interface SeriesStore {
@@ -25,7 +28,8 @@ const LIMIT_GROWTH = 8;
 
 type LabelRecord = Readonly<Record<string, string>>;
 
-export function withExternalLabels(store: SeriesStore, external: LabelRecord): SeriesStore {
+export function withExternalLabels(store: SeriesStore, given: LabelRecord): SeriesStore {
+  const external = withoutEmpty(given);
   const names = Object.keys(external).sort(compareText);
   if (names.length === 0) return store;
   const texts = (request: LabelsRequest, ask: (left: LabelsRequest) => Promise<string[]>) => {
@@ -39,8 +43,10 @@ export function withExternalLabels(store: SeriesStore, external: LabelRecord): S
       // The shard of a series is that of all its labels.
       const { labelsWanted: _, shard, ...everyLabel } = request;
       const set = await store.select({ ...everyLabel, matchers } as SelectRequest);
-      const labelled = await perform(addLabels(set, external), request.share);
-      return await perform(onlyShard(labelled, shard), request.share);
+      const labelled = await perform(distinctWithLabels(set, external), request.share);
+      const own = await perform(onlyShard(labelled, shard), request.share);
+      if (labelled.seriesCount === set.seriesCount) return own;
+      return { ...own, warnings: [...(own.warnings ?? []), mergedWarning(names)] };
     },
     labelNames: (request) =>
       texts(request, async (left) => {
@@ -49,7 +55,7 @@ export function withExternalLabels(store: SeriesStore, external: LabelRecord): S
       }),
     labelValues: (name, request) =>
       texts(request, async (left) => {
-        const value = external[name];
+        const value = valueIn(external, name);
         if (value === undefined) return store.labelValues(name, left);
         // If any series is there, it has this value.
         const found = await store.labelNames({ ...left, limit: 1 });
@@ -69,6 +75,20 @@ export function withExternalLabels(store: SeriesStore, external: LabelRecord): S
   };
 }
 
+function mergedWarning(names: readonly string[]): string {
+  return `series that differ only in a label that external labels replace (${names.map(formatLabelName).join(", ")}) were merged, keeping one sample per timestamp; rename the label in Prometheus`;
+}
+
+/** A label with an empty value is no label. */
+export function withoutEmpty(labels: LabelRecord): LabelRecord {
+  return Object.fromEntries(Object.entries(labels).filter(([, value]) => value !== ""));
+}
+
+/** `constructor` is a label name too. */
+function valueIn(labels: LabelRecord, name: string): string | undefined {
+  return Object.hasOwn(labels, name) ? labels[name] : undefined;
+}
+
 /** Undefined: the external labels exclude all series. */
 function matchersLeft(
   matchers: readonly Matcher[],
@@ -76,7 +96,7 @@ function matchersLeft(
 ): readonly Matcher[] | undefined {
   const left: Matcher[] = [];
   for (const matcher of matchers) {
-    const value = external[matcher.name];
+    const value = valueIn(external, matcher.name);
     if (value === undefined) left.push(matcher);
     else if (!compileMatcher(matcher).matches(value)) return undefined;
   }
@@ -94,15 +114,14 @@ export function requestLeft<Request extends MatchRequest>(
   return sets.length === 0 ? undefined : { ...request, matcherSets: sets };
 }
 
-/** Series that differ only in a label that is replaced become one. The set has no chunks. */
+/** Series that differ only in a label that is replaced become one. */
 function* distinctWithLabels(set: EncodedSeriesSet, external: LabelRecord): Work<EncodedSeriesSet> {
   const labelled = yield* addLabels(set, external);
   const pairsOf = ({ labelOffsets, seriesCount }: EncodedSeriesSet): number =>
     labelOffsets[seriesCount] ?? 0;
   const addedPairs = Object.keys(external).length * set.seriesCount;
   if (pairsOf(labelled) === pairsOf(set) + addedPairs) return labelled;
-  // A single set would be returned as it is.
-  return { ...labelled, ...(yield* mergeSetsInSteps([labelled, labelled])) };
+  return yield* distinctSeries(labelled);
 }
 
 /** Puts the labels in their places among those of each series; the symbols stand behind those of the set. */
@@ -163,37 +182,5 @@ class LabelPlaces {
       this.#known.set(symbol, place);
     }
     return place;
-  }
-}
-
-class SymbolTexts {
-  readonly #bytes: Uint8Array;
-  readonly #offsets: Uint32Array;
-
-  constructor({ symbolBytes, symbolOffsets }: EncodedSeriesSet) {
-    this.#bytes = symbolBytes;
-    this.#offsets = symbolOffsets;
-  }
-
-  text(symbol: number): string {
-    const bytes = this.#bytes.subarray(this.#offsets[symbol], this.#offsets[symbol + 1]);
-    return new TextDecoder().decode(bytes);
-  }
-
-  with(texts: readonly string[]): Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets"> {
-    const more = texts.map((text) => new TextEncoder().encode(text));
-    const usedBytes = this.#offsets.at(-1) ?? 0;
-    const addedBytes = more.reduce((sum, { length }) => sum + length, 0);
-    const symbolBytes = new Uint8Array(usedBytes + addedBytes);
-    symbolBytes.set(this.#bytes.subarray(0, usedBytes));
-    const symbolOffsets = new Uint32Array(this.#offsets.length + more.length);
-    symbolOffsets.set(this.#offsets);
-    let at = usedBytes;
-    more.forEach((bytes, i) => {
-      symbolBytes.set(bytes, at);
-      at += bytes.length;
-      symbolOffsets[this.#offsets.length + i] = at;
-    });
-    return { symbolBytes, symbolOffsets };
   }
 }

@@ -38,11 +38,13 @@ export function* mergeChunks(
 ): Work<MergedChunks> {
   const kept = new KeptChunks(sets);
   const chunkOffsets = new Uint32Array(series.count + 1);
-  const heads = new Heads(sets.length);
+  let heads = new Heads(sets.length);
   let pausedAt = 0;
   for (let i = 0; i < series.count; i++) {
     const begin = series.memberOffsets[i] as number;
     const end = series.memberOffsets[i + 1] as number;
+    // One set may hold several series with these labels.
+    if (end - begin > heads.capacity) heads = new Heads(end - begin);
     if (areReplicas(kept, series, begin, end)) keepRun(kept, series, begin);
     else mergeMembers(kept, series, begin, end, heads);
     chunkOffsets[i + 1] = kept.count;
@@ -95,10 +97,11 @@ function mergeMembers(
     const series = memberSeries[member] as number;
     const chunk = chunkOffsets[series] as number;
     const chunkEnd = chunkOffsets[series + 1] as number;
-    if (chunk < chunkEnd) heads.add(setIndex, chunk, chunkEnd, chunkMinTimesMs[chunk] as number);
+    if (chunk === chunkEnd) continue;
+    heads.add(member - begin, chunk, chunkEnd, chunkMinTimesMs[chunk] as number);
   }
   while (heads.count > 0) {
-    const setIndex = heads.firstSet;
+    const setIndex = memberSets[begin + heads.firstMember] as number;
     const chunk = heads.firstChunk;
     kept.keepUnlessRepeated(start, setIndex, chunk);
     const { chunkMinTimesMs } = kept.sets[setIndex] as EncodedSeriesSet;
@@ -106,65 +109,67 @@ function mergeMembers(
   }
 }
 
-/** The next chunk of each set, as a binary heap: a month has hundreds of blocks. A set is there once at most. */
+/** The next chunk of each member, as a binary heap: a month has hundreds of blocks. */
 class Heads {
-  readonly #sets: Uint32Array;
+  readonly #members: Uint32Array;
   readonly #chunks: Uint32Array;
   readonly #ends: Uint32Array;
   readonly #timesMs: Float64Array;
+  readonly capacity: number;
   count = 0;
 
-  /** Chunks, ends and times are by set; `#sets` is the heap. */
-  constructor(setCount: number) {
-    this.#sets = new Uint32Array(setCount);
-    this.#chunks = new Uint32Array(setCount);
-    this.#ends = new Uint32Array(setCount);
-    this.#timesMs = new Float64Array(setCount);
+  /** Chunks, ends and times are by member; `#members` is the heap. */
+  constructor(capacity: number) {
+    this.capacity = capacity;
+    this.#members = new Uint32Array(capacity);
+    this.#chunks = new Uint32Array(capacity);
+    this.#ends = new Uint32Array(capacity);
+    this.#timesMs = new Float64Array(capacity);
   }
 
-  get firstSet(): number {
-    return this.#sets[0] as number;
+  get firstMember(): number {
+    return this.#members[0] as number;
   }
 
   get firstChunk(): number {
-    return this.#chunks[this.firstSet] as number;
+    return this.#chunks[this.firstMember] as number;
   }
 
-  add(setIndex: number, chunk: number, end: number, timeMs: number): void {
-    this.#chunks[setIndex] = chunk;
-    this.#ends[setIndex] = end;
-    this.#timesMs[setIndex] = timeMs;
+  add(member: number, chunk: number, end: number, timeMs: number): void {
+    this.#chunks[member] = chunk;
+    this.#ends[member] = end;
+    this.#timesMs[member] = timeMs;
     let place = this.count++;
     while (place > 0) {
       const parent = (place - 1) >>> 1;
-      const above = this.#sets[parent] as number;
-      if (!this.#isBefore(setIndex, above)) break;
-      this.#sets[place] = above;
+      const above = this.#members[parent] as number;
+      if (!this.#isBefore(member, above)) break;
+      this.#members[place] = above;
       place = parent;
     }
-    this.#sets[place] = setIndex;
+    this.#members[place] = member;
   }
 
-  /** Past the first chunk of all; `timeMs` is that of the one behind it, if its set has one. */
+  /** Past the first chunk of all; `timeMs` is that of the one behind it, if its member has one. */
   advance(timeMs: number): void {
-    let moved = this.firstSet;
+    let moved = this.firstMember;
     const next = this.firstChunk + 1;
     this.#chunks[moved] = next;
     this.#timesMs[moved] = timeMs;
-    if (next === this.#ends[moved]) moved = this.#sets[--this.count] as number;
+    if (next === this.#ends[moved]) moved = this.#members[--this.count] as number;
     let place = 0;
     for (;;) {
       let child = 2 * place + 1;
       if (child >= this.count) break;
-      const left = this.#sets[child] as number;
-      const right = this.#sets[child + 1] as number;
+      const left = this.#members[child] as number;
+      const right = this.#members[child + 1] as number;
       if (child + 1 < this.count && this.#isBefore(right, left)) child++;
-      const below = this.#sets[child] as number;
+      const below = this.#members[child] as number;
       if (!this.#isBefore(below, moved)) break;
-      this.#sets[place] = below;
+      this.#members[place] = below;
       place = child;
     }
-    this.#sets[place] = moved;
+    this.#members[place] = moved;
   }
 
   #isBefore(left: number, right: number): boolean {

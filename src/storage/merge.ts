@@ -30,7 +30,18 @@ export function* mergeSetsInSteps(sets: readonly EncodedSeriesSet[]): Work<Encod
   const filled = sets.filter((set) => set.seriesCount > 0);
   const [first] = filled;
   if (first === undefined) return emptySeriesSet();
-  if (filled.length === 1) return first;
+  return filled.length === 1 ? first : yield* mergeFilled(first, filled);
+}
+
+/** Merges the series of one set that have equal labels. */
+export function* distinctSeries(set: EncodedSeriesSet): Work<EncodedSeriesSet> {
+  return set.seriesCount < 2 ? set : { ...set, ...(yield* mergeFilled(set, [set])) };
+}
+
+function* mergeFilled(
+  first: EncodedSeriesSet,
+  filled: readonly EncodedSeriesSet[],
+): Work<EncodedSeriesSet> {
   yield sum(filled.map((set) => sizeBytesOf(set) + MEMBER_BYTES * set.seriesCount));
   const symbols = yield* mergeSymbols(filled);
   const series = yield* mergeSeries(filled, symbols.globalOf);

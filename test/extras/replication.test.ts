@@ -128,6 +128,19 @@ test("federated requests label exemplars by tenant and merge metadata", async ()
   assert.deepEqual(await fixture.metadata("x|y"), ["a: Help.", "a: Other.", "b: Help."]);
 });
 
+test("a stored __tenant_id__ is kept as in queries", async () => {
+  const fixture = await ExtrasFixture.start();
+  await fixture.push(
+    "x",
+    ["p", "q"].map((id) => exemplar("a", NOW_MS, {}, { __tenant_id__: id })),
+  );
+  const [p, q] = ["p", "q"].map(
+    (id) => `a{__tenant_id__="x", original___tenant_id__="${id}"} 0 {}`,
+  );
+  assert.deepEqual(await fixture.exemplars("x|y"), [p, q]);
+  assert.deepEqual(await fixture.exemplars("x|y", '{original___tenant_id__="q"}'), [q]);
+});
+
 test("replica labels and max_query_lookback apply as to samples", async () => {
   const fixture = await ExtrasFixture.start(1, {
     queryReplicaLabels: ["replica"],

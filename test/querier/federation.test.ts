@@ -66,6 +66,45 @@ test("labels and series", async () => {
   ]);
 });
 
+test("a stored __tenant_id__ is kept as original___tenant_id__", async () => {
+  const up = { __name__: "up", job: "x" };
+  const a = [
+    series({ ...up, __tenant_id__: "p" }, 1),
+    series({ ...up, __tenant_id__: "q" }, 2),
+    series({ ...up, original___tenant_id__: "p" }, 4),
+    series({ ...up, job: "__tenant_id__" }, 8),
+  ];
+  await using api = queryFixture([new MemoryQueryable({ a, b: [] })]);
+  const data = async (path: string) => (await api.get(path, "a|b")).body.data;
+  const values = async (query: string): Promise<unknown> =>
+    (await data(`query?time=${NOW_S}&query=${encodeURIComponent(query)}`)).result.map(
+      ({ value }: { value: [number, string] }) => value[1],
+    );
+  const shown = { ...up, __tenant_id__: "a" };
+  assert.deepEqual(await data("series?match[]=up"), [
+    { ...shown, job: "__tenant_id__" },
+    { ...shown, original___tenant_id__: "p" },
+    { ...shown, original___tenant_id__: "q" },
+    { ...shown, original_original___tenant_id__: "p" },
+  ]);
+  assert.deepEqual(await values("sum(up + up)"), ["30"]);
+  assert.deepEqual(await values('up{original___tenant_id__="p"}'), ["1"]);
+  assert.deepEqual(await values('sum(up{original___tenant_id__=""})'), ["12"]);
+  assert.deepEqual(await values('up{__tenant_id__="p"}'), []);
+  assert.deepEqual(await values("sort(sum by (original___tenant_id__) (up))"), ["1", "2", "12"]);
+  assert.deepEqual(await data("labels"), [
+    "__name__",
+    "__tenant_id__",
+    "job",
+    "original___tenant_id__",
+    "original_original___tenant_id__",
+  ]);
+  assert.deepEqual(await data("labels?limit=3"), ["__name__", "__tenant_id__", "job"]);
+  assert.deepEqual(await data("label/__tenant_id__/values"), ["a"]);
+  assert.deepEqual(await data("label/original___tenant_id__/values"), ["p", "q"]);
+  assert.deepEqual(await data("label/job/values?match[]={original___tenant_id__=%22q%22}"), ["x"]);
+});
+
 test("who may not be asked together", async () => {
   await using api = queryFixture([new MemoryQueryable(STORED)]);
   const refused = async (tenant: string): Promise<string | undefined> => {
@@ -81,7 +120,10 @@ test("who may not be asked together", async () => {
 
 test("the answer for several tenants is the union of theirs, each with its name", async () => {
   const labels = fc
-    .dictionary(fc.constantFrom("__name__", "job", "zone", "_a"), fc.constantFrom("x", "y"))
+    .dictionary(
+      fc.constantFrom("__name__", "job", "zone", "_a", "__tenant_id__", "original___tenant_id__"),
+      fc.constantFrom("x", "y", "__tenant_id__"),
+    )
     .map(labelsOf);
   const stored = fc.uniqueArray(labels, { maxLength: 5, selector: (set) => JSON.stringify(set) });
   await fc.assert(
@@ -159,7 +201,11 @@ test("no tenant may do more than it could alone, and each keeps its own reach in
 });
 
 function withTenant(labels: Labels, tenant: string): Labels {
-  return [...labels, { name: "__tenant_id__", value: tenant }].sort((left, right) =>
+  const kept = labels.map(({ name, value }) => ({
+    name: name.endsWith("__tenant_id__") ? `original_${name}` : name,
+    value,
+  }));
+  return [...kept, { name: "__tenant_id__", value: tenant }].sort((left, right) =>
     left.name < right.name ? -1 : 1,
   );
 }

@@ -29,5 +29,8 @@ test("a series that goes on in the next frame is one; limits hold; chunks keep t
   assert.throws(() => finish(readSeriesSet(answer, { ...NO_LIMITS, chunksMax: 3 })), {
     code: "max-chunks-per-query",
   });
+  // Prometheus adds its external labels, which can make two of its series equal.
+  const twice = [[chunk(1), chunk(3)], [chunk(2)]].map((chunks) => ({ labels: a, chunks }));
+  assert.deepEqual([...finish(readSeriesSet(twice, NO_LIMITS)).chunkOffsets], [0, 2, 3]);
   assert.equal(finish(readSeriesSet([], NO_LIMITS)).seriesCount, 0);
 });

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { type SeriesStore, withExternalLabels } from "../../src/storage/external-labels.ts";
-import { labelSetsOf } from "../testkit/memory-queryable.ts";
+import { mergeSeriesSets } from "../../src/storage/merge.ts";
+import {
+  decodeSeries,
+  encodeSeries,
+  labelSetsOf,
+  labelsOf,
+  MemoryQueryable,
+  type TestSeries,
+} from "../testkit/memory-queryable.ts";
 import { seriesSet } from "../testkit/series-set.ts";
 
 const ALL = { matcherSets: [], minTimeMs: 0, maxTimeMs: 1, seriesMax: 0 };
@@ -33,4 +41,67 @@ test("series that an external label makes equal count once towards the limit", a
     assert.ok(found.length >= Math.min(limit || 3, 3), `limit ${limit}: ${found.length} series`);
     assert.deepEqual(found, expected.slice(0, found.length));
   }
+});
+
+const SELECT = {
+  minTimeMs: 0,
+  maxTimeMs: 100,
+  matchers: [],
+  limits: { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 },
+};
+
+function holding(t: readonly TestSeries[]): SeriesStore {
+  const source = new MemoryQueryable({ t });
+  return {
+    select: (request) => source.select("t", request),
+    labelNames: (request) => source.labelNames("t", request),
+    labelValues: (name, request) => source.labelValues("t", name, request),
+    series: (request) => source.series("t", request),
+  };
+}
+
+function stored(labels: Record<string, string>, timesMs: readonly number[]): TestSeries {
+  return { labels: labelsOf(labels), chunks: timesMs.map((timeMs) => [[timeMs, 1]]) };
+}
+
+test("series that an external label makes equal are selected as one, with all chunks and a warning", async () => {
+  const series = [
+    stored({ job: "a", zone: "1" }, [3, 6]),
+    stored({ job: "b", zone: "1" }, [9]),
+    stored({ job: "a", zone: "2" }, [2, 4]),
+    stored({ job: "a" }, [1, 5]),
+  ];
+  const store = withExternalLabels(holding(series), { zone: "eu" });
+  const set = await store.select(SELECT);
+  assert.deepEqual(decodeSeries(set), [
+    stored({ job: "a", zone: "eu" }, [1, 2, 3, 4, 5, 6]),
+    stored({ job: "b", zone: "eu" }, [9]),
+  ]);
+  assert.match(set.warnings?.join() ?? "", /external labels replace \(zone\) were merged/);
+  const matchers = [{ type: "=", name: "job", value: "b" }] as const;
+  assert.equal((await store.select({ ...SELECT, matchers })).warnings, undefined);
+});
+
+test("a merge keeps every chunk of equal series that an older store-gateway sent in one set", () => {
+  const old = encodeSeries(
+    [
+      [1, 4],
+      [2, 5],
+      [3, 6],
+    ].map((timesMs) => stored({ job: "a" }, timesMs)),
+  );
+  const merged = mergeSeriesSets([old, encodeSeries([stored({ job: "a" }, [7])])]);
+  assert.deepEqual(decodeSeries(merged), [stored({ job: "a" }, [1, 2, 3, 4, 5, 6, 7])]);
+});
+
+test("an empty external label is none, and a name such as constructor is an ordinary label", async () => {
+  const series = [stored({ constructor: "x", zone: "1" }, [1]), stored({ job: "a" }, [1])];
+  const store = withExternalLabels(holding(series), { zone: "", site: "s" });
+  assert.deepEqual(labelSetsOf(await store.select(SELECT)), [
+    labelsOf({ constructor: "x", site: "s", zone: "1" }),
+    labelsOf({ job: "a", site: "s" }),
+  ]);
+  assert.deepEqual(await store.labelValues("constructor", { ...ALL, limit: 0 }), ["x"]);
+  const matchers = [{ type: "=", name: "constructor", value: "x" }] as const;
+  assert.equal((await store.select({ ...SELECT, matchers })).seriesCount, 1);
 });

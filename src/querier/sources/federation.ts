@@ -8,7 +8,7 @@ import type { LimitsSource } from "../../model/limits.ts";
 import { isFederated, tenantsOf } from "../../query/tenants.ts";
 import { earliestMs } from "../../query/window.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import { type SeriesStore, withExternalLabels } from "../../storage/external-labels.ts";
+import type { SeriesStore } from "../../storage/external-labels.ts";
 import { mergeSelected, mergeSeries, mergeTexts } from "../../storage/merge-answers.ts";
 import type {
   LabelsRequest,
@@ -17,8 +17,7 @@ import type {
   SeriesRequest,
 } from "../../storage/queryable.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
-
-export const TENANT_LABEL = "__tenant_id__";
+import { withTenantLabel } from "./tenant-label.ts";
 
 /** Tenants read concurrently per request. */
 const CONCURRENT_MAX = 16;
@@ -101,6 +100,6 @@ export class FederatedQueryable implements Queryable {
       labelValues: (label, request) => source.labelValues(tenant, label, request),
       series: (request) => source.series(tenant, request),
     };
-    return withExternalLabels(store, { [TENANT_LABEL]: tenant });
+    return withTenantLabel(store, tenant);
   }
 }

@@ -21,6 +21,7 @@ import {
   type StoreGatewayCall,
 } from "./protocol.ts";
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "./rpc-connection.ts";
+import { withWarningsOf } from "./set-warnings.ts";
 import { decodeBlocksAnswer, decodeBlocksRead } from "./store-gateway-messages.ts";
 
 export interface HttpStoreGatewayClientDependencies {
@@ -96,8 +97,9 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
       wantsSeries: true,
     };
     return this.#run(name, call, async (response) => {
-      const answer = await perform(seriesInSteps(response), share);
-      return { ...decodeBlocksRead(preambleOf(response)), answer };
+      const set = await perform(seriesInSteps(response), share);
+      const preamble = preambleOf(response);
+      return { ...decodeBlocksRead(preamble), answer: withWarningsOf(preamble, set) };
     });
   }
 

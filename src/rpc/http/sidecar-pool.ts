@@ -4,7 +4,7 @@ import { perform, type Work } from "../../base/work.ts";
 import type { MatchRequest, Queryable } from "../../storage/queryable.ts";
 import { type CallMetrics, sidecarCallMetrics } from "../metrics.ts";
 import { JSON_MAX_BYTES } from "./answer-json.ts";
-import { bodyOf, seriesInSteps } from "./answers.ts";
+import { bodyOf, preambleOf, seriesInSteps } from "./answers.ts";
 import { ClientPool } from "./client-pool.ts";
 import {
   decodeList,
@@ -18,6 +18,7 @@ import type { RpcClientOptions } from "./options.ts";
 import type { Peer } from "./peer-error.ts";
 import { SIDECAR_OPERATIONS, SIDECAR_PATHS, type SidecarCall } from "./protocol.ts";
 import { RpcConnection, type RpcResponse } from "./rpc-connection.ts";
+import { withWarningsOf } from "./set-warnings.ts";
 
 interface Entry {
   readonly http: RpcConnection;
@@ -78,7 +79,9 @@ export class SidecarPool extends ClientPool<Entry> {
         );
       };
     };
-    const series = caller(true, seriesInSteps);
+    const series = caller(true, function* (response) {
+      return withWarningsOf(preambleOf(response), yield* seriesInSteps(response));
+    });
     const texts = caller(false, (response) => decodeList(bodyOf(response)));
     return {
       select: (tenant, request) =>

@@ -29,10 +29,10 @@ export function sidecarRoutes(reads: SidecarReads): RpcRoute[] {
       await answer(reads(parsed("request", addressed, call.body).sidecar), call),
   });
   return [
-    route("select", async (sidecar, { tenant, body, signal }) => ({
-      kind: "series",
-      set: await sidecar.select(tenant, decodeSelectRequest(body, signal)),
-    })),
+    route("select", async (sidecar, { tenant, body, signal }) => {
+      const set = await sidecar.select(tenant, decodeSelectRequest(body, signal));
+      return { kind: "series", set, preamble: JSON.stringify({ warnings: set.warnings }) };
+    }),
     route("series", async (sidecar, { tenant, body, signal }) => ({
       kind: "series",
       set: await sidecar.series(tenant, decodeSeriesRequest(body, signal)),

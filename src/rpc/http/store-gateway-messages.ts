@@ -25,8 +25,11 @@ export function decodeBlocksWanted(body: Buffer): BlocksWanted {
   return parsed("request", blocksWanted, body);
 }
 
-export function encodeBlocksRead({ blocks, failures, cost }: BlocksRead): string {
-  return JSON.stringify({ blocks, failures, cost });
+export function encodeBlocksRead(
+  { blocks, failures, cost }: BlocksRead,
+  warnings?: readonly string[],
+): string {
+  return JSON.stringify({ blocks, failures, cost, warnings });
 }
 
 export function decodeBlocksRead(preamble: Buffer): BlocksRead {

@@ -23,7 +23,7 @@ export function storeGatewayRoutes(gateway: StoreGatewayClient): RpcRoute[] {
     route("select", async ({ tenant, body, signal }) => {
       const request = { ...decodeSelectRequest(body, signal), ...decodeBlocksWanted(body) };
       const { answer: set, ...read } = await gateway.select(tenant, request);
-      return { kind: "series", set, preamble: encodeBlocksRead(read) };
+      return { kind: "series", set, preamble: encodeBlocksRead(read, set.warnings) };
     }),
     route("labelNames", async ({ tenant, body, signal }) => {
       const request = { ...decodeLabelsRequest(body, signal), ...decodeBlocksWanted(body) };

@@ -4,7 +4,7 @@ import { mapConcurrently } from "../../../base/map-concurrently.ts";
 import { TimeSlices } from "../../../base/time-slices.ts";
 import type { DeletedTenants } from "../../../blocks/deleted-tenants.ts";
 import type { MetricMetadata } from "../../../model/extras.ts";
-import { type Labels, withLabels } from "../../../model/labels.ts";
+import type { Labels } from "../../../model/labels.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
 import type {
   ExemplarsQuery,
@@ -16,9 +16,8 @@ import type {
 import type { QueryQueue } from "../../../query/queue.ts";
 import { federatedLimits, isFederated, tenantsOf } from "../../../query/tenants.ts";
 import { earliestMs } from "../../../query/window.ts";
-import { requestLeft } from "../../../storage/external-labels.ts";
 import type { MatchRequest } from "../../../storage/queryable.ts";
-import { TENANT_LABEL } from "../federation.ts";
+import { labelsOfTenant, requestOfTenant } from "../tenant-label.ts";
 import type { DeletedExemplars } from "./deleted-exemplars.ts";
 import type { ExtrasSource } from "./extras-source.ts";
 import { ExemplarMerge, MetadataMerge } from "./merge-extras.ts";
@@ -53,13 +52,12 @@ export class ExtrasReader implements ExtrasService {
     return this.#run(name, query, async (signal, warn) => {
       const merge = new ExemplarMerge(exemplarsMax, new TimeSlices(clock, signal));
       await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
-        const added: Record<string, string> = isFederated(name) ? { [TENANT_LABEL]: tenant } : {};
         const minTimeMs = Math.max(
           query.startMs,
           earliestMs(limits.forTenant(tenant), clock.nowMs()),
         );
         const all = { matcherSets: query.matcherSets, minTimeMs, maxTimeMs: query.endMs };
-        const own = isFederated(name) ? requestLeft(all, added) : all;
+        const own = isFederated(name) ? requestOfTenant(all, tenant) : all;
         if (own === undefined || minTimeMs > query.endMs) return;
         const batches = await this.#read(
           tenant,
@@ -67,7 +65,9 @@ export class ExtrasReader implements ExtrasService {
           (member, ending) => member.exemplars(tenant, { ...own, exemplarsMax, signal: ending }),
         );
         const shown = (stored: Labels): Labels =>
-          withLabels(stored, added).filter((label) => !replicaLabels.includes(label.name));
+          (isFederated(name) ? labelsOfTenant(stored, tenant) : stored).filter(
+            (label) => !replicaLabels.includes(label.name),
+          );
         await merge.add(batches, { deleted: await deleted.of(tenant, own), shown });
       });
       return await merge.finish();

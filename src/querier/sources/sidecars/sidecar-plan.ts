@@ -68,7 +68,7 @@ function mayMatch({ labels }: SidecarSource, matcherSets: MatchRequest["matcherS
   return matcherSets.some((matchers) =>
     matchers.every((matcher) => {
       const value = Object.hasOwn(labels, matcher.name) ? labels[matcher.name] : undefined;
-      return value === undefined || compileMatcher(matcher).matches(value);
+      return value === undefined || value === "" || compileMatcher(matcher).matches(value);
     }),
   );
 }

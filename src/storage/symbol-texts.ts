@@ -1,0 +1,36 @@
+import type { EncodedSeriesSet } from "./encoded-series.ts";
+
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** Reads the symbols of a set, and appends new ones to a copy. */
+export class SymbolTexts {
+  readonly #bytes: Uint8Array;
+  readonly #offsets: Uint32Array;
+
+  constructor({ symbolBytes, symbolOffsets }: EncodedSeriesSet) {
+    this.#bytes = symbolBytes;
+    this.#offsets = symbolOffsets;
+  }
+
+  text(symbol: number): string {
+    const bytes = this.#bytes.subarray(this.#offsets[symbol], this.#offsets[symbol + 1]);
+    return utf8.decode(bytes);
+  }
+
+  with(texts: readonly string[]): Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets"> {
+    const more = texts.map((text) => new TextEncoder().encode(text));
+    const usedBytes = this.#offsets.at(-1) ?? 0;
+    const addedBytes = more.reduce((sum, { length }) => sum + length, 0);
+    const symbolBytes = new Uint8Array(usedBytes + addedBytes);
+    symbolBytes.set(this.#bytes.subarray(0, usedBytes));
+    const symbolOffsets = new Uint32Array(this.#offsets.length + more.length);
+    symbolOffsets.set(this.#offsets);
+    let at = usedBytes;
+    more.forEach((bytes, i) => {
+      symbolBytes.set(bytes, at);
+      at += bytes.length;
+      symbolOffsets[this.#offsets.length + i] = at;
+    });
+    return { symbolBytes, symbolOffsets };
+  }
+}
