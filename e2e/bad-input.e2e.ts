@@ -115,7 +115,7 @@ describe("bodies", () => {
   });
 
   test("unsupported content type and encoding", async () => {
-    check(await push(GOOD, { "content-type": "text/plain" }), 415, /content.type/i);
+    check(await push(GOOD, { "content-type": "application/json" }), 415, /content.type/i);
     check(await push(GOOD, { "content-encoding": "br" }), 415, /content.encoding/i);
     check(
       await push(GOOD, {

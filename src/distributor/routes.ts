@@ -152,13 +152,16 @@ function whyUnsupported(request: FastifyRequest): string | undefined {
   return undefined;
 }
 
-/** Undefined: the Content-Type is not supported. */
+/**
+ * Undefined: the Content-Type is not supported. As in Mimir, senders may label 1.0 with any media type. JSON is refused,
+ * because it is never a remote write body, and `proto` counts wherever it stands.
+ */
 function formatOf({ headers }: FastifyRequest): "1.0" | "2.0" | undefined {
   const type = headers["content-type"];
   if (type === undefined || type === "application/x-protobuf") return "1.0";
   if (type === "application/x-protobuf;proto=io.prometheus.write.v2.Request") return "2.0";
   const [media = "", ...parameters] = type.split(";").map((part) => part.trim());
-  if (media.toLowerCase() !== "application/x-protobuf") return undefined;
+  if (media.toLowerCase() === "application/json") return undefined;
   const formats = new Set(
     parameters.flatMap((parameter) => {
       const [name = "", value = ""] = parameter.split("=").map((part) => part.trim());

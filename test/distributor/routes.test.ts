@@ -74,6 +74,20 @@ test("headers that are left out or say the same in other words", async () => {
   );
 });
 
+test("1.0 under the media types that Mimir accepts", async () => {
+  for (const type of [
+    "text/plain",
+    "text/plain; charset=utf-8",
+    "application/octet-stream",
+    "application/vnd.google.protobuf",
+    "application/x-www-form-urlencoded",
+  ]) {
+    await check(good, { status: 200 }, { "content-type": type });
+  }
+  const v2 = "application/vnd.google.protobuf;proto=io.prometheus.write.v2.Request";
+  await check(good, { status: 400, text: /1\.0/ }, { "content-type": v2 });
+});
+
 test("415 for other formats and encodings, naming what is supported", async () => {
   const text = /supported are .*snappy.*application\/x-protobuf.*WriteRequest.*write\.v2\.Request/;
   const want = { status: 415, text };

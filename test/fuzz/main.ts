@@ -13,6 +13,7 @@ import {
 } from "./histogram-targets.ts";
 import { IntakeTarget } from "./intake-target.ts";
 import { IntakeV2Target } from "./intake-v2-target.ts";
+import { Lz4Target } from "./lz4-target.ts";
 import { OtlpTarget } from "./otlp-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
@@ -21,6 +22,7 @@ import { Xor2Target } from "./xor2-target.ts";
 const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   intake: IntakeTarget,
   otlp: OtlpTarget,
+  lz4: Lz4Target,
   "intake-v2": IntakeV2Target,
   "push-frame": PushFrameTarget,
   gossip: GossipTarget,

@@ -1,6 +1,4 @@
 /** Decompresses and translates OTLP bodies. Large ones pause now and then, and only a few are in memory at a time. */
-import { promisify } from "node:util";
-import { gunzip, gunzipSync } from "node:zlib";
 import { OpError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
 import { QueryGate } from "../../base/query-gate.ts";
@@ -8,6 +6,7 @@ import type { OtlpLimits } from "../../model/limits.ts";
 import { jsonToProtobuf } from "../../wire/otlp/json.ts";
 import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
 import type { OtlpEncoding } from "../../wire/otlp/responses.ts";
+import { type Compression, decompress } from "./decompress.ts";
 import { type Translation, translate } from "./translate.ts";
 
 export interface OtlpOptions {
@@ -21,7 +20,7 @@ export interface OtlpBody {
   readonly tenant: string;
   readonly bytes: Buffer;
   readonly encoding: OtlpEncoding;
-  readonly isGzip: boolean;
+  readonly compression: Compression;
   /** Whether the client has hung up. */
   readonly isAbandoned: () => boolean;
 }
@@ -57,12 +56,15 @@ export class OtlpReceiver {
       if (body.isAbandoned()) throw new OpError("body-incomplete", "the client has hung up");
     };
     try {
-      const plain = body.isGzip ? await this.#gunzip(body.bytes, pause) : body.bytes;
+      const bytesMax = this.#options.maxOtlpRequestSizeBytes;
+      const bounds = { bytesMax, sliceBytes: SLICE_BYTES, pause };
+      const plain = await decompress(body.bytes, body.compression, bounds);
+      if (plain === undefined) throw tooLarge("after decompression", bytesMax, SIZE_FLAG);
       const steps = this.#steps(plain, body.encoding, limits);
       for (;;) {
         const step = steps.next();
         if (step.done === true) {
-          if (body.isGzip) free(plain);
+          if (plain !== body.bytes) free(plain);
           return step.value;
         }
         await pause();
@@ -93,46 +95,11 @@ export class OtlpReceiver {
     if (request !== plain) free(request);
     return translation;
   }
-
-  async #gunzip(bytes: Buffer, pause: () => Promise<void>): Promise<Buffer> {
-    const bytesMax = this.#options.maxOtlpRequestSizeBytes;
-    const statedBytes = gzipStatedBytes(bytes);
-    try {
-      // The thread pool costs a small body more than the work itself.
-      if (Math.max(bytes.length, statedBytes) <= SLICE_BYTES) {
-        const chunkSize = Math.max(statedBytes + 1, 4096);
-        return gunzipSync(bytes, { maxOutputLength: Math.min(SLICE_BYTES, bytesMax), chunkSize });
-      }
-    } catch (error) {
-      if (!isOverLimit(error)) throw notGzip(error);
-    }
-    await pause();
-    try {
-      return await promisify(gunzip)(bytes, { maxOutputLength: bytesMax, chunkSize: SLICE_BYTES });
-    } catch (error) {
-      throw isOverLimit(error)
-        ? tooLarge("after decompression", bytesMax, SIZE_FLAG)
-        : notGzip(error);
-    }
-  }
 }
 
 /** zlib keeps its output alive until a major GC. Small buffers may share Node's pool. */
 function free(bytes: Buffer): void {
   if (bytes.length > Buffer.poolSize) freeBytes([bytes]);
-}
-
-/** Gzip ends with the size of the content. It is only a hint: the sender may lie. */
-export function gzipStatedBytes(bytes: Buffer): number {
-  return bytes.length < 4 ? 0 : bytes.readUInt32LE(bytes.length - 4);
-}
-
-function isOverLimit(error: unknown): boolean {
-  return (error as NodeJS.ErrnoException).code === "ERR_BUFFER_TOO_LARGE";
-}
-
-function notGzip(error: unknown): OpError {
-  return new OpError("otlp-malformed", `the body is not valid gzip: ${(error as Error).message}`);
 }
 
 function tooLarge(form: string, limitBytes: number, flag: string): OpError {

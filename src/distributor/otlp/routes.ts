@@ -12,12 +12,13 @@ import {
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
 import { admissionHook, errorOf, quoted, whileAdmitted } from "../routes.ts";
+import { type Compression, expectedBytes, isCompression } from "./decompress.ts";
 import { lossOf } from "./loss.ts";
-import { gzipStatedBytes, type OtlpOptions, OtlpReceiver, SIZE_FLAG } from "./receiver.ts";
+import { type OtlpOptions, OtlpReceiver, SIZE_FLAG } from "./receiver.ts";
 
 const PATHS = ["/otlp/v1/metrics", "/api/v1/otlp/v1/metrics"];
 const SUPPORTED =
-  "OTLP needs the Content-Type application/x-protobuf or application/json, and the Content-Encoding gzip or none";
+  "OTLP needs the Content-Type application/x-protobuf or application/json, and the Content-Encoding gzip, zstd, lz4 or none";
 
 export interface OtlpDependencies {
   readonly distributor: Distributor;
@@ -44,12 +45,12 @@ export function registerOtlpRoutes(
     const bytes = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
     admission.resize(bytes.length);
     distributor.countsOf(tenant).otlpRequests++;
-    const isGzip = compressionOf(request) === "gzip";
+    const compression = compressionOf(request) ?? "identity";
     const isAbandoned = (): boolean => reply.raw.destroyed;
-    const plainBytes = isGzip ? gzipStatedBytes(bytes) : bytes.length;
+    const plainBytes = expectedBytes(bytes, compression);
     await reserveDecoded(request, Math.min(plainBytes, options.maxOtlpRequestSizeBytes));
     const translation = await receiver.translate(
-      { tenant, bytes, encoding, isGzip, isAbandoned },
+      { tenant, bytes, encoding, compression, isAbandoned },
       limits.forTenant(tenant),
     );
     noteGarbage?.(translation.body.buffer.byteLength);
@@ -95,15 +96,15 @@ function encodingOf(request: FastifyRequest): OtlpEncoding | undefined {
   return type === CONTENT_TYPES.json ? "json" : undefined;
 }
 
-function compressionOf(request: FastifyRequest): string {
-  return request.headers["content-encoding"]?.trim().toLowerCase() || "identity";
+function compressionOf(request: FastifyRequest): Compression | undefined {
+  const name = request.headers["content-encoding"]?.trim().toLowerCase() || "identity";
+  return isCompression(name) ? name : undefined;
 }
 
 function whyUnsupported(request: FastifyRequest): string | undefined {
   if (encodingOf(request) === undefined) {
     return `the Content-Type ${quoted(request.headers["content-type"] ?? "")} is not supported; ${SUPPORTED}`;
   }
-  const compression = compressionOf(request);
-  if (compression === "gzip" || compression === "identity") return undefined;
-  return `the Content-Encoding ${quoted(compression)} is not supported; ${SUPPORTED}`;
+  if (compressionOf(request) !== undefined) return undefined;
+  return `the Content-Encoding ${quoted(request.headers["content-encoding"] ?? "")} is not supported; ${SUPPORTED}`;
 }

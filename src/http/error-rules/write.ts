@@ -12,7 +12,7 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "otlp-malformed": rule(
     400,
     "bad_data",
-    "An OTLP body is not valid gzip, protobuf or JSON; the message says what is wrong and where. Nothing from it is stored.",
+    "An OTLP body is not valid gzip, zstd, lz4, protobuf or JSON; the message says what is wrong and where. Nothing from it is stored.",
     "debug",
   ),
   "otlp-too-large": rule(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { request as httpRequest } from "node:http";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { gzipSync } from "node:zlib";
+import { gzipSync, zstdCompressSync } from "node:zlib";
 import {
   attributes,
   DELTA,
@@ -15,6 +15,7 @@ import { OpError } from "../../../src/base/errors.ts";
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../../src/distributor/options.ts";
 import { registerOtlpRoutes } from "../../../src/distributor/otlp/routes.ts";
 import { newHttpFixture } from "../../http/http-fixture.ts";
+import { storedLz4 } from "../../testkit/lz4.ts";
 import { newFixture } from "../fixture.ts";
 
 const NOW = 1_700_000_000_000;
@@ -147,6 +148,10 @@ for (const type of ["application/x-protobuf", "application/json"]) {
     const multiplied = {
       resourceMetrics: [resourceMetrics({ "service.name": "x".repeat(1000) }, [many])],
     };
+    const bomb = Buffer.from(
+      `04224d18604082ce0000001f610100${"ff".repeat(200)}000000000000`,
+      "hex",
+    );
     const cases: readonly (readonly [object, Record<string, string>, number, RegExp])[] = [
       [good.subarray(0, -1), {}, 400, /not an OTLP ExportMetricsServiceRequest.* at byte \d+/],
       [good, GZIP, 400, /not valid gzip/],
@@ -163,6 +168,14 @@ for (const type of ["application/x-protobuf", "application/json"]) {
         413,
         /after decompression/,
       ],
+      [
+        zstdCompressSync(Buffer.alloc(5_000_000)),
+        { "content-encoding": "zstd" },
+        413,
+        /after decompression/,
+      ],
+      [bomb, { "content-encoding": "lz4" }, 413, /after decompression/],
+      [good, { "content-encoding": "constructor" }, 415, /gzip, zstd, lz4 or none/],
       [Buffer.alloc(20_001), {}, 413, /20000 bytes.*max-otlp-request-size/],
       [multiplied, {}, 413, /as Prometheus series.*30000.*max-recv-msg-size/],
       [good, { "content-encoding": "snappy" }, 415, /"snappy" is not supported/],
@@ -175,6 +188,18 @@ for (const type of ["application/x-protobuf", "application/json"]) {
       assert.match(answer.message ?? "", text);
     }
     assert.deepEqual(stored(), []);
+  });
+
+  test(`${type}: zstd and lz4`, async (t) => {
+    const { post, stored } = setUp(t);
+    for (const [name, compress] of [
+      ["lz4", storedLz4],
+      ["zstd", zstdCompressSync],
+    ] as const) {
+      const body = compress(encode(request(gauge(name, point()))));
+      assert.equal((await post(body, { "content-encoding": name })).status, 200);
+    }
+    assert.match(stored().join(), /lz4.*zstd/);
   });
 
   test(`${type}: passing failures get a status that OTLP clients retry`, async (t) => {
