@@ -38,6 +38,7 @@ import { HttpMetrics, newAuthMetrics, type RouteMetrics } from "./metrics.ts";
 import { KnownPaths } from "./not-found.ts";
 import { HEADER_BYTES_MAX, type HttpOptions } from "./options.ts";
 import { pathOf } from "./parameters.ts";
+import { ReadTimeouts } from "./read-timeouts.ts";
 import { type RequestFailure, RequestLog } from "./request-log.ts";
 import { routeName, UNMATCHED_ROUTE } from "./route-names.ts";
 import { type TenantHook, tenantHook } from "./tenancy.ts";
@@ -78,6 +79,8 @@ export type ErrorFormat = (
 const COMPRESS_FROM_BYTES = 1024;
 /** A query that ends by its own timeout, which by default is as long as ours, must still be able to say so. */
 const ANSWER_GRACE_MS = 1_000;
+/** Node times a TLS handshake by the wall clock, so it must outlast a pause of the process. */
+const HANDSHAKE_GRACE_MS = 3_000;
 /** The client hung up before the answer was complete; nginx's number, which Prometheus and Mimir use too. */
 const STATUS_CLIENT_GONE = 499;
 
@@ -125,6 +128,7 @@ export class HttpServer {
   readonly #clock: Clock;
   readonly #metrics: HttpMetrics;
   readonly #requestLog: RequestLog;
+  readonly #readTimeouts: ReadTimeouts;
   readonly #knownPaths = new KnownPaths();
   readonly #unfinished = new Set<ServerResponse>();
   readonly #sockets = new Set<IncomingMessage["socket"]>();
@@ -146,12 +150,15 @@ export class HttpServer {
       connections: () => this.#sockets.size,
     });
     this.#requestLog = new RequestLog(logger);
+    this.#readTimeouts = new ReadTimeouts(options.readTimeoutMs, clock);
     const http = { maxHeaderSize: HEADER_BYTES_MAX };
+    const handshake = options.readTimeoutMs > 0 && {
+      handshakeTimeout: options.readTimeoutMs + HANDSHAKE_GRACE_MS,
+    };
     this.#app = fastify({
       http,
-      ...(options.tls && { https: { ...http, ...tlsServerOptions(options.tls) } }),
+      ...(options.tls && { https: { ...http, ...handshake, ...tlsServerOptions(options.tls) } }),
       bodyLimit: options.bodySizeMaxBytes,
-      requestTimeout: options.readTimeoutMs,
       connectionTimeout:
         options.writeTimeoutMs === 0 ? 0 : options.writeTimeoutMs + ANSWER_GRACE_MS,
       keepAliveTimeout: options.idleTimeoutMs,
@@ -299,6 +306,11 @@ export class HttpServer {
 
   #prepareSockets(): void {
     const { server } = this.#app;
+    const timeouts = this.#readTimeouts;
+    server.headersTimeout = 0;
+    const opened = this.#options.tls === undefined ? "connection" : "secureConnection";
+    server.on(opened, (socket: IncomingMessage["socket"]) => timeouts.onConnection(socket));
+    server.on("request", (_request, response) => timeouts.onRequest(response));
     server.on("connection", (socket) => {
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
@@ -339,6 +351,12 @@ export class HttpServer {
   ): void {
     const metrics = this.#metricsOf(request);
     const response = reply.raw;
+    // Fastify's second server for "localhost" has none of our listeners.
+    const { server = this.#app.server } = request.raw.socket as { server?: unknown };
+    if (server !== this.#app.server && this.#options.tls === undefined) {
+      this.#readTimeouts.onConnection(request.raw.socket);
+      this.#readTimeouts.onRequest(response);
+    }
     const startMs = this.#clock.monotonicMs();
     const writtenBefore = request.raw.socket.bytesWritten;
     const auditedAddress = isAudited(request) ? request.ip : undefined;

@@ -3,6 +3,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { BODY_WANTED } from "../../http/body.ts";
 import { requestParameters } from "../../http/parameters.ts";
+import { timeOutOnIdleness } from "../../http/read-timeouts.ts";
 import type { BlockUploads } from "./block-uploads.ts";
 import type { UploadId } from "./upload-state.ts";
 
@@ -28,6 +29,7 @@ export function registerUploadRoutes(app: FastifyInstance, uploads: BlockUploads
       const length = request.headers["content-length"];
       const path = requestParameters(request).get("path") ?? "";
       const sizeBytes = length === undefined ? undefined : Number(length);
+      timeOutOnIdleness(request.raw);
       try {
         await uploads.putFile(idOf(request), { path, sizeBytes, body: bodyOf(request) });
       } finally {
@@ -57,7 +59,8 @@ async function* bodyOf({ raw }: FastifyRequest): AsyncGenerator<Uint8Array> {
   try {
     yield* raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
   } catch (cause) {
-    const text = "the request body ended early, or took longer than -server.http-read-timeout";
+    const text =
+      "the request body ended early, or stalled for longer than -server.http-read-timeout";
     throw new OpError("body-incomplete", text, {}, { cause });
   }
 }

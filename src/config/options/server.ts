@@ -158,7 +158,7 @@ export const serverOptions = {
     yaml: "server.http_server_read_timeout",
     flag: "server.http-read-timeout",
     default: "30s",
-    doc: "Timeout for reading a request. 0 means no limit.",
+    doc: "Timeout for reading a request; for a file of a block upload, the longest silence. Time in which the process is paused or holds the body back does not count. 0 means no limit.",
   }),
   httpWriteTimeoutMs: duration({
     yaml: "server.http_server_write_timeout",
