@@ -48,6 +48,13 @@ test("over HTTP a store-gateway answers as it does in the process", async () => 
     return { ...read, series: labelSetsOf(answer) };
   });
 
+  // The external label makes the series of the block equal.
+  const twins = fixtures(2).map((one, i) => ({ ...one, labels: { __name__: "up", pod: `${i}` } }));
+  await putBlock(bucket, { tenant: "t", ulid: ulid(4) }, twins, { externalLabels: { pod: "p" } });
+  const { answer: merged } = await client.select("t", { ...select, blocks: [ulid(4)] });
+  assert.equal(merged.seriesCount, 1);
+  assert.match(merged.warnings?.join() ?? "", /external labels replace \(pod\)/);
+
   const limits = { ...EVERYTHING.limits, seriesMax: 1 };
   await assert.rejects(client.select("t", { ...select, limits }), { code: "max-series-per-query" });
   await pool.close();
