@@ -15,3 +15,6 @@ remote_write:
   - url: http://muninn:8080/api/v1/push
     headers:
       X-Scope-OrgID: demo
+    queue_config:
+      # Otherwise Prometheus drops what a rate limit rejects, such as its backlog after an outage.
+      retry_on_http_429: true

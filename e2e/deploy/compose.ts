@@ -131,7 +131,8 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
   const config = parse(containers.translate(configText)) as PrometheusConfig;
   config.global = { scrape_interval: "2s", evaluation_interval: "2s" };
   config.rule_files = config.rule_files.map((path) => mounted(prometheus, path));
-  for (const remote of config.remote_write) remote.queue_config = { batch_send_deadline: "1s" };
+  for (const remote of config.remote_write)
+    remote.queue_config = { ...remote.queue_config, batch_send_deadline: "1s" };
   await mkdir(join(folder, "prometheus"));
   await writeFile(join(folder, "prometheus.yml"), stringify(config));
   const address = `127.0.0.1:${await freePort()}`;

@@ -49,7 +49,7 @@ export function connectHelp({
   const own = html` data-address="${origin}${pathPrefix}"`;
   return html`<section>
 <h2>Send metrics: add to prometheus.yml</h2>
-<pre tabindex="0"${own}>remote_write:\n  - url: ${pushBase}/api/v1/push${headers}${authorization}</pre>
+<pre tabindex="0"${own}>remote_write:\n  - url: ${pushBase}/api/v1/push${headers}${authorization}\n    queue_config:\n      retry_on_http_429: true</pre>
 </section>
 <section>
 <h2>Query them: add a Prometheus data source in Grafana</h2>

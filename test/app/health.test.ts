@@ -138,6 +138,10 @@ test("each reason of a push has its own example and setting, and usage stands ag
   const all = await text(fixture, "/ingester/tenants");
   assert.match(all, /&lt;img src=x&gt;long.* max_label_value_length now 10 /);
   assert.match(all, / a 2 of 2 \(100%\) .* b 0 of 2 \(0%\)/);
+  assert.match(
+    await text(fixture, "/ingester/tenants?tenant=b"),
+    /ingestion_burst_size .*retry_on_http_429: true/,
+  );
   const one = await text(fixture, "/ingester/tenants?tenant=a");
   assert.match(one, /largest metric, up 2 of 4 \(50.0%\) max_global_series_per_metric/);
   assert.doesNotMatch(one, /tenant-max-ingestion-rate/);

@@ -10,6 +10,7 @@ export interface Advice {
 const FIX_SENDER: Advice = {
   text: "No setting allows this: fix or drop the series at the sender.",
 };
+const RETRY = "Prometheus drops these samples unless its queue_config has retry_on_http_429: true.";
 const LATE: Advice = { limits: ["out_of_order_time_window"] };
 const BUCKETS: Advice = { limits: ["max_native_histogram_buckets"] };
 const CREDENTIALS: Advice = { flag: "auth.credentials-file" };
@@ -20,8 +21,11 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
   Object.entries({
     "max-series-per-user": { limits: ["max_global_series_per_user"] },
     "max-series-per-metric": { limits: ["max_global_series_per_metric"] },
-    "tenant-max-ingestion-rate": { limits: ["ingestion_rate", "ingestion_burst_size"] },
-    "tenant-max-request-rate": { limits: ["request_rate", "request_burst_size"] },
+    "tenant-max-ingestion-rate": {
+      limits: ["ingestion_rate", "ingestion_burst_size"],
+      text: RETRY,
+    },
+    "tenant-max-request-rate": { limits: ["request_rate", "request_burst_size"], text: RETRY },
     "tenant-too-many-ha-clusters": { limits: ["ha_max_clusters"] },
     "max-label-names-per-series": { limits: ["max_label_names_per_series"] },
     "max-label-names-per-info-series": { limits: ["max_label_names_per_info_series"] },
