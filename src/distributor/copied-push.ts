@@ -4,7 +4,7 @@ import { subset } from "./subset.ts";
 
 /** A push of rows that are no views of kernel memory. `labelled` gives the same rows with all their labels. */
 export function copiedPush(
-  { tenant, limits, isFailover, isInOrderOnly }: Omit<DecodedPush, "rows">,
+  { tenant, limits, isFailover }: Omit<DecodedPush, "rows">,
   rows: PlacedRows,
   labelled: () => PlacedRows,
 ): DecodedPush {
@@ -15,7 +15,6 @@ export function copiedPush(
     rows,
     kept: undefined,
     isFailover,
-    isInOrderOnly,
     frame: (numbers) => encodePushFrame(numbers === undefined ? last : subset(last, numbers)),
     again() {
       last = rows;

@@ -37,10 +37,7 @@ export class DirectStore implements RowStore {
   }
 
   /** Gives up waiting after the remote timeout; whatever comes later is ignored. */
-  #send(
-    { tenant, isFailover, isInOrderOnly }: DecodedPush,
-    batch: SeriesBatch,
-  ): Promise<PushAnswer> {
+  #send({ tenant, isFailover }: DecodedPush, batch: SeriesBatch): Promise<PushAnswer> {
     const { clock, remoteTimeoutMs, ingester } = this.#deps;
     return new Promise((resolve, reject) => {
       const timer = clock.after(remoteTimeoutMs, () => {
@@ -48,7 +45,7 @@ export class DirectStore implements RowStore {
         reject(new OpError("ingester-timeout", text));
       });
       ingester
-        .push(tenant, isFailover || isInOrderOnly ? { ...batch, isFailover, isInOrderOnly } : batch)
+        .push(tenant, isFailover ? { ...batch, isFailover } : batch)
         .then(resolve, reject)
         .finally(() => timer.cancel());
     });

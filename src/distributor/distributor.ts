@@ -5,7 +5,7 @@
  *   decode     snappy, protobuf, relabelling, validation, all in the kernel (kernel/host/intake.ts); bad series fall out here
  *   elect      rows of HA pairs whose other replica is elected are left out (ha-tracker/)
  *   rate       ingestion rate over the samples that are left: all or nothing
- *   store      zeros at new created timestamps; then rows without labels, to the ingester of this process or to replicas (row-store.ts)
+ *   store      rows without labels, to the ingester of this process or to replicas (row-store.ts)
  *   extras     exemplars and metadata (extras-store.ts)
  *   answer     a failure of the ingester before anything, then what it did not store, then what was invalid
  *
@@ -20,7 +20,6 @@ import { EwmaRate } from "../base/ewma-rate.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { Turns } from "../base/turns.ts";
-import { finish } from "../base/work.ts";
 import { answerFor } from "../http/errors.ts";
 import { type IntakeAnswer, IntakeKernel, type IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
@@ -29,7 +28,6 @@ import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";
 import { countExtras, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
-import { copiedPush } from "./copied-push.ts";
 import type { ExtrasStore } from "./extras-store.ts";
 import { HaDedup } from "./ha-dedup.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
@@ -60,7 +58,6 @@ import { retryAfterSeconds } from "./retry-after.ts";
 import { type DecodedPush, FINAL_REFUSALS, type RowStore } from "./row-store.ts";
 import { subset } from "./subset.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
-import { zeroRows } from "./zero-samples.ts";
 
 export interface DistributorDependencies {
   readonly clock: Clock;
@@ -251,7 +248,7 @@ export class Distributor {
       rowSamples: rows.timestampsMs.length,
       ...this.#haDedup.elect(tenant, state, limits, rows),
     };
-    const hasPending = rows.zeros !== undefined || (rows.extras?.metadata.length ?? 0) > 0;
+    const hasPending = (rows.extras?.metadata.length ?? 0) > 0;
     const outcome =
       this.#overRateLimit(intake, state, retryAttempt) ??
       (await this.#storeAll(intake, state, rows, retryAttempt));
@@ -317,14 +314,8 @@ export class Distributor {
     const store = (push: DecodedPush): Promise<readonly RejectedSamples[]> =>
       isInPieces ? storeInPieces(push, this.#options, this.#dependencies) : this.#store.store(push);
     const whole = this.#decodedPush(intake, rows);
-    const [share, findZeros] = [intake.large?.share, zeroRows(rows, intake.kept)];
-    // The rows of the shared kernel do not outlast an await.
-    const zeros = share === undefined ? finish(findZeros) : await share.run(findZeros);
-    // The sender did not ask for these, so it is not told of those that are rejected.
-    if (zeros)
-      await store({ ...copiedPush({ ...whole, isInOrderOnly: true }, zeros, () => zeros), share });
     for (const [at, group] of intake.groups.entries()) {
-      const fresh = (at === 0 && zeros === undefined) || intake.large ? rows : whole.again();
+      const fresh = at === 0 || intake.large ? rows : whole.again();
       for (const one of await store({ ...whole, ...group, rows: fresh })) {
         rejected.push(group.isFailover ? { ...one, isFailover: true } : one);
       }

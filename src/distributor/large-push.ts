@@ -14,7 +14,7 @@ import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import { copiedPush } from "./copied-push.ts";
 import type { DistributorOptions } from "./options.ts";
 import type { DecodedPush, PlacedRows, RowStore } from "./row-store.ts";
-import { histogramsOf, idsOf, labelsOf } from "./subset.ts";
+import { histogramsOf, idsOf, labelsOf, startAgesOf } from "./subset.ts";
 
 /** Upper bounds in a push frame, without labels. */
 const FRAME_BYTES = 24;
@@ -22,6 +22,7 @@ const SERIES_BYTES = 26;
 const SAMPLE_BYTES = 18;
 /** Of a message's length, which each sample has in a push with histograms. */
 const LENGTH_BYTES = 5;
+const START_BYTES = 4;
 
 /** Splitting costs copies, so ordinary pushes stay whole. A piece is stored without a pause. */
 const WHOLE_BYTES_MAX = 8 * 2 ** 20;
@@ -51,10 +52,14 @@ export function isLarge(rows: IntakeRows, options: Options): boolean {
     decodedBytes,
     rows.counts.labelBytes + (rows.histograms?.bytes.length ?? 0),
   );
-  const sampleBytes = SAMPLE_BYTES + (histograms === 0 ? 0 : LENGTH_BYTES);
+  const sampleBytes = sampleBytesOf(rows) + (histograms === 0 ? 0 : LENGTH_BYTES);
   const bytes =
     FRAME_BYTES + content + SERIES_BYTES * series + sampleBytes * (samples + histograms);
   return bytes > wholeBytesMax(options);
+}
+
+function sampleBytesOf({ startAgesMs }: PlacedRows): number {
+  return SAMPLE_BYTES + (startAgesMs === undefined ? 0 : START_BYTES);
 }
 
 /** As `store.store(push)`. */
@@ -142,6 +147,7 @@ function copyOf(rows: PlacedRows): PlacedRows {
     sampleOffsets: rows.sampleOffsets.slice(),
     timestampsMs: rows.timestampsMs.slice(),
     values: rows.values.slice(),
+    startAgesMs: rows.startAgesMs?.slice(),
     histograms: rows.histograms && copy(rows.histograms),
     ...(rows.labels && { labels: copy(rows.labels) }),
   };
@@ -181,6 +187,7 @@ class Splitter {
     const bytesMax = Math.min(PIECE_BYTES_MAX, frameBytesMax) - FRAME_BYTES;
     const { offsets } = this.#labels;
     const messages = this.#rows.histograms?.offsets;
+    const sampleBytes = sampleBytesOf(this.#rows);
     const lastPiece = new Uint32Array(this.#rows.seriesCount);
     for (let piece = 1, end = 0; end < order.length; piece++) {
       const start = end;
@@ -190,7 +197,7 @@ class Splitter {
         const row = this.#rowOfSample[sample] ?? 0;
         if (messages) bytes += LENGTH_BYTES + (messages[sample + 1] ?? 0) - (messages[sample] ?? 0);
         const labelBytes = (offsets[row + 1] ?? 0) - (offsets[row] ?? 0);
-        bytes += SAMPLE_BYTES + (lastPiece[row] === piece ? 0 : SERIES_BYTES + labelBytes);
+        bytes += sampleBytes + (lastPiece[row] === piece ? 0 : SERIES_BYTES + labelBytes);
         if (bytes > bytesMax && end > start) break;
         hasNewSeries ||= lastPiece[row] === 0;
         lastPiece[row] = piece;
@@ -226,6 +233,7 @@ class Splitter {
       sampleOffsets: Uint32Array.from([...starts, samples.length]),
       timestampsMs,
       values: new Float64Array(bits.buffer),
+      startAgesMs: whole.startAgesMs && startAgesOf(whole.startAgesMs, samples),
       histograms: whole.histograms && histogramsOf(whole.histograms, samples),
     };
     const labelled = (): PlacedRows => ({ ...rows, labels: labelsOf(this.#labels, numbers) });

@@ -10,7 +10,7 @@ import { WriteQuorum } from "../ring/quorum.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";
 import { decodeLastSamples, type LastSample, sampleColumns } from "../rpc/last-samples.ts";
-import { asFailoverFrame, encodePushFrame } from "../wire/push-frame.ts";
+import { asFailoverFrame, encodePushFrame, withoutStarts } from "../wire/push-frame.ts";
 import type { ReplicaPlan, Target } from "./replica-plan.ts";
 import { type DecodedPush, FINAL_REFUSALS } from "./row-store.ts";
 
@@ -47,7 +47,7 @@ export function shareLastSamples(
   const answers = new Map<Target, readonly (LastSample | undefined)[]>();
 
   const lookUp = async (target: Target): Promise<void> => {
-    const frame = frames.get(target.rows) as Uint8Array;
+    const frame = withoutStarts(frames.get(target.rows) as Uint8Array);
     const answer = await step(deps, (signal) =>
       clientFor(target.member).lastSamples(push.tenant, frame, signal),
     );
@@ -138,6 +138,7 @@ function frameOf(push: DecodedPush, chosen: readonly ForwardedSample[]): Uint8Ar
     ...push.withLabels(Uint32Array.from(chosen, ({ row }) => row)),
     sampleOffsets: new Uint32Array(chosen.length + 1).map((_, at) => at),
     ...sampleColumns(chosen),
+    startAgesMs: undefined,
   });
   return asFailoverFrame(frame);
 }

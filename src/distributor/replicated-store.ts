@@ -14,7 +14,7 @@ import { WriteQuorum } from "../ring/quorum.ts";
 import { type RingView, shownState } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
 import type { PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
-import { asFailoverFrame, asInOrderFrame, hasHistograms } from "../wire/push-frame.ts";
+import { asFailoverFrame, hasHistograms, hasStarts, withoutStarts } from "../wire/push-frame.ts";
 import { mustKnow, renumbered } from "./direct-store.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
 import { mergeRejections, type ReplicaAnswer } from "./merge-rejections.ts";
@@ -158,13 +158,13 @@ export class ReplicatedStore implements RowStore {
     try {
       const isFlagged = push.isFailover === true && hasCapability(member.instance, "ha-failover");
       const send = (bytes: Uint8Array): Promise<PushAnswer> => {
-        const isNew = push.isInOrderOnly === true || hasHistograms(bytes);
         // It has joined since the push was decoded. If the others are no quorum, the sender's retry is told so.
-        if (isNew && !hasCapability(member.instance, "histograms")) {
+        if (hasHistograms(bytes) && !hasCapability(member.instance, "histograms")) {
           throw new OpError("unavailable", "it must be upgraded to store native histograms");
         }
-        const flagged = push.isInOrderOnly ? asInOrderFrame(bytes) : bytes;
-        const sent = isFlagged ? asFailoverFrame(flagged) : flagged;
+        const isTooNew = hasStarts(bytes) && !hasCapability(member.instance, "starts");
+        const readable = isTooNew ? withoutStarts(bytes) : bytes;
+        const sent = isFlagged ? asFailoverFrame(readable) : readable;
         return this.#joiner.push(member, push.tenant, sent, isRetry);
       };
       const first = await send(frame);

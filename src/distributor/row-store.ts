@@ -31,7 +31,6 @@ export interface DecodedPush {
   readonly kept: Uint32Array | undefined;
   /** See SeriesBatch. */
   readonly isFailover?: boolean | undefined;
-  readonly isInOrderOnly?: boolean | undefined;
   /** Set if `rows` have all their labels and stay valid; long work on them runs through it. */
   readonly share?: Share | undefined;
   /** A push frame of these rows (undefined: all) of those decoded last: a copy. */

@@ -15,7 +15,15 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
   const kept = { seriesCount: rows.length, ids, sampleOffsets: samples.offsets };
   const labels = batch.labels === undefined ? {} : { labels: labelsOf(batch.labels, rows) };
   const histograms = batch.histograms && histogramsOf(batch.histograms, samplesOf(batch, rows));
-  return { ...kept, timestampsMs, values, ...labels, ...(histograms && { histograms }) };
+  const startAgesMs = batch.startAgesMs && startAgesOf(batch.startAgesMs, samplesOf(batch, rows));
+  return {
+    ...kept,
+    timestampsMs,
+    values,
+    ...labels,
+    ...(histograms && { histograms }),
+    ...(startAgesMs && { startAgesMs }),
+  };
 }
 
 function samplesOf({ sampleOffsets }: SeriesBatch, rows: Uint32Array): Uint32Array {
@@ -35,6 +43,10 @@ export function histogramsOf(
 ): HistogramColumn | undefined {
   const kept = labelsOf(column, samples);
   return kept.bytes.length === 0 ? undefined : kept;
+}
+
+export function startAgesOf(column: Uint32Array, samples: Uint32Array): Uint32Array {
+  return samples.map((sample) => column[sample] ?? 0);
 }
 
 export function idsOf(ids: Uint8Array, rows: Uint32Array): Uint8Array {

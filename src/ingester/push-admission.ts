@@ -96,13 +96,14 @@ const LOG_LABEL_IDS_BYTES_MAX = 2 ** 20;
 
 /** The most that a push can add to the log, which is asked before the head is touched. Throws if it can never fit. */
 export function logBytes(
-  { seriesCount, sampleCount, labelBytes, messageBytes }: PushSize,
+  { seriesCount, sampleCount, labelBytes, messageBytes, hasStarts }: PushSize,
   pendingBytesMax: number,
 ): number {
   // A short new label takes more for its ids than for its text.
   const idBytes = Math.min(3 * labelBytes, seriesCount * LOG_LABEL_IDS_BYTES_MAX);
   const entryBytes = labelBytes === 0 ? 0 : labelBytes + idBytes + seriesCount * LOG_SERIES_BYTES;
-  const bytes = LOG_OVERHEAD_BYTES + sampleCount * LOG_SAMPLE_BYTES + entryBytes + messageBytes;
+  const rowBytes = (hasStarts ? 2 : 1) * (sampleCount * LOG_SAMPLE_BYTES + messageBytes);
+  const bytes = LOG_OVERHEAD_BYTES + rowBytes + entryBytes;
   // The log adds a frame header and the tenant's name.
   if (bytes + 1024 <= pendingBytesMax) return bytes;
   if (messageBytes > entryBytes) {

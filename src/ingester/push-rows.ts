@@ -6,6 +6,7 @@ import type { AppendLimits, Head } from "../tsdb/head/head.ts";
 import {
   decodePushFrame,
   hasHistograms,
+  hasStarts,
   isFailoverFrame,
   isInOrderFrame,
   type PushFrameHeader,
@@ -16,6 +17,8 @@ import {
 export interface PushSize extends PushFrameHeader {
   /** An upper bound on the bytes of all histogram messages. */
   readonly messageBytes: number;
+  /** Each sample may bring a zero. */
+  readonly hasStarts?: boolean;
 }
 
 /** Rows of a push, whatever they came as. */
@@ -32,18 +35,18 @@ export interface PushRows {
 /** The arrays may be views of a kernel memory. */
 export function batchRows(batch: SeriesBatch): PushRows {
   const sampleCount = batch.sampleOffsets[batch.seriesCount] ?? 0;
-  const rows: PushRows = {
+  return {
     size: {
       seriesCount: batch.seriesCount,
       sampleCount,
       messageBytes: batch.histograms?.offsets[sampleCount] ?? 0,
       labelBytes: batch.labels?.bytes.length ?? 0,
+      hasStarts: batch.startAgesMs !== undefined,
     },
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
     failoverRows: batch.isFailover ? () => copyBatch(batch) : undefined,
     kept: () => batchRows(copyBatch(batch)),
   };
-  return batch.isInOrderOnly ? inOrderOnly(rows) : rows;
 }
 
 /** The frame must not change. Throws "push-frame-malformed", here or, where only its content is wrong, in `append`. */
@@ -52,7 +55,11 @@ export function frameRows(frame: Uint8Array): PushRows {
   if ("malformed" in size) throw malformedError(size);
   const otherBytes = 16 * size.seriesCount + 9 * size.sampleCount + size.labelBytes;
   const rows: PushRows = {
-    size: { ...size, messageBytes: hasHistograms(frame) ? frame.length - otherBytes : 0 },
+    size: {
+      ...size,
+      messageBytes: hasHistograms(frame) ? frame.length - otherBytes : 0,
+      hasStarts: hasStarts(frame),
+    },
     append(head, limits) {
       const report = head.appendFrame(frame, { ...limits, isFailover: isFailoverFrame(frame) });
       if (report) return report;
@@ -74,7 +81,7 @@ export function decodeRows(frame: Uint8Array): SeriesBatch {
   return decoded;
 }
 
-/** See `SeriesBatch.isInOrderOnly`. */
+/** Older distributors send zeros in frames of their own. One that cannot be appended in order is dropped without an error. */
 function inOrderOnly(rows: PushRows): PushRows {
   return {
     size: rows.size,
@@ -95,15 +102,15 @@ function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError
 }
 
 function copyBatch(batch: SeriesBatch): SeriesBatch {
-  const { seriesCount, labels, histograms, isFailover, isInOrderOnly } = batch;
+  const { seriesCount, labels, histograms, isFailover } = batch;
   return {
     seriesCount,
     isFailover,
-    isInOrderOnly,
     ids: batch.ids.slice(),
     sampleOffsets: batch.sampleOffsets.slice(),
     timestampsMs: batch.timestampsMs.slice(),
     values: batch.values.slice(),
+    startAgesMs: batch.startAgesMs?.slice(),
     histograms: histograms && {
       bytes: histograms.bytes.slice(),
       offsets: histograms.offsets.slice(),

@@ -26,6 +26,8 @@ export const CAPABILITIES = [
   "repair",
   // Queries the sidecars of the ring.
   "sidecars",
+  // Accepts push frames with start timestamps.
+  "starts",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

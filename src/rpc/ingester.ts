@@ -61,13 +61,13 @@ export interface SeriesBatch {
   readonly sampleOffsets: Uint32Array;
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
+  /** Of each sample, its time minus its start timestamp; 0 or absent: none. The head may store a zero at the start. */
+  readonly startAgesMs?: Uint32Array | undefined;
   /** Absent: all samples are floats. */
   readonly histograms?: HistogramColumn | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
   /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates, other late ones out of order. */
   readonly isFailover?: boolean | undefined;
-  /** Zeros at created timestamps: a sample that cannot be appended in order is dropped, and none is listed as rejected. */
-  readonly isInOrderOnly?: boolean | undefined;
 }
 
 /**
@@ -75,7 +75,7 @@ export interface SeriesBatch {
  * A rejection (OpError) means that nothing of the batch may be taken as stored: retry all of it.
  */
 export interface PushAnswer {
-  /** Indices of series whose id the ingester does not know and whose labels did not come along: send them again. */
+  /** Indices of series whose id the ingester does not know, from the first one without labels on: send them again with labels. */
   readonly unknownSeries: Uint32Array;
   /** Samples that were not stored, by reason; empty in the ordinary case. */
   readonly rejected: readonly RejectedSamples[];

@@ -14,6 +14,7 @@ export interface PushFrameBatch {
   readonly sampleOffsets: Uint32Array;
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
+  readonly startAgesMs?: Uint32Array | undefined;
   readonly histograms?: HistogramColumn | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
 }
@@ -40,6 +41,8 @@ export const FLAG_ONE_SAMPLE = 1;
 const FLAG_FAILOVER = 2;
 const FLAG_IN_ORDER = 4;
 export const FLAG_JOINED = 8;
+const FLAG_STARTS = 16;
+const FLAGS_KNOWN = FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED | FLAG_STARTS;
 export const JOINED_SERIES_MAX = 8192;
 export const HEADER_BYTES = 20;
 export const CRC_BYTES = 4;
@@ -54,11 +57,13 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
   const counts = differences(sampleOffsets, seriesCount);
   const oneSampleEach = counts.every((count) => count === 1);
   const histograms = batch.histograms?.offsets[sampleCount] ? batch.histograms : undefined;
+  const ages = batch.startAgesMs?.subarray(0, sampleCount);
+  const startAges = ages?.some((age) => age !== 0) ? ages : undefined;
 
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(MAGIC, 0);
   header.writeUInt16LE(histograms ? VERSION_HISTOGRAMS : VERSION, 4);
-  header.writeUInt16LE(oneSampleEach ? FLAG_ONE_SAMPLE : 0, 6);
+  header.writeUInt16LE((oneSampleEach ? FLAG_ONE_SAMPLE : 0) | (startAges ? FLAG_STARTS : 0), 6);
   header.writeUInt32LE(seriesCount, 8);
   header.writeUInt32LE(sampleCount, 12);
   header.writeUInt32LE(labelBytes.length, 16);
@@ -77,6 +82,9 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
     header,
     ids.subarray(0, 16 * seriesCount),
     values,
+    startAges
+      ? new Uint8Array(startAges.buffer, startAges.byteOffset, startAges.byteLength)
+      : new Uint8Array(0),
     Buffer.from(varints),
     labelBytes,
   ];
@@ -94,21 +102,26 @@ export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
 
 /** A copy with the failover flag, which only ingesters with the capability "ha-failover" accept. */
 export function asFailoverFrame(frame: Uint8Array): Uint8Array {
-  return withFlag(frame, FLAG_FAILOVER);
+  return sealed(new Uint8Array(frame), (frame[6] ?? 0) | FLAG_FAILOVER);
 }
 
-/** A copy with the in-order flag, which only ingesters with the capability "histograms" accept. */
-export function asInOrderFrame(frame: Uint8Array): Uint8Array {
-  return withFlag(frame, FLAG_IN_ORDER);
+/** Of a well-formed frame. Only ingesters with the capability "starts" accept start timestamps. */
+export function withoutStarts(frame: Uint8Array): Uint8Array {
+  if (!hasStarts(frame)) return frame;
+  const view = viewOf(frame);
+  const sampleCount = view.getUint32(12, true);
+  const agesAt = HEADER_BYTES + 16 * view.getUint32(8, true) + 8 * sampleCount;
+  const copy = Buffer.concat([frame.subarray(0, agesAt), frame.subarray(agesAt + 4 * sampleCount)]);
+  return sealed(copy, (frame[6] ?? 0) & ~FLAG_STARTS);
 }
 
-function withFlag(frame: Uint8Array, flag: number): Uint8Array {
-  const copy = new Uint8Array(frame);
-  const view = viewOf(copy);
-  const end = copy.length - CRC_BYTES;
-  view.setUint16(6, view.getUint16(6, true) | flag, true);
-  view.setUint32(end, crc32c(copy.subarray(0, end)), true);
-  return copy;
+/** Sets the flags and the checksum in place. */
+function sealed(frame: Uint8Array, flags: number): Uint8Array {
+  const view = viewOf(frame);
+  const end = frame.length - CRC_BYTES;
+  view.setUint16(6, flags, true);
+  view.setUint32(end, crc32c(frame.subarray(0, end)), true);
+  return frame;
 }
 
 /** Of a frame whose header was read. */
@@ -118,6 +131,10 @@ export function isFailoverFrame(frame: Uint8Array): boolean {
 
 export function isInOrderFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_IN_ORDER) !== 0;
+}
+
+export function hasStarts(frame: Uint8Array): boolean {
+  return ((frame[6] ?? 0) & FLAG_STARTS) !== 0;
 }
 
 export function hasHistograms(frame: Uint8Array): boolean {
@@ -163,8 +180,7 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
     return fault(`version ${version} is unknown, only ${VERSION} and ${VERSION_HISTOGRAMS} are`, 4);
   }
   const flags = view.getUint16(6, true);
-  if ((flags & ~(FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED)) !== 0)
-    return fault(`unknown flags ${flags}`, 6);
+  if ((flags & ~FLAGS_KNOWN) !== 0) return fault(`unknown flags ${flags}`, 6);
   const seriesCount = view.getUint32(8, true);
   const sampleCount = view.getUint32(12, true);
   const labelBytes = view.getUint32(16, true);
@@ -177,7 +193,7 @@ export function readPushFrameHeader(bytes: Uint8Array): PushFrameHeader | PushFr
     return fault(`a joined frame has up to ${JOINED_SERIES_MAX} series of one float each`, 6);
   }
   const perSeries = 16 + (oneSampleEach ? 0 : 1) + (labelBytes > 0 ? 1 : 0);
-  const perSample = version === VERSION ? 9 : 10;
+  const perSample = (version === VERSION ? 9 : 10) + (hasStarts(bytes) ? 4 : 0);
   const least =
     HEADER_BYTES + perSeries * seriesCount + perSample * sampleCount + labelBytes + CRC_BYTES;
   if (least > bytes.length) {
@@ -204,7 +220,12 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
     bits.setBigUint64(at, view.getBigUint64(valuesAt + at, true), true);
   }
 
-  const cursor: Cursor = { bytes, at: valuesAt + 8 * sampleCount, end };
+  const agesAt = valuesAt + 8 * sampleCount;
+  const startAgesMs = hasStarts(bytes)
+    ? Uint32Array.from({ length: sampleCount }, (_, i) => view.getUint32(agesAt + 4 * i, true))
+    : undefined;
+
+  const cursor: Cursor = { bytes, at: agesAt + (startAgesMs?.byteLength ?? 0), end };
   const oneSampleEach = (view.getUint16(6, true) & FLAG_ONE_SAMPLE) !== 0;
   const sampleOffsets = oneSampleEach
     ? Uint32Array.from({ length: seriesCount + 1 }, (_, i) => i)
@@ -217,7 +238,14 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
   const histograms = hasHistograms(bytes) ? readHistograms(cursor, sampleCount) : undefined;
   if (histograms && "malformed" in histograms) return histograms;
   if (cursor.at !== end) return fault("bytes are left over", cursor.at);
-  const batch = { seriesCount, ids, sampleOffsets, timestampsMs, values };
+  const batch = {
+    seriesCount,
+    ids,
+    sampleOffsets,
+    timestampsMs,
+    values,
+    ...(startAgesMs && { startAgesMs }),
+  };
   return { ...batch, ...(labels && { labels }), ...(histograms && { histograms }) };
 }
 

@@ -102,7 +102,9 @@ test("merging replicas with gaps, tombstones and deletions leaves each other sam
   );
 });
 
-test("of different samples with one timestamp, that of the earlier chunk stays, whatever its type", () => {
+test("of different samples with one timestamp, the first that is no zero stays, whatever its type", () => {
+  const isZero = ([, value]: MixedSample): boolean =>
+    typeof value === "number" ? Object.is(value, 0) : value.count === 0 && Object.is(value.sum, 0);
   const merger = new ChunkMerger();
   fc.assert(
     fc.property(mixedSeries, mixedSeries, fc.constantFrom(0, 5, 30), (left, other, shiftMs) => {
@@ -113,10 +115,12 @@ test("of different samples with one timestamp, that of the earlier chunk stays, 
           Number(a.chunk.columns.timestampsMs[0]! - b.chunk.columns.timestampsMs[0]!),
         );
       const model = new Map<number, MixedSample>();
-      for (const { chunk, samples } of sources.toReversed()) {
+      for (const { chunk, samples } of sources) {
         const times = chunk.columns.timestampsMs;
         for (const sample of samples) {
-          if (sample[0] >= times[0]! && sample[0] <= times.at(-1)!) model.set(sample[0], sample);
+          if (sample[0] < times[0]! || sample[0] > times.at(-1)!) continue;
+          const known = model.get(sample[0]);
+          if (!known || (isZero(known) && !isZero(sample))) model.set(sample[0], sample);
         }
       }
       const set = seriesSet([{ labels: { a: "b" }, chunks: sources.map(({ chunk }) => chunk) }]);

@@ -186,10 +186,10 @@ test("while the cluster has old members, histograms get a 400 that names them an
     text,
     /first: ingester i-1, compactor c-1; .*err-mimir-native-histograms-await-upgrade/,
   );
-  assert.deepEqual([recording.stored, recording.zeros], [{ f: [[NOW, 1]] }, {}]);
+  assert.deepEqual([recording.stored, recording.startTimes], [{ f: [[NOW, 1]] }, 0]);
   recording.oldMembers = [];
   assert.equal((await recording.post("2.0", body)).status, 204);
-  assert.deepEqual(recording.stored["h"], [[NOW, GOOD]]);
+  assert.deepEqual([recording.stored["h"], recording.startTimes], [[[NOW, GOOD]], 1]);
 });
 
 test("an old ingester that has just joined gets no histograms, and does not count for the quorum", async () => {

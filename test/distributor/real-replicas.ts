@@ -7,7 +7,7 @@ import { Distributor } from "../../src/distributor/distributor.ts";
 import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
 import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
-import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
+import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../src/distributor/options.ts";
 import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
 import { ReplicatedStore } from "../../src/distributor/replicated-store.ts";
 import type { Limits } from "../../src/model/limits.ts";
@@ -25,11 +25,14 @@ export class RealReplicas implements AsyncDisposable {
   readonly clock = this.#base.clock;
   readonly ingesters = new Map<string, IngesterFixture>();
   readonly #limits: Limits;
+  readonly #options: DistributorOptions;
+  readonly setDistributorLimits = this.#base.setLimits;
   distributor: Distributor;
   #view: RingView | undefined;
   readonly #ring = { shard: () => must(this.#view, "a ring was set"), changed: async () => false };
 
-  constructor(limits: Partial<Limits> = {}) {
+  constructor(limits: Partial<Limits> = {}, options: Partial<DistributorOptions> = {}) {
+    this.#options = { ...DISTRIBUTOR_DEFAULTS, ...options };
     this.#limits = { ...defaultConfig().limits, outOfOrderTimeWindowMs: 1_800_000, ...limits };
     this.distributor = this.#newDistributor();
   }
@@ -37,6 +40,11 @@ export class RealReplicas implements AsyncDisposable {
   /** With an empty key-value store, as after a restart of all processes. */
   restartDistributor(): void {
     this.distributor = this.#newDistributor(NOW_MS - 86_400_000);
+  }
+
+  /** One that knows no series, and that does not take its first HA election for a failover. */
+  switchDistributor(): void {
+    this.distributor = this.#newDistributor();
   }
 
   #newDistributor(storedSinceMs = this.clock.nowMs()): Distributor {
@@ -54,7 +62,7 @@ export class RealReplicas implements AsyncDisposable {
       store: newKv(this.clock),
       storedSinceMs: () => storedSinceMs,
     });
-    return new Distributor(DISTRIBUTOR_DEFAULTS, { ...deps, store, haTracker });
+    return new Distributor(this.#options, { ...deps, store, haTracker });
   }
 
   ingester(id: string): IngesterFixture {

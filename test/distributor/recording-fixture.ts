@@ -24,9 +24,9 @@ export class Recording {
   readonly base = newFixture({}, { ha: true });
   readonly registry = new Registry();
   readonly distributor: Distributor;
-  /** By the text of the series' labels; zeros at created timestamps apart. */
+  /** By the text of the series' labels. */
   readonly stored: Record<string, MixedSample[]> = {};
-  readonly zeros: Record<string, MixedSample[]> = {};
+  startTimes = 0;
   readonly frameSizes: number[] = [];
   readonly extras: PushedExtras[] = [];
   oldMembers: string[] = [];
@@ -86,6 +86,7 @@ export class Recording {
   #push(batch: SeriesBatch): PushAnswer {
     if (this.failure !== undefined) throw this.failure;
     this.frameSizes.push(encodePushFrame(batch).length);
+    this.startTimes += batch.startAgesMs?.filter((ageMs) => ageMs !== 0).length ?? 0;
     const samples = samplesOf(batch);
     const unknown: number[] = [];
     for (let row = 0; row < batch.seriesCount; row++) {
@@ -98,7 +99,7 @@ export class Recording {
       const name = this.#names.get(id);
       const own = samples.slice(batch.sampleOffsets[row], batch.sampleOffsets[row + 1]);
       if (name === undefined) unknown.push(row);
-      else ((batch.isInOrderOnly ? this.zeros : this.stored)[name] ??= []).push(...own);
+      else (this.stored[name] ??= []).push(...own);
     }
     return { unknownSeries: Uint32Array.from(unknown), rejected: this.rejected.splice(0) };
   }

@@ -3,16 +3,10 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { OpError } from "../../src/base/errors.ts";
 import { Turns } from "../../src/base/turns.ts";
-import { DirectStore } from "../../src/distributor/direct-store.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
-import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
-import { RESET_HINT } from "../../src/model/histogram.ts";
 import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
-import type { SeriesBatch } from "../../src/rpc/ingester.ts";
-import { asInOrderFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
-import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { CountingShare } from "../testkit/count-steps.ts";
 import { histogram } from "../testkit/histograms.ts";
@@ -179,88 +173,18 @@ test("refusals of the store of exemplars join the response, after the samples ar
   assert.deepEqual(await recording.discarded("exemplars"), { exemplar_labels_missing: 1 });
 });
 
-test("a created timestamp gives one zero, of the series' own kind", async () => {
-  const recording = new Recording();
-  const created = NOW - 5000;
-  const gauge = { type: METRIC_TYPE.gauge, help: "", unit: "" };
-  const body = bodyV2(
-    float("f", { created }),
-    float("h", { created, samples: [[NOW, GOOD]] }),
-    float("gauge", { created, metadata: gauge }),
-    float("gauge_histogram", {
-      created,
-      samples: [[NOW, { ...GOOD, resetHint: RESET_HINT.gauge }]],
-    }),
-    float("not_before", { created: NOW }),
-    float("old", { created: NOW - 2 * 3_600_000 }),
-  );
-  for (let i = 0; i < 2; i++) assert.equal((await recording.post("2.0", body)).written, "4,2,0");
-  const zero = histogram({ schema: 3, zeroThreshold: 0.5, resetHint: RESET_HINT.reset });
-  assert.deepEqual(recording.zeros, { f: [[created, 0]], h: [[created, zero]] });
-  await recording.post("2.0", bodyV2(float("f", { created: NOW + 1, samples: [[NOW + 2, 1]] })));
-  assert.deepEqual(recording.zeros["f"], [
-    [created, 0],
-    [NOW + 1, 0],
-  ]);
-
-  recording.base.setLimits({ createdTimestampZeroIngestionEnabled: false });
-  await recording.post("2.0", bodyV2(float("off", { created })));
-  await recording.post("1.0", bodyV1(float("version_1", { created })));
-  await recording.distributor.push("t", messageV1([float("translated", { created })]), {
-    format: "1.0-uncompressed",
-  });
-  assert.deepEqual(Object.keys(recording.zeros), ["f", "h", "translated"]);
-});
-
-test("the retry of a failed push brings its zeros and metadata again", async () => {
+test("the retry of a failed push brings its metadata again", async () => {
   const recording = new Recording();
   const metadata = { type: METRIC_TYPE.counter, help: "h", unit: "" };
-  const body = bodyV2(float("f", { created: NOW - 1, metadata }));
+  const body = bodyV2(float("f", { metadata }));
   recording.failure = new OpError("unavailable", "the disk is full");
   assert.equal((await recording.post("2.0", body)).status, 503);
   recording.failure = undefined;
   for (let i = 0; i < 2; i++) assert.equal((await recording.post("2.0", body)).status, 204);
-  assert.deepEqual(recording.zeros, { f: [[NOW - 1, 0]] });
   assert.deepEqual(
     recording.extras.map((one) => one.metadata.length),
     [1],
   );
-});
-
-test("an ingester takes a zero only in order, also within the out-of-order window", async () => {
-  for (const isFramed of [false, true]) {
-    const fixture = await IngesterFixture.start();
-    const { dependencies, clock } = newFixture();
-    const push = (tenant: string, batch: SeriesBatch) => {
-      if (!isFramed) return fixture.ingester.push(tenant, batch);
-      const frame = encodePushFrame(batch);
-      return fixture.ingester.pushFrame(
-        tenant,
-        batch.isInOrderOnly ? asInOrderFrame(frame) : frame,
-      );
-    };
-    const registry = new Registry();
-    const metrics = newReplicationMetrics(registry);
-    const store = new DirectStore({ ingester: { push }, clock, metrics, remoteTimeoutMs: 1 });
-    const distributor = new Distributor(DISTRIBUTOR_DEFAULTS, { ...dependencies, registry, store });
-    for (const [created, at] of [
-      [10, 20],
-      [15, 30],
-      [31, 40],
-    ] as const) {
-      const body = bodyV2(float("f", { created: NOW + created, samples: [[NOW + at, at]] }));
-      assert.equal((await distributor.push("t", body, { format: "2.0" })).status, 200);
-    }
-    const expected = [
-      [10, 0],
-      [20, 20],
-      [30, 30],
-      [31, 0],
-      [40, 40],
-    ].map(([at = 0, value]) => [NOW + at, String(value)]);
-    assert.deepEqual(Object.values(await fixture.read("t")), [expected]);
-    assert.doesNotMatch(await fixture.registry.metrics(), /samples_failures_total\{.*\} [1-9]/);
-  }
 });
 
 test("the counts are exact when real ingesters reject floats and histograms, however many share the series", async () => {
@@ -295,34 +219,34 @@ test("the counts are exact when real ingesters reject floats and histograms, how
   }
 });
 
-test("a small body with many exemplars or created timestamps is read in steps, and loses none", async (t) => {
+test("a small body with many exemplars is read in steps, and loses none", async (t) => {
   const count = 10_000;
-  for (const more of [{ exemplars: [EXEMPLAR] }, { created: NOW - 5000 }]) {
-    const { dependencies, setLimits, clock } = newFixture();
-    setLimits({ createdTimestampZeroIngestionEnabled: true, ingestionBurstSize: 10 * count });
-    const [turns, share] = [new Turns(clock), new CountingShare()];
-    t.mock.method(turns, "shareOf", () => share);
-    let stored = 0;
-    const distributor = new Distributor(DISTRIBUTOR_DEFAULTS, {
-      ...dependencies,
-      registry: new Registry(),
-      turns,
-      store: {
-        store: async ({ rows }) => {
-          stored += rows.timestampsMs.length;
-          return [];
-        },
+  const { dependencies, setLimits, clock } = newFixture();
+  setLimits({ ingestionBurstSize: 10 * count });
+  const [turns, share] = [new Turns(clock), new CountingShare()];
+  t.mock.method(turns, "shareOf", () => share);
+  let stored = 0;
+  const distributor = new Distributor(DISTRIBUTOR_DEFAULTS, {
+    ...dependencies,
+    registry: new Registry(),
+    turns,
+    store: {
+      store: async ({ rows }) => {
+        stored += rows.timestampsMs.length;
+        return [];
       },
-      extras: {
-        store: async (_tenant, _limits, { exemplars }) => {
-          stored += exemplars.length;
-          return NO_EXTRAS;
-        },
+    },
+    extras: {
+      store: async (_tenant, _limits, { exemplars }) => {
+        stored += exemplars.length;
+        return NO_EXTRAS;
       },
-    });
-    const body = bodyV2(...Array.from({ length: count }, (_, i) => float(`m${i}`, more)));
-    assert.equal((await distributor.push("t", body, { format: "2.0" })).status, 200);
-    assert.equal(stored, 2 * count);
-    assert.ok(share.steps > 20, String(share.steps));
-  }
+    },
+  });
+  const body = bodyV2(
+    ...Array.from({ length: count }, (_, i) => float(`m${i}`, { exemplars: [EXEMPLAR] })),
+  );
+  assert.equal((await distributor.push("t", body, { format: "2.0" })).status, 200);
+  assert.equal(stored, 2 * count);
+  assert.ok(share.steps > 20, String(share.steps));
 });

@@ -13,7 +13,6 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { finish } from "../../src/base/work.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { problemText } from "../../src/distributor/messages.ts";
-import { zeroRows } from "../../src/distributor/zero-samples.ts";
 import type { IntakeLimits, IntakeRows } from "../../src/kernel/host/intake.ts";
 import { CUSTOM_BUCKETS_SCHEMA, type Histogram } from "../../src/model/histogram.ts";
 import { decodeHistogram, encodeHistogram } from "../../src/wire/histogram.ts";
@@ -122,7 +121,7 @@ export class IntakeV2Target implements FuzzTarget {
         assert.ok(text.includes(`(err-mimir-${problem.code})`) && text.length < 1024, text);
         this.messageIds.add(problem.code);
       }
-      assert.ok((finish(zeroRows(rows, undefined))?.seriesCount ?? 0) <= rows.seriesCount);
+      assert.ok(rows.startAgesMs?.every((ageMs) => ageMs <= 3_600_000) ?? true);
       const kept = histogramsOf(rows);
       for (const one of kept ?? []) assert.ok(isValid(one), JSON.stringify(one));
       const isJudged = rows.rejections.every(({ code }) =>

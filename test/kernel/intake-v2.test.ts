@@ -180,7 +180,7 @@ test("metadata of 2.0 names the family, and is handed over once a minute for eac
   assert.equal(families("t", 2)?.length, 3);
 });
 
-test("the start timestamp of a first sample is a created timestamp", () => {
+test("each sample keeps its start timestamp when duplicates are dropped and types are merged", () => {
   const request = requestV2([{ labels: { __name__: "f" } }, { labels: { __name__: "h" } }]);
   const [floats, histograms] = request.series;
   const start = Uint8Array.of(0x88, 0x01, 7);
@@ -189,18 +189,18 @@ test("the start timestamp of a first sample is a created timestamp", () => {
       ...floats,
       samples: [
         { value: 1, timestamp: 10, start: 5 },
-        { value: 2, timestamp: 20, start: 15 },
+        { value: 1, timestamp: 10, start: 9 },
+        { value: 2, timestamp: 20, start: 16 },
+        { value: 3, timestamp: 30 },
       ],
+      histograms: [Buffer.concat([encodeHistogram(histogram(), 15), start])],
     },
     { ...histograms, histograms: [Buffer.concat([encodeHistogram(histogram(), 10), start])] },
   ];
-  const { zeros } = rowsOf(
+  const { startAgesMs } = rowsOf(
     newKernel().decode("t", compress(messageV2({ ...request, series })), V2),
   );
-  assert.deepEqual(zeros, [
-    { row: 0, timeMs: 5 },
-    { row: 1, timeMs: 7 },
-  ]);
+  assert.deepEqual(startAgesMs, Uint32Array.of(5, 8, 4, 0, 3));
 });
 
 test("exemplars beyond a request's budget are counted, and its samples are kept", () => {

@@ -110,7 +110,7 @@ test("the twins agree with each other", () => {
   );
 });
 
-test("overlapping chunks are merged; at equal times the earlier chunk wins", () => {
+test("overlapping chunks are merged; at equal times the first value that is not 0 wins", () => {
   const kernel = new QueryKernel();
   const chunks = fc.array(fc.tuple(columnsNear(), fc.boolean()), { minLength: 1, maxLength: 5 });
   fc.assert(
@@ -122,7 +122,7 @@ test("overlapping chunks are merged; at equal times the earlier chunk wins", () 
       for (const [part] of sorted) {
         const bits = bitsOf(part.values);
         part.timestampsMs.forEach((time, i) => {
-          if (!wanted.has(Number(time))) wanted.set(Number(time), bits[i]!);
+          if ((wanted.get(Number(time)) ?? 0n) === 0n) wanted.set(Number(time), bits[i]!);
         });
       }
       const fixtures = sorted.map(([part, raw]) => ({

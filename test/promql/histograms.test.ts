@@ -112,6 +112,29 @@ test("of a float and a histogram at the same time, that of the earlier chunk cou
   );
 });
 
+test("a zero loses to any other sample at its time, whichever chunk is the earlier", () => {
+  const types = [
+    (count: number) => count,
+    (count: number) => (count === 0 ? histogram() : counted(count)),
+  ];
+  for (const [zero, real] of types.flatMap((one) => types.map((other) => [one, other] as const))) {
+    const [first, last] = [[0, real(4)] as const, [20, real(3)] as const];
+    const splits = [
+      [mixedChunks([first, [10, zero(0)], last]), mixedChunks([[10, real(5)]])],
+      [mixedChunks([first, [10, real(5)]]), mixedChunks([[10, zero(0)], last])],
+    ];
+    for (const query of ["h offset 10ms", "resets(h[1m])", "increase(h[25ms])"]) {
+      const whole = seriesOf(mixedChunks([first, [10, real(5)], last]));
+      for (const chunks of splits) {
+        assert.equal(
+          textOf(run(at(query, 20), seriesOf(...chunks))),
+          textOf(run(at(query, 20), whole)),
+        );
+      }
+    }
+  }
+});
+
 test("results have Prometheus' JSON, with its bucket bounds to the last digit", () => {
   const both = histogram({
     schema: 1,

@@ -45,16 +45,23 @@ export interface SentSeries {
   readonly exemplars?: readonly { labels: LabelSet; value: number; timestamp: number }[];
   readonly metadata?: { readonly type: number; readonly help: string; readonly unit: string };
   readonly created?: number;
+  /** The start timestamp of each sample, as in later revisions of 2.0. */
+  readonly starts?: readonly number[];
 }
 
-function samplesOf({ samples = [] }: SentSeries) {
+function samplesOf({ samples = [], starts }: SentSeries) {
   return {
-    samples: samples.flatMap(([timestamp, value]) =>
-      typeof value === "number" ? { timestamp, value } : [],
+    samples: samples.flatMap(([timestamp, value], at) =>
+      typeof value === "number" ? { timestamp, value, start: starts?.[at] } : [],
     ),
-    histograms: samples.flatMap(([timeMs, value]) => {
+    histograms: samples.flatMap(([timeMs, value], at) => {
       if (typeof value === "number") return [];
-      return [value instanceof Uint8Array ? value : encodeHistogram(value, timeMs)];
+      const message = value instanceof Uint8Array ? value : encodeHistogram(value, timeMs);
+      if (starts === undefined) return [message];
+      const start = protobuf.Writer.create()
+        .uint32(17 << 3)
+        .int64(starts[at] ?? 0);
+      return [Buffer.concat([message, start.finish()])];
     }),
   };
 }

@@ -6,6 +6,7 @@ import {
   encodePushFrame,
   type PushFrameBatch,
   readPushFrameHeader,
+  withoutStarts,
 } from "../../src/wire/push-frame.ts";
 import { frameBatch, frameRows, plainBatch, resealed } from "../testkit/push-frame.ts";
 
@@ -69,6 +70,15 @@ test("the bytes of the example of version 2", () => {
   });
 });
 
+test("the bytes of the example with start timestamps, and of its copy for older ingesters", () => {
+  const batch = { ...EXAMPLE, startAgesMs: Uint32Array.of(500, 501, 0) };
+  const columns = `${EXAMPLE_HEX.slice(16, 152)}f4010000f501000000000000${EXAMPLE_HEX.slice(152, -8)}`;
+  const frame = Buffer.from(`4d4e504601001000${columns}8d0261b6`, "hex");
+  assert.deepEqual(Buffer.from(encodePushFrame(batch)), frame);
+  assert.deepEqual(mustDecode(frame).startAgesMs, batch.startAgesMs);
+  assert.equal(Buffer.from(withoutStarts(frame)).toString("hex"), EXAMPLE_HEX);
+});
+
 test("a batch comes back as it was, and its header says how much it holds", () => {
   fc.assert(
     fc.property(frameRows, fc.nat(7), (rows, shift) => {
@@ -102,7 +112,8 @@ test("what is wrong with a frame is said, with its place", () => {
     [good.subarray(0, 23), /^23 bytes are too few/, 0],
     [changed(0, 0), /does not begin with "MNPF"/, 0],
     [changed(4, 3), /^version 3 is unknown, only 1 and 2 are/, 4],
-    [changed(6, 16), /^unknown flags 16/, 6],
+    [changed(6, 32), /^unknown flags 32/, 6],
+    [changed(6, 16), /do not fit/, 8],
     [changed(6, 8), /^a joined frame has up to 8192 series of one float each/, 6],
     [changed(6, 1), /^one sample each, but 2 series and 3 samples/, 8],
     [changed(8, 0xff, 0xff, 0xff, 0xff), /^4294967295 series, 3 samples .* do not fit into 92 /, 8],

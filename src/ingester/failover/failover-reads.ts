@@ -109,7 +109,13 @@ export class FailoverReads {
     });
     let count = 0;
     const sampleOffsets = Uint32Array.from([0, ...byRow.map(({ length }) => (count += length))]);
-    return { ...batch, ...sampleColumns(byRow.flat()), sampleOffsets, isFailover: true };
+    return {
+      ...batch,
+      ...sampleColumns(byRow.flat()),
+      sampleOffsets,
+      startAgesMs: undefined,
+      isFailover: true,
+    };
   }
 }
 

@@ -145,9 +145,9 @@ export function scratchArea(size: usize): usize {
 
 /**
  * Samples [from, count) were appended behind a series whose samples end at or after their first time: brings the
- * columns back in order. At equal times the sample that was there first stays.
+ * columns back in order. At equal times the sample that was there first stays, unless it is a zero and `zerosYield` (zero-samples.ts).
  */
-export function mergeTail(from: u32): void {
+export function mergeTail(from: u32, zerosYield: bool): void {
   const first = load<f64>(timesAt + ((<usize>from) << 3));
   // Only samples at or after the first new one move.
   let low: u32 = 0;
@@ -174,8 +174,11 @@ export function mergeTail(from: u32): void {
       const oldTime = load<f64>(timesAt + ((<usize>old) << 3));
       const freshTime = load<f64>(timesAt + ((<usize>fresh) << 3));
       if (oldTime <= freshTime) {
-        if (oldTime == freshTime) fresh++;
         take = old++;
+        if (oldTime == freshTime) {
+          if (zerosYield && load<u64>(valuesAt + ((<usize>take) << 3)) == 0) take = fresh;
+          fresh++;
+        }
       } else {
         take = fresh++;
       }

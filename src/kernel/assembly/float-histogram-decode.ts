@@ -34,7 +34,7 @@ let iterator: usize = 0;
 
 /**
  * Gives the number of histogram samples, or an error code. With `keepsRecords`, the offsets of earlier calls stay valid. Where chunks
- * have the same timestamp the earlier one wins, also against a float.
+ * have the same timestamp the earlier one wins, also against a float, but a zero loses to any other sample (zero-samples.ts).
  */
 export function decodeHistogramSamples(input: usize, chunkCount: u32, keepStale: bool, keepsRecords: bool): i32 {
   if (iterator == 0) iterator = newHistogramIterator();
@@ -70,11 +70,13 @@ function decodeChunk(input: usize, chunk: usize): i32 {
     const time = <f64>histogramTime(iterator);
     if (time > load<f64>(chunk, 24)) return 0;
     while (known < before && sampleTime(known) < time) known++;
-    if (time < load<f64>(chunk, 16) || (known < before && sampleTime(known) == time) || hasEarlierFloat(chunk, time)) {
+    const stored = histogramRecord(iterator);
+    const isKnown = known < before && sampleTime(known) == time;
+    const isZero = H.isZeroRecord(stored);
+    if (time < load<f64>(chunk, 16) || (isKnown ? isZero || !isZeroSample(known) : losesToFloat(chunk, time, isZero))) {
       isConsecutive = false;
       continue;
     }
-    const stored = histogramRecord(iterator);
     let offset: u32 = 0;
     if (!H.isStaleRecord(stored)) {
       if (!hasLayout) copyLayout(stored);
@@ -82,7 +84,13 @@ function decodeChunk(input: usize, chunk: usize): i32 {
       offset = appendRecord(RECORDS, withCounts(stored));
       // The host sees that the limit is reached.
       if (offset == 0) return 0;
-      if (!isConsecutive) forgetHint(offset);
+      if (!isConsecutive || isKnown) forgetHint(offset);
+    }
+    if (isKnown) {
+      store<u32>(entryOf(known), offset, 8);
+      if (known + 1 < before) forgetHint(sampleOffset(known + 1));
+      isConsecutive = false;
+      continue;
     }
     isConsecutive = offset != 0;
     putF64(ENTRIES, time);
@@ -132,7 +140,12 @@ function forgetHint(offset: u32): void {
   if (offset != 0 && !F.isGauge(h)) store<u32>(h, F.HINT_UNKNOWN, F.HINT);
 }
 
-function hasEarlierFloat(chunk: usize, time: f64): bool {
+function isZeroSample(i: u32): bool {
+  const h = recordAtOffset(sampleOffset(i));
+  return sampleOffset(i) != 0 && (load<u64>(h, F.COUNT) | load<u64>(h, F.SUM)) == 0;
+}
+
+function losesToFloat(chunk: usize, time: f64, isZero: bool): bool {
   let low: u32 = 0;
   let high = columnCount();
   while (low < high) {
@@ -141,6 +154,7 @@ function hasEarlierFloat(chunk: usize, time: f64): bool {
     else high = middle;
   }
   if (low == columnCount() || timeAt(columnTimes(), low) != time) return false;
+  if (isZero != (load<u64>(columnValues() + (<usize>low << 3)) == 0)) return isZero;
   for (let earlier = tableBase(); earlier < chunk; earlier += TABLE_ENTRY_BYTES) {
     const isRaw = !isHistogramChunk(earlier) && load<u32>(earlier, 8) != ENCODING_WINDOWS;
     if (isRaw && load<f64>(earlier, 16) <= time && time <= load<f64>(earlier, 24)) return true;

@@ -2,8 +2,8 @@
  * The head of one tenant: takes samples, decides what becomes of each, and says what must go to the WAL.
  *
  *     input of appendBatch       ids 16*i, sample offsets u32 (count + 1), times i64, values f64 (see rpc/ingester.ts),
- *                                optionally canonical label bytes with offsets (none for a series: not sent),
- *                                optionally histogram messages with offsets (none for a sample: a float)
+ *                                optionally start ages u32 (zero-samples.ts), canonical label bytes with offsets (none for a series: not sent),
+ *                                and histogram messages with offsets (none for a sample: a float)
  *     rows buffer                WAL rows of the accepted samples (wal-rows.ts)
  *     entries buffer             WAL entries: new pairs, new series, removals (label-index.ts, entries below)
  *     frames buffer              closed chunks for the head-chunk file (closed-chunks.ts)
@@ -26,22 +26,24 @@
  */
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "./buffer";
 import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
-import { closeChunk, framesLength, markFiles, minClosedTime } from "./closed-chunks";
+import { closeChunk, framesLength } from "./closed-chunks";
 import { COVERED, coverage, IN_GAP, isBehind, resetUnchecked } from "./failover";
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./head-histograms";
 import { createFromLabels, labelsAreWhole } from "./head-series";
-import { fingerprint, STALE_SUM, SUM } from "./histogram-record";
+import { STALE_SUM, SUM } from "./histogram-record";
 import { purgePostings } from "./label-index";
 import { alloc, hasRoom } from "./memory";
 import { isMetricFull } from "./metric-limit";
-import { endsInHistogram, findOpenHistogram, lastFingerprint, setHistogramFlags } from "./open-histograms";
-import { compareToHistogram, CONFLICT, insertLate, insertLateHistogram, lateCount, lateSamples, SAME } from "./out-of-order";
+import { oldestStoredTime } from "./oldest-time";
+import { endsInHistogram, setHistogramFlags } from "./open-histograms";
+import { CONFLICT, findInOrder, insertLate, insertLateHistogram, SAME } from "./out-of-order";
 import { listRefusal, resetRefusalList } from "./refusal-list";
 import { BLOCK, blockRecord, blockRow, initBlock, setBlockRecord, warmBlock } from "./row-block";
 import * as S from "./series";
 import { findByWalId, SERIES } from "./wal-ids";
 import { beginRows, nextRow, openRows, putHistogramRow, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
-import { appendSample, findInOpenChunk, openChunk } from "./xor-append";
+import { appendSample, openChunk } from "./xor-append";
+import { appendEmptyHistogram, claimZero, holdsZero, isReplaceable } from "./zero-samples";
 
 export const ENTRY_REMOVE: u32 = 4;
 
@@ -143,7 +145,7 @@ export function resetOutput(): void {
 }
 
 /**
- * Appends a batch. `labels` and `labelOffsets` are 0 when labels did not come along, `messageOffsets` when all samples are floats.
+ * Appends a batch. `startAges`, `labels` with `labelOffsets`, and `messageOffsets` are 0 when the batch has no such column.
  * Returns 0, -1 if the label bytes are malformed or -2 if a message is (then nothing was appended).
  */
 export function appendBatch(
@@ -152,6 +154,7 @@ export function appendBatch(
   offsets: usize,
   times: usize,
   values: usize,
+  startAges: usize,
   labels: usize,
   labelOffsets: usize,
   messages: usize,
@@ -198,6 +201,7 @@ export function appendBatch(
       const to = load<u32>(offsets + (<usize>i << 2), 4);
       for (let s = load<u32>(offsets + (<usize>i << 2)); s < to; s++) {
         const time = load<i64>(times + (<usize>s << 3));
+        const startAge = startAges == 0 ? 0 : load<u32>(startAges + (<usize>s << 2));
         if (messageOffsets != 0 && takeMessage(messages, messageOffsets + (<usize>s << 2))) {
           if (!hasRoom(HISTOGRAM_MEMORY_FACTOR * <u64>messageLength + 2 * <u64>(framesLength() + rowsLength()))) {
             // The rest is left out too: after a later sample, the retry of this one would be out of order.
@@ -205,8 +209,8 @@ export function appendBatch(
             i = end;
             break;
           }
-          if (!appendMessage(record, i, time, recordOfSample(s, message, messageLength))) continue;
-        } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)))) continue;
+          if (!appendMessage(record, i, time, recordOfSample(s, message, messageLength), startAge)) continue;
+        } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)), startAge)) continue;
         newest = max<i64>(newest, time);
         if (time < toldBefore) tell(time);
       }
@@ -229,7 +233,8 @@ function meetSeries(
   histograms: u32,
   times: usize,
 ): i32 {
-  if (labels == labelsEnd) {
+  // An earlier row that must be sent again may be of this series, and would then come late.
+  if (labels == labelsEnd || unknownLength() != 0) {
     putU32(unknown, index);
     return -1;
   }
@@ -294,10 +299,10 @@ function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32, histogra
 /** Whether the sample was stored now. */
 // @ts-ignore: decorator
 @inline
-function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64): bool {
+function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64, startAge: u32): bool {
   if (isFailover && isBehind(record, time, value, 0)) return leaveOut(record, seriesIndex, time, 0);
-  const last = load<i64>(record, S.LAST_TIME);
-  if (time > last && time >= inOrderFloor) {
+  if (time > load<i64>(record, S.LAST_TIME) && time >= inOrderFloor) {
+    if (startAge != 0) appendZero(record, time - startAge, time, value, 0);
     appendInOrder(record, time, value);
     putRow(rows, load<u64>(record, S.WAL_ID), time, value);
     count(0, 1);
@@ -323,11 +328,12 @@ function takeMessage(messages: usize, offset: usize): bool {
   return messageLength != 0;
 }
 
-function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: usize): bool {
+function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: usize, startAge: u32): bool {
   if (isFailover && isBehind(record, time, 0, histogram)) return leaveOut(record, seriesIndex, time, 1);
   if (time <= load<i64>(record, S.LAST_TIME) || time < inOrderFloor) {
     return appendLate(record, seriesIndex, time, load<u64>(histogram, SUM), histogram);
   }
+  if (startAge != 0) appendZero(record, time - startAge, time, load<u64>(histogram, SUM), histogram);
   headMinTime = min<i64>(headMinTime, time);
   appendHistogram(record, time, histogram);
   putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, message, messageLength);
@@ -335,20 +341,16 @@ function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: us
   return true;
 }
 
-/** SAME or CONFLICT if the last sample or the open chunk has the time, or else 0. `histogram` is 0 for a float, or `value` is its sum. */
-function findInOrder(record: usize, time: i64, value: u64, histogram: usize): u32 {
-  const last = load<i64>(record, S.LAST_TIME);
-  if (time > last) return 0;
-  if (!endsInHistogram(record)) {
-    const found = time < last ? findInOpenChunk(record, time, value) : load<u64>(record, S.LAST_VALUE) == value ? SAME : CONFLICT;
-    return found == SAME && histogram != 0 && value != STALE_SUM ? CONFLICT : found;
-  }
-  if (time < last) {
-    const stored = findOpenHistogram(record, time);
-    return stored == 0 ? 0 : compareToHistogram(stored, value, histogram);
-  }
-  if (load<u64>(record, S.LAST_VALUE) != value) return CONFLICT;
-  return value == STALE_SUM || (histogram != 0 && fingerprint(histogram) == lastFingerprint(record)) ? SAME : CONFLICT;
+/** Before a sample that is about to be appended in order. */
+function appendZero(record: usize, start: i64, time: i64, value: u64, histogram: usize): void {
+  if (start < inOrderFloor || !claimZero(record, start, time, value, histogram)) return;
+  headMinTime = min<i64>(headMinTime, start);
+  if (histogram == 0) {
+    appendInOrder(record, start, 0);
+    putRow(rows, load<u64>(record, S.WAL_ID), start, 0);
+  } else appendEmptyHistogram(rows, record, start, histogram);
+  count(0, 1);
+  if (start < toldBefore) tell(start);
 }
 
 function putLate(record: usize, time: i64, value: u64, histogram: usize): u32 {
@@ -357,7 +359,7 @@ function putLate(record: usize, time: i64, value: u64, histogram: usize): u32 {
 
 function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, histogram: usize): bool {
   const found = findInOrder(record, time, value, histogram);
-  if (found != 0) {
+  if (found == SAME || (found == CONFLICT && !isReplaceable(record, time))) {
     if (found == SAME) count(4, 1);
     else refuse(REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
@@ -464,7 +466,8 @@ function replayMessage(record: usize, time: i64, at: usize, length: usize): bool
 }
 
 function replayLate(record: usize, time: i64, value: u64, histogram: usize): void {
-  if (findInOrder(record, time, value, histogram) != 0) return;
+  const found = findInOrder(record, time, value, histogram);
+  if (found == SAME || (found == CONFLICT && !holdsZero(record, time))) return;
   putLate(record, time, value, histogram);
   headMinTime = min<i64>(headMinTime, time);
 }
@@ -487,13 +490,5 @@ export function noteTimes(lastTime: i64, firstTime: i64): void {
 /** Cleans the index after removals and finds the head's new minimum. Marks the head-chunk files still in use. */
 export function finishTruncate(removed: bool, used: usize, firstFile: u32, files: u32): void {
   if (removed) purgePostings();
-  headMinTime = i64.MAX_VALUE;
-  const end = S.seriesEnd();
-  for (let ref = S.nextLive(0, end); ref < end; ref = S.nextLive(ref + 1, end)) {
-    const record = S.recordOf(ref);
-    if (files != 0) markFiles(record, used, firstFile, files);
-    if (load<u32>(record, S.OPEN_CHUNK) != 0) headMinTime = min<i64>(headMinTime, load<i64>(record, S.OPEN_MIN_TIME));
-    headMinTime = minClosedTime(record, headMinTime);
-    if (lateCount(record) != 0) headMinTime = min<i64>(headMinTime, load<i64>(lateSamples(record)));
-  }
+  headMinTime = oldestStoredTime(used, firstFile, files);
 }

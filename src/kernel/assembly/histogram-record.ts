@@ -55,6 +55,11 @@ export function isStaleRecord(record: usize): bool {
   return load<u64>(record, SUM) == STALE_SUM;
 }
 
+/** Without observations. */
+export function isZeroRecord(record: usize): bool {
+  return (load<u64>(record, COUNT) | load<u64>(record, SUM)) == 0;
+}
+
 export function spanCount(record: usize, side: u32): u32 {
   return load<u32>(record + (side << 2), SPAN_COUNTS);
 }

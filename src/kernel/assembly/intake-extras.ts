@@ -4,10 +4,9 @@
  *     exemplarList   per series: 0 id 16 B · 16 ring token u32 · 20 HA pair u32 · 24 label bytes u32 · 28 exemplars u32
  *                    · canonical labels · address u32 and length u32 of each Exemplar message
  *     metadataList   4 × u32 each. 1.0: address and length of the message. 2.0: symbols of name, help and unit, and the type
- *     zeroList       2 × f64 each: row number and created timestamp
  *
- * In 2.0 every series repeats its metadata and created timestamp, so both are listed only when they are news. The host changes
- * GENERATION when it could not store them, which makes all of the tenant's news again.
+ * In 2.0 every series repeats its metadata, so it is listed only when it is news. The host changes GENERATION when it could not
+ * store it, which makes all of the tenant's news again.
  */
 import { canonical, canonicalLength } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
@@ -23,7 +22,6 @@ import {
   METADATA_LISTED,
   MINUTE,
   setting,
-  ZEROS_LISTED,
 } from "./intake-report";
 import { metricNameRef, symbolAt } from "./intake-symbols";
 import { alloc } from "./memory";
@@ -32,15 +30,11 @@ import { alloc } from "./memory";
 const BUDGET_BYTES: u64 = 16 << 20;
 const ITEM_BYTES: u64 = 64;
 
-/** No head takes a sample in order that is more than an hour older than the next. */
-const ZERO_AGE_MAX_MS: i64 = 3_600_000;
-
 const SEEN_SLOTS: u32 = 1 << 18;
 const SEEN_WAYS: u32 = 4;
 
 export let exemplarList: usize = 0;
 export let metadataList: usize = 0;
-export let zeroList: usize = 0;
 /** Metadata listed lately, u64 each: 48 bits of its hash, 16 of the minute. Losing one only means that it is listed again. */
 let seen: usize = 0;
 let exemplarBytes: u64 = 0;
@@ -49,11 +43,10 @@ let metadataBytes: u64 = 0;
 export function prepareExtras(): void {
   exemplarList = newBuffer();
   metadataList = newBuffer();
-  zeroList = newBuffer();
 }
 
 export function extrasIntact(): bool {
-  return guardIntact(exemplarList) && guardIntact(metadataList) && guardIntact(zeroList);
+  return guardIntact(exemplarList) && guardIntact(metadataList);
 }
 
 export function beginExtras(): void {
@@ -142,20 +135,4 @@ function appendMetadata(bytes: u64, first: u32, second: u32, third: u32, fourth:
   store<u32>(at, third, 8);
   store<u32>(at, fourth, 12);
   bump(METADATA_LISTED);
-}
-
-/** Lists a row's zero sample, unless the series' `entry` (known-series.ts; 0: none) says that it has been. */
-export function listZero(row: u32, entry: usize, createdTime: i64, firstTime: i64): bool {
-  if (createdTime >= firstTime || createdTime < firstTime - ZERO_AGE_MAX_MS) return false;
-  if (entry != 0) {
-    const mark = ((<u32>createdTime + setting(GENERATION) * 0x9e3779b1) << 9) | 0x101;
-    if (load<u32>(entry, 40) == mark) return false;
-    store<u32>(entry, mark, 40);
-  }
-  const used = setting(ZEROS_LISTED) << 4;
-  const at = reserve(zeroList, used, used + 16) + used;
-  store<f64>(at, <f64>row);
-  store<f64>(at, <f64>createdTime, 8);
-  bump(ZEROS_LISTED);
-  return true;
 }

@@ -21,7 +21,7 @@ import {
   ROW_HISTOGRAMS,
   setting,
 } from "./intake-report";
-import { appendMessage, sampleCount, times, values } from "./intake-rows";
+import { appendMessage, sampleCount, startAges, times, values } from "./intake-rows";
 
 /** Indexes into REJECT_CODES of host/intake-layout.ts. */
 const INVALID_SCHEMA: i32 = 15;
@@ -92,17 +92,21 @@ export function appendMessages(count: u32): void {
 export function mergeByTime(floats: u32, samples: u32): void {
   const timesAt = addressOf(times) + (sampleCount << 3);
   const valuesAt = addressOf(values) + (sampleCount << 3);
+  const agesAt = addressOf(startAges) + (sampleCount << 2);
   const messagesAt = addressOf(messages);
   const bytes = floats << 3;
   const end = samples << 3;
-  const copy = reserve(merged, 0, bytes << 1);
+  const copy = reserve(merged, 0, (bytes << 1) + (bytes >> 1));
+  const agesCopy = copy + (bytes << 1);
   memory.copy(copy, timesAt, bytes);
   memory.copy(copy + bytes, valuesAt, bytes);
+  memory.copy(agesCopy, agesAt, bytes >> 1);
   for (let float: u32 = 0, other = bytes, to: u32 = 0; float < bytes; to += 8) {
     const takesFloat = other == end || load<i64>(copy + float) <= load<i64>(timesAt + other);
     store<u64>(timesAt + to, load<u64>(takesFloat ? copy + float : timesAt + other));
     store<u64>(valuesAt + to, load<u64>(takesFloat ? copy + bytes + float : valuesAt + other));
     store<u64>(messagesAt + to, takesFloat ? 0 : load<u64>(messagesAt + other));
+    store<u32>(agesAt + (to >> 1), load<u32>(takesFloat ? agesCopy + (float >> 1) : agesAt + (other >> 1)));
     if (takesFloat) float += 8;
     else other += 8;
   }

@@ -3,6 +3,7 @@
  * series is read, and belong to nobody until `appendRow` takes them; leaving `sampleCount` as it is forgets them.
  *
  *     ids 16 B/row · tokens u32/row · offsets u32/row + 1 · times i64/sample · values f64/sample
+ *     startAges u32/sample: milliseconds from the sample's start timestamp to its time, 0 = none
  *     haPairs u32/row, while HA is on: number of the row's pair (ha-pairs.ts), 0 = none, 0xffffffff = one too many
  *     labels, labelOffsets u32/row + 1 (in the first pass a row has labels if its series is new to the table)
  *     histogramBytes, histogramOffsets u32/sample + 1: the HistogramColumn, written only if the request has a histogram
@@ -16,6 +17,7 @@ export let tokens: usize = 0;
 export let offsets: usize = 0;
 export let times: usize = 0;
 export let values: usize = 0;
+export let startAges: usize = 0;
 export let haPairs: usize = 0;
 export let labels: usize = 0;
 export let labelOffsets: usize = 0;
@@ -39,6 +41,7 @@ export function newRowBuffers(): void {
   offsets = newBuffer();
   times = newBuffer();
   values = newBuffer();
+  startAges = newBuffer();
   haPairs = newBuffer();
   labels = newBuffer();
   labelOffsets = newBuffer();
@@ -54,6 +57,7 @@ export function rowGuardsIntact(): bool {
     guardIntact(offsets) &&
     guardIntact(times) &&
     guardIntact(values) &&
+    guardIntact(startAges) &&
     guardIntact(haPairs) &&
     guardIntact(labels) &&
     guardIntact(labelOffsets) &&
@@ -76,6 +80,7 @@ export function beginRows(decodedBytes: u32): void {
   reserve(offsets, 0, 4 * 256);
   reserve(times, 0, 8 * 1024);
   reserve(values, 0, 8 * 1024);
+  reserve(startAges, 0, 4 * 1024);
   reserve(labelOffsets, 0, 4 * 256);
 }
 
@@ -88,6 +93,7 @@ export function reserveRows(decodedBytes: u32): void {
   reserve(ids, 0, bytes >> 2);
   reserve(times, 0, bytes >> 1);
   reserve(values, 0, bytes >> 1);
+  reserve(startAges, 0, bytes >> 2);
 }
 
 /** Writes the ends of the last row. */
@@ -114,7 +120,7 @@ function writeOffsets(sample: u32): void {
 
 /** Samples that fit before the buffers must grow or the request is refused. */
 export function sampleCapacity(): u32 {
-  return min<u32>(samplesMax, min<u32>(capacityOf(times), capacityOf(values)) >> 3);
+  return min<u32>(min<u32>(samplesMax, capacityOf(startAges) >> 2), min<u32>(capacityOf(times), capacityOf(values)) >> 3);
 }
 
 /** Makes room for one more than `count` samples. False when the request has more than it may. */
@@ -122,6 +128,7 @@ export function growSamples(count: u32): bool {
   if (count >= samplesMax) return false;
   reserve(times, count << 3, (count + 1) << 3);
   reserve(values, count << 3, (count + 1) << 3);
+  reserve(startAges, count << 2, (count + 1) << 2);
   return true;
 }
 
@@ -171,6 +178,7 @@ export function dropDuplicates(count: u32, extra: usize): u32 {
   memory.fill(table, 0, (<usize>4) << bits);
   const timesAt = addressOf(times);
   const valuesAt = addressOf(values);
+  const agesAt = addressOf(startAges);
   let kept = first;
   for (let i = first; i < count; i++) {
     const time = load<i64>(timesAt + ((<usize>i) << 3));
@@ -192,6 +200,7 @@ export function dropDuplicates(count: u32, extra: usize): u32 {
     store<u32>(table + ((<usize>position) << 2), kept + 1);
     store<i64>(timesAt + ((<usize>kept) << 3), time);
     store<u64>(valuesAt + ((<usize>kept) << 3), load<u64>(valuesAt + ((<usize>i) << 3)));
+    store<u32>(agesAt + ((<usize>kept) << 2), load<u32>(agesAt + ((<usize>i) << 2)));
     if (extra != 0) {
       store<u64>(extra + ((<usize>(kept - first)) << 3), load<u64>(extra + ((<usize>(i - first)) << 3)));
     }

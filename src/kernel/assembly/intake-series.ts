@@ -20,7 +20,7 @@ import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, newBuffer } from "./guarded-buffer";
 import { HA_PAIR_REFUSED, internHaPair } from "./ha-pairs";
 import { hashHigh, hashLow, murmur3 } from "./hash";
-import { listExemplars, listZero } from "./intake-extras";
+import { listExemplars } from "./intake-extras";
 import {
   appendMessages,
   beginMessages,
@@ -43,6 +43,7 @@ import {
   IGNORED_HISTOGRAMS,
   IS_FIRST_PASS,
   setting,
+  START_TIMES,
   WANTS_ZEROS,
 } from "./intake-report";
 import {
@@ -54,10 +55,11 @@ import {
   growSamples,
   sampleCapacity,
   sampleCount,
+  startAges,
   times,
   values,
 } from "./intake-rows";
-import { expandRefs, gathered } from "./intake-symbols";
+import { expandRefs, gathered, hasQuantileLabel } from "./intake-symbols";
 import { DROPPED, findSeries, insertSeries } from "./known-series";
 import { tokenOf } from "./ring-token";
 import { readSample, sampleStartTime, sampleTime, sampleValue } from "./sample";
@@ -71,6 +73,15 @@ const TOO_FAR_IN_PAST: i32 = 11;
 const DUPLICATE_TIMESTAMPS: i32 = 12;
 
 const HISTOGRAMS_IGNORED: u32 = 1;
+
+/** Metric types of 2.0. The others are kinds of gauges. */
+const TYPE_UNKNOWN: u32 = 0;
+const TYPE_COUNTER: u32 = 1;
+const TYPE_HISTOGRAM: u32 = 3;
+const TYPE_SUMMARY: u32 = 5;
+
+/** No head takes a sample in order that is more than an hour older than the next. */
+const START_AGE_MAX_MS: i64 = 3_600_000;
 
 export let tenantName: usize = 0;
 export let wanted: usize = 0;
@@ -103,7 +114,8 @@ let histograms: u32 = 0;
 let firstHistogramAt: usize = 0;
 let hasExemplars: bool = false;
 let createdTime: i64 = 0;
-let isCounter: bool = true;
+let hasSampleStarts: bool = false;
+let metricType: u32 = 0;
 /** After `finishSeries`: the labels are valid and relabelling keeps the series. */
 export let isSeriesValid: bool = false;
 
@@ -146,7 +158,8 @@ export function beginSeries(start: usize, end: usize): void {
   histograms = 0;
   hasExemplars = false;
   createdTime = 0;
-  isCounter = true;
+  hasSampleStarts = false;
+  metricType = TYPE_UNKNOWN;
   bump(72);
 }
 
@@ -165,8 +178,8 @@ export function noteCreatedTime(time: i64): void {
   createdTime = time;
 }
 
-export function noteNoCounter(): void {
-  isCounter = false;
+export function noteMetricType(type: u32): void {
+  metricType = type;
 }
 
 /** The Sample in [p, end). 0, or a negative code. */
@@ -175,6 +188,7 @@ export function noteNoCounter(): void {
 export function takeSample(fieldAt: usize, p: usize, end: usize): i32 {
   let time: i64 = 0;
   let value: u64 = 0;
+  let startAge: u32 = 0;
   let packed: u64 = 0;
   let last: u64 = 0;
   // Senders leave a value of 0 out.
@@ -195,23 +209,52 @@ export function takeSample(fieldAt: usize, p: usize, end: usize): i32 {
     if (!readSample(p, end)) return malformed(fieldAt);
     time = sampleTime;
     value = sampleValue;
-    noteStartTime(sampleStartTime);
+    startAge = sampleStartAge(sampleStartTime, time);
   }
   if ((time > timeMax || time < timeMin) && badSample == 0) {
     badSample = time > timeMax ? TOO_FAR_IN_FUTURE : TOO_FAR_IN_PAST;
     badTime = time;
   }
-  return putSample(time, value);
+  return putSample(time, value, startAge);
 }
 
-/** Later revisions of 2.0 have the created timestamp in each sample. That of the first one counts. */
-function noteStartTime(time: i64): void {
-  if (isVersion2 && time != 0 && count == sampleCount) createdTime = time;
+/** 0 if the start is not set, not before the sample, or too old for a zero. */
+function startAgeOf(start: i64, time: i64): u32 {
+  return start == 0 || start >= time || start < timeMin || <u64>(time - start) > <u64>START_AGE_MAX_MS ? 0 : <u32>(time - start);
+}
+
+/** Later revisions of 2.0 have a start timestamp in each sample, in place of the series' created timestamp. */
+function sampleStartAge(start: i64, time: i64): u32 {
+  const age = isVersion2 ? startAgeOf(start, time) : 0;
+  if (age != 0) hasSampleStarts = true;
+  return age;
+}
+
+/** Gives samples without a start of their own the series' created timestamp, or clears all if the series does not start at zero. */
+function finishStartAges(): void {
+  const timesAt = addressOf(times);
+  const agesAt = addressOf(startAges);
+  let found: u32 = 0;
+  for (let i = <usize>sampleCount; i < <usize>count; i++) {
+    let age = load<u32>(agesAt + (i << 2));
+    if (age == 0) age = startAgeOf(createdTime, load<i64>(timesAt + (i << 3)));
+    store<u32>(agesAt + (i << 2), age);
+    if (age != 0) found++;
+  }
+  if (found == 0) return;
+  if (setting(WANTS_ZEROS) != 0 && startsAtZero()) add(START_TIMES, found);
+  else memory.fill(agesAt + ((<usize>sampleCount) << 2), 0, (<usize>(count - sampleCount)) << 2);
+}
+
+function startsAtZero(): bool {
+  // A summary's quantiles have the type and the start of its sum and count.
+  if (metricType == TYPE_SUMMARY || metricType == TYPE_UNKNOWN) return !isVersion2 || !hasQuantileLabel();
+  return metricType == TYPE_COUNTER || metricType == TYPE_HISTOGRAM;
 }
 
 // @ts-ignore: decorator
 @inline
-function putSample(time: i64, value: u64): i32 {
+function putSample(time: i64, value: u64, startAge: u32): i32 {
   const at = count;
   if (at >= capacity) {
     if (!growSamples(at)) return TOO_MANY_SAMPLES;
@@ -219,6 +262,7 @@ function putSample(time: i64, value: u64): i32 {
   }
   store<i64>(addressOf(times) + ((<usize>at) << 3), time);
   store<u64>(addressOf(values) + ((<usize>at) << 3), value);
+  store<u32>(addressOf(startAges) + ((<usize>at) << 2), startAge);
   count = at + 1;
   // Equal first timestamps at i64.MIN are out of range anyway.
   if (time <= latest) rising = false;
@@ -242,7 +286,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, labelsAt: usize, labelsL
   const floats = count - sampleCount;
   add(76, floats);
   isSeriesValid = false;
-  let entry = findSeries(rawLow, rawHigh, tenant);
+  const entry = findSeries(rawLow, rawHigh, tenant);
   // Whether `canonical` has this series' labels.
   let hasLabels = entry == 0;
   let idLow: u64 = 0;
@@ -271,7 +315,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, labelsAt: usize, labelsL
     if (haClusterLength != 0) haPair = internHaPair(tenant);
     // The resend pass works by the limits of the first one, which may be others by now: it teaches the table nothing.
     if (!resend && haPair != HA_PAIR_REFUSED) {
-      entry = insertSeries(rawLow, rawHigh, tenant, idLow, idHigh, token, haPair);
+      insertSeries(rawLow, rawHigh, tenant, idLow, idHigh, token, haPair);
     }
   }
   if (badSample != 0) return blameSeries(badSample, floats + histograms, badTime, 0);
@@ -293,10 +337,8 @@ export function finishSeries(rawLow: u64, rawHigh: u64, labelsAt: usize, labelsL
     if (load<u32>(addressOf(wanted) + ((<usize>wantedIndex) << 2)) != number) return 0;
     wantedIndex++;
     sendsLabels = true;
-  } else if (createdTime != 0 && isCounter && createdTime >= timeMin && setting(WANTS_ZEROS) != 0) {
-    const firstTime = load<i64>(addressOf(times) + ((<usize>sampleCount) << 3));
-    if (listZero(number, entry, createdTime, firstTime)) sendsLabels = true;
   }
+  if (createdTime != 0 || hasSampleStarts) finishStartAges();
   if (sendsLabels && !hasLabels) {
     if (validate(labelsAt, labelsLength) != 0) return malformed(seriesAt);
     // For the same reason: an id must be that of the labels it goes with.
@@ -346,9 +388,9 @@ function takeHistograms(): bool {
       blameSeries(code, 1, time, 0);
       continue;
     }
-    if (isVersion2 && count == sampleCount) noteStartTime(startTimeOf(messageAt, p));
+    const startAge = isVersion2 ? sampleStartAge(startTimeOf(messageAt, p), time) : 0;
     keepMessage(count - sampleCount);
-    if (putSample(time, histogramSum) < 0) return false;
+    if (putSample(time, histogramSum, startAge) < 0) return false;
   }
   return true;
 }

@@ -110,11 +110,20 @@ export function hashRefs(): bool {
 
 /** The symbol that is the value of `__name__`, or 0. After `hashRefs`. */
 export function metricNameRef(): u32 {
+  return valueRefOf(0x5f5f656d616e5f5f);
+}
+
+/** After `hashRefs`. */
+export function hasQuantileLabel(): bool {
+  return valueRefOf(0x656c69746e617571) != 0;
+}
+
+/** `wanted` is a label name of eight bytes, little-endian. */
+function valueRefOf(wanted: u64): u32 {
   const end = addressOf(refs) + ((<usize>refCount) << 2);
   for (let at = addressOf(refs); at < end; at += 8) {
     const name = symbolAt(load<u32>(at));
-    // "__name__", little-endian.
-    if (load<u32>(name, 20) == 8 && load<u64>(load<u32>(name, 16)) == 0x5f5f656d616e5f5f) return load<u32>(at, 4);
+    if (load<u32>(name, 20) == 8 && load<u64>(load<u32>(name, 16)) == wanted) return load<u32>(at, 4);
   }
   return 0;
 }

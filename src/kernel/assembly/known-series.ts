@@ -6,7 +6,7 @@
  *                the home of a slot is mark & mask, so deleting never looks at other entries
  *     entries    in segments of 16,384 × 48 bytes, addressed through a directory (they never move):
  *                0 raw h1 u64 · 8 raw h2 u64 · 16 id h1 u64 · 24 id h2 u64 · 32 ring token u32
- *                36 tenant u32 (0 = free) · 40 touched u8, then 24 bits for intake-extras.ts
+ *                36 tenant u32 (0 = free) · 40 touched u8
  *                44 HA pair u32 (ha-pairs.ts; 0 = none), or DROPPED
  *                in a free entry: 16 next free entry + 1 u32
  *

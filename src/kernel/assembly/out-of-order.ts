@@ -12,8 +12,9 @@ import { HEAD_CHUNK_BYTES_MAX } from "./histogram-chunk-write";
 import { fingerprint, isStaleRecord, STALE_SUM, SUM } from "./histogram-record";
 import { encodeLate, keepMessage, lateChunk, lateHistogram, messageBytes, releaseMessages } from "./late-histograms";
 import { alloc, allocArea, releaseArea } from "./memory";
+import { endsInHistogram, findOpenHistogram, lastFingerprint } from "./open-histograms";
 import * as S from "./series";
-import { appendSample, openChunk } from "./xor-append";
+import { appendSample, findInOpenChunk, openChunk } from "./xor-append";
 
 export const OOO_HEADER: usize = 16;
 export const OOO_SAMPLE: usize = 16;
@@ -79,8 +80,24 @@ function compareLate(record: usize, time: i64, value: u64, histogram: usize): u3
   return compareToHistogram(lateHistogram(lateSamples(record), place), value, histogram);
 }
 
+/** SAME or CONFLICT if the last sample or the open chunk has the time, or else 0. `histogram` is 0 for a float, or `value` is its sum. */
+export function findInOrder(record: usize, time: i64, value: u64, histogram: usize): u32 {
+  const last = load<i64>(record, S.LAST_TIME);
+  if (time > last) return 0;
+  if (!endsInHistogram(record)) {
+    const found = time < last ? findInOpenChunk(record, time, value) : load<u64>(record, S.LAST_VALUE) == value ? SAME : CONFLICT;
+    return found == SAME && histogram != 0 && value != STALE_SUM ? CONFLICT : found;
+  }
+  if (time < last) {
+    const stored = findOpenHistogram(record, time);
+    return stored == 0 ? 0 : compareToHistogram(stored, value, histogram);
+  }
+  if (load<u64>(record, S.LAST_VALUE) != value) return CONFLICT;
+  return value == STALE_SUM || (histogram != 0 && fingerprint(histogram) == lastFingerprint(record)) ? SAME : CONFLICT;
+}
+
 /** SAME or CONFLICT. Staleness markers of all types are the same sample. */
-export function compareToHistogram(stored: usize, value: u64, histogram: usize): u32 {
+function compareToHistogram(stored: usize, value: u64, histogram: usize): u32 {
   if (histogram == 0) return value == STALE_SUM && isStaleRecord(stored) ? SAME : CONFLICT;
   return fingerprint(stored) == fingerprint(histogram) ? SAME : CONFLICT;
 }

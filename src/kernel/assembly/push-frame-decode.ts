@@ -1,5 +1,5 @@
 /**
- * A push frame (push-frame.ts) into a head. The frame lies in the memory as it came: ids, values and label bytes are used
+ * A push frame (push-frame.ts) into a head. The frame lies in the memory as it came: ids, values, start ages and label bytes are used
  * where they are; the columns of varints are decoded into
  *
  *     sampleOffsets u32/series + 1 · times i64/sample · labelOffsets u32/series + 1 · messageOffsets u32/sample + 1
@@ -9,7 +9,7 @@
 import { crc32c } from "./crc32c";
 import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "./guarded-buffer";
 import { appendBatch } from "./head";
-import { CRC_BYTES, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION } from "./push-frame";
+import { CRC_BYTES, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION } from "./push-frame";
 import { listRefusals } from "./refusal-list";
 
 const VERSION_HISTOGRAMS: u32 = 2;
@@ -24,6 +24,7 @@ let messageOffsets: usize = 0;
 let series: u32 = 0;
 let samples: u32 = 0;
 let labelBytes: u32 = 0;
+let hasStarts = false;
 let labels: usize = 0;
 /** 0 in a frame of version 1. */
 let messages: usize = 0;
@@ -49,6 +50,7 @@ export function appendFrame(at: usize, length: u32, seriesMax: u32, lateWindowMs
     addressOf(sampleOffsets),
     addressOf(times),
     values,
+    hasStarts ? values + ((<usize>samples) << 3) : 0,
     labelBytes == 0 ? 0 : labels,
     labelBytes == 0 ? 0 : addressOf(labelOffsets),
     messages,
@@ -78,6 +80,7 @@ function decode(at: usize, length: u32): bool {
   series = load<u32>(at, 8);
   samples = load<u32>(at, 12);
   labelBytes = load<u32>(at, 16);
+  hasStarts = (flags & FLAG_STARTS) != 0;
   const oneSampleEach = (flags & FLAG_ONE_SAMPLE) != 0;
   if (oneSampleEach && series != samples) return false;
   if ((flags & FLAG_JOINED) != 0 && (!oneSampleEach || version != VERSION || series > JOINED_SERIES_MAX)) return false;
@@ -85,7 +88,7 @@ function decode(at: usize, length: u32): bool {
   const end = at + <usize>(length - CRC_BYTES);
   if (load<u32>(end) != crc32c(at, length - CRC_BYTES, 0)) return false;
 
-  let p = at + HEADER_BYTES + ((<usize>series) << 4) + ((<usize>samples) << 3);
+  let p = at + HEADER_BYTES + ((<usize>series) << 4) + <usize>samples * (hasStarts ? 12 : 8);
   const offsetsAt = reserve(sampleOffsets, 0, (series + 1) << 2);
   if (oneSampleEach) countUp(offsetsAt);
   else p = readOffsets(p, end, offsetsAt, samples);
@@ -120,7 +123,7 @@ function readMessages(p: usize, end: usize): bool {
 /** No frame with this header is shorter: what a header claims cannot make us take more memory than its frame did. */
 function bytesMin(oneSampleEach: bool): u64 {
   const perSeries: u64 = 16 + (oneSampleEach ? 0 : 1) + (labelBytes == 0 ? 0 : 1);
-  return HEADER_BYTES + perSeries * series + 9 * <u64>samples + labelBytes + CRC_BYTES;
+  return HEADER_BYTES + perSeries * series + <u64>samples * (hasStarts ? 13 : 9) + labelBytes + CRC_BYTES;
 }
 
 function countUp(offsetsAt: usize): void {

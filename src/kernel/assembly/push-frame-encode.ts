@@ -5,6 +5,7 @@
  */
 import { crc32c } from "./crc32c";
 import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "./guarded-buffer";
+import { setting, START_TIMES } from "./intake-report";
 import {
   histogramBytes,
   histogramBytesLength,
@@ -14,10 +15,11 @@ import {
   labels,
   offsets,
   rowCount,
+  startAges,
   times,
   values,
 } from "./intake-rows";
-import { CRC_BYTES, FLAG_ONE_SAMPLE, HEADER_BYTES, MAGIC, VERSION } from "./push-frame";
+import { CRC_BYTES, FLAG_ONE_SAMPLE, FLAG_STARTS, HEADER_BYTES, MAGIC, VERSION } from "./push-frame";
 
 const VERSION_HISTOGRAMS: u32 = 2;
 const COUNT_BYTES_MAX: u64 = 5;
@@ -33,6 +35,7 @@ let samples: u32 = 0;
 let labelBytes: u32 = 0;
 let messageBytes: u32 = 0;
 let oneSampleEach: bool = false;
+let hasStarts: bool = false;
 
 /** Where the host writes the row numbers; room for `count`. */
 export function frameRowsInput(count: u32): usize {
@@ -79,6 +82,7 @@ function encodeRows(choice: usize, count: u32): u32 {
   let at = putHeader(start);
   at = putIds(at, choice);
   at = putValues(at, choice);
+  if (hasStarts) at = putStartAges(at, choice);
   if (!oneSampleEach) at = putCounts(at, choice, offsets);
   at = putTimes(at, choice);
   if (labelBytes != 0) {
@@ -127,6 +131,17 @@ function measure(choice: usize): void {
   labelBytes = <u32>labelSum;
   oneSampleEach = other == 0;
   messageBytes = histogramBytesLength == 0 ? 0 : measureMessages(choice);
+  hasStarts = setting(START_TIMES) != 0 && anyStart(choice);
+}
+
+function anyStart(choice: usize): bool {
+  const offsetsAt = addressOf(offsets);
+  for (let i: u32 = 0; i < rows; i++) {
+    const row = rowAt(choice, i);
+    const end = endOf(offsetsAt, row);
+    for (let s = startOf(offsetsAt, row); s < end; s++) if (startOf(addressOf(startAges), s) != 0) return true;
+  }
+  return false;
 }
 
 function measureMessages(choice: usize): u32 {
@@ -144,7 +159,7 @@ function measureMessages(choice: usize): u32 {
 /** No frame of these rows is longer. */
 function bytesMax(): u32 {
   const perRow: u64 = 16 + (oneSampleEach ? 0 : COUNT_BYTES_MAX) + (labelBytes == 0 ? 0 : COUNT_BYTES_MAX);
-  const perSample: u64 = 8 + TIME_BYTES_MAX + (messageBytes == 0 ? 0 : COUNT_BYTES_MAX);
+  const perSample: u64 = 8 + (hasStarts ? 4 : 0) + TIME_BYTES_MAX + (messageBytes == 0 ? 0 : COUNT_BYTES_MAX);
   const bytes = HEADER_BYTES + perRow * rows + perSample * samples + labelBytes + messageBytes + CRC_BYTES;
   if (bytes > FRAME_BYTES_MAX) unreachable();
   return <u32>bytes;
@@ -153,7 +168,7 @@ function bytesMax(): u32 {
 function putHeader(at: usize): usize {
   store<u32>(at, MAGIC);
   store<u16>(at, <u16>(messageBytes == 0 ? VERSION : VERSION_HISTOGRAMS), 4);
-  store<u16>(at, <u16>(oneSampleEach ? FLAG_ONE_SAMPLE : 0), 6);
+  store<u16>(at, <u16>((oneSampleEach ? FLAG_ONE_SAMPLE : 0) | (hasStarts ? FLAG_STARTS : 0)), 6);
   store<u32>(at, rows, 8);
   store<u32>(at, samples, 12);
   store<u32>(at, labelBytes, 16);
@@ -187,6 +202,17 @@ function putValues(at: usize, choice: usize): usize {
       store<u64>(at, load<u64>(valuesAt + ((<usize>s) << 3)));
       at += 8;
     }
+  }
+  return at;
+}
+
+function putStartAges(at: usize, choice: usize): usize {
+  const offsetsAt = addressOf(offsets);
+  const agesAt = addressOf(startAges);
+  for (let i: u32 = 0; i < rows; i++) {
+    const row = rowAt(choice, i);
+    const end = endOf(offsetsAt, row);
+    for (let s = startOf(offsetsAt, row); s < end; s++, at += 4) store<u32>(at, startOf(agesAt, s));
   }
   return at;
 }

@@ -17,7 +17,7 @@ import {
   noteCreatedTime,
   noteExemplar,
   noteHistogram,
-  noteNoCounter,
+  noteMetricType,
   rejectSeries,
   takeSample,
   tenantSeed,
@@ -43,9 +43,6 @@ const TOO_MANY_SYMBOLS: i32 = -7;
 const LABELS_TOO_LARGE: i32 = -8;
 
 const SYMBOL_REFERENCE_INVALID: i32 = 30;
-
-/** Metric types, as bits, that do not start at zero: gauge, gauge histogram, info and state set. */
-const GAUGE_TYPES: u32 = (1 << 2) | (1 << 4) | (1 << 6) | (1 << 7);
 
 /** Bytes that the labels of all series so far stand for. A few references can name a long symbol many times. */
 let labelTextBytes: u64 = 0;
@@ -133,7 +130,7 @@ function walkSeries(start: usize, end: usize): i32 {
   if (lastRef >= symbolCount) return rejectSeries(explained(SYMBOL_REFERENCE_INVALID, lastRef, symbolCount));
   labelTextBytes += refsTextBytes + (refsTextBytes >> 7) + refCount;
   if (labelTextBytes > <u64>load<u32>(control)) return LABELS_TOO_LARGE;
-  if (metricType < 32 && ((GAUGE_TYPES >> metricType) & 1) != 0) noteNoCounter();
+  noteMetricType(metricType);
   const code = finishSeries(refsLow, refsHigh, 0, 0);
   if ((metricType | lastRef) != 0) {
     bump(88);

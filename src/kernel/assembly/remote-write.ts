@@ -3,7 +3,7 @@
  *
  *     remote-write-v1.ts, remote-write-v2.ts   walk the message
  *     intake-series.ts                         looks each series up, validates it and appends its row
- *     intake-histograms.ts, intake-extras.ts   histograms; exemplars, metadata and created timestamps
+ *     intake-histograms.ts, intake-extras.ts   histograms; exemplars and metadata
  *
  * Fields may come in any order; unknown fields are skipped; a known field of another wire type, a cut-off field
  * or a group is MALFORMED and refuses the whole request.
@@ -17,7 +17,7 @@
 import { canonical, labelSlots, prepareCanonical, setHaLabels } from "./canonical";
 import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "./guarded-buffer";
 import { beginHaPairs, newHaPairs, newHaPairsIntact, prepareHaPairs } from "./ha-pairs";
-import { beginExtras, exemplarList, extrasIntact, metadataList, prepareExtras, zeroList } from "./intake-extras";
+import { beginExtras, exemplarList, extrasIntact, metadataList, prepareExtras } from "./intake-extras";
 import { histogramsIntact, prepareHistograms } from "./intake-histograms";
 import { clearReport, control, FORMAT, newControl, setting } from "./intake-report";
 import {
@@ -35,6 +35,7 @@ import {
   rowCount,
   rowGuardsIntact,
   sampleCount,
+  startAges,
   times,
   tokens,
   values,
@@ -105,7 +106,7 @@ export function intakeOutput(which: u32): usize {
   if (which == 11) return addressOf(histogramOffsets);
   if (which == 12) return addressOf(exemplarList);
   if (which == 13) return addressOf(metadataList);
-  if (which == 14) return addressOf(zeroList);
+  if (which == 14) return addressOf(startAges);
   return addressOf(symbols);
 }
 

@@ -67,7 +67,8 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
       windowsEnd = max<f64>(windowsEnd, maxTime);
     }
     if (minTime <= windowsEnd && tailOverlaps(before)) dropCoveredWindows(before, resolution);
-    if (tailOverlaps(before)) mergeTail(before);
+    // The zero of a window is an aggregate of real samples.
+    if (tailOverlaps(before)) mergeTail(before, minTime > windowsEnd);
   }
   if (keepStale == 0) dropStaleMarkers();
   levelCounters();

@@ -33,8 +33,8 @@ export class ChunkKernel {
   readonly #exports = instantiateKernel<ChunkExports>();
 
   /**
-   * Samples of chunks that are sorted by their first times; of two with the same time, that of the earlier chunk. Staleness markers
-   * are kept. The columns are views that may be written to, good until the next `decode`. Throws OpError "corruption".
+   * Samples of chunks that are sorted by their first times; of two with the same time, that of the earlier chunk unless it is 0.
+   * Staleness markers are kept. The columns are views that may be written to, good until the next `decode`. Throws OpError "corruption".
    */
   decode(chunks: readonly EncodedChunk[]): Columns {
     const inputBytes = chunks.reduce((sum, { length }) => sum + length, 0);

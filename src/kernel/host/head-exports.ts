@@ -12,6 +12,7 @@ export interface HeadExports {
     offsets: number,
     times: number,
     values: number,
+    startAges: number,
     labels: number,
     labelOffsets: number,
     messages: number,

@@ -22,6 +22,7 @@ export interface HeadBatch {
   readonly sampleOffsets: Uint32Array;
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
+  readonly startAgesMs?: Uint32Array | undefined;
   readonly histograms?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
 }
@@ -202,18 +203,24 @@ export class HeadKernel {
     if (!offsetsAscend(batch.sampleOffsets, count, batch.timestampsMs.length)) return undefined;
     const labels = batch.labels;
     if (labels && !offsetsAscend(labels.offsets, count, labels.bytes.length)) return undefined;
-    const { histograms } = batch;
+    const { histograms, startAgesMs } = batch;
+    if (startAgesMs && startAgesMs.length < samples) return undefined;
     if (histograms && !offsetsAscend(histograms.offsets, samples, histograms.bytes.length))
       return undefined;
     const messages = histograms?.bytes.subarray(0, histograms.offsets[samples]);
     const histogramBytes = messages ? (samples + 1) * 4 + messages.length : 0;
     const idsAt = this.#memory.input(
-      count * 16 + samples * 16 + (count + 1) * 8 + histogramBytes + (labels?.bytes.length ?? 0),
+      count * 16 +
+        samples * (startAgesMs ? 20 : 16) +
+        (count + 1) * 8 +
+        histogramBytes +
+        (labels?.bytes.length ?? 0),
     );
     const memory = this.#memory.bytes;
     const timesAt = idsAt + count * 16;
     const valuesAt = timesAt + samples * 8;
-    const offsetsAt = valuesAt + samples * 8;
+    const startAgesAt = valuesAt + samples * 8;
+    const offsetsAt = startAgesAt + (startAgesMs ? samples * 4 : 0);
     const labelOffsetsAt = offsetsAt + (count + 1) * 4;
     const messageOffsetsAt = labelOffsetsAt + (count + 1) * 4;
     const messagesAt = messageOffsetsAt + (samples + 1) * 4;
@@ -222,6 +229,7 @@ export class HeadKernel {
     memory.set(asBytes(batch.timestampsMs, samples * 8), timesAt);
     memory.set(asBytes(batch.values, samples * 8), valuesAt);
     memory.set(asBytes(batch.sampleOffsets, (count + 1) * 4), offsetsAt);
+    if (startAgesMs) memory.set(asBytes(startAgesMs, samples * 4), startAgesAt);
     if (labels) {
       memory.set(asBytes(labels.offsets, (count + 1) * 4), labelOffsetsAt);
       memory.set(labels.bytes, labelsAt);
@@ -237,6 +245,7 @@ export class HeadKernel {
       offsetsAt,
       timesAt,
       valuesAt,
+      startAgesMs ? startAgesAt : 0,
       labels ? labelsAt : 0,
       labels ? labelOffsetsAt : 0,
       messagesAt,

@@ -24,6 +24,8 @@ export interface IntakeRows {
   readonly sampleOffsets: Uint32Array;
   readonly timestampsMs: BigInt64Array;
   readonly values: Float64Array;
+  /** Absent if no sample has a start timestamp. */
+  readonly startAgesMs?: Uint32Array | undefined;
   /** Absent if all samples are floats. */
   readonly histograms?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
   /** Ring token of each series. */
@@ -37,8 +39,6 @@ export interface IntakeRows {
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
   /** Absent if there are none. */
   readonly extras?: IntakeExtras | undefined;
-  /** Rows whose series has a new created timestamp, rising; they have their labels. Absent if there are none. */
-  readonly zeros?: readonly { readonly row: number; readonly timeMs: number }[] | undefined;
   readonly counts: IntakeCounts;
   /** Newest timestamp among the rows; undefined without samples. */
   readonly latestTimeMs: number | undefined;
@@ -105,10 +105,10 @@ interface Decoded {
   readonly hasSymbols: boolean;
 }
 
-/** Exemplars, metadata and zeros: `readRows` makes an object of each. */
+/** Exemplars and metadata: `readRows` makes an object of each. */
 export function listedCount(control: DataView): number {
   const count = (at: number): number => control.getUint32(at, true);
-  return count(80) + count(FIELD.metadataListed) + count(FIELD.zerosListed);
+  return count(80) + count(FIELD.metadataListed);
 }
 
 /** `control` is a view of the kernel's memory. */
@@ -136,13 +136,16 @@ export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows>
     sampleOffsets: new Uint32Array(memory, output(OUTPUT.offsets), rows + 1),
     timestampsMs: new BigInt64Array(memory, output(OUTPUT.times), samples),
     values: new Float64Array(memory, output(OUTPUT.values), samples),
+    startAgesMs:
+      control.getUint32(FIELD.startTimes, true) === 0
+        ? undefined
+        : new Uint32Array(memory, output(OUTPUT.startAges), samples),
     histograms:
       counts.rowHistograms === 0
         ? undefined
         : column(OUTPUT.histogramBytes, OUTPUT.histogramOffsets, samples),
     tokens: new Uint32Array(memory, output(OUTPUT.tokens), rows),
     extras: yield* extrasOf(control, decoded),
-    zeros: yield* zerosOf(control, decoded),
     counts,
     latestTimeMs: latest === NO_TIME ? undefined : Number(latest),
     rejections: problems.length === 0 ? [] : rejectionsOf(control),
@@ -192,17 +195,6 @@ function* extrasOf(control: DataView, decoded: Decoded): Work<IntakeExtras | und
     exemplars: { at: decoded.output(OUTPUT.exemplars), bytes, excess: excessExemplars },
     metadata: { at: decoded.output(OUTPUT.metadata), count, excess: excessMetadata },
   });
-}
-
-function* zerosOf(control: DataView, { output }: Decoded): Work<IntakeRows["zeros"]> {
-  const length = control.getUint32(FIELD.zerosListed, true);
-  if (length === 0) return undefined;
-  const list = new Float64Array(control.buffer, output(OUTPUT.zeros), 2 * length);
-  const zeros: { row: number; timeMs: number }[] = [];
-  for (let at = 0; at < length; at++) {
-    if (zeros.push({ row: list[2 * at] ?? 0, timeMs: list[2 * at + 1] ?? 0 }) % 8192 === 0) yield;
-  }
-  return zeros;
 }
 
 function rejectionsOf(control: DataView): Rejection[] {

@@ -40,7 +40,7 @@ export const OUTPUT = {
   histogramOffsets: 11,
   exemplars: 12,
   metadata: 13,
-  zeros: 14,
+  startAges: 14,
   symbols: 15,
 };
 /** The named fields of the control block (kernel/assembly/intake-report.ts). */
@@ -51,7 +51,7 @@ export const FIELD = {
   reducedHistograms: 396,
   exemplarListBytes: 400,
   metadataListed: 404,
-  zerosListed: 408,
+  startTimes: 408,
   excessExemplars: 412,
   excessMetadata: 416,
   symbolCount: 420,

@@ -55,7 +55,7 @@ export interface IntakeLimits {
   readonly format?: IntakeFormat;
   /** Absent: they are accepted without a limit. */
   readonly histograms?: HistogramLimits;
-  /** Whether created timestamps are listed in `IntakeRows.zeros`. */
+  /** Whether created timestamps become `IntakeRows.startAgesMs`. */
   readonly wantsZeros?: boolean;
   /** Any number that changes once a minute: the metadata of 2.0 is handed over again when it does. */
   readonly minute?: number;
@@ -120,7 +120,7 @@ export class IntakeKernel {
     return answer;
   }
 
-  /** As `decode`. Undefined if the body has so many exemplars, metadata and zeros that it has to be decoded in steps. */
+  /** As `decode`. Undefined if the body has so many exemplars and metadata that it has to be decoded in steps. */
   decodeIfQuick(tenant: string, body: Uint8Array, limits: IntakeLimits): IntakeAnswer | undefined {
     const answer = this.#guarded(() => {
       const code = this.#intake(tenant, body, limits, "first");
@@ -152,12 +152,12 @@ export class IntakeKernel {
     }
   }
 
-  /** The rows of a body that `decode` has read with the same limits, without extras and zeros. */
+  /** The rows of a body that `decode` has read with the same limits, without extras. */
   decodeAgain(tenant: string, body: Uint8Array, limits: IntakeLimits): IntakeAnswer {
     return this.#guarded(() => this.#run(tenant, body, limits, "again"));
   }
 
-  /** Zeros and the metadata of 2.0 are handed over once. Call this if they were not stored, and they come with the next requests. */
+  /** The metadata of 2.0 is handed over once. Call this if it was not stored, and it comes with the next requests. */
   resendPending(tenant: string): void {
     const known = this.#tenants.get(tenant);
     if (known !== undefined) known.generation++;
@@ -378,7 +378,7 @@ export class IntakeKernel {
     set(FIELD.isFirstPass, Number(isFirstPass));
     set(FIELD.generation, generation);
     set(FIELD.minute, limits.minute ?? 0);
-    set(FIELD.wantsZeros, Number(isFirstPass && limits.wantsZeros === true));
+    set(FIELD.wantsZeros, Number(limits.wantsZeros === true));
   }
 
   /** May grow the memory. */

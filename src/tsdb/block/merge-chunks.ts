@@ -20,7 +20,7 @@ export interface MergeOptions {
  * several blocks, with the chunks of each series sorted by minimum time.
  *
  * A chunk that is there twice is dropped without decoding. One that overlaps no other is copied as it is. Only what is left is decoded,
- * merged (of two samples with the same time, that of the earlier chunk stays) and encoded again in chunks of 120 samples, as
+ * merged (`SampleCodec.decode` decides between samples with the same time) and encoded again in chunks of 120 samples, as
  * Prometheus does in its vertical compaction.
  */
 export class ChunkMerger {

@@ -8,6 +8,7 @@ import {
 import { decodeHistogramChunk, encodeHistogramChunks } from "../../kernel/host/histogram-chunks.ts";
 import type { HistogramColumn } from "../../model/histogram.ts";
 import { CHUNK_ENCODING, isHistogramEncoding } from "../../storage/encoded-series.ts";
+import { decodeHistogram } from "../../wire/histogram.ts";
 
 /** Samples of one series by ascending time. Without `histograms`, all are floats. */
 export interface Samples extends Columns {
@@ -40,7 +41,7 @@ export class SampleCodec {
 
   /**
    * Merges chunks that are sorted by minimum time. Of two samples with one timestamp, that of the earlier chunk stays, whatever
-   * their types. Samples at the ascending times `except` are left out. Throws OpError "corruption".
+   * their types, unless it is a zero and the other is not. Samples at the ascending times `except` are left out. Throws OpError "corruption".
    */
   decode(chunks: readonly EncodedChunk[], except?: Float64Array): Samples {
     const isWanted = except === undefined ? undefined : absentFrom(except);
@@ -49,11 +50,13 @@ export class SampleCodec {
       return isWanted === undefined ? floats : filterInPlace(floats, isWanted);
     }
     const rows = chunks.flatMap((chunk) => this.#rowsOf(chunk)).sort((a, b) => a.timeMs - b.timeMs);
-    return samplesOfRows(
-      rows.filter(
-        ({ timeMs }, i) => timeMs !== rows[i - 1]?.timeMs && (isWanted?.(timeMs) ?? true),
-      ),
-    );
+    const kept: Row[] = [];
+    for (const row of rows) {
+      const last = kept.at(-1);
+      if (last?.timeMs !== row.timeMs) kept.push(row);
+      else if (isZero(last) && !isZero(row)) kept[kept.length - 1] = row;
+    }
+    return samplesOfRows(isWanted ? kept.filter(({ timeMs }) => isWanted(timeMs)) : kept);
   }
 
   /** The histogram encoder finds counter resets by comparing neighbours, and begins a chunk at each. */
@@ -115,6 +118,13 @@ export function histogramAt({ histograms }: Samples, index: number): Uint8Array 
     histograms.offsets[index + 1],
   );
   return message?.length === 0 ? undefined : message;
+}
+
+/** It may stand for a start timestamp (kernel/assembly/zero-samples.ts). */
+function isZero({ source, index }: Row): boolean {
+  if (!Object.is(source.values[index], 0)) return false;
+  const message = histogramAt(source, index);
+  return message === undefined || decodeHistogram(message).histogram.count === 0;
 }
 
 function samplesOfRows(rows: readonly Row[]): Samples {
