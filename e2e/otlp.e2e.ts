@@ -4,6 +4,7 @@
  * Debian builds Prometheus without its OTLP receiver, so Muninn is always compared with the recorded answers in otlp/, and a
  * Prometheus that has the receiver is too. With one, `UPDATE=1` records them again. They come from Debian's sources of 3.5.3
  * with the receiver restored: its own translator, and the Collector's decoder in version 0.152.
+ * Where later versions fixed a bug of 3.5, `withLaterFixes` says what Muninn stores instead.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -19,6 +20,7 @@ import { attributes, CUMULATIVE, encodeOtlp, nanos, resourceMetrics } from "./ha
 import { delay } from "./harness/poll.ts";
 import { Prometheus } from "./harness/prometheus.ts";
 import { Api, type Labels, seconds } from "./harness/query.ts";
+import { withLaterFixes } from "./otlp/later-fixes.ts";
 
 const PROMOTED = ["deployment.environment", "k8s.pod.name"];
 
@@ -156,7 +158,12 @@ for (const { name: setup, flags, otlp } of SETUPS) {
         const lines = await storedLines(api, job, timesMs);
         const isUpdate = process.env["UPDATE"] === "1" && !url.startsWith(`${muninn.url}/`);
         if (isUpdate) writeFileSync(path, `${lines.join("\n")}\n`);
-        assert.deepEqual(lines, readFileSync(path, "utf8").trimEnd().split("\n"));
+        const recorded = readFileSync(path, "utf8").trimEnd().split("\n");
+        const isMuninn = url.startsWith(`${muninn.url}/`);
+        assert.deepEqual(
+          lines,
+          isMuninn ? withLaterFixes(`${recording}-${setup}`, recorded) : recorded,
+        );
       }
     }
 

@@ -21,7 +21,7 @@ export const HISTOGRAM_CAUSES: Readonly<
   Record<HistogramCode, (first: number, second: number) => string>
 > = {
   "invalid-native-histogram-schema": (schema) =>
-    `with the schema ${schema}, which is neither -4 to 8 nor -53 (custom buckets)`,
+    `with the schema ${schema}, which is neither -4 to 52 nor -53 (custom buckets)`,
   "max-native-histogram-buckets": (buckets, limit) =>
     `with ${buckets} buckets, the limit is ${limit}`,
   "not-reducible-native-histogram": (buckets, limit) =>

@@ -23,7 +23,19 @@ function custom(fields: Partial<Histogram>): Histogram {
 test("an invalid histogram gets a 400 with its cause, and everything else is stored", async () => {
   const spans = (...all: number[][]) => all.map(([offset = 0, length = 0]) => ({ offset, length }));
   const cases: [Histogram | Uint8Array, string, RegExp][] = [
-    [{ ...GOOD, schema: 9 }, "invalid-native-histogram-schema", /the schema 9/],
+    [{ ...GOOD, schema: 53 }, "invalid-native-histogram-schema", /the schema 53/],
+    [{ ...GOOD, schema: 9, count: 4 }, "native-histogram-count-mismatch", /count is 4/],
+    [
+      { ...GOOD, schema: 9, positiveSpans: spans([0, 3]) },
+      "native-histogram-spans-buckets-mismatch",
+      /need 3/,
+    ],
+    [
+      custom({ customValues: [-Infinity, -Infinity] }),
+      "native-histogram-custom-buckets-invalid",
+      /Inf.* follows/,
+    ],
+    [custom({ customValues: [Number.NaN, 1] }), "native-histogram-custom-buckets-invalid", /NaN/],
     [{ ...GOOD, schema: -5 }, "invalid-native-histogram-schema", /the schema -5/],
     [{ ...GOOD, count: 4 }, "native-histogram-count-mismatch", /hold 3 .* count is 4/],
     [
@@ -110,6 +122,7 @@ test("what Prometheus takes for valid is stored", async () => {
     { ...GOOD, count: 4, sum: Number.NaN },
     { ...GOOD, isFloat: true, count: 2.9 },
     custom({ positiveBuckets: [1, 1, 1] }),
+    custom({ customValues: [-Infinity, 1] }),
     custom({ customValues: [], positiveBuckets: [1] }),
     STALE_HISTOGRAM,
   ].map((one, at) => [NOW + at, one] as const);
@@ -140,6 +153,40 @@ test("floats and histograms of one series are merged by time, and duplicates and
     [NOW + 2, other],
     [NOW + 3, 3],
   ]);
+});
+
+test("a schema above 8 is reduced to 8, and only then checked against the bucket limit", async () => {
+  const { distributor, stored, base } = new Recording();
+  const push = async (one: Histogram) => {
+    const { status } = await distributor.push("t", bodyV2(series([NOW, one])), { format: "2.0" });
+    return stored["h"]?.pop()?.[1] ?? status;
+  };
+  for (const isFloat of [false, true]) {
+    // Indexes 0 to 5 end at 1, and at the next two bounds of schema 8.
+    const sides = (buckets: number[]) => ({
+      isFloat,
+      positiveBuckets: buckets,
+      negativeBuckets: buckets,
+    });
+    const fine = histogram({ schema: 10, ...sides([1, 2, 3, 4, 5, 6]) });
+    base.setLimits({ maxNativeHistogramBuckets: 6, reduceNativeHistogramOverMaxBuckets: false });
+    assert.deepEqual(await push(fine), histogram({ schema: 8, ...sides([1, 14, 6]) }));
+    assert.deepEqual(
+      await push({ ...fine, schema: 52 }),
+      histogram({ schema: 8, ...sides([1, 20]) }),
+    );
+    base.setLimits({ maxNativeHistogramBuckets: 4 });
+    assert.equal(await push(fine), 400);
+    base.setLimits({ reduceNativeHistogramOverMaxBuckets: true });
+    assert.deepEqual(await push(fine), histogram({ schema: 7, ...sides([1, 20]) }));
+  }
+  const far = { ...GOOD, schema: 20, positiveSpans: [{ offset: 2 ** 30, length: 2 }] };
+  assert.deepEqual(await push(far), {
+    ...GOOD,
+    schema: 8,
+    positiveSpans: [{ offset: 2 ** 18, length: 2 }],
+  });
+  assert.deepEqual(await push(histogram({ schema: 9 })), histogram({ schema: 8 }));
 });
 
 test("the bucket limit reduces, or rejects and names its flag", async () => {

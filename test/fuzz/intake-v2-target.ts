@@ -10,7 +10,6 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import snappyjs from "snappyjs";
 import { SeededRandom } from "../../src/base/random.ts";
-import { finish } from "../../src/base/work.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { problemText } from "../../src/distributor/messages.ts";
 import type { IntakeLimits, IntakeRows } from "../../src/kernel/host/intake.ts";
@@ -123,7 +122,8 @@ export class IntakeV2Target implements FuzzTarget {
       }
       assert.ok(rows.startAgesMs?.every((ageMs) => ageMs <= 3_600_000) ?? true);
       const kept = histogramsOf(rows);
-      for (const one of kept ?? []) assert.ok(isValid(one), JSON.stringify(one));
+      for (const one of kept ?? [])
+        assert.ok(isValid(one) && (one.isStale === true || one.schema <= 8), JSON.stringify(one));
       const isJudged = rows.rejections.every(({ code }) =>
         /native-histogram-(?!invalid)/.test(code),
       );
@@ -196,11 +196,15 @@ function isValid(one: Histogram): boolean {
   }
   if (isCustom) {
     if (negativeSpans.length > 0 || one.zeroCount !== 0 || one.zeroThreshold !== 0) return false;
-    if (!bounds.every((bound, at) => bound > (bounds[at - 1] ?? -Infinity) && bound < Infinity))
+    if (
+      !bounds.every(
+        (bound, at) => (at === 0 || bound > (bounds[at - 1] as number)) && bound < Infinity,
+      )
+    )
       return false;
     if (sum(positiveSpans.map(({ offset, length }) => offset + length)) > bounds.length + 1)
       return false;
-  } else if (schema < -4 || schema > 8 || bounds.length > 0) return false;
+  } else if (schema < -4 || schema > 52 || bounds.length > 0) return false;
   const total = sum([one.zeroCount, ...one.positiveBuckets, ...one.negativeBuckets]);
   return one.isFloat || (Number.isNaN(one.sum) ? total <= one.count : total === one.count);
 }

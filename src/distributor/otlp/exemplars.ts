@@ -22,9 +22,10 @@ export function writeExemplar(out: ProtoWriter, reader: ProtoReader, exemplar: E
     const id = reader.slice(span);
     if (id.some((byte) => byte !== 0)) ids.push([name, Buffer.from(id.toString("hex"))]);
   }
-  const all = ids.concat(
-    exemplar.attributes.map((one): Label => [reader.slice(one.key), valueOf(one)]),
-  );
+  const attributes = exemplar.attributes
+    .map((one): Label => [reader.slice(one.key), valueOf(one)])
+    .filter(([name]) => !ids.some(([idName]) => Buffer.compare(idName, name) === 0));
+  const all = ids.concat(attributes);
   const characters = all.reduce((sum, [name, value]) => sum + lengthOf(name) + lengthOf(value), 0);
   const opened = out.open(3);
   // Like Prometheus, give up the attributes to keep the link to the trace.

@@ -1,6 +1,7 @@
 /**
  * The labels of translated series, encoded as in remote write. Of equal names, the first here wins:
- * the metric name, scope labels, `job` and `instance`, the point's attributes, promoted resource attributes.
+ * the metric name, `le` or `quantile`, scope labels, `job` and `instance`, the point's attributes, promoted resource attributes.
+ * An empty attribute replaces nothing.
  */
 
 import { copyShort, viewOf } from "../../base/data-view.ts";
@@ -49,9 +50,14 @@ interface Key {
 interface Plan {
   readonly attributes: readonly Attribute[];
   /** Attributes whose names become equal share a label, in the order of their keys. */
-  readonly labels: readonly { readonly name: Key; readonly sources: number[] }[];
+  readonly labels: readonly {
+    readonly name: Key;
+    readonly sources: number[];
+    readonly promoted: Uint8Array | undefined;
+  }[];
   /** From the resource and the scope. */
   readonly constant: readonly Uint8Array[];
+  readonly hasBoundName: boolean;
 }
 
 type EncodedLabels = Map<string, Uint8Array>;
@@ -86,9 +92,9 @@ export class LabelTranslator {
     const identity: EncodedLabels = new Map();
     if (name !== undefined) {
       const job = namespace === undefined ? name : Buffer.concat([namespace, SLASH, name]);
-      identity.set("job", this.encoded("job", job));
+      if (job.length > 0) identity.set("job", this.encoded("job", job));
     }
-    if (instance !== undefined) identity.set("instance", this.encoded("instance", instance));
+    if (instance?.length) identity.set("instance", this.encoded("instance", instance));
     this.#promoted = new Map();
     for (const wanted of this.#limits.promoteOtelResourceAttributes.toSorted(compareText)) {
       const value = find(wanted);
@@ -127,6 +133,22 @@ export class LabelTranslator {
       this.#plan = planOf(attributes, keys, this.#overriding, this.#promoted);
     }
     writePlanned(out, this.#reader, this.#plan, attributes);
+  }
+
+  /** Whether the point written last has a label `le` or `quantile`. */
+  get hasBoundName(): boolean {
+    return this.#plan?.hasBoundName === true;
+  }
+
+  writePointWithout(out: ProtoWriter, attributes: readonly Attribute[], label: string): void {
+    const keys = attributes.map((attribute) => this.#keyOf(attribute));
+    const overriding = new Map(this.#overriding).set(label, new Uint8Array(0));
+    writePlanned(
+      out,
+      this.#reader,
+      planOf(attributes, keys, overriding, this.#promoted),
+      attributes,
+    );
   }
 
   /** The labels of the resource's `target_info` but the metric name. Undefined without attributes, or without job and instance. */
@@ -204,7 +226,8 @@ function planOf(
     const { label } = name;
     if (label === "__name__" || overriding.has(label)) return;
     const shared = byName.get(label);
-    if (shared === undefined) byName.set(label, { name, sources: [at] });
+    if (shared === undefined)
+      byName.set(label, { name, sources: [at], promoted: promoted.get(label) });
     else shared.sources.push(at);
   });
   const labels = [...byName.values()];
@@ -217,7 +240,14 @@ function planOf(
     if (label !== "__name__" && !byName.has(label) && !overriding.has(label))
       constant.push(encoded);
   }
-  return { attributes, labels, constant };
+  const hasBoundName = ["le", "quantile"].some((name) => byName.has(name) || promoted.has(name));
+  return { attributes, labels, constant, hasBoundName };
+}
+
+/** From the first value that is not empty. */
+function joined(values: readonly Uint8Array[]): Uint8Array {
+  const kept = values.slice(values.findIndex(({ length }) => length > 0));
+  return Buffer.concat(kept.flatMap((value) => [SEPARATOR, value]).slice(1));
 }
 
 function writePlanned(
@@ -226,13 +256,16 @@ function writePlanned(
   plan: Plan,
   attributes: readonly Attribute[],
 ): void {
-  for (const { name, sources } of plan.labels) {
+  for (const { name, sources, promoted } of plan.labels) {
     const { source, start, end } = attributes[sources[0] as number] as Attribute;
     const nameBytes = name.labelBytes.length;
     const length = 4 + nameBytes + end - start;
     if (sources.length > 1) {
-      const parts = sources.flatMap((at) => [SEPARATOR, valueOf(attributes[at] as Attribute)]);
-      writeLabel(out, name.labelBytes, Buffer.concat(parts.slice(1)));
+      const value = joined(sources.map((at) => valueOf(attributes[at] as Attribute)));
+      if (promoted !== undefined && value.length === 0) out.raw(promoted);
+      else writeLabel(out, name.labelBytes, value);
+    } else if (promoted !== undefined && end === start) {
+      out.raw(promoted);
     } else if (length >= 128 || source !== reader.bytes) {
       writeLabel(out, name.labelBytes, source, start, end);
     } else {

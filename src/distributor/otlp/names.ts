@@ -60,8 +60,10 @@ export function metricName({ name, unit, type }: NamedMetric, rules: NameRules):
   const [main, per] = unitWords(unit);
   const last = type === "counter" ? "total" : type === "gauge" && unit === "1" ? "ratio" : "";
   if (!rules.escapes) {
-    const suffixes = [main, per === "" ? "" : `per_${per}`, last];
-    return [name, ...suffixes.filter((suffix) => suffix !== "")].join("_");
+    const rate = per === "" ? "" : `per_${per}`;
+    const stem = withoutSuffix(withoutSuffix(name, last), rate);
+    const suffixes = [stem.endsWith(main) ? "" : main, rate, last];
+    return [stem, ...suffixes.filter((suffix) => suffix !== "")].join("_");
   }
   const words = wordsOf(name, NOT_IN_WORD);
   const mainWord = main.replace(NOT_IN_WORD, "_").replace(/^_/, "");
@@ -75,6 +77,21 @@ export function metricName({ name, unit, type }: NamedMetric, rules: NameRules):
 }
 
 const NOT_IN_WORD = /[^a-zA-Z0-9:]+/g;
+/** ASCII other than letters and digits. */
+const SEPARATOR = /[ -/:-@[-`{-~]/;
+
+/** Also drops the separator before it. Prometheus takes any byte for one, which makes "su_total" of "subtotal". */
+function withoutSuffix(name: string, suffix: string): string {
+  const stemLength = name.length - suffix.length - 1;
+  const hasSuffix = suffix !== "" && stemLength > 0 && name.endsWith(suffix);
+  return hasSuffix && SEPARATOR.test(name.charAt(stemLength)) ? name.slice(0, stemLength) : name;
+}
+
+/** The unit in metadata: "By/s" is "bytes_per_second", with any strategy. */
+export function unitName(unit: string): string {
+  const [main, per] = unitWords(unit);
+  return wordsOf(per === "" ? main : `${main}_per_${per}`, NOT_IN_WORD).join("_");
+}
 
 function wordsOf(text: string, separator: RegExp): string[] {
   return text.split(separator).filter((word) => word !== "");

@@ -26,6 +26,7 @@ export interface Family {
 }
 
 type Suffix = "" | "_sum" | "_count" | "_bucket";
+type BoundName = "le" | "quantile";
 
 export class SeriesWriter {
   /** Floats and histograms written for points. */
@@ -74,7 +75,7 @@ export class SeriesWriter {
     }
   }
 
-  writeTargetInfo(labels: Uint8Array, timesMs: readonly number[]): void {
+  writeTargetInfo(labels: Uint8Array, timesMs: Iterable<number>): void {
     const opened = this.#out.open(1, SERIES_LENGTH_BYTES);
     this.#out.raw(TARGET_INFO_LABEL);
     this.#out.raw(labels);
@@ -103,7 +104,7 @@ export class SeriesWriter {
     let cumulative = 0;
     for (let at = 0; at <= finite; at++) {
       cumulative += positive.counts[at] ?? 0;
-      const opened = this.#open(family, point, "_bucket");
+      const opened = this.#open(family, point, "_bucket", "le");
       this.#out.raw(this.#boundLabel("le", at < finite ? (bounds[at] as number) : Infinity));
       this.#sample(point, at < finite ? cumulative : count);
       this.#close(opened, family, point, byBucket?.get(at) ?? NO_EXEMPLARS);
@@ -113,7 +114,7 @@ export class SeriesWriter {
   #summary(family: Family, point: DataPoint): void {
     this.#totals(family, point);
     for (const { quantile, value } of point.distribution.quantiles) {
-      const opened = this.#open(family, point, "");
+      const opened = this.#open(family, point, "", "quantile");
       this.#out.raw(this.#boundLabel("quantile", quantile));
       this.#sample(point, value);
       // No start time: a quantile does not begin at zero.
@@ -132,7 +133,8 @@ export class SeriesWriter {
     this.#close(opened, family, point, NO_EXEMPLARS);
   }
 
-  #open(family: Family, point: DataPoint, suffix: Suffix): number {
+  /** The caller adds the label `boundName`, which replaces an attribute of that name. */
+  #open(family: Family, point: DataPoint, suffix: Suffix, boundName?: BoundName): number {
     const out = this.#out;
     const opened = out.open(1, SERIES_LENGTH_BYTES);
     family.nameLabels[suffix] ??= this.#labels.encoded(
@@ -140,7 +142,9 @@ export class SeriesWriter {
       Buffer.from(family.name + suffix),
     );
     out.raw(family.nameLabels[suffix]);
-    if (this.#labelsStart >= 0) out.repeat(this.#labelsStart, this.#labelsEnd);
+    if (boundName !== undefined && this.#labels.hasBoundName) {
+      this.#labels.writePointWithout(out, point.attributes, boundName);
+    } else if (this.#labelsStart >= 0) out.repeat(this.#labelsStart, this.#labelsEnd);
     else {
       this.#labelsStart = out.length;
       this.#labels.writePoint(out, point.attributes);
@@ -179,7 +183,7 @@ export class SeriesWriter {
     if (out.length !== length) this.#labelsStart = -1;
   }
 
-  #boundLabel(name: "le" | "quantile", bound: number): Uint8Array {
+  #boundLabel(name: BoundName, bound: number): Uint8Array {
     const known = this.#boundLabels[name];
     let label = known.get(bound);
     if (label === undefined) {

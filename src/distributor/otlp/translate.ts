@@ -1,4 +1,4 @@
-/** An OTLP request in protobuf becomes an uncompressed remote write 1.0 request, by the rules of Prometheus 3.5. */
+/** An OTLP request in protobuf becomes an uncompressed remote write 1.0 request, by Prometheus' rules (docs/otlp.md). */
 import type { OtlpLimits } from "../../model/limits.ts";
 import { type DataPoint, readDataPoint } from "../../wire/otlp/data-point.ts";
 import { ProtoReader, type Span, VARINT } from "../../wire/otlp/proto-reader.ts";
@@ -14,8 +14,9 @@ import {
 } from "../../wire/otlp/request.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
 import { CACHE_ENTRIES_MAX, LabelTranslator } from "./labels.ts";
-import { metricName, type NameRules, nameRules } from "./names.ts";
+import { metricName, type NameRules, nameRules, unitName } from "./names.ts";
 import { type Family, SeriesWriter } from "./series.ts";
+import { joinedRuns, PointTimes, sampleTimes, type TimeSpan } from "./target-times.ts";
 
 export interface Translation {
   readonly body: Buffer;
@@ -69,9 +70,9 @@ class Translator {
   readonly #families = new Map<string, Family>();
   readonly #omissions = new Map<string, Omission>();
   /** A resource may occur several times, in any order of time. The keys are its encoded labels. */
-  readonly #targets = new Map<string, number[]>();
+  readonly #targets = new Map<string, TimeSpan[]>();
+  readonly #pointTimes = new PointTimes();
   #points = 0;
-  #latestMs = 0;
   #readBytes = 0;
   #sliceEnd: number;
 
@@ -106,7 +107,6 @@ class Translator {
     const reader = this.#reader;
     const { attributes, scopes } = readResource(reader, span);
     this.#labels.setResource(attributes ?? []);
-    this.#latestMs = 0;
     for (let scopeSpan = scopes.next(); scopeSpan !== undefined; scopeSpan = scopes.next()) {
       const scope = readScope(reader, scopeSpan);
       this.#labels.setScope(scope);
@@ -120,7 +120,7 @@ class Translator {
       }
       if (this.#isSliceOver(MESSAGE_COST_BYTES * (scope.attributes?.length ?? 0))) yield;
     }
-    if (this.#latestMs > 0) this.#noteTarget();
+    this.#noteTarget();
     if (this.#isSliceOver(MESSAGE_COST_BYTES * (attributes?.length ?? 0))) yield;
   }
 
@@ -152,7 +152,7 @@ class Translator {
     }
     this.#series.write(family, point);
     this.#points++;
-    this.#latestMs = Math.max(this.#latestMs, point.timeMs);
+    this.#pointTimes.add(point.timeMs);
   }
 
   #metricProblem({ name, unit, description, temporality }: Metric): Problem | undefined {
@@ -206,23 +206,25 @@ class Translator {
     out.byte(metadataType(family));
     out.field(2, Buffer.from(family.name));
     out.field(4, reader.bytes, metric.description.start, metric.description.end);
-    out.field(5, reader.bytes, metric.unit.start, metric.unit.end);
+    out.field(5, Buffer.from(unitName(unit)));
     out.close(opened);
     return family;
   }
 
   #noteTarget(): void {
-    const key = this.#labels.targetInfo()?.toString("latin1");
+    const spans = this.#pointTimes.takeSpans();
+    const key = spans.length === 0 ? undefined : this.#labels.targetInfo()?.toString("latin1");
     if (key === undefined) return;
-    const timesMs = this.#targets.get(key);
-    if (timesMs === undefined) this.#targets.set(key, [this.#latestMs]);
-    else timesMs.push(this.#latestMs);
+    const known = this.#targets.get(key);
+    if (known === undefined) this.#targets.set(key, spans);
+    else for (const span of spans) known.push(span);
   }
 
+  /** A row for each run, because a row with one sample too far in the future is rejected whole. */
   #writeTargets(): void {
-    for (const [labels, timesMs] of this.#targets) {
-      const rising = [...new Set(timesMs)].sort((a, b) => a - b);
-      this.#series.writeTargetInfo(Buffer.from(labels, "latin1"), rising);
+    for (const [key, spans] of this.#targets) {
+      const labels = Buffer.from(key, "latin1");
+      for (const run of joinedRuns(spans)) this.#series.writeTargetInfo(labels, sampleTimes(run));
     }
     this.#targets.clear();
   }

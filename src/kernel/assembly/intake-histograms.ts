@@ -11,7 +11,7 @@ import { fieldTag, readField } from "./fields";
 import { addressOf, guardIntact, newBuffer, reserve } from "./guarded-buffer";
 import { hadInvalidLayout, messageTime, parseHistogram, writeHistogram } from "./histogram-message";
 import * as H from "./histogram-record";
-import { reduceResolution } from "./intake-resolution";
+import { reduceResolution, SCHEMA_MAX } from "./intake-resolution";
 import {
   BUCKETS_MAX,
   bump,
@@ -41,6 +41,8 @@ const INVALID: i32 = 27;
 
 /** Far beyond the buckets of any float64, and small enough that the gap between two fits a span. */
 const INDEX_MAX: i64 = 1 << 29;
+/** Prometheus reserves the schemas up to this one, and reduces those above SCHEMA_MAX. */
+const SCHEMA_RESERVED_MAX: i32 = 52;
 const REWRITTEN: u64 = 0x80000000;
 const START_TIME_TAG: u32 = 17 << 3;
 
@@ -127,21 +129,27 @@ export function checkHistogram(p: usize, end: usize): i32 {
   B.setBufferLength(parsed, 0);
   let record = parseHistogram(p, end, parsed);
   histogramTime = messageTime;
-  if (record == 0) return hadInvalidLayout ? layoutFault(B.bufferAddress(parsed)) : invalid(0);
+  if (record == 0) {
+    if (!hadInvalidLayout) return invalid(0);
+    record = B.bufferAddress(parsed);
+    if (!isOnlyTooFine(record)) return layoutFault(record);
+  }
   histogramSum = load<u64>(record, H.SUM);
   const isCustom = load<i32>(record, H.SCHEMA) == H.CUSTOM_SCHEMA;
   let code = isCustom ? checkBounds(record) : checkIndexes(record);
   if (code == 0) code = checkCounts(record);
   if (code != 0) return code;
+  const isTooFine = load<i32>(record, H.SCHEMA) > SCHEMA_MAX;
+  if (isTooFine) record = reduceResolution(record, u32.MAX_VALUE, reduced);
   const limit = setting(BUCKETS_MAX);
   const buckets = H.totalBuckets(record);
   if (buckets > limit) {
     if (isCustom) return explained(CUSTOM_NOT_REDUCIBLE, buckets, limit);
     if (setting(REDUCES_BUCKETS) == 0) return explained(TOO_MANY_BUCKETS, buckets, limit);
-    record = reduceResolution(record, limit, reduced);
+    record = reduceResolution(record, limit, isTooFine ? parsed : reduced);
     if (record == 0) return explained(NOT_REDUCIBLE, buckets, limit);
     bump(REDUCED_HISTOGRAMS);
-  } else if (p != end) {
+  } else if (p != end && !isTooFine) {
     message = ((<u64>p) << 32) | (end - p);
     return 0;
   }
@@ -156,12 +164,22 @@ function invalid(cause: u32): i32 {
   return explained(INVALID, cause, 0);
 }
 
+/** Whether the layout would be valid with a lower schema. */
+function isOnlyTooFine(record: usize): bool {
+  const schema = load<i32>(record, H.SCHEMA);
+  if (schema <= SCHEMA_MAX || schema > SCHEMA_RESERVED_MAX) return false;
+  store<i32>(record, SCHEMA_MAX, H.SCHEMA);
+  const isValid = H.hasValidLayout(record);
+  store<i32>(record, schema, H.SCHEMA);
+  return isValid;
+}
+
 /** Why `hasValidLayout` is false. */
 function layoutFault(record: usize): i32 {
   const schema = load<i32>(record, H.SCHEMA);
   const isCustom = schema == H.CUSTOM_SCHEMA;
   const bounds = load<u32>(record, H.BOUND_COUNT);
-  if (!isCustom && (schema < -4 || schema > 8)) return explained(INVALID_SCHEMA, schema, 0);
+  if (!isCustom && (schema < -4 || schema > SCHEMA_RESERVED_MAX)) return explained(INVALID_SCHEMA, schema, 0);
   if (!isCustom && bounds != 0) return invalid(1);
   if (isCustom && (H.spanCount(record, H.NEGATIVE) | H.bucketCount(record, H.NEGATIVE)) != 0) return invalid(2);
   let covered: i64 = 0;
@@ -188,20 +206,22 @@ function checkBounds(record: usize): i32 {
   let previous: f64 = -Infinity;
   for (let i: u32 = 0, n = load<u32>(record, H.BOUND_COUNT); i < n; i++) {
     const bound = load<f64>(bounds + (i << 3));
-    // Written so that NaN fails.
-    if (!(bound > previous)) return explained(BOUNDS_UNORDERED, previous, bound);
+    // Written so that NaN fails. The first bound may be -Inf.
+    if (!(i == 0 ? bound >= previous : bound > previous)) return explained(BOUNDS_UNORDERED, previous, bound);
     previous = bound;
   }
   return previous == Infinity ? BOUNDS_INFINITE : 0;
 }
 
 function checkIndexes(record: usize): i32 {
+  // The limit is for the schema that is stored.
+  const indexMax = INDEX_MAX << <i64>min<i32>(max<i32>(load<i32>(record, H.SCHEMA) - SCHEMA_MAX, 0), 32);
   for (let side: u32 = 0; side < 2; side++) {
     const spans = H.spansOf(record, side);
     let index: i64 = 0;
     for (let i: u32 = 0, n = H.spanCount(record, side); i < n; i++) {
       index += <i64>load<i32>(spans + (i << 3)) + <i64>load<u32>(spans + (i << 3), 4);
-      if (index > INDEX_MAX || index < -INDEX_MAX) return invalid(4);
+      if (index > indexMax || index < -indexMax) return invalid(4);
     }
   }
   return 0;

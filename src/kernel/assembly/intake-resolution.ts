@@ -1,21 +1,25 @@
-/** Lowers the schema of an exponential histogram until it has few enough buckets. Each step merges neighbours in pairs. */
+/** Lowers the schema of an exponential histogram until it can be stored and has few enough buckets. Each step merges pairs. */
 import { reserve, setBufferLength } from "./buffer";
 import * as H from "./histogram-record";
 
 const SCHEMA_MIN: i32 = -4;
+export const SCHEMA_MAX: i32 = 8;
 
-/** The record with the highest schema that has at most `limit` buckets, in `buffer`; 0 if the lowest schema has more. */
+/**
+ * The record with the highest schema that is below its own, at most SCHEMA_MAX and has at most `limit` buckets, in `buffer`; 0 if the
+ * lowest schema has more.
+ */
 export function reduceResolution(record: usize, limit: u32, buffer: usize): usize {
   const positive = H.bucketIndexes(record, H.POSITIVE, 0);
   const negative = H.bucketIndexes(record, H.NEGATIVE, 1);
   const schema = load<i32>(record, H.SCHEMA);
-  let steps = 1;
+  let steps = max<i32>(1, schema - SCHEMA_MAX);
   while (mergedCount(positive, steps) + mergedCount(negative, steps) > limit) {
     if (schema - ++steps < SCHEMA_MIN) return 0;
   }
   if (schema - steps < SCHEMA_MIN) return 0;
   setBufferLength(buffer, 0);
-  const target = reserve(buffer, H.HEADER_BYTES + (limit << 4));
+  const target = reserve(buffer, H.HEADER_BYTES + (min<u32>(limit, H.totalBuckets(record)) << 4));
   memory.copy(target, record, H.HEADER_BYTES);
   store<i32>(target, schema - steps, H.SCHEMA);
   // Where a part lies depends on the sizes of those before it.

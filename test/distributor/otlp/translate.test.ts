@@ -11,7 +11,13 @@ import {
   resourceMetrics,
 } from "../../../e2e/harness/otlp.ts";
 import { defaultConfig } from "../../../src/config/defaults.ts";
-import { boundText, labelName, nameRules } from "../../../src/distributor/otlp/names.ts";
+import {
+  boundText,
+  labelName,
+  metricName,
+  nameRules,
+  unitName,
+} from "../../../src/distributor/otlp/names.ts";
 import { translate } from "../../../src/distributor/otlp/translate.ts";
 import type { Histogram } from "../../../src/model/histogram.ts";
 import type { OtlpLimits } from "../../../src/model/limits.ts";
@@ -148,6 +154,109 @@ test("a resource that comes twice has one target_info, in order of time", () => 
     series[3]?.samples.map(({ time }) => time),
     [5n, 9n],
   );
+});
+
+function targetRows(...resources: readonly number[][]): number[][] {
+  const { series } = run(
+    resources.map((timesMs) =>
+      resourceMetrics({ "service.name": "s", a: "b" }, [
+        gauge("m", ...timesMs.map((timeMs) => ({ timeUnixNano: nanos(timeMs) }))),
+      ]),
+    ),
+  );
+  return series
+    .filter(({ labels }) => labels[0]?.value === "target_info")
+    .map(({ samples }) => samples.map(({ time }) => Number(time)));
+}
+
+test("target_info goes from the earliest to the latest point, but not across hours without one", () => {
+  const steps = [T, T + 150_000, T + 300_000, T + 400_000];
+  assert.deepEqual(targetRows([T + 400_000, T, T + 1]), [steps]);
+  assert.deepEqual(targetRows([T, 1, T + 400_000, 2 * T]), [[1], steps, [2 * T]]);
+});
+
+test("every point has a target_info within half the lookback before it", () => {
+  const times = fc.array(fc.integer({ min: T, max: T + 36_000_000 }), { minLength: 1 });
+  fc.assert(
+    fc.property(fc.array(times, { minLength: 1, maxLength: 3 }), (resources) => {
+      const targets = targetRows(...resources).flat();
+      assert.deepEqual(
+        targets,
+        [...new Set(targets)].sort((a, b) => a - b),
+      );
+      for (const timeMs of resources.flat()) {
+        assert.ok(targets.some((targetMs) => targetMs <= timeMs && timeMs - targetMs < 150_000));
+      }
+    }),
+  );
+});
+
+test("an unescaped name gets no suffix twice", () => {
+  const rules = nameRules({ ...DEFAULTS, otelTranslationStrategy: "NoUTF8EscapingWithSuffixes" });
+  for (const [name, unit, type, expected] of [
+    ["orders_total", "", "counter", "orders_total"],
+    ["orders.total", "s", "counter", "orders_seconds_total"],
+    ["io_bytes_total", "By", "counter", "io_bytes_total"],
+    ["wait.seconds", "s", "other", "wait.seconds"],
+    ["io_per_second", "By/s", "gauge", "io_bytes_per_second"],
+    ["io_bytes_per_second_total", "By/s", "counter", "io_bytes_per_second_total"],
+    ["cpu.ratio", "1", "gauge", "cpu_ratio"],
+    ["orders_total", "s", "gauge", "orders_total_seconds"],
+    ["subtotal", "", "counter", "subtotal_total"],
+    ["total", "", "counter", "total_total"],
+  ] as const) {
+    assert.equal(metricName({ name, unit, type }, rules), expected);
+  }
+});
+
+test("units in metadata are spelled out", () => {
+  assert.deepEqual(
+    ["By", "By/s", "1", "1/s", "{request}", "{x}/h", "%", "°C", "a.b/c-d", ""].map(unitName),
+    [
+      "bytes",
+      "bytes_per_second",
+      "",
+      "per_second",
+      "",
+      "per_hour",
+      "percent",
+      "C",
+      "a_b_per_c_d",
+      "",
+    ],
+  );
+});
+
+test("le and quantile replace attributes of their name, in their own series only", () => {
+  const own = { attributes: attributes({ le: "x", quantile: "y" }) };
+  const summary = { ...own, count: 1, sum: 2, quantileValues: [{ quantile: 0.5, value: 3 }] };
+  const buckets = { ...own, count: 1, explicitBounds: [1], bucketCounts: [1, 0] };
+  assert.deepEqual(runMetrics([of("histogram", buckets), of("summary", summary)]).lines, [
+    "m_count le=x quantile=y 1",
+    "m_bucket le=1 quantile=y 1",
+    "m_bucket le=+Inf quantile=y 1",
+    "m_sum le=x quantile=y 2",
+    "m_count le=x quantile=y 1",
+    "m le=x quantile=0.5 3",
+  ]);
+});
+
+test("an empty attribute replaces nothing", () => {
+  const own = attributes({ job: "j", instance: "i", zone: "", "a.b": "", a_b: "2" });
+  const resource = { "service.name": "", "service.instance.id": "", zone: "z" };
+  const request = [resourceMetrics(resource, [gauge("m", { attributes: own })])];
+  assert.deepEqual(run(request, { promoteOtelResourceAttributes: ["zone"] }).lines, [
+    "m a_b=2 instance=i job=j zone=z 1",
+  ]);
+});
+
+test("an exemplar's ids win over attributes of their name, which are kept where it has none", () => {
+  const filteredAttributes = attributes({ trace_id: "x".repeat(80), span_id: "s" });
+  const exemplars = [{ ...AT, asInt: 1, traceId: "ab".repeat(16), filteredAttributes }];
+  assert.deepEqual(runMetrics([gauge("m", { exemplars })]).series[0]?.exemplars[0]?.labels, [
+    { name: "trace_id", value: "ab".repeat(16) },
+    { name: "span_id", value: "s" },
+  ]);
 });
 
 test("scope labels, if asked for", () => {
@@ -355,7 +464,7 @@ test("metadata once for each family, and recent start times of counters if asked
     [T - 1000, 0, 0, 0, 0],
   );
   assert.deepEqual(metadata, [
-    { type: 1, name: "m_seconds_total", help: "d", unit: "s" },
+    { type: 1, name: "m_seconds_total", help: "d", unit: "seconds" },
     { type: 2, name: "m", help: "", unit: "" },
     { type: 2, name: "g", help: "", unit: "" },
   ]);
