@@ -114,7 +114,11 @@ test("a stream stores the same data however it is cut into rows and requests", a
       for (const [at, sample] of stream.entries()) {
         const last = rows.at(-1);
         const isSameSeries = last?.[0]?.name === sample.name && last[0].replica === sample.replica;
-        if (isSameSeries && allCuts[at - 1] === "sample") last.push(sample);
+        // A row has floats and histograms in separate fields, so only their times order them.
+        const keepsOrder =
+          last?.every(({ isHistogram }) => isHistogram === sample.isHistogram) ||
+          last?.every(({ atMs }) => atMs < sample.atMs);
+        if (isSameSeries && keepsOrder && allCuts[at - 1] === "sample") last.push(sample);
         else rows.push([sample]);
         const cut = allCuts[at];
         if ((cut === "sample" || cut === "row") && at < stream.length - 1) continue;
