@@ -12,6 +12,7 @@ import {
   unhonouredWarnings,
 } from "./classify.ts";
 import { buildConfig, defaultConfig } from "./defaults.ts";
+import { realDirectoryFaults } from "./directory-checks.ts";
 import { type Environment, expandEnv, refersToEnv } from "./expand-env.ts";
 import type { Fault } from "./fault.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
@@ -28,6 +29,8 @@ export interface LoadInput {
   readonly argv: readonly string[];
   readonly readFile: (path: string) => Promise<string>;
   readonly env: Environment;
+  /** Resolves a path on the machine that will run the configuration. Absent: directories are compared as text. */
+  readonly realPath?: (path: string) => Promise<string>;
 }
 
 export interface Loaded {
@@ -70,7 +73,11 @@ export async function loadConfig(input: LoadInput): Promise<LoadResult> {
   if (found.length > 0) return { errors: found, classified, partial: config };
   const byYaml = new Map([...winners].map(([option, setting]) => [option.yaml, setting]));
   const isSet = (yaml: string): boolean => byYaml.has(yaml);
-  const errors = configFaults(config, isSet).map((fault) => faultText(fault, byYaml));
+  let faults = configFaults(config, isSet);
+  if (faults.length === 0 && input.realPath !== undefined) {
+    faults = await realDirectoryFaults(config, input.realPath);
+  }
+  const errors = faults.map((fault) => faultText(fault, byYaml));
   if (errors.length > 0) return { errors, classified, partial: config };
   const warnings = [
     ...file.warnings,

@@ -6,6 +6,7 @@ import type { Config } from "../../../config/config.ts";
 import { decodeText } from "../../../config/file-text.ts";
 import { loadConfig } from "../../../config/load.ts";
 import { type NamedText, readRuntimeFiles, runtimeDefaults } from "../../../config/runtime-file.ts";
+import { realPath } from "../../../sys/real-path.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 
 export const CONFIG_HELP: string = `Usage: muninn tool config check [FILE] [flags of the server]
@@ -38,7 +39,7 @@ export async function configTool(
   const argv = first.startsWith("-") ? words : [`-config.file=${first}`, ...flags];
   const readFile = async (path: string): Promise<string> =>
     decodeText(await machine.fileSystem.readFile(path));
-  const loaded = await loadConfig({ argv, readFile, env: machine.env });
+  const loaded = await loadConfig({ argv, readFile, env: machine.env, realPath });
   const isLoaded = "config" in loaded;
   if (isLoaded && loaded.command.kind !== "run") {
     throw new CommandError(`-version, -help-all and -print.config check nothing\n\n${CONFIG_HELP}`);

@@ -1,0 +1,89 @@
+/**
+ * Directory settings that lead into each other, however they are spelled: relative and absolute, or through symbolic links.
+ * checks.ts refuses overlaps that show in the text. Here only those are refused in which one component could destroy another's data.
+ */
+import { sep } from "node:path";
+import { inside } from "./defaults.ts";
+import type { Fault } from "./fault.ts";
+import type { Config } from "./schema.ts";
+import type { Target } from "./targets.ts";
+
+type Name = "tsdb" | "wal" | "bucket" | "prometheus" | "sync" | "jobs" | "uploads";
+
+/** What must not be in a directory, or be that directory. */
+const MUST_NOT_HOLD: Readonly<Partial<Record<Name, readonly Name[]>>> = {
+  // Every folder in these two is taken for a tenant's.
+  tsdb: ["wal", "bucket", "prometheus"],
+  bucket: ["tsdb", "wal", "prometheus"],
+  jobs: ["tsdb", "wal", "bucket", "prometheus"],
+  uploads: ["tsdb", "wal", "bucket", "prometheus"],
+};
+
+/** An index header has the path that a block has in these. */
+const MUST_DIFFER_FROM_SYNC: readonly Name[] = ["tsdb", "bucket"];
+
+interface Directory {
+  readonly name: Name;
+  readonly key: string;
+  readonly path: string;
+}
+
+export async function realDirectoryFaults(
+  config: Config,
+  realPath: (path: string) => Promise<string>,
+): Promise<Fault[]> {
+  const directories = await Promise.all(
+    directoriesInUse(config).map(async (one) => ({ ...one, real: await realPath(one.path) })),
+  );
+  return directories.flatMap((inner, index) =>
+    directories.flatMap((outer, outerIndex) => {
+      const isSame = inner.real === outer.real;
+      if (isSame ? index <= outerIndex : !isBelow(inner.real, outer.real)) return [];
+      const isHarmful = isSame
+        ? clash(inner, outer) || clash(outer, inner)
+        : endangers(outer, inner);
+      if (!isHarmful) return [];
+      const where = isSame ? `both are ${inner.real}` : `${inner.real} is inside ${outer.real}`;
+      const message = `${inner.path} overlaps with ${outer.key} (${outer.path}): ${where}`;
+      return [{ key: inner.key, other: outer.key, message }];
+    }),
+  );
+}
+
+function endangers(outer: Directory, inner: Directory): boolean {
+  return MUST_NOT_HOLD[outer.name]?.includes(inner.name) ?? false;
+}
+
+function clash(one: Directory, other: Directory): boolean {
+  return (
+    endangers(one, other) || (one.name === "sync" && MUST_DIFFER_FROM_SYNC.includes(other.name))
+  );
+}
+
+function isBelow(path: string, directory: string): boolean {
+  return path.startsWith(directory.endsWith(sep) ? directory : directory + sep);
+}
+
+function directoriesInUse(config: Config): Directory[] {
+  const { target, tsdb, ingester, storage, sidecar, storeGateway, compactor } = config;
+  const runs = (component: Target): boolean => target.includes(component) || target.includes("all");
+  const found: Directory[] = [];
+  const add = (name: Name, key: string, path: string): void => void found.push({ name, key, path });
+  if (runs("ingester")) {
+    add("tsdb", "blocks_storage.tsdb.dir", tsdb.dir);
+    add("wal", "ingester.wal.dir", ingester.wal.dir);
+  }
+  if (storage.backend === "filesystem") {
+    const { filesystem, storagePrefix } = storage;
+    const path = storagePrefix === "" ? filesystem.dir : inside(filesystem.dir, storagePrefix);
+    add("bucket", "blocks_storage.filesystem.dir", path);
+  }
+  if (target.includes("sidecar")) add("prometheus", "sidecar.tsdb_path", sidecar.tsdbPath);
+  if (runs("store-gateway"))
+    add("sync", "blocks_storage.bucket_store.sync_dir", storeGateway.syncDir);
+  if (runs("compactor")) {
+    add("jobs", "compactor.data_dir", inside(compactor.dataDir, "compaction-jobs"));
+    add("uploads", "compactor.data_dir", inside(compactor.dataDir, "block-uploads"));
+  }
+  return found;
+}
