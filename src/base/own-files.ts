@@ -54,3 +54,20 @@ export async function unlessMissing<Result>(work: Promise<Result>): Promise<Resu
     throw error;
   }
 }
+
+/** Whether `path` is a file that begins with `magic`, or with as much of it as a crash has left. */
+export async function beginsWith(
+  files: FileSystem,
+  path: string,
+  magic: Uint8Array,
+): Promise<boolean> {
+  if ((await unlessMissing(files.stat(path)))?.isDirectory !== false) return false;
+  const file = await files.open(path, "read");
+  try {
+    const bytes = new Uint8Array(magic.length);
+    const length = await file.read(bytes, 0);
+    return bytes.subarray(0, length).every((byte, index) => byte === magic[index]);
+  } finally {
+    await file.close();
+  }
+}

@@ -19,7 +19,7 @@ import { crc32c } from "../kernel/host/crc32c.ts";
 import { headerRanges } from "../tsdb/block/block-header.ts";
 import { readToc } from "../tsdb/block/index-toc.ts";
 
-const MAGIC = new TextEncoder().encode("MUNINIDX");
+export const MAGIC = new TextEncoder().encode("MUNINIDX");
 const VERSION = 1;
 const FIXED_BYTES = 48;
 const SIZE_BYTES = 8;

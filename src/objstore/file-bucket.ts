@@ -26,6 +26,7 @@ export interface FileBucketDeps {
 
 const OURS = "~muninn.";
 const LOCK_DIRECTORY = `${OURS}lock`;
+const TEMPORARY = /^~muninn\.[0-9a-f]{2,16}$/;
 const LOCK_RETRY_MS = 5;
 const LOCK_WAIT_MAX_MS = 30_000;
 
@@ -180,7 +181,7 @@ export class FileBucket implements Bucket {
   async #names(folder: string): Promise<string[]> {
     const path = this.#path(folder.slice(0, -1));
     const names = await this.#unlessMissing("listing", () => this.#deps.files.list(path));
-    const ours = (names ?? []).filter((name) => name.startsWith(OURS) && name !== LOCK_DIRECTORY);
+    const ours = (names ?? []).filter((name) => TEMPORARY.test(name));
     for (const name of ours) await this.#removeAbandoned(`${path}/${name}`);
     return (names ?? []).filter((name) => !name.startsWith(OURS));
   }
@@ -189,7 +190,7 @@ export class FileBucket implements Bucket {
   async #removeAbandoned(path: string): Promise<void> {
     const { files, clock } = this.#deps;
     const stat = await this.#unlessMissing("listing", () => files.stat(path));
-    if (stat !== undefined && clock.nowMs() - stat.modifiedMs > ABANDONED_MS) {
+    if (stat?.isDirectory === false && clock.nowMs() - stat.modifiedMs > ABANDONED_MS) {
       await this.#unlessMissing("listing", () => files.remove(path));
     }
   }

@@ -1,6 +1,8 @@
 /** The blocks that a store-gateway has, by tenant. Any block of the bucket can be asked for; those that are not looked after go when idle. */
 import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { beginsWith, unlessMissing } from "../base/own-files.ts";
+import { MAGIC } from "../blocks/index-header-file.ts";
 import { isUlid } from "../blocks/layout.ts";
 import { StoredBlock, type StoredBlockDependencies } from "./stored-block.ts";
 
@@ -31,12 +33,24 @@ export class StoredBlocks {
     const { directory } = this.#options;
     await files.makeDirectory(directory);
     for (const tenant of await files.list(directory)) {
-      if (!(await files.stat(`${directory}/${tenant}`)).isDirectory) continue;
-      for (const name of await files.list(`${directory}/${tenant}`)) {
-        if (isUlid(name)) this.get(tenant, name);
+      const folder = `${directory}/${tenant}`;
+      // Only root may list the lost+found of a volume.
+      if (tenant === "lost+found" || !(await unlessMissing(files.stat(folder)))?.isDirectory)
+        continue;
+      const foreign: string[] = [];
+      for (const name of await files.list(folder)) {
+        const path = `${folder}/${name}`;
+        const isPartial = name.endsWith(".partial") && isUlid(name.slice(0, -".partial".length));
+        if (isUlid(name) && (await beginsWith(files, path, MAGIC))) this.get(tenant, name);
         // Half of one: the process died while it fetched it.
-        else if (name.endsWith(".partial")) await files.remove(`${directory}/${tenant}/${name}`);
+        else if (isPartial && !(await files.stat(path)).isDirectory) await files.remove(path);
+        else foreign.push(name);
       }
+      if (foreign.length === 0) continue;
+      this.#deps.logger.warn(
+        { path: folder, entries: foreign.length, first: foreign[0] },
+        "the sync directory has entries that are not index headers: they are left alone",
+      );
     }
   }
 
