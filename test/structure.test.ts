@@ -17,6 +17,7 @@ import { cycleFaults } from "./structure/cycles.ts";
 import { determinismFaults } from "./structure/determinism.ts";
 import { lengthFaults, linkFaults, noteFaults } from "./structure/housekeeping.ts";
 import { layerFaults } from "./structure/layers.ts";
+import { localRemovalFaults } from "./structure/local-removals.ts";
 import { machinePathFaults } from "./structure/machine-paths.ts";
 import type { SourceFile } from "./structure/source-text.ts";
 import { spreadFaults } from "./structure/spreads.ts";
@@ -49,6 +50,8 @@ test("clock, chance, disk and sockets are used in src/sys only", () => {
 });
 
 test("files are short, or say why not", () => none(lengthFaults(files)));
+
+test("only the remover deletes from an ingester's disk", () => none(localRemovalFaults(files)));
 
 test("no call in src/ has a spread argument", () => none(spreadFaults(files)));
 

@@ -30,6 +30,8 @@ export interface ShipperOptions {
   readonly isInTimeOrder?: boolean;
   /** Tombstones added after the upload repeat deletions that the bucket already has. */
   readonly keepsTombstonesLocal?: boolean;
+  /** Other blocks are left alone. Absent: all are uploaded. */
+  readonly isOwn?: (ulid: string) => boolean;
 }
 
 export interface ShipperDependencies {
@@ -97,6 +99,7 @@ export class Shipper {
     try {
       for (const ulid of await this.#inOrder(ulids.filter((one) => !kept.has(one)))) {
         signal?.throwIfAborted();
+        if (this.#options.isOwn?.(ulid) === false) continue;
         const meta = await this.#readMeta(ulid);
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
         if (meta.stats.numSamples > 0 && !isMadeOf(meta, new Set([...known, ...kept]))) {

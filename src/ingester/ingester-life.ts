@@ -8,6 +8,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { admissionText } from "../ring/admission.ts";
 import type { RingMember } from "../ring/ring-member.ts";
+import { discardFile } from "../tsdb/data-remover.ts";
 import type { Holdings } from "./holdings.ts";
 import type { Ingester } from "./ingester.ts";
 
@@ -93,7 +94,7 @@ export class IngesterLife {
     if (!this.#isPrepared) return;
     await ingester.stop({ flush: true });
     // It is done: the same machine may come back as a new instance.
-    if (isFlushed || this.#isShutDown) await files.remove(this.#options.preparedFile);
+    if (isFlushed || this.#isShutDown) await discardFile(files, this.#options.preparedFile);
   }
 
   /** Flushes what came since the first flush. True if queriers find all samples in the bucket then. */
@@ -161,7 +162,7 @@ export class IngesterLife {
 
   async undoPrepareShutdown(): Promise<void> {
     this.#mustRun();
-    await this.#deps.files.remove(this.#options.preparedFile);
+    await discardFile(this.#deps.files, this.#options.preparedFile);
     this.#isPrepared = false;
     this.#deps.logger.info({}, "shutdown preparation canceled");
   }

@@ -133,7 +133,7 @@ export class Ingester implements LocalIngester {
         this.#replay = progress;
       };
       await recoverTenants(this.#tenants, { ...this.#deps, wal: this.#wal, directory, onProgress });
-      for (const name of bare) if (!this.#tenants.get(name)) await this.#tenants.remove(name);
+      await this.#tenants.finishRecovery(bare);
       this.#replay = undefined;
       await this.#startMaintenance(this.#wal);
     } catch (error) {
@@ -160,19 +160,17 @@ export class Ingester implements LocalIngester {
       this.#tenants,
     );
     const cutter = new BlockCutter(this.#options, this.#deps, wal);
-    const isFoundElsewhere = (tenant: string, ulid: string): boolean =>
-      this.#shipping?.isFound(tenant, ulid) ?? true;
+    const foundForMs = (tenant: string, ulid: string): number =>
+      this.#shipping?.foundForMs(tenant, ulid) ?? Infinity;
     const maintenance = new Maintenance(
       this.#options,
-      { ...this.#deps, isFoundElsewhere, uploadsFinished: async () => this.#shipping?.finished() },
+      { ...this.#deps, foundForMs, uploadsFinished: async () => this.#shipping?.finished() },
       wal,
       this.#tenants,
       { cutter, checkpoint },
     );
     this.#maintenance = maintenance;
-    await this.#shipping?.missedDeletions.applyAfterDowntime(this.#tenants.allLive(), (name) =>
-      maintenance.flush(name),
-    );
+    await this.#shipping?.missedDeletions.applyAfterDowntime((name) => maintenance.flush(name));
     this.#shipping?.start();
     const { clock } = this.#deps;
     this.#timers = [
@@ -294,9 +292,10 @@ export class Ingester implements LocalIngester {
       const counting = open && this.#seriesLimit.countFor(open, rows.size);
       const flushed =
         open && rows.failoverRows && this.#failover.flushedSamples(open, rows.failoverRows);
-      if (counting || flushed) {
+      const catchingUp = this.#shipping?.missedDeletions.applyAfterPause();
+      if (counting || flushed || catchingUp) {
         rows = rows.kept();
-        const [, earlier] = await Promise.all([counting, flushed]);
+        const [, earlier] = await Promise.all([counting, flushed, catchingUp]);
         if (earlier?.timestampsMs.length) await this.#pushEarlier(tenant, batchRows(earlier));
         this.#askLog(rows.size);
         open = this.#tenants.getLive(tenant);
@@ -368,7 +367,8 @@ export class Ingester implements LocalIngester {
       oldBeforeMs: oldBeforeMs(limits, this.#deps.clock.nowMs()),
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
-    tenant.lastPushMs = this.#deps.clock.nowMs();
+    tenant.lastPushMs = this.#deps.clock.monotonicMs();
+    this.#shipping?.missedDeletions.noteWrite(tenant);
     // Views end with the next call of the head: the log copies before `append` returns.
     const logged = logReport(this.#wal as Wal, tenant.name, report);
     this.#count(tenant, report);

@@ -11,22 +11,34 @@ import { maxOf } from "../base/arrays.ts";
 import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
-import { isUlid } from "../blocks/layout.ts";
+import { unlessMissing } from "../base/own-files.ts";
+import { Serial } from "../base/serial.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { Block } from "../tsdb/block/block.ts";
-import { META_FILE, TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
+import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { openLocalBlock, readTombstones } from "../tsdb/block/local-block.ts";
 import { formatTombstones, joinedRanges } from "../tsdb/block/tombstones.ts";
+import type { BlockRemoval, DataRemover } from "../tsdb/data-remover.ts";
+import { type BlockFolder, DAMAGED, UNFINISHED } from "../tsdb/own-data.ts";
 import { isCutFromHead } from "./repair/repair-hint.ts";
 
-const UNFINISHED = ".tmp-for-creation";
-const DAMAGED = ".damaged";
+interface Dependencies {
+  readonly files: FileSystem;
+  readonly logger: Logger;
+  readonly remover: DataRemover;
+}
 
 /** Inclusive on both ends. */
 interface TimeRange {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
+}
+
+export interface DeletedRange extends TimeRange {
+  /** Of the request. */
+  readonly id: string;
+  readonly matchers: readonly Matcher[];
 }
 
 interface Held {
@@ -38,31 +50,43 @@ interface Held {
 }
 
 export class LocalBlocks {
+  readonly #tenant: string;
   readonly #directory: string;
   readonly #files: FileSystem;
   readonly #logger: Logger;
+  readonly #remover: DataRemover;
+  /** New tombstones reopen a block, which must not be removed meanwhile. */
+  readonly #changes = new Serial();
   /** Oldest first. */
   #held: readonly Held[] = [];
   /** Written by an earlier process, which may not have come to log it. */
-  #unfinished: readonly string[] = [];
+  #unfinished: string[] = [];
   /** Blocks lie here that were set aside. */
   #hasDamaged = false;
 
-  private constructor(directory: string, files: FileSystem, logger: Logger) {
+  private constructor(tenant: string, directory: string, deps: Dependencies) {
+    this.#tenant = tenant;
     this.#directory = directory;
-    this.#files = files;
-    this.#logger = logger;
+    this.#files = deps.files;
+    this.#logger = deps.logger;
+    this.#remover = deps.remover;
   }
 
-  /** `directory`: that of the tenant. */
-  static async open(directory: string, files: FileSystem, logger: Logger): Promise<LocalBlocks> {
-    const blocks = new LocalBlocks(directory, files, logger);
-    const names = await files.list(directory);
-    for (const name of names.filter(isUlid)) await blocks.#adopt(name);
-    blocks.#unfinished = names
-      .filter((name) => name.endsWith(UNFINISHED))
-      .map((name) => name.slice(0, -UNFINISHED.length));
-    blocks.#hasDamaged ||= names.some((name) => name.endsWith(DAMAGED));
+  /** `directory`: that of the tenant; `found`: the blocks in it. */
+  static async open(
+    tenant: string,
+    directory: string,
+    found: readonly BlockFolder[],
+    deps: Dependencies,
+  ): Promise<LocalBlocks> {
+    const blocks = new LocalBlocks(tenant, directory, deps);
+    for (const { path, ulid, suffix, origin } of found) {
+      if (origin === "half-removed") {
+        await deps.remover.removeBlock(tenant, path, ulid, { reason: origin });
+      } else if (suffix === UNFINISHED) blocks.#unfinished.push(ulid);
+      else if (suffix === DAMAGED) blocks.#hasDamaged = true;
+      else await blocks.#adopt(ulid);
+    }
     return blocks;
   }
 
@@ -82,6 +106,10 @@ export class LocalBlocks {
   /** The end of the newest block that came from the head. */
   get cutUntilMs(): number {
     return maxOf(this.metas.filter(isCutFromHead).map(({ maxTimeMs }) => maxTimeMs));
+  }
+
+  has(ulid: string): boolean {
+    return this.#held.some((held) => held.ulid === ulid);
   }
 
   /** Nobody misses the folder. */
@@ -104,12 +132,14 @@ export class LocalBlocks {
   }
 
   async discard(ulid: string): Promise<void> {
-    await this.#files.removeDirectory(this.unfinishedDirectory(ulid));
+    const path = this.unfinishedDirectory(ulid);
+    if (!(await this.#exists(path))) return;
+    await this.#remover.removeBlock(this.#tenant, path, ulid, { reason: "unfinished" });
   }
 
   /** From now on queries see it. Call again if it fails. */
   async publish(ulid: string): Promise<void> {
-    if (this.#held.some((held) => held.ulid === ulid)) return;
+    if (this.has(ulid)) return;
     if (await this.#exists(this.unfinishedDirectory(ulid))) {
       await this.#files.rename(this.unfinishedDirectory(ulid), this.directory(ulid));
     }
@@ -118,12 +148,7 @@ export class LocalBlocks {
   }
 
   async #exists(path: string): Promise<boolean> {
-    try {
-      return (await this.#files.stat(path)).isDirectory;
-    } catch (error) {
-      if ((error as { code?: unknown }).code === "ENOENT") return false;
-      throw error;
-    }
+    return (await unlessMissing(this.#files.stat(path)))?.isDirectory === true;
   }
 
   async #open(ulid: string): Promise<void> {
@@ -138,21 +163,18 @@ export class LocalBlocks {
   /** One block that cannot be read must not keep the others, and the head, from starting. */
   async #adopt(ulid: string): Promise<void> {
     const directory = this.directory(ulid);
-    if (!(await this.#files.list(directory)).includes(META_FILE)) {
-      await this.#files.removeDirectory(directory);
-      return;
-    }
     try {
       await this.#open(ulid);
     } catch (err) {
-      if (!(err instanceof CorruptionError)) throw err;
-      const movedTo = `${directory}${DAMAGED}`;
+      const lacksFile = (err as { code?: unknown }).code === "ENOENT";
+      if (!(err instanceof CorruptionError || lacksFile)) throw err;
+      // An earlier copy may have the parts that this one lacks.
+      const movedTo = (await this.#exists(directory + DAMAGED)) ? undefined : directory + DAMAGED;
       this.#logger.error(
         { err, movedTo },
         "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
       );
-      await this.#files.removeDirectory(movedTo);
-      await this.#files.rename(directory, movedTo);
+      if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
       this.#hasDamaged = true;
     }
   }
@@ -196,41 +218,52 @@ export class LocalBlocks {
   }
 
   /** Durable, and applied to queries, when it resolves. */
-  async addTombstones(
-    ulid: string,
-    deleted: readonly (TimeRange & { readonly matchers: readonly Matcher[] })[],
-  ): Promise<void> {
+  addTombstones(ulid: string, deleted: readonly DeletedRange[]): Promise<void> {
+    return this.#changes.run(() => this.#addTombstones(ulid, deleted));
+  }
+
+  async #addTombstones(ulid: string, deleted: readonly DeletedRange[]): Promise<void> {
     const held = this.#held.find((other) => other.ulid === ulid);
     if (held === undefined) return;
     const path = `${this.directory(ulid)}/${TOMBSTONES_FILE}`;
     const tombstones = new Map(await readTombstones(this.#files, path));
+    const ids = new Set<string>();
     for (const range of deleted.filter((one) => overlap(held.block.meta, one))) {
       for (const ref of await held.block.refs(range.matchers)) {
+        ids.add(range.id);
         tombstones.set(
           ref,
           joinedRanges([...(tombstones.get(ref) ?? []), within(held.block.meta, range)]),
         );
       }
     }
-    if (tombstones.size === 0) return;
-    await this.#files.writeFileAtomic(path, formatTombstones(tombstones));
+    if (ids.size === 0) return;
+    await this.#remover.writeTombstones(
+      this.#tenant,
+      this.directory(ulid),
+      formatTombstones(tombstones),
+      { reason: "series-deleted", deletions: [...ids] },
+    );
     await this.#open(ulid);
     held.isRemoved = true;
     if (held.readers === 0) await held.close();
   }
 
-  async remove(ulid: string): Promise<void> {
+  drop(ulid: string, why: BlockRemoval): Promise<void> {
+    return this.#changes.run(() => this.#drop(ulid, why));
+  }
+
+  async #drop(ulid: string, why: BlockRemoval): Promise<void> {
     const held = this.#held.find((other) => other.ulid === ulid);
     if (held === undefined) return;
     this.#held = this.#held.filter((other) => other !== held);
     held.isRemoved = true;
     if (held.readers === 0) await held.close();
-    // Without meta.json it is no block, if the rest of it survives a crash.
-    await this.#files.remove(`${this.directory(ulid)}/${META_FILE}`);
-    await this.#files.removeDirectory(this.directory(ulid));
+    await this.#remover.removeBlock(this.#tenant, this.directory(ulid), ulid, why);
   }
 
   async close(): Promise<void> {
+    await this.#changes.idle;
     const held = this.#held;
     this.#held = [];
     for (const each of held) {

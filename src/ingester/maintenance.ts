@@ -2,6 +2,7 @@ import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
+import { SteadyClock } from "../base/steady-clock.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { BlockCutter } from "./block-cutter.ts";
 import type { Checkpoint } from "./checkpoint.ts";
@@ -14,8 +15,8 @@ interface MaintenanceDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: IngesterMetrics;
-  /** Whether queries do without the block here. */
-  readonly isFoundElsewhere: (tenant: string, ulid: string) => boolean;
+  /** How long the block has been in the bucket; 0 while queries need it here. */
+  readonly foundForMs: (tenant: string, ulid: string) => number;
   /** Resolves when the uploads under way have ended. */
   readonly uploadsFinished: () => Promise<void>;
 }
@@ -37,6 +38,7 @@ export class Maintenance {
   /** Until when a tenant's head was cut last; unknown after a restart. */
   readonly #cutUntilMs = new WeakMap<Tenant, number>();
   readonly #serial = new Serial();
+  readonly #steadyClock: SteadyClock;
   #removingDeleted: Promise<void> | undefined;
   /** Since the last checkpoint. */
   #removed = { closed: 0, deleted: 0 };
@@ -50,6 +52,7 @@ export class Maintenance {
   ) {
     this.#options = options;
     this.#deps = deps;
+    this.#steadyClock = new SteadyClock(deps.clock, options.retentionPeriodMs);
     this.#wal = wal;
     this.#tenants = tenants;
     this.#cutter = work.cutter;
@@ -107,7 +110,7 @@ export class Maintenance {
     await this.#wal.sync();
     this.#removed.deleted++;
     this.#forgetMetrics(tenant.name);
-    await this.#tenants.remove(tenant.name);
+    await this.#tenants.closeDeleted(tenant);
     this.#deps.logger.info({ user: tenant.name }, "removed the data of a deleted tenant");
   }
 
@@ -117,7 +120,7 @@ export class Maintenance {
     if (seriesCount > 0 || labelPairCount > 0 || !tenant.blocks.isEmpty) return;
     if (this.#tenants.get(tenant.name) !== tenant) return;
     this.#forgetMetrics(tenant.name);
-    await this.#tenants.remove(tenant.name);
+    await this.#tenants.closeEmpty(tenant.name, "failed-push");
   }
 
   async #runAll(): Promise<void> {
@@ -162,14 +165,17 @@ export class Maintenance {
     const { chunkRangeMs: rangeMs, chunkIdleTimeoutMs: idleMs } = this.#options;
     const { seriesCount, minTimeMs, maxTimeMs } = tenant.head.stats;
     if (seriesCount === 0) return;
-    const restedMs = this.#deps.clock.nowMs() - tenant.lastPushMs;
-    const isIdle = idleMs > 0 && restedMs >= Math.max(idleMs, rangeMs / 2);
+    const isIdle = idleMs > 0 && this.#restedMs(tenant) >= Math.max(idleMs, rangeMs / 2);
     if (isIdle) return await this.#cutter.cut(tenant, Number.POSITIVE_INFINITY);
     if (minTimeMs === undefined || maxTimeMs === undefined) return;
     const untilMs = Math.floor((maxTimeMs - rangeMs / 2) / rangeMs) * rangeMs;
     if (minTimeMs >= untilMs || untilMs <= this.#lastCutMs(tenant)) return;
     await this.#cutter.cut(tenant, untilMs);
     this.#cutUntilMs.set(tenant, untilMs);
+  }
+
+  #restedMs({ lastPushMs }: Tenant): number {
+    return this.#deps.clock.monotonicMs() - lastPushMs;
   }
 
   #lastCutMs(tenant: Tenant): number {
@@ -181,16 +187,22 @@ export class Maintenance {
     const { retentionPeriodMs } = this.#options;
     const { metas } = tenant.blocks;
     if (retentionPeriodMs === 0 || metas.length === 0) return;
-    const nowMs = this.#deps.clock.nowMs();
-    const isIdle = nowMs - tenant.lastPushMs >= retentionPeriodMs;
+    const nowMs = this.#steadyClock.nowMs();
+    const isIdle = this.#restedMs(tenant) >= retentionPeriodMs;
     const newestMs = Math.max(
       tenant.head.maxTimeMs ?? Number.NEGATIVE_INFINITY,
       maxOf(metas.map(({ maxTimeMs }) => maxTimeMs)),
     );
     const beforeMs = (isIdle ? nowMs : Math.min(nowMs, newestMs)) - retentionPeriodMs;
     for (const { ulid, maxTimeMs } of metas) {
-      if (maxTimeMs > beforeMs || !this.#deps.isFoundElsewhere(tenant.name, ulid)) continue;
-      await tenant.blocks.remove(ulid);
+      const shippedForMs = this.#deps.foundForMs(tenant.name, ulid);
+      if (maxTimeMs > beforeMs || shippedForMs === 0) continue;
+      await tenant.blocks.drop(ulid, {
+        reason: "shipped",
+        shippedForMs,
+        maxTimeMs,
+        expiredBeforeMs: beforeMs,
+      });
     }
   }
 
@@ -203,7 +215,7 @@ export class Maintenance {
     const newestMs = tenant.head.maxTimeMs;
     if (idleMs === 0 || newestMs === undefined) return;
     const nowMs = this.#deps.clock.nowMs();
-    const pushes = nowMs - tenant.lastPushMs < idleMs;
+    const pushes = this.#restedMs(tenant) < idleMs;
     const beforeMs = (pushes ? Math.min(nowMs, newestMs) : nowMs) - idleMs;
     const closed = await tenant.head.closeIdleChunks(beforeMs, () => this.#pause());
     if (closed > 0) this.#deps.metrics.idleChunksClosed.inc(closed);
@@ -212,12 +224,11 @@ export class Maintenance {
   /** A tenant that has sent nothing for long and of which nothing is left here. */
   async #closeIfIdle(tenant: Tenant): Promise<void> {
     const { closeIdleTimeoutMs } = this.#options;
-    const isIdle =
-      closeIdleTimeoutMs > 0 && this.#deps.clock.nowMs() - tenant.lastPushMs >= closeIdleTimeoutMs;
+    const isIdle = closeIdleTimeoutMs > 0 && this.#restedMs(tenant) >= closeIdleTimeoutMs;
     if (!isIdle || tenant.head.seriesCount > 0 || !tenant.blocks.isEmpty) return;
     // From here no push finds this head; one that comes now opens a new one, whose records follow this one.
     const closed = this.#wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0));
-    const removed = this.#tenants.remove(tenant.name);
+    const removed = this.#tenants.closeEmpty(tenant.name, "idle");
     this.#removed.closed++;
     await Promise.all([closed, removed]);
     this.#forgetMetrics(tenant.name);

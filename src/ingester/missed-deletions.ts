@@ -1,29 +1,40 @@
 /**
  * A series deletion stays in force until ingesters have normally uploaded and dropped the samples it names. One that was down, or
  * could not upload, holds them for longer, and would bring them back. It writes tombstones for them instead.
+ *
+ * Samples written after a deletion has finished must stay. So a finished deletion is applied once, when it is first seen, and only to
+ * blocks that are proven older (seen-deletions.ts). Clocks and modification times can only spare more.
  */
 import { dirname } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import { CorruptionError, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
-import type { Logger } from "../base/logger.ts";
+import type { LogFields, Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
+import { discardFile } from "../tsdb/data-remover.ts";
+import { parseSegmentName } from "../tsdb/wal/format.ts";
+import type { DeletedRange } from "./local-blocks.ts";
 import type { IngesterOptions } from "./options.ts";
-import type { Tenant } from "./tenants.ts";
+import { blocksOf, SeenDeletions } from "./seen-deletions.ts";
+import type { Tenant, Tenants } from "./tenants.ts";
 
 /** Deletions stay in force long enough to cover a shorter delay. */
 const DELAY_MIN_MS = 3_600_000;
 const REQUESTS_MAX = 16;
+/** For a tenant without a pending deletion. With one, each poll reads. */
+const READ_PERIOD_MS = 15 * 60_000;
+const STOP_WAIT_MS = 2_000;
 
 interface Dependencies {
   readonly files: FileSystem;
   readonly bucket: Bucket;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly tenants: Pick<Tenants, "allLive" | "getLive">;
 }
 
 export class MissedDeletions {
@@ -34,6 +45,9 @@ export class MissedDeletions {
   readonly #pending = new Map<string, number>();
   readonly #pendingFile: string;
   readonly #deps: Dependencies;
+  readonly #seen: SeenDeletions;
+  #catchingUp: Promise<void> | undefined;
+  #isStopped = false;
   #lastWriteMs: number | undefined;
   #lastAwakeMs = Number.POSITIVE_INFINITY;
   #cutHead: ((tenant: string) => Promise<void>) | undefined;
@@ -43,6 +57,7 @@ export class MissedDeletions {
     this.#marker = `${wal.directory}.last-write`;
     this.#pendingFile = `${wal.directory}.unchecked-blocks`;
     this.#deps = deps;
+    this.#seen = new SeenDeletions(wal.directory, deps);
   }
 
   /** Call before the WAL is opened, which changes the times of its files. */
@@ -63,6 +78,8 @@ export class MissedDeletions {
     const { files } = this.#deps;
     let newestMs = 0;
     for (const name of await files.list(this.#walDirectory).catch(() => [])) {
+      // The lock file was written by this start.
+      if (parseSegmentName(name) === undefined) continue;
       const { modifiedMs } = await files.stat(`${this.#walDirectory}/${name}`);
       newestMs = Math.max(newestMs, modifiedMs);
     }
@@ -70,13 +87,11 @@ export class MissedDeletions {
   }
 
   /** Call before the first push: samples written after a deletion has ended must stay. `cutHead` moves a head into blocks. */
-  async applyAfterDowntime(
-    tenants: readonly Tenant[],
-    cutHead: (tenant: string) => Promise<void>,
-  ): Promise<void> {
+  async applyAfterDowntime(cutHead: (tenant: string) => Promise<void>): Promise<void> {
     this.#cutHead = cutHead;
-    await this.#loadPending(tenants);
-    await this.applyAfterPause(tenants);
+    await this.#seen.load();
+    await this.#loadPending();
+    await this.applyAfterPause();
   }
 
   /** Call about every minute. A process that was suspended has missed deletions as one that was down has. */
@@ -86,92 +101,230 @@ export class MissedDeletions {
     this.#lastAwakeMs = nowMs;
   }
 
-  /** Call before each round of uploads. */
-  async applyAfterPause(tenants: readonly Tenant[]): Promise<void> {
+  /** Call before uploads and pushes, and wait for the result if there is one. It never rejects. */
+  applyAfterPause(): Promise<void> | undefined {
     this.noteAwake();
-    const lastWriteMs = this.#lastWriteMs;
-    const cutHead = this.#cutHead;
-    if (lastWriteMs === undefined || cutHead === undefined) return;
-    this.#lastWriteMs = undefined;
-    const { bucket, files, logger } = this.#deps;
-    const report = (err: unknown, user?: string): void =>
-      logger.error(
-        { err, user, since: new Date(lastWriteMs).toISOString() },
-        "cannot apply the series deletions that ended while this ingester was down: repeat any such delete_series request",
-      );
-    let isBucketDown = false;
-    const readHistory = async (user: string): Promise<readonly PastDeletion[] | undefined> => {
-      try {
-        return isBucketDown ? undefined : await readDeletionHistory(bucket, user);
-      } catch (err) {
-        isBucketDown ||= err instanceof OpError && err.code === "object-storage-unavailable";
+    const [lastWriteMs, cutHead] = [this.#lastWriteMs, this.#cutHead];
+    if (lastWriteMs === undefined || cutHead === undefined) return undefined;
+    this.#catchingUp ??= this.#catchUp(lastWriteMs, cutHead)
+      .catch((err: unknown) => this.#reportMissed({ err }))
+      .finally(() => {
+        this.#lastWriteMs = undefined;
+        this.#catchingUp = undefined;
+      });
+    return this.#catchingUp;
+  }
+
+  /** No push is accepted meanwhile, so all samples were written by `lastWriteMs`. */
+  async #catchUp(lastWriteMs: number, cutHead: (tenant: string) => Promise<void>): Promise<void> {
+    const { files, logger, tenants } = this.#deps;
+    const read = this.#reader();
+    const unread: Tenant[] = [];
+    await mapConcurrently(tenants.allLive(), REQUESTS_MAX, async (tenant) => {
+      const user = tenant.name;
+      const history = await read(user).catch((err: unknown) => {
         logger.warn({ err, user }, "cannot read the series deletions, retrying before each upload");
+        unread.push(tenant);
         return undefined;
-      }
-    };
-    await mapConcurrently(tenants, REQUESTS_MAX, async (tenant) => {
+      });
       try {
-        const history = await readHistory(tenant.name);
-        if (history?.every(({ inForceUntilMs }) => inForceUntilMs <= lastWriteMs)) return;
-        await cutHead(tenant.name);
-        for (const { ulid } of tenant.blocks.metas) {
-          if (history !== undefined) await apply(tenant, ulid, history, lastWriteMs);
-          else if (!this.#pending.has(ulid)) this.#pending.set(ulid, lastWriteMs);
+        const unseen = history && this.#unseen(tenant, history);
+        const mayHaveMissed = unseen?.some((one) => one.inForceUntilMs > lastWriteMs) ?? true;
+        if (mayHaveMissed) {
+          await cutHead(user);
+          for (const ulid of this.#seen.of(tenant).isStale ? [] : blocksOf(tenant)) {
+            if (!this.#pending.has(ulid)) this.#pending.set(ulid, lastWriteMs);
+          }
         }
+        if (history === undefined) return;
+        const blocks = blocksOf(tenant);
+        await this.#apply(tenant, history, { blocks, late: blocks, lastWriteMs });
       } catch (err) {
-        report(err, tenant.name);
+        this.#reportMissed({ err, user });
       }
     });
-    if (this.#pending.size > 0) await this.#savePending().catch(report);
+    if (this.#pending.size > 0) {
+      await this.#savePending().catch((err: unknown) => this.#reportMissed({ err }));
+    }
+    for (const tenant of unread) this.#seen.noteFailedRead(tenant);
+    await this.#seen.save();
     if (!(await files.stat(this.#marker).catch(() => false))) return;
-    await files.remove(this.#marker);
+    await discardFile(files, this.#marker);
     await files.syncDirectory(dirname(this.#marker));
+  }
+
+  #reportMissed(fields: LogFields): void {
+    this.#deps.logger.error(
+      fields,
+      "cannot apply the series deletions that ended while this ingester was down: repeat any such delete_series request",
+    );
   }
 
   /** Checks the blocks that `applyAfterDowntime` could not, because the bucket was unreachable. */
   async applyPending(tenant: Tenant | undefined): Promise<void> {
     if (tenant === undefined || this.#pending.size === 0) return;
-    const ulids = tenant.blocks.metas.map(({ ulid }) => ulid).filter((id) => this.#pending.has(id));
-    if (ulids.length === 0 || !(await this.#applyTo(tenant, ulids))) return;
-    for (const ulid of ulids) this.#pending.delete(ulid);
-    // A stale entry is harmless: applying a deletion twice changes nothing.
-    if (this.#pending.size === 0) await this.#deps.files.remove(this.#pendingFile);
+    if (blocksOf(tenant).some((ulid) => this.#pending.has(ulid))) await this.#check(tenant);
   }
 
   async applyBeforeUpload(tenant: Tenant | undefined, ulid: string): Promise<void> {
-    if (tenant === undefined || this.#deps.clock.nowMs() - ulidTimeMs(ulid) < DELAY_MIN_MS) return;
-    await this.#applyTo(tenant, [ulid]);
+    if (tenant === undefined) return;
+    const isLate = this.#deps.clock.nowMs() - ulidTimeMs(ulid) >= DELAY_MIN_MS;
+    await this.#check(tenant, isLate ? [ulid] : []).catch((err: unknown) => {
+      if (isLate || isBucketDown(err)) throw err;
+    });
   }
 
-  async #applyTo(tenant: Tenant, ulids: readonly string[]): Promise<boolean> {
-    const { bucket, logger } = this.#deps;
-    try {
-      const history = await readDeletionHistory(bucket, tenant.name);
-      for (const ulid of ulids) {
-        await apply(tenant, ulid, history, this.#pending.get(ulid) ?? Infinity);
+  /** Call after a push. What has finished by a tenant's first one must be known before a crash. */
+  noteWrite(tenant: Tenant): void {
+    const seen = this.#seen.of(tenant);
+    if (seen.triedAtMs !== undefined) return;
+    seen.triedAtMs = this.#deps.clock.monotonicMs();
+    void this.#checkAll([tenant]);
+  }
+
+  /** Call about every minute. Never rejects. */
+  async poll(): Promise<void> {
+    const nowMs = this.#deps.clock.monotonicMs();
+    await this.#checkAll(
+      this.#deps.tenants.allLive().filter((tenant) => {
+        const { hasPending, isStale, triedAtMs = -Infinity } = this.#seen.of(tenant);
+        return (hasPending && !isStale) || nowMs - triedAtMs >= READ_PERIOD_MS;
+      }),
+    );
+  }
+
+  /** Call after the last push. */
+  async stop(): Promise<void> {
+    const { clock, tenants } = this.#deps;
+    const written = tenants.allLive().filter((tenant) => {
+      return tenant.lastPushMs >= (this.#seen.of(tenant).triedAtMs ?? Infinity);
+    });
+    const waited = Promise.withResolvers<void>();
+    const timer = clock.after(STOP_WAIT_MS, waited.resolve);
+    await Promise.race([this.#checkAll(written), waited.promise]);
+    timer.cancel();
+    this.#isStopped = true;
+    await this.#catchingUp;
+    await this.#seen.save();
+  }
+
+  /** Uploads report an unreachable bucket. */
+  async #checkAll(tenants: readonly Tenant[]): Promise<void> {
+    const read = this.#reader();
+    await mapConcurrently(tenants, REQUESTS_MAX, (tenant) =>
+      this.#check(tenant, [], read).catch((err: unknown) => {
+        const level = isBucketDown(err) ? "debug" : "warn";
+        this.#deps.logger[level]({ err, user: tenant.name }, "cannot check for series deletions");
+      }),
+    );
+  }
+
+  async #check(tenant: Tenant, late: readonly string[] = [], read = this.#reader()): Promise<void> {
+    const seen = this.#seen.of(tenant);
+    await seen.checks.run(async () => {
+      if (this.#isStopped) return;
+      await this.applyAfterPause();
+      seen.triedAtMs = this.#deps.clock.monotonicMs();
+      const blocks = blocksOf(tenant);
+      try {
+        const history = await read(tenant.name);
+        // The process may have been suspended during the read.
+        await this.applyAfterPause();
+        if (!this.#isStopped) await this.#apply(tenant, history, { blocks, late });
+      } catch (err) {
+        await this.applyAfterPause();
+        this.#seen.noteFailedRead(tenant);
+        // A corrupt list must not keep all other samples out of the bucket.
+        if (!(err instanceof CorruptionError)) throw err;
+        this.#deps.logger.error(
+          { err, user: tenant.name },
+          "cannot apply series deletions to a block",
+        );
+      } finally {
+        if (!this.#isStopped) await this.#seen.save();
       }
-      return true;
-    } catch (err) {
-      // A corrupt list must not keep all other samples out of the bucket.
-      if (!(err instanceof CorruptionError)) throw err;
-      logger.error(
-        { err, user: tenant.name, block: ulids.join() },
-        "cannot apply series deletions to a block",
+    });
+  }
+
+  /** Asks no more once the bucket is down. */
+  #reader(): (tenant: string) => Promise<readonly PastDeletion[]> {
+    let outage: OpError | undefined;
+    return async (tenant) => {
+      if (outage !== undefined) throw outage;
+      return await readDeletionHistory(this.#deps.bucket, tenant).catch((err: unknown) => {
+        if (isBucketDown(err)) outage = err;
+        throw err;
+      });
+    };
+  }
+
+  #unseen(tenant: Tenant, history: readonly PastDeletion[]): PastDeletion[] {
+    const { finished } = this.#seen.of(tenant);
+    return history.filter(({ id }) => !finished.has(id));
+  }
+
+  /**
+   * `blocks` were complete before `history` was read. The `late` ones get pending deletions too, which may finish before a compactor
+   * sees these blocks.
+   */
+  async #apply(
+    tenant: Tenant,
+    history: readonly PastDeletion[],
+    {
+      blocks,
+      late,
+      lastWriteMs = Infinity,
+    }: { blocks: readonly string[]; late: readonly string[]; lastWriteMs?: number },
+  ): Promise<void> {
+    const { olderBlocks, isStale } = this.#seen.of(tenant);
+    const unseen = this.#unseen(tenant, history);
+    const pending = unseen.filter(({ inForceUntilMs }) => inForceUntilMs === Infinity);
+    const finished = unseen.filter(({ inForceUntilMs }) => inForceUntilMs !== Infinity);
+    for (const { ulid, minTimeMs, maxTimeMs } of tenant.blocks.metas) {
+      const isUnchecked = this.#pending.has(ulid);
+      const writtenByMs = Math.min(this.#pending.get(ulid) ?? lastWriteMs, ulidTimeMs(ulid));
+      const missed = finished.filter(
+        (one) =>
+          one.inForceUntilMs > writtenByMs &&
+          one.minTimeMs < maxTimeMs &&
+          one.maxTimeMs >= minTimeMs,
       );
-      return false;
+      const isOlder = isUnchecked || olderBlocks.has(ulid);
+      if (!isOlder && isStale && missed.length > 0) {
+        this.#deps.logger.error(
+          { user: tenant.name, block: ulid, deletions: missed.map(({ id }) => id) },
+          "cannot tell whether a block was written before these series deletions finished, so its samples stay: repeat the delete_series requests if they should go",
+        );
+      }
+      const deletions = [
+        ...(isOlder ? missed : []),
+        ...(isUnchecked || late.includes(ulid) ? pending : []),
+      ];
+      if (deletions.length > 0)
+        await tenant.blocks.addTombstones(ulid, deletions.flatMap(rangesOf));
+    }
+    this.#seen.noteRead(tenant, {
+      blocks,
+      finished: finished.map(({ id }) => id),
+      hasPending: pending.length > 0,
+    });
+    const checked = blocks.filter((ulid) => this.#pending.delete(ulid));
+    // A stale entry is harmless: applying a deletion twice changes nothing.
+    if (checked.length > 0 && this.#pending.size === 0) {
+      await discardFile(this.#deps.files, this.#pendingFile);
     }
   }
 
-  async #loadPending(tenants: readonly Tenant[]): Promise<void> {
+  async #loadPending(): Promise<void> {
     const { files } = this.#deps;
     const bytes = await files.readFile(this.#pendingFile).catch(() => undefined);
     if (bytes === undefined) return;
-    const local = new Set(tenants.flatMap(({ blocks }) => blocks.metas.map(({ ulid }) => ulid)));
+    const local = new Set(this.#deps.tenants.allLive().flatMap(blocksOf));
     for (const line of new TextDecoder().decode(bytes).split("\n")) {
       const [ulid = "", timeMs] = line.split(" ");
       if (local.has(ulid) && Number(timeMs) > 0) this.#pending.set(ulid, Number(timeMs));
     }
-    if (this.#pending.size === 0) await files.remove(this.#pendingFile);
+    if (this.#pending.size === 0) await discardFile(files, this.#pendingFile);
   }
 
   async #savePending(): Promise<void> {
@@ -180,17 +333,19 @@ export class MissedDeletions {
   }
 }
 
-async function apply(
-  { blocks }: Tenant,
-  ulid: string,
-  history: readonly PastDeletion[],
-  lastWriteMs: number,
-): Promise<void> {
-  const writtenByMs = Math.min(lastWriteMs, ulidTimeMs(ulid));
-  const deleted = history
-    .filter(({ inForceUntilMs }) => inForceUntilMs > writtenByMs)
-    .flatMap(({ selectors, minTimeMs, maxTimeMs }) =>
-      selectors.map((text) => ({ matchers: parseSeriesSelector(text), minTimeMs, maxTimeMs })),
-    );
-  await blocks.addTombstones(ulid, deleted);
+/** A request without an end in the past does not reach samples from after it finished. */
+function rangesOf({
+  id,
+  selectors,
+  minTimeMs,
+  maxTimeMs,
+  inForceUntilMs,
+}: PastDeletion): DeletedRange[] {
+  const range = { id, minTimeMs, maxTimeMs: Math.min(maxTimeMs, inForceUntilMs) };
+  if (range.minTimeMs > range.maxTimeMs) return [];
+  return selectors.map((text) => ({ ...range, matchers: parseSeriesSelector(text) }));
+}
+
+function isBucketDown(error: unknown): error is OpError {
+  return error instanceof OpError && error.code === "object-storage-unavailable";
 }

@@ -52,6 +52,6 @@ export async function recoverTenants(
         "failed to record the closing of an empty tenant in the WAL",
       );
     });
-    await tenants.remove(tenant.name);
+    await tenants.closeEmpty(tenant.name, "start");
   }
 }

@@ -15,7 +15,7 @@ import { MissedDeletions } from "./missed-deletions.ts";
 import type { IngesterOptions } from "./options.ts";
 import type { Tenants } from "./tenants.ts";
 
-const AWAKE_CHECK_MS = 60_000;
+const DELETIONS_CHECK_MS = 60_000;
 const BACK_OFF_MAX_MS = 10 * 60_000;
 /** More than `bucket_index.max_stale_period` and `sync_interval` together. */
 const FOUND_AFTER_MS = 2 * 3_600_000;
@@ -42,7 +42,7 @@ export class Shipping {
   readonly #shippers = new Map<string, Shipper>();
   readonly #stopped = new AbortController();
   #timer: Timer | undefined;
-  #awakeTimer: Timer | undefined;
+  #deletionTimers: readonly Timer[] = [];
   #running: Promise<void> = Promise.resolve();
   #failures = 0;
   #notBeforeMs = 0;
@@ -56,7 +56,11 @@ export class Shipping {
   start(): void {
     const { clock } = this.#deps;
     const { shipIntervalMs } = this.#options;
-    this.#awakeTimer = every(clock, AWAKE_CHECK_MS, () => this.missedDeletions.noteAwake());
+    this.#deletionTimers = [
+      // Apart, so that a slow poll does not look like a pause.
+      every(clock, DELETIONS_CHECK_MS, () => this.missedDeletions.noteAwake()),
+      every(clock, DELETIONS_CHECK_MS, () => this.missedDeletions.poll()),
+    ];
     if (shipIntervalMs === 0) return;
     this.#timer = every(clock, shipIntervalMs, async () => {
       if (clock.monotonicMs() < this.#notBeforeMs) return;
@@ -69,9 +73,10 @@ export class Shipping {
   /** An upload under way ends; the next start goes on with it. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    this.#awakeTimer?.cancel();
+    for (const timer of this.#deletionTimers) timer.cancel();
     this.#stopped.abort(new OpError("stopping", "the ingester is shutting down"));
     await this.#running;
+    await this.missedDeletions.stop();
   }
 
   /** Resolves when the uploads under way have ended. */
@@ -88,9 +93,10 @@ export class Shipping {
     return forMs > 0 && this.#deps.clock.nowMs() - forMs < timeMs;
   }
 
-  /** Whether queriers find the block in the bucket. They learn of a new one from an index that may be an hour old. */
-  isFound(tenant: string, ulid: string): boolean {
-    return (this.#shippers.get(tenant)?.shippedForMs(ulid) ?? 0) >= FOUND_AFTER_MS;
+  /** How long the block has been in the bucket; 0 until queriers find it there, in an index that may be an hour old. */
+  foundForMs(tenant: string, ulid: string): number {
+    const forMs = this.#shippers.get(tenant)?.shippedForMs(ulid) ?? 0;
+    return forMs >= FOUND_AFTER_MS ? forMs : 0;
   }
 
   /** Everything that is there, of one tenant or of all. Rejects with the first failure, when all that can be uploaded is. */
@@ -105,7 +111,7 @@ export class Shipping {
     const isLive = (name: string): boolean => this.#deps.tenants.getLive(name) !== undefined;
     // After an outage of the bucket, a deletion must be known before the backlog is uploaded.
     await deletedTenants?.refresh();
-    await this.missedDeletions.applyAfterPause(this.#deps.tenants.allLive());
+    await this.missedDeletions.applyAfterPause();
     const tenants = Array.from(this.#deps.tenants.all(), ({ name }) => name);
     for (const name of this.#shippers.keys()) {
       if (!isLive(name)) this.#shippers.delete(name);
@@ -147,6 +153,7 @@ export class Shipping {
       source: "receive",
       levelMax: 1,
       keepsTombstonesLocal: true,
+      isOwn: (ulid: string) => this.#deps.tenants.getLive(tenant)?.blocks.has(ulid) === true,
     };
     const shipper = new Shipper(options, {
       ...this.#deps,

@@ -4,13 +4,22 @@ import { EwmaRate } from "../base/ewma-rate.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
+import { DataRemover, type TenantRemoval } from "../tsdb/data-remover.ts";
 import { Head } from "../tsdb/head/head.ts";
 import { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
 import type { HeadChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { headChunkOptions } from "../tsdb/head-chunks/options.ts";
+import {
+  CREATED_AT_FILE,
+  HEAD_CHUNKS_DIRECTORY,
+  mayBeTenantFolder,
+  readTenantFolder,
+  type TenantFolder,
+} from "../tsdb/own-data.ts";
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
@@ -37,9 +46,6 @@ const ALLOCATION_RETRY_MS = 10 * 60_000;
 /** A start waits for the disk more than for the processor: each tenant has some blocks. */
 const TENANTS_OPENED_AT_ONCE = 16;
 
-/** docs/formats/deleted-tenants.md */
-const CREATED_AT_FILE = "created-at";
-
 /** A tenant with an open head. */
 export interface Tenant {
   readonly name: string;
@@ -47,7 +53,7 @@ export interface Tenant {
   readonly blocks: LocalBlocks;
   /** A deletion requested at or after this time applies to this data; 0: any deletion does. */
   createdAtMs: number;
-  /** When the last push came, for closing idle tenants. */
+  /** When the last push came, by the monotonic clock: a wall clock that jumps makes no tenant idle. */
   lastPushMs: number;
   /** Samples stored, a second. */
   readonly rate: EwmaRate;
@@ -66,11 +72,14 @@ export class Tenants {
   readonly #opening = new Map<string, Promise<Tenant>>();
   /** Folders that are being removed: a head is not opened in one. */
   readonly #removing = new Map<string, Promise<void>>();
+  readonly #remover: DataRemover;
+  #isRecovered = false;
   #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
   constructor(options: IngesterOptions, deps: TenantsDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#remover = new DataRemover(deps);
     this.#patterns = new PatternCache(deps);
   }
 
@@ -115,6 +124,12 @@ export class Tenants {
     return bare;
   }
 
+  /** Call after the replay, with the result of `openAll`. */
+  async finishRecovery(bare: readonly string[]): Promise<void> {
+    for (const name of bare) if (!this.#open.has(name)) await this.closeEmpty(name, "start");
+    this.#isRecovered = true;
+  }
+
   async #isBare(name: string): Promise<boolean> {
     const { files } = this.#deps;
     const directory = `${this.#options.tsdbDirectory}/${name}`;
@@ -138,8 +153,12 @@ export class Tenants {
     for (const name of await files.list(this.#options.tsdbDirectory)) {
       // The lock of the folder, and those that other processes try to get and remove again.
       if (name.startsWith("~")) continue;
-      const stat = await files.stat(`${this.#options.tsdbDirectory}/${name}`);
-      if (stat.isDirectory) names.push(name);
+      const path = `${this.#options.tsdbDirectory}/${name}`;
+      if (!(await unlessMissing(files.stat(path)))?.isDirectory) continue;
+      // Only root may list the lost+found of a volume.
+      if (name === "lost+found") continue;
+      if (mayBeTenantFolder(await files.list(path))) names.push(name);
+      else this.#remover.reportKept([path]);
     }
     return names;
   }
@@ -202,26 +221,36 @@ export class Tenants {
     const directory = `${this.#options.tsdbDirectory}/${name}`;
     await files.makeDirectory(directory);
     await files.syncDirectory(this.#options.tsdbDirectory);
-    const createdAtMs = await this.#loadCreationTime(directory, openedAtMs);
+    const found = await readTenantFolder(files, directory);
+    this.#remover.reportKept(found.foreign, name);
+    const createdAtMs = await this.#loadCreationTime(directory, found, openedAtMs);
     const chunkFiles = await HeadChunkFiles.open(
-      `${directory}/chunks_head`,
+      `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),
       { files, clock, logger: logger.child({ user: name }), metrics: chunkMetrics },
     );
     const head = this.#allocateHead(chunkFiles);
     if (head === undefined) {
       // An empty folder would take a head at the next start.
-      await files.removeEmptyDirectory(`${directory}/chunks_head`);
-      await files.removeEmptyDirectory(directory);
+      if (this.#isRecovered && !hasSamples(found)) {
+        await this.#remover.removeTenant(name, directory, {
+          reason: "tenant-empty",
+          when: "failed-push",
+        });
+      }
       throw this.#noCapacity(this.#open.size);
     }
-    const blocks = await LocalBlocks.open(directory, files, logger.child({ user: name }));
+    const blocks = await LocalBlocks.open(name, directory, found.blocks, {
+      files,
+      logger: logger.child({ user: name }),
+      remover: this.#remover,
+    });
     const tenant = {
       name,
       head,
       blocks,
       createdAtMs,
-      lastPushMs: clock.nowMs(),
+      lastPushMs: clock.monotonicMs(),
       rate: new EwmaRate(),
     };
     this.#open.set(name, tenant);
@@ -255,8 +284,12 @@ export class Tenants {
     return deletedTenants?.isCurrent === false ? clock.nowMs() : 0;
   }
 
-  /** Reads the time of a folder in use, and gives `ifNewMs` to an empty one. */
-  async #loadCreationTime(directory: string, ifNewMs: number): Promise<number> {
+  /** Reads the time of a folder in use, and gives `ifNewMs` to a new one. */
+  async #loadCreationTime(
+    directory: string,
+    found: TenantFolder,
+    ifNewMs: number,
+  ): Promise<number> {
     const { files } = this.#deps;
     const file = `${directory}/${CREATED_AT_FILE}`;
     const names = await files.list(directory);
@@ -265,16 +298,28 @@ export class Tenants {
       if (/^\d+\n?$/.test(text)) return Number(text);
       throw new CorruptionError("expected a Unix time in milliseconds", { file, offsetBytes: 0 });
     }
-    if (names.length > 0 || ifNewMs === 0) return 0;
+    // Until the replay is over, the WAL may have samples for a folder without any. Later, only foreign files can be left in one.
+    const isInUse = this.#isRecovered ? hasSamples(found) : names.length > 0;
+    if (isInUse || ifNewMs === 0) return 0;
     await files.writeFileAtomic(file, new TextEncoder().encode(`${ifNewMs}\n`));
     return ifNewMs;
   }
 
-  /** Forgets the head at once and removes its folder. */
-  async remove(name: string): Promise<void> {
+  /** For a tenant without series and blocks. */
+  closeEmpty(name: string, when: "start" | "idle" | "failed-push"): Promise<void> {
+    return this.#close(name, { reason: "tenant-empty", when });
+  }
+
+  closeDeleted({ name, createdAtMs }: Tenant): Promise<void> {
+    const deletedAtMs = this.#deps.deletedTenants?.deletedAtMs(name) ?? -1;
+    return this.#close(name, { reason: "tenant-deleted", createdAtMs, deletedAtMs });
+  }
+
+  /** Forgets the head at once and removes its files. */
+  async #close(name: string, why: TenantRemoval): Promise<void> {
     const tenant = this.#open.get(name);
     this.#open.delete(name);
-    const removing = this.#removeFolder(name, tenant);
+    const removing = this.#removeFolder(name, tenant, why);
     this.#removing.set(name, removing);
     try {
       await removing;
@@ -283,11 +328,11 @@ export class Tenants {
     }
   }
 
-  async #removeFolder(name: string, tenant: Tenant | undefined): Promise<void> {
+  async #removeFolder(name: string, tenant: Tenant | undefined, why: TenantRemoval): Promise<void> {
     await tenant?.head.reads.finished();
     await tenant?.head.files.close();
     await tenant?.blocks.close();
-    await this.#deps.files.removeDirectory(`${this.#options.tsdbDirectory}/${name}`);
+    await this.#remover.removeTenant(name, `${this.#options.tsdbDirectory}/${name}`, why);
   }
 
   async closeAll(): Promise<void> {
@@ -296,4 +341,8 @@ export class Tenants {
       await blocks.close();
     }
   }
+}
+
+function hasSamples({ blocks, headChunks }: TenantFolder): boolean {
+  return headChunks.length > 0 || blocks.some(({ origin }) => origin === "own");
 }

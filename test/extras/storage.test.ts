@@ -95,6 +95,18 @@ test("metadata lasts while it is pushed, also across a restart, and then expires
   assert.equal(await fixture.gauge("muninn_ingester_exemplars_size_bytes"), 0);
 });
 
+test("a clock that jumps ahead for a moment expires nothing", async () => {
+  const fixture = await ExtrasFixture.start(1, {}, { checkpointBytes: 1 });
+  await fixture.push("t", [at("a", 1)], [metadata("a")]);
+  const { clock } = fixture;
+  const nowMs = clock.nowMs.bind(clock);
+  clock.nowMs = () => nowMs() + 365 * 24 * 60 * MINUTE;
+  await clock.advance(2 * MINUTE);
+  clock.nowMs = nowMs;
+  assert.deepEqual(await fixture.exemplars("t"), [shown("a", 1)]);
+  assert.deepEqual(await fixture.metadata("t"), ["a: Help."]);
+});
+
 test("at the ingester's size limit the largest tenant loses its oldest exemplars", async () => {
   const fixture = await ExtrasFixture.start(1, {}, { exemplarsMaxBytes: 10_000 });
   await fixture.push("small", [at("a", 1), at("a", 2)]);

@@ -4,6 +4,7 @@ import { type Clock, every, type Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import { SteadyClock } from "../../base/steady-clock.ts";
 import { TimeSlices } from "../../base/time-slices.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { compileMatcher, PatternCache } from "../../model/compiled-matcher.ts";
@@ -72,6 +73,8 @@ export class IngesterExtras implements ExtrasClient {
   readonly #patterns: PatternCache;
   #log: ExtrasLog | undefined;
   #state: "starting" | "running" | "stopping" = "starting";
+  /** The bucket has no copy of what expires here. */
+  readonly #steadyClock: SteadyClock;
   #timer: Timer | undefined;
   #maintaining: Promise<void> | undefined;
   /** The WAL still has data of a deleted tenant. */
@@ -81,6 +84,10 @@ export class IngesterExtras implements ExtrasClient {
     this.#options = options;
     this.#deps = deps;
     this.#metrics = extrasMetrics(deps.registry, this.#totals);
+    this.#steadyClock = new SteadyClock(
+      deps.clock,
+      Math.max(options.exemplarRetentionMs, options.metadataRetentionMs),
+    );
     this.#patterns = new PatternCache();
   }
 
@@ -223,7 +230,7 @@ export class IngesterExtras implements ExtrasClient {
     const metadata = this.#live(tenant)?.metadata;
     if (metadata === undefined) return new Uint8Array(0);
     const slices = new TimeSlices(this.#deps.clock, signal);
-    const sinceMs = this.#deps.clock.nowMs() - this.#metadataRetentionMs;
+    const sinceMs = this.#steadyClock.nowMs() - this.#metadataRetentionMs;
     const batch = new BatchWriter();
     for (const name of metric === "" ? metadata.metrics() : [metric]) {
       if (slices.isOver) await slices.next();
@@ -336,7 +343,7 @@ export class IngesterExtras implements ExtrasClient {
   /** Yields before each short step. */
   *#expire(tenant: TenantExtras): Generator<void, void> {
     const { exemplars, metadata } = tenant;
-    const nowMs = this.#deps.clock.nowMs();
+    const nowMs = this.#steadyClock.nowMs();
     const beforeMs = nowMs - (this.#options.exemplarRetentionMs || Infinity);
     const isOld = (): boolean => (exemplars.oldest?.storedAtMs ?? Infinity) < beforeMs;
     do yield;

@@ -19,6 +19,7 @@ import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import { oldBeforeMs } from "../late-log.ts";
 import type { LocalData } from "./local-data.ts";
 import type { RepairMetrics } from "./metrics.ts";
@@ -56,7 +57,7 @@ export class CopyStore {
   }
 
   async removeUnfinished(): Promise<void> {
-    await this.#deps.files.removeDirectory(this.#staging);
+    await discardBlockOutput(this.#deps.files, this.#staging);
   }
 
   /** Deleted samples are left out. Rejects if the bucket cannot say which these are. */

@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
+import { discardBlockOutput } from "../data-remover.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "./block-files.ts";
 import type { BlockMeta, CompactionHistory, ThanosSection } from "./block-meta.ts";
 import { ChunkWriter } from "./chunk-writer.ts";
@@ -56,7 +57,7 @@ export class BlockWriter {
     directory: string,
     options: BlockWriterOptions = {},
   ): Promise<BlockWriter> {
-    await fileSystem.removeDirectory(directory);
+    await discardBlockOutput(fileSystem, directory);
     await fileSystem.makeDirectory(`${directory}/${CHUNKS_DIRECTORY}`);
     const index = await IndexWriter.create(fileSystem, `${directory}/${INDEX_FILE}`);
     const chunks = new ChunkWriter(fileSystem, directory, options.segmentBytesMax);
@@ -113,7 +114,7 @@ export class BlockWriter {
   async abandon(): Promise<void> {
     await this.#chunks.abandon().catch(() => undefined);
     await this.#index.abandon().catch(() => undefined);
-    await this.#fileSystem.removeDirectory(this.#directory);
+    await discardBlockOutput(this.#fileSystem, this.#directory);
   }
 }
 

@@ -10,16 +10,9 @@ export class OutputFile {
     this.#handle = handle;
   }
 
-  /** Replaces what is there. */
+  /** The file must not exist. */
   static async create(fileSystem: FileSystem, path: string): Promise<OutputFile> {
-    const handle = await fileSystem.open(path, "write");
-    try {
-      await handle.truncate(0);
-    } catch (error) {
-      await handle.close();
-      throw error;
-    }
-    return new OutputFile(handle);
+    return new OutputFile(await fileSystem.open(path, "write"));
   }
 
   async append(bytes: Uint8Array): Promise<void> {

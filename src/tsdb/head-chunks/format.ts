@@ -24,7 +24,7 @@ export const FRAME_HEADER_BYTES = 24;
 /** After the data of a chunk. */
 export const FRAME_TRAILER_BYTES = 4;
 
-const MAGIC = new TextEncoder().encode("MUNINHCK");
+export const MAGIC = new TextEncoder().encode("MUNINHCK");
 const VERSION = 1;
 
 export function encodeFileHeader(file: number): Uint8Array {

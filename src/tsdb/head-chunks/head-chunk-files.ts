@@ -5,6 +5,7 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Share } from "../../base/work.ts";
+import { DataRemover } from "../data-remover.ts";
 import { PendingBytes } from "../wal/pending-bytes.ts";
 import {
   encodeFileHeader,
@@ -227,7 +228,7 @@ export class HeadChunkFiles {
     assert(this.canDelete(file), "only files that are written to their end go");
     this.#known.delete(file);
     this.#unsynced.delete(file);
-    await this.#deps.files.remove(this.path(file));
+    await new DataRemover(this.#deps).removeHeadChunks(this.path(file));
   }
 
   /** Files that hold frames, oldest first. */

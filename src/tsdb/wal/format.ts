@@ -26,7 +26,7 @@ export const FRAME_HEADER_BYTES = 16;
 const VERSION = 1;
 const DEFINITION_TYPE = 1;
 
-const MAGIC = new TextEncoder().encode("MUNINWAL");
+export const MAGIC = new TextEncoder().encode("MUNINWAL");
 /** The last four bytes of a frame header as one number: type in the lowest byte, then "WAL". */
 const MARK = 0x4c415700;
 const MARK_BYTES = new TextEncoder().encode("WAL");

@@ -1,5 +1,6 @@
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import { DataRemover } from "../data-remover.ts";
 import { type BadBytes, HEADER_BYTES } from "./format.ts";
 
 const COPY_BYTES = 1024 * 1024;
@@ -12,6 +13,7 @@ export class Quarantine {
   readonly #directory: string;
   readonly #files: FileSystem;
   readonly #logger: Logger;
+  readonly #remover: DataRemover;
   count = 0;
   bytes = 0;
 
@@ -22,6 +24,7 @@ export class Quarantine {
     this.#directory = options.directory;
     this.#files = deps.files;
     this.#logger = deps.logger;
+    this.#remover = new DataRemover(deps);
   }
 
   /** The bytes of `path` from `fromBytes` to its end at `sizeBytes`. */
@@ -73,13 +76,8 @@ export class Quarantine {
 
   /** A segment without a whole header is none: its name goes. */
   async #cut(path: string, fromBytes: number): Promise<void> {
-    if (fromBytes < HEADER_BYTES) return await this.#files.remove(path);
-    const file = await this.#files.open(path, "write");
-    try {
-      await file.truncate(fromBytes);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    const why = { reason: "quarantined", copy: `${path}.corrupt` } as const;
+    if (fromBytes < HEADER_BYTES) await this.#remover.removeSegment(path, why);
+    else await this.#remover.truncateSegment(path, fromBytes, why);
   }
 }

@@ -3,6 +3,8 @@ import type { Clock } from "../../base/clock.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import { DataRemover, discardFile } from "../data-remover.ts";
+import { mustNotBeForeignLog } from "./foreign-log.ts";
 import {
   type BadBytes,
   DEFINITION,
@@ -96,6 +98,7 @@ export class Replay {
   readonly #from: WalPosition;
   readonly #onProgress: (progress: ReplayProgress) => void;
   readonly #quarantine: Quarantine;
+  readonly #remover: DataRemover;
   #segments: Segment[] = [];
   #setAside = new Set<number>();
   #records = 0;
@@ -113,11 +116,13 @@ export class Replay {
     this.#visitor = visitor;
     this.#from = from ?? { segment: 0, offsetBytes: 0 };
     this.#onProgress = onProgress ?? (() => undefined);
+    this.#remover = new DataRemover(deps);
     this.#quarantine = new Quarantine(options, deps);
   }
 
   async run(): Promise<{ readonly report: ReplayReport; readonly end: LogEnd }> {
     const startMs = this.#deps.clock.monotonicMs();
+    await mustNotBeForeignLog(this.#deps.files, this.#options.directory);
     await this.#listSegments();
     await this.#readHeaders();
     await this.#checkNumbers();
@@ -141,7 +146,9 @@ export class Replay {
       const parsed = parseSegmentName(name);
       if (parsed === undefined) {
         // A segment that was being rewritten after a failed sync, and never took its name.
-        if (name.endsWith(".tmp")) await files.remove(path);
+        if (/^\d{8}\.tmp$/.test(name)) await discardFile(files, path);
+        // "~" begins the name of the directory's lock.
+        else if (!name.startsWith("~")) this.#remover.reportKept([path]);
         continue;
       }
       if (parsed.isCorrupt) this.#setAside.add(parsed.segment);
@@ -183,11 +190,11 @@ export class Replay {
   async #removeUnborn(): Promise<void> {
     const last = this.#segments.at(-1);
     if (last === undefined || last.sizeBytes >= HEADER_BYTES) return;
-    this.#deps.logger.warn(
-      { file: this.#path(last.number) },
-      "removing a WAL segment with a truncated header",
-    );
-    await this.#deps.files.remove(this.#path(last.number));
+    await this.#remover.removeSegment(this.#path(last.number), {
+      reason: "torn",
+      tornBytes: last.sizeBytes,
+      problem: "its header is incomplete",
+    });
     this.#tornBytes += last.sizeBytes;
     this.#segments.pop();
   }
@@ -278,17 +285,11 @@ export class Replay {
   async #cutTorn(segment: Segment, bad: BadBytes): Promise<void> {
     const tornBytes = segment.sizeBytes - bad.offsetBytes;
     const path = this.#path(segment.number);
-    this.#deps.logger.warn(
-      { file: path, offsetBytes: bad.offsetBytes, tornBytes, reason: bad.message },
-      "the last WAL record is incomplete; truncating it",
-    );
-    const file = await this.#deps.files.open(path, "write");
-    try {
-      await file.truncate(bad.offsetBytes);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await this.#remover.truncateSegment(path, bad.offsetBytes, {
+      reason: "torn",
+      tornBytes,
+      problem: bad.message,
+    });
     this.#tornBytes += tornBytes;
   }
 

@@ -1,5 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
+import { discardFile } from "../data-remover.ts";
 import { encodeHeader, HEADER_BYTES, segmentName } from "./format.ts";
 import type { LogEnd } from "./replay.ts";
 
@@ -66,7 +67,7 @@ export class SegmentFile {
     const path = this.#path(segment);
     const temporary = `${path}.tmp`;
     // An older attempt's file may have a failed sync behind it; only a new one starts clean.
-    await this.#files.remove(temporary);
+    await discardFile(this.#files, temporary);
     const file = await this.#files.open(temporary, "write");
     try {
       await file.write([this.#header(segment), ...bytes], 0);

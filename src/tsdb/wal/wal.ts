@@ -1,5 +1,6 @@
 import { assert, must } from "../../base/assert.ts";
 import type { OpError } from "../../base/errors.ts";
+import { DataRemover } from "../data-remover.ts";
 import { parseSegmentName, segmentName } from "./format.ts";
 import type { WalOptions } from "./options.ts";
 import {
@@ -104,12 +105,16 @@ export class Wal {
     const { files, metrics, clock } = this.#deps;
     const before = Math.min(segment, this.#mustWriter().segmentOnDisk);
     const startMs = clock.monotonicMs();
+    const remover = new DataRemover(this.#deps);
     metrics.truncations.inc();
     try {
       for (const name of await files.list(this.#options.directory)) {
         const parsed = parseSegmentName(name);
         if (parsed === undefined || parsed.segment >= before) continue;
-        await files.remove(`${this.#options.directory}/${name}`);
+        await remover.removeSegment(`${this.#options.directory}/${name}`, {
+          reason: "checkpointed",
+          checkpointSegment: segment,
+        });
         await files.syncDirectory(this.#options.directory);
       }
     } catch (error) {

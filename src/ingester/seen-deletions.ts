@@ -1,0 +1,157 @@
+/**
+ * What this ingester has seen of each tenant's finished series deletions (docs/formats/seen-deletions.md). It proves, without a
+ * wall clock, that samples were written before a deletion finished: they were here while the bucket did not list it as finished.
+ */
+import { z } from "zod";
+import type { Clock } from "../base/clock.ts";
+import type { FileSystem } from "../base/file-system.ts";
+import type { Logger } from "../base/logger.ts";
+import { unlessMissing } from "../base/own-files.ts";
+import { Serial } from "../base/serial.ts";
+import { discardFile } from "../tsdb/data-remover.ts";
+import type { Tenant, Tenants } from "./tenants.ts";
+
+const VERSION = 1;
+/** More than the bucket's list of finished deletions can hold. */
+const FINISHED_MAX = 50_000;
+/** A request stays pending for longer, so one that a read did not list cannot finish within this time. */
+const TRUSTED_MS = 6 * 3_600_000;
+
+const schema = z.object({
+  version: z.literal(VERSION),
+  tenants: z.array(
+    z.object({
+      tenant: z.string(),
+      finished: z.array(z.string()),
+      older_blocks: z.array(z.string()).optional(),
+    }),
+  ),
+});
+
+export interface Seen {
+  /** Deletions that were dealt with. Samples may have been written again since. */
+  finished: ReadonlySet<string>;
+  /** Blocks that were complete before any other deletion finished. */
+  olderBlocks: ReadonlySet<string>;
+  /** The bucket could not be read, so samples outside `olderBlocks` may be newer than a finished deletion. */
+  isStale: boolean;
+  hasPending: boolean;
+  /** By the monotonic clock; undefined until this process has done it. */
+  readAtMs?: number;
+  triedAtMs?: number;
+  readonly checks: Serial;
+}
+
+interface Dependencies {
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly tenants: Pick<Tenants, "allLive">;
+}
+
+export class SeenDeletions {
+  readonly #file: string;
+  readonly #deps: Dependencies;
+  readonly #seen = new WeakMap<Tenant, Seen>();
+  readonly #saving = new Serial();
+  #isChanged = false;
+
+  constructor(walDirectory: string, deps: Dependencies) {
+    this.#file = `${walDirectory}/~seen-deletions.json`;
+    this.#deps = deps;
+  }
+
+  of(tenant: Tenant): Seen {
+    const seen = this.#seen.get(tenant) ?? {
+      finished: new Set(),
+      olderBlocks: new Set(),
+      isStale: false,
+      hasPending: false,
+      checks: new Serial(),
+    };
+    this.#seen.set(tenant, seen);
+    return seen;
+  }
+
+  /** Without the file nothing is proven of the data that is here. */
+  async load(): Promise<void> {
+    const stored = await this.#read();
+    const entries = new Map(stored?.tenants.map((entry) => [entry.tenant, entry]));
+    for (const tenant of this.#deps.tenants.allLive()) {
+      const [seen, entry] = [this.of(tenant), entries.get(tenant.name)];
+      seen.finished = new Set(entry?.finished);
+      seen.isStale = stored === undefined || entry?.older_blocks !== undefined;
+      seen.olderBlocks = new Set(seen.isStale ? entry?.older_blocks : blocksOf(tenant));
+    }
+    this.#isChanged = stored === undefined;
+    await this.save();
+  }
+
+  async #read(): Promise<z.infer<typeof schema> | undefined> {
+    try {
+      const bytes = await unlessMissing(this.#deps.files.readFile(this.#file));
+      return bytes && schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+    } catch (err) {
+      this.#deps.logger.warn({ err, file: this.#file }, "the list of seen deletions is unreadable");
+      return undefined;
+    }
+  }
+
+  /** `blocks` were complete before the read began. */
+  noteRead(
+    tenant: Tenant,
+    read: { blocks: readonly string[]; finished: readonly string[]; hasPending: boolean },
+  ): void {
+    const seen = this.of(tenant);
+    this.#isChanged ||= seen.isStale || read.finished.length > 0;
+    if (read.finished.length > 0) {
+      seen.finished = new Set([...seen.finished, ...read.finished].slice(-FINISHED_MAX));
+    }
+    seen.olderBlocks = new Set(read.blocks);
+    seen.isStale = false;
+    seen.hasPending = read.hasPending;
+    seen.readAtMs = this.#deps.clock.monotonicMs();
+  }
+
+  noteFailedRead(tenant: Tenant): void {
+    const seen = this.of(tenant);
+    if (seen.isStale) return;
+    const ageMs = this.#deps.clock.monotonicMs() - (seen.readAtMs ?? -Infinity);
+    if (!seen.hasPending && ageMs < TRUSTED_MS) seen.olderBlocks = new Set(blocksOf(tenant));
+    else {
+      seen.isStale = true;
+      this.#isChanged = true;
+    }
+  }
+
+  /** Never rejects. */
+  save(): Promise<void> {
+    return this.#saving.run(async () => {
+      if (!this.#isChanged) return;
+      this.#isChanged = false;
+      const { files, logger } = this.#deps;
+      try {
+        await files.writeFileAtomic(this.#file, new TextEncoder().encode(this.#text()));
+      } catch (err) {
+        this.#isChanged = true;
+        logger.warn({ err, file: this.#file }, "cannot save the list of seen deletions");
+        // An outdated list would prove too much.
+        await discardFile(files, this.#file).catch(() => undefined);
+      }
+    });
+  }
+
+  #text(): string {
+    const tenants = this.#deps.tenants.allLive().flatMap((tenant) => {
+      const { finished, isStale, olderBlocks } = this.of(tenant);
+      if (finished.size === 0 && !isStale) return [];
+      const stale = isStale && { older_blocks: [...olderBlocks] };
+      return [{ tenant: tenant.name, finished: [...finished], ...stale }];
+    });
+    return JSON.stringify({ version: VERSION, tenants });
+  }
+}
+
+export function blocksOf({ blocks }: Tenant): string[] {
+  return blocks.metas.map(({ ulid }) => ulid);
+}

@@ -1,0 +1,156 @@
+/** Samples written after a deletion has finished stay, whatever clocks and modification times say. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
+import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { IngesterFixture } from "./ingester-fixture.ts";
+
+const HOUR = 3_600_000;
+const START = Math.ceil(1_700_000_000_000 / (2 * HOUR)) * 2 * HOUR;
+const DELETION = {
+  id: "01ARZ3NDEKTSV4RRFFQ69G5FAV",
+  selectors: ['{__name__=~".+"}'],
+  minTimeMs: 0,
+  maxTimeMs: START,
+  requestedAtMs: START,
+};
+
+class World {
+  readonly bucket = new MemoryBucket();
+  clock = new TestClock(START);
+  files = new MemoryFileSystem();
+  fixture!: IngesterFixture;
+  #seed = 0;
+
+  /** On the disk as it is now, as after a kill. */
+  async start({ nowMs = START, modifiedMs = START } = {}): Promise<this> {
+    const files = this.files.copy();
+    const stat = files.stat.bind(files);
+    files.stat = async (path) => ({
+      ...(await stat(path)),
+      modifiedMs: path.endsWith(".lock") ? nowMs : modifiedMs,
+    });
+    await files.makeDirectory("/data/wal");
+    await files.writeFileAtomic("/data/wal/~muninn.lock", new Uint8Array(0));
+    const [{ bucket }, clock] = [this, new TestClock(nowMs)];
+    this.fixture = new IngesterFixture({ files, bucket, clock, seed: ++this.#seed });
+    Object.assign(this, { files, clock });
+    await this.fixture.during(this.fixture.ingester.start());
+    return this;
+  }
+
+  async push(name: string): Promise<void> {
+    const series = [
+      { labels: { __name__: name }, samples: [[START - 1000, 1] as [number, number]] },
+    ];
+    await this.fixture.during(this.fixture.push("a", series).then(() => undefined));
+  }
+
+  /** `atMs`: by the compactor's clock. */
+  async finishDeletion(atMs: number): Promise<void> {
+    await changeDeletions(this.bucket, "a", () => [DELETION]);
+    await finishDeletions(this.bucket, "a", [DELETION], atMs);
+  }
+
+  setBucketDown(isDown: boolean): void {
+    this.bucket.before = () => {
+      if (isDown) throw new OpError("object-storage-unavailable", "no connection");
+    };
+  }
+
+  /** After an upload. */
+  async names(): Promise<string[]> {
+    await this.fixture.flush();
+    return Object.keys(await this.fixture.read("a"))
+      .map((key) => key.replace("__name__=", ""))
+      .sort();
+  }
+
+  get asksToRepeat(): boolean {
+    return this.fixture.logger.lines.some(({ message }) =>
+      message.includes("repeat the delete_series"),
+    );
+  }
+}
+
+test("downtime is measured by the WAL's segments, not by the lock file beside them", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), []);
+});
+
+test("a copy with old modification times keeps a backfill", async () => {
+  const world = await new World().start();
+  await world.finishDeletion(START - HOUR);
+  await world.push("backfill");
+  await world.start({ modifiedMs: 1000 });
+  assert.deepEqual(await world.names(), ["backfill"]);
+});
+
+for (const [how, end] of Object.entries({
+  "a stop": (world: World) => world.fixture.ingester.stop(),
+  "a kill": (world: World) => world.clock.advance(16 * 60_000),
+  "a flush": (world: World) => world.fixture.flush(),
+})) {
+  test(`a compactor's clock that is a year ahead deletes no backfill after ${how}`, async () => {
+    const world = await new World().start();
+    await world.push("earlier");
+    await world.finishDeletion(START + 365 * 24 * HOUR);
+    await world.push("backfill");
+    await end(world);
+    await world.start({ nowMs: START + 72 * HOUR });
+    assert.ok((await world.names()).includes("backfill"));
+  });
+}
+
+test("samples accepted during a long outage of the bucket stay, and the operator is told", async () => {
+  const world = await new World().start();
+  await world.push("before");
+  world.setBucketDown(true);
+  await assert.rejects(world.fixture.flush());
+  await world.clock.advance(7 * HOUR);
+  await world.push("in_doubt");
+  world.setBucketDown(false);
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.start({ nowMs: START + 72 * HOUR, modifiedMs: START + 7 * HOUR });
+  assert.deepEqual(await world.names(), ["in_doubt"]);
+  assert.ok(world.asksToRepeat);
+});
+
+test("without the list of seen deletions, samples stay and the operator is told", async () => {
+  const world = await new World().start();
+  await world.push("in_doubt");
+  await world.files.remove("/data/wal/~seen-deletions.json");
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), ["in_doubt"]);
+  assert.ok(world.asksToRepeat);
+});
+
+test("the first push after a suspension stays", async () => {
+  const world = await new World().start();
+  await world.push("deleted");
+  await world.finishDeletion(START + 30 * HOUR);
+  const nowMs = world.clock.nowMs.bind(world.clock);
+  world.clock.nowMs = () => nowMs() + 72 * HOUR;
+  await world.push("backfill");
+  assert.deepEqual(await world.names(), ["backfill"]);
+});
+
+test("the example of docs/formats/seen-deletions.md is read and written", async () => {
+  const text = `{"version":1,"tenants":[{"tenant":"a","finished":["${DELETION.id}"]}]}`;
+  const file = "/data/wal/~seen-deletions.json";
+  const world = await new World().start();
+  await world.push("backfill");
+  await world.finishDeletion(START + 30 * HOUR);
+  await world.fixture.ingester.stop();
+  assert.equal(new TextDecoder().decode(await world.files.readFile(file)), text);
+  await world.start({ nowMs: START + 72 * HOUR });
+  assert.deepEqual(await world.names(), ["backfill"]);
+  assert.ok(!world.asksToRepeat);
+});
