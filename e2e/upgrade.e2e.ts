@@ -8,6 +8,13 @@ import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { check } from "./upgrade/check.ts";
+import {
+  checkExtras,
+  checkMixed,
+  MIXED_AFTER_UPGRADE,
+  MIXED_TENANT,
+  pushMixed,
+} from "./upgrade/mixed-tenant.ts";
 import { AFTER_UPGRADE, at, commonFlags, KILLED_AT_MS, push, REUSED } from "./upgrade/model.ts";
 
 /** Without the results cache, so that every check reads the data. */
@@ -17,6 +24,8 @@ for (const [fixture, when] of [
   ["06bb0de", "a minute later"],
   ["06bb0de", "years later"],
   ["downsampled-folder", "years later"],
+  ["2eccfe18", "a minute later"],
+  ["2eccfe18", "years later"],
 ]) {
   test(`data of ${fixture}, opened ${when}`, async () => {
     await using folder = await temporaryFolder("upgrade");
@@ -26,8 +35,13 @@ for (const [fixture, when] of [
       "-C",
       folder.path,
     ]);
+    const hasMixed = fixture === "2eccfe18";
+    const checkAll = async (muninn: Muninn, stage: string): Promise<void> => {
+      await check(muninn, stage, AFTER_UPGRADE);
+      if (hasMixed) await checkMixed(muninn, stage, [MIXED_AFTER_UPGRADE]);
+    };
     const readTokens = async () => JSON.parse(await readFile(join(folder.path, "tokens"), "utf8"));
-    const tokens = await readTokens();
+    const { write_quorums: _, progress_ms: earlierProgressMs, ...tokens } = await readTokens();
     const inPlace = {
       dataDirectory: folder.path,
       flags: [...(await commonFlags()), ...FLAGS],
@@ -35,7 +49,7 @@ for (const [fixture, when] of [
     };
     {
       // No jobs yet, so that the release's own blocks are read.
-      const flags = [...inPlace.flags, "-compactor.disabled-tenants=team-a,team-b"];
+      const flags = [...inPlace.flags, `-compactor.disabled-tenants=team-a,team-b,${MIXED_TENANT}`];
       await using muninn = await Muninn.start({ ...inPlace, flags });
       await check(muninn, "opened");
       if (fixture !== "06bb0de") {
@@ -45,25 +59,31 @@ for (const [fixture, when] of [
           { metric: REUSED.kept.labels, values: [[KILLED_AT_MS / 1000, "2"]] },
         ]);
       }
+      if (hasMixed) {
+        await checkMixed(muninn, "opened");
+        if (when === "a minute later") await checkExtras(muninn);
+        await pushMixed(muninn, MIXED_AFTER_UPGRADE);
+      }
       await push(muninn, ...AFTER_UPGRADE);
-      await check(muninn, "pushed", AFTER_UPGRADE);
+      await checkAll(muninn, "pushed");
       assert.doesNotMatch(
         muninn.program.output,
-        /level=error|cannot be read|failed to read|damaged|is corrupt/,
+        /level=error|cannot be read|failed to read|damaged|is corrupt|unreadable|not recognised/,
       );
       await muninn.stop("SIGKILL");
     }
     {
       await using muninn = await Muninn.start(inPlace);
       await compacted(muninn);
-      await check(muninn, "replayed a WAL of both versions, migrated the bucket", AFTER_UPGRADE);
+      await checkAll(muninn, "replayed a WAL of both versions, migrated the bucket");
+      if (hasMixed && when === "a minute later") await checkExtras(muninn);
       await muninn.flush();
-      await check(muninn, "flushed", AFTER_UPGRADE);
+      await checkAll(muninn, "flushed");
       assert.equal((await muninn.stop()).code, 0);
     }
     const { write_quorums: quorums, progress_ms: progressMs, ...identity } = await readTokens();
     assert.deepEqual(identity, tokens);
-    assert.ok(progressMs > tokens.registered_at_ms);
+    assert.ok(progressMs > (earlierProgressMs ?? tokens.registered_at_ms));
     assert.match(quorums, /^1\/1@\d+$/);
 
     await using empty = await temporaryFolder("upgrade-empty");
@@ -77,7 +97,7 @@ for (const [fixture, when] of [
       assert.equal((await muninn.stop()).code, 0);
     }
     await using muninn = await Muninn.start(fromBucket);
-    await check(muninn, "compacted, read from the bucket alone", AFTER_UPGRADE);
+    await checkAll(muninn, "compacted, read from the bucket alone");
     const starts = async (tenant: string) =>
       (await listBlocks(muninn, tenant)).map(({ minTime }) => minTime);
     assert.deepEqual(await starts("team-a"), [at(20), at(22), at(23)]);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
-import { readdir, rm, stat, utimes } from "node:fs/promises";
+import { readdir, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { compacted, listBlocks } from "../harness/compaction.ts";
@@ -11,6 +11,16 @@ import { Muninn } from "../harness/muninn.ts";
 import { pollUntil } from "../harness/poll.ts";
 import { seconds } from "../harness/query.ts";
 import { check } from "./check.ts";
+import {
+  checkExtras,
+  checkMixed,
+  MIXED,
+  MIXED_DELETION,
+  MIXED_TENANT,
+  pushExtras,
+  pushMixed,
+  SERIES_RETENTION,
+} from "./mixed-tenant.ts";
 import {
   at,
   BATCHES,
@@ -22,6 +32,7 @@ import {
   REUSED,
   TENANTS,
 } from "./model.ts";
+import { writeRepaired } from "./write-repaired.ts";
 
 const [checkout = "", archive] = process.argv.slice(2).map((path) => resolve(path));
 if (archive === undefined) {
@@ -30,6 +41,12 @@ if (archive === undefined) {
 }
 await using folder = await temporaryFolder("fixture");
 const isAfter06bb0de = existsSync(join(checkout, "docs/formats/deleted-tenants.md"));
+const hasMixed = existsSync(join(checkout, "docs/formats/replica-repair.md"));
+
+await using settings = await temporaryFolder("fixture-settings");
+const runtimeFile = join(settings.path, "overrides.yaml");
+const overrides = { [MIXED_TENANT]: { compactor_series_retention: [SERIES_RETENTION] } };
+await writeFile(runtimeFile, JSON.stringify({ overrides }));
 
 /** One life of the process, on a clock that starts at `nowMs`. */
 async function runAt(
@@ -52,6 +69,7 @@ async function runAt(
       "-compactor.cleanup-interval=500ms",
       "-compactor.retention-raw=10d",
       ...(isAfter06bb0de ? ["-blocks-storage.tsdb.head-compaction-interval=200ms"] : []),
+      ...(hasMixed ? [`-runtime-config.file=${runtimeFile}`] : []),
       ...flags,
     ],
   });
@@ -67,14 +85,22 @@ async function runAt(
   }
 }
 
-async function deleteSeries(muninn: Muninn, { instance, fromMs, toMs }: typeof DELETIONS.done) {
+async function deleteSeries(
+  muninn: Muninn,
+  deletion: typeof DELETIONS.done | typeof MIXED_DELETION,
+): Promise<void> {
+  const { fromMs, toMs } = deletion;
+  const [tenant, selector] =
+    "selector" in deletion
+      ? [MIXED_TENANT, deletion.selector]
+      : [TENANTS[0], `load{instance="${deletion.instance}"}`];
   const query = new URLSearchParams({
-    "match[]": `load{instance="${instance}"}`,
+    "match[]": selector,
     start: seconds(fromMs),
     end: seconds(toMs),
   });
   const path = `/prometheus/api/v1/admin/tsdb/delete_series?${query.toString()}`;
-  const { status, body } = await muninn.request(path, { method: "POST", tenant: TENANTS[0] });
+  const { status, body } = await muninn.request(path, { method: "POST", tenant });
   assert.equal(status, 204, body);
 }
 
@@ -87,10 +113,16 @@ function collected(muninn: Muninn): Promise<void> {
   return reached(muninn, "cortex_ingester_memory_series_removed_total", 3 * TENANTS.length);
 }
 
-for (const batch of [DOWNSAMPLED_ONLY, BATCHES.rewritten, BATCHES.compacted, BATCHES.uploaded]) {
+for (const [batch, mixed] of [
+  [DOWNSAMPLED_ONLY, MIXED.downsampledOnly],
+  [BATCHES.rewritten, MIXED.rewritten],
+  [BATCHES.compacted, MIXED.compacted],
+  [BATCHES.uploaded, MIXED.uploaded],
+] as const) {
   // Each start compacts and downsamples the day of the batch before.
   await runAt(batch.toMs + 1_800_000, {}, async (muninn) => {
     await push(muninn, batch);
+    if (hasMixed) await pushMixed(muninn, mixed);
     await muninn.flush();
     if (batch === DOWNSAMPLED_ONLY && isAfter06bb0de) {
       assert.equal((await muninn.push(REUSED.tenant, [REUSED.deleted])).status, 200);
@@ -116,12 +148,16 @@ for (const batch of [DOWNSAMPLED_ONLY, BATCHES.rewritten, BATCHES.compacted, BAT
     await rm(block, { recursive: true });
 }
 
+if (hasMixed) await writeRepaired(checkout, join(folder.path, "tsdb"));
 const flags = ["-blocks-storage.tsdb.ship-interval=0"];
 await runAt(at(23, 9), { flags }, async (muninn) => {
   await push(muninn, BATCHES.cutBeforeCheckpoint, BATCHES.cutAfterCheckpoint);
   await collected(muninn);
   await push(muninn, BATCHES.checkpoint, BATCHES.dense);
   await push(muninn, BATCHES.lateInCheckpoint);
+  if (!hasMixed) return;
+  await pushMixed(muninn, MIXED.checkpoint);
+  await deleteSeries(muninn, MIXED_DELETION);
 });
 await runAt(at(23, 10), { flags, ingester: { checkpointBytes: 1 } }, (muninn) =>
   reached(muninn, "cortex_ingester_tsdb_wal_truncations_total", 1),
@@ -134,6 +170,11 @@ await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn) => {
   if (isAfter06bb0de) assert.equal((await muninn.push(REUSED.tenant, [REUSED.kept])).status, 200);
   // Also makes the store-gateway write its index headers.
   await check(muninn, "the release's own answers");
+  if (!hasMixed) return;
+  await pushMixed(muninn, MIXED.wal);
+  await pushExtras(muninn);
+  await checkMixed(muninn, "the release's own answers");
+  await checkExtras(muninn);
 });
 execFileSync("tar", [
   "--sort=name",
