@@ -52,7 +52,7 @@ import {
   type Stored,
   unreadable,
 } from "./push-result.ts";
-import { requestBurst } from "./rate-limiter.ts";
+import { CatchUp, requestBurst } from "./rate-limiter.ts";
 import { Relabelling } from "./relabelling.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
 import { type DecodedPush, FINAL_REFUSALS, type RowStore } from "./row-store.ts";
@@ -105,6 +105,7 @@ export class Distributor {
   readonly #haDedup: HaDedup;
   readonly #relabelling: Relabelling;
   readonly #ingestionRate = new EwmaRate();
+  readonly #catchUp = new CatchUp(TICK_MS);
   #ticker: Timer | undefined;
   #ticks = 0;
   /** Largest request, in bytes of a buffer, since the last cleanup. */
@@ -128,6 +129,7 @@ export class Distributor {
 
   /** Begins housekeeping. Pushes work without it. */
   start(): void {
+    this.#catchUp.tick(this.#clock.monotonicMs());
     this.#ticker ??= every(this.#clock, TICK_MS, () => this.#tick());
   }
 
@@ -351,7 +353,7 @@ export class Distributor {
       ratePerSecond: limits.requestRate / this.#distributors(),
       burst: requestBurst(limits),
     };
-    if (state.requestLimiter.tryTake(1, rate, nowMs)) return true;
+    if (state.requestLimiter.tryTake(1, rate, nowMs, this.#catchUp.leftMs(nowMs))) return true;
     addTo(state.counts.discardedRequests, "rate_limited", 1);
     return false;
   }
@@ -361,7 +363,8 @@ export class Distributor {
       ratePerSecond: limits.ingestionRate / this.#distributors(),
       burst: this.#ingestionBurst(limits),
     };
-    return state.ingestionLimiter.tryTake(samples, rate, this.#clock.monotonicMs());
+    const nowMs = this.#clock.monotonicMs();
+    return state.ingestionLimiter.tryTake(samples, rate, nowMs, this.#catchUp.leftMs(nowMs));
   }
 
   #ingestionBurst(limits: Limits): number {
@@ -443,6 +446,7 @@ export class Distributor {
   }
 
   #tick(): void {
+    this.#catchUp.tick(this.#clock.monotonicMs());
     this.#ingestionRate.tick(TICK_MS);
     const parts = Math.max(1, Math.round(this.#options.knownSeriesIdleMs / TICK_MS));
     this.#kernel.sweep(this.#ticks % parts, parts);

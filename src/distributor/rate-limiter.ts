@@ -18,13 +18,54 @@ export class RateLimiter {
     this.#updatedMs = nowMs;
   }
 
-  /** Takes all of `count`, or nothing. A count above the burst never fits. */
-  tryTake(count: number, rate: { ratePerSecond: number; burst: number }, nowMs: number): boolean {
+  /** Takes all of `count`, or nothing. A count above the burst never fits. The bucket holds `catchUpMs` of the rate on top of the burst. */
+  tryTake(
+    count: number,
+    rate: { ratePerSecond: number; burst: number },
+    nowMs: number,
+    catchUpMs = 0,
+  ): boolean {
     const elapsedMs = Math.max(0, nowMs - this.#updatedMs);
     this.#updatedMs = nowMs;
-    this.#tokens = Math.min(rate.burst, this.#tokens + (elapsedMs / 1000) * rate.ratePerSecond);
-    if (count > this.#tokens) return false;
+    const capacity = rate.burst + (catchUpMs / 1000) * rate.ratePerSecond;
+    this.#tokens = Math.min(capacity, this.#tokens + (elapsedMs / 1000) * rate.ratePerSecond);
+    if (count > Math.min(this.#tokens, rate.burst)) return false;
     this.#tokens -= count;
     return true;
+  }
+}
+
+/** A tick that is later than this means that the process did not run. */
+const LATE_MS = 250;
+const CATCH_UP_MAX_MS = 60_000;
+
+/**
+ * Requests that were sent evenly while this process was paused arrive as one burst, which is not the sender's doing. A pause shows
+ * as a late tick, and enlarges the buckets by its length; that wears off in the same time. Tokens still flow at the tenant's rate.
+ */
+export class CatchUp {
+  readonly #tickMs: number;
+  /** Undefined before the first tick. */
+  #runningAtMs: number | undefined;
+  #untilMs = 0;
+
+  constructor(tickMs: number) {
+    this.#tickMs = tickMs;
+  }
+
+  tick(nowMs: number): void {
+    this.leftMs(nowMs);
+    this.#runningAtMs = nowMs;
+  }
+
+  /** Requests may be read before the late tick runs, so this detects pauses too. */
+  leftMs(nowMs: number): number {
+    const sinceMs = this.#runningAtMs ?? nowMs;
+    if (nowMs - sinceMs > this.#tickMs + LATE_MS) {
+      const owedMs = Math.max(0, this.#untilMs - sinceMs) + nowMs - sinceMs;
+      this.#untilMs = nowMs + Math.min(owedMs, CATCH_UP_MAX_MS);
+      this.#runningAtMs = nowMs;
+    }
+    return Math.max(0, this.#untilMs - nowMs);
   }
 }
