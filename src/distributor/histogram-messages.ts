@@ -6,7 +6,7 @@ export type HistogramCode = Exclude<
   "native-histograms-disabled" | "native-histograms-await-upgrade"
 >;
 
-/** By the number that kernel/assembly/intake-histograms.ts gives. */
+/** By the number that kernel/assembly/intake/histograms.ts gives. */
 const OTHER_CAUSES = [
   "that is malformed protobuf or too large",
   "with an exponential schema and custom bounds",

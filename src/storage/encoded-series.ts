@@ -43,7 +43,7 @@ export const CHUNK_ENCODING = {
   raw: 128,
   /**
    * Aggregates as a query reads them: what it does not need is left out, and their resolution goes with them. Bytes: the head of
-   * src/kernel/assembly/aggregates.ts. What answers a `select` gives these, never those of a block.
+   * src/kernel/assembly/query/aggregates.ts. What answers a `select` gives these, never those of a block.
    */
   windows: 129,
   /** Thanos' aggregates in a downsampled block: count, sum, min, max, counter, each a chunk of its own. */

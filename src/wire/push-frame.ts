@@ -4,7 +4,7 @@ import type { HistogramColumn } from "../model/histogram.ts";
 /**
  * Push frames (docs/formats/push-frame.md), which carry samples from distributors to ingesters, in plain TypeScript: for
  * admission, error messages, pieces of large pushes and tests. On the hot path the kernel writes and reads them
- * (kernel/assembly/push-frame*.ts), with the same bytes and the same rules.
+ * (push-frame-encode.ts and push-frame-decode.ts), with the same bytes and the same rules.
  */
 
 /** The shape of rpc/ingester.ts' SeriesBatch. */

@@ -1,5 +1,5 @@
 /**
- * The rules at the head of src/kernel/assembly/head.ts once more, with Maps and arrays: what becomes of each sample,
+ * The rules at the head of src/kernel/assembly/head/head.ts once more, with Maps and arrays: what becomes of each sample,
  * and which chunks a series has.
  */
 import { REFUSALS } from "../../src/kernel/host/head-kernel.ts";

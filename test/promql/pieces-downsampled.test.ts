@@ -1,6 +1,6 @@
 /**
  * A piece of a query reads the same downsampled data as the whole, and makes the same of it. To the last bit, but for counters: the line between
- * their windows goes through the ends of all steps that are asked for (src/kernel/assembly/aggregates.ts).
+ * their windows goes through the ends of all steps that are asked for (src/kernel/assembly/query/aggregates.ts).
  */
 import assert from "node:assert/strict";
 import test from "node:test";

@@ -15,7 +15,7 @@ import { histogramAt, type Samples } from "../../tsdb/block/sample-codec.ts";
 import type { Tenant } from "../tenants.ts";
 import { type Lookup, SamplesById } from "./samples-by-id.ts";
 
-/** The same three as in the kernel, which checks open chunks (assembly/failover.ts). */
+/** The same three as in the kernel, which checks open chunks (assembly/head/failover.ts). */
 const SKEW_MAX_MS = 10_000;
 const SKEW_DEFAULT_MS = 1000;
 const SPACING_MAX_MS = 150_000;

@@ -1,9 +1,9 @@
 // Everything that the host may call. One line per file, so that work on one does not touch another.
 
-export { showAggregates } from "./aggregates";
-export { exponentialBound } from "./bucket-bounds";
-export { bufferAddress, bufferLength, newBuffer, resetBuffer } from "./buffer";
-export { framesAddress, framesLength, resetFrames, setFramePosition } from "./closed-chunks";
+export { showAggregates } from "./query/aggregates";
+export { exponentialBound } from "./query/bucket-bounds";
+export { bufferAddress, bufferLength, newBuffer, resetBuffer } from "./base/buffer";
+export { framesAddress, framesLength, resetFrames, setFramePosition } from "./head/closed-chunks";
 export {
   columnCount,
   columnTimes,
@@ -13,12 +13,12 @@ export {
   reserveColumns,
   setColumnCount,
   tableArea,
-} from "./columns";
-export { crc32c } from "./crc32c";
-export { registerBytes } from "./float-histogram";
-export { listBuckets, listedBuckets } from "./float-histogram-buckets";
-export { decodeHistogramSamples } from "./float-histogram-decode";
-export { histogramText, recordArea, writeHistogram } from "./float-histogram-json";
+} from "./chunk/columns";
+export { crc32c } from "./base/crc32c";
+export { registerBytes } from "./query/float-histogram";
+export { listBuckets, listedBuckets } from "./query/float-histogram-buckets";
+export { decodeHistogramSamples } from "./query/float-histogram-decode";
+export { histogramText, recordArea, writeHistogram } from "./query/float-histogram-json";
 export {
   addToSums,
   areHistogramsFull,
@@ -30,7 +30,7 @@ export {
   resultRowBytes,
   runRowOperator,
   sumsToRow,
-} from "./float-histogram-rows";
+} from "./query/float-histogram-rows";
 export {
   countTransitions,
   entryOf,
@@ -38,15 +38,15 @@ export {
   sampleEntries,
   sampleRecords,
   spliceSamples,
-} from "./float-histogram-samples";
-export { murmur3To } from "./hash";
+} from "./query/float-histogram-samples";
+export { murmur3To } from "./base/hash";
 export {
   decodeHistograms,
   encodeHistograms,
   histogramInput,
   histogramOutput,
   histogramTable,
-} from "./histogram-chunk-columns";
+} from "./chunk/histogram-columns";
 export {
   appendBatch,
   entriesAddress,
@@ -66,19 +66,19 @@ export {
   tellBefore,
   unknownAddress,
   unknownLength,
-} from "./head";
-export { forgetHaPairs } from "./ha-pairs";
-export { purgeSlice } from "./label-index";
-export { closeIdleSlice, closingSliceEnd, collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head-cut";
-export { beginCollect, collect, collectLabels, columnAddress, columnLength, collectKeys, endCollect } from "./head-collect";
-export { describePairs, listPairs } from "./head-index";
-export { sortValues, valuesAt } from "./sorted-values";
-export { exportPairs, exportSeries, replayEntries } from "./head-entries";
+} from "./head/head";
+export { forgetHaPairs } from "./intake/ha-pairs";
+export { purgeSlice } from "./head/label-index";
+export { closeIdleSlice, closingSliceEnd, collectCut, cutColumn, cutSlice, endCut, trimSlice } from "./head/cut";
+export { beginCollect, collect, collectLabels, columnAddress, columnLength, collectKeys, endCollect } from "./head/collect";
+export { describePairs, listPairs } from "./head/label-reads";
+export { sortValues, valuesAt } from "./head/sorted-values";
+export { exportPairs, exportSeries, replayEntries } from "./head/wal-entries";
 export {
   knownSeriesCount,
   knownSeriesLimit,
   sweepKnownSeries,
-} from "./known-series";
+} from "./intake/known-series";
 export {
   findName,
   findPair,
@@ -91,15 +91,15 @@ export {
   setIndexSeed,
   skipPairWalIds,
   symbolTableBytes,
-} from "./label-index";
-export { alloc, allocArea, memoryUsed, releaseArea, setSoftLimit } from "./memory";
-export { limitSeriesPerMetric } from "./metric-limit";
-export { powersOfTen } from "./number-text";
-export { census } from "./census";
-export { headsArea, pointsArea, writePoints } from "./points-json";
-export { appendFrame, appendFrameGuardsIntact } from "./push-frame-decode";
-export { uncheckedAddress, uncheckedLength } from "./failover";
-export { refusalListAddress, refusalListLength } from "./refusal-list";
+} from "./head/label-index";
+export { alloc, allocArea, memoryUsed, releaseArea, setSoftLimit } from "./base/memory";
+export { limitSeriesPerMetric } from "./head/metric-limit";
+export { powersOfTen } from "./query/number-text";
+export { census } from "./head/census";
+export { headsArea, pointsArea, writePoints } from "./query/points-json";
+export { appendFrame, appendFrameGuardsIntact } from "./head/push-frame-decode";
+export { uncheckedAddress, uncheckedLength } from "./head/failover";
+export { refusalListAddress, refusalListLength } from "./head/refusal-list";
 export {
   encodeAllRows,
   encodeChosenRows,
@@ -107,8 +107,8 @@ export {
   frameCapacity,
   frameGuardsIntact,
   frameRowsInput,
-} from "./push-frame-encode";
-export { relabelOutput, setRelabels } from "./relabel";
+} from "./intake/push-frame-encode";
+export { relabelOutput, setRelabels } from "./intake/relabel";
 export {
   intake,
   intakeGuardsIntact,
@@ -117,16 +117,16 @@ export {
   intakeOutput,
   intakeStart,
   resumeIntake,
-} from "./remote-write";
-export { setIntakeStep } from "./intake-steps";
-export { listTokens } from "./ring-token";
-export { listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./series";
-export { addRow, newSumsArea } from "./row-sums";
-export { decodeSeries } from "./series-decode";
-export { findLastSamples, findRefs, listIds, putLastHistograms } from "./series-ids";
-export { snappyDecode } from "./snappy";
-export { runWindow } from "./window";
-export { runHistogramWindow } from "./window-histograms";
-export { allowRepeatedTimes } from "./xor-decode";
-export { xxhash64Modulo } from "./xxhash";
-export { encodeColumns, encodedBuffer, encodedTable } from "./xor-encode";
+} from "./intake/remote-write";
+export { setIntakeStep } from "./intake/steps";
+export { listTokens } from "./intake/ring-token";
+export { listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } from "./head/series";
+export { addRow, newSumsArea } from "./query/row-sums";
+export { decodeSeries } from "./query/series-decode";
+export { findLastSamples, findRefs, listIds, putLastHistograms } from "./head/series-ids";
+export { snappyDecode } from "./base/snappy";
+export { runWindow } from "./query/window";
+export { runHistogramWindow } from "./query/window-histograms";
+export { allowRepeatedTimes } from "./chunk/xor-decode";
+export { xxhash64Modulo } from "./base/xxhash";
+export { encodeColumns, encodedBuffer, encodedTable } from "./chunk/xor-encode";

@@ -42,7 +42,7 @@ export class ChunkKernel {
     const tableAt = this.#exports.tableArea(chunks.length);
     const { buffer } = this.#exports.memory;
     const input = new Uint8Array(buffer, inputAt, inputBytes);
-    // The table of chunks as src/kernel/assembly/columns.ts has it.
+    // The table of chunks as src/kernel/assembly/chunk/columns.ts has it.
     const table = new DataView(buffer, tableAt, TABLE_ENTRY_BYTES * chunks.length);
     let at = 0;
     chunks.forEach(({ encoding, data, offset, length, minTimeMs, maxTimeMs }, i) => {
@@ -114,7 +114,7 @@ export class ChunkKernel {
   }
 }
 
-/** Error codes of src/kernel/assembly/columns.ts. */
+/** Error codes of src/kernel/assembly/chunk/columns.ts. */
 const DECODE_ERRORS: Readonly<Record<number, string>> = {
   [-1]: "it ends early",
   [-2]: "its timestamps do not increase",

@@ -17,7 +17,7 @@ export interface CutSeries {
 }
 
 /**
- * `column` gives a view of a column of kernel/assembly/head-cut.ts. All copies share one buffer, because handing a buffer to
+ * `column` gives a view of a column of kernel/assembly/head/cut.ts. All copies share one buffer, because handing a buffer to
  * another thread has a fixed cost, and a large cut has thousands of slices.
  */
 export function copyCutSeries(

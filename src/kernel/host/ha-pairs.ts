@@ -1,4 +1,4 @@
-/** HA pairs as the intake kernel reads and tells them: the host side of kernel/assembly/ha-pairs.ts. */
+/** HA pairs as the intake kernel reads and tells them: the host side of kernel/assembly/intake/ha-pairs.ts. */
 
 /** A series with both labels comes from one of a pair of senders, and is stored without the replica label. */
 export interface HaLabels {

@@ -108,7 +108,7 @@ const IDS_AT_ONCE = 4096;
 const EMPTY = new Uint32Array(0);
 
 /**
- * One tenant's head in a kernel memory of its own (src/kernel/assembly/head.ts). What
+ * One tenant's head in a kernel memory of its own (src/kernel/assembly/head/head.ts). What
  * queries ask is for `reader`. Views that a method returns are good until the next call of any method of the same instance.
  */
 export class HeadKernel {

@@ -4,7 +4,7 @@ import { instantiateKernel } from "./module.ts";
 
 /** As Prometheus cuts the chunks that it merges. */
 const CHUNK_SAMPLES = 120;
-/** See src/kernel/assembly/histogram-chunk-columns.ts. */
+/** See src/kernel/assembly/chunk/histogram-columns.ts. */
 const ENTRY_BYTES = 24;
 
 /** Samples that are all histograms, times ascending. `histograms` is a `HistogramColumn`, and `values` has the sums. */

@@ -1,4 +1,4 @@
-/** Histograms of a query outside of the kernel. The layouts are in assembly/float-histogram.ts and float-histogram-rows.ts. */
+/** Histograms of a query outside of the kernel. The layouts are in assembly/query/float-histogram.ts and float-histogram-rows.ts. */
 
 /** One histogram. Only the kernel looks at its buckets. */
 export type HistogramRecord = Uint8Array;

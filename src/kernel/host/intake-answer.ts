@@ -1,4 +1,4 @@
-/** What the intake kernel made of a request, read from its control block and buffers (kernel/assembly/intake-report.ts). */
+/** What the intake kernel made of a request, read from its control block and buffers (kernel/assembly/intake/report.ts). */
 import { assert } from "../../base/assert.ts";
 import type { Work } from "../../base/work.ts";
 import type { HaPair } from "./ha-pairs.ts";

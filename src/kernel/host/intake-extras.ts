@@ -1,4 +1,4 @@
-/** Exemplars and metric metadata of a request, from the lists that kernel/assembly/intake-extras.ts builds. */
+/** Exemplars and metric metadata of a request, from the lists that kernel/assembly/intake/extras.ts builds. */
 import protobuf from "protobufjs/light.js";
 import type { Work } from "../../base/work.ts";
 import type { Symbols } from "./intake-symbols.ts";

@@ -1,4 +1,4 @@
-/** What kernel/assembly/remote-write.ts exports, and its numbers and places, as they are drawn there. */
+/** What kernel/assembly/intake/remote-write.ts exports, and its numbers and places, as they are drawn there. */
 
 export interface IntakeExports {
   intakeStart(seedLow: number, seedHigh: number): number;
@@ -43,7 +43,7 @@ export const OUTPUT = {
   startAges: 14,
   symbols: 15,
 };
-/** The named fields of the control block (kernel/assembly/intake-report.ts). */
+/** The named fields of the control block (kernel/assembly/intake/report.ts). */
 export const FIELD = {
   rowHistograms: 384,
   droppedHistograms: 388,

@@ -1,4 +1,4 @@
-/** The symbol table of a remote write 2.0 request (kernel/assembly/intake-symbols.ts). A view of kernel memory. */
+/** The symbol table of a remote write 2.0 request (kernel/assembly/intake/symbols.ts). A view of kernel memory. */
 import protobuf from "protobufjs/light.js";
 
 const SYMBOL_BYTES = 32;

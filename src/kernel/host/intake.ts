@@ -21,7 +21,7 @@ import { type RelabelSeries, relabelSlots } from "./relabel.ts";
 export type { IntakeRows };
 
 /**
- * Remote write bodies into rows by SeriesId: the host side of kernel/assembly/remote-write.ts, which has the
+ * Remote write bodies into rows by SeriesId: the host side of kernel/assembly/intake/remote-write.ts, which has the
  * layout of everything read and written here.
  *
  * One instance holds the buffers of one request at a time and the table of known series of all tenants.
@@ -90,7 +90,7 @@ interface KnownTenant {
   generation: number;
 }
 
-/** See assembly/intake-steps.ts. */
+/** See assembly/intake/steps.ts. */
 const PAUSED = 1;
 const STEP_BYTES = 32 * 1024;
 

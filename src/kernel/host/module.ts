@@ -25,7 +25,7 @@ function kernelOnDisk(): WebAssembly.Module {
   return kernel;
 }
 
-/** What the kernel calls; only the intake does (assembly/relabel.ts). */
+/** What the kernel calls; only the intake does (assembly/intake/relabel.ts). */
 interface KernelImports {
   readonly relabelSeries: (slotsAt: number, count: number) => number;
 }

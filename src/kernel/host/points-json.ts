@@ -6,7 +6,7 @@ const POINTS_AT_ONCE = 4096;
 const POWER_MIN = -292;
 const POWER_MAX = 324;
 
-/** Points of a range query as JSON: src/kernel/assembly/points-json.ts. */
+/** Points of a range query as JSON: src/kernel/assembly/query/points-json.ts. */
 export class PointsJson {
   readonly #kernel = instantiateKernel<PointsExports>();
   #headBytesMax = 0;

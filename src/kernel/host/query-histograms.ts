@@ -1,6 +1,6 @@
 /**
  * The native histogram side of a QueryKernel: the histogram samples of the loaded series, and operators on rows of histograms
- * (assembly/float-histogram-*.ts). Every method may grow the kernel's memory, and every result is a copy.
+ * (assembly/query/float-histogram-*.ts). Every method may grow the kernel's memory, and every result is a copy.
  */
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
@@ -11,7 +11,7 @@ import {
   recordAtOffset,
 } from "./histogram-row.ts";
 
-/** Bits of what an operation reports; the same numbers as in assembly/float-histogram-math.ts. */
+/** Bits of what an operation reports; the same numbers as in assembly/query/float-histogram-math.ts. */
 export const HISTOGRAM_NOTE = {
   mixedSchemas: 1,
   otherBounds: 2,
@@ -24,7 +24,7 @@ export const HISTOGRAM_NOTE = {
   nanFraction: 256,
 } as const;
 
-/** The same numbers as in assembly/float-histogram-rows.ts. */
+/** The same numbers as in assembly/query/float-histogram-rows.ts. */
 const OPERAND = { left: 0, right: 1, mask: 2, first: 3, second: 4 } as const;
 const CALCULATIONS = { "+": 0, "-": 1, "*": 2, "/": 3, negate: 4 } as const;
 const MEASURES = {
@@ -166,7 +166,7 @@ export class QueryHistograms {
     return counters;
   }
 
-  /** See `spliceSamples` in assembly/float-histogram-samples.ts. */
+  /** See `spliceSamples` in assembly/query/float-histogram-samples.ts. */
   splice(steps: Float64Array): void {
     this.#exports.spliceSamples(this.#put(OPERAND.first, steps));
     this.#check();

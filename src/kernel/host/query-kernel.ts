@@ -136,7 +136,7 @@ export class QueryKernel {
     return this.#decode(inputAt, total, chunks, range);
   }
 
-  /** Entry `index` of the table of chunks (src/kernel/assembly/columns.ts). */
+  /** Entry `index` of the table of chunks (src/kernel/assembly/chunk/columns.ts). */
   #describe(
     tableAt: number,
     index: number,
@@ -273,7 +273,7 @@ interface ChunkRange extends WindowView {
   readonly keepsRecords?: boolean;
 }
 
-/** How downsampled data becomes samples; see the head of src/kernel/assembly/aggregates.ts. */
+/** How downsampled data becomes samples; see the head of src/kernel/assembly/query/aggregates.ts. */
 export interface WindowView {
   /** Samples as they were written stay what they are, but each of them is 1 where counts are shown. */
   readonly shown?: ShownAggregate;
@@ -285,7 +285,7 @@ export interface WindowView {
 
 const NO_WINDOWS = { firstEndMs: Infinity, endStepMs: 0, rangeMs: 0 };
 
-/** The same numbers as in src/kernel/assembly/aggregates.ts. */
+/** The same numbers as in src/kernel/assembly/query/aggregates.ts. */
 const SHOWN_NUMBERS = { count: 0, sum: 1, min: 2, max: 3, counter: 4, mean: 5 } as const;
 
 export type ShownAggregate = keyof typeof SHOWN_NUMBERS;
@@ -334,7 +334,7 @@ export interface Windows {
   readonly evalStepMs: number;
 }
 
-/** The same numbers as in src/kernel/assembly/window.ts. */
+/** The same numbers as in src/kernel/assembly/query/window.ts. */
 const FUNCTION_NUMBERS = {
   rate: 0,
   increase: 1,
@@ -371,7 +371,7 @@ export function isWindowFunction(name: string): name is WindowFunction {
   return Object.hasOwn(FUNCTION_NUMBERS, name) && !name.startsWith("instant");
 }
 
-/** Error codes of src/kernel/assembly/columns.ts. */
+/** Error codes of src/kernel/assembly/chunk/columns.ts. */
 const DECODE_ERRORS: Readonly<Record<number, string>> = {
   [-1]: "it ends early",
   [-2]: "its timestamps do not increase",

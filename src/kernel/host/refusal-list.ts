@@ -1,6 +1,6 @@
 import type { HeadExports } from "./head-exports.ts";
 
-/** One per sample, if the frame was a joined one (assembly/refusal-list.ts). */
+/** One per sample, if the frame was a joined one (assembly/head/refusal-list.ts). */
 export function listedRefusals<Reason>(
   kernel: HeadExports,
   view: DataView,

@@ -1,4 +1,4 @@
-/** The host side of kernel/assembly/relabel.ts: label slots in, protobuf label fields out. */
+/** The host side of kernel/assembly/intake/relabel.ts: label slots in, protobuf label fields out. */
 import { isUtf8 } from "node:buffer";
 
 /** Changes the labels in place. False: the series is dropped. */

@@ -1,6 +1,6 @@
 import { instantiateKernel } from "./module.ts";
 
-/** The same as in src/kernel/assembly/row-sums.ts. */
+/** The same as in src/kernel/assembly/query/row-sums.ts. */
 const ROW_STEPS = 2048;
 
 /** Compensated sums by step: `values` + `second` where `present` is 1. */

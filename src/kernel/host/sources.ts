@@ -36,7 +36,8 @@ function sourcesHash(): Buffer {
 }
 
 function sourceFiles(): string[] {
-  return readdirSync(SOURCES)
+  return readdirSync(SOURCES, { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".ts"))
     .sort()
     .map((name) => join(SOURCES, name));
 }

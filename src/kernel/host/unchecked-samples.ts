@@ -12,7 +12,7 @@ export interface UncheckedSample {
 
 const ENTRY_BYTES = 32;
 
-/** Those of the last append (assembly/failover.ts); undefined if there are none. */
+/** Those of the last append (assembly/head/failover.ts); undefined if there are none. */
 export function uncheckedSamples(
   kernel: HeadExports,
   memory: HeadMemory,

@@ -1,6 +1,6 @@
 /**
  * What counter-splice.ts is for floats: decides how each histogram follows the one before it, so that a switch of replica is no reset
- * and no jump. The kernel does the arithmetic (`spliceSamples` in src/kernel/assembly/float-histogram-samples.ts).
+ * and no jump. The kernel does the arithmetic (`spliceSamples` in src/kernel/assembly/query/float-histogram-samples.ts).
  */
 import type { HistogramEntries } from "../../kernel/host/query-histograms.ts";
 import { countBefore, type Picks } from "./track.ts";

@@ -120,7 +120,7 @@ export function histogramAt({ histograms }: Samples, index: number): Uint8Array 
   return message?.length === 0 ? undefined : message;
 }
 
-/** It may stand for a start timestamp (kernel/assembly/zero-samples.ts). */
+/** It may stand for a start timestamp (kernel/assembly/head/zero-samples.ts). */
 function isZero({ source, index }: Row): boolean {
   if (!Object.is(source.values[index], 0)) return false;
   const message = histogramAt(source, index);

@@ -31,7 +31,7 @@ export interface SeriesSpans {
   isEstimated: boolean;
 }
 
-/** Resolution and lead: see src/kernel/assembly/aggregates.ts. */
+/** Resolution and lead: see src/kernel/assembly/query/aggregates.ts. */
 const HEADER_BYTES = 8;
 
 export function hasWindows(

@@ -1,0 +1,31 @@
+/** Counts for metrics and statistics, over a range of refs. */
+import { lastRecord } from "../chunk/histogram-state";
+import { totalBuckets } from "../histogram/record";
+import { endsInHistogram, openHistograms } from "./open-histograms";
+import * as S from "./series";
+
+/**
+ * Writes four f64 to `out`: the series whose last in-order sample is not older than `since`, those of them that end in a
+ * histogram, the buckets of these histograms, and the chunks of all series. Samples that came late are in no chunk.
+ */
+export function census(since: i64, fromRef: u32, toRef: u32, out: usize): void {
+  let active: u32 = 0;
+  let histograms: u32 = 0;
+  let buckets: f64 = 0;
+  let chunks: u32 = 0;
+  const end = min<u32>(toRef, S.seriesEnd());
+  for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
+    const record = S.recordOf(ref);
+    chunks += load<u32>(record, S.CLOSED_COUNT) + (load<u32>(record, S.OPEN_CHUNK) != 0 ? 1 : 0);
+    if (load<i64>(record, S.LAST_TIME) < since) continue;
+    active++;
+    if (!endsInHistogram(record)) continue;
+    histograms++;
+    const state = openHistograms(record);
+    if (state != 0) buckets += <f64>totalBuckets(lastRecord(state));
+  }
+  store<f64>(out, <f64>active);
+  store<f64>(out, <f64>histograms, 8);
+  store<f64>(out, buckets, 16);
+  store<f64>(out, <f64>chunks, 24);
+}

@@ -1,0 +1,49 @@
+/** The limit on the series of one metric name. The postings of its `__name__` pair are the count, so there is nothing to restore or collect. */
+import { addressOf, newBuffer, reserve } from "../base/guarded-buffer";
+import { findName, findPair, pairRecord, POSTINGS_COUNT } from "./label-index";
+import * as R from "../base/reader";
+
+/** 0: no limit. */
+let seriesMax: u32 = 0;
+/** Metric names that it does not apply to, each followed by a comma. */
+let exempt: usize = 0;
+let exemptLength: u32 = 0;
+
+/** For the next appends. Returns where the host writes the exempt names. */
+export function limitSeriesPerMetric(max: u32, namesLength: u32): usize {
+  seriesMax = max;
+  exemptLength = namesLength;
+  if (namesLength == 0) return 0;
+  if (exempt == 0) exempt = newBuffer();
+  return reserve(exempt, 0, namesLength);
+}
+
+/** Whether a new series with these canonical label bytes is one too many. */
+export function isMetricFull(at: usize, end: usize): bool {
+  if (seriesMax == 0) return false;
+  const reader = R.open(at, end);
+  while (!R.atEnd(reader)) {
+    const nameLength = R.readSlice(reader);
+    const name = R.sliceAddress;
+    const length = R.readSlice(reader);
+    // "__name__", little-endian.
+    if (nameLength != 8 || load<u64>(name) != 0x5f5f656d616e5f5f) continue;
+    const nameId = findName(name, nameLength);
+    const pair = nameId < 0 ? -1 : findPair(nameId, R.sliceAddress, length);
+    if (pair < 0 || load<u32>(pairRecord(pair), POSTINGS_COUNT) < seriesMax) return false;
+    return !isExempt(R.sliceAddress, length);
+  }
+  return false;
+}
+
+function isExempt(name: usize, length: usize): bool {
+  if (exemptLength == 0) return false;
+  let start = addressOf(exempt);
+  const end = start + exemptLength;
+  for (let at = start; at < end; at++) {
+    if (load<u8>(at) != 0x2c) continue;
+    if (at - start == length && memory.compare(start, name, length) == 0) return true;
+    start = at + 1;
+  }
+  return false;
+}

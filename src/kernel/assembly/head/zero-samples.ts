@@ -1,0 +1,66 @@
+/**
+ * Zeros at start timestamps (docs/write-limits.md#created-timestamps). A start travels with its sample, and the head stores the zero
+ * only in the step that appends that sample in order, and only after everything the series has. So a zero makes nothing late that
+ * its sample does not, and a sample that is dropped or refused leaves nothing behind.
+ *
+ * A real sample may still have the zero's time: one that comes late, or that only another replica or a block has. Both are then
+ * stored, and merging chunks prefers the one that is not a zero (chunk/columns.ts, query/float-histogram-decode.ts, tsdb/block/sample-codec.ts).
+ */
+import { bufferAddress, bufferLength, newBuffer, reserve, setBufferLength } from "../base/buffer";
+import { maxClosedTime } from "./closed-chunks";
+import { appendHistogram } from "./histograms";
+import { writeHistogram } from "../histogram/message";
+import * as H from "../histogram/record";
+import { endsInHistogram, findOpenHistogram } from "./open-histograms";
+import { newestLate, SAME } from "./out-of-order";
+import * as S from "./series";
+import { putHistogramRow } from "./wal-rows";
+import { findInOpenChunk } from "../chunk/xor-append";
+
+let empty: usize = 0;
+let message: usize = 0;
+
+/** Whether the sample at `time` gets a zero at `start`, which the caller then appends. `value` is the sum of a histogram. */
+export function claimZero(record: usize, start: i64, time: i64, value: u64, histogram: usize): bool {
+  const last = load<i64>(record, S.LAST_TIME);
+  if (start <= last || start >= time || value == H.STALE_SUM) return false;
+  if (histogram != 0 && <u32>load<u8>(histogram, H.HINT) == H.HINT_GAUGE) return false;
+  const late = newestLate(record);
+  if (start <= (late != 0 ? load<i64>(late) : maxClosedTime(record, last))) return false;
+  store<u8>(record, <u8>(load<u8>(record, S.FLAGS) | S.FLAG_HAS_ZEROS), S.FLAGS);
+  return true;
+}
+
+/** It has the type, schema and bounds of `next`, so that `rate` loses no resolution. `rows` are those for the WAL. */
+export function appendEmptyHistogram(rows: usize, record: usize, time: i64, next: usize): void {
+  if (empty == 0) {
+    empty = newBuffer();
+    message = newBuffer();
+  }
+  const bounds = load<u32>(next, H.BOUND_COUNT);
+  const zero = reserve(empty, H.HEADER_BYTES + (bounds << 3));
+  memory.fill(zero, 0, H.HEADER_BYTES);
+  store<u64>(zero, load<u64>(next, H.ZERO_THRESHOLD), H.ZERO_THRESHOLD);
+  store<i32>(zero, load<i32>(next, H.SCHEMA), H.SCHEMA);
+  store<u8>(zero, load<u8>(next, H.IS_FLOAT), H.IS_FLOAT);
+  store<u8>(zero, <u8>H.HINT_RESET, H.HINT);
+  store<u32>(zero, bounds, H.BOUND_COUNT);
+  memory.copy(H.boundsOf(zero), H.boundsOf(next), bounds << 3);
+  setBufferLength(message, 0);
+  writeHistogram(zero, message);
+  appendHistogram(record, time, zero);
+  putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, bufferAddress(message), bufferLength(message));
+}
+
+/** Whether the open chunk has a zero at `time`, with a sample after it. */
+export function holdsZero(record: usize, time: i64): bool {
+  if (time >= load<i64>(record, S.LAST_TIME)) return false;
+  if (!endsInHistogram(record)) return findInOpenChunk(record, time, 0) == SAME;
+  const stored = findOpenHistogram(record, time);
+  return stored != 0 && H.isZeroRecord(stored);
+}
+
+/** Whether a late sample may take the place of the one at `time`. Chunks do not say which zeros were made here, so the series does. */
+export function isReplaceable(record: usize, time: i64): bool {
+  return (load<u8>(record, S.FLAGS) & S.FLAG_HAS_ZEROS) != 0 && holdsZero(record, time);
+}

@@ -1,0 +1,186 @@
+/**
+ * The intake's entry points: one remote write body in, rows by SeriesId out.
+ *
+ *     remote-write-v1.ts, remote-write-v2.ts   walk the message
+ *     series.ts                                looks each series up, validates it and appends its row
+ *     histograms.ts, extras.ts                 histograms; exemplars and metadata
+ *
+ * Fields may come in any order; unknown fields are skipped; a known field of another wire type, a cut-off field
+ * or a group is MALFORMED and refuses the whole request.
+ *
+ * Buffers (base/guarded-buffer.ts), all reused from request to request:
+ *
+ *     body      compressed bytes, written by the host          tenant   name of the tenant | 16 bytes for an id
+ *     decoded   the message                                    haLabels name of the cluster label | of the replica label
+ *     wanted    u32 row numbers, rising (resend pass)
+ */
+import { canonical, labelSlots, prepareCanonical, setHaLabels } from "./canonical";
+import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "../base/guarded-buffer";
+import { beginHaPairs, newHaPairs, newHaPairsIntact, prepareHaPairs } from "./ha-pairs";
+import { beginExtras, exemplarList, extrasIntact, metadataList, prepareExtras } from "./extras";
+import { histogramsIntact, prepareHistograms } from "./histograms";
+import { clearReport, control, FORMAT, newControl, setting } from "./report";
+import {
+  beginRows,
+  endRows,
+  haPairs,
+  histogramBytes,
+  histogramOffsets,
+  ids,
+  labelOffsets,
+  labels,
+  newRowBuffers,
+  offsets,
+  reserveRows,
+  rowCount,
+  rowGuardsIntact,
+  sampleCount,
+  startAges,
+  times,
+  tokens,
+  values,
+} from "./rows";
+import { beginRequest, latestTime, prepareSeries, tenantName, wanted } from "./series";
+import { gathered, prepareSymbols, symbols, symbolsIntact } from "./symbols";
+import { isStepped, PAUSED, stepEnd } from "./steps";
+import { relabelledIntact } from "./relabel";
+import { beginRequestV1, walkRequestV1 } from "./remote-write-v1";
+import { beginRequestV2, walkRequestV2 } from "./remote-write-v2";
+import { beginSnappy, decodeElements, snappyAt, snappyDeclaredLength } from "../base/snappy";
+
+const BAD_SNAPPY: i32 = -1;
+const TOO_LARGE: i32 = -2;
+
+const FORMAT_V2: u32 = 1;
+const FORMAT_V1_UNCOMPRESSED: u32 = 2;
+
+let body: usize = 0;
+let decoded: usize = 0;
+let haLabels: usize = 0;
+/** Of the request being decoded: the end of its compressed bytes (0: they are done with), and its decoded length. */
+let compressedEnd: usize = 0;
+let decodedBytes: u32 = 0;
+
+/** Must be called once, before anything else. `seedLow/High`: chance, so that nobody can aim at one slot. */
+export function intakeStart(seedLow: u32, seedHigh: u32): usize {
+  const hashSeed = ((<u64>seedHigh) << 32) | seedLow;
+  newControl();
+  body = newBuffer();
+  decoded = newBuffer();
+  haLabels = newBuffer();
+  newRowBuffers();
+  prepareCanonical();
+  prepareHaPairs(hashSeed);
+  prepareSeries(hashSeed);
+  prepareSymbols();
+  prepareHistograms();
+  prepareExtras();
+  return control;
+}
+
+/**
+ * Where the host writes: 0 body, 1 name of the tenant, 2 wanted rows, 3 names of the HA labels, 4 an uncompressed body. Room for
+ * `length` bytes.
+ */
+export function intakeInput(which: u32, length: u32): usize {
+  if (which == 0) return reserve(body, 0, length);
+  if (which == 1) return reserve(tenantName, 0, length + 16);
+  if (which == 2) return reserve(wanted, 0, length);
+  if (which == 3) return reserve(haLabels, 0, length);
+  return reserve(decoded, 0, length);
+}
+
+/** Where the host reads; the numbers are OUTPUT of host/intake-layout.ts. */
+export function intakeOutput(which: u32): usize {
+  if (which == 0) return addressOf(decoded);
+  if (which == 1) return addressOf(ids);
+  if (which == 2) return addressOf(tokens);
+  if (which == 3) return addressOf(offsets);
+  if (which == 4) return addressOf(times);
+  if (which == 5) return addressOf(values);
+  if (which == 6) return addressOf(labels);
+  if (which == 7) return addressOf(labelOffsets);
+  if (which == 8) return addressOf(haPairs);
+  if (which == 9) return addressOf(newHaPairs);
+  if (which == 10) return addressOf(histogramBytes);
+  if (which == 11) return addressOf(histogramOffsets);
+  if (which == 12) return addressOf(exemplarList);
+  if (which == 13) return addressOf(metadataList);
+  if (which == 14) return addressOf(startAges);
+  return addressOf(symbols);
+}
+
+/** Bytes of the largest buffer, to tell whether one request of unusual size has left much behind. */
+export function intakeLargestBuffer(): u32 {
+  let largest = max<u32>(capacityOf(body), capacityOf(decoded));
+  largest = max<u32>(largest, max<u32>(capacityOf(times), capacityOf(labels)));
+  largest = max<u32>(largest, max<u32>(capacityOf(symbols), capacityOf(exemplarList)));
+  return max<u32>(largest, max<u32>(capacityOf(ids), capacityOf(gathered)));
+}
+
+/** 1 when no guard around any buffer was written. */
+export function intakeGuardsIntact(): u32 {
+  const intact =
+    guardIntact(body) &&
+    guardIntact(tenantName) &&
+    guardIntact(decoded) &&
+    guardIntact(wanted) &&
+    guardIntact(haLabels) &&
+    newHaPairsIntact() &&
+    relabelledIntact() &&
+    rowGuardsIntact() &&
+    symbolsIntact() &&
+    histogramsIntact() &&
+    extrasIntact() &&
+    guardIntact(canonical) &&
+    guardIntact(labelSlots);
+  return intact ? 1 : 0;
+}
+
+/** Decodes the body of `bodyLength` bytes that the host wrote. 0, PAUSED, or a negative code and nothing is to be kept. */
+export function intake(bodyLength: u32): i32 {
+  clearReport();
+  const format = setting(FORMAT);
+  const isPlain = format == FORMAT_V1_UNCOMPRESSED;
+  const source = addressOf(body);
+  const declared: i64 = isPlain ? <i64>bodyLength : snappyDeclaredLength(source, bodyLength);
+  if (declared < 0) return BAD_SNAPPY;
+  store<u32>(control, <u32>declared, 100);
+  if (declared > <i64>load<u32>(control)) return TOO_LARGE;
+  // An element of at most 5 bytes makes at most 64: a declaration beyond that is a lie, and not worth memory.
+  if (declared > <i64>bodyLength * 64) return BAD_SNAPPY;
+  const start = reserve(decoded, 0, <u32>declared);
+  decodedBytes = <u32>declared;
+  compressedEnd = isPlain ? 0 : source + bodyLength;
+  if (!isPlain) beginSnappy(source, start);
+  const clusterLabelLength: u32 = load<u16>(control, 60);
+  const labelsAt = addressOf(haLabels);
+  setHaLabels(labelsAt, clusterLabelLength, labelsAt + clusterLabelLength, load<u16>(control, 62));
+  beginHaPairs();
+  beginRows(<u32>declared);
+  if (isStepped()) reserveRows(<u32>declared);
+  beginExtras();
+  beginRequest(start, format == FORMAT_V2);
+  if (format == FORMAT_V2) beginRequestV2(start, start + decodedBytes);
+  else beginRequestV1(start);
+  return resumeIntake();
+}
+
+/** As `intake`, after it or this has returned PAUSED. */
+export function resumeIntake(): i32 {
+  const format = setting(FORMAT);
+  const start = addressOf(decoded);
+  if (compressedEnd != 0) {
+    if (decodeElements(stepEnd(snappyAt, compressedEnd), compressedEnd, start, decodedBytes) < 0) return BAD_SNAPPY;
+    if (snappyAt < compressedEnd) return PAUSED;
+    compressedEnd = 0;
+  }
+  const end = start + decodedBytes;
+  const code = format == FORMAT_V2 ? walkRequestV2(start, end) : walkRequestV1(end, format == FORMAT_V1_UNCOMPRESSED);
+  if (code != 0) return code;
+  endRows();
+  store<u32>(control, rowCount, 64);
+  store<u32>(control, sampleCount, 68);
+  store<i64>(control, latestTime, 112);
+  return 0;
+}

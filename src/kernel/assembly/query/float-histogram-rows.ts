@@ -1,0 +1,216 @@
+/**
+ * Operators on rows of histograms. A row has a record (float-histogram.ts) at some of its steps:
+ *
+ *     u32 offset of each step's record from the start of the row (0: none), padded to 8 bytes | records
+ *
+ * The host copies the operands in and the result out. An operator works at the steps where the mask is not 0.
+ */
+import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/buffer";
+import {
+  clearRegister,
+  COUNT,
+  HINT,
+  HINT_UNKNOWN,
+  isGauge,
+  makeRoom,
+  recordIn,
+  REGISTER_BYTES,
+  setRegister,
+  sizeOf,
+  SUM,
+} from "./float-histogram";
+import { fractionOf, histogramVariance, quantileOf, takeEstimateNotes } from "./float-histogram-buckets";
+import { addTo, addToMean, areEqual, compact, divide, multiply } from "./float-histogram-math";
+import { allocArea, releaseArea } from "../base/memory";
+import { timeAt } from "./window-state";
+
+/** The numbers of operands and operators are known to host/query-histograms.ts. */
+const LEFT: u32 = 0;
+const RIGHT: u32 = 1;
+const MASK: u32 = 2;
+const FIRST: u32 = 3;
+const SECOND: u32 = 4;
+
+const OP_ADD: u32 = 0;
+const OP_MULTIPLY: u32 = 2;
+const OP_DIVIDE: u32 = 3;
+const OP_NEGATE: u32 = 4;
+const OP_EQUAL: u32 = 5;
+const OP_COUNT: u32 = 6;
+const OP_SUM: u32 = 7;
+const OP_AVG: u32 = 8;
+const OP_STDDEV: u32 = 9;
+const OP_STDVAR: u32 = 10;
+const OP_QUANTILE: u32 = 11;
+
+const OPERANDS = memory.data(40, 8);
+const RESULT = memory.data(12, 4);
+const WORK = memory.data(8, 8);
+
+let bytesMax: usize = usize.MAX_VALUE;
+let isFull = false;
+
+/** Limits a result row and the samples of a series, each. */
+export function limitHistogramBytes(size: usize): void {
+  bytesMax = size;
+  isFull = false;
+}
+
+/** A record was left out because of that limit. */
+export function areHistogramsFull(): bool {
+  return isFull;
+}
+
+/** Copies a record to the end of a buffer. Gives its offset, or 0 if the limit is reached. */
+export function appendRecord(buffer: usize, h: usize): u32 {
+  const offset = bufferLength(buffer);
+  const size = sizeOf(h);
+  if (offset + size > bytesMax) {
+    isFull = true;
+    return 0;
+  }
+  memory.copy(reserve(buffer, size), h, size);
+  setBufferLength(buffer, offset + size);
+  return <u32>offset;
+}
+
+export function operandArea(which: u32, size: usize): usize {
+  return makeRoom(OPERANDS + which * REGISTER_BYTES, size);
+}
+
+export function operand(which: u32): usize {
+  return recordIn(OPERANDS + which * REGISTER_BYTES);
+}
+
+export function resultRow(): usize {
+  return bufferAddress(RESULT);
+}
+
+export function resultRowBytes(): usize {
+  return bufferLength(RESULT);
+}
+
+export function beginRow(steps: u32): void {
+  const size = (<usize>steps * 4 + 7) & ~7;
+  setBufferLength(RESULT, 0);
+  memory.fill(reserve(RESULT, size), 0, size);
+  setBufferLength(RESULT, size);
+}
+
+/** Gives the record's offset. A hint about the previous sample means nothing in a row. */
+export function putRecord(step: u32, h: usize): u32 {
+  const offset = appendRecord(RESULT, h);
+  if (offset != 0 && !isGauge(h)) store<u32>(resultRow() + offset, HINT_UNKNOWN, HINT);
+  putOffset(step, offset);
+  return offset;
+}
+
+export function putOffset(step: u32, offset: u32): void {
+  store<u32>(resultRow() + (<usize>step << 2), offset);
+}
+
+function recordAt(which: u32, step: u32): usize {
+  const row = operand(which);
+  const offset = load<u32>(row + (<usize>step << 2));
+  return offset == 0 ? 0 : row + offset;
+}
+
+/**
+ * Gives NOTE bits. Operators up to OP_NEGATE make a row, of LEFT and RIGHT or of LEFT and the numbers of FIRST. The others replace
+ * the numbers of FIRST.
+ */
+export function runRowOperator(op: u32, steps: u32): u32 {
+  let notes: u32 = 0;
+  beginRow(steps);
+  for (let s: u32 = 0; s < steps; s++) {
+    if (load<u8>(operand(MASK) + s) == 0) continue;
+    const h = recordAt(LEFT, s);
+    if (h == 0) continue;
+    if (op > OP_NEGATE) store<f64>(operand(FIRST) + (<usize>s << 3), measure(op, h, s));
+    else notes |= calculate(op, h, s);
+  }
+  return notes | takeEstimateNotes();
+}
+
+function calculate(op: u32, h: usize, step: u32): u32 {
+  const copy = setRegister(WORK, h);
+  if (op == OP_NEGATE) multiply(copy, -1);
+  else if (op == OP_MULTIPLY) multiply(copy, timeAt(operand(FIRST), step));
+  else if (op == OP_DIVIDE) divide(copy, timeAt(operand(FIRST), step));
+  else {
+    const conflict = addTo(WORK, recordAt(RIGHT, step), op == OP_ADD ? 1 : -1);
+    if (conflict != 0) return conflict;
+  }
+  if (op != OP_NEGATE) compact(recordIn(WORK));
+  putRecord(step, recordIn(WORK));
+  return 0;
+}
+
+function measure(op: u32, h: usize, step: u32): f64 {
+  switch (op) {
+    case OP_EQUAL:
+      return areEqual(h, recordAt(RIGHT, step)) ? 1 : 0;
+    case OP_COUNT:
+      return load<f64>(h, COUNT);
+    case OP_SUM:
+      return load<f64>(h, SUM);
+    case OP_AVG:
+      return load<f64>(h, SUM) / load<f64>(h, COUNT);
+    case OP_STDDEV:
+      return sqrt(histogramVariance(h));
+    case OP_STDVAR:
+      return histogramVariance(h);
+    case OP_QUANTILE:
+      return quantileOf(h, timeAt(operand(FIRST), step));
+    default:
+      return fractionOf(h, timeAt(operand(FIRST), step), timeAt(operand(SECOND), step));
+  }
+}
+
+/**
+ * Sums stay in the kernel while series are added, because they can be much wider than each series.
+ * For each step: a register | f64 number of histograms added, or -1 after one that was incompatible.
+ */
+const SUM_BYTES: u32 = 16;
+
+export function newSums(steps: u32): usize {
+  const sums = allocArea(steps * SUM_BYTES);
+  memory.fill(sums, 0, steps * SUM_BYTES);
+  return sums;
+}
+
+export function releaseSums(sums: usize, steps: u32): void {
+  for (let s: u32 = 0; s < steps; s++) clearRegister(sums + s * SUM_BYTES);
+  releaseArea(sums, steps * SUM_BYTES);
+}
+
+/** Adds LEFT. If `isWeighted`, each of its records stands for as many histograms as FIRST says. Gives NOTE bits. */
+export function addToSums(sums: usize, steps: u32, isMean: bool, isWeighted: bool): u32 {
+  let notes: u32 = 0;
+  for (let s: u32 = 0; s < steps; s++) {
+    const register = sums + s * SUM_BYTES;
+    const before = load<f64>(register, 8);
+    const h = recordAt(LEFT, s);
+    if (h == 0 || before < 0 || load<u8>(operand(MASK) + s) == 0) continue;
+    const weight = isWeighted ? timeAt(operand(FIRST), s) : 1;
+    let conflict: u32 = 0;
+    if (recordIn(register) == 0) setRegister(register, h);
+    else conflict = isMean ? addToMean(register, h, (before + weight) / weight) : addTo(register, h, 1);
+    store<f64>(register, conflict == 0 ? before + weight : -1, 8);
+    notes |= conflict;
+  }
+  return notes;
+}
+
+/** Makes the row of the sums, and writes the numbers of histograms to FIRST. */
+export function sumsToRow(sums: usize, steps: u32, isCompact: bool): void {
+  beginRow(steps);
+  for (let s: u32 = 0; s < steps; s++) {
+    const register = sums + s * SUM_BYTES;
+    const count = load<f64>(register, 8);
+    store<f64>(operand(FIRST) + (<usize>s << 3), count);
+    if (!(count > 0)) continue;
+    if (isCompact) compact(recordIn(register));
+    putRecord(s, recordIn(register));
+  }
+}

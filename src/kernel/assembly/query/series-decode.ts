@@ -1,0 +1,122 @@
+/** All chunks of one series into the columns (chunk/columns.ts), whatever their encodings. */
+import { countRawSamples, decodeAggregates, dropCoveredWindows, levelCounters, resetAggregates } from "./aggregates";
+import {
+  clipTail,
+  columnCount,
+  columnTimes,
+  columnValues,
+  dropStaleMarkers,
+  emptyColumns,
+  ERROR_ENCODING,
+  ERROR_ORDER,
+  ERROR_TRUNCATED,
+  isStale,
+  mergeTail,
+  noteStale,
+  reserveColumns,
+  setColumnCount,
+  tableBase,
+} from "../chunk/columns";
+import { decodeXor } from "../chunk/xor-decode";
+import { decodeXor2 } from "../chunk/xor2-decode";
+
+const ENCODING_XOR: u32 = 1;
+/** Skipped here: see float-histogram-decode.ts. */
+const ENCODING_HISTOGRAM: u32 = 2;
+const ENCODING_FLOAT_HISTOGRAM: u32 = 3;
+const ENCODING_XOR2: u32 = 4;
+const ENCODING_RAW: u32 = 128;
+const ENCODING_WINDOWS: u32 = 129;
+
+const CACHE_LINE: u64 = 64;
+
+/**
+ * Decodes the `chunkCount` chunks that the table describes (sorted by minimum time) into the columns, from empty.
+ * `keepStale` 0 drops staleness markers. Gives the number of samples, or an error code.
+ */
+export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, keepStale: u32): i32 {
+  emptyColumns();
+  resetAggregates();
+  touchChunks(input, inputLength, chunkCount);
+  let windowsEnd: f64 = -Infinity;
+  let resolution: f64 = 0;
+  let entry = tableBase();
+  for (let i: u32 = 0; i < chunkCount; i++) {
+    const offset = load<u32>(entry);
+    const length = load<u32>(entry, 4);
+    const encoding = load<u32>(entry, 8);
+    const minTime = load<f64>(entry, 16);
+    const maxTime = load<f64>(entry, 24);
+    entry += 32;
+    if (offset > inputLength || length > inputLength - offset) return ERROR_TRUNCATED;
+    const before = columnCount();
+    let result: i32;
+    if (encoding == ENCODING_XOR) result = decodeXor(input + offset, length);
+    else if (encoding == ENCODING_XOR2) result = decodeXor2(input + offset, length);
+    else if (encoding == ENCODING_RAW) result = decodeRaw(input + offset, length);
+    else if (encoding == ENCODING_WINDOWS) result = decodeAggregates(input + offset, length);
+    else if (encoding == ENCODING_HISTOGRAM || encoding == ENCODING_FLOAT_HISTOGRAM) continue;
+    else return ERROR_ENCODING;
+    if (result < 0) return result;
+    if (result == 0) continue;
+    setColumnCount(before + <u32>result);
+    if (encoding != ENCODING_WINDOWS) countRawSamples(before);
+    clipTail(before, minTime, maxTime);
+    if (encoding == ENCODING_WINDOWS) {
+      resolution = max<f64>(minTime <= windowsEnd ? resolution : 0, <f64>load<u32>(input + offset));
+      windowsEnd = max<f64>(windowsEnd, maxTime);
+    }
+    if (minTime <= windowsEnd && tailOverlaps(before)) dropCoveredWindows(before, resolution);
+    // The zero of a window is an aggregate of real samples.
+    if (tailOverlaps(before)) mergeTail(before, minTime > windowsEnd);
+  }
+  if (keepStale == 0) dropStaleMarkers();
+  levelCounters();
+  return <i32>columnCount();
+}
+
+// @ts-ignore: decorator
+@inline
+function tailOverlaps(before: u32): bool {
+  const times = columnTimes() + (<usize>before << 3);
+  return before != 0 && columnCount() > before && load<f64>(times) <= load<f64>(times - 8);
+}
+
+/** Keeps the touching loads from being optimised away. */
+let touched: u32 = 0;
+
+/**
+ * Chunks of a series lie apart, one in each file that was written. Touched one after the other, before any is decoded, their cache misses
+ * overlap.
+ */
+function touchChunks(input: usize, inputLength: u32, chunkCount: u32): void {
+  let sum: u32 = 0;
+  let entry = tableBase();
+  for (let i: u32 = 0; i < chunkCount; i++, entry += 32) {
+    const offset = load<u32>(entry);
+    const end = min<u64>(inputLength, <u64>offset + load<u32>(entry, 4));
+    for (let at = <u64>offset; at < end; at += CACHE_LINE) sum += load<u8>(input + <usize>at);
+  }
+  touched = sum;
+}
+
+function decodeRaw(base: usize, length: u32): i32 {
+  if ((length & 15) != 0) return ERROR_TRUNCATED;
+  const samples = length >> 4;
+  const before = columnCount();
+  reserveColumns(before + samples);
+  const times = columnTimes() + (<usize>before << 3);
+  const values = columnValues() + (<usize>before << 3);
+  let previous: i64 = i64.MIN_VALUE;
+  for (let i: u32 = 0; i < samples; i++) {
+    const at = base + (<usize>i << 4);
+    const time = load<i64>(at);
+    if (i != 0 && time <= previous) return ERROR_ORDER;
+    previous = time;
+    const bits = load<u64>(at, 8);
+    if (isStale(bits)) noteStale();
+    store<f64>(times + (<usize>i << 3), <f64>time);
+    store<u64>(values + (<usize>i << 3), bits);
+  }
+  return <i32>samples;
+}
