@@ -33,8 +33,6 @@ class World {
       ...(await stat(path)),
       modifiedMs: path.endsWith(".lock") ? nowMs : modifiedMs,
     });
-    await files.makeDirectory("/data/wal");
-    await files.writeFileAtomic("/data/wal/~muninn.lock", new Uint8Array(0));
     const [{ bucket }, clock] = [this, new TestClock(nowMs)];
     this.fixture = new IngesterFixture({ files, bucket, clock, seed: ++this.#seed });
     Object.assign(this, { files, clock });
@@ -79,6 +77,7 @@ class World {
 test("downtime is measured by the WAL's segments, not by the lock file beside them", async () => {
   const world = await new World().start();
   await world.push("deleted");
+  await world.files.writeFileAtomic("/data/wal/~muninn.lock", new Uint8Array(0));
   await world.finishDeletion(START + 30 * HOUR);
   await world.start({ nowMs: START + 72 * HOUR });
   assert.deepEqual(await world.names(), []);
