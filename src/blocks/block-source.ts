@@ -1,11 +1,17 @@
-/** `thanos.source` in a block's meta.json, which says who made it, and so who else may have its samples. */
-const INGESTER = "receive";
+/** `thanos.source` in a block's meta.json, which says what kind of program made it, but not whose: see ingested.ts. */
+export const INGESTER = "receive";
 const COMPACTOR = "compactor";
 const COMPACTOR_OF_UPLOADS = "compactor-uploads";
+const SIDECAR = "sidecar";
 
 /** The block has samples that were never pushed here: of a sidecar, of promtool, or compacted from such blocks. */
 export function isUpload(source: string): boolean {
   return source !== INGESTER && source !== COMPACTOR;
+}
+
+/** False: no sidecar uploaded the block, nor any of its inputs. */
+export function mayBeFromSidecar(source: string): boolean {
+  return source === SIDECAR || source === COMPACTOR_OF_UPLOADS;
 }
 
 /** Of a block that is made of blocks with these. */

@@ -18,6 +18,7 @@ import type {
 import { tombstonesVersion } from "./bucket-tombstones.ts";
 import { copyOf } from "./copy-of.ts";
 import { type DeletionMark, readDeletionMark } from "./deletion-mark.ts";
+import { readStamp, stampOf } from "./ingested.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
@@ -78,11 +79,19 @@ export async function buildBucketIndex(
       : previous.blocks.map((block) => [block.ulid, block]),
   );
   const unknown = all.filter(({ ulid }) => !known.has(ulid));
+  let stamp: Promise<string | undefined> | undefined;
+  const isIngested = async (meta: BlockMeta): Promise<boolean> => {
+    const claimed = stampOf(meta);
+    if (claimed === undefined) return false;
+    stamp ??= readStamp(bucket, tenant, signal);
+    return claimed === (await stamp);
+  };
   await mapConcurrently(unknown, REQUESTS_MAX, async (block) => {
-    known.set(block.ulid, await readBlock(bucket, tenant, block, signal));
+    known.set(block.ulid, await readBlock(bucket, tenant, block, { isIngested, signal }));
   });
   const marked = new Set(marks.map(({ ulid }) => ulid));
-  const ranges = indexedRanges(indexed === "unreadable" ? undefined : indexed);
+  const earlier = indexed === "unreadable" ? undefined : indexed;
+  const ranges = indexedRanges(earlier);
   const found = all.map((block) => {
     const { ulid, files } = block;
     const range = ranges.get(ulid);
@@ -111,7 +120,7 @@ export async function buildBucketIndex(
   return {
     index: {
       blocks,
-      deletionMarks: marks,
+      deletionMarks: withLiveSuccessors(marks, blocks, earlier),
       ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),
       ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
       updatedAtMs: nowMs,
@@ -169,6 +178,29 @@ async function deletionMarks(
   return found.filter((mark) => mark !== undefined);
 }
 
+/** A successor that was marked and deleted in its turn gives way to its own successors, or it would look lost. */
+function withLiveSuccessors(
+  marks: readonly IndexedDeletionMark[],
+  blocks: readonly IndexedBlock[],
+  earlier: BucketIndex | undefined,
+): IndexedDeletionMark[] {
+  const present = new Set(blocks.map(({ ulid }) => ulid));
+  const before = new Map(earlier?.deletionMarks.map((mark) => [mark.ulid, mark]));
+  const all = new Map([...before, ...marks.map((mark) => [mark.ulid, mark] as const)]);
+  const isDeleted = (ulid: string): boolean => !present.has(ulid) && all.has(ulid);
+  return marks.map((mark) => {
+    if (mark.successors === undefined) return mark;
+    const last = before.get(mark.ulid);
+    const isSame = last?.deletionTimeMs === mark.deletionTimeMs;
+    const isWhole = mark.successors.every((ulid) => present.has(ulid));
+    const reached = new Set((isSame && !isWhole && last.successors) || mark.successors);
+    for (const ulid of reached) {
+      if (isDeleted(ulid)) for (const next of all.get(ulid)?.successors ?? []) reached.add(next);
+    }
+    return { ...mark, successors: [...reached].filter((ulid) => !isDeleted(ulid)) };
+  });
+}
+
 /** Undefined if the mark must not hide the block: it cannot be read, or is for an upload that may have finished since. */
 export function indexedMark(
   ulid: string,
@@ -184,7 +216,10 @@ async function readBlock(
   bucket: Bucket,
   tenant: string,
   block: ListedBlock,
-  signal: AbortSignal | undefined,
+  {
+    isIngested,
+    signal,
+  }: Pick<BuildOptions, "signal"> & { readonly isIngested: (meta: BlockMeta) => Promise<boolean> },
 ): Promise<IndexedBlock | DamagedBlock | undefined> {
   const { ulid, files } = block;
   const file = files.get(META_FILE);
@@ -194,9 +229,11 @@ async function readBlock(
   }
   try {
     const meta = await readListedMeta(bucket, tenant, block, signal);
-    // A migrated block keeps the time of its first upload: queries use it to tell which block replaces which.
-    const firstUploadMs = block.folder === tenant ? undefined : meta?.thanos?.uploadedAtMs;
-    return meta && indexedBlock(meta, firstUploadMs ?? file.modifiedMs);
+    if (meta === undefined) return undefined;
+    // A migrated block keeps the time of its first upload: earlier releases use it to tell which block replaces which.
+    const firstUploadMs = block.folder === tenant ? undefined : meta.thanos?.uploadedAtMs;
+    const read = indexedBlock(meta, firstUploadMs ?? file.modifiedMs);
+    return (await isIngested(meta)) ? { ...read, isIngested: true } : read;
   } catch (error) {
     if (error instanceof CorruptionError) return { ulid, message: error.message };
     throw error;

@@ -39,6 +39,8 @@ const blockSchema = z.object({
   resolution_ms: count.optional(),
   copy_of: z.string().optional(),
   unrelated: z.array(z.string()).optional(),
+  lacks: z.array(z.string()).optional(),
+  ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
 });
 
@@ -212,6 +214,8 @@ function blockToJson(block: IndexedBlock): BlockJson {
     resolution_ms: block.resolutionMs,
     ...(block.copyOf && { copy_of: block.copyOf }),
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
+    ...(block.lacks && { lacks: [...block.lacks] }),
+    ...(block.isIngested && { ingested: true }),
     ...(tombstones && {
       tombstones: { size_bytes: tombstones.sizeBytes, modified_ms: tombstones.modifiedMs },
     }),
@@ -233,6 +237,8 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     labels: withoutOwnLabels(json.labels ?? {}),
     ...(json.copy_of && { copyOf: json.copy_of }),
     ...(json.unrelated && { unrelated: json.unrelated }),
+    ...(json.lacks && { lacks: json.lacks }),
+    ...(json.ingested && { isIngested: true }),
     ...(json.tombstones && {
       tombstones: {
         sizeBytes: json.tombstones.size_bytes,

@@ -32,6 +32,8 @@ export interface IndexedBlock {
   /** "1_of_4"; empty: not split. */
   readonly compactorShardId: string;
   readonly source: string;
+  /** Proved to hold only samples that this cluster's ingesters received (ingested.ts). */
+  readonly isIngested?: true;
   readonly isOutOfOrder: boolean;
   /** 0: raw. */
   readonly resolutionMs: number;
@@ -39,8 +41,10 @@ export interface IndexedBlock {
   readonly labels: Readonly<Record<string, string>>;
   /** Of a downsampled block: the ULID of the raw block it was made from, if it says so. */
   readonly copyOf?: string;
-  /** Of a downsampled block: finer blocks of its time that share no source with it. Absent: none was compared. */
+  /** Of a downsampled block: finer blocks of its time that are no substitute for it, nor it for them. Absent: none was compared. */
   readonly unrelated?: readonly string[];
+  /** Of a downsampled block: related finer blocks with sources that it does not have. */
+  readonly lacks?: readonly string[];
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
 }

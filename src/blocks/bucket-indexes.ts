@@ -15,11 +15,15 @@ import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import type { ListedBlock } from "./block-listing.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import { buildBucketIndex } from "./bucket-index-builder.ts";
 import { readBucketIndex } from "./bucket-index-json.ts";
 import type { DeletedTenants } from "./deleted-tenants.ts";
+import { readDeletionMark } from "./deletion-mark.ts";
+import { DELETION_MARK_FILE } from "./layout.ts";
 import { type BucketIndexMetrics, newBucketIndexMetrics } from "./metrics.ts";
+import { withoutDue } from "./successors.ts";
 
 export interface BucketIndexesOptions {
   readonly refreshPeriodMs: number;
@@ -72,7 +76,11 @@ interface Entry {
   loading: Promise<BucketIndex> | undefined;
   /** Said once, not at every load. */
   complaint: string | undefined;
+  /** The deletion marks that listings have read, by ULID. */
+  readonly marks: Map<string, { readonly version: string; readonly mark: ReadMark }>;
 }
+
+type ReadMark = Awaited<ReturnType<typeof readDeletionMark>>;
 
 export class BucketIndexes {
   readonly #options: BucketIndexesOptions;
@@ -110,12 +118,7 @@ export class BucketIndexes {
     if (due.length === 0) return index;
     const last = this.#views.get(index);
     if (last?.dueCount === due.length) return last.view;
-    const hidden = new Set(due.map(({ ulid }) => ulid));
-    const view = {
-      ...index,
-      blocks: index.blocks.filter(({ ulid }) => !hidden.has(ulid)),
-      hiddenBlocks: index.blocks.filter(({ ulid }) => hidden.has(ulid)),
-    };
+    const view = withoutDue(index, new Set(due.map(({ ulid }) => ulid)));
     this.#views.set(index, { dueCount: due.length, view });
     return view;
   }
@@ -197,6 +200,7 @@ export class BucketIndexes {
       usedAtMs: nowMs,
       loading: undefined,
       complaint: undefined,
+      marks: new Map(),
     };
     this.#entries.set(tenant, entry);
     return entry;
@@ -253,12 +257,32 @@ export class BucketIndexes {
       entry.complaint = undefined;
       return written;
     }
-    const previous = written?.lacksResolutions ? entry.index : later(written, entry.index);
-    const built = await buildBucketIndex(this.#deps.bucket, tenant, previous, { nowMs });
+    const indexed = union(written, entry.index);
+    const previous = entry.index ?? written;
+    const { bucket } = this.#deps;
+    const built = await buildBucketIndex(bucket, tenant, previous, {
+      nowMs,
+      indexed,
+      // A mark may have been removed and written again, with another time or other successors.
+      markOf: (block) => this.#markOf(entry, block),
+    });
+    for (const ulid of entry.marks.keys()) {
+      if (!built.listed.get(ulid)?.marks.has(DELETION_MARK_FILE)) entry.marks.delete(ulid);
+    }
     for (const { ulid, message } of built.damaged) {
       this.#deps.logger.warn({ user: tenant, block: ulid, reason: message }, "skipped block");
     }
     return built.index;
+  }
+
+  async #markOf(entry: Entry, block: ListedBlock): Promise<ReadMark> {
+    const file = block.marks.get(DELETION_MARK_FILE);
+    const version = `${file?.modifiedMs} ${file?.sizeBytes}`;
+    const known = entry.marks.get(block.ulid);
+    if (known?.version === version) return known.mark;
+    const mark = await readDeletionMark(this.#deps.bucket, block);
+    entry.marks.set(block.ulid, { version, mark });
+    return mark;
   }
 
   async #readWritten(tenant: string, entry: Entry): Promise<BucketIndex | undefined> {
@@ -273,7 +297,8 @@ export class BucketIndexes {
   }
 
   #isCurrent(tenant: string, entry: Entry, { updatedAtMs }: BucketIndex, nowMs: number): boolean {
-    if (nowMs - updatedAtMs < this.#options.stalePeriodMaxMs) return true;
+    // An index from the future would look current for as long as its writer's clock was ahead.
+    if (Math.abs(nowMs - updatedAtMs) < this.#options.stalePeriodMaxMs) return true;
     const since = new Date(updatedAtMs).toISOString();
     this.#complain(tenant, entry, `no compactor has written the bucket index since ${since}`);
     return false;
@@ -289,7 +314,20 @@ export class BucketIndexes {
   }
 }
 
-function later(left: BucketIndex | undefined, right: BucketIndex | undefined) {
+/** What either index knows, whichever is newer. `right` wins where both have an entry. */
+function union(
+  left: BucketIndex | undefined,
+  right: BucketIndex | undefined,
+): BucketIndex | undefined {
   if (left === undefined || right === undefined) return left ?? right;
-  return left.updatedAtMs >= right.updatedAtMs ? left : right;
+  const both = <Item extends { readonly ulid: string }>(
+    first: readonly Item[] = [],
+    second: readonly Item[] = [],
+  ): Item[] => [...new Map([...first, ...second].map((item) => [item.ulid, item])).values()];
+  return {
+    blocks: both(left.blocks, right.blocks),
+    deletionMarks: both(left.deletionMarks, right.deletionMarks),
+    damagedBlocks: both(left.damagedBlocks, right.damagedBlocks),
+    updatedAtMs: right.updatedAtMs,
+  };
 }

@@ -34,13 +34,15 @@ export interface ChosenBlock<Block extends ChoosableBlock> extends ChosenRange {
 
 /**
  * Ordered by group, then by resolution as it was preferred, then as `blocks`. A block is there more than once if it is needed on both
- * sides of something better. With `prefersRaw`, downsampled blocks only fill the times that have no raw data.
+ * sides of something better. With `prefersRaw`, downsampled blocks only fill the times that have no raw data. Blocks in
+ * `outdated` only fill the times that have no other block.
  */
 export function chooseBlocks<Block extends ChoosableBlock>(
   blocks: readonly Block[],
   range: ChosenRange,
   resolutionMaxMs: number,
   prefersRaw = false,
+  outdated: ReadonlySet<Block> = new Set(),
 ): ChosenBlock<Block>[] {
   const inRange = blocks.filter(
     (block) =>
@@ -49,7 +51,7 @@ export function chooseBlocks<Block extends ChoosableBlock>(
       block.maxTimeMs > range.minTimeMs,
   );
   return [...Map.groupBy(inRange, groupOf).values()].flatMap((group) =>
-    chooseOfGroup(group, range, resolutionMaxMs, prefersRaw),
+    chooseOfGroup(group, range, resolutionMaxMs, prefersRaw, outdated),
   );
 }
 
@@ -63,13 +65,19 @@ function chooseOfGroup<Block extends ChoosableBlock>(
   range: ChosenRange,
   resolutionMaxMs: number,
   prefersRaw: boolean,
+  outdated: ReadonlySet<Block>,
 ): ChosenBlock<Block>[] {
   const byResolution = Map.groupBy(group, ({ resolutionMs }) => resolutionMs);
   const chosen: ChosenBlock<Block>[] = [];
   let open: readonly ChosenRange[] = [range];
   const preferred = byPreference([...byResolution.keys()], resolutionMaxMs);
-  for (const resolutionMs of new Set(prefersRaw ? [0, ...preferred] : preferred)) {
-    const peers = byResolution.get(resolutionMs) ?? [];
+  const peersOf = (resolutionMs: number, isOutdated: boolean): Block[] =>
+    (byResolution.get(resolutionMs) ?? []).filter((block) => outdated.has(block) === isOutdated);
+  const rounds = [
+    ...[...new Set(prefersRaw ? [0, ...preferred] : preferred)].map((one) => peersOf(one, false)),
+    ...byPreference(preferred, 0).map((one) => peersOf(one, true)),
+  ];
+  for (const peers of rounds) {
     for (const block of peers) pushAll(chosen, partsOf(block, range, open));
     for (const block of peers) open = open.flatMap((gap) => without(gap, block));
     if (open.length === 0) break;

@@ -17,33 +17,67 @@ interface Pair {
   readonly coarse: IndexedBlock;
 }
 
-/** Fills in `unrelated`. Pairs of which neither block is in `added` keep their earlier outcome. */
+type Relation = "unrelated" | "lacks" | "covers";
+
+/** Fills in `unrelated` and `lacks`. Pairs of which neither block is in `added` keep their earlier outcome. */
 export async function withLineage(
   blocks: readonly IndexedBlock[],
   added: ReadonlySet<string>,
   sourcesOf: (ulid: string) => Promise<readonly string[]>,
 ): Promise<IndexedBlock[]> {
-  const areUnrelated = async ({ fine, coarse }: Pair): Promise<boolean> => {
+  const relationOf = async ({ fine, coarse }: Pair): Promise<Relation> => {
     if (coarse.unrelated !== undefined && !added.has(fine.ulid)) {
-      return coarse.unrelated.includes(fine.ulid);
+      if (coarse.unrelated.includes(fine.ulid)) return "unrelated";
+      return coarse.lacks?.includes(fine.ulid) ? "lacks" : "covers";
     }
-    if (fine.source === REWRITTEN_BY_THANOS || coarse.source === REWRITTEN_BY_THANOS) return false;
+    if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
+    if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
     const ofFine = new Set(await sourcesOf(fine.ulid));
     const ofCoarse = new Set(await sourcesOf(coarse.ulid));
-    return ofFine.size > 0 && ofCoarse.size > 0 && ofFine.isDisjointFrom(ofCoarse);
+    if (ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
+    // A shorter block is expected to lack the sources of other times.
+    const isAsLong = fine.minTimeMs <= coarse.minTimeMs && fine.maxTimeMs >= coarse.maxTimeMs;
+    if (ofFine.isDisjointFrom(ofCoarse) || (isAsLong && !ofCoarse.isSubsetOf(ofFine))) {
+      return "unrelated";
+    }
+    return ofFine.isSubsetOf(ofCoarse) ? "covers" : "lacks";
   };
-  const pairs = overlappingPairs(blocks).filter(
-    ({ fine, coarse }) => coarse.copyOf !== (fine.copyOf ?? fine.ulid),
-  );
-  const outcomes = await mapConcurrently(pairs, COMPARISONS_MAX, areUnrelated);
-  const lists = new Map(pairs.map(({ coarse }) => [coarse, [] as string[]]));
-  for (const [at, { fine, coarse }] of pairs.entries()) {
-    if (outcomes[at]) lists.get(coarse)?.push(fine.ulid);
-  }
+  const pairs = overlappingPairs(blocks).filter((pair) => !isCopy(pair));
+  const compared = await mapConcurrently(pairs, COMPARISONS_MAX, async (pair) => ({
+    ...pair,
+    relation: await relationOf(pair),
+  }));
+  const byCoarse = Map.groupBy(compared, ({ coarse }) => coarse);
   return blocks.map((block) => {
-    const unrelated = lists.get(block);
-    return unrelated === undefined ? block : { ...block, unrelated };
+    const own = byCoarse.get(block);
+    if (own === undefined) return block;
+    const named = (wanted: Relation): string[] =>
+      own.filter(({ relation }) => relation === wanted).map(({ fine }) => fine.ulid);
+    const { lacks: _, ...rest } = block;
+    const lacks = named("lacks");
+    return { ...rest, unrelated: named("unrelated"), ...(lacks.length > 0 && { lacks }) };
   });
+}
+
+function isCopy({ fine, coarse }: Pair): boolean {
+  return coarse.copyOf === (fine.copyOf ?? fine.ulid);
+}
+
+/**
+ * Downsampled blocks that must not hide a related finer block, which may have late samples or lack
+ * deleted ones. Sources decide only for a block that does not record what it was made from.
+ */
+export function outdatedCopies(blocks: readonly IndexedBlock[]): ReadonlySet<IndexedBlock> {
+  const isOutdated = ({ fine, coarse }: Pair): boolean => {
+    if (coarse.unrelated?.includes(fine.ulid)) return false;
+    if (coarse.copyOf === undefined) return coarse.lacks?.includes(fine.ulid) === true;
+    return !isCopy({ fine, coarse });
+  };
+  return new Set(
+    overlappingPairs(blocks)
+      .filter(isOutdated)
+      .map(({ coarse }) => coarse),
+  );
 }
 
 /** Splits blocks into sets within which one resolution can stand in for another. */

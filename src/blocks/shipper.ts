@@ -9,6 +9,8 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
+import { INGESTER } from "./block-source.ts";
+import { ensureStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { TombstoneShipper } from "./tombstone-shipper.ts";
 import { uploadBlock } from "./upload-block.ts";
@@ -148,7 +150,11 @@ export class Shipper {
     try {
       await this.#deps.beforeUpload?.(tenant, ulid, meta);
       const thanos = await this.#thanosSection(meta);
-      const metaJson = formatBlockMeta({ ...meta, thanos });
+      const isIngested = this.#options.source === INGESTER && thanos.source === INGESTER;
+      const stamp = isIngested
+        ? await ensureStamp(this.#deps.bucket, tenant, ulid, signal)
+        : undefined;
+      const metaJson = formatBlockMeta(withStamp({ ...meta, thanos }, stamp));
       const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
       await uploadBlock({ ...block, resolutionMs: thanos.resolutionMs }, this.#deps, signal);
     } catch (error) {
@@ -220,11 +226,16 @@ export class Shipper {
   }
 }
 
-function isMadeOf({ compaction }: BlockMeta, shipped: ReadonlySet<string>): boolean {
-  const { sources, parents = [] } = compaction;
-  const hasAll = (ulids: readonly string[]): boolean =>
-    ulids.length > 0 && ulids.every((ulid) => shipped.has(ulid));
-  return hasAll(sources) || hasAll(parents.map(({ ulid }) => ulid));
+/** By its parents alone: blocks with different samples can have the same `compaction.sources`. */
+function isMadeOf(
+  { compaction: { parents = [] }, minTimeMs, maxTimeMs }: BlockMeta,
+  shipped: ReadonlySet<string>,
+): boolean {
+  return (
+    parents.every(({ ulid }) => shipped.has(ulid)) &&
+    parents.some((parent) => parent.minTimeMs <= minTimeMs) &&
+    parents.some((parent) => parent.maxTimeMs >= maxTimeMs)
+  );
 }
 
 function isSame(left: ReadonlySet<string>, right: ReadonlySet<string>): boolean {

@@ -29,6 +29,10 @@ test("a query reads one resolution of each set of sources", async () => {
   for (const [stored, resolutionMaxMs, read] of [
     ["R1 M1 H1", 0, "R1"],
     ["R12 M1 H1", 0, "R12"],
+    ["R12 M1 H1", 3_600_000, "R12"],
+    ["R12 M12 H1", 3_600_000, "M12"],
+    ["R1 M12", 0, "M12 R1"],
+    ["M1 M12 H1 H12", 3_600_000, "H12"],
     ["R1 R2 M1 H1", 0, "R1 R2"],
     ["R1 R2 M1 H1", 3_600_000, "H1 R2"],
     ["M1 H1 R2 M2", 0, "M1 R2"],
@@ -47,6 +51,19 @@ test("a query reads one resolution of each set of sources", async () => {
       read,
       stored,
     );
+  }
+});
+
+test("a copy of another block does not hide a raw block with the same sources", async () => {
+  const raw = block("R1");
+  for (const [copyOf, read] of [
+    [raw.ulid, "M1"],
+    [block("R9").ulid, "R1"],
+  ] as const) {
+    const blocks = await withLineage([raw, { ...block("M1"), copyOf }], new Set(), sourcesOf);
+    const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
+    const plan = planBlocks(index, DAY, { resolutionMaxMs: 300_000 });
+    assert.equal(plan.blocks.map((one) => nameOf(one.block.ulid)).join(), read);
   }
 });
 

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
+import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
@@ -23,15 +25,18 @@ class Port {
   readonly clock = new TestClock();
   readonly counts = { uploads: 0, failures: 0 };
 
-  async write(index: number, { level = 1, samples = 2, labels = {} } = {}): Promise<void> {
+  async write(
+    index: number,
+    { level = 1, samples = 2, labels = {}, source = "", history = {} } = {},
+  ): Promise<void> {
     const columns = columnsOf(Array.from({ length: samples }, (_, i) => [i + 1, i]));
     const series = samples === 0 ? [] : [{ labels: { __name__: "m" }, chunks: [{ columns }] }];
     await writeBlock(this.files, `${DIRECTORY}/${ulid(index)}`, seriesSource(series), {
       ulid: ulid(index),
       minTimeMs: 1 - index,
       maxTimeMs: 10,
-      compaction: { level, sources: [ulid(index)] },
-      thanos: { labels, resolutionMs: 0, source: "" },
+      compaction: { level, sources: [ulid(index)], ...history },
+      thanos: { labels, resolutionMs: 0, source },
     });
   }
 
@@ -177,4 +182,37 @@ test("tombstones go up before meta.json and whenever they change; where they can
   assert.deepEqual(await shipWith([2, 3, 4]), [1, 2, 3]);
   await shipper.ship();
   assert.equal(JSON.stringify(port.logger.lines).match(/may remain in the bucket/g)?.length, 1);
+});
+
+test("a block is skipped only if uploaded parents span it, not for its sources", async () => {
+  const parents = (minTimeMs: number) => [{ ulid: ulid(1), minTimeMs, maxTimeMs: 10 }];
+  for (const [history, uploaded] of [
+    [{ sources: [ulid(1)] }, 1],
+    [{ sources: [ulid(1)], parents: parents(0) }, 1],
+    [{ sources: [ulid(1)], parents: parents(-1) }, 0],
+  ] as const) {
+    const port = new Port();
+    const shipper = port.shipper({ source: "sidecar", levelMax: Infinity });
+    await port.write(1);
+    await shipper.ship();
+    await port.write(2, { level: 2, history });
+    assert.deepEqual(await shipper.ship(), { uploaded });
+  }
+});
+
+test("only an ingester's uploads are indexed as ingested", async () => {
+  for (const [source, isIngested] of [
+    ["receive", true],
+    ["sidecar", undefined],
+  ] as const) {
+    const port = new Port();
+    await port.write(1, { source: "receive" });
+    await port.shipper({ source }).ship();
+    const { index } = await buildBucketIndex(port.bucket, "t", undefined, { nowMs: 0 });
+    const { blocks } = await decodeBucketIndex(await encodeBucketIndex(index), "index");
+    assert.deepEqual(
+      blocks.map((block) => block.isIngested),
+      [isIngested],
+    );
+  }
 });

@@ -184,6 +184,15 @@ test("a staleness marker stays one", async () => {
   assert.ok(bytes.includes(Buffer.from("020000000000f07f", "hex")));
 });
 
+test("a result with a warning fails, since the protocol cannot carry one", async () => {
+  const source = new MemoryQueryable({});
+  source.answer = () => ({ ...emptySeriesSet(), warnings: ["samples of block B may be missing"] });
+  await using api = queryFixture([source]);
+  const response = await ask(api, encodeReadRequest(EVERYTHING));
+  assert.equal(response.statusCode, 503);
+  assert.match(response.body, /samples of block B may be missing/);
+});
+
 test("what is refused", async () => {
   const t = [1, 2, 3].map((i) => testSeries({ a: String(i) }, 1000, 1000, [1]));
   await using api = queryFixture([new MemoryQueryable({ t })]);

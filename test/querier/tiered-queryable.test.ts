@@ -101,7 +101,7 @@ test("a block of which nobody can tell the time is named in each answer that it 
   const set = await store.queryable.select("t", range(0, 1000));
   assert.deepEqual(samplesOf(set).get("m"), times(0, 300));
   assert.deepEqual(set.warnings, [`samples of block ${ulid} may be missing: meta.json is no JSON`]);
-  assert.equal((await store.queryable.select("t", range(130, 1000))).warnings, undefined);
+  assert.deepEqual((await store.queryable.select("t", range(130, 1000))).warnings, set.warnings);
 });
 
 test("blocks that were compacted and deleted since the index was read are read in their new shape", async () => {
@@ -129,7 +129,7 @@ test("samples count once where some blocks are gone, and the others have coarser
   assert.deepEqual(samplesOf(set).get("m"), [59, 119, 179]);
 });
 
-test("an expired block leaves no hole while it is deleted: its coarser successor is read from its mark on", async () => {
+test("an expired block leaves no hole while it is deleted: its coarser copy is read once it is gone", async () => {
   const { store } = fixture();
   const coarse = indexed("coarse", 0, 100, { resolutionMs: 50 });
   store.add(coarse, [testSeries({ __name__: "m" }, 49, 50, [5, 5])]);
@@ -143,7 +143,8 @@ test("a marked block is not read beside its successor, and nobody misses it", as
   const { store } = fixture();
   store.add(indexed("merged", 0, 200, { compactionLevel: 2 }), samples(0, 200));
   store.add(indexed("expired", -100, 0), []);
-  for (const ulid of ["old", "new", "expired"]) store.mark(ulid);
+  for (const ulid of ["old", "new"]) store.mark(ulid, ["merged"]);
+  store.mark("expired");
   for (const { blocks } of store.gateways) blocks.delete("expired");
   const set = await store.queryable.select("t", range(-100, 1000));
   assert.deepEqual(samplesOf(set).get("m"), times(0, 300));

@@ -72,7 +72,12 @@ export class RemoteReader {
         signal: deadline.signal,
         share,
       });
-      return { ...range, set };
+      const [warning] = set.warnings ?? [];
+      if (warning === undefined) return { ...range, set };
+      throw new OpError(
+        "unavailable",
+        `remote read cannot return a result with a warning: ${warning}`,
+      );
     });
     const parts = await deadline.race(Promise.all(results));
     const sets = parts.map(({ set }) => set);

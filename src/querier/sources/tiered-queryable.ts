@@ -32,7 +32,7 @@ import type {
 } from "../../storage/queryable.ts";
 import type { BlocksReader, BlocksScope } from "./blocks/blocks-reader.ts";
 import { clipSeriesSet } from "./blocks/clip.ts";
-import { describeTimes } from "./blocks/missing-blocks.ts";
+import { damagedBlocksWarnings, describeTimes } from "./blocks/missing-blocks.ts";
 import { aggregatesUntilMs, RAW, type ResolutionChoice } from "./blocks/plan-blocks.ts";
 import { isAborted, isClientError } from "./request-faults.ts";
 import { sourceRead } from "./source-read.ts";
@@ -215,10 +215,7 @@ export class TieredQueryable implements Queryable {
       const warning = `samples ${describeTimes([range])} may be missing: ${errorMessage(error)}`;
       return { scope: undefined, recent: whole, isOld: false, warnings: [warning] };
     }
-    // A corrupt block may not even overlap the range, so it only warns.
-    const warnings = scope.plan.damaged.map(
-      ({ ulid, message }) => `samples of block ${ulid} may be missing: ${message}`,
-    );
+    const warnings = damagedBlocksWarnings(scope.plan.damaged);
     if (scope.plan.blocks.length === 0) {
       return { scope: undefined, recent: whole, isOld, warnings };
     }

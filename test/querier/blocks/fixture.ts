@@ -76,8 +76,9 @@ export class TieredFixture {
     for (const { blocks } of this.gateways) blocks.set(block.ulid, series);
   }
 
-  mark(ulid: string): void {
-    const deletionMarks = [...this.index.deletionMarks, { ulid, deletionTimeMs: 0 }];
+  mark(ulid: string, successors?: readonly string[]): void {
+    const mark = { ulid, deletionTimeMs: 0, ...(successors && { successors }) };
+    const deletionMarks = [...this.index.deletionMarks, mark];
     this.index = { ...this.index, deletionMarks };
   }
 }

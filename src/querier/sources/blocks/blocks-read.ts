@@ -27,6 +27,8 @@ export interface BlocksReadRequest<Result> {
 export interface MissingBlock extends ChosenRange {
   readonly ulid: string;
   readonly reasons: readonly string[];
+  /** A store-gateway looked for its files in the bucket and did not find them. */
+  readonly isGone: boolean;
 }
 
 interface Wanted {
@@ -34,6 +36,7 @@ interface Wanted {
   readonly reasons: string[];
   /** Store-gateway IDs. */
   readonly tried: Set<string>;
+  isGone?: true;
 }
 
 /** Single use. The results are complete once `run` resolves. */
@@ -118,15 +121,24 @@ export class BlocksRead<Result> {
     }
     const failure = found.failures.find(({ block }) => block === ulid);
     wanted.reasons.push(`${gateway.id}: ${failure?.message ?? "block not loaded"}`);
-    if (failure === undefined) return true;
+    if (failure === undefined) {
+      wanted.isGone = true;
+      return true;
+    }
     // Corrupt: other store-gateways would read the same bytes.
     this.#miss(wanted);
     return false;
   }
 
-  #miss({ chosen, reasons }: Wanted): void {
+  #miss({ chosen, reasons, isGone }: Wanted): void {
     const { block, minTimeMs, maxTimeMs } = chosen;
     const known = reasons.length === 0 ? ["no store-gateway owns the block"] : reasons;
-    this.missing.push({ ulid: block.ulid, minTimeMs, maxTimeMs, reasons: known });
+    this.missing.push({
+      ulid: block.ulid,
+      minTimeMs,
+      maxTimeMs,
+      reasons: known,
+      isGone: isGone === true,
+    });
   }
 }

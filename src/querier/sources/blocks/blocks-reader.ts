@@ -2,6 +2,7 @@
  * Reads a tenant's blocks through store-gateways and checks that every planned block was read. If
  * one is missing, reloads the bucket index and reads its successors before failing or warning.
  */
+import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
@@ -30,15 +31,20 @@ import {
 } from "./blocks-read.ts";
 import { clipSeriesSet } from "./clip.ts";
 import type { BlocksReadMetrics } from "./metrics.ts";
-import { missingBlocksError, missingBlocksWarning } from "./missing-blocks.ts";
+import {
+  damagedBlocksWarnings,
+  missingBlocksError,
+  missingBlocksWarning,
+} from "./missing-blocks.ts";
 import {
   areIncompatible,
   type BlocksPlan,
+  leavingBlocks,
   onlyBlocksOf,
+  onlyUploads,
   planBlocks,
   RAW,
   type ResolutionChoice,
-  uploadsOf,
 } from "./plan-blocks.ts";
 
 export interface BlocksReaderDependencies {
@@ -58,7 +64,7 @@ export interface BlocksScope {
   readonly tenant: string;
   readonly range: ChosenRange;
   readonly choice: ResolutionChoice;
-  /** Only blocks that were not shipped by ingesters. */
+  /** Only blocks that are not proved to be from our ingesters. */
   readonly isUploads: boolean;
   readonly shard?: SeriesShard | undefined;
   readonly plan: BlocksPlan;
@@ -93,11 +99,11 @@ export class BlocksReader {
     return { tenant, range, choice, isUploads: false, shard, plan: ofShard };
   }
 
-  /** Plans blocks not shipped by ingesters. Undefined if the index is not available soon. */
+  /** Plans the blocks that ingesters may not have. Undefined if the index is not available soon. */
   async planUploads(tenant: string, range: ChosenRange): Promise<BlocksScope | undefined> {
     const index = await this.#deps.indexes.getSoon(tenant);
     if (index === undefined) return undefined;
-    const plan = planBlocks(uploadsOf(index), range, RAW);
+    const plan = onlyUploads(planBlocks(index, range, RAW));
     return { tenant, range, choice: RAW, isUploads: true, plan };
   }
 
@@ -171,27 +177,43 @@ export class BlocksReader {
     let done = newRead();
     await done.run(plan.blocks);
     let missing: readonly MissingBlock[] = [];
+    let last = plan;
     if (done.missing.length > 0) {
-      const renewed = await this.#renewedPlan(scope);
-      if (areIncompatible(plan, renewed)) done = newRead();
-      missing = await readSuccessors(renewed, done);
+      last = await this.#renewedPlan(scope, done.missing);
+      if (areIncompatible(plan, last)) done = newRead();
+      missing = await readSuccessors(last, done);
     }
     metrics.checks.inc();
     metrics.found.inc(plan.blocks.length);
     metrics.queried.inc(done.blocks.size);
     metrics.gateways.observe(done.gateways.size);
     metrics.refetches.observe(done.refetches);
-    if (missing.length === 0) return { done, warnings: [] };
+    // The caller has warned of those in its own plan.
+    const warnings = damagedBlocksWarnings(
+      last.damaged.filter(({ ulid }) => !plan.damaged.some((known) => known.ulid === ulid)),
+    );
+    if (missing.length === 0) return { done, warnings };
     metrics.checksFailed.inc();
-    if (partial !== "accepted") throw missingBlocksError(missing);
-    return { done, warnings: [missingBlocksWarning(missing)] };
+    // Marking a corrupt block is how an operator accepts its loss.
+    const needed = missing.filter(({ ulid }) => !last.leaving.has(ulid));
+    if (partial !== "accepted" && needed.length > 0) throw missingBlocksError(needed);
+    return { done, warnings: [...warnings, missingBlocksWarning(missing)] };
   }
 
-  async #renewedPlan(scope: BlocksScope): Promise<BlocksPlan> {
+  /** Without the blocks that were deleted as their marks asked, so that another resolution can fill in. */
+  async #renewedPlan(scope: BlocksScope, missing: readonly MissingBlock[]): Promise<BlocksPlan> {
     const { tenant, range, choice, isUploads, shard } = scope;
-    const index = await this.#deps.indexes.reload(tenant);
-    const plan = planBlocks(isUploads ? uploadsOf(index) : index, range, choice);
-    return onlyBlocksOf(plan, shard);
+    const { indexes } = this.#deps;
+    // Recent samples must not depend on the bucket: the last index can name what is missing.
+    const index = await indexes.reload(tenant).catch(async (error: unknown) => {
+      const known = error instanceof OpError ? await indexes.getSoon(tenant) : undefined;
+      if (known === undefined) throw error;
+      return known;
+    });
+    const leaving = leavingBlocks(index);
+    const gone = missing.filter(({ ulid, isGone }) => isGone && leaving.has(ulid));
+    const plan = planBlocks(index, range, choice, new Set(gone.map(({ ulid }) => ulid)));
+    return onlyBlocksOf(isUploads ? onlyUploads(plan) : plan, shard);
   }
 }
 
@@ -204,5 +226,5 @@ async function readSuccessors(
   const isNew = (ulid: string): boolean => !done.blocks.has(ulid) && !gone.has(ulid);
   await done.run(plan.blocks.filter(({ block }) => isNew(block.ulid)));
   const current = new Set(plan.blocks.map(({ block }) => block.ulid));
-  return done.missing.filter(({ ulid }) => current.has(ulid) && !plan.leaving.has(ulid));
+  return done.missing.filter(({ ulid }) => current.has(ulid));
 }

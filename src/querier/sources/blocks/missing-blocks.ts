@@ -1,5 +1,6 @@
 /** Errors and warnings about unreadable blocks. */
 import { OpError } from "../../../base/errors.ts";
+import type { DamagedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import type { MissingBlock } from "./blocks-read.ts";
 
@@ -16,6 +17,17 @@ export function missingBlocksError(missing: readonly MissingBlock[]): OpError {
 
 export function missingBlocksWarning(missing: readonly MissingBlock[]): string {
   return `samples ${describeTimes(missing)} may be missing: ${describeBlocks(missing)}`;
+}
+
+/** Such a block may not even overlap the range, so it only warns. */
+export function damagedBlocksWarnings(damaged: readonly DamagedBlock[]): string[] {
+  const more = damaged.length - NAMED_MAX;
+  return [
+    ...damaged
+      .slice(0, NAMED_MAX)
+      .map(({ ulid, message }) => `samples of block ${ulid} may be missing: ${message}`),
+    ...(more > 0 ? [`samples of ${more} more damaged blocks may be missing`] : []),
+  ];
 }
 
 export function describeTimes(ranges: readonly ChosenRange[]): string {

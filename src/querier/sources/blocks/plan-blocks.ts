@@ -1,18 +1,17 @@
 /** Chooses the blocks that a query reads from the bucket index. */
 import { maxOf } from "../../../base/arrays.ts";
-import { ulidTimeMs } from "../../../base/ulid.ts";
-import { isUpload } from "../../../blocks/block-source.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "../../../blocks/bucket-index.ts";
 import { type ChosenBlock, type ChosenRange, chooseBlocks } from "../../../blocks/choose-blocks.ts";
-import { byLineage } from "../../../blocks/lineage.ts";
+import { byLineage, outdatedCopies } from "../../../blocks/lineage.ts";
 import { shardNamed } from "../../../blocks/own-labels.ts";
+import { successionOf } from "../../../blocks/successors.ts";
 import { haveCommonSeries, type SeriesShard } from "../../../storage/series-shard.ts";
 
 export interface BlocksPlan {
   readonly blocks: readonly ChosenBlock<IndexedBlock>[];
-  /** ULIDs of blocks marked for deletion. It is no error if they are gone. */
+  /** ULIDs of blocks whose samples are to go: they are marked for deletion, without successors. */
   readonly leaving: ReadonlySet<string>;
-  /** Corrupt blocks that may overlap the range. */
+  /** Damaged blocks that may overlap the range. */
   readonly damaged: readonly DamagedBlock[];
   /** The last time for which only downsampled blocks are left; undefined if there is none. */
   readonly lacksRawUntilMs: number | undefined;
@@ -28,37 +27,45 @@ export interface ResolutionChoice {
 
 export const RAW: ResolutionChoice = { resolutionMaxMs: 0 };
 
-/** A block marked for deletion is read until its successor is in the index. */
+/** A block marked for deletion is read unless its recorded successors are in the index. `gone` blocks are not. */
 export function planBlocks(
-  { blocks, deletionMarks, damagedBlocks = [], updatedAtMs }: BucketIndex,
+  index: BucketIndex,
   range: ChosenRange,
   choice: ResolutionChoice,
+  gone: ReadonlySet<string> = new Set(),
 ): BlocksPlan {
-  const leaving = new Set(deletionMarks.map(({ ulid }) => ulid));
-  const staying = blocks.filter(({ ulid }) => !leaving.has(ulid));
+  const { blocks, deletionMarks, damagedBlocks = [], updatedAtMs } = index;
+  const { replaced } = successionOf(index);
+  const overlaps = ({ minTimeMs, maxTimeMs }: ChosenRange): boolean =>
+    minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
   const current = blocks.filter(
-    (block) => !leaving.has(block.ulid) || !staying.some((other) => isSuccessor(other, block)),
+    (block) => overlaps(block) && !replaced.has(block.ulid) && !gone.has(block.ulid),
   );
+  const marked = new Set(deletionMarks.map(({ ulid }) => ulid));
+  const leaving = leavingBlocks(index);
+  const staying = current.filter(({ ulid }) => !marked.has(ulid));
   const { resolutionMaxMs, copiesUntilMs } = choice;
-  const sets = byLineage(
-    current.filter(
-      (block) => block.minTimeMs <= range.maxTimeMs && block.maxTimeMs > range.minTimeMs,
-    ),
-  );
-  const rawFirst = sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs, true));
+  const sets = byLineage(current);
+  const outdated = outdatedCopies(current);
+  const choose = (prefersRaw: boolean): BlocksPlan["blocks"] =>
+    sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated));
+  const rawFirst = choose(true);
   return {
     blocks:
       copiesUntilMs === undefined && resolutionMaxMs > 0
-        ? sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs))
+        ? choose(false)
         : withCopies(rawFirst, staying, choice),
     lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
     listedAtMs: updatedAtMs,
     leaving,
-    // A block's samples are older than the time in its ULID.
     damaged: damagedBlocks.filter(
-      ({ ulid }) => !leaving.has(ulid) && ulidTimeMs(ulid) >= range.minTimeMs,
+      (block) => !leaving.has(block.ulid) && (block.range === undefined || overlaps(block.range)),
     ),
   };
+}
+
+export function leavingBlocks({ deletionMarks }: BucketIndex): BlocksPlan["leaving"] {
+  return new Set(deletionMarks.flatMap(({ ulid, successors }) => (successors ? [] : ulid)));
 }
 
 /** Any other downsampled block of the same time may lack late samples, or still have deleted ones. */
@@ -97,43 +104,9 @@ export function onlyBlocksOf(plan: BlocksPlan, shard: SeriesShard | undefined): 
   return { ...plan, blocks: plan.blocks.filter(({ block }) => mayHave(block)) };
 }
 
-export function uploadsOf(index: BucketIndex): BucketIndex {
-  return { ...index, blocks: index.blocks.filter(({ source }) => isUpload(source)) };
-}
-
-/** `block` is, or may be, a part of `other`. A split compaction has several successors, which appear together. */
-function isSuccessor(other: IndexedBlock, block: IndexedBlock): boolean {
-  const isLater =
-    other.resolutionMs === block.resolutionMs
-      ? other.compactionLevel > block.compactionLevel || isRemade(other, block)
-      : other.resolutionMs > block.resolutionMs &&
-        other.compactorShardId === block.compactorShardId &&
-        !other.unrelated?.includes(block.ulid);
-  return (
-    isLater &&
-    other.uploadedAtMs >= block.uploadedAtMs &&
-    other.minTimeMs <= block.minTimeMs &&
-    other.maxTimeMs >= block.maxTimeMs &&
-    hasSameLabels(other, block)
-  );
-}
-
-/** A block that is downsampled again keeps its level. */
-function isRemade(other: IndexedBlock, block: IndexedBlock): boolean {
-  return (
-    block.resolutionMs > 0 &&
-    other.compactionLevel === block.compactionLevel &&
-    other.compactorShardId === block.compactorShardId &&
-    other.ulid > block.ulid
-  );
-}
-
-function hasSameLabels({ labels }: IndexedBlock, other: IndexedBlock): boolean {
-  const names = Object.keys(labels);
-  return (
-    names.length === Object.keys(other.labels).length &&
-    names.every((name) => labels[name] === other.labels[name])
-  );
+/** Drops the blocks whose recent samples our ingesters are proved to have. */
+export function onlyUploads(plan: BlocksPlan): BlocksPlan {
+  return { ...plan, blocks: plan.blocks.filter(({ block }) => block.isIngested !== true) };
 }
 
 /** Whether mixing the two plans could count both raw samples and their aggregates. */

@@ -1,7 +1,8 @@
 /**
- * Adds blocks uploaded by sidecars or promtool for the recent range, which is otherwise read from
- * ingesters only. For a tenant without such blocks this costs one scan of the index.
+ * Adds the blocks that did not come from our ingesters to the recent range, which is otherwise read
+ * from ingesters only. For a tenant without such blocks this costs one scan of the index.
  */
+import { isUpload } from "../../../blocks/block-source.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import type {
@@ -13,6 +14,7 @@ import type {
 } from "../../../storage/queryable.ts";
 import { mergedQueryable } from "../merged-queryable.ts";
 import type { BlocksReader, BlocksScope } from "./blocks-reader.ts";
+import { damagedBlocksWarnings } from "./missing-blocks.ts";
 
 export interface RecentUploadsDependencies {
   readonly others: Queryable;
@@ -23,7 +25,7 @@ export interface RecentUploadsDependencies {
 
 interface Plan {
   readonly queryable: Queryable;
-  readonly warning?: string;
+  readonly warnings: readonly string[];
 }
 
 export class RecentUploads implements Queryable {
@@ -34,9 +36,10 @@ export class RecentUploads implements Queryable {
   }
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    const { queryable, warning } = await this.#plan(tenant, request);
+    const { queryable, warnings } = await this.#plan(tenant, request);
     const set = await queryable.select(tenant, request);
-    return warning === undefined ? set : { ...set, warnings: [...(set.warnings ?? []), warning] };
+    if (warnings.length === 0) return set;
+    return { ...set, warnings: [...new Set([...(set.warnings ?? []), ...warnings])] };
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
@@ -52,31 +55,36 @@ export class RecentUploads implements Queryable {
   }
 
   async #planLabels(tenant: string, request: MatchRequest): Promise<Queryable> {
-    const { queryable, warning } = await this.#plan(tenant, request);
-    if (warning !== undefined) request.warn?.(warning);
+    const { queryable, warnings } = await this.#plan(tenant, request);
+    for (const warning of warnings) request.warn?.(warning);
     return queryable;
   }
 
   async #plan(tenant: string, { minTimeMs, maxTimeMs }: ChosenRange): Promise<Plan> {
     const { others, completeSinceMs, blocks } = this.#deps;
     const range = { minTimeMs: Math.max(minTimeMs, completeSinceMs()), maxTimeMs };
-    if (range.minTimeMs > maxTimeMs) return { queryable: others };
+    if (range.minTimeMs > maxTimeMs) return { queryable: others, warnings: [] };
     const scope = await blocks.planUploads(tenant, range);
     if (scope === undefined) {
       const warning =
         "object storage is unavailable: samples that did not come by remote write may be missing";
-      return { queryable: others, warning };
+      return { queryable: others, warnings: [warning] };
     }
-    if (scope.plan.blocks.length === 0) return { queryable: others };
-    return { queryable: mergedQueryable([others, scopeQueryable(blocks, scope)]) };
+    const warnings = damagedBlocksWarnings(scope.plan.damaged);
+    if (scope.plan.blocks.length === 0) return { queryable: others, warnings };
+    return { queryable: mergedQueryable([others, scopeQueryable(blocks, scope)]), warnings };
   }
 }
 
 function scopeQueryable(blocks: BlocksReader, scope: BlocksScope): Queryable {
+  // These may be our own, shipped by an earlier release, so failing to read them only warns.
+  const mayBeOurs = scope.plan.blocks.every(({ block }) => !isUpload(block.source));
+  const mode = mayBeOurs ? ({ partial: "accepted" } as const) : {};
   return {
-    select: (_tenant, request) => blocks.select(scope, request),
-    labelNames: (_tenant, request) => blocks.labelNames(scope, request),
-    labelValues: (_tenant, name, request) => blocks.labelValues(scope, name, request),
-    series: (_tenant, request) => blocks.series(scope, request),
+    select: (_tenant, request) => blocks.select(scope, { ...request, ...mode }),
+    labelNames: (_tenant, request) => blocks.labelNames(scope, { ...request, ...mode }),
+    labelValues: (_tenant, name, request) =>
+      blocks.labelValues(scope, name, { ...request, ...mode }),
+    series: (_tenant, request) => blocks.series(scope, { ...request, ...mode }),
   };
 }

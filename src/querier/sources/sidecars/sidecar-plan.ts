@@ -1,6 +1,6 @@
 /** Chooses the sidecars that a request reads, and from what time. */
 
-import { isUpload } from "../../../blocks/block-source.ts";
+import { mayBeFromSidecar } from "../../../blocks/block-source.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import { compileMatcher } from "../../../model/compiled-matcher.ts";
 import type { Member } from "../../../ring/ring-view.ts";
@@ -80,7 +80,7 @@ function blockEnds(index: BucketIndex): ReadonlyMap<string, number> {
   const known = BLOCK_ENDS.get(index);
   if (known !== undefined) return known;
   const ends = new Map<string, number>();
-  const uploads = index.blocks.filter(({ source }) => isUpload(source));
+  const uploads = index.blocks.filter(({ source }) => mayBeFromSidecar(source));
   for (const blocks of Map.groupBy(uploads, ({ labels }) => JSON.stringify(labels)).values()) {
     const labelSet = labelSetId(blocks[0]?.labels ?? {});
     for (const { maxTimeMs } of blocks) {
