@@ -57,6 +57,17 @@ test("dump writes a line for each sample, as promtool does", async () => {
   assert.equal((await run(disk, "dump", "block")).out.split("\n").length, 9);
 });
 
+test("the selector of dump sees external labels", async () => {
+  const disk = await diskWithBlock();
+  const meta = JSON.parse(Buffer.from(await disk.readFile("block/meta.json")).toString());
+  const thanos = { ...meta.thanos, labels: { site: "eu" } };
+  await disk.writeFileAtomic("block/meta.json", Buffer.from(JSON.stringify({ ...meta, thanos })));
+  const dumped = async (match: string) =>
+    (await run(disk, "dump", "block", `--match=${match}`)).out;
+  assert.equal((await dumped('{site="eu"}')).split("\n").length, 9);
+  assert.equal(await dumped('m{site!="eu"}'), "");
+});
+
 test("dump prints native histograms among floats", async () => {
   const disk = new MemoryFileSystem();
   const buckets = { positiveBuckets: [1, 0, 2e6], sum: 2.5 };

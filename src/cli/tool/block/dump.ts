@@ -1,10 +1,12 @@
 /** `muninn tool block dump`: the text of `promtool tsdb dump`, so that the two can be compared. */
 import { OpError } from "../../../base/errors.ts";
+import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
 import { formatLabelName } from "../../../model/labels.ts";
 import { quoteGo } from "../../../promql/syntax/go-text.ts";
 import { badData } from "../../../query/errors.ts";
 import { parseMatcherSets } from "../../../query/planning.ts";
 import { type EncodedSeriesSet, isSampleEncoding } from "../../../storage/encoded-series.ts";
+import { requestLeft } from "../../../storage/external-labels.ts";
 import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { SampleCodec } from "../../../tsdb/block/sample-codec.ts";
@@ -59,6 +61,11 @@ async function* setsOf(
   } catch (error) {
     throw new CommandError(`--match=${match}: ${(error as Error).message}`);
   }
+  // The selector sees external labels, as in a query. Like promtool, the output leaves them out.
+  const external = withoutOwnLabels(block.meta.thanos?.labels ?? {});
+  const left = requestLeft({ matcherSets: [matchers], minTimeMs, maxTimeMs }, external);
+  if (left === undefined) return;
+  [matchers = []] = left.matcherSets;
   yield await block.select({ matchers, minTimeMs, maxTimeMs, limits: NO_LIMITS });
 }
 
