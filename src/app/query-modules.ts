@@ -32,7 +32,12 @@ import { membersLacking } from "../ring/capabilities.ts";
 import { extrasReaderModule } from "./extras-modules.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
-import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
+import {
+  bucketIndexesOptions,
+  httpOptions,
+  ingesterReadOptions,
+  querierOptions,
+} from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { tenantViews } from "./ring-shares.ts";
 
@@ -135,6 +140,7 @@ export const queryModules: readonly Module<Parts>[] = [
     "queryFrontend",
     [
       "limits",
+      "cluster",
       "rings",
       "rpc",
       "caches",
@@ -238,11 +244,12 @@ function ringStatistics(
 
 /** undefined: nothing is kept. */
 function answerCache(
-  { queryFrontend }: Config,
+  config: Config,
   registry: Registry,
   parts: Pick<
     Parts,
     | "caches"
+    | "cluster"
     | "bucketIndexes"
     | "deletions"
     | "deletedTenants"
@@ -253,17 +260,22 @@ function answerCache(
   >,
   { clock }: Pick<Machine, "clock">,
 ): FrontendCache | undefined {
+  const { queryFrontend } = config;
   if (!queryFrontend.cacheResults) return undefined;
   const { caches, bucketIndexes: indexes, ingesterReads: ingesters } = parts;
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
   const readers = [parts.rings.querier, parts.rings.storeGateway];
   const hasOldReaders = (): boolean => membersLacking(readers, "downsampled-v2").length > 0;
+  const { refreshPeriodMs, stalePeriodMaxMs } = bucketIndexesOptions(config);
+  const propagation = parts.cluster.isAlone
+    ? undefined
+    : { usualMs: 2 * refreshPeriodMs, maxMs: stalePeriodMaxMs };
   return {
     results: new ResultsCache(kept),
     lists: kept,
     invalidation: withSidecarInvalidation(
-      new InvalidationSource({ ...parts, ingesters, indexes, clock, hasOldReaders }),
+      new InvalidationSource({ ...parts, ingesters, indexes, clock, hasOldReaders, propagation }),
       parts.sidecarReads.sidecars,
       clock,
     ),

@@ -79,7 +79,8 @@ export function frontendFixture(
   const invalidation = new InvalidationSource({
     ingesters,
     indexes,
-    deletions: { lastRequestedAtMs: () => Promise.resolve(bucket.deletedAtMs) },
+    deletions: { of: () => Promise.resolve({ version: String(bucket.deletedAtMs || "") }) },
+    propagation: { usualMs: 0, maxMs: 0 },
     clock,
   });
   const view = viewOf(alive(instance("i-0")));

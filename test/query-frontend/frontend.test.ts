@@ -200,7 +200,7 @@ test("after a deletion nothing that was kept before is used", async () => {
   assert.equal(await askedSteps(fixture), 0);
 });
 
-test("blocks: those of ingesters change nothing, an upload changes its time, a bucket that is down everything", async () => {
+test("blocks: a new one invalidates its time whatever its source, a bucket that is down everything", async () => {
   await using fixture = opened();
   await askedSteps(fixture);
   const block: IndexedBlock = {
@@ -216,16 +216,20 @@ test("blocks: those of ingesters change nothing, an upload changes its time, a b
     resolutionMs: 0,
     labels: {},
   };
-  const old = { ...block, minTimeMs: START_MS, maxTimeMs: START_MS + HOURS * HOUR_MS };
   const indexOf = (...blocks: IndexedBlock[]): BucketIndex => ({
     blocks,
     deletionMarks: [],
     updatedAtMs: NOW_MS,
   });
-  fixture.bucket.index = indexOf(old, block);
-  assert.equal(await askedSteps(fixture), 0);
-  fixture.bucket.index = indexOf(old, { ...block, source: "sidecar" });
-  assert.equal(await askedSteps(fixture), 60);
+  for (const [i, source] of ["receive", "compactor", "sidecar"].entries()) {
+    fixture.bucket.index = indexOf({
+      ...block,
+      source,
+      ulid: newUlid(NOW_MS, new SeededRandom(i)),
+    });
+    assert.equal(await askedSteps(fixture), 60);
+    assert.equal(await askedSteps(fixture), 0);
+  }
   fixture.bucket.index = undefined;
   assert.equal(await askedSteps(fixture), STEPS);
 });

@@ -1,86 +1,159 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { must } from "../../src/base/assert.ts";
 import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { InvalidationSource } from "../../src/query-frontend/cache/invalidation-state.ts";
+import {
+  InvalidationSource,
+  isSameOrLater,
+} from "../../src/query-frontend/cache/invalidation-state.ts";
+import type { Propagation } from "../../src/query-frontend/cache/recent-changes.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
+import { indexed } from "../querier/blocks/fixture.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
+const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const START_MS = Date.UTC(2026, 0, 1);
-const BLOCK: IndexedBlock = {
-  ulid: ulid(1),
-  minTimeMs: START_MS,
-  maxTimeMs: START_MS + HOUR_MS,
-  segmentCount: 1,
-  uploadedAtMs: START_MS,
-  compactionLevel: 1,
-  compactorShardId: "",
-  source: "receive",
-  isOutOfOrder: false,
-  resolutionMs: 0,
-  labels: {},
-};
+const RANGE = { minTimeMs: START_MS, maxTimeMs: START_MS + HOUR_MS - 1 };
+const CLUSTER: Propagation = { usualMs: 30 * MINUTE_MS, maxMs: HOUR_MS };
 
-async function historyAt(
-  hour: number,
-  index: Partial<BucketIndex>,
-  retentionMs = 0,
-  isMixed = false,
-) {
-  const histories = new InvalidationSource({
-    hasOldReaders: () => isMixed,
-    ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
-    indexes: { getSoon: async () => ({ blocks: [], deletionMarks: [], updatedAtMs: 0, ...index }) },
-    deletions: { lastRequestedAtMs: async () => 0 },
-    deletedTenants: { deletedAtMs: (tenant) => (tenant === "b" ? 5 : undefined) },
-    limits: {
-      forTenant: () => ({ ...defaultConfig().limits, compactorRetentionRawMs: retentionMs }),
-    },
-    clock: new TestClock(START_MS + hour * HOUR_MS),
-  });
-  return must(await histories.of("a|b", new AbortController().signal), "the index is known");
+const block = (index: number, changes: Partial<IndexedBlock> = {}): IndexedBlock =>
+  indexed(ulid(index), START_MS, START_MS + HOUR_MS, { source: "receive", ...changes });
+
+class Frontend {
+  index: Partial<BucketIndex> = {};
+  deletions: { version: string; warning?: string } = { version: "" };
+  tenantDeletedAtMs: number | undefined;
+  retentionMs = 0;
+  isMixed = false;
+  readonly clock: TestClock;
+  readonly #source: InvalidationSource;
+
+  constructor(hour: number, propagation?: Propagation) {
+    this.clock = new TestClock(START_MS + hour * HOUR_MS);
+    this.#source = new InvalidationSource({
+      hasOldReaders: () => this.isMixed,
+      ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
+      indexes: {
+        getSoon: async () => ({ blocks: [], deletionMarks: [], updatedAtMs: 0, ...this.index }),
+      },
+      deletions: { of: async () => this.deletions },
+      deletedTenants: {
+        deletedAtMs: (name) => (name === "b" ? this.tenantDeletedAtMs : undefined),
+      },
+      limits: {
+        forTenant: () => ({ ...defaultConfig().limits, compactorRetentionRawMs: this.retentionMs }),
+      },
+      propagation,
+      clock: this.clock,
+    });
+  }
+
+  async mark(): Promise<string | undefined> {
+    return (await this.#source.of("a|b", new AbortController().signal))?.blocksMark(RANGE);
+  }
+
+  /** Whether a result cached now is still served after `change`. */
+  async survives(change: () => unknown): Promise<boolean> {
+    const stored = await this.mark();
+    await change();
+    const current = await this.mark();
+    return stored !== undefined && current !== undefined && isSameOrLater(stored, current);
+  }
+
+  survivesFor(minutes: number): Promise<boolean> {
+    return this.survives(() => this.clock.advance(minutes * MINUTE_MS));
+  }
 }
 
-async function markAt(hour: number, index: Partial<BucketIndex>, retentionMs = 0): Promise<string> {
-  return (await historyAt(hour, index, retentionMs)).blocksMark(BLOCK, 0);
-}
-
-test("cached answers do not survive the expiry or deletion of a block that they read", async () => {
-  const blocks = [BLOCK];
-  assert.notEqual(await markAt(100, { blocks }), await markAt(100, {}));
-  assert.notEqual(await markAt(5, { blocks }), await markAt(100, {}));
-  assert.notEqual(await markAt(5, { blocks }, 6 * HOUR_MS), await markAt(20, {}, 6 * HOUR_MS));
-  assert.notEqual(await markAt(5, { blocks }), await markAt(5, { hiddenBlocks: blocks }));
-  assert.notEqual(
-    await markAt(100, { blocks: [{ ...BLOCK, resolutionMs: HOUR_MS }] }),
-    await markAt(100, {}),
-  );
+const marked = (successors?: string[]): Partial<BucketIndex> => ({
+  deletionMarks: [{ ulid: ulid(1), deletionTimeMs: 0, ...(successors && { successors }) }],
 });
 
-test("cached answers survive compaction and the passing of time", async () => {
-  const blocks = [{ ...BLOCK, ulid: ulid(2), compactionLevel: 2, source: "compactor" }];
-  assert.equal(
-    await markAt(5, { blocks: [BLOCK] }),
-    await markAt(9, { blocks, hiddenBlocks: [BLOCK] }),
-  );
-  assert.equal(await markAt(100, { blocks }), await markAt(200, { blocks }));
+test("no cached result survives a change to the blocks of its range, at any age", async () => {
+  const range = { minTimeMs: START_MS, maxTimeMs: START_MS + HOUR_MS };
+  const states: Partial<BucketIndex>[] = [
+    {},
+    { blocks: [block(1)] },
+    { blocks: [block(1), block(2)] },
+    { blocks: [block(1), block(3, { source: "compactor", compactionLevel: 2 })] },
+    { blocks: [block(4, { resolutionMs: HOUR_MS })] },
+    { blocks: [block(1)], ...marked() },
+    { blocks: [block(1, { labels: { site: "eu" } })] },
+    { blocks: [block(1, { uploadedAtMs: 5000 })] },
+    { blocks: [block(1, { tombstones: { sizeBytes: 20, modifiedMs: 1 } })] },
+    { blocks: [block(1, { tombstones: { sizeBytes: 20, modifiedMs: 2 } })] },
+    { damagedBlocks: [{ ulid: ulid(1), message: "", range }] },
+    { damagedBlocks: [{ ulid: ulid(2), message: "" }] },
+  ];
+  for (const hour of [5, 100]) {
+    const frontend = new Frontend(hour);
+    for (const [i, before] of states.entries()) {
+      for (const [j, after] of states.entries()) {
+        frontend.index = before;
+        const survives = await frontend.survives(() => (frontend.index = after));
+        assert.equal(survives, i === j, `${hour} h: from ${i} to ${j}`);
+      }
+    }
+  }
 });
 
-test("tombstones end cached answers when they appear, and again when every store-gateway has them", async () => {
-  const blocks = [{ ...BLOCK, tombstones: { sizeBytes: 20, modifiedMs: START_MS + 5 * HOUR_MS } }];
-  assert.notEqual(await markAt(5, { blocks: [BLOCK] }), await markAt(5, { blocks }));
-  assert.notEqual(await markAt(5, { blocks }), await markAt(6, { blocks }));
+test("cached results survive time, other ranges' blocks and the removal of replaced blocks", async () => {
+  const frontend = new Frontend(5);
+  const merged = block(2, { source: "compactor" });
+  const later = block(3, { minTimeMs: START_MS + HOUR_MS, maxTimeMs: START_MS + 2 * HOUR_MS });
+  frontend.index = { blocks: [block(1), merged], ...marked([ulid(2)]) };
+  for (const index of [
+    { blocks: [merged], hiddenBlocks: [block(1)], ...marked([ulid(2)]) },
+    { blocks: [merged] },
+    { blocks: [later, merged] },
+  ]) {
+    assert.ok(await frontend.survives(() => (frontend.index = index)));
+  }
+  assert.ok(await frontend.survivesFor(24 * 60));
 });
 
-test("the deletion of one tenant of a query counts as a deletion", async () => {
-  assert.equal((await historyAt(5, {})).deletedAtMs, 5);
+test("what the bucket has lost is not cached while ingesters may still serve it", async () => {
+  const hidden = { hiddenBlocks: [block(1)], ...marked() };
+  for (const [hour, state, survives] of [
+    [5, { index: hidden }, false],
+    [100, { index: hidden }, true],
+    [5, { retentionMs: 6 * HOUR_MS }, true],
+    [8, { retentionMs: 6 * HOUR_MS }, false],
+    [100, { retentionMs: 6 * HOUR_MS }, true],
+  ] as const) {
+    assert.equal(await Object.assign(new Frontend(hour), state).survivesFor(1), survives);
+  }
+});
+
+test("in a cluster, a result is computed again until every process must know of a change", async () => {
+  const frontend = new Frontend(100, CLUSTER);
+  assert.equal(await frontend.survivesFor(61), false, "a change may have preceded the start");
+  assert.equal(await frontend.survivesFor(1000), true);
+  frontend.index = { blocks: [block(1, { tombstones: { sizeBytes: 20, modifiedMs: 4e12 } })] };
+  const survived: boolean[] = [];
+  for (const minutes of [29, 2, 58, 2, 1000]) survived.push(await frontend.survivesFor(minutes));
+  assert.deepEqual(survived, [true, false, true, false, true]);
+  const restarted = Object.assign(new Frontend(200, CLUSTER), { index: frontend.index });
+  assert.ok(isSameOrLater((await frontend.mark())!, (await restarted.mark())!));
+});
+
+test("deletions invalidate by what they are, whatever time they carry", async () => {
+  const frontend = new Frontend(5);
+  for (const version of ["1,a", "1,a,b", "1", ""]) {
+    assert.equal(await frontend.survives(() => (frontend.deletions = { version })), false);
+    assert.ok(await frontend.survivesFor(1));
+  }
+  for (const timeMs of [5, 4e12]) {
+    assert.equal(await frontend.survives(() => (frontend.tenantDeletedAtMs = timeMs)), false);
+    assert.ok(await frontend.survivesFor(1));
+  }
+  frontend.deletions = { version: "", warning: "unreadable" };
+  assert.equal(await frontend.mark(), undefined);
 });
 
 test("answers cached beside old queriers hold until the last of those is gone", async () => {
-  const mixed = async (hour: number): Promise<string> =>
-    (await historyAt(hour, {}, 0, true)).blocksMark(BLOCK, 0);
-  assert.equal(await mixed(5), await mixed(6));
-  assert.notEqual(await mixed(5), await markAt(5, {}));
+  const frontend = Object.assign(new Frontend(5), { isMixed: true });
+  assert.ok(await frontend.survivesFor(60));
+  assert.equal(await frontend.survives(() => (frontend.isMixed = false)), false);
 });

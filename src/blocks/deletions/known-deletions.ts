@@ -3,12 +3,13 @@
  * `staleMaxMs`, since no query uses older knowledge while the bucket answers.
  */
 import type { Clock } from "../../base/clock.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { readDeletionList } from "./deletions-store.ts";
 import { SeriesCuts } from "./series-cuts.ts";
-import { lastOf, type SeriesDeletion } from "./series-deletions.ts";
+import { type DeletionList, lastOf, type SeriesDeletion } from "./series-deletions.ts";
 
 export interface KnownDeletionsOptions {
   /** Asked for by a query, knowledge older than this is renewed while the query goes on. */
@@ -32,12 +33,28 @@ export interface KnownDeletionsDependencies {
   readonly limits: { forTenant(tenant: string): Limits };
 }
 
+export interface KnownState {
+  readonly cuts: SeriesCuts;
+  /** Changes when a deletion is requested, finished or abandoned. Empty if there never was one. */
+  readonly version: string;
+  /** For the query, if the list cannot be read and `cuts` may lack deletions. */
+  readonly warning?: string | undefined;
+}
+
 interface Entry {
   cuts: SeriesCuts;
+  version: string;
   lastRequestedAtMs: number;
+  /** When the last read began that succeeded, and the last that ended at all. */
+  knownAtMs: number;
   readAtMs: number;
+  /** Why the last read failed, if it did. */
+  failure: { readonly message: string; readonly isOutage: boolean } | undefined;
   reading: Promise<void> | undefined;
 }
+
+/** How long a query waits for another attempt after one has failed. */
+const RETRY_WAIT_MS = 1_000;
 
 /** Tenants that were not asked for since their knowledge went stale are forgotten when there are more than this. */
 const TENANTS_KEPT = 1000;
@@ -52,37 +69,50 @@ export class KnownDeletions {
     this.#deps = deps;
   }
 
-  /** Never rejects: while the bucket is down, what was known last holds. */
-  async of(tenant: string): Promise<SeriesCuts> {
-    return (await this.#current(tenant)).cuts;
-  }
-
-  /** When the tenant asked for a deletion last, carried out or not; 0: never. As `of`. */
-  async lastRequestedAtMs(tenant: string): Promise<number> {
-    return (await this.#current(tenant)).lastRequestedAtMs;
-  }
-
-  async #current(tenant: string): Promise<Entry> {
+  /** Never rejects: while the list cannot be read, what was known last holds. */
+  async of(tenant: string): Promise<KnownState> {
     const { clock, limits } = this.#deps;
     const isEnabled = limits.forTenant(tenant).adminApiEnabled;
+    const { cuts, version, failure, knownAtMs } = await this.#current(tenant, isEnabled);
+    if (failure === undefined) return { cuts, version };
+    // A tenant that may not delete gets no new deletions during an outage.
+    const isFresh = isEnabled
+      ? clock.monotonicMs() - knownAtMs < this.#options.staleMaxMs
+      : knownAtMs > -Infinity;
+    if (failure.isOutage && isFresh) return { cuts, version };
+    const warning = `deleted series may be included: cannot read the series deletions: ${failure.message}`;
+    return { cuts, version, warning };
+  }
+
+  async #current(tenant: string, isEnabled: boolean): Promise<Entry> {
+    const { clock } = this.#deps;
     const { refreshPeriodMs, staleMaxMs, disabledPeriodMs } = this.#options;
     const entry = this.#entryOf(tenant);
     const ageMs = clock.monotonicMs() - entry.readAtMs;
-    if (ageMs >= (isEnabled ? refreshPeriodMs : disabledPeriodMs)) {
-      entry.reading ??= this.#read(tenant, entry).finally(() => {
+    const hasFailed = entry.failure !== undefined;
+    const isDue = ageMs >= (isEnabled || hasFailed ? refreshPeriodMs : disabledPeriodMs);
+    const isNew = isDue && entry.reading === undefined;
+    if (isNew) {
+      entry.reading = this.#read(tenant, entry).finally(() => {
         entry.reading = undefined;
       });
     }
-    if (ageMs >= (isEnabled ? staleMaxMs : disabledPeriodMs)) await entry.reading;
+    if (hasFailed && isNew) {
+      const late = Promise.withResolvers<void>();
+      const timer = clock.after(RETRY_WAIT_MS, late.resolve);
+      await Promise.race([entry.reading, late.promise]);
+      timer.cancel();
+    } else if (!hasFailed && ageMs >= (isEnabled ? staleMaxMs : disabledPeriodMs)) {
+      await entry.reading;
+    }
     return entry;
   }
 
   /** Somebody has just changed them here. */
   learn(tenant: string, deletions: readonly SeriesDeletion[]): void {
     const entry = this.#entryOf(tenant);
-    entry.cuts = new SeriesCuts(deletions);
-    entry.lastRequestedAtMs = lastOf(deletions, entry.lastRequestedAtMs);
-    entry.readAtMs = this.#deps.clock.monotonicMs();
+    const list = { deletions, lastRequestedAtMs: lastOf(deletions, entry.lastRequestedAtMs) };
+    update(entry, list, this.#deps.clock.monotonicMs());
   }
 
   #entryOf(tenant: string): Entry {
@@ -91,7 +121,10 @@ export class KnownDeletions {
       if (this.#entries.size >= TENANTS_KEPT) this.#forgetStale();
       entry = {
         cuts: new SeriesCuts([]),
+        version: "",
         lastRequestedAtMs: 0,
+        knownAtMs: Number.NEGATIVE_INFINITY,
+        failure: undefined,
         readAtMs: Number.NEGATIVE_INFINITY,
         reading: undefined,
       };
@@ -110,15 +143,30 @@ export class KnownDeletions {
   async #read(tenant: string, entry: Entry): Promise<void> {
     const { bucket, clock, logger } = this.#deps;
     const beganAtMs = clock.monotonicMs();
+    const before = entry.cuts;
     try {
-      const { deletions, lastRequestedAtMs } = await readDeletionList(bucket, tenant);
+      const list = await readDeletionList(bucket, tenant);
       // Somebody may have deleted here meanwhile.
-      if (entry.readAtMs > beganAtMs) return;
-      entry.cuts = new SeriesCuts(deletions);
-      entry.lastRequestedAtMs = lastRequestedAtMs;
+      if (entry.cuts === before) update(entry, list, beganAtMs);
     } catch (error) {
       logger.warn({ user: tenant, err: error }, "failed to read the tenant's series deletions");
+      if (entry.cuts !== before) return;
+      // A list that was corrupt stays so during an outage.
+      const isOutage =
+        error instanceof OpError &&
+        error.code === "object-storage-unavailable" &&
+        entry.failure?.isOutage !== false;
+      entry.failure = { message: errorMessage(error), isOutage };
+      entry.readAtMs = beganAtMs;
     }
-    entry.readAtMs = Math.max(entry.readAtMs, beganAtMs);
   }
+}
+
+function update(entry: Entry, { deletions, lastRequestedAtMs }: DeletionList, atMs: number): void {
+  entry.cuts = new SeriesCuts(deletions);
+  entry.version = [lastRequestedAtMs, ...deletions.map(({ id }) => id)].filter(Boolean).join();
+  entry.lastRequestedAtMs = lastRequestedAtMs;
+  entry.failure = undefined;
+  entry.knownAtMs = atMs;
+  entry.readAtMs = atMs;
 }

@@ -2,12 +2,14 @@ import { perform } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type {
   LabelsRequest,
+  MatchRequest,
   Queryable,
   SelectRequest,
   SeriesRequest,
 } from "../../storage/queryable.ts";
 import { withoutCuts, withoutLost } from "./cut-series.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
+import type { SeriesCuts } from "./series-cuts.ts";
 
 /**
  * A source of series without what its tenants have deleted. Names and values of labels may still be those of deleted series until their blocks are
@@ -23,34 +25,54 @@ export class WithoutDeleted implements Queryable {
   }
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    const cuts = (await this.#deletions.of(tenant)).within(request);
-    if (cuts.areNone) return this.#source.select(tenant, request);
-    const { labelsWanted, ...everyLabel } = request;
-    // What deletions select by has to be there too.
-    const wanted =
-      labelsWanted === undefined
-        ? everyLabel
-        : { ...request, labelsWanted: cuts.labelsWith(labelsWanted) };
+    const { cuts, warning } = await this.#deletions.of(tenant);
+    const set = await this.#select(tenant, request, cuts.within(request));
+    return warning === undefined ? set : { ...set, warnings: [...(set.warnings ?? []), warning] };
+  }
+
+  async #select(
+    tenant: string,
+    request: SelectRequest,
+    cuts: SeriesCuts,
+  ): Promise<EncodedSeriesSet> {
+    if (cuts.areNone) return await this.#source.select(tenant, request);
+    const { labelsWanted, hints } = request;
+    const wanted = {
+      ...request,
+      // What deletions select by has to be there too.
+      ...(labelsWanted && { labelsWanted: cuts.labelsWith(labelsWanted) }),
+      // The newest sample may be a deleted one.
+      ...(hints && { hints: { ...hints, newestOnly: undefined } }),
+    };
     return await perform(
       withoutCuts(await this.#source.select(tenant, wanted), cuts),
       request.share,
     );
   }
 
-  labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
-    return this.#source.labelNames(tenant, request);
+  async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
+    await this.#cutsFor(tenant, request);
+    return await this.#source.labelNames(tenant, request);
   }
 
-  labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
-    return this.#source.labelValues(tenant, name, request);
+  async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
+    await this.#cutsFor(tenant, request);
+    return await this.#source.labelValues(tenant, name, request);
   }
 
   /** Series that were deleted for the whole of the time. */
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const cuts = (await this.#deletions.of(tenant)).within(request);
+    const cuts = await this.#cutsFor(tenant, request);
     if (cuts.areNone) return await this.#source.series(tenant, request);
     // The first series may be deleted ones.
     const found = await this.#source.series(tenant, { ...request, limit: 0 });
     return await perform(withoutLost(found, cuts, request), request.share);
+  }
+
+  /** Warns if the deletions cannot be read. */
+  async #cutsFor(tenant: string, request: MatchRequest): Promise<SeriesCuts> {
+    const { cuts, warning } = await this.#deletions.of(tenant);
+    if (warning !== undefined) request.warn?.(warning);
+    return cuts.within(request);
   }
 }

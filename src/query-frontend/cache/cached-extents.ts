@@ -1,6 +1,5 @@
 /** Looks up and stores the cached extents of one range query. */
 
-import { maxOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
 import type { Share } from "../../base/work.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
@@ -79,7 +78,7 @@ export class CachedExtents {
       ttlMs: planned.limits.resultsCacheTtlMs,
       check: (extent: Extent): Validation => {
         const reads = must(this.#readsOf(extent), "only steps that read samples are cached");
-        return { checkedAtMs: nowMs, blocks: state.blocksMark(reads, this.#resolutionMaxMs) };
+        return { checkedAtMs: nowMs, blocks: state.blocksMark(reads) };
       },
     };
     const writes: (Promise<void> | undefined)[] = [];
@@ -129,7 +128,7 @@ export class CachedExtents {
     const { stored } = extent;
     const reads = this.#readsOf(extent);
     if (stored === undefined || reads === undefined) return undefined;
-    const scope = { reads, resolutionMaxMs: this.#resolutionMaxMs, lateMaxMs: this.#lateMaxMs };
+    const scope = { reads, lateMaxMs: this.#lateMaxMs };
     if (!isValid(stored, scope, state)) return undefined;
     const changedMs = changedFromMs(stored, reads, state);
     return changedMs === undefined ? extent : this.#before(extent, changedMs);
@@ -169,11 +168,6 @@ export class CachedExtents {
   #readsOf({ startMs, endMs }: Extent): TimeRange | undefined {
     const { plan, window } = this.#query.planned;
     return readRange(plan, { startMs, endMs, stepMs: window.stepMs });
-  }
-
-  get #resolutionMaxMs(): number {
-    const { selectors } = this.#query.planned.plan;
-    return Math.max(0, maxOf(selectors.map(({ hints }) => hints.resolutionMaxMs)));
   }
 
   /** Whether the extent became too old for late samples since it was last validated. */

@@ -117,7 +117,7 @@ export class LabelsCache {
     const list = await load({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
     // A list with warnings may be incomplete.
     if (list.warnings.length === 0 && isSmall(list.items)) {
-      const blocks = state.blocksMark(days, 0);
+      const blocks = state.blocksMark(days);
       const cached: StoredList = { checkedAtMs: nowMs, blocks, list };
       lists.set(key, Buffer.from(JSON.stringify(cached)), limits.resultsCacheTtlForLabelsQueryMs);
     }
@@ -186,7 +186,7 @@ function isValidList(
   state: InvalidationState,
   limits: Limits,
 ): boolean {
-  const scope = { reads, resolutionMaxMs: 0, lateMaxMs: lateMaxMs(limits) };
+  const scope = { reads, lateMaxMs: lateMaxMs(limits) };
   const isSame = isValid(stored, scope, state);
   return isSame && changedFromMs(stored, reads, state) === undefined;
 }

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { tenantsOf } from "../../query/tenants.ts";
 import { type KnownSidecar, RECENT_MS, shortHash } from "../../rpc/sidecar.ts";
 import type { InvalidationSource } from "./invalidation-state.ts";
+import { STAGE } from "./recent-changes.ts";
 
 type Source = Pick<InvalidationSource, "of">;
 
@@ -15,7 +16,6 @@ export function withSidecarInvalidation(
   sidecars: { of(tenant: string): readonly KnownSidecar[] },
   clock: Clock,
 ): Source {
-  let marks = 0;
   return {
     of: async (name, signal) => {
       const state = await inner.of(name, signal);
@@ -27,10 +27,10 @@ export function withSidecarInvalidation(
       const nowMs = clock.nowMs();
       return {
         ...state,
-        blocksMark: (range, resolutionMaxMs) =>
+        blocksMark: (range) =>
           range.maxTimeMs >= nowMs - RECENT_MS
-            ? `once ${nowMs} ${marks++}`
-            : `${state.blocksMark(range, resolutionMaxMs)} ${who}`,
+            ? String(STAGE.unusable)
+            : `${state.blocksMark(range)} ${who}`,
       };
     },
   };

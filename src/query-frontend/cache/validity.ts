@@ -2,9 +2,9 @@
 import type { Limits } from "../../model/limits.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
 import type { TimeRange } from "./cacheable.ts";
-import type { InvalidationState } from "./invalidation-state.ts";
+import { type InvalidationState, isSameOrLater } from "./invalidation-state.ts";
 
-/** Covers clock skew and the propagation of a deletion. */
+/** Covers clock skew between ingesters and frontends. */
 const MARGIN_MS = 60_000;
 
 export interface Validation {
@@ -18,7 +18,6 @@ export interface Validation {
 export interface ReadScope {
   /** When the samples lie that it was made of. */
   readonly reads: TimeRange;
-  readonly resolutionMaxMs: number;
   /** The maximum delay of a sample. */
   readonly lateMaxMs: number;
 }
@@ -31,11 +30,10 @@ export function lateMaxMs({ outOfOrderTimeWindowMs }: Limits): number {
 /** Ignores known late samples: see `changedFromMs`. */
 export function isValid(
   { checkedAtMs, blocks }: Validation,
-  { reads, resolutionMaxMs, lateMaxMs: lateMs }: ReadScope,
+  { reads, lateMaxMs: lateMs }: ReadScope,
   state: InvalidationState,
 ): boolean {
-  if (state.deletedAtMs > 0 && isSince(checkedAtMs, state.deletedAtMs)) return false;
-  if (state.blocksMark(reads, resolutionMaxMs) !== blocks) return false;
+  if (!isSameOrLater(blocks, state.blocksMark(reads))) return false;
   // Late samples from before `knownSinceMs` were forgotten with the ingester that tracked them.
   return !isSince(checkedAtMs, state.late.knownSinceMs) || isSettled(checkedAtMs, reads, lateMs);
 }

@@ -4,6 +4,7 @@ import { must } from "../../../src/base/assert.ts";
 import { OpError } from "../../../src/base/errors.ts";
 import type { IndexedBlock } from "../../../src/blocks/bucket-index.ts";
 import { WithSidecars } from "../../../src/querier/sources/sidecars/with-sidecars.ts";
+import { isSameOrLater } from "../../../src/query-frontend/cache/invalidation-state.ts";
 import { withSidecarInvalidation } from "../../../src/query-frontend/cache/sidecar-invalidation.ts";
 import {
   type KnownSidecar,
@@ -173,20 +174,20 @@ test("of sidecars with one label set the latest owner is read, and the others ar
 
 test("cached answers are used for old times only, and not after a sidecar has come", async () => {
   const fixture = new Fixture();
-  const stored = { late: { knownSinceMs: 0, hours: [] }, deletedAtMs: 0, blocksMark: () => "b" };
+  const stored = { late: { knownSinceMs: 0, hours: [] }, blocksMark: () => "3b" };
   const histories = withSidecarInvalidation(
     { of: async () => stored },
     fixture.ring,
     fixture.clock,
   );
   const mark = async (endsHoursAgo: number) =>
-    (await histories.of("other|t", new AbortController().signal))?.blocksMark(
-      { minTimeMs: 0, maxTimeMs: fixture.ago(endsHoursAgo) },
-      0,
-    );
-  assert.equal(await mark(1), "b");
+    (await histories.of("other|t", new AbortController().signal))?.blocksMark({
+      minTimeMs: 0,
+      maxTimeMs: fixture.ago(endsHoursAgo),
+    });
+  assert.equal(await mark(1), "3b");
   fixture.add("eu", "eu");
-  assert.notEqual(await mark(1), await mark(1));
+  assert.equal(isSameOrLater((await mark(1))!, (await mark(1))!), false);
   const old = await mark(5);
   assert.equal(await mark(5), old);
   fixture.add("us", "us");

@@ -11,17 +11,17 @@ import type { Bucket } from "../../../objstore/bucket.ts";
 export type DeletedSpans = (series: Labels) => readonly TimeSpan[];
 
 interface History {
-  readonly lastRequestedAtMs: number;
+  readonly version: string;
   readonly readAtMs: number;
   readonly cuts: readonly (TimeSpan & { readonly selector: SeriesSelector })[];
 }
 
 const TENANTS_MAX = 1000;
-/** A new request is noticed earlier, by `lastRequestedAtMs`. */
+/** A new request is noticed earlier, by `version`. */
 const HISTORY_TTL_MS = 60_000;
 
 export interface DeletedExemplarsDependencies {
-  readonly deletions: Pick<KnownDeletions, "lastRequestedAtMs">;
+  readonly deletions: Pick<KnownDeletions, "of">;
   readonly bucket: Bucket;
   readonly clock: Clock;
 }
@@ -35,9 +35,15 @@ export class DeletedExemplars {
     this.#deps = deps;
   }
 
-  /** Rejects if the tenant has deletions that cannot be read. */
-  async of(tenant: string, { minTimeMs, maxTimeMs }: TimeSpan): Promise<DeletedSpans> {
-    const cuts = (await this.#cutsOf(tenant)).filter(
+  /** Rejects if the tenant has deletions that cannot be read, and warns if it may have some. */
+  async of(
+    tenant: string,
+    { minTimeMs, maxTimeMs }: TimeSpan,
+    warn: (text: string) => void,
+  ): Promise<DeletedSpans> {
+    const { version, warning } = await this.#deps.deletions.of(tenant);
+    if (warning !== undefined) warn(warning);
+    const cuts = (await this.#cutsOf(tenant, version)).filter(
       (cut) => cut.minTimeMs <= maxTimeMs && cut.maxTimeMs >= minTimeMs,
     );
     return (series) =>
@@ -46,23 +52,19 @@ export class DeletedExemplars {
       );
   }
 
-  async #cutsOf(tenant: string): Promise<History["cuts"]> {
-    const { deletions, bucket, clock } = this.#deps;
-    const lastRequestedAtMs = await deletions.lastRequestedAtMs(tenant);
-    if (lastRequestedAtMs === 0) return [];
+  async #cutsOf(tenant: string, version: string): Promise<History["cuts"]> {
+    const { bucket, clock } = this.#deps;
+    if (version === "") return [];
     const readAtMs = clock.monotonicMs();
     const known = this.#histories.get(tenant);
-    if (
-      known?.lastRequestedAtMs === lastRequestedAtMs &&
-      readAtMs < known.readAtMs + HISTORY_TTL_MS
-    ) {
+    if (known?.version === version && readAtMs < known.readAtMs + HISTORY_TTL_MS) {
       return known.cuts;
     }
     const cuts = (await readDeletionHistory(bucket, tenant)).flatMap(
       ({ selectors, minTimeMs, maxTimeMs }) =>
         selectors.map((text) => ({ minTimeMs, maxTimeMs, selector: new SeriesSelector(text) })),
     );
-    this.#histories.set(tenant, { lastRequestedAtMs, readAtMs, cuts });
+    this.#histories.set(tenant, { version, readAtMs, cuts });
     return cuts;
   }
 }

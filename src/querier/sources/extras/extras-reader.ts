@@ -68,7 +68,7 @@ export class ExtrasReader implements ExtrasService {
           (isFederated(name) ? labelsOfTenant(stored, tenant) : stored).filter(
             (label) => !replicaLabels.includes(label.name),
           );
-        await merge.add(batches, { deleted: await deleted.of(tenant, own), shown });
+        await merge.add(batches, { deleted: await deleted.of(tenant, own, warn), shown });
       });
       return await merge.finish();
     });

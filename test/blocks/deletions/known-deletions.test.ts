@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import test from "node:test";
+import Fastify from "fastify";
+import { OpError } from "../../../src/base/errors.ts";
+import { SeededRandom } from "../../../src/base/random.ts";
+import { changeDeletions, readDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
+import {
+  KNOWN_DELETIONS_DEFAULTS,
+  KnownDeletions,
+} from "../../../src/blocks/deletions/known-deletions.ts";
+import { registerDeletionRoutes } from "../../../src/blocks/deletions/routes.ts";
+import { WithoutDeleted } from "../../../src/blocks/deletions/without-deleted.ts";
+import { defaultConfig } from "../../../src/config/defaults.ts";
+import { DeletedExemplars } from "../../../src/querier/sources/extras/deleted-exemplars.ts";
+import { LABELS_ALL, SELECT_ALL } from "../../querier/ring-fixture.ts";
+import { MemoryLogger } from "../../testkit/loggers.ts";
+import { MemoryBucket } from "../../testkit/memory-bucket.ts";
+import { MemoryQueryable, testSeries } from "../../testkit/memory-queryable.ts";
+import { TestClock } from "../../testkit/test-clock.ts";
+import { text, ulid } from "../bucket-fixture.ts";
+
+const FILE = "t/series-deletions.json";
+const DELETION = { id: ulid(1), selectors: ["m"], minTimeMs: 0, maxTimeMs: 99, requestedAtMs: 99 };
+const STALE_MS = KNOWN_DELETIONS_DEFAULTS.disabledPeriodMs;
+const DOWN = (): Promise<void> => Promise.reject(new OpError("object-storage-unavailable", "down"));
+
+function querier(adminApiEnabled: boolean) {
+  const clock = new TestClock();
+  const bucket = new MemoryBucket(clock);
+  const limits = { forTenant: () => ({ ...defaultConfig().limits, adminApiEnabled }) };
+  const deps = { bucket, clock, limits, logger: new MemoryLogger() };
+  const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, deps);
+  const source = new MemoryQueryable({ t: [testSeries({ __name__: "m" }, 10, 10, [1])] });
+  const queryable = new WithoutDeleted(source, deletions);
+  /** The series of a select, and how many of the four reads warned. */
+  const read = async (): Promise<[series: number, warnings: number]> => {
+    const set = await queryable.select("t", SELECT_ALL);
+    const warnings = [...(set.warnings ?? [])];
+    const request = { ...LABELS_ALL, warn: (one: string) => void warnings.push(one) };
+    await queryable.series("t", { ...request, seriesMax: 0 });
+    await queryable.labelNames("t", request);
+    await queryable.labelValues("t", "job", request);
+    return [set.seriesCount, warnings.length];
+  };
+  return { ...deps, deps, deletions, source, queryable, read };
+}
+
+test("every read warns while the list has never been read, and no longer once it has", async () => {
+  for (const isEnabled of [true, false]) {
+    for (const fault of ["corrupt", "down"]) {
+      const { bucket, clock, deletions, read } = querier(isEnabled);
+      if (fault === "corrupt") await bucket.put(FILE, text("{"));
+      else bucket.before = DOWN;
+      assert.deepEqual(await read(), [1, 4]);
+      const warnings: string[] = [];
+      const exemplars = new DeletedExemplars({ deletions, bucket, clock });
+      await exemplars.of("t", DELETION, (one) => void warnings.push(one));
+      assert.match(warnings.join(), /^deleted series may be included/);
+      bucket.before = () => undefined;
+      await bucket.delete(FILE);
+      await changeDeletions(bucket, "t", () => [DELETION]);
+      await clock.advance(KNOWN_DELETIONS_DEFAULTS.refreshPeriodMs);
+      assert.deepEqual(await read(), [0, 0]);
+    }
+  }
+});
+
+test("a list that has become unreadable still applies, with a warning if it may have grown", async () => {
+  for (const [isEnabled, fault, warnings] of [
+    [true, "corrupt", 4],
+    [false, "corrupt", 4],
+    [true, "down", 4],
+    [false, "down", 0],
+  ] as const) {
+    const { bucket, clock, read } = querier(isEnabled);
+    await changeDeletions(bucket, "t", () => [DELETION]);
+    assert.deepEqual(await read(), [0, 0]);
+    if (fault === "corrupt") await bucket.put(FILE, text("{"));
+    else bucket.before = DOWN;
+    await clock.advance(STALE_MS);
+    assert.deepEqual(await read(), [0, warnings]);
+  }
+});
+
+test("the version changes with a request dated earlier, and when the list is removed", async () => {
+  const { bucket, clock, deletions } = querier(true);
+  const versions: string[] = [];
+  for (const change of [
+    () => changeDeletions(bucket, "t", () => [DELETION]),
+    () =>
+      changeDeletions(bucket, "t", (all) => [
+        ...all,
+        { ...DELETION, id: ulid(2), requestedAtMs: 1 },
+      ]),
+    () => bucket.delete(FILE),
+  ]) {
+    await change();
+    await clock.advance(STALE_MS);
+    versions.push((await deletions.of("t")).version);
+  }
+  assert.equal(new Set(versions).size, 3);
+});
+
+test("the newest sample is not enough where it may be a deleted one", async () => {
+  const { deletions, source, queryable } = querier(true);
+  deletions.learn("t", [DELETION]);
+  const hints = { resolutionMaxMs: 0, aggregates: [], newestOnly: true } as const;
+  await queryable.select("t", { ...SELECT_ALL, hints });
+  await queryable.select("t", { ...SELECT_ALL, minTimeMs: 100, hints });
+  assert.deepEqual(
+    source.selects.map((request) => request.hints?.newestOnly),
+    [undefined, true],
+  );
+});
+
+test("delete_series ends at the bucket's time on a process whose clock is wrong", async () => {
+  const YEAR_MS = 365 * 86_400_000;
+  for (const [aheadMs, usedMs] of [
+    [YEAR_MS, 0],
+    [-YEAR_MS, 0],
+    [700, 700],
+  ] as const) {
+    const { deps, deletions, bucket, clock } = querier(true);
+    await using app = Fastify();
+    app.addHook("onRequest", async (request) => void Object.assign(request, { tenant: "t" }));
+    const own = { clock: new TestClock(clock.nowMs() + aheadMs), random: new SeededRandom(1) };
+    const options = { prometheusPrefix: "", onRequest: [] };
+    registerDeletionRoutes(app, options, { ...deps, ...own, deletions });
+    const response = await app.inject().post("/api/v1/admin/tsdb/delete_series?match[]=m");
+    assert.equal(response.statusCode, 204, response.body);
+    const [deletion] = await readDeletions(bucket, "t");
+    const nowMs = clock.nowMs() + usedMs;
+    assert.deepEqual([deletion?.maxTimeMs, deletion?.requestedAtMs], [nowMs, nowMs]);
+  }
+});
