@@ -51,7 +51,10 @@ test("one tenant's trouble does not keep back the others' blocks", async () => {
   await assert.rejects(fixture.flush(), /of this tenant only/);
   const keys: string[] = [];
   for await (const { key } of bucket.list("")) keys.push(key);
-  assert.deepEqual([...new Set(keys.map((key) => key[0]))], ["a", "c"]);
+  assert.deepEqual(
+    [...new Set(keys.map((key) => key.split("/")[0]))],
+    ["__mimir_cluster", "a", "c"],
+  );
   await fixture.ingester.stop();
 });
 
@@ -68,7 +71,7 @@ test("what the bucket refuses one tenant, as a key of its own that is wrong, sto
   await assert.rejects(fixture.flush(), /the key does not exist/);
   const uploaded = new Set<string>();
   for await (const { key } of bucket.list("")) uploaded.add(key.split("/")[0] ?? "");
-  assert.deepEqual([...uploaded], tenants.slice(1, -1));
+  assert.deepEqual([...uploaded], ["__mimir_cluster", ...tenants.slice(1, -1)]);
   await fixture.ingester.stop();
 });
 

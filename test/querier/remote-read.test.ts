@@ -185,7 +185,7 @@ test("a staleness marker stays one", async () => {
 });
 
 test("a result with a warning fails, since the protocol cannot carry one", async () => {
-  const source = new MemoryQueryable({});
+  const source = new Source();
   source.answer = () => ({ ...emptySeriesSet(), warnings: ["samples of block B may be missing"] });
   await using api = queryFixture([source]);
   const response = await ask(api, encodeReadRequest(EVERYTHING));

@@ -122,7 +122,9 @@ test("what the bucket has lost is not cached while ingesters may still serve it"
     [8, { retentionMs: 6 * HOUR_MS }, false],
     [100, { retentionMs: 6 * HOUR_MS }, true],
   ] as const) {
-    assert.equal(await Object.assign(new Frontend(hour), state).survivesFor(1), survives);
+    const frontend = new Frontend(hour);
+    Object.assign(frontend, state);
+    assert.equal(await frontend.survivesFor(1), survives);
   }
 });
 

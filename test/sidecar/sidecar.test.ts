@@ -98,6 +98,11 @@ function newFixture(beside?: { clock: TestClock; bucket: MemoryBucket; random: S
     const compaction = {
       level: sources.length === 0 ? 1 : 2,
       sources: sources.length === 0 ? [ulid] : sources,
+      parents: sources.map((parent) => ({
+        ulid: parent,
+        minTimeMs: 0,
+        maxTimeMs: hours * HOUR_MS,
+      })),
     };
     await writeBlock(files, `${DIRECTORY}/${ulid}`, seriesSource(series), {
       ulid,
