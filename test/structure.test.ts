@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test } from "node:test";
+import { bucketDeleteFaults } from "./structure/bucket-deletes.ts";
 import {
   catalogueFaults,
   errorCodes,
@@ -50,6 +51,8 @@ test("clock, chance, disk and sockets are used in src/sys only", () => {
 });
 
 test("files are short, or say why not", () => none(lengthFaults(files)));
+
+test("only the executor marks or deletes in the bucket", () => none(bucketDeleteFaults(files)));
 
 test("only the remover deletes from an ingester's disk", () => none(localRemovalFaults(files)));
 

@@ -72,7 +72,7 @@ function blocksSource(
   bucket: Bucket,
   indexes: Pick<BucketIndexes, "get"> | undefined,
 ): BlocksSource {
-  const inventories = new Inventories(bucket);
+  const inventories = new Inventories(bucket, clock);
   const tenants = withTtlCache(clock, {
     ttlMs: FRESH_MS,
     entriesMax: 1,
@@ -139,7 +139,7 @@ async function tenantBlocks(
   tenant: string,
   nowMs: number,
 ): Promise<TenantBlocks> {
-  const { index, metas, listed, partial, damaged } = await inventories.take(tenant, nowMs);
+  const { index, metas, listed, partial, damaged } = await inventories.take(tenant);
   const marks = new Map(index.deletionMarks.map((mark) => [mark.ulid, mark.deletionTimeMs]));
   const blocks = await mapConcurrently(metas, REQUESTS_MAX, async (meta): Promise<BucketBlock> => {
     const { ulid } = meta;

@@ -5,6 +5,9 @@ import type { Config } from "../config/config.ts";
 /** An ingester may keep a sample this much longer than its retention period, or after its start: until the block is cut, uploaded and known to queriers. */
 const LOCAL_BLOCK_GRACE_MS = 6 * 3_600_000;
 
+/** Time for a machine that started with a wrong clock to correct it. */
+const CLOCK_GRACE_MS = 10 * 60_000;
+
 /** Where Mimir has no limit: each validation takes a thread. */
 const VALIDATIONS_MAX = 16;
 
@@ -18,6 +21,8 @@ export function compactorOptions({ compactor, tsdb }: Config): CompactorComponen
     concurrency: compactor.compactionConcurrency,
     uploadValidationsMax: compactor.maxBlockUploadValidationConcurrency || VALIDATIONS_MAX,
     deletionDelayMs: compactor.deletionDelayMs,
+    retentionChangeDelayMs: compactor.retentionChangeDeletionDelayMs,
+    deleteUptimeMinMs: Math.min(compactor.deletionDelayMs, CLOCK_GRACE_MS),
     tenantCleanupDelayMs: compactor.tenantCleanupDelayMs,
     enabledTenants: compactor.enabledTenants,
     disabledTenants: compactor.disabledTenants,

@@ -1,4 +1,5 @@
 /** Finds blocks, their files and their marks in both of a tenant's block folders. */
+import { createHash } from "node:crypto";
 import type { Bucket, ObjectAttributes } from "../objstore/bucket.ts";
 import {
   blockDirectory,
@@ -94,6 +95,14 @@ export function listBlockFiles(
   signal?: AbortSignal,
 ): Promise<ListedFiles> {
   return listFiles(bucket, `${blockDirectory(folder, ulid)}/`, signal);
+}
+
+/** Changes when a file of the block is added, removed or written again. Marks do not count. */
+export function filesId(files: ListedFiles): string {
+  const lines = [...files]
+    .filter(([path]) => isBlockFile(path) && !MARK_FILES.includes(path))
+    .map(([path, { sizeBytes, modifiedMs }]) => `${path} ${sizeBytes} ${modifiedMs}`);
+  return createHash("sha256").update(lines.sort().join()).digest("base64url").slice(0, 22);
 }
 
 /** The folders that have the complete block, the one to read from first. There are two while it is being migrated. */

@@ -5,23 +5,9 @@
 
 import { z } from "zod";
 import type { Bucket } from "../objstore/bucket.ts";
-import { foldersWithBlock } from "./block-listing.ts";
-import {
-  blockFile,
-  blockFolders,
-  DELETION_MARK_FILE,
-  markerCopy,
-  NO_COMPACT_MARK_FILE,
-  NO_DOWNSAMPLE_MARK_FILE,
-} from "./layout.ts";
 
 const MARK_VERSION = 1;
 const MARK_MAX_BYTES = 64 * 1024;
-
-export interface MarkedBlock {
-  readonly tenant: string;
-  readonly ulid: string;
-}
 
 /** Thanos' reasons, one of Mimir's for everything that cannot be read, and one of ours. */
 export type NoCompactReason =
@@ -31,59 +17,22 @@ export type NoCompactReason =
   | "critical"
   | "unsupported-chunk-encoding";
 
-/** The block is deleted when the delay has passed. `details` is for people. */
-export async function markForDeletion(
-  bucket: Bucket,
-  block: MarkedBlock,
-  { nowMs, details }: { readonly nowMs: number; readonly details: string },
-): Promise<void> {
-  const mark = { id: block.ulid, version: MARK_VERSION, details, deletion_time: seconds(nowMs) };
-  await writeMark(bucket, block, DELETION_MARK_FILE, mark);
-}
-
 /** Compactors leave the block as it is; queries read it. */
-export async function markNotToCompact(
-  bucket: Bucket,
-  block: MarkedBlock,
+export function encodeNoCompactMark(
+  id: string,
   mark: { readonly nowMs: number; readonly reason: NoCompactReason; readonly details: string },
-): Promise<void> {
+): Uint8Array {
   const { nowMs, reason, details } = mark;
-  const json = {
-    id: block.ulid,
-    version: MARK_VERSION,
-    details,
-    no_compact_time: seconds(nowMs),
-    reason,
-  };
-  await writeMark(bucket, block, NO_COMPACT_MARK_FILE, json);
+  return encode({ id, version: MARK_VERSION, details, no_compact_time: seconds(nowMs), reason });
 }
 
 /** Compactors make no coarser copy of the block. */
-export async function markNotToDownsample(
-  bucket: Bucket,
-  block: MarkedBlock,
+export function encodeNoDownsampleMark(
+  id: string,
   { nowMs, details }: { readonly nowMs: number; readonly details: string },
-): Promise<void> {
-  const mark = {
-    id: block.ulid,
-    version: MARK_VERSION,
-    details,
-    no_downsample_time: seconds(nowMs),
-    reason: "manual",
-  };
-  await writeMark(bucket, block, NO_DOWNSAMPLE_MARK_FILE, mark);
-}
-
-/** `markFile` is that of the layout. A missing mark is fine. */
-export async function removeMark(
-  bucket: Bucket,
-  { tenant, ulid }: MarkedBlock,
-  markFile: string,
-): Promise<void> {
-  for (const folder of blockFolders(tenant)) {
-    await bucket.delete(blockFile(folder, ulid, markFile));
-    await bucket.delete(markerCopy(folder, ulid, markFile));
-  }
+): Uint8Array {
+  const time = seconds(nowMs);
+  return encode({ id, version: MARK_VERSION, details, no_downsample_time: time, reason: "manual" });
 }
 
 /** "REASON: details" of the no-compact mark at `key`. Undefined: the mark is gone. */
@@ -104,18 +53,8 @@ const noCompactSchema = z.object({
   details: z.string().default(""),
 });
 
-/** The copy first: whoever lists marks must not miss one that the block has. */
-async function writeMark(
-  bucket: Bucket,
-  { tenant, ulid }: MarkedBlock,
-  file: string,
-  mark: object,
-): Promise<void> {
-  const bytes = new TextEncoder().encode(JSON.stringify(mark));
-  for (const folder of await foldersWithBlock(bucket, tenant, ulid)) {
-    await bucket.put(markerCopy(folder, ulid, file), bytes);
-    await bucket.put(blockFile(folder, ulid, file), bytes);
-  }
+function encode(mark: object): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(mark));
 }
 
 function seconds(timeMs: number): number {

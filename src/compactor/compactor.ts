@@ -3,7 +3,7 @@
  * process. Two loops, so that a backlog of compaction never holds up retention and the bucket indexes:
  *
  *     compaction    each tenant in turn: look, plan, do a few jobs, next tenant; round after round until there is nothing to do
- *     cleaning      each tenant that is this process's: cleaner/cleaner.ts
+ *     cleaning      each tenant that is this process's: cleaner.ts
  *
  * Nothing that goes wrong with a block, a job or a tenant stops the others.
  */
@@ -13,13 +13,12 @@ import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
-import { readDeletions } from "../blocks/deletions/deletions-store.ts";
 import { listTenants } from "../blocks/tenants.ts";
-import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { Cleaner } from "./cleaner/cleaner.ts";
-import { readTenantDeletion } from "./cleaner/tenant-deletion.ts";
-import { Inventories, type Inventory } from "./inventory.ts";
+import { Cleaner } from "./cleaner.ts";
+import { ClockCheck } from "./deletion/clock-check.ts";
+import { Executor } from "./deletion/executor.ts";
+import { Inventories } from "./inventory.ts";
 import { JobDesk } from "./jobs/job-desk.ts";
 import type { JobRunner } from "./jobs/job-runner.ts";
 import type { CompactorMetrics } from "./metrics.ts";
@@ -27,8 +26,13 @@ import { Migration, planMigration } from "./migration.ts";
 import type { CompactorOptions } from "./options.ts";
 import type { Ownership } from "./ownership.ts";
 import type { Job } from "./plan/job.ts";
-import { type PlanOptions, planTenant } from "./plan/tenant-plan.ts";
-import { planOptionsOf } from "./policy.ts";
+import {
+  isEnabled,
+  type Review,
+  type ReviewDependencies,
+  reviewTenant,
+  type TenantReview,
+} from "./review.ts";
 import { type CompactorStatus, type RoundStatus, type TenantJobs, viewOf } from "./status.ts";
 
 /** Jobs of one tenant before the next one has its turn, for each that may run at the same time. */
@@ -41,7 +45,7 @@ export interface CompactorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: CompactorMetrics;
-  readonly limits: { forTenant(tenant: string): Limits };
+  readonly limits: ReviewDependencies["limits"];
   readonly ownership: Ownership;
   readonly deletedTenants?: Pick<DeletedTenants, "record">;
   /** Members that cannot read `downsampled/`. Absent: there are none. */
@@ -52,7 +56,7 @@ export class Compactor {
   readonly #options: CompactorOptions;
   readonly #deps: CompactorDependencies;
   readonly #cleaner: Cleaner;
-  readonly #inventories: Inventories;
+  readonly #reviewDeps: ReviewDependencies;
   readonly #desk: JobDesk;
   readonly #stopping = new AbortController();
   /** Tenants that were cleaned here last. */
@@ -67,8 +71,14 @@ export class Compactor {
   constructor(options: CompactorOptions, deps: CompactorDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#inventories = new Inventories(deps.bucket);
-    this.#cleaner = new Cleaner(options, { ...deps, inventories: new Inventories(deps.bucket) });
+    const times = new ClockCheck(deps);
+    const withInventories = () => ({
+      ...deps,
+      times,
+      inventories: new Inventories(deps.bucket, deps.clock),
+    });
+    this.#reviewDeps = withInventories();
+    this.#cleaner = new Cleaner(options, withInventories());
     this.#desk = new JobDesk(deps);
   }
 
@@ -184,21 +194,28 @@ export class Compactor {
       round: this.#round,
       ...(lastSuccessMs === undefined ? {} : { lastSuccessMs }),
       ...this.#desk.status,
+      deletions: this.#cleaner.reports.all,
     };
   }
 
   /** What there is to do for a tenant now, whoever does it. Rejects with what the bucket threw. */
   async plannedJobs(tenant: string): Promise<TenantJobs> {
-    const { plan, inventory } = await this.#planOf(tenant);
+    const review = await this.#review(tenant);
+    const { pending = [], doubts = [] } = "plan" in review ? review.plan : {};
+    if (review.kind !== "tenant")
+      return { jobs: [], ofTheFuture: [], damaged: [], notToCompact: [], pending, doubts };
+    const { plan, inventory } = review;
     const { ownership } = this.#deps;
     return {
-      jobs: plan.jobs.map((job) => ({
+      jobs: plan.compaction.jobs.map((job) => ({
         ...viewOf(job),
         isOurs: ownership.ownsJob(tenant, job.key),
       })),
-      ofTheFuture: plan.ofTheFuture,
+      ofTheFuture: plan.compaction.ofTheFuture,
       damaged: inventory.damaged,
       notToCompact: [...inventory.notToCompact],
+      pending,
+      doubts,
     };
   }
 
@@ -207,7 +224,7 @@ export class Compactor {
     const { bucket, metrics } = this.#deps;
     const all = await listTenants(bucket, this.#stopping.signal);
     const failed = new Set<string>();
-    const enabled = all.filter((tenant) => this.#isEnabled(tenant));
+    const enabled = all.filter((tenant) => isEnabled(tenant, this.#options));
     metrics.tenantsDiscovered.set(all.length);
     metrics.tenantsSkipped.set(all.length - enabled.length);
     // Work that is not repeated in this round, so that what fails does not hold up the rest.
@@ -236,17 +253,20 @@ export class Compactor {
     const { signal } = this.#stopping;
     const { concurrency } = this.#options;
     try {
-      if ((await readTenantDeletion(this.#deps.bucket, tenant)) !== undefined) {
-        return { hasFailed: false, hasMore: false };
-      }
-      const { plan, options, inventory } = await this.#planOf(tenant);
-      const jobs = plan.jobs.filter(
+      const review = await this.#review(tenant);
+      if (review.kind !== "tenant") return { hasFailed: false, hasMore: false };
+      const { compaction, wishes, doubts } = review.plan;
+      const corrupt = doubts.find(({ reason }) => reason === "series-deletions");
+      if (corrupt !== undefined) throw new Error(corrupt.message);
+      const jobs = compaction.jobs.filter(
         (job) => this.#isOurs(tenant, job) && !tried.has(`${tenant}/${job.key}`),
       );
       const turn = jobs.slice(0, JOBS_A_TURN * concurrency);
-      const migrated = options.hasOldMembers ? [] : await this.#migrate(tenant, inventory, tried);
+      const migrated =
+        this.#oldMembers.length > 0 ? [] : await this.#migrate(tenant, review, tried);
       const done = await mapConcurrently(turn, concurrency, async (job) => {
-        const isDone = await this.#desk.run({ tenant, job, wishes: options }, signal);
+        const work = { tenant, job, wishes, plannedAtMs: review.times.nowMs };
+        const isDone = await this.#desk.run(work, signal);
         if (!isDone) tried.add(`${tenant}/${job.key}`);
         return isDone;
       });
@@ -265,11 +285,16 @@ export class Compactor {
   }
 
   /** Whether each step succeeded. */
-  async #migrate(tenant: string, inventory: Inventory, tried: Set<string>): Promise<boolean[]> {
-    const { bucket, clock, logger, ownership } = this.#deps;
+  async #migrate(
+    tenant: string,
+    { inventory, times }: TenantReview,
+    tried: Set<string>,
+  ): Promise<boolean[]> {
+    const { bucket, logger, ownership } = this.#deps;
     const { signal } = this.#stopping;
-    const migration = new Migration(bucket, tenant, signal);
-    const dropBeforeMs = clock.nowMs() - this.#options.deletionDelayMs;
+    const migration = new Migration(bucket, new Executor(this.#deps), tenant, signal);
+    const nowMs = (times.doubt === undefined ? times.bucketNowMs : undefined) ?? -Infinity;
+    const dropBeforeMs = nowMs - this.#options.deletionDelayMs;
     const results: boolean[] = [];
     let doneCount = 0;
     for (const step of planMigration(tenant, inventory, dropBeforeMs)) {
@@ -295,22 +320,12 @@ export class Compactor {
     return this.#deps.ownership.ownsJob(tenant, key) && this.#desk.isDue(tenant, key);
   }
 
-  async #planOf(tenant: string) {
-    const { bucket, clock, limits, metrics } = this.#deps;
-    const { signal } = this.#stopping;
+  async #review(tenant: string): Promise<Review> {
+    const { clock, metrics } = this.#deps;
     const beganAtMs = clock.monotonicMs();
     metrics.syncs.inc();
     try {
-      const deletions = await readDeletions(bucket, tenant, signal);
-      const inventory = await this.#inventories.take(tenant, clock.nowMs(), signal);
-      const { metas, markedForDeletion } = inventory;
-      const blocks = metas.filter(({ ulid }) => !markedForDeletion.has(ulid));
-      const options: PlanOptions = {
-        ...planOptionsOf(limits.forTenant(tenant), this.#options, deletions),
-        hasOldMembers: this.#oldMembers.length > 0,
-      };
-      const plan = planTenant({ ...inventory, blocks }, options, clock.nowMs());
-      return { plan, inventory, options };
+      return await reviewTenant(tenant, this.#options, this.#reviewDeps, this.#stopping.signal);
     } catch (error) {
       metrics.syncFailures.inc();
       throw error;
@@ -321,12 +336,6 @@ export class Compactor {
 
   get #oldMembers(): readonly string[] {
     return this.#deps.oldMembers?.() ?? [];
-  }
-
-  #isEnabled(tenant: string): boolean {
-    const { enabledTenants, disabledTenants } = this.#options;
-    const isWanted = enabledTenants.length === 0 || enabledTenants.includes(tenant);
-    return isWanted && !disabledTenants.includes(tenant);
   }
 
   /** Now and then every `periodMs`, never twice at the same time. */

@@ -1,108 +1,226 @@
 /** What lies in the bucket of one tenant, as a compactor has to know it. */
 
+import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
-import type { ListedBlock } from "../blocks/block-listing.ts";
-import type { BucketIndex, DamagedBlock, IndexedBlock } from "../blocks/bucket-index.ts";
+import type { ListedBlock, ListedFile } from "../blocks/block-listing.ts";
+import type {
+  BucketIndex,
+  DamagedBlock,
+  IndexedBlock,
+  PartialBlock,
+} from "../blocks/bucket-index.ts";
 import { buildBucketIndex, readListedMeta } from "../blocks/bucket-index-builder.ts";
+import { readBucketIndex } from "../blocks/bucket-index-json.ts";
 import { tombstonesId } from "../blocks/bucket-tombstones.ts";
-import { NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE } from "../blocks/layout.ts";
+import { type DeletionMark, readDeletionMark } from "../blocks/deletion-mark.ts";
+import {
+  bucketIndexFile,
+  DELETION_MARK_FILE,
+  INDEX_FILE,
+  isDataFile,
+  META_FILE,
+  NO_COMPACT_MARK_FILE,
+  NO_DOWNSAMPLE_MARK_FILE,
+  UPLOADING_META_FILE,
+} from "../blocks/layout.ts";
 import { type NoCompactReason, whyNotToCompact } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { withTombstonesHint } from "./plan/hints.ts";
+import { withoutBlindEdits, withTombstonesHint } from "./plan/hints.ts";
 
 const REQUESTS_MAX = 32;
 const UNSUPPORTED: NoCompactReason = "unsupported-chunk-encoding";
+
+export interface StoredMark extends DeletionMark {
+  /** By the bucket's clock. */
+  readonly modifiedMs: number;
+}
 
 export interface Inventory {
   readonly index: BucketIndex;
   /** Of all complete blocks, those that are marked too. `thanos.uploadedAtMs` is always there, and hints tell of tombstones. */
   readonly metas: readonly BlockMeta[];
-  /** ULIDs. */
+  /** Deletion marks by ULID, of partial blocks too. */
+  readonly marks: ReadonlyMap<string, StoredMark>;
+  readonly unreadableMarks: ReadonlySet<string>;
+  /** ULIDs of the blocks that a mark hides from queries. */
   readonly markedForDeletion: ReadonlySet<string>;
+  /** Those with a no-compact mark, or with a deletion mark that does not hide them. */
   readonly notToCompact: ReadonlySet<string>;
   /** Those of `notToCompact` that are intact and only cannot be merged. */
   readonly rewritable: ReadonlySet<string>;
   readonly notToDownsample: ReadonlySet<string>;
+  readonly tombstoned: ReadonlySet<string>;
+  /** Why each of these blocks cannot stand in for another. */
+  readonly unsound: ReadonlyMap<string, string>;
   readonly listed: ReadonlyMap<string, ListedBlock>;
-  /** Directories without meta.json. */
+  /** Folders that never had a meta.json, or are being deleted. */
   readonly partial: readonly string[];
+  /** The same in the bucket index that was written last. */
+  readonly watched: readonly PartialBlock[];
   readonly damaged: readonly DamagedBlock[];
+  /** Keys of objects and folders that are not ours. */
+  readonly foreign: readonly string[];
+  /** False: nothing in the folder shows that it is a tenant's. */
+  readonly isTenant: boolean;
 }
 
-/** Remembers the metas that it has read: a block never changes under one ULID. */
+/** What has been read from objects, by their key, size and time. What the last listing did not have is dropped. */
+class ObjectCache<Value> {
+  #known = new Map<string, Value>();
+  #used = new Map<string, Value>();
+
+  async get(
+    { key, sizeBytes, modifiedMs }: ListedFile,
+    read: () => Promise<Value>,
+  ): Promise<Value> {
+    const id = `${key} ${sizeBytes} ${modifiedMs}`;
+    const value = this.#known.get(id) ?? (await read());
+    this.#used.set(id, value);
+    return value;
+  }
+
+  dropUnused(): void {
+    this.#known = this.#used;
+    this.#used = new Map();
+  }
+}
+
+interface Memory {
+  index?: BucketIndex;
+  /** The bucket index as last read. */
+  written?: { readonly etag: string; readonly index: BucketIndex | undefined };
+  readonly metas: ObjectCache<BlockMeta | undefined>;
+  readonly reasons: ObjectCache<string | undefined>;
+  marks: ObjectCache<DeletionMark | undefined>;
+}
+
 export class Inventories {
   readonly #bucket: Bucket;
-  readonly #known = new Map<string, Map<string, BlockMeta>>();
-  readonly #indexes = new Map<string, BucketIndex>();
-  /** By tenant, and then by the key and time of a no-compact mark. */
-  readonly #reasons = new Map<string, Map<string, string | undefined>>();
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #tenants = new Map<string, Memory>();
 
-  constructor(bucket: Bucket) {
+  constructor(bucket: Bucket, clock: Pick<Clock, "nowMs">) {
     this.#bucket = bucket;
+    this.#clock = clock;
   }
 
   /** Rejects with what the bucket threw. */
-  async take(tenant: string, nowMs: number, signal?: AbortSignal): Promise<Inventory> {
-    const previous = this.#indexes.get(tenant);
-    const built = await buildBucketIndex(this.#bucket, tenant, previous, { nowMs, signal });
-    this.#indexes.set(tenant, built.index);
-    const known = this.#known.get(tenant) ?? new Map<string, BlockMeta>();
+  async take(tenant: string, signal?: AbortSignal): Promise<Inventory> {
+    const memory = this.#tenants.get(tenant) ?? {
+      metas: new ObjectCache(),
+      reasons: new ObjectCache(),
+      marks: new ObjectCache(),
+    };
+    this.#tenants.set(tenant, memory);
+    const indexed = await this.#lastIndex(tenant, memory, signal);
+    const marks = new Map<string, StoredMark>();
+    const unreadableMarks = new Set<string>();
+    const markOf = async (block: ListedBlock): Promise<DeletionMark | undefined> => {
+      const file = block.marks.get(DELETION_MARK_FILE) as ListedFile;
+      const mark = await memory.marks.get(file, async () => {
+        const read = await readDeletionMark(this.#bucket, block, signal);
+        if (read === "unreadable") unreadableMarks.add(block.ulid);
+        return read === "unreadable" ? undefined : read;
+      });
+      if (mark !== undefined) marks.set(block.ulid, { ...mark, modifiedMs: file.modifiedMs });
+      return mark;
+    };
+    const options = { nowMs: this.#clock.nowMs(), signal, indexed, markOf };
+    const { index, listed, partial, foreign, ...built } = await buildBucketIndex(
+      this.#bucket,
+      tenant,
+      memory.index,
+      options,
+    );
+    memory.index = index;
     const damaged = [...built.damaged];
-    const unknown = built.index.blocks.filter(({ ulid }) => !known.has(ulid));
-    await mapConcurrently(unknown, REQUESTS_MAX, async (block) => {
+    const read = await mapConcurrently(index.blocks, REQUESTS_MAX, async (block) => {
+      const { ulid, minTimeMs, maxTimeMs, tombstones } = block;
+      const { folder, files } = listed.get(ulid) as ListedBlock;
       try {
-        const folder = built.listed.get(block.ulid)?.folder ?? tenant;
-        const meta = await this.#readMeta(tenant, folder, block, signal);
-        if (meta !== undefined) known.set(block.ulid, meta);
+        const meta = await memory.metas.get(files.get(META_FILE) as ListedFile, () =>
+          this.#readMeta(tenant, folder, block, signal),
+        );
+        return meta && withTombstonesHint(meta, tombstonesId(tombstones));
       } catch (error) {
-        if (!(error instanceof OpError && error.code === "corruption")) throw error;
-        damaged.push({ ulid: block.ulid, message: errorMessage(error) });
+        if (!isCorruption(error)) throw error;
+        damaged.push({ ulid, message: errorMessage(error), range: { minTimeMs, maxTimeMs } });
+        return undefined;
       }
     });
-    const metas = built.index.blocks.flatMap(({ ulid, tombstones }) => {
-      const meta = known.get(ulid);
-      return meta === undefined ? [] : [withTombstonesHint(meta, tombstonesId(tombstones))];
-    });
-    this.#known.set(tenant, new Map(known.entries().filter(([ulid]) => built.listed.has(ulid))));
-    const markedWith = (file: string): ReadonlySet<string> =>
-      new Set(built.listed.values().flatMap(({ ulid, marks }) => (marks.has(file) ? [ulid] : [])));
+    const metas = read.filter((meta) => meta !== undefined);
+    const markedForDeletion = new Set(index.deletionMarks.map(({ ulid }) => ulid));
+    const markedWith = (file: string): string[] =>
+      [...listed.values()].filter((block) => block.marks.has(file)).map(({ ulid }) => ulid);
+    const noCompact = markedWith(NO_COMPACT_MARK_FILE);
+    const rewritable = await this.#rewritable(noCompact, listed, memory);
+    const frozen = markedWith(DELETION_MARK_FILE).filter((ulid) => !markedForDeletion.has(ulid));
+    const unsound = new Map(metas.flatMap((meta) => missingFile(meta, listed)));
+    for (const ulid of noCompact)
+      if (!rewritable.has(ulid)) unsound.set(ulid, "is marked no-compact");
+    for (const ulid of frozen) rewritable.delete(ulid);
+    for (const cache of [memory.metas, memory.reasons, memory.marks]) cache.dropUnused();
     return {
-      index: built.index,
+      index,
       metas,
-      markedForDeletion: new Set(built.index.deletionMarks.map(({ ulid }) => ulid)),
-      notToCompact: markedWith(NO_COMPACT_MARK_FILE),
-      notToDownsample: markedWith(NO_DOWNSAMPLE_MARK_FILE),
-      rewritable: await this.#rewritable(tenant, built.listed),
-      listed: built.listed,
-      partial: built.partial,
+      marks,
+      unreadableMarks,
+      markedForDeletion,
+      notToCompact: new Set([...noCompact, ...frozen]),
+      notToDownsample: new Set(markedWith(NO_DOWNSAMPLE_MARK_FILE)),
+      tombstoned: new Set(index.blocks.filter((block) => block.tombstones).map(({ ulid }) => ulid)),
+      rewritable,
+      unsound,
+      listed,
+      partial,
+      watched: (typeof indexed === "object" && indexed.partialBlocks) || [],
       damaged,
+      foreign,
+      isTenant: built.hasTenantFiles || metas.length > 0 || listed.values().some(hasChunksOrUpload),
     };
   }
 
   /** Of a tenant that is gone, or somebody else's now. */
   forget(tenant: string): void {
-    this.#known.delete(tenant);
-    this.#indexes.delete(tenant);
-    this.#reasons.delete(tenant);
+    this.#tenants.delete(tenant);
   }
 
-  async #rewritable(tenant: string, listed: Inventory["listed"]): Promise<ReadonlySet<string>> {
-    const known = this.#reasons.get(tenant);
-    const reasons = new Map<string, string | undefined>();
-    const rewritable = new Set<string>();
-    const marked = [...listed.values()].filter(({ marks }) => marks.size > 0);
-    await mapConcurrently(marked, REQUESTS_MAX, async ({ ulid, marks }) => {
-      const mark = marks.get(NO_COMPACT_MARK_FILE);
-      if (mark === undefined) return;
-      const id = `${mark.key} ${mark.modifiedMs}`;
-      const reason = known?.get(id) ?? (await whyNotToCompact(this.#bucket, mark.key));
-      reasons.set(id, reason);
-      if (reason?.startsWith(UNSUPPORTED)) rewritable.add(ulid);
+  /** A mark that was removed and written again within a second can look unchanged in a listing. */
+  forgetMarks(tenant: string): void {
+    const memory = this.#tenants.get(tenant);
+    if (memory !== undefined) memory.marks = new ObjectCache();
+  }
+
+  async #lastIndex(
+    tenant: string,
+    memory: Memory,
+    signal: AbortSignal | undefined,
+  ): Promise<BucketIndex | "unreadable" | undefined> {
+    try {
+      const etag = (await this.#bucket.attributes(bucketIndexFile(tenant), signal))?.etag;
+      if (etag === undefined) return memory.index;
+      if (memory.written?.etag !== etag) {
+        memory.written = { etag, index: await readBucketIndex(this.#bucket, tenant, signal) };
+      }
+      return memory.written.index ?? memory.index;
+    } catch (error) {
+      if (!isCorruption(error)) throw error;
+      return memory.index ?? "unreadable";
+    }
+  }
+
+  async #rewritable(
+    ulids: readonly string[],
+    listed: Inventory["listed"],
+    { reasons }: Memory,
+  ): Promise<Set<string>> {
+    const found = await mapConcurrently(ulids, REQUESTS_MAX, (ulid) => {
+      const mark = listed.get(ulid)?.marks.get(NO_COMPACT_MARK_FILE) as ListedFile;
+      return reasons.get(mark, () => whyNotToCompact(this.#bucket, mark.key));
     });
-    this.#reasons.set(tenant, reasons);
-    return rewritable;
+    return new Set(ulids.filter((_, i) => found[i]?.startsWith(UNSUPPORTED)));
   }
 
   async #readMeta(
@@ -114,12 +232,34 @@ export class Inventories {
     const meta = await readListedMeta(this.#bucket, tenant, { ulid, folder }, signal);
     if (meta === undefined) return undefined;
     const thanos = meta.thanos ?? { labels: {}, resolutionMs: 0, source: "", files: [] };
-    // Without a source, nothing made of the block would be recognised, and it would be downsampled over and over.
+    // Without a source, no later copy would be compared with those made of this block.
     const sources = meta.compaction.sources.length > 0 ? meta.compaction.sources : [ulid];
-    return {
+    return withoutBlindEdits({
       ...meta,
       compaction: { ...meta.compaction, sources },
       thanos: { ...thanos, uploadedAtMs },
-    };
+    });
   }
+}
+
+function missingFile({ ulid, thanos }: BlockMeta, listed: Inventory["listed"]): [string, string][] {
+  const { files } = listed.get(ulid) as ListedBlock;
+  const wanted = [{ path: INDEX_FILE }, ...(thanos?.files ?? [])];
+  const bad = wanted.find(({ path, sizeBytes }) => {
+    const found = files.get(path)?.sizeBytes;
+    return isDataFile(path) && (found === undefined || found !== (sizeBytes ?? found));
+  });
+  return bad === undefined ? [] : [[ulid, `has lost all or part of ${bad.path}`]];
+}
+
+function hasChunksOrUpload({ files }: ListedBlock): boolean {
+  return files
+    .keys()
+    .some((path) => path === UPLOADING_META_FILE || (isDataFile(path) && path !== INDEX_FILE));
+}
+
+function isCorruption(error: unknown): boolean {
+  return (
+    error instanceof OpError && (error.code === "corruption" || error.code === "object-too-large")
+  );
 }

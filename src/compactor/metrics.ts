@@ -85,8 +85,18 @@ export function compactorMetrics(registry: Registry) {
     }),
     markedForDeletion: new Counter({
       name: "cortex_compactor_blocks_marked_for_deletion_total",
-      help: "Blocks marked for deletion, by reason: compaction, retention, superseded.",
+      help: "Blocks marked for deletion, by reason: compaction, retention, superseded, partial.",
       labelNames: ["reason"],
+      registers,
+    }),
+    blocksRestored: counter(
+      "muninn_compactor_blocks_restored_total",
+      "Deletion marks removed because their reason no longer holds.",
+    ),
+    deletionPaused: new Gauge({
+      name: "muninn_compactor_deletion_paused",
+      help: "1 while the tenant's data is kept in doubt, by reason: clock, settings, series-deletions, tenant-mark, block.",
+      labelNames: ["user", "reason"],
       registers,
     }),
     markedNotToCompact: new Counter({

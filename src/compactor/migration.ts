@@ -12,6 +12,7 @@ import {
   blockFile,
   DELETION_MARK_FILE,
   downsampledFolder,
+  isBlockFile,
   MARK_FILES,
   META_FILE,
 } from "../blocks/layout.ts";
@@ -20,7 +21,7 @@ import { missing } from "../objstore/errors.ts";
 import { objectSource } from "../objstore/object-source.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
-import { deleteCopy } from "./cleaner/delete-block.ts";
+import type { Executor } from "./deletion/executor.ts";
 import type { Inventory } from "./inventory.ts";
 import { resolutionOf } from "./plan/stream.ts";
 
@@ -62,11 +63,13 @@ const META_MAX_BYTES = 16 * 1024 * 1024;
 
 export class Migration {
   readonly #bucket: Bucket;
+  readonly #executor: Executor;
   readonly #tenant: string;
   readonly #target: string;
   readonly #signal: AbortSignal;
 
-  constructor(bucket: Bucket, tenant: string, signal: AbortSignal) {
+  constructor(bucket: Bucket, executor: Executor, tenant: string, signal: AbortSignal) {
+    this.#executor = executor;
     this.#bucket = bucket;
     this.#tenant = tenant;
     this.#target = downsampledFolder(tenant);
@@ -110,12 +113,14 @@ export class Migration {
     const copied = await listBlockFiles(this.#bucket, this.#target, ulid, this.#signal);
     if (!copied.has(META_FILE)) return;
     for (const [path, file] of new Map([...marks, ...old])) {
+      if (!isBlockFile(path)) continue;
       const copy = copied.get(path);
       if (copy === undefined) await this.#copyFile(file, ulid, path);
       else if (path !== META_FILE && !MARK_FILES.includes(path))
         await this.#compare(file, copy.key);
     }
-    await deleteCopy(this.#bucket, this.#tenant, ulid);
+    const evidence = `each of its files is equal to that in ${this.#target}/${ulid}`;
+    await this.#executor.apply(this.#tenant, { kind: "delete-old-copy", ulid, evidence });
   }
 
   async #copyFile(file: ListedFile, ulid: string, path: string): Promise<void> {

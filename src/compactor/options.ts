@@ -17,6 +17,10 @@ export interface CompactorOptions {
   readonly uploadValidationsMax: number;
   /** How long a block stays after it was marked for deletion. */
   readonly deletionDelayMs: number;
+  /** The same when more than a day's worth expired at once. Never less than `deletionDelayMs`. */
+  readonly retentionChangeDelayMs: number;
+  /** Nothing is deleted this soon after a start. */
+  readonly deleteUptimeMinMs: number;
   /** How long the mark of a deleted tenant stays. */
   readonly tenantCleanupDelayMs: number;
   /** Empty: all. */
@@ -38,6 +42,8 @@ export const COMPACTOR_DEFAULTS: Omit<CompactorOptions, "directory"> = {
   concurrency: 1,
   uploadValidationsMax: 1,
   deletionDelayMs: 12 * HOUR_MS,
+  retentionChangeDelayMs: 7 * 24 * HOUR_MS,
+  deleteUptimeMinMs: 0,
   tenantCleanupDelayMs: 6 * HOUR_MS,
   enabledTenants: [],
   disabledTenants: [],

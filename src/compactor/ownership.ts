@@ -14,7 +14,7 @@ export const OWNS_ALL: Ownership = { ownsTenant: () => true, ownsJob: () => true
 
 /**
  * Each piece of work is for the member that has the lowest hash with it (rendezvous hashing): when one comes or goes, only its own work changes
- * hands. Two that see different rings for a moment may do a job twice; the newer blocks then replace the others.
+ * hands. Two that see different rings for a moment may do a job twice; one of the two results is then marked.
  */
 export function ringOwnership(
   ring: Pick<RingWatch, "view">,

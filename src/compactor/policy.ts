@@ -3,7 +3,7 @@ import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
 import type { Limits } from "../model/limits.ts";
 import { RESOLUTIONS_MS } from "../tsdb/block/block-meta.ts";
 import type { CompactorOptions } from "./options.ts";
-import type { Retention } from "./plan/retention.ts";
+import type { Retention } from "./plan/expiry.ts";
 import type { PlanOptions } from "./plan/tenant-plan.ts";
 
 export function planOptionsOf(

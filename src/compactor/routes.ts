@@ -4,10 +4,12 @@ import type { FastifyInstance } from "fastify";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { listTenant } from "../blocks/block-listing.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { namesText } from "../ring/facts.ts";
-import { blocksLeft, readTenantDeletion, writeTenantDeletion } from "./cleaner/tenant-deletion.ts";
+import { Executor } from "./deletion/executor.ts";
+import { readTenantDeletion } from "./deletion/tenant-mark.ts";
 
 const BODY_BYTES_MAX = 4096;
 
@@ -15,7 +17,7 @@ export interface CompactorRoutesDependencies {
   readonly bucket: Bucket;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly deletedTenants?: Pick<DeletedTenants, "record">;
+  readonly deletedTenants?: Pick<DeletedTenants, "record" | "deletedAtMs">;
   /** Members of release 06bb0de. */
   readonly oldMembers?: () => readonly string[];
 }
@@ -34,10 +36,17 @@ export function registerCompactorRoutes(
       if (old.length > 0) throw upgradeIncomplete(old);
       // Asked again, it is still the first wish.
       const earlier = await readTenantDeletion(bucket, tenant);
-      const requestedAtMs = earlier?.requestedAtMs ?? clock.nowMs();
-      if (earlier === undefined) {
-        await writeTenantDeletion(bucket, tenant, { requestedAtMs });
-        logger.warn({ user: tenant }, "tenant marked for deletion");
+      // Later than any earlier deletion whatever our clock says, or other processes would ignore it. The mark has whole seconds.
+      const afterMs = (deletedTenants?.deletedAtMs(tenant) ?? -Infinity) + 1000;
+      const requestedAtMs =
+        typeof earlier === "object" ? earlier.requestedAtMs : Math.max(clock.nowMs(), afterMs);
+      if (typeof earlier !== "object") {
+        const action = {
+          kind: "mark-tenant",
+          requestedAtMs,
+          evidence: "a request to /compactor/delete_tenant",
+        } as const;
+        await new Executor({ bucket, clock, logger }).apply(tenant, action);
       }
       await deletedTenants?.record(tenant, requestedAtMs);
       return reply.code(200).send();
@@ -46,7 +55,7 @@ export function registerCompactorRoutes(
 
   app.get("/compactor/delete_tenant_status", options, async ({ tenant }) => ({
     tenant_id: tenant,
-    blocks_deleted: (await blocksLeft(bucket, tenant)).length === 0,
+    blocks_deleted: (await listTenant(bucket, tenant)).blocks.size === 0,
   }));
 }
 

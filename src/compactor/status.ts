@@ -1,5 +1,7 @@
 /** What a compactor says of itself, for pages and for people. */
 import type { DamagedBlock } from "../blocks/bucket-index.ts";
+import type { Doubt, PendingDeletion } from "./deletion/actions.ts";
+import type { DeletionReport } from "./deletion/reports.ts";
 import type { Job } from "./plan/job.ts";
 
 export interface CompactorStatus {
@@ -11,6 +13,8 @@ export interface CompactorStatus {
   readonly finished: readonly FinishedJob[];
   /** Jobs that failed and wait for another try. */
   readonly waiting: readonly WaitingJob[];
+  /** Of the tenants that this compactor cleans up. */
+  readonly deletions: readonly DeletionReport[];
 }
 
 export interface RoundStatus {
@@ -61,6 +65,8 @@ export interface TenantJobs {
   readonly ofTheFuture: readonly string[];
   readonly damaged: readonly DamagedBlock[];
   readonly notToCompact: readonly string[];
+  readonly pending: readonly PendingDeletion[];
+  readonly doubts: readonly Doubt[];
 }
 
 export function viewOf({ kind, key, minTimeMs, maxTimeMs, blocks }: Job): JobView {

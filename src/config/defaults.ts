@@ -3,7 +3,7 @@ import type { Option } from "./option.ts";
 import { type Config, placedOptions } from "./schema.ts";
 
 export function buildConfig(values: ReadonlyMap<Option, unknown>): Config {
-  const dataDir = String(valueOf(values, dataDirOption()));
+  const dataDir = String(valueOf(values, optionAt("data_dir")));
   const root: Record<string, unknown> = {};
   for (const { option, place } of placedOptions) {
     const value = valueOf(values, option);
@@ -23,12 +23,14 @@ export function configValue(config: Config, place: readonly string[]): unknown {
   return value;
 }
 
-function dataDirOption(): Option {
-  return placedOptions.find(({ option }) => option.yaml === "data_dir")?.option as Option;
+function optionAt(yaml: string): Option {
+  return placedOptions.find(({ option }) => option.yaml === yaml)?.option as Option;
 }
 
 function valueOf(values: ReadonlyMap<Option, unknown>, option: Option): unknown {
-  return values.has(option) ? values.get(option) : option.default;
+  const giver =
+    values.has(option) || option.follows === undefined ? option : optionAt(option.follows);
+  return values.has(giver) ? values.get(giver) : option.default;
 }
 
 function isDerived(

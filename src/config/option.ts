@@ -52,6 +52,8 @@ export interface Option<T = unknown> {
   readonly aliases: readonly string[];
   /** A YAML path (and flag, with dashes) that gives the value when this option is not set itself. */
   readonly inherits: string | undefined;
+  /** The YAML path of another option, whose value this one takes if only that one is set. */
+  readonly follows: string | undefined;
   /** An empty value means this folder under data_dir. */
   readonly underDataDir: string | undefined;
   readonly waitsFor: Feature | undefined;
@@ -71,6 +73,7 @@ interface Texts<T> {
   readonly scope?: Scope;
   readonly aliases?: readonly string[];
   readonly inherits?: string;
+  readonly follows?: string;
   readonly underDataDir?: string;
   readonly waitsFor?: Feature;
   readonly noEffect?: string;
@@ -89,6 +92,7 @@ function option<T>(kind: Kind<T>, texts: Texts<unknown>, value: T): Option<T> {
     scope: texts.scope ?? (yaml.startsWith("limits.") ? "limit" : "process"),
     aliases: texts.aliases ?? [],
     inherits: texts.inherits,
+    follows: texts.follows,
     underDataDir: texts.underDataDir,
     waitsFor: texts.waitsFor,
     noEffect: texts.noEffect,

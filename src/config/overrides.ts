@@ -116,6 +116,18 @@ export class Overrides implements LimitsSource {
     return this.#version;
   }
 
+  get doubt(): string | undefined {
+    const [error] = this.#errors;
+    if (error !== undefined) return `the runtime configuration failed to reload: ${error}`;
+    const empty = this.#options.runtimeConfig.files.find(
+      (_, i) => this.#loaded.versions[i]?.isEmpty,
+    );
+    return (
+      empty &&
+      `the runtime file ${empty} is empty; if there are no overrides, write "overrides: {}"`
+    );
+  }
+
   /** Limits of this process as a whole, which the runtime file can change too. */
   get instanceLimits(): InstanceLimits {
     return this.#current.instanceLimits;

@@ -5,6 +5,8 @@
 
 export interface FileVersion {
   readonly text: string;
+  /** It has comments at most. */
+  readonly isEmpty: boolean;
   /** Of the settings in it: "overrides.team-a.ingestion_rate". */
   readonly names: ReadonlySet<string>;
 }

@@ -129,6 +129,9 @@ function row(option: Option): string {
 function meaning(option: Option): string {
   const parts = [option.doc];
   if (option.scope === "cluster") parts.push("Scope: cluster.");
+  if (option.follows !== undefined) {
+    parts.push(`If unset, follows ${code(option.follows)} where that is set.`);
+  }
   if (option.inherits !== undefined) {
     parts.push(
       `If unset, inherits ${code(option.inherits)} (${code(`-${flagOfPath(option.inherits)}`)}).`,

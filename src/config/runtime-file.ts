@@ -117,6 +117,7 @@ class RuntimeReader {
     pushAll(this.#warnings, file.warnings);
     this.#versions.push({
       text,
+      isEmpty: root === undefined,
       names: new Set(this.#settings.slice(first).map(({ name }) => name)),
     });
   }

@@ -90,7 +90,7 @@ function valueIn(labels: LabelRecord, name: string): string | undefined {
 }
 
 /** Undefined: the external labels exclude all series. */
-function matchersLeft(
+export function matchersLeft(
   matchers: readonly Matcher[],
   external: LabelRecord,
 ): readonly Matcher[] | undefined {

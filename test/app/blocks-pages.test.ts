@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { blocksSources } from "../../src/app/blocks-pages.ts";
 import { must } from "../../src/base/assert.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
-import { markNotToCompact } from "../../src/blocks/marks.ts";
 import { HOUR_MS, START_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
+import { applyAction } from "../testkit/marks.ts";
 import { cutChunks } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 
@@ -55,8 +55,13 @@ test("blocks and plans follow the bucket", async () => {
 test("marks, uploads under way and damaged blocks are seen", async () => {
   const { tenant, ulids, blocks } = await twoReplicas();
   const [kept = "", damaged = ""] = ulids;
-  const mark = { nowMs: 0, reason: "manual", details: "it is huge" } as const;
-  await markNotToCompact(tenant.bucket, { tenant: TENANT, ulid: kept }, mark);
+  const mark = {
+    kind: "no-compact",
+    ulid: kept,
+    reason: "manual",
+    evidence: "it is huge",
+  } as const;
+  await applyAction(tenant.bucket, TENANT, 0, mark);
   await tenant.bucket.put(`${TENANT}/${damaged}/meta.json`, new TextEncoder().encode("{"));
   const partial = "01KEAW1M000000000000000000";
   await tenant.bucket.put(`${TENANT}/${partial}/index`, new Uint8Array(1));

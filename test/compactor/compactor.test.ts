@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { blockFile, DELETION_MARK_FILE, NO_COMPACT_MARK_FILE } from "../../src/blocks/layout.ts";
-import { writeTenantDeletion } from "../../src/compactor/cleaner/tenant-deletion.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";
+import { writeTenantDeletion } from "../testkit/marks.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { cutChunks, type SeriesFixture } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
@@ -100,7 +100,7 @@ test("what has expired is marked, and deleted when nobody can know it any more",
   const compactor = tenant.compactor();
   await compactor.compact();
   const [block] = await tenant.blocks();
-  await tenant.clock.advance(10 * DAY_MS);
+  await tenant.clock.advance(9 * DAY_MS);
   await compactor.clean();
   const mark = blockFile(TENANT, block?.ulid ?? "", DELETION_MARK_FILE);
   assert.ok((await tenant.keys()).includes(mark));
@@ -168,12 +168,19 @@ test("an upload that comes to its end while the compactor is busy is not taken f
   const key = blockFile(TENANT, ulid, "meta.json");
   const meta = (await tenant.bucket.get(key, 2 ** 20)) as Uint8Array;
   await tenant.bucket.delete(key);
+  const compactor = tenant.compactor();
+  for (let day = 0; day < 2; day++) {
+    await compactor.clean();
+    await tenant.clock.advance(DAY_MS);
+  }
+  assert.ok((await tenant.keys()).includes(blockFile(TENANT, ulid, DELETION_MARK_FILE)));
+  // After the plan to delete it has been made.
   tenant.bucket.before = async (call) => {
-    if (call.operation !== "list" || call.key !== `${TENANT}/${ulid}/`) return;
+    if (call.operation !== "put" || call.key !== `${TENANT}/bucket-index.json.gz`) return;
     tenant.bucket.before = () => undefined;
     await tenant.bucket.put(key, meta);
-    await tenant.clock.advance(2 * DAY_MS);
   };
-  await tenant.compactor().clean();
-  assert.equal((await tenant.blocks()).length, 1);
+  await compactor.clean();
+  await compactor.clean();
+  assert.equal((await tenant.samples(await tenant.blocks()))["__name__=up"]?.size, 4);
 });

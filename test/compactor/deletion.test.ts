@@ -162,6 +162,9 @@ test("a deleted tenant leaves nothing behind", async () => {
   assert.equal((await ask("POST", "/compactor/delete_tenant")).status, 200);
   const compactor = tenant.compactor();
   await compactor.clean();
+  assert.deepEqual(await status(), { tenant_id: TENANT, blocks_deleted: false });
+  await tenant.clock.advance(12 * HOUR_MS);
+  await compactor.clean();
   assert.deepEqual(await status(), { tenant_id: TENANT, blocks_deleted: true });
   await tenant.clock.advance(DAY_MS);
   await compactor.clean();

@@ -4,11 +4,10 @@ import { setImmediate as turn } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/random.ts";
-import { markForDeletion } from "../../src/blocks/marks.ts";
-import { blocksLeft, writeTenantDeletion } from "../../src/compactor/cleaner/tenant-deletion.ts";
 import { formatBlockMeta } from "../../src/tsdb/block/format-block-meta.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";
+import { applyAction, writeTenantDeletion } from "../testkit/marks.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
 import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 
@@ -185,11 +184,12 @@ test("the old copy stays if the new one differs", async () => {
 test("a block marked during its migration is deleted from both folders", async () => {
   const { tenant, block } = await oldLayout();
   await compactAndClean(tenant);
-  await markForDeletion(
-    tenant.bucket,
-    { tenant: TENANT, ulid: block },
-    { nowMs: tenant.clock.nowMs(), details: "" },
-  );
+  await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), {
+    kind: "mark",
+    ulid: block,
+    cause: { reason: "request" },
+    evidence: "",
+  });
   await migrate(tenant);
   assert.deepEqual(await tenant.keys(), [INDEX]);
 });
@@ -207,9 +207,11 @@ test("abandoned uploads and deleted tenants are cleaned out of downsampled/", as
   const tenant = await compacted();
   await tenant.bucket.put(`t/downsampled/${ulid(1)}/index`, text("index"));
   await compactAndClean(tenant);
-  assert.equal((await blocksLeft(tenant.bucket, TENANT)).length, 4);
+  assert.equal((await listing(tenant)).listed.size, 4);
+  // It is marked, and then deleted.
   await tenant.compactUntil(0);
-  assert.equal((await blocksLeft(tenant.bucket, TENANT)).length, 3);
+  await tenant.compactUntil(0);
+  assert.equal((await listing(tenant)).listed.size, 3);
   await writeTenantDeletion(tenant.bucket, TENANT, { requestedAtMs: tenant.clock.nowMs() });
   await tenant.compactUntil(0);
   await tenant.compactUntil(0);

@@ -7,13 +7,13 @@ import { BUCKET_INDEXES_DEFAULTS, BucketIndexes } from "../../src/blocks/bucket-
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { openRemoteBlock } from "../../src/cli/tool/bucket/remote-block.ts";
-import { writeTenantDeletion } from "../../src/compactor/cleaner/tenant-deletion.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
 import { newGateway, UP } from "../store-gateway/gateway-fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
+import { writeTenantDeletion } from "../testkit/marks.ts";
 import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { compactAndClean, DAY, sampleCounts, uploadHours } from "./small-day.ts";
 

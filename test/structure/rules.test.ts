@@ -1,6 +1,7 @@
 /** Every rule is shown one planted fault at least (it must be found) and one thing that only looks like it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { bucketDeleteFaults } from "./bucket-deletes.ts";
 import { catalogueFaults, errorCodes, listedNames, metricNames } from "./catalogues.ts";
 import { cycleFaults } from "./cycles.ts";
 import { determinismFaults } from "./determinism.ts";
@@ -186,4 +187,21 @@ test("spreads: arguments are found, literals and rest parameters are not", () =>
   check(of("function f(...parts: Part[]) { g(...parts); }"), "none");
   check(of('f([a, ...b], { c, ...d }, "g(...e)"); // h(...i)'), "none");
   check(of("all.push(...more);", "test/x.test.ts"), "none");
+});
+
+test("bucket: marks and deletes outside the executor are found", () => {
+  const faults = (text: string, path = "src/compactor/x.ts") =>
+    bucketDeleteFaults([{ path, text }]);
+  for (const text of [
+    "await this.#deps.bucket.delete(key);",
+    "const store = bucket; await store.delete(key);",
+    "keys.map((key) => bucket.delete(key));",
+    "void store.delete(key).catch(log);",
+    "await bucket.put(blockFile(tenant, ulid, DELETION_MARK_FILE), bytes);",
+    "const bytes = encodeDeletionMark(ulid, mark);",
+  ]) {
+    check(faults(text), /x.ts:1: marks or deletes in the bucket/);
+    check(faults(text, "src/compactor/deletion/executor.ts"), "none");
+  }
+  check(faults("this.#entries.delete(tenant); marks.has(DELETION_MARK_FILE);"), "none");
 });

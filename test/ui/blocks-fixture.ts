@@ -104,6 +104,7 @@ export const JOBS: readonly PlannedJob[] = [
 export const STATUS: CompactorView = {
   round: { beganAtMs: BLOCKS_NOW_MS - 600_000, failures: 0 },
   lastSuccessMs: BLOCKS_NOW_MS - 1_200_000,
+  deletions: [],
   running: [{ tenant: "team-a", job: MERGE, beganAtMs: BLOCKS_NOW_MS - 95_000 }],
   finished: [
     {
@@ -157,7 +158,11 @@ export function fakeBlocksPages({
     storeGateway: { status: () => ({ ...CONTENTS, ...contents }) },
     compactor: {
       status: () => ({ ...STATUS, ...status }),
-      plannedJobs: async (tenant) => ({ jobs: tenant === "team-a" ? jobs : [] }),
+      plannedJobs: async (tenant) => ({
+        jobs: tenant === "team-a" ? jobs : [],
+        pending: [],
+        doubts: [],
+      }),
     },
   };
 }

@@ -1,23 +1,35 @@
 import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { matchersLeft } from "../../storage/external-labels.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
 import { SeriesMatcher } from "./series-matcher.ts";
 import type { TimeSpan } from "./time-spans.ts";
 
+export type ExternalLabels = Readonly<Record<string, string>>;
+
 /** Series as PromQL selects them, found in sets. */
 export class SeriesSelector {
+  readonly text: string;
+  /** Those that `external` does not decide. */
   readonly matchers: readonly CompiledMatcher[];
   readonly #inSets: readonly SeriesMatcher[];
+  readonly #isExcluded: boolean;
 
-  /** Throws OpError "bad-data" for a text that selects no series. */
-  constructor(text: string) {
-    this.matchers = parseSeriesSelector(text).map((matcher) => compileMatcher(matcher));
+  /**
+   * `external`: labels that queries see on every series of the sets, in place of any stored value.
+   * Throws OpError "bad-data" for a text that selects no series.
+   */
+  constructor(text: string, external: ExternalLabels = {}) {
+    const left = matchersLeft(parseSeriesSelector(text), external);
+    this.text = text;
+    this.matchers = (left ?? []).map((matcher) => compileMatcher(matcher));
     this.#inSets = this.matchers.map((matcher) => new SeriesMatcher(matcher));
+    this.#isExcluded = left === undefined;
   }
 
   selects(set: EncodedSeriesSet, series: number): boolean {
-    return this.#inSets.every((matcher) => matcher.matches(set, series));
+    return !this.#isExcluded && this.#inSets.every((matcher) => matcher.matches(set, series));
   }
 }
 
@@ -53,6 +65,15 @@ export class SeriesCuts {
       ({ span }) => span.minTimeMs <= maxTimeMs && span.maxTimeMs >= minTimeMs,
     );
     return touching.length === this.#cuts.length ? this : new SeriesCuts([], touching);
+  }
+
+  /** For the series as a block stores them, without its external labels. */
+  inBlockWith(external: ExternalLabels): SeriesCuts {
+    const cuts = this.#cuts.map(({ span, selector }) => ({
+      span,
+      selector: new SeriesSelector(selector.text, external),
+    }));
+    return new SeriesCuts([], cuts);
   }
 
   of(set: EncodedSeriesSet, series: number): readonly TimeSpan[] {

@@ -6,6 +6,7 @@ import {
   blockDirectory,
   blockFolders,
   CHUNKS_DIRECTORY,
+  DELETION_MARK_FILE,
   folderFor,
   META_FILE,
 } from "../../blocks/layout.ts";
@@ -48,13 +49,15 @@ export async function downloadBlock(
   return tombstones;
 }
 
-/** The id of the tombstones that the block has now. Rejects as `downloadBlock` does. */
-export async function currentTombstones(
+/** The block has other tombstones than these now, or a deletion mark. Rejects as `downloadBlock` does. */
+export async function hasChanged(
   bucket: Bucket,
   block: Omit<BlockDownload, "directory">,
+  tombstones: string,
   signal: AbortSignal,
-): Promise<string> {
-  return tombstonesIn(await filesOf(bucket, block, signal));
+): Promise<boolean> {
+  const objects = await filesOf(bucket, block, signal);
+  return objects.has(DELETION_MARK_FILE) || tombstonesIn(objects) !== tombstones;
 }
 
 function tombstonesIn(objects: ListedFiles): string {

@@ -1,13 +1,14 @@
 import type { Clock } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import { markNotToCompact } from "../../blocks/marks.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { Executor } from "../deletion/executor.ts";
+import { planReplacement } from "../deletion/planner.ts";
 import type { CompactorMetrics } from "../metrics.ts";
-import type { Wishes } from "../plan/edits.ts";
-import type { Job } from "../plan/job.ts";
 import { type CompactorStatus, type FinishedJob, type RunningJob, viewOf } from "../status.ts";
-import type { JobOutcome, JobRunner } from "./job-runner.ts";
+import type { JobOutcome, JobRunner, TenantJob } from "./job-runner.ts";
 import { Retries } from "./retries.ts";
+import { errorCode } from "./task.ts";
 
 const FINISHED_KEPT = 200;
 
@@ -19,15 +20,10 @@ export interface JobDeskDependencies {
   readonly metrics: CompactorMetrics;
 }
 
-export interface TenantJob {
-  readonly tenant: string;
-  readonly job: Job;
-  readonly wishes: Wishes;
-}
-
 /** Gives jobs to the runner, keeps the books, and decides what becomes of those that fail. */
 export class JobDesk {
   readonly #deps: JobDeskDependencies;
+  readonly #executor: Executor;
   readonly #retries = new Retries();
   readonly #running = new Set<RunningJob>();
   readonly #finished: FinishedJob[] = [];
@@ -36,6 +32,7 @@ export class JobDesk {
 
   constructor(deps: JobDeskDependencies) {
     this.#deps = deps;
+    this.#executor = new Executor(deps);
   }
 
   isDue(tenant: string, key: string): boolean {
@@ -44,15 +41,15 @@ export class JobDesk {
 
   /** False: it failed, and is not due again for a while. Rejects only with the signal's reason. */
   async run(work: TenantJob, signal: AbortSignal): Promise<boolean> {
-    const { runner, clock, metrics } = this.#deps;
-    const { tenant, job, wishes } = work;
+    const { clock, metrics } = this.#deps;
+    const { tenant, job } = work;
     const running = { tenant, job: viewOf(job), beganAtMs: clock.nowMs() };
     const startMs = clock.monotonicMs();
     this.#running.add(running);
     metrics.jobsStarted.inc();
     metrics.jobBlocks.observe(job.blocks.length);
     try {
-      const outcome = await runner.run(tenant, job, wishes, signal);
+      const outcome = await this.#replace(work, signal);
       metrics.jobSeconds.observe({ kind: job.kind }, (clock.monotonicMs() - startMs) / 1000);
       const message = messageOf(outcome);
       const endedAtMs = clock.nowMs();
@@ -64,12 +61,26 @@ export class JobDesk {
     }
   }
 
-  get status(): Omit<CompactorStatus, "round"> {
+  get status(): Omit<CompactorStatus, "round" | "deletions"> {
     return {
       running: [...this.#running],
       finished: this.#finished,
       waiting: this.#retries.list,
     };
+  }
+
+  async #replace(work: TenantJob, signal: AbortSignal): Promise<JobOutcome> {
+    const { tenant, job, wishes, plannedAtMs } = work;
+    const outcome = await this.#deps.runner.run(work, signal);
+    if (outcome.kind !== "done") return outcome;
+    try {
+      for (const mark of planReplacement(job, outcome.blocks, wishes, plannedAtMs)) {
+        await this.#executor.apply(tenant, mark);
+      }
+      return outcome;
+    } catch (error) {
+      return { kind: "failed", code: errorCode(error), message: errorMessage(error) };
+    }
   }
 
   async #settle(
@@ -84,9 +95,6 @@ export class JobDesk {
       if (outcome.kind === "outdated") return true;
       metrics.jobsCompleted.inc();
       metrics.blockMaxTimeDelta.observe(Math.max(0, clock.nowMs() - job.maxTimeMs) / 1000);
-      if (job.kind !== "downsample") {
-        metrics.markedForDeletion.inc({ reason: "compaction" }, job.blocks.length);
-      }
       logger.info({ ...about, made: outcome.blocks.map(({ ulid }) => ulid) }, "blocks compacted");
       return true;
     }
@@ -113,14 +121,18 @@ export class JobDesk {
     ulids: readonly string[],
     details: string,
   ): Promise<void> {
-    const { bucket, clock, logger, metrics } = this.#deps;
-    const mark = { nowMs: clock.nowMs(), reason: "unsupported-chunk-encoding" as const, details };
+    const { logger, metrics } = this.#deps;
+    const mark = {
+      kind: "no-compact",
+      reason: "unsupported-chunk-encoding",
+      evidence: details,
+    } as const;
     logger.error(
       { user: tenant, blocks: ulids, reason: details },
       "the job failed on chunks that cannot be decoded; their blocks are kept and marked no-compact",
     );
     for (const ulid of ulids) {
-      await markNotToCompact(bucket, { tenant, ulid }, mark);
+      await this.#executor.apply(tenant, { ...mark, ulid });
       metrics.markedNotToCompact.inc({ reason: mark.reason });
     }
   }
@@ -130,13 +142,13 @@ export class JobDesk {
     tenant: string,
     { ulid, message }: Extract<JobOutcome, { kind: "damaged" }>,
   ): Promise<boolean> {
-    const { bucket, clock, logger, metrics } = this.#deps;
+    const { logger, metrics } = this.#deps;
     if (!this.#suspects.delete(ulid)) {
       this.#suspects.add(ulid);
       return false;
     }
-    const mark = { nowMs: clock.nowMs(), reason: "critical" as const, details: message };
-    await markNotToCompact(bucket, { tenant, ulid }, mark);
+    const mark = { kind: "no-compact", reason: "critical", evidence: message } as const;
+    await this.#executor.apply(tenant, { ...mark, ulid });
     metrics.markedNotToCompact.inc({ reason: mark.reason });
     logger.error(
       { user: tenant, block: ulid, reason: message },

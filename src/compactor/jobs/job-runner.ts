@@ -1,9 +1,9 @@
 /**
- * Does one job: downloads its blocks, lets a thread make the new ones, uploads these, and marks the old ones for deletion.
+ * Does one job: downloads its blocks, lets a thread make the new ones, and uploads these. The caller marks the old ones.
  *
- * Whatever the moment at which the process dies, nothing is lost and nothing is there twice for good: old blocks are marked only
- * when the new ones are in the bucket as a whole; a new block whose sources were not marked any more supersedes them (plan/superseded.ts);
- * one that was uploaded in part has no meta.json and is cleaned away; and the directory is emptied at the next start.
+ * Whatever the moment at which the process dies, nothing is lost and nothing is there twice for good: a new block whose sources
+ * were not marked is merged with them again; one that was uploaded in part has no meta.json and is cleaned away; and the directory
+ * is emptied at the next start.
  */
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
@@ -11,7 +11,6 @@ import type { FileSystem } from "../../base/file-system.ts";
 import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
 import type { Random } from "../../base/random.ts";
 import { newUlid } from "../../base/ulid.ts";
-import { markForDeletion } from "../../blocks/marks.ts";
 import { uploadBlock } from "../../blocks/upload-block.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
@@ -20,9 +19,9 @@ import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
 import { editsOf, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import type { Job } from "../plan/job.ts";
-import { blockSizeBytes, currentTombstones, downloadBlock } from "./download-block.ts";
-import { describeOutputs } from "./outputs.ts";
-import { errorCode, type Task, type TaskFailure } from "./task.ts";
+import { blockSizeBytes, downloadBlock, hasChanged } from "./download-block.ts";
+import { describeOutputs, originOf } from "./outputs.ts";
+import { errorCode, type Task, type TaskFailure, type TaskInput } from "./task.ts";
 import type { Workshop } from "./workshop.ts";
 
 const ULID = /^[0-9A-Z]{26}$/;
@@ -65,11 +64,11 @@ export class JobRunner {
   }
 
   /** Rejects only with the signal's reason. */
-  async run(tenant: string, job: Job, wishes: Wishes, signal: AbortSignal): Promise<JobOutcome> {
+  async run(work: TenantJob, signal: AbortSignal): Promise<JobOutcome> {
     const { files, clock, random } = this.#deps;
     const directory = `${this.#directory}/${newUlid(clock.nowMs(), random)}`;
     try {
-      return await this.#run({ tenant, job, wishes, directory }, signal);
+      return await this.#run({ ...work, directory }, signal);
     } catch (error) {
       signal.throwIfAborted();
       return outcomeOf(error);
@@ -80,7 +79,7 @@ export class JobRunner {
   }
 
   async #run(work: JobWork, signal: AbortSignal): Promise<JobOutcome> {
-    const { tenant, job, wishes, directory } = work;
+    const { tenant, job, wishes, plannedAtMs, directory } = work;
     const { bucket, files, clock, random } = this.#deps;
     const shortage = await this.#shortage(job);
     if (shortage !== undefined) return { kind: "disk-full", message: shortage };
@@ -97,17 +96,18 @@ export class JobRunner {
       });
       if (damage !== undefined) return { kind: "damaged", ulid: meta.ulid, message: damage };
     }
-    const nowMs = clock.nowMs();
     // What is downsampled has been through all of them: else it would have to be rewritten first.
-    const edits = job.kind === "downsample" ? NO_EDITS : editsOf(job, wishes, nowMs);
-    const outputs: MergeOutput[] = describeOutputs(job, edits, () => newUlid(nowMs, random)).map(
-      (description) => ({ directory: `${directory}/out/${description.ulid}`, description }),
-    );
+    const inForce = editsOf(job, wishes, plannedAtMs);
+    const edits = job.kind === "downsample" ? NO_EDITS : inForce;
+    const outputs: MergeOutput[] = describeOutputs(job, edits, () =>
+      newUlid(clock.nowMs(), random),
+    ).map((description) => ({ directory: `${directory}/out/${description.ulid}`, description }));
     const task: Task = {
       range: { minTimeMs: job.minTimeMs, maxTimeMs: job.maxTimeMs },
       inputs,
       outputs,
-      edits: { deletions: edits.deletions, ...(edits.expiry && { expiry: edits.expiry }) },
+      edits,
+      compared: { copies: await this.#downloadCompared(work, signal), edits: inForce },
       downsampleToMs: job.kind === "downsample" ? (job.resolutionMs ?? 0) : 0,
     };
     const answer = await this.#deps.workshop.run(task, signal);
@@ -115,27 +115,48 @@ export class JobRunner {
     if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
     // Downsampled blocks stand beside their sources. Empty ones too: else the same would be done again, and again.
     const isBeside = job.kind === "downsample";
-    const made = answer.blocks.filter(({ stats }) => isBeside || stats.numSeries > 0);
+    const origin = originOf(job, edits, tombstones, answer.contained ?? []);
+    const made = answer.blocks
+      .filter(({ stats }) => isBeside || stats.numSeries > 0)
+      .map((meta) => ({ ...meta, origin }));
     for (const meta of made) await this.#upload(work, outputs, meta, signal);
-    if (!isBeside) await this.#markSources(work, made);
     return { kind: "done", blocks: made };
   }
 
-  /** Tombstones that arrived during the job would be lost with its sources. */
+  /** One that is corrupt is not compared, and so is kept. */
+  async #downloadCompared(
+    { tenant, job, directory }: JobWork,
+    signal: AbortSignal,
+  ): Promise<TaskInput[]> {
+    const { bucket, files } = this.#deps;
+    const copies: TaskInput[] = [];
+    for (const meta of job.compared ?? []) {
+      const copy = { ulid: meta.ulid, directory: `${directory}/in/${meta.ulid}` };
+      const damage = await damageOf(async () => {
+        await downloadBlock(bucket, files, { tenant, meta, directory: copy.directory }, signal);
+      });
+      if (damage === undefined) copies.push(copy);
+    }
+    return copies;
+  }
+
+  /** Tombstones or a deletion mark that arrived during the job would be lost with its sources. */
   async #haveChanged(
     tenant: string,
     tombstones: ReadonlyMap<BlockMeta, string>,
     signal: AbortSignal,
   ): Promise<boolean> {
     for (const [meta, id] of tombstones) {
-      if ((await currentTombstones(this.#deps.bucket, { tenant, meta }, signal)) !== id)
-        return true;
+      if (await hasChanged(this.#deps.bucket, { tenant, meta }, id, signal)) return true;
     }
     return false;
   }
 
   async #shortage(job: Job): Promise<string | undefined> {
-    const inputBytes = job.blocks.reduce((sum, meta) => sum + blockSizeBytes(meta), 0);
+    const inputBytes = [...job.blocks, ...(job.compared ?? [])].reduce(
+      (sum, meta) => sum + blockSizeBytes(meta),
+      0,
+    );
     const freeBytes = await this.#deps.workshop.freeBytes(this.#directory);
     // The new blocks are never larger than the old ones together.
     const neededBytes = 2 * inputBytes;
@@ -159,22 +180,17 @@ export class JobRunner {
     };
     await uploadBlock(upload, this.#deps, signal);
   }
-
-  async #markSources({ tenant, job }: JobWork, made: readonly BlockMeta[]): Promise<void> {
-    const into = made.map(({ ulid }) => ulid).join(", ");
-    const details =
-      into === "" ? `${job.kind}: nothing of it is to be kept` : `${job.kind} into ${into}`;
-    const nowMs = this.#deps.clock.nowMs();
-    for (const { ulid } of job.blocks) {
-      await markForDeletion(this.#deps.bucket, { tenant, ulid }, { nowMs, details });
-    }
-  }
 }
 
-interface JobWork {
+export interface TenantJob {
   readonly tenant: string;
   readonly job: Job;
   readonly wishes: Wishes;
+  /** Retention is applied as of this time, which has been checked. */
+  readonly plannedAtMs: number;
+}
+
+interface JobWork extends TenantJob {
   /** Of this run alone. */
   readonly directory: string;
 }

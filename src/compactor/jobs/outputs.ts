@@ -4,7 +4,7 @@ import { copyOfHint } from "../../blocks/copy-of.ts";
 import { commonStamp, withStamp } from "../../blocks/ingested.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
-import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
 import type { BlockEdits } from "../plan/edits.ts";
 import { hintsAfter } from "../plan/hints.ts";
@@ -53,6 +53,30 @@ export function describeOutputs(
     },
   }));
   return outputs.map((output) => withStamp(output, commonStamp(blocks)));
+}
+
+/** Enough for a year of daily merges of late blocks. A copy of a forgotten ancestor is compared instead. */
+const ANCESTORS_MAX = 1000;
+
+/** `tombstones`: the id of those that each input had. `contained`: ULIDs of the compared copies that the output contains. */
+export function originOf(
+  job: Job,
+  { deletions, expiry }: BlockEdits,
+  tombstones: ReadonlyMap<BlockMeta, string>,
+  contained: readonly string[],
+): BlockOrigin {
+  const ulids = job.blocks.map(({ ulid }) => ulid);
+  const ancestors = new Set([
+    ...ulids,
+    ...job.blocks.flatMap(({ origin }) => origin?.ancestors ?? []),
+  ]);
+  const applied = { deletions: deletions.map(({ id }) => id), ...(expiry && { expiry }) };
+  return {
+    inputs: job.blocks.map((block) => `${block.ulid} ${tombstones.get(block) ?? ""}`.trim()).sort(),
+    ancestors: [...ancestors].slice(0, ANCESTORS_MAX),
+    replaces: isCopy(job) ? [...(job.outdated ?? []).map(({ ulid }) => ulid), ...contained] : ulids,
+    edits: isCopy(job) ? (job.blocks[0]?.origin?.edits ?? applied) : applied,
+  };
 }
 
 function isCopy({ kind }: Job): boolean {

@@ -2,8 +2,10 @@
  * The part of a job that is work and not waiting: blocks on the disk become other blocks on the disk. It runs in a thread, so what goes in and
  * comes out is plain data.
  */
+
 import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import { withoutOwnLabels } from "../../blocks/own-labels.ts";
 import { opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { verifyWrittenBlock } from "../../tsdb/block/block-digest.ts";
@@ -13,6 +15,7 @@ import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import { samplesWithoutNaN } from "../../tsdb/block/sample-counts.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { downsample } from "../../tsdb/downsample/downsample.ts";
+import { containsCopy } from "../merge/contains-copy.ts";
 import { expectedDigests, UnsupportedChunksError } from "../merge/expected-digests.ts";
 import { type MergeOutput, mergeBlocks } from "../merge/merge-blocks.ts";
 import { SeriesEdits } from "../merge/series-edits.ts";
@@ -27,6 +30,8 @@ export interface Task {
   readonly edits: Omit<BlockEdits, "ids">;
   /** The outputs have aggregates over windows of so many ms; 0: what the inputs have. */
   readonly downsampleToMs: number;
+  /** Older copies to compare the output with, and the edits that may have been applied since they were made. */
+  readonly compared?: { readonly copies: readonly TaskInput[]; readonly edits: Task["edits"] };
 }
 
 export interface TaskInput {
@@ -40,6 +45,8 @@ export interface TaskSuccess {
   readonly ok: true;
   /** In the order of the outputs. Those without series are there too, and hold nothing. */
   readonly blocks: readonly BlockMeta[];
+  /** ULIDs of the compared copies that the output contains. */
+  readonly contained?: readonly string[];
 }
 
 export interface TaskFailure {
@@ -57,7 +64,11 @@ export interface TaskFailure {
 export async function runTask(files: FileSystem, task: Task | VerifyTask): Promise<TaskAnswer> {
   try {
     if ("verify" in task) return { ok: true, blocks: [await verifyUpload(files, task)] };
-    return { ok: true, blocks: await run(files, task) };
+    return {
+      ok: true,
+      blocks: await run(files, task),
+      contained: await containedCopies(files, task),
+    };
   } catch (error) {
     return failureOf(error, "verify" in task ? [] : task.inputs);
   }
@@ -71,7 +82,7 @@ async function run(
   try {
     for (const { directory } of inputs) open.push(await openLocalBlock(files, directory));
     const blocks = open.map(({ block }) => block);
-    const seriesEdits = new SeriesEdits(edits, range);
+    const seriesEdits = editsFor(blocks[0] as Block, edits, range);
     const digests = await expectedDigests(blocks, {
       shardCount: outputs.length,
       edits: seriesEdits,
@@ -93,6 +104,38 @@ async function run(
     return metas;
   } finally {
     for (const local of open) await local.close();
+  }
+}
+
+/** All blocks of a job have the same external labels. */
+function editsFor({ meta }: Block, edits: Task["edits"], range: BlockRange): SeriesEdits {
+  return new SeriesEdits(edits, range, withoutOwnLabels(meta.thanos?.labels ?? {}));
+}
+
+async function containedCopies(
+  files: FileSystem,
+  { compared, outputs, range }: Task,
+): Promise<string[]> {
+  if (compared === undefined || compared.copies.length === 0) return [];
+  const contained: string[] = [];
+  const made = await openLocalBlock(files, (outputs[0] as MergeOutput).directory);
+  try {
+    const edits = editsFor(made.block, compared.edits, range);
+    for (const { ulid, directory } of compared.copies) {
+      let older: LocalBlock | undefined;
+      try {
+        older = await openLocalBlock(files, directory);
+        if (await containsCopy(made.block, older.block, edits)) contained.push(ulid);
+      } catch (error) {
+        // It is kept, and the new copy is still good.
+        if (!(error instanceof CorruptionError)) throw error;
+      } finally {
+        await older?.close();
+      }
+    }
+    return contained;
+  } finally {
+    await made.close();
   }
 }
 

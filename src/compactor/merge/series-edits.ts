@@ -1,4 +1,8 @@
-import { SeriesCuts, SeriesSelector } from "../../blocks/deletions/series-cuts.ts";
+import {
+  type ExternalLabels,
+  SeriesCuts,
+  SeriesSelector,
+} from "../../blocks/deletions/series-cuts.ts";
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { BlockEdits, BlockRange } from "../plan/edits.ts";
@@ -18,13 +22,17 @@ export class SeriesEdits {
   readonly #othersExpired: boolean;
   readonly #range: BlockRange;
 
-  /** Throws OpError "bad-data" for a selector that cannot be parsed. */
-  constructor({ deletions, expiry }: Omit<BlockEdits, "ids">, range: BlockRange) {
+  /** `labels`: the external labels of the blocks. Throws OpError "bad-data" for a selector that cannot be parsed. */
+  constructor(
+    { deletions, expiry }: Omit<BlockEdits, "ids">,
+    range: BlockRange,
+    labels: ExternalLabels = {},
+  ) {
     this.#range = range;
-    this.#deletions = new SeriesCuts(deletions);
+    this.#deletions = new SeriesCuts(deletions).inBlockWith(labels);
     this.#rules = (expiry?.rules ?? []).map(({ hasExpired, selector }) => ({
       hasExpired,
-      selector: new SeriesSelector(selector),
+      selector: new SeriesSelector(selector, labels),
     }));
     this.#othersExpired = expiry?.othersExpired ?? false;
   }

@@ -10,6 +10,7 @@
  *      2 h  |──|──|──|──|──|──|             ^ here more is expected: 12 h windows, or their 2 h windows
  */
 import { pushAll } from "../../base/arrays.ts";
+import { copyOf } from "../../blocks/copy-of.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type Job, jobOf } from "./job.ts";
 import { groupKey, resolutionOf, shardOf } from "./stream.ts";
@@ -33,14 +34,22 @@ export function planCompactions(
   options: CompactionOptions,
   nowMs: number,
 ): Job[] {
-  const ready = blocks.filter(
+  const raw = blocks.filter(
     (block) =>
       // Aggregates are made anew when their source changes.
       resolutionOf(block) === 0 && !isOfTheFuture(block, options, nowMs),
   );
-  const toSplit = ready.filter((block) => needsSplit(block, options));
+  const jobs = [...Map.groupBy(raw, groupKey)].flatMap(([group, members]) =>
+    duplicateJobs(group, members, options),
+  );
+  const taken = new Set(jobs.flatMap((job) => job.blocks));
+  const ready = raw.filter((block) => !taken.has(block));
+  // The copies of shards could not replace the copy of the whole block.
+  const copied = new Set(blocks.map(copyOf));
+  const isCopied = ({ ulid, origin }: BlockMeta): boolean =>
+    copied.has(ulid) || (origin?.ancestors.some((one) => copied.has(one)) ?? false);
+  const toSplit = ready.filter((block) => needsSplit(block, options) && !isCopied(block));
   const waiting = new Set(toSplit);
-  const jobs: Job[] = [];
   for (const [group, members] of Map.groupBy(toSplit, groupKey)) {
     const make = (chosen: readonly BlockMeta[]): Job[] => splitJobs(group, chosen, options);
     pushAll(
@@ -80,6 +89,33 @@ export function isFresh(
   // A downsampled block has the level of its source.
   const isOfHead = block.compaction.level === 1 && resolutionOf(block) === 0;
   return isOfHead && (block.thanos?.uploadedAtMs ?? 0) > nowMs - firstLevelWaitMs;
+}
+
+/** A block that fits no window is merged only with blocks within it that share a source, and so may be duplicates. */
+function duplicateJobs(
+  group: string,
+  blocks: readonly BlockMeta[],
+  { rangesMs, jobBlocksMax }: CompactionOptions,
+): Job[] {
+  const rangeMs = rangesMs.at(-1) ?? 0;
+  const lengthOf = ({ minTimeMs, maxTimeMs }: BlockMeta): number => maxTimeMs - minTimeMs;
+  const wide = blocks
+    .filter((block) => block.maxTimeMs > windowStart(block, rangeMs) + rangeMs)
+    .sort((left, right) => lengthOf(right) - lengthOf(left) || byTime(left, right));
+  const taken = new Set<BlockMeta>();
+  return wide.flatMap((host) => {
+    if (taken.has(host)) return [];
+    const sources = new Set(host.compaction.sources);
+    const isDuplicate = (block: BlockMeta): boolean =>
+      block !== host &&
+      block.minTimeMs >= host.minTimeMs &&
+      block.maxTimeMs <= host.maxTimeMs &&
+      !taken.has(block) &&
+      block.compaction.sources.some((source) => sources.has(source));
+    const chosen = [host, ...blocks.filter(isDuplicate).sort(byTime)].slice(0, jobBlocksMax);
+    for (const block of chosen) taken.add(block);
+    return chosen.length === 1 ? [] : [jobOf({ kind: "merge", blocks: chosen }, group)];
+  });
 }
 
 function needsSplit(block: BlockMeta, { shardCount, rangesMs }: CompactionOptions): boolean {

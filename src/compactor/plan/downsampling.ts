@@ -2,12 +2,14 @@
  * Which blocks to downsample: raw ones to 5 minutes, those to an hour. A block's turn comes when its day is over and merged, however long
  * the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
  */
+import { copyOf } from "../../blocks/copy-of.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
+import type { Retention } from "./expiry.ts";
 import { type Job, jobOf } from "./job.ts";
-import { isResolutionOver, type Retention } from "./retention.ts";
-import { groupKey } from "./stream.ts";
-import { nextResolutionOf, Successors } from "./successors.ts";
+import { isResolutionOver } from "./retention.ts";
+import { groupKey, resolutionOf } from "./stream.ts";
+import { nextResolutionOf, type Successors } from "./successors.ts";
 
 export interface DownsamplingOptions {
   /** Ascending; the last is that of finished blocks. */
@@ -22,11 +24,12 @@ export interface Untouchable {
   readonly planned: readonly Job[];
   /** ULIDs of blocks with a mark that keeps them from being downsampled. */
   readonly marked: ReadonlySet<string>;
+  readonly successors: Successors;
 }
 
 export function planDownsampling(
   blocks: readonly BlockMeta[],
-  { planned, marked }: Untouchable,
+  { planned, marked, successors }: Untouchable,
   options: DownsamplingOptions,
   nowMs: number,
 ): Job[] {
@@ -35,7 +38,6 @@ export function planDownsampling(
   const longestMs = rangesMs.at(-1) ?? 0;
   const untouchable = new Set(marked);
   for (const job of planned) for (const { ulid } of job.blocks) untouchable.add(ulid);
-  const successors = new Successors(blocks);
   return blocks.flatMap((block) => {
     const resolutionMs = nextResolutionOf(block);
     if (resolutionMs === undefined || untouchable.has(block.ulid)) return [];
@@ -44,7 +46,29 @@ export function planDownsampling(
     // Where samples have expired there is nothing that it could be merged with.
     const isWaiting = isFresh(block, options, nowMs) && !isOver(0);
     if (nowMs < dayEndMs + 2 * settlingMs || isWaiting) return [];
-    if (successors.areMade(block, isOver)) return [];
-    return [jobOf({ kind: "downsample", blocks: [block], resolutionMs }, groupKey(block))];
+    if (!needsCopy(block, successors, isOver)) return [];
+    const older = successors
+      .olderCopies(block, resolutionMs)
+      .filter(({ ulid }) => !untouchable.has(ulid));
+    const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block));
+    const compared = older.filter((copy) => !outdated.includes(copy));
+    return [
+      jobOf(
+        { kind: "downsample", blocks: [block], resolutionMs, outdated, compared },
+        groupKey(block),
+      ),
+    ];
   });
+}
+
+export function needsCopy(
+  block: BlockMeta,
+  successors: Successors,
+  isOver: (resolutionMs: number) => boolean,
+): boolean {
+  if (successors.proofFor(block, isOver) !== undefined) return false;
+  // A 5 m block of another writer is read again only when it is about to expire.
+  const resolutionMs = resolutionOf(block);
+  const canWait = resolutionMs > 0 && copyOf(block) === undefined && !isOver(resolutionMs);
+  return !canWait || !successors.hasLikelyCopy(block);
 }

@@ -3,9 +3,9 @@
  * wish has an id, and a block says in `compaction.hints` which it has been through, so that it is written again once and not more.
  */
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
-import { hashText } from "../../ring/hash-text.ts";
-import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { type Retention, type SeriesExpiry, seriesExpiry } from "./retention.ts";
+import type { AppliedEdits, BlockMeta, SeriesExpiry } from "../../tsdb/block/block-meta.ts";
+import { expiryId, isWithin, type Retention, seriesExpiry } from "./expiry.ts";
+import { hasBeenThrough } from "./hints.ts";
 
 /** Half-open, as of blocks. */
 export type BlockRange = Pick<BlockMeta, "minTimeMs" | "maxTimeMs">;
@@ -22,15 +22,17 @@ export const NO_EDITS: BlockEdits = { ids: [], deletions: [] };
 export interface Wishes {
   readonly deletions: readonly SeriesDeletion[];
   readonly retention: Retention;
+  /** The clock or the settings are in doubt: nothing expires. */
+  readonly isExpiryPaused?: boolean;
 }
 
 export function editsOf(
   range: BlockRange,
-  { deletions, retention }: Wishes,
+  { deletions, retention, isExpiryPaused }: Wishes,
   nowMs: number,
 ): BlockEdits {
   const touching = deletions.filter((deletion) => isTouchedBy(range, deletion));
-  const expiry = seriesExpiry(range, retention, nowMs);
+  const expiry = isExpiryPaused ? undefined : seriesExpiry(range, retention, nowMs);
   const ids = touching.map(({ id }) => id);
   if (expiry === undefined) return { ids, deletions: touching };
   return { ids: [...ids, expiryId(expiry)], deletions: touching, expiry };
@@ -43,11 +45,31 @@ export function isTouchedBy(
   return deletion.minTimeMs < maxTimeMs && deletion.maxTimeMs >= minTimeMs;
 }
 
-/** The same for the same rules in the same state. */
-function expiryId(expiry: SeriesExpiry): string {
-  const text = JSON.stringify(expiry);
-  const digits = [hashText(text), hashText(text, 1)].map((hash) =>
-    hash.toString(16).padStart(8, "0"),
-  );
-  return `expired-${digits.join("")}`;
+/** What the block loses if it is written with these edits. */
+export function lossesOf(block: BlockMeta, { deletions, expiry }: BlockEdits): AppliedEdits {
+  const ids = deletions.filter((deletion) => isTouchedBy(block, deletion)).map(({ id }) => id);
+  return lostBy(block, { deletions: ids, ...(expiry && { expiry }) });
+}
+
+/** Those of a job's edits that may have removed samples of this input. */
+export function lostBy(block: BlockMeta, { deletions, expiry }: AppliedEdits): AppliedEdits {
+  return {
+    deletions: deletions.filter((id) => !hasBeenThrough(block, id)),
+    ...(expiry && !hasBeenThrough(block, expiryId(expiry)) && { expiry }),
+  };
+}
+
+/** Why these edits would not be applied to the block today. Undefined: they would. */
+export function withdrawnEdit(
+  { deletions, expiry }: AppliedEdits,
+  block: BlockRange,
+  wishes: Wishes,
+  nowMs: number,
+): string | undefined {
+  const abandoned = deletions.find((id) => !wishes.deletions.some((other) => other.id === id));
+  if (abandoned !== undefined) return `series deletion ${abandoned} was abandoned`;
+  if (expiry === undefined || isWithin(expiry, seriesExpiry(block, wishes.retention, nowMs))) {
+    return undefined;
+  }
+  return "retention no longer expires the series that were removed from it";
 }

@@ -1,7 +1,9 @@
 /** What a block says in `compaction.hints` of what was left out of it: an id for each wish. */
+import { withoutOwnLabels } from "../../blocks/own-labels.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 
 const HINT = "muninn:without:";
+export const EXPIRY_PREFIX = "expired-";
 
 export function hasBeenThrough({ compaction }: BlockMeta, id: string): boolean {
   return compaction.hints?.includes(HINT + id) ?? false;
@@ -25,4 +27,22 @@ export function withTombstonesHint(block: BlockMeta, id: string): BlockMeta {
   if (id === "") return block;
   const hints = [...(block.compaction.hints ?? []), HINT + id];
   return { ...block, compaction: { ...block.compaction, hints } };
+}
+
+/** Retention took series out of the block that it did not take out of the other. */
+export function hasOwnExpiry({ compaction }: BlockMeta, other: BlockMeta): boolean {
+  return (compaction.hints ?? []).some(
+    (hint) => hint.startsWith(HINT + EXPIRY_PREFIX) && !other.compaction.hints?.includes(hint),
+  );
+}
+
+/** Earlier releases matched selectors without external labels, so their edits of such a block are done again. */
+export function withoutBlindEdits(block: BlockMeta): BlockMeta {
+  const { origin, thanos, compaction } = block;
+  const hasLabels = Object.keys(withoutOwnLabels(thanos?.labels ?? {})).length > 0;
+  if (origin !== undefined || !hasLabels || compaction.hints === undefined) return block;
+  const hints = compaction.hints.filter(
+    (hint) => !hint.startsWith(HINT) || hint.startsWith(`${HINT}tombstones-`),
+  );
+  return { ...block, compaction: { ...compaction, hints } };
 }

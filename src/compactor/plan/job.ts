@@ -21,6 +21,10 @@ export interface Job {
   readonly shardCount?: number;
   /** For "downsample": of the result. */
   readonly resolutionMs?: number;
+  /** For "downsample": copies of earlier versions of the block, which the result replaces. */
+  readonly outdated?: readonly BlockMeta[];
+  /** For "downsample": copies without such a record, which the result replaces if it is found to have all of their samples. */
+  readonly compared?: readonly BlockMeta[];
 }
 
 export function jobOf(

@@ -1,29 +1,35 @@
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import type { Untouchable } from "./downsampling.ts";
+import { needsCopy, type Untouchable } from "./downsampling.ts";
 import { editsOf, type Wishes } from "./edits.ts";
 import { hasBeenThrough } from "./hints.ts";
 import { type Job, jobOf } from "./job.ts";
+import { isResolutionOver } from "./retention.ts";
 import { groupKey } from "./stream.ts";
-import { Successors } from "./successors.ts";
+import { nextResolutionOf } from "./successors.ts";
 
 /**
  * Blocks to write again because some of their samples shall go. `planned`: what becomes of these blocks goes through the edits anyway.
  */
 export function planRewrites(
   blocks: readonly BlockMeta[],
-  { planned, marked }: Untouchable,
+  { planned, marked, successors }: Untouchable,
   wishes: Wishes,
   nowMs: number,
 ): Job[] {
   const busy = new Set(planned.flatMap((job) => job.blocks.map(({ ulid }) => ulid)));
-  if (wishes.retention.isDownsampled) {
+  const pending = new Set(blocks.filter((block) => isPending(block, wishes, nowMs)));
+  if (pending.size > 0 && wishes.retention.isDownsampled) {
     // Made again of what is written again: so they lack what was taken out, and nothing else.
-    const successors = new Successors(blocks);
-    const sources = blocks.filter(({ ulid }) => !marked.has(ulid));
-    for (const block of sources) for (const { ulid } of successors.madeOf(block)) busy.add(ulid);
+    for (const block of blocks) {
+      const resolutionMs = nextResolutionOf(block);
+      if (resolutionMs === undefined || marked.has(block.ulid)) continue;
+      const isOver = isResolutionOver(block, wishes.retention, nowMs);
+      if (!pending.has(block) && !needsCopy(block, successors, isOver)) continue;
+      for (const { ulid } of successors.olderCopies(block, resolutionMs)) busy.add(ulid);
+    }
   }
-  return blocks
-    .filter((block) => !busy.has(block.ulid) && isPending(block, wishes, nowMs))
+  return [...pending]
+    .filter((block) => !busy.has(block.ulid))
     .map((block) => jobOf({ kind: "rewrite", blocks: [block] }, groupKey(block)));
 }
 

@@ -33,6 +33,16 @@ export function shardText({ index, count }: SeriesShard): string {
   return `${index + 1}_of_${count}`;
 }
 
+/** Every plan asks for these many times, and a tenant's metas live as long as its blocks. */
+const seriesKeys = new WeakMap<BlockMeta, string>();
+
+/** Unique for the external labels and the shard, which tell the series that a block can have. */
+export function seriesKey(meta: BlockMeta): string {
+  const key = seriesKeys.get(meta) ?? JSON.stringify([externalLabels(meta), shardOf(meta)]);
+  seriesKeys.set(meta, key);
+  return key;
+}
+
 /** Without the shard. Unique for the resolution and the external labels. */
 export function streamKey(meta: BlockMeta): string {
   return JSON.stringify([resolutionOf(meta), externalLabels(meta)]);

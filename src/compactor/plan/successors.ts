@@ -1,9 +1,9 @@
 /** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
 import { copyOf } from "../../blocks/copy-of.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
-import { isAsEdited } from "./hints.ts";
-import { candidates, includesAll, indexBySource } from "./sources.ts";
-import { externalLabels, resolutionOf, shardOf } from "./stream.ts";
+import { isExpiryInForce, type Retention } from "./expiry.ts";
+import { hasOwnExpiry, isAsEdited } from "./hints.ts";
+import { resolutionOf, seriesKey } from "./stream.ts";
 
 /** The resolution that is made of blocks of this one. */
 const NEXT_RESOLUTION_MS: ReadonlyMap<number, number> = new Map([
@@ -18,55 +18,96 @@ export function nextResolutionOf(block: BlockMeta): number | undefined {
 
 /** Finds whether a block's samples are there at coarser resolutions too, without what was taken out of the block. */
 export class Successors {
-  /** By group, and then by each source. */
-  readonly #groups = new Map<string, Map<string, BlockMeta[]>>();
+  /** By group, and then by the start of the block. */
+  readonly #groups = new Map<string, Map<number, BlockMeta[]>>();
+  readonly #isExpiryInForce: (copy: BlockMeta) => boolean;
 
-  constructor(blocks: readonly BlockMeta[]) {
+  constructor(blocks: readonly BlockMeta[], retention: Retention, nowMs: number) {
+    this.#isExpiryInForce = (block) => isExpiryInForce(block, retention, nowMs);
     const coarse = blocks.filter((block) => resolutionOf(block) > 0);
     const groups = Map.groupBy(coarse, (block) => successorKey(block, resolutionOf(block)));
-    for (const [key, members] of groups) this.#groups.set(key, indexBySource(members));
+    for (const [key, members] of groups) {
+      this.#groups.set(
+        key,
+        Map.groupBy(members, ({ minTimeMs }) => minTimeMs),
+      );
+    }
   }
 
   /**
-   * All coarser copies that are to be kept are there, or can be made of one that is. `isOver`: blocks of this resolution, of the same time as
-   * the block, are not kept any more.
+   * The copy that proves that all coarser resolutions that are to be kept exist, or can be made. "unneeded": none is to be kept.
+   * `isOver`: blocks of this resolution, of the same time as the block, are not kept any more.
    */
-  areMade(block: BlockMeta, isOver: (resolutionMs: number) => boolean): boolean {
+  proofFor(
+    block: BlockMeta,
+    isOver: (resolutionMs: number) => boolean,
+  ): BlockMeta | "unneeded" | undefined {
     let resolutionMs = nextResolutionOf(block);
     while (resolutionMs !== undefined) {
-      if (this.#of(block, resolutionMs).some((other) => isUpToDate(other, block))) return true;
-      if (!isOver(resolutionMs)) return false;
+      const copy = this.#ofSameTime(block, resolutionMs).find((other) =>
+        this.#isUpToDate(other, block),
+      );
+      if (copy !== undefined || !isOver(resolutionMs)) return copy;
       resolutionMs = NEXT_RESOLUTION_MS.get(resolutionMs);
     }
-    return true;
+    return "unneeded";
   }
 
-  /** Those that were made of this block, or of one with the same samples. Without what the block has lost since, they are made again. */
-  madeOf(block: BlockMeta): BlockMeta[] {
-    const resolutionMs = nextResolutionOf(block);
+  /** Without a record, as Thanos and earlier releases wrote them: enough to save work, never to delete. */
+  hasLikelyCopy(block: BlockMeta): boolean {
+    return this.#ofSameTime(block, nextResolutionOf(block)).some(
+      (copy) =>
+        copy.origin === undefined &&
+        copy.compaction.sources.join() === block.compaction.sources.join() &&
+        isAsEdited(copy, block),
+    );
+  }
+
+  /** Older copies that a new copy of the block may replace. */
+  olderCopies(block: BlockMeta, resolutionMs: number): BlockMeta[] {
+    const byStart = this.#groups.get(successorKey(block, resolutionMs)) ?? [];
+    const sources = new Set(block.compaction.sources);
+    return [...byStart]
+      .flatMap(([startMs, copies]) =>
+        startMs >= block.minTimeMs && startMs < block.maxTimeMs ? copies : [],
+      )
+      .filter(
+        ({ maxTimeMs, compaction }) =>
+          maxTimeMs <= block.maxTimeMs && compaction.sources.some((source) => sources.has(source)),
+      );
+  }
+
+  /** The copy is of this block or of one that it was made from, so it has nothing that the block has not lost on purpose. */
+  isOutdatedBy(copy: BlockMeta, block: BlockMeta): boolean {
+    const versions = new Set<string | undefined>([block.ulid, ...(block.origin?.ancestors ?? [])]);
+    const isOfAncestor = versions.has(copyOf(copy)) || versions.has(copy.origin?.ancestors[0]);
+    return isOfAncestor && (!hasOwnExpiry(block, copy) || this.#isExpiryInForce(block));
+  }
+
+  #isUpToDate(copy: BlockMeta, block: BlockMeta): boolean {
+    return (
+      isMadeOf(copy, block) &&
+      isAsEdited(copy, block) &&
+      (!hasOwnExpiry(copy, block) || this.#isExpiryInForce(copy))
+    );
+  }
+
+  #ofSameTime(block: BlockMeta, resolutionMs: number | undefined): BlockMeta[] {
     if (resolutionMs === undefined) return [];
-    return this.#of(block, resolutionMs).filter((other) => includesAll(block, other));
-  }
-
-  #of(block: BlockMeta, resolutionMs: number): BlockMeta[] {
-    const bySource = this.#groups.get(successorKey(block, resolutionMs));
-    if (bySource === undefined) return [];
-    return candidates(block, bySource).filter((other) => includesAll(other, block));
+    const copies = this.#groups.get(successorKey(block, resolutionMs))?.get(block.minTimeMs) ?? [];
+    return copies.filter(({ maxTimeMs }) => maxTimeMs === block.maxTimeMs);
   }
 }
 
-/**
- * A copy that does not name its raw block may lack chunks that its writer could not decode, so it is made again, and does not let
- * its source expire.
- */
-function isUpToDate(copy: BlockMeta, block: BlockMeta): boolean {
-  // It has more sources, so it would supersede any new copy of this block.
-  if (!includesAll(block, copy)) return true;
-  const raw = resolutionOf(block) === 0 ? block.ulid : copyOf(block);
-  return isAsEdited(copy, block) && (raw === undefined || copyOf(copy) === raw);
+/** A copy that names neither the block nor its raw block may lack chunks that its writer could not decode. */
+function isMadeOf(copy: BlockMeta, block: BlockMeta): boolean {
+  if (resolutionOf(block) === 0) return copyOf(copy) === block.ulid;
+  const raw = copyOf(block);
+  return raw === undefined
+    ? (copy.origin?.ancestors.includes(block.ulid) ?? false)
+    : copyOf(copy) === raw;
 }
 
 function successorKey(block: BlockMeta, resolutionMs: number): string {
-  const shard = shardOf(block);
-  return JSON.stringify([resolutionMs, externalLabels(block), shard?.index, shard?.count]);
+  return `${resolutionMs} ${seriesKey(block)}`;
 }

@@ -7,10 +7,11 @@ import { type CompactionOptions, isOfTheFuture, planCompactions } from "./compac
 import { planDownsampling } from "./downsampling.ts";
 import type { Wishes } from "./edits.ts";
 import type { Job } from "./job.ts";
+import { type RedundantBlock, redundantBlocks } from "./redundant.ts";
 import { type ExpiredBlock, expiredBlocks } from "./retention.ts";
 import { planRewrites } from "./rewrites.ts";
 import { resolutionOf, streamKey } from "./stream.ts";
-import { supersededBlocks } from "./superseded.ts";
+import { Successors } from "./successors.ts";
 
 export interface TenantBlocks {
   /** Complete blocks that are not marked for deletion. */
@@ -20,6 +21,9 @@ export interface TenantBlocks {
   /** Those of `notToCompact` that deletions and series retention still apply to. */
   readonly rewritable?: ReadonlySet<string>;
   readonly notToDownsample?: ReadonlySet<string>;
+  /** Those that have lost a file, or may be corrupt. */
+  readonly unsound?: Pick<ReadonlySet<string>, "has">;
+  readonly tombstoned?: ReadonlySet<string>;
 }
 
 export interface PlanOptions extends CompactionOptions, Wishes {
@@ -29,7 +33,7 @@ export interface PlanOptions extends CompactionOptions, Wishes {
 
 export interface TenantPlan {
   /** To be marked for deletion at once, before any job. */
-  readonly superseded: readonly string[];
+  readonly redundant: readonly RedundantBlock[];
   readonly expired: readonly ExpiredBlock[];
   /** In the order in which they are worth doing. */
   readonly jobs: readonly Job[];
@@ -38,17 +42,30 @@ export interface TenantPlan {
 }
 
 export function planTenant(
-  { blocks, notToCompact, rewritable, notToDownsample = new Set() }: TenantBlocks,
+  {
+    blocks,
+    notToCompact,
+    rewritable,
+    notToDownsample = new Set(),
+    unsound,
+    tombstoned,
+  }: TenantBlocks,
   options: PlanOptions,
   nowMs: number,
 ): TenantPlan {
   const { hasOldMembers = false } = options;
-  const superseded = supersededBlocks(hasOldMembers ? blocks.filter(isRaw) : blocks);
-  const current = blocks.filter(({ ulid }) => !superseded.has(ulid));
+  const isUntrusted = (ulid: string): boolean =>
+    notToCompact.has(ulid) || (unsound?.has(ulid) ?? false);
+  const intact = blocks.filter(({ ulid }) => !isUntrusted(ulid) && !tombstoned?.has(ulid));
+  const redundant = redundantBlocks(hasOldMembers ? intact.filter(isRaw) : intact, options, nowMs);
+  const replaced = new Set(redundant.map(({ ulid }) => ulid));
+  const current = blocks.filter(({ ulid }) => !replaced.has(ulid));
   const retention = hasOldMembers
     ? { ...options.retention, byResolution: new Map<number, number>() }
     : options.retention;
-  const expired = expiredBlocks(current, notToCompact, retention, nowMs);
+  const expired = options.isExpiryPaused
+    ? []
+    : expiredBlocks(current, { has: isUntrusted }, retention, nowMs);
   const gone = new Set(expired.map(({ ulid }) => ulid));
   const kept = current.filter(({ ulid }) => !gone.has(ulid));
   const usable = kept.filter(({ ulid }) => !notToCompact.has(ulid));
@@ -56,13 +73,21 @@ export function planTenant(
   const editable = kept.filter(({ ulid }) => !notToCompact.has(ulid) || rewritable?.has(ulid));
   const leftAlone = new Set([...notToCompact, ...notToDownsample]);
   const marked = new Set([...leftAlone, ...overlapping(kept, leftAlone)]);
-  const rewrites = planRewrites(editable, { planned: compactions, marked }, options, nowMs);
+  // A copy that has lost a file is made again. One with a no-compact mark is the operator's to deal with.
+  const copies = kept.filter(({ ulid }) => notToCompact.has(ulid) || !unsound?.has(ulid));
+  const successors = new Successors(copies, options.retention, nowMs);
+  const rewrites = planRewrites(
+    editable,
+    { planned: compactions, marked, successors },
+    options,
+    nowMs,
+  );
   const planned = [...compactions, ...rewrites];
   const downsampling = options.retention.isDownsampled
-    ? planDownsampling(kept, { planned, marked }, options, nowMs)
+    ? planDownsampling(kept, { planned, marked, successors }, options, nowMs)
     : [];
   return {
-    superseded: [...superseded],
+    redundant,
     expired,
     jobs: hasOldMembers
       ? planned.filter((job) => job.blocks.every(isRaw))

@@ -12,21 +12,21 @@ import { openFileSource } from "../../base/file-source.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import { listBlockFiles } from "../../blocks/block-listing.ts";
+import { readBucketIndex } from "../../blocks/bucket-index-json.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
   isUlid,
   META_FILE,
   UPLOADING_META_FILE,
-  VALIDATION_FILE,
 } from "../../blocks/layout.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { missing } from "../../objstore/errors.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
-import { deleteCopy } from "../cleaner/delete-block.ts";
-import { readTenantDeletion } from "../cleaner/tenant-deletion.ts";
+import { Executor } from "../deletion/executor.ts";
+import { readTenantDeletion } from "../deletion/tenant-mark.ts";
 import type { Workshop } from "../jobs/workshop.ts";
 import type { UploadMetrics } from "./metrics.ts";
 import { Scratch, spool } from "./scratch.ts";
@@ -85,6 +85,7 @@ export class BlockUploads {
   readonly #options: BlockUploadsOptions;
   readonly #deps: BlockUploadsDependencies;
   readonly #scratch: Scratch;
+  readonly #executor: Executor;
   readonly #stopped = new AbortController();
   /** By tenant and block. */
   readonly #validations = new Map<string, Promise<void>>();
@@ -93,6 +94,7 @@ export class BlockUploads {
   constructor(options: BlockUploadsOptions, deps: BlockUploadsDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#executor = new Executor({ bucket: deps.bucket, clock: deps.clock, logger: deps.logger });
     this.#scratch = new Scratch(options.directory, deps.files, deps.workshop);
   }
 
@@ -117,7 +119,11 @@ export class BlockUploads {
     const isResumed =
       state.kind === "uploading" && Buffer.from(json).equals(formatBlockMeta(state.meta));
     // Files and marks of an earlier attempt must not become part of this block.
-    if (!isResumed) await deleteCopy(bucket, tenant, ulid);
+    if (!isResumed) {
+      const hasData = !(await this.#wasComplete(id));
+      const evidence = "a client began to upload the block again";
+      await this.#executor.apply(tenant, { kind: "clear-upload", ulid, hasData, evidence });
+    }
     await bucket.put(blockFile(tenant, ulid, UPLOADING_META_FILE), json);
   }
 
@@ -190,6 +196,16 @@ export class BlockUploads {
     const state = await this.#state(id);
     if (state.kind === "uploading" || state.kind === "interrupted") return state.meta;
     throw refusalIn(state);
+  }
+
+  /** The files of a block that lost its meta.json may be the only copy, so an upload overwrites them one by one. */
+  async #wasComplete({ tenant, ulid }: UploadId): Promise<boolean> {
+    const { bucket } = this.#deps;
+    if ((await listBlockFiles(bucket, tenant, ulid)).size === 0) return false;
+    const index = await readBucketIndex(bucket, tenant);
+    return [...(index?.blocks ?? []), ...(index?.damagedBlocks ?? [])].some(
+      (block) => block.ulid === ulid,
+    );
   }
 
   async #mustNotBeDeleting(tenant: string): Promise<void> {
@@ -287,10 +303,9 @@ export class BlockUploads {
     metrics.bytes.inc({ user }, sizeBytesOf(meta));
     metrics.files.inc({ user }, meta.thanos?.files.length);
     this.#log("info", id, "an uploaded block is complete");
-    for (const name of [UPLOADING_META_FILE, VALIDATION_FILE]) {
-      // What stays does no harm, and goes with the block.
-      await bucket.delete(blockFile(user, ulid, name)).catch(() => undefined);
-    }
+    // What stays does no harm, and goes with the block.
+    const end = { kind: "end-upload", ulid, evidence: "it has its meta.json" } as const;
+    await this.#executor.apply(user, end).catch(() => undefined);
     await this.#deps.announce(user).catch((error: unknown) => {
       this.#log(
         "warn",

@@ -38,7 +38,13 @@ export const compactorOptions = {
   deletionDelayMs: duration({
     yaml: "compactor.deletion_delay",
     default: "12h",
-    doc: "Delay before a replaced or expired block is deleted from the bucket, so that queries that still reference it can finish.",
+    doc: "Delay before a marked block, or the blocks of a deleted tenant, are deleted from the bucket. Until then they can be restored.",
+  }),
+  retentionChangeDeletionDelayMs: duration({
+    yaml: "compactor.retention_change_deletion_delay",
+    default: "7d",
+    follows: "compactor.deletion_delay",
+    doc: "The deletion delay when more than a day's worth of data expires at once, as after a change of retention. A shorter value than compactor.deletion_delay has no effect.",
   }),
   tenantCleanupDelayMs: duration({
     yaml: "compactor.tenant_cleanup_delay",

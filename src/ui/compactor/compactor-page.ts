@@ -14,6 +14,7 @@ import {
 import { type Html, html } from "../html.ts";
 import { type Verdict, verdictCard } from "../verdict.ts";
 import type { CompactorView, FinishedJobView } from "./compactor-source.ts";
+import { deletionsJson, deletionsSections, pausedVerdict } from "./deletions.ts";
 import { failureAdvice, JOB_TEXT } from "./job-texts.ts";
 
 const FINISHED_SHOWN = 20;
@@ -35,6 +36,7 @@ export function compactorJson({ tenants, status, nowMs }: CompactorPageData): ob
     round_began: rfc3339(round.beganAtMs ?? 0),
     round_ended: rfc3339(round.endedAtMs ?? 0),
     last_success: rfc3339(lastSuccessMs ?? 0),
+    deletions: deletionsJson(status.deletions),
     running: running.map(({ tenant, job, beganAtMs }) => ({
       tenant,
       key: job.key,
@@ -63,11 +65,18 @@ export function compactorPage(data: CompactorPageData, parameters: URLSearchPara
   const hrefOf = (tenant: string): string => `${pathPrefix}${plannedJobsPath(tenant)}`;
   return html`<h1>Compactor</h1>
 <p class="soft" data-key="purpose">Merges small blocks into large ones, deduplicates replicas, downsamples, and deletes expired data.</p>
-${verdictCard(roundVerdict(status, nowMs))}
+${verdictCard(combined(roundVerdict(status, nowMs), pausedVerdict(status.deletions)))}
 ${runningTable(status, nowMs, hrefOf)}
 ${waitingTable(status, nowMs, hrefOf)}
+${deletionsSections(status.deletions, nowMs, hrefOf)}
 ${bucketTenantsTable(tenants, { parameters, hrefOf, columns: tenantColumns(status) })}
 ${finishedTable(status, nowMs, hrefOf)}`;
+}
+
+function combined(round: Verdict, paused: Verdict | undefined): Verdict {
+  if (paused === undefined) return round;
+  const facts = [...paused.facts, `${round.title}.`, ...round.facts];
+  return { ...paused, facts, advice: [...paused.advice, ...round.advice] };
 }
 
 function roundVerdict(status: CompactorView, nowMs: number): Verdict {

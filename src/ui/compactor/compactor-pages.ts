@@ -39,11 +39,17 @@ export function registerCompactorPages(
     path: plannedJobsPath(":tenant"),
     title: "Planned jobs",
     load: async (tenant) => {
-      const [content, { jobs }] = await Promise.all([
+      const [content, planned] = await Promise.all([
         blocks.blocks(tenant),
         compactor.plannedJobs(tenant),
       ]);
-      const data = { tenant, content, jobs, status: compactor.status(), nowMs: blocks.nowMs() };
+      const data = {
+        ...planned,
+        tenant,
+        content,
+        status: compactor.status(),
+        nowMs: blocks.nowMs(),
+      };
       return {
         title: `Planned jobs of ${tenant}`,
         json: () => plannedJobsJson(data),

@@ -20,6 +20,34 @@ export interface CompactorView {
   readonly finished: readonly FinishedJobView[];
   /** Jobs that failed and wait for another try. */
   readonly waiting: readonly WaitingJobView[];
+  /** As of each tenant's last cleanup by this compactor. */
+  readonly deletions: readonly TenantDeletionsView[];
+}
+
+export interface TenantDeletionsView {
+  readonly tenant: string;
+  readonly pendingCount: number;
+  readonly pendingBytes: number;
+  readonly nextDueMs?: number;
+  readonly doubts: readonly DoubtView[];
+  /** Keys of objects and folders that are not ours. */
+  readonly foreign: readonly string[];
+}
+
+/** Why something is kept that might otherwise be deleted. */
+export interface DoubtView {
+  readonly reason: string;
+  readonly message: string;
+}
+
+export interface PendingDeletionView {
+  readonly ulid: string;
+  readonly reason: string;
+  readonly evidence: string;
+  readonly sizeBytes: number;
+  readonly dueAtMs: number;
+  /** Why that time does not hold. */
+  readonly heldBy?: string;
 }
 
 export interface JobView {
@@ -55,6 +83,8 @@ export interface WaitingJobView {
 export interface PlannedJobs {
   /** In the order in which they are done. */
   readonly jobs: readonly PlannedJob[];
+  readonly pending: readonly PendingDeletionView[];
+  readonly doubts: readonly DoubtView[];
 }
 
 export interface PlannedJob extends JobView {

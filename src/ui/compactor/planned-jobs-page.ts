@@ -14,22 +14,23 @@ import {
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { untilText } from "./compactor-page.ts";
-import type { CompactorView, PlannedJob } from "./compactor-source.ts";
+import type { CompactorView, PlannedJob, PlannedJobs } from "./compactor-source.ts";
+import { doubtNotices, pendingJson, pendingTable } from "./deletions.ts";
 import { JOB_TEXT, type JobState, jobStates } from "./job-texts.ts";
 
 /** More rows than this help nobody in a browser; the JSON has all. */
 const ROWS_MAX = 200;
 
-export interface PlannedJobsData {
+export interface PlannedJobsData extends PlannedJobs {
   readonly tenant: string;
   readonly content: TenantBlocks;
-  readonly jobs: readonly PlannedJob[];
   readonly status: CompactorView;
   readonly nowMs: number;
 }
 
 /** Mimir's keys; `kind`, `state` and `ours` are of this compactor. */
-export function plannedJobsJson({ tenant, content, jobs, status, nowMs }: PlannedJobsData): object {
+export function plannedJobsJson(data: PlannedJobsData): object {
+  const { tenant, content, jobs, status, nowMs } = data;
   const states = jobStates(tenant, jobs, status);
   const count = (kind: PlannedJob["kind"]): number =>
     jobs.filter((job) => job.kind === kind).length;
@@ -46,6 +47,8 @@ export function plannedJobsJson({ tenant, content, jobs, status, nowMs }: Planne
       state: states.get(job)?.kind,
       ours: job.isOurs,
     })),
+    pending_deletions: pendingJson(data.pending),
+    deletion_paused: data.doubts,
     split_jobs_count: count("split"),
     merge_jobs_count: count("merge"),
   };
@@ -55,7 +58,10 @@ export function plannedJobsPage(data: PlannedJobsData, parameters: URLSearchPara
   const { tenant, content, jobs, status, nowMs } = data;
   const title = html`<h1>Planned jobs of ${tenant}</h1>
 <p class="soft" data-key="purpose"><a href="../../tenants">Compactor and all tenants</a>. Planned from the bucket contents as of ${formatAgo(nowMs - content.readAtMs)}.</p>`;
-  const notices = blockNotices(content, nowMs);
+  const notices = [
+    ...doubtNotices(data.doubts.filter(({ reason }) => reason !== "block")),
+    ...blockNotices(content, nowMs),
+  ];
   if (content.blocks.length === 0) {
     return html`${title}${notices}<section data-key="none">This tenant has no blocks in the bucket, so there is nothing to compact.</section>`;
   }
@@ -75,6 +81,7 @@ ${jobs.length === 0 ? nothingToDo() : figures(jobs, { blockCount: content.blocks
 ${view.timeLine}
 ${view.panel}
 ${jobs.length === 0 ? undefined : jobsTable(jobs, { states, nowMs, bytesOf, hrefOf })}
+${pendingTable(tenant, data.pending, nowMs)}
 ${leftAlone(content.blocks, hrefOf)}
 <section data-key="table"><h2>Blocks</h2>${blocksTable(shown, { parameters, nowMs, hrefOf })}</section>`;
 }

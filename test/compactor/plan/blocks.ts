@@ -1,6 +1,6 @@
 /** Blocks and plans in short: `block("a1 0-2")` is block a1 of hours 0 to 2, and `shown(job)` says "merge 0-2: a1 b1". */
 import type { Job } from "../../../src/compactor/plan/job.ts";
-import type { BlockMeta } from "../../../src/tsdb/block/block-meta.ts";
+import type { BlockMeta, BlockOrigin } from "../../../src/tsdb/block/block-meta.ts";
 
 export const HOUR_MS = 3_600_000;
 export const RANGES_MS = [2 * HOUR_MS, 12 * HOUR_MS, 24 * HOUR_MS];
@@ -14,6 +14,7 @@ export interface BlockFixture {
   readonly labels?: Readonly<Record<string, string>>;
   readonly uploadedAtHour?: number;
   readonly hints?: readonly string[];
+  readonly origin?: Partial<BlockOrigin>;
 }
 
 export function block(text: string, fixture: BlockFixture = {}): BlockMeta {
@@ -37,6 +38,15 @@ export function block(text: string, fixture: BlockFixture = {}): BlockMeta {
       files: [],
       uploadedAtMs: (fixture.uploadedAtHour ?? to) * HOUR_MS,
     },
+    ...(fixture.origin && {
+      origin: {
+        inputs: [ulid],
+        ancestors: [],
+        replaces: [],
+        edits: { deletions: [] },
+        ...fixture.origin,
+      },
+    }),
   };
 }
 

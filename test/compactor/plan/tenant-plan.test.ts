@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { copyOfHint } from "../../../src/blocks/copy-of.ts";
 import { editsOf } from "../../../src/compactor/plan/edits.ts";
+import { type Retention, seriesExpiry } from "../../../src/compactor/plan/expiry.ts";
 import { hintsAfter } from "../../../src/compactor/plan/hints.ts";
-import { type Retention, seriesExpiry } from "../../../src/compactor/plan/retention.ts";
 import { type PlanOptions, planTenant } from "../../../src/compactor/plan/tenant-plan.ts";
 import type { BlockMeta } from "../../../src/tsdb/block/block-meta.ts";
 import { block, HOUR_MS, RANGES_MS, shown } from "./blocks.ts";
@@ -86,9 +86,13 @@ test("late data makes the aggregates of its day anew", () => {
     sources: ["day", "late"],
     hints: [copyOfHint("day2")],
     resolutionMs: 300_000,
+    origin: { inputs: ["day2"], ancestors: ["day2", "day"], replaces: ["five"] },
   });
   const next = plan([late, fiveMinutes, again, hour], { nowHour: 50, retention });
-  assert.deepEqual(next.superseded, ["five"]);
+  assert.deepEqual(
+    next.redundant.map(({ ulid }) => ulid),
+    ["five"],
+  );
   assert.deepEqual(next.jobs, ["downsample 0-24 to 60m: five2"]);
 });
 
@@ -187,9 +191,10 @@ test("a block is written again once for each deletion that touches its time", ()
   const edits = editsOf(day, { deletions, retention: FOR_EVER }, 0);
   const hints = hintsAfter([day], edits.ids);
   const rewritten = block("new 0-24", { sources: ["day"], level: 4, hints });
-  const after = plan([day, rewritten, next], { nowHour: 100, deletions });
-  assert.deepEqual(after.superseded, ["day"]);
-  assert.deepEqual(after.jobs, []);
+  assert.deepEqual(plan([rewritten, next], { nowHour: 100, deletions }).jobs, []);
+  // A source that was not marked is merged with its successor again.
+  const interrupted = plan([day, rewritten, next], { nowHour: 100, deletions });
+  assert.deepEqual([interrupted.redundant, interrupted.jobs], [[], ["merge 0-24: day new"]]);
   // What is merged anyway goes through it on the way.
   const jobs = plan([block("a 0-2"), block("b 0-2")], { nowHour: 100, deletions }).jobs;
   assert.deepEqual(jobs, ["merge 0-2: a b"]);
@@ -254,15 +259,14 @@ test("raw data does not expire on the strength of a copy that may be incomplete,
   assert.deepEqual(plan([day], { nowHour: 11 * 24, retention: off }).expired, ["day"]);
 });
 
-test("no copy is made that an existing one would supersede at once", () => {
+test("a copy that only names more sources does not stand in for a block", () => {
   const wider = { sources: ["day", "other"] };
   const copies = [300_000, 3_600_000].map((resolutionMs) =>
     block(`c${resolutionMs} 0-24`, { ...wider, resolutionMs }),
   );
-  assert.deepEqual(
-    plan([day, ...copies], { nowHour: 100, retention: { isDownsampled: true } }).jobs,
-    [],
-  );
+  const retention = { isDownsampled: true, byResolution: new Map([[0, DAY_MS]]) };
+  const { expired, jobs } = plan([day, ...copies], { nowHour: 100, retention });
+  assert.deepEqual([expired, jobs], [[], ["downsample 0-24 to 5m: day"]]);
 });
 
 test("a day is not downsampled while its copy would hide a marked block", () => {
@@ -272,13 +276,17 @@ test("a day is not downsampled while its copy would hide a marked block", () => 
 });
 
 test("with members of an earlier release, only raw blocks are compacted and none gives way to a copy", () => {
-  const remade = block("five2 0-24", { ...ofDay, resolutionMs: 300_000 });
+  const remade = block("five2 0-24", {
+    ...ofDay,
+    resolutionMs: 300_000,
+    origin: { replaces: ["five"] },
+  });
   const blocks = [day, fiveMinutes, remade, block("a 48-50"), block("b 48-50")];
   const retention = { ...FOR_EVER, isDownsampled: true, byResolution: new Map([[0, 3 * DAY_MS]]) };
   const planned = (hasOldMembers: boolean) => {
     const options = { ...OPTIONS, retention, hasOldMembers };
     const found = planTenant({ blocks, notToCompact: new Set() }, options, 100 * HOUR_MS);
-    const gone = [...found.superseded, ...found.expired.map(({ ulid }) => ulid)];
+    const gone = [...found.redundant, ...found.expired].map(({ ulid }) => ulid);
     return { gone, kinds: found.jobs.map(({ kind }) => kind) };
   };
   assert.deepEqual(planned(false), { gone: ["five", "day"], kinds: ["merge", "downsample"] });

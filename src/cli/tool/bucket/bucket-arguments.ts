@@ -14,6 +14,7 @@ export interface BucketArguments {
   readonly as: string | undefined;
   readonly details: string;
   readonly remove: boolean;
+  readonly seriesDeletion: string | undefined;
   readonly print: boolean;
   readonly apply: boolean;
 }
@@ -26,6 +27,8 @@ const FLAGS: Readonly<Record<string, ParseArgsOptionsConfig>> = {
   inspect: { top: text },
   verify: { json: flag, deep: flag },
   mark: { as: text, details: text, remove: flag },
+  restore: { "series-deletion": text },
+  "dry-run": { json: flag },
   lifecycle: { print: flag, apply: flag },
 };
 
@@ -60,6 +63,7 @@ export function parseBucketArguments(
     as: values["as"] as string | undefined,
     details: String(values["details"] ?? ""),
     remove: values["remove"] === true,
+    seriesDeletion: values["series-deletion"] as string | undefined,
     print: values["print"] === true,
     apply: values["apply"] === true,
   };

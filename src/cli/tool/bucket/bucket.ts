@@ -19,18 +19,23 @@ export const BUCKET_HELP = `Usage: muninn tool bucket ls [TENANT] [flags]
        muninn tool bucket inspect TENANT BLOCK [flags]
        muninn tool bucket verify [TENANT [BLOCK…]] [flags]
        muninn tool bucket mark TENANT BLOCK… --as=deletion|no-compact|no-downsample [flags]
+       muninn tool bucket restore TENANT [BLOCK…] [flags]
+       muninn tool bucket dry-run [TENANT] [flags]
        muninn tool bucket lifecycle [flags]
 
   ls          list the tenants in the bucket, or one tenant's blocks: time range, resolution, size, marks
   inspect     summarise a block, like muninn tool block inspect; reads only a small part of it
   verify      exit with status 1 and the reasons if blocks are corrupt or incomplete
   mark        mark blocks for deletion, or exclude them from compaction or downsampling
+  restore     take back deletions within their delay: of the named blocks, or else of the tenant or of all
+              marked blocks whose samples are not in other blocks
+  dry-run     show what a compactor with these settings would delete or restore, and why; changes nothing
   lifecycle   check that the S3 lifecycle rules of the bucket save money and keep all blocks readable
 
 The bucket comes from the server's configuration. Pass the server's flags with one dash, and always with "=":
   -config.file=muninn.yaml, or -blocks-storage.backend=s3 -blocks-storage.s3.bucket-name=metrics …
 
-For ls and verify:
+For ls, verify and dry-run:
   --json               JSON on standard output
 
 For inspect:
@@ -44,6 +49,9 @@ For mark:
                        no-downsample: it does not downsample it
   --details=TEXT       the reason, stored in the mark
   --remove             remove the mark
+
+For restore:
+  --series-deletion=ID abandon this pending series deletion, and restore the blocks that were rewritten for it
 
 For lifecycle:
   --print              print the rules as JSON for the AWS tools, without contacting the bucket
@@ -62,6 +70,17 @@ const VERBS: ReadonlyMap<string, Verb> = new Map([
   ["inspect", inspect],
   ["verify", verify],
   ["mark", mark],
+  // These load the compactor's planner, which --help does not need.
+  [
+    "restore",
+    async (storage, given, machine) =>
+      (await import("./restore.ts")).restore(storage, given, machine),
+  ],
+  [
+    "dry-run",
+    async (storage, given, machine) =>
+      (await import("./dry-run.ts")).dryRun(storage, given, machine),
+  ],
   ["lifecycle", lifecycle],
 ]);
 
@@ -87,7 +106,7 @@ export async function bucketTool(
   const opened = openBucket(config.storage, limits, bucketMachine);
   try {
     await limits.start();
-    return await run({ bucket: opened.bucket, config, logger }, bucketArguments, machine);
+    return await run({ bucket: opened.bucket, config, limits, logger }, bucketArguments, machine);
   } catch (error) {
     if (!(error instanceof OpError) || error.code === "corruption") throw error;
     machine.err(error.message);

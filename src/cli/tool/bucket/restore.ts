@@ -1,0 +1,131 @@
+/** `muninn tool bucket restore`: takes back deletions that are still within their delay. */
+
+import type { MarkCause } from "../../../blocks/deletion-mark.ts";
+import { changeDeletions } from "../../../blocks/deletions/deletions-store.ts";
+import { META_FILE } from "../../../blocks/layout.ts";
+import { Executor } from "../../../compactor/deletion/executor.ts";
+import { editsOf, lossesOf } from "../../../compactor/plan/edits.ts";
+import type { Review, TenantReview } from "../../../compactor/review.ts";
+import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import { harmless } from "../table.ts";
+import type { BucketArguments } from "./bucket-arguments.ts";
+import { review } from "./review.ts";
+import type { Storage } from "./storage.ts";
+
+const EVIDENCE = "muninn tool bucket restore";
+
+export async function restore(
+  storage: Storage,
+  { tenant, blocks, seriesDeletion }: BucketArguments,
+  { clock, out, err }: CommandMachine,
+): Promise<ExitCode> {
+  if (tenant === undefined) throw new CommandError("name a tenant");
+  const executor = new Executor({ ...storage, clock });
+  const look = (): Promise<Review> =>
+    review(storage, tenant, clock, { enabledTenants: [], disabledTenants: [] });
+  const refuse = (message: string): ExitCode => {
+    err(message);
+    return EXIT.refused;
+  };
+  let found = await look();
+  if (found.kind === "deleted") {
+    const { mark } = found;
+    if (blocks.length > 0 || seriesDeletion !== undefined) {
+      return refuse(
+        `${tenant} is marked for deletion as a whole: restore it first, by naming only the tenant`,
+      );
+    }
+    if (mark !== "unreadable" && mark.finishedAtMs !== undefined) {
+      return refuse(`${tenant}: the delay is over, and its blocks have been or are being deleted`);
+    }
+    await executor.apply(tenant, { kind: "unmark-tenant", requestedAtMs: 0, evidence: EVIDENCE });
+    out(
+      `${tenant}: restored with ${found.blocks.length} blocks; samples that only ingesters had are gone`,
+    );
+    return EXIT.ok;
+  }
+  if (seriesDeletion !== undefined) {
+    if (!(await abandon(storage, tenant, seriesDeletion))) {
+      return refuse(`${tenant} has no pending series deletion ${harmless(seriesDeletion)}`);
+    }
+    out(`${seriesDeletion}: the series deletion is abandoned`);
+    found = await look();
+  }
+  if (found.kind !== "tenant") return refuse(`${tenant} has no blocks`);
+  const { marks, listed, unreadableMarks } = found.inventory;
+  const chosen = blocks.length > 0 ? blocks : unnamed(found, seriesDeletion !== undefined);
+  const restored: string[] = [];
+  for (const ulid of chosen) {
+    const reason = marks.get(ulid)?.cause.reason ?? "request";
+    if (!listed.get(ulid)?.files.has(META_FILE))
+      err(`${ulid}: ${tenant} has no such block; it may have been deleted already`);
+    else if (!marks.has(ulid) && !unreadableMarks.has(ulid))
+      out(`${ulid}: not marked for deletion`);
+    else if (await executor.apply(tenant, { kind: "unmark", ulid, reason, evidence: EVIDENCE }))
+      restored.push(ulid);
+  }
+  const after = await look();
+  let isComplete = chosen.every((ulid) => listed.get(ulid)?.files.has(META_FILE));
+  for (const ulid of restored) {
+    if (after.kind !== "tenant" || !after.inventory.listed.get(ulid)?.files.has(META_FILE)) {
+      err(`${ulid}: a compactor deleted it meanwhile`);
+      isComplete = false;
+      continue;
+    }
+    out(`${ulid}: restored`);
+    const again = whyAgain(after, ulid);
+    if (again !== undefined)
+      err(harmless(`${ulid}: with these settings a compactor will ${again}`));
+  }
+  if (chosen.length === 0) out(`${tenant}: no marked block has samples to bring back`);
+  else if (restored.length > 0)
+    out(
+      "Queries find restored blocks after the compactor's next cleanup and their next index refresh.",
+    );
+  return isComplete ? EXIT.ok : EXIT.refused;
+}
+
+/** The blocks to restore when none is named: not those whose samples are all in their successors. */
+function unnamed({ inventory, plan }: TenantReview, onlyUnfounded: boolean): string[] {
+  const unfounded = plan.unmarks.map(({ ulid }) => ulid);
+  const losing = [...inventory.marks].filter(
+    ([, { cause }]) => !onlyUnfounded && losesSamples(cause),
+  );
+  const ulids = [
+    ...unfounded,
+    ...losing.map(([ulid]) => ulid),
+    ...(onlyUnfounded ? [] : inventory.unreadableMarks),
+  ];
+  return [...new Set(ulids)]
+    .filter((ulid) => inventory.listed.get(ulid)?.files.has(META_FILE))
+    .sort();
+}
+
+function losesSamples(cause: MarkCause): boolean {
+  return (
+    cause.reason !== "replaced" ||
+    cause.edits.deletions.length > 0 ||
+    cause.edits.expiry !== undefined
+  );
+}
+
+async function abandon({ bucket }: Storage, tenant: string, id: string): Promise<boolean> {
+  let wasPending = false;
+  await changeDeletions(bucket, tenant, (all) => {
+    wasPending = all.some((deletion) => deletion.id === id);
+    return wasPending ? all.filter((deletion) => deletion.id !== id) : all;
+  });
+  return wasPending;
+}
+
+function whyAgain({ inventory, plan, times }: TenantReview, ulid: string): string | undefined {
+  const mark = plan.marks.find((action) => action.ulid === ulid);
+  if (mark !== undefined) return `mark it again: ${mark.evidence}`;
+  const block = inventory.metas.find((meta) => meta.ulid === ulid);
+  if (block === undefined) return undefined;
+  const lost = lossesOf(block, editsOf(block, plan.wishes, times.nowMs));
+  const [id] = lost.deletions;
+  if (id !== undefined)
+    return `apply a series deletion to it again; abandon that with --series-deletion=${id}`;
+  return lost.expiry && "remove expired series from it again";
+}

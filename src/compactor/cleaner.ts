@@ -1,0 +1,160 @@
+/** Carries out a tenant's deletion plan and writes its bucket index. Each step can be interrupted and done again. */
+import type { Clock } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import type { BucketIndex } from "../blocks/bucket-index.ts";
+import { indexedMark } from "../blocks/bucket-index-builder.ts";
+import { writeBucketIndex } from "../blocks/bucket-index-json.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
+import type { DeleteAction } from "./deletion/actions.ts";
+import { Executor } from "./deletion/executor.ts";
+import type { DeletionPlan } from "./deletion/planner.ts";
+import { DeletionReports } from "./deletion/reports.ts";
+import type { CompactorMetrics } from "./metrics.ts";
+import type { CompactorOptions } from "./options.ts";
+import { type Review, type ReviewDependencies, reviewTenant, type TenantReview } from "./review.ts";
+
+const JOB_KINDS = ["merge", "split", "rewrite", "downsample"];
+
+export interface CleanerDependencies extends ReviewDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: CompactorMetrics;
+  readonly deletedTenants?: Pick<DeletedTenants, "record">;
+}
+
+export class Cleaner {
+  readonly reports: DeletionReports;
+  readonly #options: CompactorOptions;
+  readonly #deps: CleanerDependencies;
+  readonly #executor: Executor;
+
+  constructor(options: CompactorOptions, deps: CleanerDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#executor = new Executor(deps);
+    this.reports = new DeletionReports(deps);
+  }
+
+  /** Rejects with what the bucket threw, or the signal's reason; what was done until then stays done. */
+  async clean(tenant: string, signal: AbortSignal): Promise<void> {
+    const review = await this.#confirmedReview(tenant, signal);
+    this.reports.note(tenant, review);
+    if (review.kind === "tenant") return await this.#cleanBlocks(tenant, review, signal);
+    this.#deps.inventories.forget(tenant);
+    this.#forgetMetrics(tenant);
+    if (review.kind !== "deleted" || review.mark === "unreadable") return;
+    // The mark may be Mimir's, or that of a request that failed halfway.
+    await this.#deps.deletedTenants?.record(tenant, review.mark.requestedAtMs);
+    if (review.plan.action) await this.#executor.apply(tenant, review.plan.action, signal);
+  }
+
+  /** Of a tenant that is somebody else's now. */
+  forget(tenant: string): void {
+    this.#deps.inventories.forget(tenant);
+    this.reports.forget(tenant);
+    this.#forgetMetrics(tenant);
+  }
+
+  /** A listing can show a mark and miss the successor that was uploaded before it, so a restore needs a second one. */
+  async #confirmedReview(tenant: string, signal: AbortSignal): Promise<Review> {
+    const first = await reviewTenant(tenant, this.#options, this.#deps, signal);
+    if (first.kind !== "tenant" || first.plan.unmarks.length === 0) return first;
+    const suspects = new Set(first.plan.unmarks.map(({ ulid }) => ulid));
+    this.#deps.inventories.forgetMarks(tenant);
+    const second = await reviewTenant(tenant, this.#options, this.#deps, signal);
+    if (second.kind !== "tenant") return second;
+    const unmarks = second.plan.unmarks.filter(({ ulid }) => suspects.has(ulid));
+    const deletes = unmarks.length === second.plan.unmarks.length ? second.plan.deletes : [];
+    return { ...second, plan: { ...second.plan, unmarks, deletes } };
+  }
+
+  async #cleanBlocks(tenant: string, review: TenantReview, signal: AbortSignal): Promise<void> {
+    const { bucket, clock } = this.#deps;
+    const { inventory, plan } = review;
+    for (const action of [...plan.unmarks, ...plan.marks]) {
+      await this.#executor.apply(tenant, action, signal);
+    }
+    const index = indexAfter(inventory.index, plan, clock.nowMs());
+    // First: deleting may take hours, and nobody should look for what is about to go.
+    await writeBucketIndex(bucket, tenant, index);
+    await this.#delete(tenant, review, signal);
+    if (plan.finished.length > 0) {
+      await this.#executor.apply(
+        tenant,
+        { kind: "finish-deletions", deletions: plan.finished },
+        signal,
+      );
+    }
+    this.#measure(tenant, index, review);
+  }
+
+  /** A block that cannot be deleted now is tried again next time, and holds up only its successors. */
+  async #delete(tenant: string, review: TenantReview, signal: AbortSignal): Promise<void> {
+    const { limits, logger, metrics, inventories } = this.#deps;
+    const gone = new Set<string>();
+    const isReady = ({ after }: DeleteAction): boolean => after.every((ulid) => gone.has(ulid));
+    for (const action of review.plan.deletes) {
+      // A rule that is corrected now saves what is left.
+      if (limits.forTenant(tenant) !== review.limits) return;
+      try {
+        if (!isReady(action)) continue;
+        if (await this.#executor.apply(tenant, action, signal)) gone.add(action.ulid);
+        else inventories.forgetMarks(tenant);
+      } catch (error) {
+        signal.throwIfAborted();
+        metrics.cleanupFailures.inc();
+        logger.warn({ user: tenant, block: action.ulid, err: error }, "failed to delete block");
+      }
+    }
+  }
+
+  #measure(user: string, index: BucketIndex, { inventory, plan }: TenantReview): void {
+    const { metrics } = this.#deps;
+    metrics.blocks.set({ user }, index.blocks.length);
+    metrics.blocksMarked.set({ user }, index.deletionMarks.length);
+    metrics.blocksPartial.set({ user }, inventory.partial.length);
+    metrics.indexUpdated.set({ user }, index.updatedAtMs / 1000);
+    for (const type of JOB_KINDS) {
+      const count = plan.compaction.jobs.filter(({ kind }) => kind === type).length;
+      metrics.jobsEstimated.set({ user, type }, count);
+    }
+  }
+
+  #forgetMetrics(user: string): void {
+    const { metrics } = this.#deps;
+    for (const gauge of [
+      metrics.blocks,
+      metrics.blocksMarked,
+      metrics.blocksPartial,
+      metrics.indexUpdated,
+    ]) {
+      gauge.remove({ user });
+    }
+    for (const type of JOB_KINDS) metrics.jobsEstimated.remove({ user, type });
+  }
+}
+
+/** Its time stays that of the listing: what has come since is not in it. */
+function indexAfter(
+  { blocks, deletionMarks, damagedBlocks, ...rest }: BucketIndex,
+  { marks, unmarks, deletes, partial }: DeletionPlan,
+  nowMs: number,
+): BucketIndex {
+  const without = <Item extends { readonly ulid: string }>(
+    items: readonly Item[],
+    others: readonly { readonly ulid: string }[],
+  ): Item[] => {
+    const ulids = new Set(others.map(({ ulid }) => ulid));
+    return items.filter(({ ulid }) => !ulids.has(ulid));
+  };
+  const added = marks.flatMap(
+    ({ ulid, cause }) => indexedMark(ulid, { timeMs: nowMs, details: "", cause }) ?? [],
+  );
+  return {
+    blocks: without(blocks, deletes),
+    deletionMarks: [...without(deletionMarks, [...marks, ...unmarks, ...deletes]), ...added],
+    ...(damagedBlocks && { damagedBlocks: without(damagedBlocks, deletes) }),
+    ...(partial.length > 0 && { partialBlocks: partial }),
+    ...rest,
+  };
+}

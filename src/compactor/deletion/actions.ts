@@ -1,0 +1,74 @@
+/** What the planner decides and the executor does. */
+import type { ListedBlock } from "../../blocks/block-listing.ts";
+import type { DeletionMark, MarkCause } from "../../blocks/deletion-mark.ts";
+import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
+import type { NoCompactReason } from "../../blocks/marks.ts";
+
+interface OnBlock {
+  readonly ulid: string;
+  /** The facts that justify the action, for the log, the page and the mark's `details`. */
+  readonly evidence: string;
+}
+
+export interface MarkAction extends OnBlock {
+  readonly kind: "mark";
+  readonly cause: MarkCause;
+  /** The label of `cortex_compactor_blocks_marked_for_deletion_total`. Absent: not counted. */
+  readonly countsAs?: "compaction" | "retention" | "superseded" | "partial";
+}
+
+export interface UnmarkAction extends OnBlock {
+  readonly kind: "unmark";
+  readonly reason: MarkCause["reason"];
+}
+
+export interface DeleteAction extends OnBlock {
+  readonly kind: "delete";
+  readonly listed: ListedBlock;
+  /** Nothing is deleted unless the block still has this mark. */
+  readonly mark: DeletionMark;
+  /** Blocks that must be gone first, because their marks name this one as a successor. */
+  readonly after: readonly string[];
+}
+
+export type BlockAction = MarkAction | UnmarkAction | DeleteAction;
+
+export type TenantAction = { readonly requestedAtMs: number; readonly evidence: string } & (
+  | { readonly kind: "mark-tenant" | "unmark-tenant" }
+  /** Deletes these blocks and our other objects, except the tenant's mark. */
+  | { readonly kind: "purge-tenant"; readonly blocks: readonly string[] }
+  /** Deletes the marks, after which the tenant ID can be used again. */
+  | { readonly kind: "release-tenant" }
+);
+
+export type Action =
+  | BlockAction
+  | TenantAction
+  | (OnBlock & { readonly kind: "no-compact"; readonly reason: NoCompactReason })
+  | (OnBlock & { readonly kind: "no-downsample" })
+  | (OnBlock & { readonly kind: "allow-compaction" | "allow-downsampling" })
+  /** Deletes what a migrated block left in the tenant's own folder. */
+  | (OnBlock & { readonly kind: "delete-old-copy" })
+  /** Deletes the state and marks of a block upload, and with `hasData` its files too. */
+  | (OnBlock & { readonly kind: "clear-upload"; readonly hasData: boolean })
+  /** Deletes the state of a block upload that is complete. */
+  | (OnBlock & { readonly kind: "end-upload" })
+  | { readonly kind: "finish-deletions"; readonly deletions: readonly SeriesDeletion[] };
+
+export const DOUBTS = ["clock", "settings", "series-deletions", "tenant-mark", "block"] as const;
+
+/** Why something is kept that might otherwise be destroyed. */
+export interface Doubt {
+  readonly reason: (typeof DOUBTS)[number];
+  readonly message: string;
+}
+
+/** A block that is marked, or is about to be. */
+export interface PendingDeletion extends OnBlock {
+  readonly reason: MarkCause["reason"] | "tenant-deleted";
+  readonly sizeBytes: number;
+  /** The earliest time of its deletion. */
+  readonly dueAtMs: number;
+  /** Why that time does not hold. */
+  readonly heldBy?: string;
+}

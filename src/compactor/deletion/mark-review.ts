@@ -1,0 +1,124 @@
+/** Checks each deletion mark against the bucket and the settings as they are now. A mark is only as good as its proof today. */
+
+import { filesId } from "../../blocks/block-listing.ts";
+import type { MarkCause } from "../../blocks/deletion-mark.ts";
+import { META_FILE } from "../../blocks/layout.ts";
+import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { Inventory } from "../inventory.ts";
+import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
+import { covers } from "../plan/redundant.ts";
+import { expiredBlocks } from "../plan/retention.ts";
+import { resolutionOf } from "../plan/stream.ts";
+
+export type Finding =
+  | { readonly verdict: "holds" }
+  /** "unknown": the block is neither deleted nor restored. */
+  | { readonly verdict: "fails" | "unknown"; readonly why: string };
+
+export interface ReviewOptions extends Wishes {
+  /** 0: unfinished uploads are kept. */
+  readonly partialDelayMs: number;
+  /** Why retention cannot be evaluated. */
+  readonly doubt: string | undefined;
+  readonly nowMs: number;
+}
+
+type Replaced = Extract<MarkCause, { reason: "replaced" }>;
+
+const HOLDS: Finding = { verdict: "holds" };
+
+export class MarkReview {
+  readonly #inventory: Inventory;
+  readonly #options: ReviewOptions;
+  readonly #metas: ReadonlyMap<string, BlockMeta>;
+  #expired: ReadonlySet<string> | undefined;
+  readonly #findings = new Map<string, Finding>();
+
+  constructor(inventory: Inventory, options: ReviewOptions) {
+    this.#inventory = inventory;
+    this.#options = options;
+    this.#metas = new Map(inventory.metas.map((meta) => [meta.ulid, meta]));
+  }
+
+  of(ulid: string): Finding {
+    const finding = this.#findings.get(ulid) ?? this.#review(ulid);
+    this.#findings.set(ulid, finding);
+    return finding;
+  }
+
+  #review(ulid: string): Finding {
+    const { marks, listed } = this.#inventory;
+    const cause = marks.get(ulid)?.cause;
+    const files = listed.get(ulid)?.files;
+    if (cause === undefined || files === undefined || cause.reason === "request") return HOLDS;
+    if (cause.reason === "abandoned-upload") {
+      const { doubt, partialDelayMs } = this.#options;
+      if (filesId(files) !== cause.files) return fails("its upload has gone on");
+      if (doubt !== undefined) return unknown(doubt);
+      return partialDelayMs > 0 ? HOLDS : fails("unfinished uploads are now kept");
+    }
+    // Its deletion has begun.
+    if (!files.has(META_FILE)) return HOLDS;
+    const meta = this.#metas.get(ulid);
+    if (meta === undefined) return unknown("its meta.json is corrupt");
+    if (cause.reason === "replaced") return this.#replacement(meta, cause);
+    // Raw blocks are merged and verified instead. A stale copy must not return to queries.
+    if (cause.reason === "unproved") {
+      return resolutionOf(meta) > 0 ? HOLDS : fails("nothing records what replaced it");
+    }
+    if (this.#options.doubt !== undefined) return unknown(this.#options.doubt);
+    this.#expired ??= this.#findExpired();
+    return this.#expired.has(ulid) ? HOLDS : fails("retention no longer expires it");
+  }
+
+  #findExpired(): ReadonlySet<string> {
+    const { metas, marks, unsound } = this.#inventory;
+    // A copy with a retention mark is either about to be restored, or of a resolution that is no longer needed.
+    const blocks = metas.filter(
+      ({ ulid }) => (marks.get(ulid)?.cause.reason ?? "retention") === "retention",
+    );
+    const { retention, nowMs } = this.#options;
+    return new Set(expiredBlocks(blocks, unsound, retention, nowMs).map(({ ulid }) => ulid));
+  }
+
+  #replacement(meta: BlockMeta, { successors, edits }: Replaced): Finding {
+    if (this.#restsOn(meta.ulid, meta.ulid, new Set())) {
+      return fails("it and its successor are each marked in favour of the other");
+    }
+    for (const ulid of successors) {
+      const fault = this.#faultOf(ulid, meta);
+      if (fault !== undefined) return fails(`its successor ${ulid} ${fault}`);
+    }
+    const { doubt, nowMs } = this.#options;
+    if (edits.expiry !== undefined && doubt !== undefined) return unknown(doubt);
+    const withdrawn = withdrawnEdit(edits, meta, this.#options, nowMs);
+    return withdrawn === undefined ? HOLDS : fails(withdrawn);
+  }
+
+  #faultOf(ulid: string, block: BlockMeta): string | undefined {
+    const { marks, unsound, listed } = this.#inventory;
+    const successor = this.#metas.get(ulid);
+    if (successor === undefined) return listed.has(ulid) ? "has no readable meta.json" : "is gone";
+    if (!covers(successor, block)) return "does not cover its time range and labels";
+    const fault = unsound.get(ulid);
+    const isReplaced = marks.get(ulid)?.cause.reason === "replaced";
+    return fault !== undefined && isReplaced && this.of(ulid).verdict !== "fails"
+      ? undefined
+      : fault;
+  }
+
+  #restsOn(ulid: string, target: string, seen: Set<string>): boolean {
+    const cause = this.#inventory.marks.get(ulid)?.cause;
+    if (cause?.reason !== "replaced" || seen.has(ulid)) return false;
+    seen.add(ulid);
+    return cause.successors.some((next) => next === target || this.#restsOn(next, target, seen));
+  }
+}
+
+function fails(why: string): Finding {
+  return { verdict: "fails", why };
+}
+
+function unknown(why: string): Finding {
+  return { verdict: "unknown", why };
+}

@@ -1,0 +1,389 @@
+/**
+ * Decides what is marked, restored and deleted in the bucket (docs/deletion.md). Pure: the bucket's state, the settings and the time
+ * go in, and actions with their reason and evidence come out. `executor.ts` carries them out.
+ */
+import { maxOf, minOf, pushAll } from "../../base/arrays.ts";
+import { filesId, type ListedBlock } from "../../blocks/block-listing.ts";
+import type { PartialBlock } from "../../blocks/bucket-index.ts";
+import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
+import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
+import { META_FILE } from "../../blocks/layout.ts";
+import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { Inventory, StoredMark } from "../inventory.ts";
+import type { CompactorOptions } from "../options.ts";
+import { editsOf, isTouchedBy, lossesOf, type Wishes } from "../plan/edits.ts";
+import { expiryTimesMs } from "../plan/expiry.ts";
+import { hasBeenThrough } from "../plan/hints.ts";
+import type { Job } from "../plan/job.ts";
+import type { ExpiredBlock } from "../plan/retention.ts";
+import { resolutionOf } from "../plan/stream.ts";
+import { type PlanOptions, planTenant, type TenantPlan } from "../plan/tenant-plan.ts";
+import type {
+  DeleteAction,
+  Doubt,
+  MarkAction,
+  PendingDeletion,
+  TenantAction,
+  UnmarkAction,
+} from "./actions.ts";
+import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
+import { MarkReview } from "./mark-review.ts";
+import type { StoredTenantDeletion } from "./tenant-mark.ts";
+
+const DAY_MS = 86_400_000;
+
+export interface DeletionSettings {
+  readonly options: CompactorOptions;
+  readonly plan: PlanOptions;
+  /** 0: unfinished uploads are kept. */
+  readonly partialDelayMs: number;
+  /** Why the tenant's limits may not be the intended ones. */
+  readonly limitsDoubt?: string | undefined;
+  /** Why the tenant's series deletions are unknown. */
+  readonly deletionsDoubt?: string | undefined;
+}
+
+export interface DeletionPlan {
+  /** In this order: unmarks, marks, the bucket index, deletes, finished series deletions. */
+  readonly unmarks: readonly UnmarkAction[];
+  readonly marks: readonly MarkAction[];
+  readonly deletes: readonly DeleteAction[];
+  readonly finished: readonly SeriesDeletion[];
+  /** For the bucket index. */
+  readonly partial: readonly PartialBlock[];
+  readonly pending: readonly PendingDeletion[];
+  readonly doubts: readonly Doubt[];
+  readonly compaction: TenantPlan;
+  /** What jobs may leave out. */
+  readonly wishes: Wishes;
+}
+
+export function planDeletions(
+  inventory: Inventory,
+  settings: DeletionSettings,
+  times: Times,
+): DeletionPlan {
+  const { limitsDoubt, deletionsDoubt, partialDelayMs } = settings;
+  const doubts = doubtsOf(inventory, settings, times);
+  const mayExpire = (times.doubt ?? limitsDoubt ?? deletionsDoubt) === undefined;
+  const wishes = { ...settings.plan, isExpiryPaused: !mayExpire };
+  const blocks = inventory.metas.filter(({ ulid }) => !inventory.markedForDeletion.has(ulid));
+  const compaction = planTenant({ ...inventory, blocks }, wishes, times.nowMs);
+  const partial = watchPartial(inventory, times);
+  const review = new MarkReview(inventory, {
+    ...settings.plan,
+    partialDelayMs,
+    nowMs: times.nowMs,
+    // A jump that the bucket's clock confirms may be the correction, so it does not hold up restores.
+    doubt: limitsDoubt ?? (times.bucketNowMs === undefined ? times.doubt : undefined),
+  });
+  const unmarks: UnmarkAction[] = [];
+  const marks: MarkAction[] = [];
+  const held = new Map<string, string>();
+  const pause = times.doubt ?? deletionsDoubt;
+  for (const [ulid, mark] of inventory.marks) {
+    const finding =
+      deletionsDoubt === undefined
+        ? review.of(ulid)
+        : ({ verdict: "unknown", why: deletionsDoubt } as const);
+    if (finding.verdict === "fails") {
+      unmarks.push({ kind: "unmark", ulid, reason: mark.cause.reason, evidence: finding.why });
+    } else if (finding.verdict === "unknown") held.set(ulid, finding.why);
+    else if (pause !== undefined) held.set(ulid, pause);
+    else if (isOfTheFuture(mark, times)) {
+      marks.push({ kind: "mark", ulid, cause: mark.cause, evidence: mark.details });
+    }
+  }
+  if (pause === undefined) pushAll(marks, redundantMarks(compaction));
+  pushAll(marks, retentionMarks(compaction.expired, times.nowMs));
+  if (mayExpire && partialDelayMs > 0)
+    pushAll(marks, abandonedMarks(inventory, partial, partialDelayMs, times));
+  return {
+    unmarks,
+    marks,
+    ...schedule(inventory, { unmarks, marks, held }, settings.options, times),
+    finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
+    partial,
+    doubts,
+    compaction: deletionsDoubt === undefined ? compaction : { ...compaction, jobs: [] },
+    wishes,
+  };
+}
+
+/** The marks for the blocks that a job has replaced by `made`, which it has verified and uploaded. */
+export function planReplacement(
+  job: Job,
+  made: readonly BlockMeta[],
+  wishes: Wishes,
+  nowMs: number,
+): MarkAction[] {
+  const successors = made.map(({ ulid }) => ulid);
+  const into = successors.join(", ");
+  if (job.kind === "downsample") {
+    const cause = { reason: "replaced", successors, edits: NO_EDITS_APPLIED } as const;
+    const evidence = `downsampled again into ${into}`;
+    const replaced = made.flatMap(({ origin }) => origin?.replaces ?? []);
+    return replaced.map((ulid) => ({
+      kind: "mark",
+      ulid,
+      cause,
+      evidence,
+      countsAs: "superseded",
+    }));
+  }
+  const applied = editsOf(job, wishes, nowMs);
+  const atMs = maxOf(expiryTimesMs(job, wishes.retention, nowMs));
+  return job.blocks.map((block) => {
+    const edits = lossesOf(block, applied);
+    const isBulk = nowMs - atMs >= DAY_MS || block.maxTimeMs - block.minTimeMs > DAY_MS;
+    const lost = [
+      ...edits.deletions.map((id) => `series deletion ${id}`),
+      ...(edits.expiry ? ["expired series"] : []),
+    ];
+    const outcome = into === "" ? `${job.kind}: no sample is left` : `${job.kind} into ${into}`;
+    return {
+      kind: "mark",
+      ulid: block.ulid,
+      cause: {
+        reason: "replaced",
+        successors,
+        edits,
+        ...(edits.expiry && { expiration: { atMs, isBulk } }),
+      },
+      evidence: lost.length === 0 ? outcome : `${outcome}, without ${lost.join(" and ")}`,
+      countsAs: "compaction",
+    };
+  });
+}
+
+export interface TenantDeletionPlan extends Pick<DeletionPlan, "pending" | "doubts"> {
+  readonly action?: TenantAction;
+}
+
+/** For a tenant that has a deletion mark. */
+export function planTenantDeletion(
+  mark: StoredTenantDeletion | "unreadable",
+  blocks: readonly ListedBlock[],
+  options: CompactorOptions,
+  times: Times,
+): TenantDeletionPlan {
+  if (mark === "unreadable") {
+    const message =
+      "markers/tenant-deletion-mark.json is corrupt: request the deletion again, or remove the mark with muninn tool bucket restore";
+    return { pending: [], doubts: [{ reason: "tenant-mark", message }] };
+  }
+  const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
+  const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
+  const isOver = finishedAtMs !== undefined && blocks.length === 0;
+  let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
+  if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
+  const dueAtMs = modifiedMs + delayMs;
+  const heldBy = times.doubt ?? startupHold(options, times);
+  if (heldBy === undefined && dueAtMs <= (times.bucketNowMs ?? 0)) {
+    const action: TenantAction = isOver
+      ? { kind: "release-tenant", requestedAtMs, evidence }
+      : { kind: "purge-tenant", requestedAtMs, evidence, blocks: blocks.map(({ ulid }) => ulid) };
+    return { action, pending: [], doubts: [] };
+  }
+  const common = {
+    reason: "tenant-deleted",
+    evidence,
+    dueAtMs,
+    ...(heldBy && { heldBy }),
+  } as const;
+  return {
+    pending: blocks.map((block) => ({ ...common, ulid: block.ulid, sizeBytes: sizeOf(block) })),
+    doubts: times.doubt === undefined ? [] : [{ reason: "clock", message: times.doubt }],
+  };
+}
+
+function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times): Doubt[] {
+  const all: (readonly [Doubt["reason"], string | undefined])[] = [
+    ["clock", times.doubt],
+    ["settings", settings.limitsDoubt],
+    ["series-deletions", settings.deletionsDoubt],
+    ...inventory.damaged
+      .filter(({ ulid }) => inventory.marks.get(ulid)?.cause.reason !== "request")
+      .map(({ ulid, message }) => ["block", `block ${ulid} is kept: ${message}`] as const),
+    ...[...inventory.unreadableMarks].map(
+      (ulid) => ["block", `block ${ulid} is kept: its deletion mark is corrupt`] as const,
+    ),
+  ];
+  return all.flatMap(([reason, message]) => (message === undefined ? [] : [{ reason, message }]));
+}
+
+function redundantMarks({ redundant }: TenantPlan): MarkAction[] {
+  return redundant.map(({ ulid, successor, edits, evidence }) => ({
+    kind: "mark",
+    ulid,
+    // When its series expired is not known here, so it gets the long delay.
+    cause: {
+      reason: "replaced",
+      successors: [successor],
+      edits,
+      ...(edits.expiry && { expiration: { atMs: 0, isBulk: true } }),
+    },
+    evidence,
+    countsAs: "superseded",
+  }));
+}
+
+/** Newest first: what an interrupted round leaves then still counts as a bulk. */
+function retentionMarks(expired: readonly ExpiredBlock[], nowMs: number): MarkAction[] {
+  const byResolution = [...Map.groupBy(expired, ({ block }) => resolutionOf(block)).values()];
+  const spansMs = byResolution.map(
+    (all) =>
+      maxOf(all.map(({ block }) => block.maxTimeMs)) -
+      minOf(all.map(({ block }) => block.minTimeMs)),
+  );
+  const isBulk =
+    spansMs.some((spanMs) => spanMs > DAY_MS) || expired.some(({ atMs }) => nowMs - atMs >= DAY_MS);
+  return expired
+    .toSorted((left, right) => right.atMs - left.atMs)
+    .map(({ ulid, atMs, evidence }) => ({
+      kind: "mark",
+      ulid,
+      cause: { reason: "retention", expiration: { atMs, isBulk } },
+      evidence,
+      countsAs: "retention",
+    }));
+}
+
+/** Modification times prove nothing, since copying preserves them: a folder's age counts from when it was first seen as it is. */
+function watchPartial(
+  { partial, watched, listed }: Inventory,
+  { bucketNowMs }: Times,
+): PartialBlock[] {
+  const earlier = new Map(watched.map((block) => [block.ulid, block]));
+  return partial.flatMap((ulid) => {
+    const files = filesId((listed.get(ulid) as ListedBlock).files);
+    const known = earlier.get(ulid);
+    if (known?.files === files && known.sinceMs <= (bucketNowMs ?? Infinity)) return [known];
+    return bucketNowMs === undefined ? [] : [{ ulid, files, sinceMs: bucketNowMs }];
+  });
+}
+
+function abandonedMarks(
+  { marks, unreadableMarks }: Inventory,
+  partial: readonly PartialBlock[],
+  delayMs: number,
+  { bucketNowMs = 0 }: Times,
+): MarkAction[] {
+  return partial
+    .filter(
+      ({ ulid, sinceMs }) =>
+        sinceMs + delayMs <= bucketNowMs && !marks.has(ulid) && !unreadableMarks.has(ulid),
+    )
+    .map(({ ulid, files, sinceMs }) => ({
+      kind: "mark",
+      ulid,
+      cause: { reason: "abandoned-upload", files },
+      evidence: `it never had a meta.json, and has not changed since ${timeText(sinceMs)}`,
+      countsAs: "partial",
+    }));
+}
+
+/** Written with a wrong clock. It is written again, or its delay would never end. */
+function isOfTheFuture({ timeMs, modifiedMs }: StoredMark, { nowMs }: Times): boolean {
+  return Math.max(timeMs, modifiedMs) > nowMs + 2 * CLOCK_TOLERANCE_MS;
+}
+
+interface Changes extends Pick<DeletionPlan, "marks" | "unmarks"> {
+  /** Why each of these marked blocks must stay. */
+  readonly held: ReadonlyMap<string, string>;
+}
+
+/** When each marked block goes. */
+function schedule(
+  { marks: stored, listed }: Inventory,
+  { marks: added, unmarks, held }: Changes,
+  options: CompactorOptions,
+  times: Times,
+): Pick<DeletionPlan, "deletes" | "pending"> {
+  const { nowMs, bucketNowMs = nowMs } = times;
+  const marks = new Map(stored);
+  for (const { ulid } of unmarks) marks.delete(ulid);
+  for (const { ulid, cause, evidence } of added) {
+    marks.set(ulid, { cause, details: evidence, timeMs: nowMs, modifiedMs: bucketNowMs });
+  }
+  const isNew = new Set(added.map(({ ulid }) => ulid));
+  const bulkMarks = [...marks.values()].filter((mark) => expirationOf(mark)?.isBulk);
+  const lastBulkMs = maxOf(bulkMarks.map(({ timeMs }) => timeMs + 1000));
+  const restingOn = new Map<string, string[]>();
+  for (const [ulid, { cause }] of marks) {
+    for (const successor of "successors" in cause ? cause.successors : []) {
+      restingOn.set(successor, [...(restingOn.get(successor) ?? []), ulid]);
+    }
+  }
+  const deletes: DeleteAction[] = [];
+  const pending = new Map<string, PendingDeletion | undefined>();
+  const visit = (ulid: string): PendingDeletion | undefined => {
+    if (pending.has(ulid)) return pending.get(ulid);
+    const mark = marks.get(ulid) as StoredMark;
+    const block = listed.get(ulid) as ListedBlock;
+    const { cause, details: evidence } = mark;
+    // What had expired when a bulk was marked belongs to it, though a later job marked it.
+    const expiration = expirationOf(mark);
+    const isBulk = expiration !== undefined && (expiration.isBulk || expiration.atMs <= lastBulkMs);
+    const delayMs = Math.max(options.deletionDelayMs, isBulk ? options.retentionChangeDelayMs : 0);
+    // The delay must be over by both clocks, and starts again when a block is copied in with its mark.
+    const copiedMs = block.files.get(META_FILE)?.modifiedMs ?? 0;
+    const storedMs = Math.max(mark.modifiedMs, copiedMs > bucketNowMs ? 0 : copiedMs);
+    const own = {
+      ulid,
+      reason: cause.reason,
+      evidence,
+      sizeBytes: sizeOf(block),
+      dueAtMs: Math.max(mark.timeMs, storedMs + nowMs - bucketNowMs) + delayMs,
+    };
+    pending.set(ulid, own);
+    const after = restingOn.get(ulid) ?? [];
+    const before = after.map(visit).filter((other) => other !== undefined);
+    const dueAtMs = maxOf([own, ...before].map((one) => one.dueAtMs));
+    const heldBy =
+      held.get(ulid) ??
+      before.find((other) => other.heldBy)?.heldBy ??
+      (dueAtMs <= nowMs ? startupHold(options, times) : undefined);
+    const isDue =
+      dueAtMs <= nowMs && heldBy === undefined && before.length === 0 && !isNew.has(ulid);
+    if (isDue) deletes.push({ kind: "delete", ulid, evidence, listed: block, mark, after });
+    pending.set(ulid, isDue ? undefined : { ...own, dueAtMs, ...(heldBy && { heldBy }) });
+    return pending.get(ulid);
+  };
+  return { pending: [...marks.keys()].map(visit).filter((one) => one !== undefined), deletes };
+}
+
+/** A machine can start with a wrong clock that a bucket on its own disk confirms. */
+function startupHold(
+  { deleteUptimeMinMs }: CompactorOptions,
+  { uptimeMs }: Times,
+): string | undefined {
+  return uptimeMs < deleteUptimeMinMs ? "the compactor has only just started" : undefined;
+}
+
+/** No sample from before the request can still reach the bucket, and no block there, marked or not, has samples that it names. */
+function finishedDeletions(
+  { metas, damaged }: Inventory,
+  { options, plan }: DeletionSettings,
+  times: Times,
+): SeriesDeletion[] {
+  if (times.uptimeMs < options.deletionUptimeMinMs) return [];
+  return plan.deletions.filter(
+    (deletion) =>
+      deletion.requestedAtMs + options.deletionSettlingMs <= times.nowMs &&
+      damaged.every(({ range }) => range !== undefined && !isTouchedBy(range, deletion)) &&
+      metas.every((meta) => !isTouchedBy(meta, deletion) || hasBeenThrough(meta, deletion.id)),
+  );
+}
+
+function expirationOf({ cause }: StoredMark): Expiration | undefined {
+  return "expiration" in cause ? cause.expiration : undefined;
+}
+
+function sizeOf({ files }: ListedBlock): number {
+  return files.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+}
+
+function timeText(timeMs: number): string {
+  return new Date(timeMs).toJSON() ?? `${timeMs} ms`;
+}

@@ -1,0 +1,74 @@
+/** What the last cleanup of each tenant left pending, kept in doubt or did not recognise: for the page, the metrics and the log. */
+import { minOf } from "../../base/arrays.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { CompactorMetrics } from "../metrics.ts";
+import type { Review } from "../review.ts";
+import { DOUBTS, type Doubt } from "./actions.ts";
+
+const DOUBTS_MAX = 20;
+
+export interface DeletionReport {
+  readonly tenant: string;
+  readonly pendingCount: number;
+  readonly pendingBytes: number;
+  /** Absent: nothing is pending. */
+  readonly nextDueMs?: number;
+  readonly doubts: readonly Doubt[];
+  /** Keys of objects and folders that are not ours. */
+  readonly foreign: readonly string[];
+}
+
+export interface DeletionReportsDependencies {
+  readonly logger: Logger;
+  readonly metrics: CompactorMetrics;
+}
+
+export class DeletionReports {
+  readonly #deps: DeletionReportsDependencies;
+  readonly #reports = new Map<string, DeletionReport>();
+
+  constructor(deps: DeletionReportsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Of tenants that have something to report. */
+  get all(): readonly DeletionReport[] {
+    return [...this.#reports.values()];
+  }
+
+  /** Logs only what the tenant's previous report did not have. */
+  note(tenant: string, review: Review): void {
+    const { logger, metrics } = this.#deps;
+    const before = this.#reports.get(tenant);
+    this.forget(tenant);
+    if (review.kind === "excluded") return;
+    const { pending = [], doubts: all = [] } = "plan" in review ? review.plan : {};
+    const doubts = all.slice(0, DOUBTS_MAX);
+    const foreign = review.kind === "tenant" ? review.inventory.foreign : review.foreign;
+    for (const { reason, message } of doubts) {
+      metrics.deletionPaused.set({ user: tenant, reason }, 1);
+      // The messages about clocks have a figure that changes.
+      const isKnown = before?.doubts.some(
+        (doubt) => doubt.message === message || (reason === "clock" && doubt.reason === reason),
+      );
+      if (!isKnown) logger.warn({ user: tenant, reason, evidence: message }, "deletion is paused");
+    }
+    const keys = foreign.filter((key) => !before?.foreign.includes(key));
+    if (keys.length > 0)
+      logger.warn({ user: tenant, keys }, "unrecognised objects in the bucket are left alone");
+    if (pending.length + doubts.length + foreign.length === 0) return;
+    this.#reports.set(tenant, {
+      tenant,
+      pendingCount: pending.length,
+      pendingBytes: pending.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+      ...(pending.length > 0 && { nextDueMs: minOf(pending.map(({ dueAtMs }) => dueAtMs)) }),
+      doubts,
+      foreign,
+    });
+  }
+
+  forget(user: string): void {
+    if (!this.#reports.delete(user)) return;
+    for (const reason of DOUBTS) this.#deps.metrics.deletionPaused.remove({ user, reason });
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Blocks that a job would have marked, had it not been interrupted, repeated or undone. Only `origin` records count. A raw block
+ * beside its successor is not listed here: the two are merged again, which also proves that the successor is readable.
+ */
+import { NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
+import type { AppliedEdits, BlockMeta } from "../../tsdb/block/block-meta.ts";
+import { lostBy, type Wishes, withdrawnEdit } from "./edits.ts";
+import { resolutionOf, seriesKey, streamKey } from "./stream.ts";
+
+export interface RedundantBlock {
+  readonly ulid: string;
+  readonly successor: string;
+  /** What the block has and the successor lacks. */
+  readonly edits: AppliedEdits;
+  readonly evidence: string;
+}
+
+/** It has the block's resolution and external labels, and at least its time range. */
+export function covers(other: BlockMeta, block: BlockMeta): boolean {
+  return (
+    other.minTimeMs <= block.minTimeMs &&
+    other.maxTimeMs >= block.maxTimeMs &&
+    streamKey(other) === streamKey(block)
+  );
+}
+
+/** `blocks`: sound, unmarked and without tombstones. */
+export function redundantBlocks(
+  blocks: readonly BlockMeta[],
+  wishes: Wishes,
+  nowMs: number,
+): RedundantBlock[] {
+  const found = new Map<string, RedundantBlock>();
+  const add = (
+    block: BlockMeta,
+    by: BlockMeta,
+    evidence: string,
+    edits = NO_EDITS_APPLIED,
+  ): void => {
+    if (!covers(by, block) || found.has(by.ulid) || found.has(block.ulid)) return;
+    found.set(block.ulid, { ulid: block.ulid, successor: by.ulid, edits, evidence });
+  };
+  for (const twins of Map.groupBy(blocks, recipeOf).values()) {
+    // Any choice would do, as long as every compactor makes the same one.
+    const [first, ...others] = twins.sort((left, right) => (left.ulid < right.ulid ? -1 : 1)) as [
+      BlockMeta,
+      ...BlockMeta[],
+    ];
+    for (const other of others)
+      add(other, first, `${first.ulid} was made from the same blocks in the same way`);
+  }
+  const copies = new Map(
+    blocks.filter((block) => resolutionOf(block) > 0).map((block) => [block.ulid, block]),
+  );
+  for (const copy of copies.values()) {
+    if (copy.origin === undefined) continue;
+    const { replaces, ancestors, edits } = copy.origin;
+    for (const ulid of new Set([...replaces, ...ancestors])) {
+      const older = copies.get(ulid);
+      if (older === undefined) continue;
+      if (!ancestors.includes(ulid)) {
+        add(older, copy, `downsampled again into ${copy.ulid}`);
+        continue;
+      }
+      // Downsampled blocks are never merged, so this one is `older` less some edits.
+      const lost = lostBy(older, edits);
+      if (replaces.includes(ulid) && withdrawnEdit(lost, older, wishes, nowMs) === undefined) {
+        add(older, copy, `rewrite into ${copy.ulid}`, lost);
+      } else if (wishes.isExpiryPaused !== true)
+        add(copy, older, `it was cut from ${ulid}, which has been restored`);
+    }
+  }
+  return [...found.values()];
+}
+
+/** Equal for blocks that two runs of one job made. */
+function recipeOf(block: BlockMeta): string {
+  const { ulid, origin } = block;
+  return origin === undefined
+    ? ulid
+    : JSON.stringify([resolutionOf(block), seriesKey(block), origin.inputs, origin.edits]);
+}

@@ -1,0 +1,116 @@
+/** Reads what the planner needs to know of a tenant, and plans. Compaction, cleanup, the pages and the dry run all start here. */
+import { OpError } from "../base/errors.ts";
+import { type ListedBlock, listTenant } from "../blocks/block-listing.ts";
+import { readDeletions } from "../blocks/deletions/deletions-store.ts";
+import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
+import type { Limits, LimitsSource } from "../model/limits.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import type { Times } from "./deletion/clock-check.ts";
+import {
+  type DeletionPlan,
+  planDeletions,
+  planTenantDeletion,
+  type TenantDeletionPlan,
+} from "./deletion/planner.ts";
+import { readTenantDeletion, type StoredTenantDeletion } from "./deletion/tenant-mark.ts";
+import type { Inventories, Inventory } from "./inventory.ts";
+import type { CompactorOptions } from "./options.ts";
+import { planOptionsOf } from "./policy.ts";
+
+export interface ReviewDependencies {
+  readonly bucket: Bucket;
+  readonly inventories: Inventories;
+  readonly limits: Pick<LimitsSource, "forTenant" | "doubt">;
+  readonly times: { read(signal: AbortSignal): Promise<Times> };
+  /** Members that cannot read `downsampled/`. Absent: there are none. */
+  readonly oldMembers?: () => readonly string[];
+}
+
+export interface TenantReview {
+  readonly kind: "tenant";
+  readonly inventory: Inventory;
+  readonly plan: DeletionPlan;
+  readonly times: Times;
+  /** As they were when it was planned. */
+  readonly limits: Limits;
+}
+
+export type Review =
+  | TenantReview
+  /** By `compactor.enabled_tenants` or `disabled_tenants`. */
+  | { readonly kind: "excluded" }
+  /** A folder with nothing of ours. */
+  | { readonly kind: "foreign"; readonly foreign: readonly string[] }
+  | {
+      readonly kind: "deleted";
+      readonly mark: StoredTenantDeletion | "unreadable";
+      readonly blocks: readonly ListedBlock[];
+      readonly plan: TenantDeletionPlan;
+      readonly foreign: readonly string[];
+    };
+
+export function isEnabled(
+  tenant: string,
+  { enabledTenants, disabledTenants }: CompactorOptions,
+): boolean {
+  const isWanted = enabledTenants.length === 0 || enabledTenants.includes(tenant);
+  return isWanted && !disabledTenants.includes(tenant);
+}
+
+/** Rejects with what the bucket threw. */
+export async function reviewTenant(
+  tenant: string,
+  options: CompactorOptions,
+  deps: ReviewDependencies,
+  signal: AbortSignal,
+): Promise<Review> {
+  const { bucket, inventories } = deps;
+  if (!isEnabled(tenant, options)) return { kind: "excluded" };
+  const mark = await readTenantDeletion(bucket, tenant, signal);
+  if (mark !== undefined) {
+    const { blocks: listed, foreign } = await listTenant(bucket, tenant, signal);
+    const blocks = [...listed.values()];
+    const plan = planTenantDeletion(mark, blocks, options, await deps.times.read(signal));
+    return { kind: "deleted", mark, blocks, plan, foreign };
+  }
+  const inventory = await inventories.take(tenant, signal);
+  if (!inventory.isTenant) return { kind: "foreign", foreign: inventory.foreign };
+  // After the blocks: a request that they were rewritten for must not look abandoned.
+  const deletions = await deletionsOf(bucket, tenant, signal);
+  const times = await deps.times.read(signal);
+  const limits = deps.limits.forTenant(tenant);
+  const isKnown = typeof deletions !== "string";
+  const settings = {
+    options,
+    plan: {
+      ...planOptionsOf(limits, options, isKnown ? deletions : []),
+      hasOldMembers: (deps.oldMembers?.().length ?? 0) > 0,
+    },
+    partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
+    limitsDoubt: deps.limits.doubt,
+    deletionsDoubt: isKnown ? undefined : deletions,
+  };
+  return {
+    kind: "tenant",
+    inventory,
+    plan: planDeletions(inventory, settings, times),
+    times,
+    limits,
+  };
+}
+
+/** Or why the list is corrupt. */
+async function deletionsOf(
+  bucket: Bucket,
+  tenant: string,
+  signal: AbortSignal,
+): Promise<readonly SeriesDeletion[] | string> {
+  try {
+    return await readDeletions(bucket, tenant, signal);
+  } catch (error) {
+    const isCorrupt =
+      error instanceof OpError && ["corruption", "object-too-large"].includes(error.code);
+    if (isCorrupt) return error.message;
+    throw error;
+  }
+}

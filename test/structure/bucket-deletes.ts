@@ -1,0 +1,29 @@
+/** Only the compactor's executor marks or deletes in the bucket. */
+import { codeOnly, findAll, type SourceFile } from "./source-text.ts";
+
+const EXECUTOR = "src/compactor/deletion/executor.ts";
+/** They implement `Bucket.delete`. */
+const BUCKETS = "src/objstore/";
+
+/** `delete` of a Map or a Set is never awaited, so an alias of a bucket is found too. */
+const DELETES =
+  /([bB]ucket\w*(?:\([^()]*\))?\??\.delete\b|await [\w#.?]+\.delete\(|\.delete\([^;]*\)\s*\.(?:catch|then)\(|DeleteObjects?Command)/g;
+/** What it takes to write a mark, or to end a series deletion. */
+const MARKS =
+  /(?<!function )\b(encodeDeletionMark|encodeNoCompactMark|encodeNoDownsampleMark|encodeTenantDeletion|markerCopy|finishDeletions)\(/g;
+const MARK_PUTS = /(\.put(?:If)?\([^;]*?(?:_MARK_FILE|tenantDeletionMark))/g;
+
+export function bucketDeleteFaults(files: readonly SourceFile[]): string[] {
+  return files
+    .filter(({ path }) => path.startsWith("src/") && path !== EXECUTOR && !path.startsWith(BUCKETS))
+    .flatMap(({ path, text }) => {
+      const code = codeOnly(text);
+      const lines = [DELETES, MARKS, MARK_PUTS].flatMap((pattern) =>
+        findAll(code, pattern).map(({ line }) => line),
+      );
+      return [...new Set(lines)].map(
+        (line) =>
+          `${path}:${line}: marks or deletes in the bucket: plan an action, and let ${EXECUTOR} apply it`,
+      );
+    });
+}
