@@ -9,7 +9,7 @@ import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
 import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
 import { fromIngesters } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
-import { allLosses } from "../ring/losses.ts";
+import { allLosses } from "../replication/losses.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import { ExtrasPool, extrasPushRoute, extrasReadRoutes } from "../rpc/http/extras-calls.ts";
 import { extrasCallMetrics } from "../rpc/metrics.ts";

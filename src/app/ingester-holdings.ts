@@ -5,14 +5,14 @@ import { blockFolders, isUlid } from "../blocks/layout.ts";
 import { listTenants } from "../blocks/tenants.ts";
 import type { Rings } from "../cluster/rings.ts";
 import { inside } from "../config/defaults.ts";
-import { Holdings } from "../ingester/holdings.ts";
 import type { Ingester } from "../ingester/ingester.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
-import { localBlocksFact } from "../ring/local-blocks.ts";
-import type { RingMember } from "../ring/ring-member.ts";
-import { AHEAD_MS } from "../ring/write-quorums.ts";
+import { localBlocksFact } from "../replication/local-blocks.ts";
+import type { RingMember } from "../replication/ring-member.ts";
+import { Holdings } from "../replication/state-publisher.ts";
+import { AHEAD_MS } from "../replication/write-quorums.ts";
 import type { Context } from "./module.ts";
 
 export interface HoldingsParts {

@@ -1,6 +1,6 @@
 import type { RingName } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
-import type { RingMember } from "../ring/ring-member.ts";
+import type { RingMember } from "../replication/ring-member.ts";
 import type { Context } from "./module.ts";
 import type { Rpc } from "./rpc.ts";
 

@@ -28,7 +28,7 @@ import { withSidecarInvalidation } from "../query-frontend/cache/sidecar-invalid
 import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
-import { membersLacking } from "../ring/capabilities.ts";
+import { membersLacking } from "../replication/capabilities.ts";
 import { extrasReaderModule } from "./extras-modules.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";

@@ -1,7 +1,7 @@
-import { repairMetrics } from "../ingester/repair/metrics.ts";
-import { REPAIR_BLOCK_BYTES, type RepairOptions } from "../ingester/repair/options.ts";
-import { RepairSource } from "../ingester/repair/repair-source.ts";
-import { ReplicaRepair } from "../ingester/repair/replica-repair.ts";
+import { repairMetrics } from "../replication/repair/metrics.ts";
+import { REPAIR_BLOCK_BYTES, type RepairOptions } from "../replication/repair/options.ts";
+import { RepairSource } from "../replication/repair/repair-source.ts";
+import { ReplicaRepair } from "../replication/repair/replica-repair.ts";
 import { HttpRepairClient } from "../rpc/http/repair-calls.ts";
 import { type Context, moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";

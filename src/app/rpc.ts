@@ -12,7 +12,7 @@ import type { Rings } from "../cluster/rings.ts";
 import type { FileWatcher } from "../http/file-watcher.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
 import type { GatewayClients } from "../querier/sources/all-samples.ts";
-import { ringDigest } from "../ring/ring-digest.ts";
+import { ringDigest } from "../replication/ring-digest.ts";
 import { answersReads, type Member, takesWrites } from "../ring/ring-view.ts";
 import { CIRCUIT_BREAKER_DEFAULTS } from "../rpc/circuit-breaker.ts";
 import { GUARD_DEFAULTS, type GuardOptions } from "../rpc/guard.ts";

@@ -1,7 +1,7 @@
 /** The sidecar of this process, and how its querier reads all sidecars. */
 import { instanceAddress } from "../cluster/rings.ts";
 import { SidecarRing } from "../querier/sources/sidecars/sidecar-ring.ts";
-import { membersLacking } from "../ring/capabilities.ts";
+import { membersLacking } from "../replication/capabilities.ts";
 import { extrasReadRoutes } from "../rpc/http/extras-calls.ts";
 import { SidecarPool } from "../rpc/http/sidecar-pool.ts";
 import { sidecarRoutes } from "../rpc/http/sidecar-routes.ts";

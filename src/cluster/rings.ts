@@ -7,13 +7,14 @@ import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
 import { RETENTION_METADATA_KEY } from "../querier/sources/ingesters/complete-since.ts";
 import { CONCURRENCY_METADATA_KEY } from "../query-frontend/scheduler/querier-pool.ts";
-import { membersLacking, OWN_CAPABILITIES } from "../ring/capabilities.ts";
-import { DISTRIBUTOR_QUORUM_FACT } from "../ring/facts.ts";
+import { membersLacking, OWN_CAPABILITIES } from "../replication/capabilities.ts";
+import { RingCatchUp } from "../replication/ring-digest.ts";
+import { RingMember, type RingMemberOptions } from "../replication/ring-member.ts";
+import { REPLICA_RULES } from "../replication/rules.ts";
+import { DISTRIBUTOR_QUORUM_FACT } from "../replication/state.ts";
+import { type Quorum, quorumOf, quorumText, weakestQuorum } from "../replication/write-quorums.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
-import { RingCatchUp } from "../ring/ring-digest.ts";
-import { RingMember, type RingMemberOptions } from "../ring/ring-member.ts";
 import { RingWatch } from "../ring/ring-watch.ts";
-import { type Quorum, quorumOf, quorumText, weakestQuorum } from "../ring/write-quorums.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
@@ -64,7 +65,7 @@ export class Rings {
       replicationFactor: cluster.isAlone ? 1 : ring.replicationFactor,
       zoneAware: ring.zoneAwarenessEnabled,
       excludedZones: ring.excludedZones,
-      holdsData: true,
+      replicas: REPLICA_RULES,
       keptMs: context.config.tsdb.retentionPeriodMs,
       autoForgetPeriods: ring.autoForgetUnhealthyPeriods,
     });
@@ -77,7 +78,6 @@ export class Rings {
       replicationFactor: 1,
       zoneAware: false,
       excludedZones: [],
-      holdsData: false,
       autoForgetPeriods: 10,
     };
     this.distributor = this.#watch("distributor", {

@@ -3,10 +3,10 @@ import { type Clock, every } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
-import { UNHEARD_FACT } from "../ring/facts.ts";
-import type { RingMember } from "../ring/ring-member.ts";
+import type { RingMember } from "../replication/ring-member.ts";
+import { UNHEARD_FACT } from "../replication/state.ts";
+import { unheardFact, unheardSinceMs } from "../replication/unheard-seeds.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { unheardFact, unheardSinceMs } from "../ring/unheard-seeds.ts";
 import { isLiveAt, metaTexts, others } from "./members.ts";
 import { RING_KEYS } from "./ring-names.ts";
 

@@ -7,7 +7,7 @@ import type { Logger } from "../base/logger.ts";
 import { listTenant } from "../blocks/block-listing.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { namesText } from "../ring/facts.ts";
+import { namesText } from "../replication/state.ts";
 import { Executor } from "./deletion/executor.ts";
 import { readTenantDeletion } from "./deletion/tenant-mark.ts";
 

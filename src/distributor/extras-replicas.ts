@@ -1,7 +1,7 @@
 /** Sends a batch of exemplars or metadata to its replicas, and waits for a quorum. */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import { hasCapability } from "../ring/capabilities.ts";
+import { hasCapability } from "../replication/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import { type Member, type RingView } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";

@@ -5,7 +5,7 @@
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { untilAborted } from "../base/until-aborted.ts";
-import { hasCapability } from "../ring/capabilities.ts";
+import { hasCapability } from "../replication/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { IngesterClient } from "../rpc/ingester.ts";

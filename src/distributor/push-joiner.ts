@@ -7,7 +7,7 @@
  */
 import { afterIo, type Clock, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import { hasCapability } from "../ring/capabilities.ts";
+import { hasCapability } from "../replication/capabilities.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { IngesterClient, PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
 import { asJoinable, type JoinableFrame, joinFrames } from "../wire/joined-frame.ts";

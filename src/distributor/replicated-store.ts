@@ -9,7 +9,7 @@
  */
 import type { Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import { hasCapability } from "../ring/capabilities.ts";
+import { hasCapability } from "../replication/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import { type RingView, shownState } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";

@@ -1,11 +1,11 @@
 import { OpError } from "../base/errors.ts";
+import type { CopiesJob, WriteCopies } from "../replication/repair/write-copies.ts";
 import { transferList } from "../storage/encoded-series.ts";
 import { openWorkerPool } from "../sys/worker-pool.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { CutBlockMeta, CutJob } from "../tsdb/cut/write-cut.ts";
 import type { WriteCut } from "./block-cutter.ts";
 import type { CutResult } from "./cut-worker.ts";
-import type { CopiesJob, WriteCopies } from "./repair/write-copies.ts";
 
 /** Who writes the blocks of cuts (src/tsdb/cut/write-cut.ts). */
 export interface CutThread {

@@ -1,11 +1,11 @@
 /** What the thread that writes blocks runs. */
 
 import { OpError } from "../base/errors.ts";
+import { type CopiesJob, writeCopies } from "../replication/repair/write-copies.ts";
 import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { moveThreadToBackground } from "../sys/thread-priority.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { type CutJob, writeCut } from "../tsdb/cut/write-cut.ts";
-import { type CopiesJob, writeCopies } from "./repair/write-copies.ts";
 
 // Pushes and queries go first.
 moveThreadToBackground();

@@ -6,10 +6,10 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
-import { admissionText } from "../ring/admission.ts";
-import type { RingMember } from "../ring/ring-member.ts";
+import { admissionText } from "../replication/admission.ts";
+import type { RingMember } from "../replication/ring-member.ts";
+import type { Holdings } from "../replication/state-publisher.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
-import type { Holdings } from "./holdings.ts";
 import type { Ingester } from "./ingester.ts";
 
 export interface IngesterLifeOptions {

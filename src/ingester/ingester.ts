@@ -11,6 +11,7 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import type { LocalData } from "../replication/repair/local-data.ts";
 import {
   type LocalIngester,
   type PushAnswer,
@@ -24,6 +25,7 @@ import {
   NO_STATISTICS,
   type UserStats,
 } from "../storage/label-statistics.ts";
+import { LateLog, oldBeforeMs } from "../storage/late-log.ts";
 import type { LateSamples } from "../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import type { AppendLimits } from "../tsdb/head/head.ts";
@@ -34,7 +36,6 @@ import { BlockCutter, type WriteCut } from "./block-cutter.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { FailoverReads } from "./failover/failover-reads.ts";
 import { headGauges } from "./head-gauges.ts";
-import { LateLog, oldBeforeMs } from "./late-log.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { IngesterGauges, IngesterMetrics, ShippingMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
@@ -42,7 +43,6 @@ import { logBytes, PushAdmission } from "./push-admission.ts";
 import { logReport, rejectedOf, withGaps } from "./push-report.ts";
 import { batchRows, decodeRows, frameRows, type PushRows } from "./push-rows.ts";
 import { recoverTenants } from "./recover.ts";
-import type { LocalData } from "./repair/local-data.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping } from "./shipping.ts";
 import type { IngesterState, IngesterStatus, TenantStatus } from "./status.ts";

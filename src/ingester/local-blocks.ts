@@ -14,6 +14,7 @@ import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { Serial } from "../base/serial.ts";
 import type { Matcher } from "../model/matchers.ts";
+import { isCutFromHead } from "../replication/repair/repair-hint.ts";
 import type { Block } from "../tsdb/block/block.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
@@ -21,7 +22,6 @@ import { openLocalBlock, readTombstones } from "../tsdb/block/local-block.ts";
 import { formatTombstones, joinedRanges } from "../tsdb/block/tombstones.ts";
 import type { BlockRemoval, DataRemover } from "../tsdb/data-remover.ts";
 import { type BlockFolder, DAMAGED, UNFINISHED } from "../tsdb/own-data.ts";
-import { isCutFromHead } from "./repair/repair-hint.ts";
 
 interface Dependencies {
   readonly files: FileSystem;

@@ -1,8 +1,8 @@
 /**
  * What one instance says of itself, from entering the ring to leaving it: a pure state machine. The driver
- * (ring-member.ts) gives it the ring and the time, and publishes what comes back.
+ * (replication/ring-member.ts) gives it the ring and the time, and publishes what comes back.
  *
- *     enter ──► PENDING ──tokens──► JOINING ──ready, ring observed──► ACTIVE ──leave──► LEAVING ──lastWords──► gone
+ *     enter ──► PENDING ──tokens──► JOINING ──ready, ring observed──► ACTIVE ──leave──► LEAVING ──finalHeartbeat──► gone
  *                                      ▲                                                   │
  *                                      └───────────────── enter (restart) ─────────────────┘
  *
@@ -10,17 +10,14 @@
  * tokens from what it sees, waits for the observe period, and plans again: if that changes them, because others joined at the
  * same time, it observes once more. One that has held data never moves; it only replaces tokens that it lost to another.
  *
- * An ingester that others do not know yet stays JOINING until it is admitted (admission.ts).
+ * An ingester that others do not know yet stays JOINING until it is admitted (replication/admission.ts).
  *
  * An ACTIVE instance that finds itself forgotten was forgotten by mistake: it registers again with its next step, and
  * an ingester is admitted again.
  */
 import { assert, must } from "../base/assert.ts";
 import { type RingDescriptor, tombstone } from "./descriptor.ts";
-import { ADMISSION_FACT, AWAITED_FACT, LEFT_GONE_FACT, withFacts } from "./facts.ts";
-import { type Arrival, firstEntry } from "./first-entry.ts";
 import { type Instance, isMember } from "./instance.ts";
-import { goneBeforeMs } from "./losses.ts";
 import { lostTokens, mendTokens, planTokens, type TokenPlanOptions } from "./token-plan.ts";
 
 export interface LifecycleOptions {
@@ -38,6 +35,19 @@ export interface LifecycleOptions {
 /** How far a JOINING instance may go: nowhere, to answering queries, or to ACTIVE. */
 export type Clearance = "none" | "reads" | "writes";
 
+type Metadata = Instance["versions"];
+
+/** The entry with which an instance enters the ring (replication/identity.ts). */
+export interface Entry {
+  readonly instance: Instance;
+  /** The instance whose tokens it takes over. */
+  readonly replacedId?: string | undefined;
+  /** How the metadata changes when it needs admission and when it has it; absent if it never does. */
+  readonly admission?:
+    | Readonly<Record<"requested" | "granted", (own: Metadata) => Metadata>>
+    | undefined;
+}
+
 export class Lifecycle {
   readonly #options: LifecycleOptions;
   #own: Instance | undefined;
@@ -45,7 +55,7 @@ export class Lifecycle {
   #publishedAtMs = 0;
   #isReady = false;
   #isLeaving = false;
-  #needsAdmission = false;
+  #admission: Entry["admission"];
   /** Until when the ring is observed; undefined for an instance that keeps its tokens. */
   #observedAtMs: number | undefined;
   #observations = 0;
@@ -77,13 +87,16 @@ export class Lifecycle {
   }
 
   /** Returns what to publish. */
-  enter(ring: RingDescriptor, nowMs: number, arrival: Arrival): Instance {
-    const own = firstEntry(ring, this.#options, nowMs, arrival);
+  enter(
+    ring: RingDescriptor,
+    nowMs: number,
+    { instance: own, replacedId, admission }: Entry,
+  ): Instance {
     const { tokens, heartbeatMs: stamp } = own;
     this.#own = own;
-    this.#needsAdmission = arrival.seeds !== undefined;
+    this.#admission = admission;
     this.#publishedAtMs = nowMs;
-    const others = new Map([...ring].filter(([id]) => id !== arrival.predecessor?.id));
+    const others = new Map([...ring].filter(([id]) => id !== replacedId));
     const mended = mendTokens(others, own, this.#options.tokens);
     if (tokens.length > 0 && mended !== tokens) this.#take(mended, stamp);
     if (tokens.length === 0) this.#observedAtMs = nowMs + this.#options.observePeriodMs;
@@ -116,19 +129,15 @@ export class Lifecycle {
     return this.#change({ state: "LEAVING" }, nowMs);
   }
 
-  /** It answers no more. `unregister`: and it will not come back. `isFlushed`: all its samples are in the shared bucket. */
-  lastWords(
+  /** It serves no more. `unregister`: it will not come back, and leaves a tombstone with this metadata. */
+  finalHeartbeat(
     nowMs: number,
-    {
-      unregister,
-      isFlushed = false,
-    }: { readonly unregister: boolean; readonly isFlushed?: boolean },
+    { unregister, metadata }: { readonly unregister: boolean; readonly metadata?: Metadata },
   ): Instance {
     this.#isLeaving = true;
-    if (!unregister) return this.#change({ state: "LEAVING", serving: false }, nowMs);
-    const own = this.#entered;
-    const facts = isFlushed ? { [LEFT_GONE_FACT]: String(goneBeforeMs(own)) } : {};
-    this.#own = { ...tombstone(own, nowMs), versions: withFacts(own.versions, facts) };
+    const versions = metadata ?? this.#entered.versions;
+    if (!unregister) return this.#change({ state: "LEAVING", serving: false, versions }, nowMs);
+    this.#own = { ...tombstone(this.#entered, nowMs), versions };
     return this.#own;
   }
 
@@ -139,9 +148,8 @@ export class Lifecycle {
     return this.#change({ readOnly, readOnlyUpdatedAtMs: nowMs }, nowMs);
   }
 
-  /** Sets entries of `versions`; undefined removes one. */
-  setFacts(facts: Readonly<Record<string, string | undefined>>, nowMs: number): Instance {
-    return this.#change({ versions: withFacts(this.#entered.versions, facts) }, nowMs);
+  setMetadata(versions: Metadata, nowMs: number): Instance {
+    return this.#change({ versions }, nowMs);
   }
 
   get #entered(): Instance {
@@ -169,8 +177,8 @@ export class Lifecycle {
     const changes = { heartbeatMs: stamp, tokensUpdatedAtMs: stamp, readOnlyUpdatedAtMs: nowMs };
     this.#own = { ...own, ...changes };
     this.#publishedAtMs = nowMs;
-    if (!this.#needsAdmission || own.state !== "ACTIVE") return;
-    const versions = withFacts(own.versions, { [ADMISSION_FACT]: "new" });
+    if (this.#admission === undefined || own.state !== "ACTIVE") return;
+    const versions = this.#admission.requested(own.versions);
     this.#own = { ...this.#own, state: "JOINING", versions };
   }
 
@@ -208,10 +216,7 @@ export class Lifecycle {
     const life = { registeredAtMs: sinceMs, firstDataAtMs, hasData: true };
     this.#change({ ...life, serving: true }, nowMs);
     if (clearance === "reads") return;
-    const admitted = withFacts(versions, {
-      [ADMISSION_FACT]: undefined,
-      [AWAITED_FACT]: undefined,
-    });
+    const admitted = this.#admission?.granted(versions) ?? versions;
     this.#own = { ...this.#entered, state: "ACTIVE", versions: admitted };
   }
 }

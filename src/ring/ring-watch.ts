@@ -6,7 +6,6 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
-import { decideForget, reasonToKeep } from "./auto-forget.ts";
 import { type RingDescriptor, tombstone } from "./descriptor.ts";
 import { type Impact, whatIf } from "./impact.ts";
 import { type Instance, isMember, NO_TOKENS } from "./instance.ts";
@@ -26,8 +25,6 @@ export interface RingWatchOptions extends RingOptions {
   readonly key: string;
   /** A member that is silent for so many heartbeat timeouts is forgotten; 0: never. */
   readonly autoForgetPeriods: number;
-  /** Members hold data: one is forgotten only if no range falls below quorum. */
-  readonly holdsData: boolean;
   /** How long members keep samples; absent or 0: for ever. */
   readonly keptMs?: number;
   /** Members in these zones are treated as if they were not there. */
@@ -91,7 +88,7 @@ export class RingWatch {
   }
 
   get holdsData(): boolean {
-    return this.#options.holdsData;
+    return this.#options.replicas !== undefined;
   }
 
   get view(): RingView {
@@ -200,20 +197,20 @@ export class RingWatch {
   }
 
   #autoForget(): void {
-    const { autoForgetPeriods, heartbeatTimeoutMs, holdsData } = this.#options;
+    const { autoForgetPeriods, heartbeatTimeoutMs, replicas } = this.#options;
     if (autoForgetPeriods === 0) return;
     if (this.view.members.every(({ isAlive }) => isAlive)) return this.#kept.clear();
     const nowMs = this.nowMs();
     const forgetAfterMs = autoForgetPeriods * heartbeatTimeoutMs;
     const quietMs = (id: string): number => this.#ring.quietMs(id, nowMs);
-    if (!holdsData) {
+    if (replicas === undefined) {
       const silent = this.view.members.find(
         ({ instance, isAlive }) => !isAlive && quietMs(instance.id) > forgetAfterMs,
       );
       if (silent !== undefined) this.#forget(silent.instance, "auto");
       return;
     }
-    const { forget, kept } = decideForget(this.view, {
+    const { forget, kept } = replicas.decideForget(this.view, {
       forgetAfterMs,
       quietMs,
       sinceMs: this.#sinceMs,
@@ -255,7 +252,7 @@ export class RingWatch {
   }
 
   #reasonToKeep(member: Member): string | undefined {
-    return this.#options.holdsData ? reasonToKeep(this.view, member, this.#sinceMs) : undefined;
+    return this.#options.replicas?.reasonToKeep(this.view, member, this.#sinceMs);
   }
 
   get #sinceMs(): number {

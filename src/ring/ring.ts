@@ -3,20 +3,21 @@
  * a view. As long as nothing changed that lookups depend on (heartbeats alone do not) it is the same view, with all that was
  * found in it. When only states or health changed, the sorted tokens are kept.
  */
+
 import { LRUCache } from "lru-cache";
 import { EMPTY_RING, isSameVersions, type RingDescriptor } from "./descriptor.ts";
-import { PROGRESS_FACT } from "./facts.ts";
 import { HeartbeatWatch } from "./heartbeat-watch.ts";
 import { type Instance, isMember } from "./instance.ts";
-import { lossesOf } from "./losses.ts";
+import type { ReplicaRules } from "./replica-rules.ts";
 import { type Loss, type Member, RingView, type RingViewOptions } from "./ring-view.ts";
 import { type ShardRequest, shuffleShard } from "./shuffle-shard.ts";
-import { untilReplaced } from "./succession.ts";
 
 export interface RingOptions extends RingViewOptions {
   readonly heartbeatTimeoutMs: number;
   /** Views of tenants' shards that are kept; one takes about 7 KiB for each instance in it. */
   readonly shardsMax: number;
+  /** Absent if the members hold no samples. */
+  readonly replicas?: ReplicaRules | undefined;
 }
 
 interface CachedShard {
@@ -59,9 +60,11 @@ export class Ring {
 
   refresh(nowMs: number): RingView {
     const members = this.#members(nowMs);
-    const losses = lossesOf(this.#descriptor);
+    const { replicas } = this.#options;
+    const losses = replicas?.lossesOf(this.#descriptor) ?? [];
     const before = this.#view.members;
-    const isSame = members.length === before.length && members.every(hasTwinIn(before));
+    const isSame =
+      members.length === before.length && members.every(isUnchanged(before, replicas?.volatileKey));
     if (isSame && hasSameLosses(losses, this.#view.losses)) return this.#view;
     const canKeepTable = !this.#view.table.hasConflicts && hasSameTokens(members, before);
     const known = canKeepTable ? { table: this.#view.table, losses } : { losses };
@@ -89,7 +92,7 @@ export class Ring {
     this.#shards ??= new LRUCache({ max: this.#options.shardsMax });
     const cached = this.#shards.get(key);
     if (cached !== undefined && (lookBack?.nowMs ?? 0) <= cached.validUntilMs) return cached.view;
-    const { members, validUntilMs } = shuffleShard(this.#view, request);
+    const { members, validUntilMs } = shuffleShard(this.#view, request, this.#options.replicas);
     const isAll = members.length === this.#view.members.length;
     const view = isAll ? this.#view : this.#view.subset(members);
     this.#shards.set(key, { view, validUntilMs });
@@ -98,9 +101,9 @@ export class Ring {
 
   /** In the order of ids. */
   #members(nowMs: number): Member[] {
-    const { heartbeatTimeoutMs } = this.#options;
+    const { heartbeatTimeoutMs, replicas } = this.#options;
     return [...this.#descriptor.values()]
-      .map((instance) => untilReplaced(instance, this.#descriptor))
+      .map((instance) => replicas?.effective(instance, this.#descriptor) ?? instance)
       .filter(isMember)
       .sort((left, right) => (left.id < right.id ? -1 : 1))
       .map((instance) => ({
@@ -110,19 +113,22 @@ export class Ring {
   }
 }
 
-function hasTwinIn(before: readonly Member[]): (member: Member, index: number) => boolean {
+function isUnchanged(
+  before: readonly Member[],
+  volatileKey: string | undefined,
+): (member: Member, index: number) => boolean {
   return (member, index) => {
     const other = before[index];
     return (
       other !== undefined &&
       other.isAlive === member.isAlive &&
-      isSameButHeartbeat(other.instance, member.instance)
+      isSameButHeartbeat(other.instance, member.instance, volatileKey)
     );
   };
 }
 
 /** Nothing that lookups, shards or messages depend on is different. */
-export function isSameButHeartbeat(left: Instance, right: Instance): boolean {
+export function isSameButHeartbeat(left: Instance, right: Instance, volatileKey?: string): boolean {
   return (
     left === right ||
     (left.id === right.id &&
@@ -130,7 +136,7 @@ export function isSameButHeartbeat(left: Instance, right: Instance): boolean {
       left.tokens === right.tokens &&
       left.zone === right.zone &&
       left.address === right.address &&
-      isSameVersions(left.versions, right.versions, PROGRESS_FACT) &&
+      isSameVersions(left.versions, right.versions, volatileKey) &&
       left.serving === right.serving &&
       left.hasData === right.hasData &&
       left.lostDataAtMs === right.lostDataAtMs &&

@@ -9,13 +9,12 @@
  * not counted, so all that were in the shard at some time since then are there, as long as they are in the ring. So is
  * every ingester that says it has samples of the tenant: the shard may have been larger, or the ingester had another name.
  */
+
 import { minOf } from "../base/arrays.ts";
-import { isUnadmitted } from "./admission.ts";
-import { TENANTS_FACT } from "./facts.ts";
 import { hashText } from "./hash-text.ts";
 import { compareText } from "./instance.ts";
+import type { ReplicaRules } from "./replica-rules.ts";
 import type { Member, RingView } from "./ring-view.ts";
-import { mayHoldTenant } from "./tenant-filter.ts";
 
 export interface ShardRequest {
   readonly tenant: string;
@@ -31,10 +30,14 @@ export interface Shard {
   readonly validUntilMs: number;
 }
 
-export function shuffleShard(view: RingView, request: ShardRequest): Shard {
+export function shuffleShard(
+  view: RingView,
+  request: ShardRequest,
+  replicas?: ReplicaRules,
+): Shard {
   const { size, lookBack } = request;
   const sinceMs = lookBack === undefined ? undefined : lookBack.nowMs - lookBack.lookBackMs;
-  const candidates = view.members.filter((member) => mayBeIn(member, sinceMs));
+  const candidates = view.members.filter((member) => mayBeIn(member, sinceMs, replicas));
   const changesMs = view.members.map(({ instance }) => changeAfter(instance, sinceMs));
   const validUntilMs = minOf(changesMs) + (lookBack?.lookBackMs ?? 0);
   if (size <= 0) return { members: candidates, validUntilMs };
@@ -44,13 +47,14 @@ export function shuffleShard(view: RingView, request: ShardRequest): Shard {
     const inZone = candidates.filter(
       ({ instance }) => !view.options.zoneAware || instance.zone === zone,
     );
-    return firstOf(inRankOrder(inZone, request.tenant), perZone, sinceMs);
+    return firstOf(inRankOrder(inZone, request.tenant), perZone, (member) =>
+      isSteady(member, sinceMs, replicas),
+    );
   });
   if (lookBack === undefined) return { members, validUntilMs };
   const others = candidates.filter(
     (member) =>
-      !members.includes(member) &&
-      mayHoldTenant(member.instance.versions[TENANTS_FACT], request.tenant),
+      !members.includes(member) && replicas?.mayHoldTenant(member.instance, request.tenant),
   );
   return { members: [...members, ...others], validUntilMs };
 }
@@ -66,31 +70,45 @@ function zoneCount(view: RingView, sinceMs: number | undefined): number {
 }
 
 /** Whether anything may have been written to it since then. */
-function mayBeIn({ instance }: Member, sinceMs: number | undefined): boolean {
+function mayBeIn(
+  { instance }: Member,
+  sinceMs: number | undefined,
+  replicas?: ReplicaRules,
+): boolean {
   if (!instance.hasData) return false;
   // News of its tokens may come later than news of itself, and its samples are there all the same.
   if (sinceMs !== undefined) return !instance.readOnly || instance.readOnlyUpdatedAtMs >= sinceMs;
-  return !instance.readOnly && instance.tokens.length > 0 && !isUnadmitted(instance);
+  return (
+    !instance.readOnly && instance.tokens.length > 0 && replicas?.isUnadmitted(instance) !== true
+  );
 }
 
 /** It took writes all the time since then. */
-function isSteady({ instance }: Member, sinceMs: number | undefined): boolean {
+function isSteady(
+  { instance }: Member,
+  sinceMs: number | undefined,
+  replicas?: ReplicaRules,
+): boolean {
   if (sinceMs === undefined) return true;
   return (
     !instance.readOnly &&
-    !isUnadmitted(instance) &&
+    replicas?.isUnadmitted(instance) !== true &&
     instance.registeredAtMs < sinceMs &&
     instance.readOnlyUpdatedAtMs < sinceMs
   );
 }
 
-function firstOf(ranked: readonly Member[], count: number, sinceMs: number | undefined): Member[] {
+function firstOf(
+  ranked: readonly Member[],
+  count: number,
+  counts: (member: Member) => boolean,
+): Member[] {
   const chosen: Member[] = [];
   let steady = 0;
   for (const member of ranked) {
     if (steady === count) break;
     chosen.push(member);
-    if (isSteady(member, sinceMs)) steady++;
+    if (counts(member)) steady++;
   }
   return chosen;
 }

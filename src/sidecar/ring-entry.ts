@@ -1,6 +1,6 @@
 /** A sidecar's entry in its ring. It stays when the sidecar stops, so that queriers know what they lack. */
 import type { Clock } from "../base/clock.ts";
-import type { RingMember } from "../ring/ring-member.ts";
+import type { RingMember } from "../replication/ring-member.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import { type SidecarSource, sidecarFacts, sidecarId, sourceOf } from "../rpc/sidecar.ts";
 

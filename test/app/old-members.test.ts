@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CAPABILITIES_FACT, OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { CAPABILITIES_FACT, OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { namedSeries } from "../testkit/remote-write.ts";

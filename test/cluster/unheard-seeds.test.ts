@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { Rings } from "../../src/cluster/rings.ts";
+import { unheardSeedsWarning } from "../../src/replication/unheard-seeds.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
-import { unheardSeedsWarning } from "../../src/ring/unheard-seeds.ts";
 import { during } from "../app/app-fixture.ts";
 import { Processes } from "./processes.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ingester } from "../../src/ingester/ingester.ts";
 import type { Limits } from "../../src/model/limits.ts";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
 import type { TimeSeries } from "../../src/wire/remote-write.ts";
 import { meanings, readMixed } from "../ingester/histogram-fixture.ts";

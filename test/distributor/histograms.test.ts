@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Histogram } from "../../src/model/histogram.ts";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { histogram, STALE_HISTOGRAM } from "../testkit/histograms.ts";
 import { bodyV1, bodyV2, type SentSeries } from "../testkit/remote-write-v2.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { PushJoiner } from "../../src/distributor/push-joiner.ts";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { PushAnswer } from "../../src/rpc/ingester.ts";
 import { asJoinable, joinFrames } from "../../src/wire/joined-frame.ts";

@@ -6,7 +6,7 @@ import { Turns } from "../../src/base/turns.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { CountingShare } from "../testkit/count-steps.ts";
 import { histogram } from "../testkit/histograms.ts";

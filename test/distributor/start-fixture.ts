@@ -8,7 +8,7 @@ import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
 import type { IntakeFormat } from "../../src/kernel/host/intake-layout.ts";
 import type { Histogram } from "../../src/model/histogram.ts";
 import type { Limits } from "../../src/model/limits.ts";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { mergeSeriesSets } from "../../src/storage/merge.ts";
 import { ChunkMerger } from "../../src/tsdb/block/merge-chunks.ts";
 import { chunksByName, decodeStored } from "../ingester/histogram-fixture.ts";

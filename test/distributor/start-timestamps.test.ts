@@ -6,7 +6,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import { CUSTOM_BUCKETS_SCHEMA, RESET_HINT } from "../../src/model/histogram.ts";
-import { CAPABILITIES, CAPABILITIES_FACT } from "../../src/ring/capabilities.ts";
+import { CAPABILITIES, CAPABILITIES_FACT } from "../../src/replication/capabilities.ts";
 import { encodePushFrame, hasStarts } from "../../src/wire/push-frame.ts";
 import { decodeStored, mixedBatch, readChunks } from "../ingester/histogram-fixture.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";

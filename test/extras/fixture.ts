@@ -24,7 +24,7 @@ import { fromIngesters } from "../../src/querier/sources/extras/from-ingesters.t
 import { QueryDeadline } from "../../src/query/deadline.ts";
 import type { ExemplarsQuery } from "../../src/query/extras-service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { hashText } from "../../src/ring/hash-text.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import type { Loss, Member, RingView } from "../../src/ring/ring-view.ts";

@@ -18,7 +18,7 @@ const GROUPS = {
   frontend: ["query-frontend", "cache"],
   ingest: ["distributor", "extras", "ingester", "kernel", "tsdb", "wire"],
   query: ["api", "promql", "querier", "query", "storage"],
-  ring: ["gossip", "ring", "rpc", "sim"],
+  ring: ["gossip", "replication", "ring", "rpc", "sim"],
 };
 
 export function runGroup(group: keyof typeof GROUPS | "rest"): void {

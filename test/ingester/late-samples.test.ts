@@ -1,7 +1,7 @@
 /** What ingesters say about samples that came when answers about their time could be kept already. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LateLog } from "../../src/ingester/late-log.ts";
+import { LateLog } from "../../src/storage/late-log.ts";
 import { HOUR_MS, mergeLateSamples } from "../../src/storage/late-samples.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";

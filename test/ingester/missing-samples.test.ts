@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { MissingSamples } from "../../src/ingester/repair/missing-samples.ts";
-import { writeCopies } from "../../src/ingester/repair/write-copies.ts";
+import { MissingSamples } from "../../src/replication/repair/missing-samples.ts";
+import { writeCopies } from "../../src/replication/repair/write-copies.ts";
 import { openLocalBlock } from "../../src/tsdb/block/local-block.ts";
 import { chunksOf } from "../../src/tsdb/block/series-chunks.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";

@@ -3,15 +3,16 @@ import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
-import { type RepairMetrics, repairMetrics } from "../../src/ingester/repair/metrics.ts";
-import type { RepairOptions } from "../../src/ingester/repair/options.ts";
-import { RepairSource } from "../../src/ingester/repair/repair-source.ts";
-import { ReplicaRepair } from "../../src/ingester/repair/replica-repair.ts";
 import type { Limits, LimitsSource } from "../../src/model/limits.ts";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { type RepairState, repairStateOf } from "../../src/replication/repair/marks.ts";
+import { type RepairMetrics, repairMetrics } from "../../src/replication/repair/metrics.ts";
+import type { RepairOptions } from "../../src/replication/repair/options.ts";
+import { RepairSource } from "../../src/replication/repair/repair-source.ts";
+import { ReplicaRepair } from "../../src/replication/repair/replica-repair.ts";
+import { type RestartSafety, restartSafety } from "../../src/replication/restart-safety.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { type RepairState, repairStateOf } from "../../src/ring/repair-facts.ts";
-import { type RestartSafety, restartSafety } from "../../src/ring/restart-safety.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import type { RepairPageRequest } from "../../src/rpc/repair.ts";
 import { grow } from "../ring/fixture.ts";
@@ -45,6 +46,7 @@ export class RepairCluster {
   readonly clock = new TestClock();
   readonly bucket = new MemoryBucket(this.clock);
   readonly ring = new Ring({
+    replicas: REPLICA_RULES,
     replicationFactor: 3,
     zoneAware: false,
     heartbeatTimeoutMs: Infinity,

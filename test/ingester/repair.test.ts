@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
-import { RepairStateFile } from "../../src/ingester/repair/repair-state.ts";
-import { UNVERIFIED_FACT } from "../../src/ring/facts.ts";
-import { planReads } from "../../src/ring/reads.ts";
+import { planReads } from "../../src/replication/completeness.ts";
+import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
+import { UNVERIFIED_FACT } from "../../src/replication/state.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -255,7 +255,7 @@ test("a block of copies does not delay the next cut of the head", async () => {
   await cluster.push("a", "t", samples("n", 1, [NOW - 4 * HOUR_MS, NOW]));
   await cluster.node("a").fixture.maintain();
   assert.equal(
-    cluster.node("a").fixture.ingester.localData.tenants.get("t")?.blocks.metas.length,
+    cluster.node("a").fixture.ingester.localData.tenants.getLive("t")?.blocks.metas.length,
     2,
   );
 });

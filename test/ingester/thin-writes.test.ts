@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
-import { Holdings } from "../../src/ingester/holdings.ts";
-import { planReads, ReadQuorum } from "../../src/ring/reads.ts";
-import { requestMarks } from "../../src/ring/repair-facts.ts";
+import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
+import { requestMarks } from "../../src/replication/repair/marks.ts";
+import { Holdings } from "../../src/replication/state-publisher.ts";
+import { type Quorum, SINGLE_COPY } from "../../src/replication/write-quorums.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
-import { type Quorum, SINGLE_COPY } from "../../src/ring/write-quorums.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
 const NOW = 1_700_000_000_000;

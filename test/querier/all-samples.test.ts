@@ -1,4 +1,5 @@
 /** What the composition root makes of ingesters, store-gateways and the bucket. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BlockOwners } from "../../src/blocks/block-owners.ts";
@@ -9,6 +10,7 @@ import {
   gatewaysOfRing,
   onlyGateway,
 } from "../../src/querier/sources/all-samples.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { grow, ids, instance } from "../ring/fixture.ts";
@@ -101,6 +103,7 @@ test("a bucket that is down does not keep anybody from what ingesters have", asy
 
 test("gateways of the ring: the same order for everybody, another one for each block; who does not answer comes last", async () => {
   const ring = new Ring({
+    replicas: REPLICA_RULES,
     replicationFactor: 3,
     zoneAware: false,
     heartbeatTimeoutMs: 1,

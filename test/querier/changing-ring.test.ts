@@ -1,7 +1,7 @@
 /** Reads during which the ring, or what gossip knows of an ingester, changes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UNVERIFIED_FACT } from "../../src/ring/facts.ts";
+import { UNVERIFIED_FACT } from "../../src/replication/state.ts";
 import { testSeries } from "../testkit/memory-queryable.ts";
 import { ringFixture, SELECT_ALL, type TestMember } from "./ring-fixture.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LatencyTracker } from "../../src/querier/sources/ingesters/latency-tracker.ts";
+import { LatencyTracker } from "../../src/replication/latency-tracker.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 test("an average that follows what was measured", () => {

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { admissionText, awaitedBy } from "../../src/ring/admission.ts";
+import { admissionText, awaitedBy } from "../../src/replication/admission.ts";
+import { planReads } from "../../src/replication/completeness.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { ADMISSION_FACT } from "../../src/replication/state.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
-import { ADMISSION_FACT } from "../../src/ring/facts.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { planReads } from "../../src/ring/reads.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { shuffleShard } from "../../src/ring/shuffle-shard.ts";
 import { ringNotices } from "../../src/ui/ring/ring-notices.ts";
@@ -33,7 +34,9 @@ for (const zones of [[""], ["a", "b"], ["a", "b", "c"], ["a", "b", "c", "d"]]) {
       );
       assert.ok(admitting.length > 0);
       for (const [at, size] of [0, 1, 1, 1, 1, 1, 1, 4].entries()) {
-        const shard = before.subset(shuffleShard(before, { tenant: `t${at}`, size }).members);
+        const shard = before.subset(
+          shuffleShard(before, { tenant: `t${at}`, size }, REPLICA_RULES).members,
+        );
         const { ask, mayFail } = planReads(shard);
         for (const aware of admitting) {
           assert.ok(shard.countUnits(ask.filter((one) => aware.includes(one))) > mayFail);
@@ -66,7 +69,7 @@ test("an ingester that waits for admission takes nobody's place in a shard", () 
   const waiting = { ...NEW, tokens: Uint32Array.of(7) };
   const view = viewOf(alive(...grow({ count: 3, tokenCount: 2 }), waiting));
   for (let tenant = 0; tenant < 10; tenant++) {
-    const { members } = shuffleShard(view, { tenant: `t${tenant}`, size: 3 });
+    const { members } = shuffleShard(view, { tenant: `t${tenant}`, size: 3 }, REPLICA_RULES);
     assert.deepEqual(members.map((one) => one.instance.id).sort(), ["i-000", "i-001", "i-002"]);
   }
 });

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { must } from "../../src/base/assert.ts";
-import { decideForget, type ForgetDecision, reasonToKeep } from "../../src/ring/auto-forget.ts";
-import { planReads } from "../../src/ring/reads.ts";
+import { decideForget, reasonToKeep } from "../../src/replication/auto-forget.ts";
+import { planReads } from "../../src/replication/completeness.ts";
+import type { ForgetDecision } from "../../src/ring/replica-rules.ts";
 import { answersReads, type Member, RingView, takesWrites } from "../../src/ring/ring-view.ts";
 import { alive, anyMembers, anyViewOptions, grow, ids, keys, viewOf } from "./fixture.ts";
 

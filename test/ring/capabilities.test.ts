@@ -6,7 +6,7 @@ import {
   hasCapability,
   membersLacking,
   OWN_CAPABILITIES,
-} from "../../src/ring/capabilities.ts";
+} from "../../src/replication/capabilities.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";

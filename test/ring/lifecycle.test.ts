@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { must } from "../../src/base/assert.ts";
+import { type Arrival, entryOf } from "../../src/replication/identity.ts";
 import {
   EMPTY_RING,
   merge,
@@ -16,8 +18,10 @@ import { alive, NOW_MS, viewOf } from "./fixture.ts";
 const PERIOD_MS = 5_000;
 const OBSERVE_MS = 3_000;
 
+const OPTIONS = new WeakMap<Lifecycle, LifecycleOptions>();
+
 function newLifecycle(id: string, changes: Partial<LifecycleOptions> = {}): Lifecycle {
-  return new Lifecycle({
+  const options = {
     id,
     zone: "",
     versions: { muninn: "1" },
@@ -26,7 +30,20 @@ function newLifecycle(id: string, changes: Partial<LifecycleOptions> = {}): Life
     observationsMax: 5,
     tokens: { tokenCount: 64, zoneAware: false, heartbeatTimeoutMs: 60_000 },
     ...changes,
-  });
+  };
+  const lifecycle = new Lifecycle(options);
+  OPTIONS.set(lifecycle, options);
+  return lifecycle;
+}
+
+function enter(
+  lifecycle: Lifecycle,
+  ring: RingDescriptor,
+  nowMs: number,
+  arrival: Arrival,
+): Instance {
+  const self = must(OPTIONS.get(lifecycle), "made by newLifecycle");
+  return lifecycle.enter(ring, nowMs, entryOf(ring, self, nowMs, arrival));
 }
 
 const ADDRESS = { address: "10.0.0.1:9095" };
@@ -34,7 +51,7 @@ const ADDRESS = { address: "10.0.0.1:9095" };
 /** From nothing to ACTIVE in a ring where nobody else changes anything. */
 function activate(id: string, ring: RingDescriptor, nowMs: number): Lifecycle {
   const lifecycle = newLifecycle(id);
-  let seen = merge(ring, ringOf([lifecycle.enter(ring, nowMs, ADDRESS)])).result;
+  let seen = merge(ring, ringOf([enter(lifecycle, ring, nowMs, ADDRESS)])).result;
   lifecycle.ready();
   for (let at = nowMs; !lifecycle.isActive; at = Math.max(at + 1, lifecycle.nextDueMs)) {
     assert.ok(at < nowMs + 60_000, "it becomes ACTIVE within a minute");
@@ -59,7 +76,7 @@ test("a new instance goes from PENDING over JOINING to ACTIVE, and only then has
     if (instance.state !== "ACTIVE") assert.ok(!instance.hasData && !instance.serving);
     ring = merge(ring, ringOf([instance])).result;
   };
-  publish(lifecycle.enter(ring, NOW_MS, ADDRESS));
+  publish(enter(lifecycle, ring, NOW_MS, ADDRESS));
   publish(lifecycle.step(ring, NOW_MS));
   assert.equal(own(lifecycle).tokens.length, 64, "others see the tokens that it plans");
   publish(lifecycle.step(ring, NOW_MS + OBSERVE_MS + 1));
@@ -88,7 +105,7 @@ for (const state of ["ACTIVE", "LEAVING", "JOINING"] as const) {
     const lifecycle = newLifecycle("a");
     const { tokens, registeredAtMs } = before;
     const kept = { tokens, registeredAtMs };
-    const entered = lifecycle.enter(ring, NOW_MS + 100_000, { address: "10.0.0.2:9095", kept });
+    const entered = enter(lifecycle, ring, NOW_MS + 100_000, { address: "10.0.0.2:9095", kept });
     assert.equal(entered.state, "JOINING");
     assert.equal(entered.serving, false);
     assert.equal(entered.hasData, true);
@@ -107,7 +124,7 @@ test("an instance that comes back without its file has lost its disk: a new life
   const before = own(activate("a", EMPTY_RING, NOW_MS));
   const lifecycle = newLifecycle("a");
   // Its clock is behind.
-  const entered = lifecycle.enter(ringOf([before]), NOW_MS - 50_000, ADDRESS);
+  const entered = enter(lifecycle, ringOf([before]), NOW_MS - 50_000, ADDRESS);
   assert.equal(entered.tokens, before.tokens);
   assert.equal(entered.hasData, true, "it counts as one that may be missing");
   assert.ok(entered.registeredAtMs > before.heartbeatMs);
@@ -122,7 +139,7 @@ test("an instance that the ring has forgotten comes back with the tokens of its 
   const before = own(activate("a", EMPTY_RING, NOW_MS));
   const ring = ringOf([tombstone(before, NOW_MS + 50_000)]);
   const lifecycle = newLifecycle("a");
-  const entered = lifecycle.enter(ring, NOW_MS + 10_000, {
+  const entered = enter(lifecycle, ring, NOW_MS + 10_000, {
     ...ADDRESS,
     kept: { tokens: before.tokens, registeredAtMs: before.registeredAtMs },
   });
@@ -149,9 +166,9 @@ test("leaving: LEAVING while it serves, then not serving; or the tombstone", () 
   assert.deepEqual([leaving.state, leaving.serving], ["LEAVING", true]);
   const heartbeat = lifecycle.step(ringOf([leaving]), leaving.heartbeatMs + PERIOD_MS);
   assert.equal(heartbeat?.state, "LEAVING", "it does not come back by itself");
-  const last = lifecycle.lastWords(NOW_MS + 30_000, { unregister: false });
+  const last = lifecycle.finalHeartbeat(NOW_MS + 30_000, { unregister: false });
   assert.deepEqual([last.state, last.serving, last.hasData], ["LEAVING", false, true]);
-  const gone = lifecycle.lastWords(NOW_MS + 30_000, { unregister: true });
+  const gone = lifecycle.finalHeartbeat(NOW_MS + 30_000, { unregister: true });
   assert.deepEqual([gone.state, gone.hasData, gone.serving], ["LEFT", false, false]);
   assert.equal(gone.lostDataAtMs, gone.heartbeatMs, "its samples go with it");
 });
@@ -204,7 +221,7 @@ function joinAll(joiners: readonly Joiner[]): Instance[] {
       const ring = rings[index] as RingDescriptor;
       if (nowMs < NOW_MS + atMs) continue;
       if (life.instance === undefined) {
-        publish(index, nowMs, life.enter(ring, nowMs, ADDRESS));
+        publish(index, nowMs, enter(life, ring, nowMs, ADDRESS));
         life.ready();
       } else publish(index, nowMs, life.step(ring, nowMs));
     }

@@ -2,13 +2,15 @@
  * Reads while instances are gone with their samples for good: an answer has every acknowledged sample that is looked for, or
  * says that it may be incomplete.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { decodeRing, encodeRing } from "../../src/ring/codec.ts";
 import { merge, type RingDescriptor, ringOf, tombstone } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { planReads, ReadQuorum } from "../../src/ring/reads.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import { type Member, RingView, type RingViewOptions } from "../../src/ring/ring-view.ts";
 import { grow, ids, instance, keys, NOW_MS } from "./fixture.ts";
@@ -72,7 +74,12 @@ test("whatever was acknowledged is in the answer, or the answer says that it may
         return { ...one, heartbeatMs: LOSS_MS, lostDataAtMs: LOSS_MS };
       });
       const nowMs = LOSS_MS;
-      const ring = new Ring({ ...options, heartbeatTimeoutMs: 1e12, shardsMax: 1 });
+      const ring = new Ring({
+        replicas: REPLICA_RULES,
+        ...options,
+        heartbeatTimeoutMs: 1e12,
+        shardsMax: 1,
+      });
       const { members, losses } = ring.update(ringOf(after), nowMs);
       const deadIds = story.dead.map((position) => first[position]?.id);
       write(members, options, held, chance);
@@ -116,6 +123,7 @@ function threeWithout(
   alive: readonly boolean[] = [true, true, true],
 ): Ring {
   const ring = new Ring({
+    replicas: REPLICA_RULES,
     replicationFactor: 3,
     zoneAware: false,
     heartbeatTimeoutMs: 60_000,
@@ -176,6 +184,7 @@ test("who left with its samples is a loss of the ring, and of every shard of it"
   const [first, ...others] = grow({ count: 5, tokenCount: 4 });
   assert.ok(first !== undefined);
   const ring = new Ring({
+    replicas: REPLICA_RULES,
     replicationFactor: 3,
     zoneAware: false,
     heartbeatTimeoutMs: 60_000,

@@ -1,13 +1,15 @@
 /** Members of one ring over key-value stores that exchange all they hold every 200 ms: what gossip does, without packets. */
+
 import { Registry } from "prom-client";
 import { must } from "../../src/base/assert.ts";
 import { every } from "../../src/base/clock.ts";
 import { KvStore } from "../../src/gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../../src/gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../../src/gossip/kv/options.ts";
+import { RingMember, type RingMemberOptions } from "../../src/replication/ring-member.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { newRingMetrics } from "../../src/ring/metrics.ts";
-import { RingMember, type RingMemberOptions } from "../../src/ring/ring-member.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { RingWatch, type RingWatchOptions } from "../../src/ring/ring-watch.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -69,7 +71,7 @@ export class RingNode {
         heartbeatTimeoutMs: TIMEOUT_MS,
         shardsMax: 10,
         autoForgetPeriods: 10,
-        holdsData: true,
+        replicas: REPLICA_RULES,
         excludedZones: [],
         ...watch,
       },

@@ -1,18 +1,20 @@
 /** What queries count on after the replication factor, the zones, a shard or a name has changed. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { reasonToKeep } from "../../src/ring/auto-forget.ts";
+import { reasonToKeep } from "../../src/replication/auto-forget.ts";
+import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
+import { firstEntry } from "../../src/replication/identity.ts";
+import { bucketChangesOf, departuresOf, lossesOf } from "../../src/replication/losses.ts";
+import { lossMark } from "../../src/replication/repair/marks.ts";
+import { RingCatchUp, ringDigest } from "../../src/replication/ring-digest.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { replacedBy } from "../../src/replication/succession.ts";
+import { mayHoldTenant, tenantFilter } from "../../src/replication/tenant-filter.ts";
 import { ringOf, tombstone } from "../../src/ring/descriptor.ts";
-import { firstEntry } from "../../src/ring/first-entry.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { bucketChangesOf, departuresOf, lossesOf } from "../../src/ring/losses.ts";
-import { planReads, ReadQuorum } from "../../src/ring/reads.ts";
-import { lossMark } from "../../src/ring/repair-facts.ts";
-import { RingCatchUp, ringDigest } from "../../src/ring/ring-digest.ts";
 import type { Member, RingView } from "../../src/ring/ring-view.ts";
 import { shuffleShard } from "../../src/ring/shuffle-shard.ts";
-import { replacedBy } from "../../src/ring/succession.ts";
-import { mayHoldTenant, tenantFilter } from "../../src/ring/tenant-filter.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { alive, grow, ids, instance, NOW_MS, viewOf } from "./fixture.ts";
 
@@ -78,7 +80,9 @@ test("after a third zone was added, an old zone is not left out as a whole", () 
 
 test("after a shard was made smaller, queries ask all that have the tenant, and no others", () => {
   const eight = grow({ count: 8, tokenCount: 4 });
-  const large = ids(shuffleShard(viewOf(alive(...eight)), { tenant: "t", size: 6 }).members);
+  const large = ids(
+    shuffleShard(viewOf(alive(...eight)), { tenant: "t", size: 6 }, REPLICA_RULES).members,
+  );
   const holding = eight.map((one) =>
     told(one, {
       tenant_filter: tenantFilter(new Set(large.includes(one.id) ? ["t", "u"] : ["u"])),
@@ -86,11 +90,11 @@ test("after a shard was made smaller, queries ask all that have the tenant, and 
   );
   const view = viewOf(alive(...holding));
   const lookBack = { nowMs: NOW_MS, lookBackMs: 1000 };
-  assert.deepEqual(ids(shuffleShard(view, { tenant: "t", size: 3, lookBack }).members), [
-    ...large.slice(0, 3),
-    ...large.slice(3).sort(),
-  ]);
-  assert.equal(shuffleShard(view, { tenant: "t", size: 3 }).members.length, 3);
+  assert.deepEqual(
+    ids(shuffleShard(view, { tenant: "t", size: 3, lookBack }, REPLICA_RULES).members),
+    [...large.slice(0, 3), ...large.slice(3).sort()],
+  );
+  assert.equal(shuffleShard(view, { tenant: "t", size: 3 }, REPLICA_RULES).members.length, 3);
 });
 
 test("a tenant filter has all its tenants at any size, few others, and fits into a heartbeat", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { planReads, ReadQuorum } from "../../src/ring/reads.ts";
+import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { type Member, RingView, takesWrites } from "../../src/ring/ring-view.ts";
 import { alive, anyMembers, anyViewOptions, grow, ids, keys, viewOf } from "./fixture.ts";
 

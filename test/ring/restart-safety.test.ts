@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { OWN_CAPABILITIES } from "../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { restartSafety } from "../../src/replication/restart-safety.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { restartSafety } from "../../src/ring/restart-safety.ts";
 import { alive, instance, viewOf } from "./fixture.ts";
 
 function saying(id: string, state: string, changes: Partial<Instance> = {}): Instance {

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
-import { UNVERIFIED_FACT } from "../../src/ring/facts.ts";
-import { planReads } from "../../src/ring/reads.ts";
-import { ringDigest } from "../../src/ring/ring-digest.ts";
-import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
+import { planReads } from "../../src/replication/completeness.ts";
+import { ringDigest } from "../../src/replication/ring-digest.ts";
+import { UNVERIFIED_FACT } from "../../src/replication/state.ts";
+import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import { during } from "../app/app-fixture.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";

@@ -95,7 +95,7 @@ test("two dead of three are kept, and it is said once why", async () => {
 });
 
 test("members without data are forgotten whatever quorum says; with periods of 0 nobody is", async () => {
-  const gone = await cluster(2, { holdsData: false });
+  const gone = await cluster(2, { replicas: undefined });
   must(gone.nodes[1], "it is there").isCut = true;
   await gone.clock.advance(12 * TIMEOUT_MS);
   assert.deepEqual(Object.keys(states(gone.nodes[0])), ["a"]);

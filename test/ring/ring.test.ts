@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { replacedBy } from "../../src/replication/succession.ts";
 import { merge, ringOf, tombstone, withoutTokens } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { Ring, type RingOptions } from "../../src/ring/ring.ts";
 import type { RingView } from "../../src/ring/ring-view.ts";
-import { replacedBy } from "../../src/ring/succession.ts";
 import { anyInstance, grow, ids, instance, NOW_MS } from "./fixture.ts";
 
 const OPTIONS: RingOptions = {
+  replicas: REPLICA_RULES,
   replicationFactor: 3,
   zoneAware: false,
   heartbeatTimeoutMs: 60_000,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import { whatIf } from "../../src/ring/impact.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -146,6 +147,7 @@ test("an empty ring cannot be written to at all", () => {
 });
 
 const OPTIONS = {
+  replicas: REPLICA_RULES,
   replicationFactor: 3,
   zoneAware: true,
   heartbeatTimeoutMs: 60_000,

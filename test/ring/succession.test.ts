@@ -1,8 +1,8 @@
 /** A disk that comes back under another name, and a copy of one. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PROGRESS_FACT } from "../../src/ring/facts.ts";
-import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
+import { PROGRESS_FACT } from "../../src/replication/state.ts";
+import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { ids } from "./fixture.ts";

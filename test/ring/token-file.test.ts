@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CorruptionError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
-import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
+import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 
 const PATH = "data/tokens";

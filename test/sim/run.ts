@@ -1,7 +1,7 @@
 /** One run: a cluster comes up, suffers what its plan says under load, is left in peace, and is then held to its promises. */
 import { OpError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
-import { readTokenFile, writeTokenFile } from "../../src/ring/token-file.ts";
+import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { convergenceFaults, isConverged } from "./convergence.ts";

@@ -3,7 +3,7 @@ import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { writeTokenFile } from "../../src/ring/token-file.ts";
+import { writeTokenFile } from "../../src/replication/token-file.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";

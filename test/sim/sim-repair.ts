@@ -3,12 +3,12 @@ import type { Context } from "../../src/app/module.ts";
 import { repairOptions } from "../../src/app/repair-module.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import type { Ingester } from "../../src/ingester/ingester.ts";
-import { repairMetrics } from "../../src/ingester/repair/metrics.ts";
-import { RepairSource } from "../../src/ingester/repair/repair-source.ts";
+import { repairMetrics } from "../../src/replication/repair/metrics.ts";
+import { RepairSource } from "../../src/replication/repair/repair-source.ts";
 import {
   ReplicaRepair,
   type ReplicaRepairDependencies,
-} from "../../src/ingester/repair/replica-repair.ts";
+} from "../../src/replication/repair/replica-repair.ts";
 
 type Parts = Pick<
   ReplicaRepairDependencies,

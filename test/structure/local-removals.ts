@@ -15,7 +15,7 @@ const OTHERS: Readonly<Record<string, string>> = {
   "src/blocks/index-header-file.ts": "a store-gateway's index headers",
   "src/store-gateway/stored-block.ts": "a store-gateway's index headers",
   "src/store-gateway/stored-blocks.ts": "a store-gateway's index headers",
-  "src/ring/ring-member.ts": "its tokens file",
+  "src/replication/ring-member.ts": "its tokens file",
   "src/cli/tool/block/rewrite.ts": "its own output",
   "src/cli/tool/credential.ts": "the file that it edits",
 };
@@ -27,7 +27,7 @@ const ANYWHERE = [
 ];
 
 /** Here a file system under any other name is found too: only metrics and exemplars have a `remove`. */
-const INGESTER = /^src\/(?:ingester|tsdb)\//;
+const INGESTER = /^src\/(?:ingester|tsdb|replication\/repair)\//;
 const ANY_REMOVE = /(?<!#|\b(?:metric|exemplars)\.)\b(remove)\b(?!\(\w+: )/g;
 
 export function localRemovalFaults(files: readonly SourceFile[]): string[] {

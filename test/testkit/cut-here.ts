@@ -1,6 +1,6 @@
 import type { FileSystem } from "../../src/base/file-system.ts";
 import type { CutThread } from "../../src/ingester/cut-thread.ts";
-import { writeCopies } from "../../src/ingester/repair/write-copies.ts";
+import { writeCopies } from "../../src/replication/repair/write-copies.ts";
 import { writeCut } from "../../src/tsdb/cut/write-cut.ts";
 
 /** Writes blocks in the test's own thread, which alone sees a disk in memory. */

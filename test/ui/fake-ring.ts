@@ -1,6 +1,7 @@
 /** A ring of real code behind the interface of its page: only the members are made up. */
 
-import { reasonToKeep } from "../../src/ring/auto-forget.ts";
+import { reasonToKeep } from "../../src/replication/auto-forget.ts";
+import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import type { RingDescriptor } from "../../src/ring/descriptor.ts";
 import { whatIf } from "../../src/ring/impact.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -33,6 +34,7 @@ export class FakeRing implements RingPageSource {
   }: FakeRingOptions) {
     this.name = name;
     this.#ring = new Ring({
+      replicas: REPLICA_RULES,
       replicationFactor,
       zoneAware,
       heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS,

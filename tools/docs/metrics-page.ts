@@ -6,8 +6,8 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { newHaTrackerMetrics } from "../../src/distributor/ha-tracker/metrics.ts";
 import { newGossipMetrics } from "../../src/gossip/metrics.ts";
 import { openCutThread } from "../../src/ingester/cut-thread.ts";
-import { repairMetrics } from "../../src/ingester/repair/metrics.ts";
 import { querierCallMetrics, querierRetries } from "../../src/query-frontend/scheduler/metrics.ts";
+import { repairMetrics } from "../../src/replication/repair/metrics.ts";
 import {
   ingesterCallMetrics,
   newGuardCounts,

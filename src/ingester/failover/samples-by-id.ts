@@ -5,9 +5,9 @@ import type { Turns } from "../../base/turns.ts";
 import { mapInSteps } from "../../base/work.ts";
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
+import { addChunks, BlockSummary } from "../../replication/repair/block-summary.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { SampleCodec, type Samples } from "../../tsdb/block/sample-codec.ts";
-import { addChunks, BlockSummary } from "../repair/block-summary.ts";
 import type { Tenant } from "../tenants.ts";
 
 const SERIES_AT_ONCE = 256;

@@ -2,9 +2,9 @@
  * Retries a read if an ingester left the ring during it: the read may have missed both the ingester
  * and its last blocks. Also warns about local blocks and unheard seeds, which no query reaches.
  */
-import { localBlocksWarning } from "../../ring/local-blocks.ts";
-import { type BucketChangesView, bucketChangesOf } from "../../ring/losses.ts";
-import { unheardSeedsWarning } from "../../ring/unheard-seeds.ts";
+import { localBlocksWarning } from "../../replication/local-blocks.ts";
+import { type BucketChangesView, bucketChangesOf } from "../../replication/losses.ts";
+import { unheardSeedsWarning } from "../../replication/unheard-seeds.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type {
   LabelsRequest,

@@ -2,7 +2,7 @@
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
 import type { BlockOwners } from "../../blocks/block-owners.ts";
-import type { BucketChangesView } from "../../ring/losses.ts";
+import type { BucketChangesView } from "../../replication/losses.ts";
 import type { Member } from "../../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
 import type { Queryable } from "../../storage/queryable.ts";

@@ -16,6 +16,7 @@ import { minOf } from "../../base/arrays.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { perform } from "../../base/work.ts";
 import type { ChosenRange } from "../../blocks/choose-blocks.ts";
+import { isAborted, isClientError } from "../../rpc/request-faults.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import {
   mergeSelected,
@@ -34,7 +35,6 @@ import type { BlocksReader, BlocksScope } from "./blocks/blocks-reader.ts";
 import { clipSeriesSet } from "./blocks/clip.ts";
 import { damagedBlocksWarnings, describeTimes } from "./blocks/missing-blocks.ts";
 import { aggregatesUntilMs, RAW, type ResolutionChoice } from "./blocks/plan-blocks.ts";
-import { isAborted, isClientError } from "./request-faults.ts";
 import { sourceRead } from "./source-read.ts";
 
 export interface TieredDependencies {

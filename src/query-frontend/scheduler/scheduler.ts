@@ -24,7 +24,7 @@ import type {
   SeriesResult,
 } from "../../query/service.ts";
 import { newQueryStats, type QueryStats } from "../../query/stats.ts";
-import { hasCapability } from "../../ring/capabilities.ts";
+import { hasCapability } from "../../replication/capabilities.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import type { SchedulerMetrics } from "./metrics.ts";
 import { noQuerier, type QuerierPool, type QuerierRequest } from "./querier-pool.ts";

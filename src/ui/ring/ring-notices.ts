@@ -1,5 +1,5 @@
 /** Ingesters that wait for admission, and what differs between instances and should not: clocks, versions, replication factors. */
-import { admissionText } from "../../ring/admission.ts";
+import { admissionText } from "../../replication/admission.ts";
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
 import { formatDuration, formatSome } from "../format.ts";
 

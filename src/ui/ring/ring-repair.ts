@@ -1,6 +1,6 @@
 /** Replica repair on the ring page: how far each ingester is, and whether the next restart is safe. */
-import { repairStateOf } from "../../ring/repair-facts.ts";
-import type { RestartSafety } from "../../ring/restart-safety.ts";
+import { repairStateOf } from "../../replication/repair/marks.ts";
+import type { RestartSafety } from "../../replication/restart-safety.ts";
 import type { InstanceStatus } from "../../ring/status.ts";
 import { type Html, html } from "../html.ts";
 import { TONE_MARK, type Tone } from "../verdict.ts";

@@ -1,6 +1,7 @@
 /** What the pages of a ring ask. The composition root makes one for each ring that the process has. */
+
+import type { RestartSafety } from "../../replication/restart-safety.ts";
 import type { Impact } from "../../ring/impact.ts";
-import type { RestartSafety } from "../../ring/restart-safety.ts";
 import type { RingStatus } from "../../ring/status.ts";
 
 export interface RingPageSource {

@@ -1,6 +1,7 @@
 /** A ring for its pages, together with what gossip knows of its members. For pages only: pushes and queries go by heartbeats. */
+
+import { restartSafety } from "../../replication/restart-safety.ts";
 import { type Impact, whatIf } from "../../ring/impact.ts";
-import { restartSafety } from "../../ring/restart-safety.ts";
 import { RingView } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";

@@ -3,7 +3,8 @@
  * time. What is forgotten at one member is gone at the others after `gossipMs`.
  */
 
-import { reasonToKeep } from "../../../src/ring/auto-forget.ts";
+import { reasonToKeep } from "../../../src/replication/auto-forget.ts";
+import { REPLICA_RULES } from "../../../src/replication/rules.ts";
 import { merge, type RingDescriptor, ringOf, tombstone } from "../../../src/ring/descriptor.ts";
 import { type Impact, type Loss, whatIf } from "../../../src/ring/impact.ts";
 import type { Instance } from "../../../src/ring/instance.ts";
@@ -35,7 +36,7 @@ export class SimulatedMembers implements HttpClient {
     const options = { replicationFactor: 3, zoneAware, heartbeatTimeoutMs: 60_000, shardsMax: 1 };
     this.#rings = new Map(
       hosts.map((host) => {
-        const ring = new Ring(options);
+        const ring = new Ring({ ...options, replicas: REPLICA_RULES });
         ring.update(ringOf(instances), NOW_MS);
         return [host, ring];
       }),

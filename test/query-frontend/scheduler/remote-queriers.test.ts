@@ -7,7 +7,7 @@ import { QUERIER_DEFAULTS } from "../../../src/query/options.ts";
 import { QueryQueue } from "../../../src/query/queue.ts";
 import { schedulerMetrics } from "../../../src/query-frontend/scheduler/metrics.ts";
 import { Scheduler } from "../../../src/query-frontend/scheduler/scheduler.ts";
-import { OWN_CAPABILITIES } from "../../../src/ring/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../../src/replication/capabilities.ts";
 import { settle } from "../../testkit/test-clock.ts";
 import { FakeQueriers, querier, question } from "./querier-fixture.ts";
 

@@ -2,8 +2,8 @@
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
+import { isAborted, isClientError } from "../../../rpc/request-faults.ts";
 import type { BlocksAnswer, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
-import { isAborted, isClientError } from "../request-faults.ts";
 
 export interface StoreGateway {
   readonly id: string;

@@ -5,11 +5,11 @@
 import { BugError } from "../../../base/assert.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { hasCapability } from "../../../ring/capabilities.ts";
-import { planReads, ReadQuorum } from "../../../ring/reads.ts";
+import { hasCapability } from "../../../replication/capabilities.ts";
+import { planReads, ReadQuorum } from "../../../replication/completeness.ts";
 import { describeMembers, type Loss, type Member, type RingView } from "../../../ring/ring-view.ts";
 import type { ExtrasReads } from "../../../rpc/extras.ts";
-import { isClientError } from "../request-faults.ts";
+import { isClientError } from "../../../rpc/request-faults.ts";
 import type { ExtrasSource } from "./extras-source.ts";
 
 /** After the quorum, the others get this long or as long as the quorum took, whichever is more. */

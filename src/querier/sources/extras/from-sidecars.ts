@@ -1,10 +1,10 @@
 import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { hasCapability } from "../../../ring/capabilities.ts";
+import { hasCapability } from "../../../replication/capabilities.ts";
 import { type Member, shownState } from "../../../ring/ring-view.ts";
 import type { ExtrasReads } from "../../../rpc/extras.ts";
+import { isClientError } from "../../../rpc/request-faults.ts";
 import type { KnownSidecar } from "../../../rpc/sidecar.ts";
-import { isClientError } from "../request-faults.ts";
 import { describeSidecar, isServing, planSidecars } from "../sidecars/sidecar-plan.ts";
 import type { ExtrasSource } from "./extras-source.ts";
 

@@ -1,14 +1,14 @@
 /** Sends a request to all ingesters of a ring, without hedging or caching. */
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { planReads } from "../../../ring/reads.ts";
+import { planReads } from "../../../replication/completeness.ts";
 import {
   answersReads,
   describeMembers,
   type Member,
   type RingView,
 } from "../../../ring/ring-view.ts";
-import { isClientError } from "../request-faults.ts";
+import { isClientError } from "../../../rpc/request-faults.ts";
 
 /** After quorum, stragglers get this long or as long as the quorum took, whichever is more. */
 const STRAGGLER_WAIT_MS = 3000;

@@ -3,8 +3,11 @@ import { maxOf } from "../../../base/arrays.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { answerFor } from "../../../http/errors.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
-import { flushedLosses } from "../../../ring/losses.ts";
-import { planReads, type ReadPlan } from "../../../ring/reads.ts";
+import { planReads, type ReadPlan } from "../../../replication/completeness.ts";
+import { LatencyTracker } from "../../../replication/latency-tracker.ts";
+import { flushedLosses } from "../../../replication/losses.ts";
+import { QuorumRead, type QuorumReadOptions } from "../../../replication/read.ts";
+import { readUnits } from "../../../replication/read-units.ts";
 import type { Member, RingView } from "../../../ring/ring-view.ts";
 import type { ShardRequest } from "../../../ring/shuffle-shard.ts";
 import type { IngesterReads } from "../../../rpc/ingester.ts";
@@ -18,9 +21,6 @@ import {
 } from "../../../storage/merge-answers.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../../storage/queryable.ts";
 import type { IngesterReadMetrics } from "../../metrics.ts";
-import { LatencyTracker } from "./latency-tracker.ts";
-import { QuorumRead, type QuorumReadOptions } from "./quorum-read.ts";
-import { readUnits } from "./read-units.ts";
 
 export interface IngesterQueryableOptions extends QuorumReadOptions {
   /** False: read all ingesters, not only the tenant's shard. */

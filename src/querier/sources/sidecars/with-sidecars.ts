@@ -6,6 +6,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import { type Member, shownState } from "../../../ring/ring-view.ts";
+import { isClientError } from "../../../rpc/request-faults.ts";
 import { type KnownSidecar, labelsText, RECENT_MS } from "../../../rpc/sidecar.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import {
@@ -21,7 +22,6 @@ import type {
   SelectRequest,
   SeriesRequest,
 } from "../../../storage/queryable.ts";
-import { isClientError } from "../request-faults.ts";
 import { describeSidecar, isServing, planSidecars, type SidecarPlan } from "./sidecar-plan.ts";
 
 export interface WithSidecarsDependencies {

@@ -3,9 +3,9 @@
  * send a digest of their ring with each answer, and a querier with another one fetches their state before it trusts its plan.
  */
 import type { Clock } from "../base/clock.ts";
-import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT, UNVERIFIED_FACT } from "./facts.ts";
-import { hashText } from "./hash-text.ts";
-import type { RingView } from "./ring-view.ts";
+import { hashText } from "../ring/hash-text.ts";
+import type { RingView } from "../ring/ring-view.ts";
+import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT, UNVERIFIED_FACT } from "./state.ts";
 import { parseQuorums, quorumText } from "./write-quorums.ts";
 
 const FETCH_WAIT_MS = 2_000;

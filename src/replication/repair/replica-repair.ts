@@ -1,8 +1,15 @@
 /** Decides when this ingester compares itself with which peers, and tells the ring how far it is (docs/replica-repair.md). */
 import { every, type Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { hasCapability } from "../../ring/capabilities.ts";
-import { UNVERIFIED_FACT } from "../../ring/facts.ts";
+import { answersReads, type Member } from "../../ring/ring-view.ts";
+import type { RingWatch } from "../../ring/ring-watch.ts";
+import type { RepairPeer } from "../../rpc/repair.ts";
+import { hasCapability } from "../capabilities.ts";
+import { restartSafety } from "../restart-safety.ts";
+import type { RingMember } from "../ring-member.ts";
+import { UNVERIFIED_FACT } from "../state.ts";
+import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
+import { ownedKeyRanges } from "./key-ranges.ts";
 import {
   allLosses,
   formatRepairFacts,
@@ -13,14 +20,7 @@ import {
   openLosses,
   type RepairState,
   requestMarks,
-} from "../../ring/repair-facts.ts";
-import { restartSafety } from "../../ring/restart-safety.ts";
-import type { RingMember } from "../../ring/ring-member.ts";
-import { answersReads, type Member } from "../../ring/ring-view.ts";
-import type { RingWatch } from "../../ring/ring-watch.ts";
-import type { RepairPeer } from "../../rpc/repair.ts";
-import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
-import { ownedKeyRanges } from "./key-ranges.ts";
+} from "./marks.ts";
 import { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
 import { RepairRound } from "./repair-round.ts";

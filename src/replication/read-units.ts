@@ -3,9 +3,9 @@
  * member are skipped, except while there are thin writes (ring/reads.ts), of which any member may
  * hold the last copy.
  */
-import { maxOf } from "../../../base/arrays.ts";
-import type { ReadPlan } from "../../../ring/reads.ts";
-import type { Member } from "../../../ring/ring-view.ts";
+import { maxOf } from "../base/arrays.ts";
+import type { Member } from "../ring/ring-view.ts";
+import type { ReadPlan } from "./completeness.ts";
 
 export interface ReadUnit {
   readonly members: readonly Member[];

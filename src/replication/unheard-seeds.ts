@@ -4,10 +4,10 @@
  * queries warn.
  */
 import { maxOf } from "../base/arrays.ts";
-import type { RingDescriptor } from "./descriptor.ts";
-import { type Facts, namesText, UNHEARD_FACT } from "./facts.ts";
-import { isMember } from "./instance.ts";
-import { answersReads, type Member } from "./ring-view.ts";
+import type { RingDescriptor } from "../ring/descriptor.ts";
+import { isMember } from "../ring/instance.ts";
+import { answersReads, type Member } from "../ring/ring-view.ts";
+import { type Facts, namesText, UNHEARD_FACT } from "./state.ts";
 
 /** The value of UNHEARD_FACT. */
 export function unheardFact(startMs: number, seeds: readonly string[]): string | undefined {

@@ -2,7 +2,7 @@
  * The tenants of an ingester as a Bloom filter in base64url, small enough for a heartbeat. A false positive costs one more
  * request; there are no false negatives.
  */
-import { hashText } from "./hash-text.ts";
+import { hashText } from "../ring/hash-text.ts";
 
 const HASHES = 3;
 const BYTES_PER_TENANT = 2;

@@ -5,9 +5,9 @@
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
-import { ADMISSION_FACT, AWAITED_FACT, namesText } from "./facts.ts";
-import type { Instance } from "./instance.ts";
-import type { Member, RingView } from "./ring-view.ts";
+import type { Instance } from "../ring/instance.ts";
+import type { Member, RingView } from "../ring/ring-view.ts";
+import { ADMISSION_FACT, AWAITED_FACT, namesText } from "./state.ts";
 
 const RETRY_MS = 1000;
 /** Each exchange holds the cluster's state in memory. */

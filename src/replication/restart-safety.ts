@@ -1,9 +1,10 @@
 /** Whether one more ingester may be restarted, or lose its disk, without putting an acknowledged sample at risk. */
+
+import type { RingDescriptor } from "../ring/descriptor.ts";
+import type { Instance } from "../ring/instance.ts";
+import { type Member, type RingView, shownState, takesWrites } from "../ring/ring-view.ts";
 import { hasCapability } from "./capabilities.ts";
-import type { RingDescriptor } from "./descriptor.ts";
-import type { Instance } from "./instance.ts";
-import { hasCopied, lossMark, openLosses, repairStateOf, WANTED_FACT } from "./repair-facts.ts";
-import { type Member, type RingView, shownState, takesWrites } from "./ring-view.ts";
+import { hasCopied, lossMark, openLosses, repairStateOf, WANTED_FACT } from "./repair/marks.ts";
 
 export interface RestartSafety {
   /** "unknown": all are ACTIVE, but some do not repair. "never": the ring is too small to do without one. */

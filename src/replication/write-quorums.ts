@@ -2,8 +2,9 @@
  * How many copies an acknowledged sample is sure to have. That depends on the replication factor and the zones at the time of
  * the write, so each ingester publishes the quorums under which it took samples, and queries count on the weakest (reads.ts).
  */
-import { DISTRIBUTOR_QUORUM_FACT, type Facts, QUORUMS_FACT } from "./facts.ts";
-import type { RingView } from "./ring-view.ts";
+
+import type { RingView } from "../ring/ring-view.ts";
+import { DISTRIBUTOR_QUORUM_FACT, type Facts, QUORUMS_FACT } from "./state.ts";
 
 export interface Quorum {
   /** Instances that have the sample, at least. */

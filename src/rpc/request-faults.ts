@@ -1,6 +1,6 @@
-import { OpError } from "../../base/errors.ts";
-import { MemoryExhausted } from "../../base/memory-budget.ts";
-import { answerFor } from "../../http/errors.ts";
+import { OpError } from "../base/errors.ts";
+import { MemoryExhausted } from "../base/memory-budget.ts";
+import { answerFor } from "../http/errors.ts";
 
 /** Not 401, 404, 421 or 429, which concern the call to one instance. */
 const REQUEST_FAULTS: ReadonlySet<number> = new Set([400, 413, 422]);

@@ -2,15 +2,15 @@
  * A disk that comes back under another name, as in a recreated container. The token file identifies it: the entry with its
  * tokens and the start of its life is the one that it had before. Files of release 06bb0de have both.
  */
-import { type RingDescriptor, tombstone } from "./descriptor.ts";
+import { type RingDescriptor, tombstone } from "../ring/descriptor.ts";
+import { type Instance, isMember } from "../ring/instance.ts";
 import {
   DISPLACED_FACT,
   LEFT_GONE_FACT,
   PROGRESS_FACT,
   REPLACED_BY_FACT,
   withFacts,
-} from "./facts.ts";
-import { type Instance, isMember } from "./instance.ts";
+} from "./state.ts";
 import type { KeptTokens } from "./token-file.ts";
 
 /** Each rename moves the start of the life by a millisecond (`renamed`). */

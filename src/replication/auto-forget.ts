@@ -10,25 +10,12 @@
  * One at a time: the next decision is made in the ring that comes of it. All members decide by the same rule, so it
  * does no harm if several do so at once.
  */
-import { whatIf } from "./impact.ts";
-import { compareText } from "./instance.ts";
-import { exposedWrites, thinWrites } from "./reads.ts";
-import { answersReads, type Member, type RingView } from "./ring-view.ts";
 
-export interface ForgetOptions {
-  /** N × heartbeat timeout. */
-  readonly forgetAfterMs: number;
-  /** How long we ourselves have waited for news of it: a clock that is wrong must not make anybody forgotten. */
-  readonly quietMs: (id: string) => number;
-  /** Older samples are in the bucket. */
-  readonly sinceMs?: number;
-}
-
-export interface ForgetDecision {
-  readonly forget: Member | undefined;
-  /** Silent for as long, and kept: why. For the log and the page. */
-  readonly kept: readonly { readonly member: Member; readonly reason: string }[];
-}
+import { whatIf } from "../ring/impact.ts";
+import { compareText } from "../ring/instance.ts";
+import type { ForgetDecision, ForgetOptions } from "../ring/replica-rules.ts";
+import { answersReads, type Member, type RingView } from "../ring/ring-view.ts";
+import { exposedWrites, thinWrites } from "./completeness.ts";
 
 export function decideForget(view: RingView, options: ForgetOptions): ForgetDecision {
   const silent = view.members

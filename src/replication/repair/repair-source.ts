@@ -15,14 +15,13 @@ import type {
   RepairTask,
 } from "../../rpc/repair.ts";
 import { emptySeriesSet } from "../../storage/encoded-series.ts";
+import { oldBeforeMs } from "../../storage/late-log.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { oldBeforeMs } from "../late-log.ts";
-import type { Tenant } from "../tenants.ts";
 import { hasAllKeys, hasKey } from "./key-ranges.ts";
-import type { LocalData } from "./local-data.ts";
+import type { LocalData, Tenant } from "./local-data.ts";
 import type { RepairOptions } from "./options.ts";
 
 /** A routine comparison leaves out the newest minute, so the next one overlaps it by more. */

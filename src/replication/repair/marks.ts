@@ -1,8 +1,8 @@
 /** What ingesters tell each other about replica repair, in `Instance.versions` (docs/formats/replica-repair.md). */
-import type { RingDescriptor } from "./descriptor.ts";
-import { hashText } from "./hash-text.ts";
-import { type Instance, lossAtMs } from "./instance.ts";
-import type { Loss, RingView } from "./ring-view.ts";
+import type { RingDescriptor } from "../../ring/descriptor.ts";
+import { hashText } from "../../ring/hash-text.ts";
+import { type Instance, lossAtMs } from "../../ring/instance.ts";
+import type { Loss, RingView } from "../../ring/ring-view.ts";
 
 const STATE_FACT = "repair_state";
 const COPIED_FACT = "repair_copied";

@@ -2,8 +2,9 @@
  * Blocks in the default bucket of an ingester's data directory, when the cluster reads another bucket: those of a single process
  * that has become a member. Queries cannot reach them, so they warn until the operator has moved them (docs/ring.md).
  */
-import { LOCAL_BLOCKS_FACT } from "./facts.ts";
-import type { Member } from "./ring-view.ts";
+
+import type { Member } from "../ring/ring-view.ts";
+import { LOCAL_BLOCKS_FACT } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 
 /** So that both filters of an entry fit into one packet. */

@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock.ts";
 import type { SampleTimes } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
-import { HOUR_MS, type LateSamples, lateHours } from "../storage/late-samples.ts";
+import { HOUR_MS, type LateSamples, lateHours } from "./late-samples.ts";
 
 /** Of a tenant: three months. Beyond, the hours that changed longest ago are forgotten, and it is said so. */
 const HOURS_MAX = 2_000;

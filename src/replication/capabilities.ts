@@ -2,8 +2,8 @@
  * What a member can do that release 06bb0de could not. Each member lists its capabilities in its ring entry, so that a new
  * route, frame or stored format is used only with members that understand it (docs/upgrading.md).
  */
-import type { Instance } from "./instance.ts";
-import type { RingView } from "./ring-view.ts";
+import type { Instance } from "../ring/instance.ts";
+import type { RingView } from "../ring/ring-view.ts";
 
 /**
  * Those of this build. Add a name with the change that needs it, and never reuse one. Every heartbeat carries the list, so keep

@@ -6,8 +6,8 @@ import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
-import type { Tenant } from "../tenants.ts";
 import { addChunks, BlockSummary } from "./block-summary.ts";
+import type { Tenant } from "./local-data.ts";
 
 interface Search {
   readonly page: EncodedSeriesSet;

@@ -1,15 +1,15 @@
 /** Which acknowledged samples are no longer on the ingester that took them, and whether they are anywhere else. */
-import type { RingDescriptor } from "./descriptor.ts";
+import type { RingDescriptor } from "../ring/descriptor.ts";
+import { compareText, type Instance, isMember, lossAtMs } from "../ring/instance.ts";
+import type { Loss, RingView } from "../ring/ring-view.ts";
+import { isRepaired } from "./repair/marks.ts";
 import {
   GONE_FACT,
   LEFT_GONE_FACT,
   LOCAL_BLOCKS_FACT,
   QUORUMS_FACT,
   REPLACED_BY_FACT,
-} from "./facts.ts";
-import { compareText, type Instance, isMember, lossAtMs } from "./instance.ts";
-import { isRepaired } from "./repair-facts.ts";
-import type { Loss, RingView } from "./ring-view.ts";
+} from "./state.ts";
 import { isDisplacedDiskBack } from "./succession.ts";
 import { hasSingleCopies, parseQuorums } from "./write-quorums.ts";
 

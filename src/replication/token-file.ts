@@ -5,10 +5,10 @@
  */
 import { CorruptionError, errorMessage } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
-import { TOKENS_PER_INSTANCE_MAX } from "./codec.ts";
-import { PROGRESS_FACT } from "./facts.ts";
-import type { Instance } from "./instance.ts";
-import { TOKEN_SPACE } from "./token-table.ts";
+import { TOKENS_PER_INSTANCE_MAX } from "../ring/codec.ts";
+import type { Instance } from "../ring/instance.ts";
+import { TOKEN_SPACE } from "../ring/token-table.ts";
+import { PROGRESS_FACT } from "./state.ts";
 import { parseQuorums, quorumsText } from "./write-quorums.ts";
 
 export interface KeptTokens {

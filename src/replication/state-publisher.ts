@@ -3,13 +3,13 @@
  * answered only when the news is out, so that a query right after it finds its samples.
  */
 import { type Clock, every, type Timer } from "../base/clock.ts";
-import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT } from "../ring/facts.ts";
 import type { Instance } from "../ring/instance.ts";
-import { goneBeforeMs } from "../ring/losses.ts";
-import { hasCopied, requestMarks, STILL_THIN, WANTED_FACT } from "../ring/repair-facts.ts";
-import type { RingMember } from "../ring/ring-member.ts";
 import type { RingView } from "../ring/ring-view.ts";
-import { mayHoldTenant, tenantFilter } from "../ring/tenant-filter.ts";
+import { goneBeforeMs } from "./losses.ts";
+import { hasCopied, requestMarks, STILL_THIN, WANTED_FACT } from "./repair/marks.ts";
+import type { RingMember } from "./ring-member.ts";
+import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT } from "./state.ts";
+import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 import {
   AHEAD_MS,
   isWeaker,
@@ -20,7 +20,7 @@ import {
   quorumsText,
   quorumText,
   SINGLE_COPY,
-} from "../ring/write-quorums.ts";
+} from "./write-quorums.ts";
 
 /** A quorum in use is extended to a full hour, so that the ring does not change with every push. */
 const STEP_MS = 3_600_000;

@@ -2,16 +2,18 @@
  * The ring as an ingester last knew it, on its disk (docs/formats/ring.md). When all processes were down, nobody else can tell
  * those that start who belongs to the cluster, and that one which comes back empty has lost its data.
  */
+
 import { maxOf } from "../base/arrays.ts";
 import { errorMessage } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
-import { decodeRing, encodeRing } from "./codec.ts";
-import { EMPTY_RING, type RingDescriptor } from "./descriptor.ts";
-import { isSameButHeartbeat } from "./ring.ts";
-import { RING_VALUE } from "./ring-value.ts";
+import { decodeRing, encodeRing } from "../ring/codec.ts";
+import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
+import { isSameButHeartbeat } from "../ring/ring.ts";
+import { RING_VALUE } from "../ring/ring-value.ts";
+import { PROGRESS_FACT } from "./state.ts";
 
 export interface RingMemoryOptions {
   readonly file: string;
@@ -118,7 +120,7 @@ function isSameRing(left: RingDescriptor, right: RingDescriptor): boolean {
   if (left.size !== right.size) return false;
   for (const instance of left.values()) {
     const other = right.get(instance.id);
-    if (other === undefined || !isSameButHeartbeat(instance, other)) return false;
+    if (other === undefined || !isSameButHeartbeat(instance, other, PROGRESS_FACT)) return false;
     if (instance.heartbeatMs - other.heartbeatMs >= HEARTBEATS_KEPT_MS) return false;
   }
   return true;

@@ -1,9 +1,15 @@
 /** The entry with which an instance enters the ring: what it takes over from its disk, its earlier entry and its predecessor. */
+
 import { maxOf } from "../base/arrays.ts";
+import type { RingDescriptor } from "../ring/descriptor.ts";
+import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
+import type { Entry } from "../ring/lifecycle.ts";
 import { isUnadmitted } from "./admission.ts";
-import type { RingDescriptor } from "./descriptor.ts";
+import { goneBeforeMs, lossesOf } from "./losses.ts";
+import { isRepaired } from "./repair/marks.ts";
 import {
   ADMISSION_FACT,
+  AWAITED_FACT,
   DISPLACED_FACT,
   type Facts,
   GONE_FACT,
@@ -14,10 +20,7 @@ import {
   UNHEARD_FACT,
   UNVERIFIED_FACT,
   withFacts,
-} from "./facts.ts";
-import { type Instance, isMember, lossAtMs, NO_TOKENS } from "./instance.ts";
-import { goneBeforeMs, lossesOf } from "./losses.ts";
-import { isRepaired } from "./repair-facts.ts";
+} from "./state.ts";
 import { displacedFact, displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import { isOlderThan, type KeptTokens } from "./token-file.ts";
@@ -52,6 +55,19 @@ interface Inherited {
 }
 
 type Self = Pick<Instance, "id" | "zone" | "versions">;
+
+const ADMISSION: Entry["admission"] = {
+  requested: (own) => withFacts(own, { [ADMISSION_FACT]: "new" }),
+  granted: (own) => withFacts(own, { [ADMISSION_FACT]: undefined, [AWAITED_FACT]: undefined }),
+};
+
+export function entryOf(ring: RingDescriptor, self: Self, nowMs: number, arrival: Arrival): Entry {
+  return {
+    instance: firstEntry(ring, self, nowMs, arrival),
+    replacedId: arrival.predecessor?.id,
+    admission: arrival.seeds && ADMISSION,
+  };
+}
 
 export function firstEntry(
   ring: RingDescriptor,

@@ -18,8 +18,7 @@
  * heard cannot have been a whole quorum of that time; if they can, it says so.
  */
 import { maxOf } from "../base/arrays.ts";
-import { UNVERIFIED_FACT } from "./facts.ts";
-import type { Instance } from "./instance.ts";
+import type { Instance } from "../ring/instance.ts";
 import {
   answersReads,
   describeMembers,
@@ -27,7 +26,8 @@ import {
   type Member,
   type RingView,
   START_MORE,
-} from "./ring-view.ts";
+} from "../ring/ring-view.ts";
+import { UNVERIFIED_FACT } from "./state.ts";
 import { isWeaker, type PastQuorum, quorumOf, quorumsOf } from "./write-quorums.ts";
 
 /** Samples on this instance that were written under a weaker quorum than the present one. */

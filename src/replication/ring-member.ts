@@ -2,21 +2,30 @@
  * The membership of this process in one ring: publishes what the lifecycle (lifecycle.ts) says, keeps the tokens on disk,
  * beats, and leaves in an order in which nobody is surprised.
  */
+
 import { must } from "../base/assert.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
+import { ringOf, withoutTokens } from "../ring/descriptor.ts";
+import type { Instance } from "../ring/instance.ts";
+import { type Clearance, Lifecycle, type LifecycleOptions } from "../ring/lifecycle.ts";
+import type { RingMetrics } from "../ring/metrics.ts";
+import { RING_VALUE } from "../ring/ring-value.ts";
+import type { RingWatch } from "../ring/ring-watch.ts";
 import { Admission } from "./admission.ts";
-import { ringOf, withoutTokens } from "./descriptor.ts";
-import { ADMISSION_FACT, AWAITED_FACT, PROGRESS_FACT, QUORUMS_FACT } from "./facts.ts";
-import type { Arrival } from "./first-entry.ts";
-import type { Instance } from "./instance.ts";
-import { type Clearance, Lifecycle, type LifecycleOptions } from "./lifecycle.ts";
-import type { RingMetrics } from "./metrics.ts";
-import { RING_VALUE } from "./ring-value.ts";
-import type { RingWatch } from "./ring-watch.ts";
+import { type Arrival, entryOf } from "./identity.ts";
+import { goneBeforeMs } from "./losses.ts";
+import {
+  ADMISSION_FACT,
+  AWAITED_FACT,
+  LEFT_GONE_FACT,
+  PROGRESS_FACT,
+  QUORUMS_FACT,
+  withFacts,
+} from "./state.ts";
 import { hasEnded, predecessorOf, renamed, replacedBy } from "./succession.ts";
 import { isOlderThan, type KeptTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
 import { quorumOf } from "./write-quorums.ts";
@@ -103,7 +112,9 @@ export class RingMember {
       );
     }
     this.#progressMs = arrival.kept?.progressMs;
-    const instance = this.#lifecycle.enter(watch.descriptor, watch.nowMs(), arrival);
+    const nowMs = watch.nowMs();
+    const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
+    const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
     logger.info(
       { ring: watch.name, instance: instance.id, tokens: instance.tokens.length },
       instance.tokens.length > 0
@@ -189,7 +200,12 @@ export class RingMember {
 
   /** What changes while the instance runs; others find it in its `versions`. */
   setFacts(facts: Readonly<Record<string, string | undefined>>): void {
-    if (!this.#isGone) this.#publish(this.#lifecycle.setFacts(facts, this.#deps.watch.nowMs()));
+    if (this.#isGone) return;
+    const versions = withFacts(
+      must(this.instance, "an instance enters the ring first").versions,
+      facts,
+    );
+    this.#publish(this.#lifecycle.setMetadata(versions, this.#deps.watch.nowMs()));
   }
 
   /**
@@ -297,7 +313,10 @@ export class RingMember {
     this.#admitting?.stop();
     this.#timer?.cancel();
     this.#listening?.cancel();
-    this.#publish(this.#lifecycle.lastWords(watch.nowMs(), { unregister, isFlushed }));
+    const own = must(this.instance, "an instance enters the ring first");
+    const facts = isFlushed && unregister ? { [LEFT_GONE_FACT]: String(goneBeforeMs(own)) } : {};
+    const metadata = withFacts(own.versions, facts);
+    this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), { unregister, metadata }));
     for (const resolve of this.#activeWaiters) resolve();
     await this.#writing;
     await this.#announce();

@@ -3,12 +3,12 @@
  * failure or hedging delay, and aborts the rest on quorum. Too many failures throw OpError
  * "too-many-unhealthy-instances"; a client error ends the read at once.
  */
-import { BugError } from "../../../base/assert.ts";
-import { type Clock, every, type Timer } from "../../../base/clock.ts";
-import { errorMessage, OpError } from "../../../base/errors.ts";
-import { type ReadPlan, ReadQuorum } from "../../../ring/reads.ts";
-import { describeMembers, type Member } from "../../../ring/ring-view.ts";
-import { isClientError } from "../request-faults.ts";
+import { BugError } from "../base/assert.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
+import { errorMessage, OpError } from "../base/errors.ts";
+import { describeMembers, type Member } from "../ring/ring-view.ts";
+import { isClientError } from "../rpc/request-faults.ts";
+import { type ReadPlan, ReadQuorum } from "./completeness.ts";
 import type { LatencyTracker } from "./latency-tracker.ts";
 import type { ReadUnit } from "./read-units.ts";
 

@@ -1,6 +1,6 @@
 /** Moving average of ingester latency. It decays, so a slow ingester is eventually tried again. */
 import { LRUCache } from "lru-cache";
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../base/clock.ts";
 
 /** Weight of the newest observation. */
 const WEIGHT = 0.2;

@@ -1,0 +1,34 @@
+/** What repair needs of the ingester in its process. */
+import type { LateLog } from "../../storage/late-log.ts";
+import type { Block } from "../../tsdb/block/block.ts";
+import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { Head } from "../../tsdb/head/head.ts";
+
+export interface Tenant {
+  readonly name: string;
+  readonly createdAtMs: number;
+  readonly head: Head;
+  readonly blocks: {
+    readonly metas: readonly BlockMeta[];
+    readOne<Result>(
+      ulid: string,
+      read: (block: Block) => Promise<Result>,
+    ): Promise<Result | undefined>;
+    unfinishedDirectory(ulid: string): string;
+    publish(ulid: string): Promise<void>;
+  };
+}
+
+export interface LocalData {
+  readonly tenants: {
+    getLive(name: string): Tenant | undefined;
+    allLive(): Tenant[];
+    mustOpen(name: string): Promise<Tenant>;
+  };
+  readonly lateLog: LateLog;
+  readonly shipping: { isShipped(tenant: string, ulid: string): boolean } | undefined;
+  /** Throws unless the ingester is running. */
+  readonly mustRun: () => void;
+  /** As for a push: resolves when the ring says that this ingester holds the tenant. */
+  readonly admit: ((tenant: string) => Promise<unknown> | undefined) | undefined;
+}

@@ -1,0 +1,31 @@
+import type { RingDescriptor } from "./descriptor.ts";
+import type { Instance } from "./instance.ts";
+import type { Loss, Member, RingView } from "./ring-view.ts";
+
+/** What a ring whose members hold samples needs from the replication protocol (replication/rules.ts). */
+export interface ReplicaRules {
+  /** A metadata key that changes as often as the heartbeat, and that no lookup depends on. */
+  readonly volatileKey: string;
+  lossesOf(ring: RingDescriptor): Loss[];
+  /** The entry as lookups must see it. */
+  effective(instance: Instance, ring: RingDescriptor): Instance;
+  isUnadmitted(instance: Instance): boolean;
+  mayHoldTenant(instance: Instance, tenant: string): boolean;
+  decideForget(view: RingView, options: ForgetOptions): ForgetDecision;
+  /** Why the member must not be forgotten. `sinceMs`: older samples are in the bucket. */
+  reasonToKeep(view: RingView, member: Member, sinceMs: number): string | undefined;
+}
+
+export interface ForgetOptions {
+  readonly forgetAfterMs: number;
+  /** Time without news of the member, by our clock alone: skew must not get a member forgotten. */
+  readonly quietMs: (id: string) => number;
+  /** Older samples are in the bucket. */
+  readonly sinceMs?: number;
+}
+
+export interface ForgetDecision {
+  readonly forget: Member | undefined;
+  /** Members that are due but must stay, for the log and the ring page. */
+  readonly kept: readonly { readonly member: Member; readonly reason: string }[];
+}
