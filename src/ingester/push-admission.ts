@@ -102,7 +102,8 @@ export function logBytes(
   // A short new label takes more for its ids than for its text.
   const idBytes = Math.min(3 * labelBytes, seriesCount * LOG_LABEL_IDS_BYTES_MAX);
   const entryBytes = labelBytes === 0 ? 0 : labelBytes + idBytes + seriesCount * LOG_SERIES_BYTES;
-  const rowBytes = (hasStarts ? 2 : 1) * (sampleCount * LOG_SAMPLE_BYTES + messageBytes);
+  // A zero is logged twice.
+  const rowBytes = (hasStarts ? 3 : 1) * (sampleCount * LOG_SAMPLE_BYTES + messageBytes);
   const bytes = LOG_OVERHEAD_BYTES + rowBytes + entryBytes;
   // The log adds a frame header and the tenant's name.
   if (bytes + 1024 <= pendingBytesMax) return bytes;

@@ -43,7 +43,7 @@ import * as S from "./series";
 import { findByWalId, SERIES } from "./wal-ids";
 import { beginRows, nextRow, openRows, putHistogramRow, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
 import { appendSample, openChunk } from "../chunk/xor-append";
-import { appendEmptyHistogram, claimZero, holdsZero, isReplaceable } from "./zero-samples";
+import { appendEmptyHistogram, claimZero, holdsZero, isReplaceable, noteRepeatedRow, ZERO_ROWS } from "./zero-samples";
 
 export const ENTRY_REMOVE: u32 = 4;
 
@@ -347,7 +347,7 @@ function appendZero(record: usize, start: i64, time: i64, value: u64, histogram:
   headMinTime = min<i64>(headMinTime, start);
   if (histogram == 0) {
     appendInOrder(record, start, 0);
-    putRow(rows, load<u64>(record, S.WAL_ID), start, 0);
+    for (let i = 0; i < ZERO_ROWS; i++) putRow(rows, load<u64>(record, S.WAL_ID), start, 0);
   } else appendEmptyHistogram(rows, record, start, histogram);
   count(0, 1);
   if (start < toldBefore) tell(start);
@@ -467,7 +467,8 @@ function replayMessage(record: usize, time: i64, at: usize, length: usize): bool
 
 function replayLate(record: usize, time: i64, value: u64, histogram: usize): void {
   const found = findInOrder(record, time, value, histogram);
-  if (found == SAME || (found == CONFLICT && !holdsZero(record, time))) return;
+  if (found == SAME) return noteRepeatedRow(record, time, value);
+  if (found == CONFLICT && !holdsZero(record, time)) return;
   putLate(record, time, value, histogram);
   headMinTime = min<i64>(headMinTime, time);
 }

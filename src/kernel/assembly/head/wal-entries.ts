@@ -4,7 +4,7 @@
  *
  *     1 pair     varint id, varint length, name, varint length, value                     (label-index.ts)
  *     2 series   varint ref, 16 bytes SeriesId, varint count, varint pair ids             (series-lifecycle.ts)
- *     3 state    as 2, then varint closed chunks, 32 bytes each (closed-chunks.ts), u8 flags (bit 0: a sample was taken),
+ *     3 state    as 2, then varint closed chunks, 32 bytes each (closed-chunks.ts), u8 flags (bit 3: zero-samples.ts),
  *                i64 last time, u64 last value, i64 last delta, u8 samples of the open chunk, and if not 0:
  *                i64 min time, u8 leading, u8 trailing, u16 bits, the chunk's bytes; u8 late samples, 16 bytes each
  *     4 remove   varint ref
@@ -40,12 +40,14 @@ import * as R from "../base/reader";
 import { Reader } from "../base/reader";
 import * as S from "./series";
 import { findByWalId, PAIRS, SERIES, WAL_IDS_MAX } from "./wal-ids";
+import { hasZeros, holdsZero, noteZeros } from "./zero-samples";
 import { openChunkBytes, openChunkIsWhole, releaseOpenChunk, sealOpenChunk } from "../chunk/xor-append";
 
 const ENTRY_STATE: u32 = 3;
 /** A tag of its own, so that a release without histograms refuses the WAL. */
 const ENTRY_HISTOGRAM_STATE: u32 = 7;
 const FLAGS_SHIFT: u32 = 3;
+const STATE_HAS_ZEROS: u32 = 8;
 /** A chunk area has this much slack behind its bytes (chunk/xor-append.ts). */
 const CHUNK_SLACK: usize = 9;
 
@@ -159,7 +161,7 @@ function putState(log: usize, record: usize): void {
   const closed: u32 = load<u32>(record, S.CLOSED_COUNT);
   putVarint(log, closed);
   putBytes(log, load<u32>(record, S.CLOSED), <usize>closed * CLOSED_BYTES);
-  putU8(log, (load<u8>(record, S.FLAGS) & S.HISTOGRAM_FLAGS) >> FLAGS_SHIFT);
+  putU8(log, hasHistograms ? (load<u8>(record, S.FLAGS) & S.HISTOGRAM_FLAGS) >> FLAGS_SHIFT : hasZeros(record) ? STATE_HAS_ZEROS : 0);
   putBytes(log, record + S.LAST_TIME, 24);
   const samples: u32 = load<u32>(record, S.OPEN_CHUNK) == 0 || endsInHistogram(record) ? 0 : load<u8>(record, S.OPEN_SAMPLES);
   putU8(log, samples);
@@ -216,7 +218,8 @@ function readSeriesState(reader: Reader, hasHistograms: bool): bool {
   const closed = <u32>R.readVarint(reader);
   if (R.failed(reader) || <usize>closed > R.left(reader) / CLOSED_BYTES) return false;
   const closedAt = R.readFixed(reader, <usize>closed * CLOSED_BYTES);
-  const flags = (R.readU8(reader) << FLAGS_SHIFT) & (hasHistograms ? u32.MAX_VALUE : 0);
+  const stated = R.readU8(reader);
+  const flags = hasHistograms ? stated << FLAGS_SHIFT : 0;
   const last = R.readFixed(reader, 24);
   const samples = R.readU8(reader);
   if (R.failed(reader) || samples > CHUNK_SAMPLES || (flags & ~S.HISTOGRAM_FLAGS) != 0) return false;
@@ -231,6 +234,8 @@ function readSeriesState(reader: Reader, hasHistograms: bool): bool {
   if (R.failed(reader) || !lateIsWhole(lateAt, late)) return false;
   restoreLate(record, lateAt, late);
   if (hasHistograms && !readHistograms(reader, record)) return false;
+  // Older releases refuse a new flag in entry 7. The zero of a histogram is a counter reset, so it begins its chunk.
+  if (hasHistograms ? holdsZero(record, load<i64>(record, S.OPEN_MIN_TIME)) : (stated & STATE_HAS_ZEROS) != 0) noteZeros(record);
   let first = minClosedTime(record, i64.MAX_VALUE);
   if (load<u32>(record, S.OPEN_CHUNK) != 0) first = min<i64>(first, load<i64>(record, S.OPEN_MIN_TIME));
   let newest = maxClosedTime(record, load<i64>(record, S.LAST_TIME));

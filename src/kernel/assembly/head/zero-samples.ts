@@ -17,6 +17,9 @@ import * as S from "./series";
 import { putHistogramRow } from "./wal-rows";
 import { findInOpenChunk } from "../chunk/xor-append";
 
+/** The WAL has each zero twice, and no other sample: replay can tell them apart, and older releases skip the repeat. */
+export const ZERO_ROWS = 2;
+
 let empty: usize = 0;
 let message: usize = 0;
 
@@ -27,8 +30,21 @@ export function claimZero(record: usize, start: i64, time: i64, value: u64, hist
   if (histogram != 0 && <u32>load<u8>(histogram, H.HINT) == H.HINT_GAUGE) return false;
   const late = newestLate(record);
   if (start <= (late != 0 ? load<i64>(late) : maxClosedTime(record, last))) return false;
-  store<u8>(record, <u8>(load<u8>(record, S.FLAGS) | S.FLAG_HAS_ZEROS), S.FLAGS);
+  noteZeros(record);
   return true;
+}
+
+export function noteZeros(record: usize): void {
+  store<u8>(record, <u8>(load<u8>(record, S.FLAGS) | S.FLAG_HAS_ZEROS), S.FLAGS);
+}
+
+export function hasZeros(record: usize): bool {
+  return (load<u8>(record, S.FLAGS) & S.FLAG_HAS_ZEROS) != 0;
+}
+
+/** Replay found this sample stored already. */
+export function noteRepeatedRow(record: usize, time: i64, value: u64): void {
+  if (value == 0 && time == load<i64>(record, S.LAST_TIME)) noteZeros(record);
 }
 
 /** It has the type, schema and bounds of `next`, so that `rate` loses no resolution. `rows` are those for the WAL. */
@@ -49,7 +65,9 @@ export function appendEmptyHistogram(rows: usize, record: usize, time: i64, next
   setBufferLength(message, 0);
   writeHistogram(zero, message);
   appendHistogram(record, time, zero);
-  putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, bufferAddress(message), bufferLength(message));
+  for (let i = 0; i < ZERO_ROWS; i++) {
+    putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, bufferAddress(message), bufferLength(message));
+  }
 }
 
 /** Whether the open chunk has a zero at `time`, with a sample after it. */
@@ -62,5 +80,5 @@ export function holdsZero(record: usize, time: i64): bool {
 
 /** Whether a late sample may take the place of the one at `time`. Chunks do not say which zeros were made here, so the series does. */
 export function isReplaceable(record: usize, time: i64): bool {
-  return (load<u8>(record, S.FLAGS) & S.FLAG_HAS_ZEROS) != 0 && holdsZero(record, time);
+  return hasZeros(record) && holdsZero(record, time);
 }
