@@ -5,6 +5,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { counted, storedIn, T } from "../distributor/start-fixture.ts";
 import { type MixedSeries, mixedBatch, pushMixed } from "./histogram-fixture.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
+import { RepairCluster } from "./repair-fixture.ts";
 
 const FIRST: MixedSeries = { f: [[T, 1000]], h: [[T, counted(1000)]] };
 const SECOND: MixedSeries = { f: [[T + 15, 1015]], h: [[T + 15, counted(1015)]] };
@@ -53,3 +54,32 @@ for (const [source, checkpointBytes] of [
     });
   });
 }
+
+for (const place of ["head", "block"] as const) {
+  test(`repair replaces a zero in a ${place} with the sample that the replica missed`, async () => {
+    const cluster = await RepairCluster.start();
+    const fixtureOf = (id: string): IngesterFixture => cluster.node(id).fixture;
+    for (const id of "bc") await pushMixed(fixtureOf(id), FIRST);
+    for (const id of "abc") await pushSecond(fixtureOf(id));
+    if (place === "block") await fixtureOf("a").flush();
+    for (let restart = 0; restart < 2; restart++) {
+      await cluster.crash("a");
+      await cluster.start("a");
+      await cluster.untilSafe();
+      assert.deepEqual(await storedIn([fixtureOf("a")]), BOTH);
+      assert.equal(await cluster.counted("a", "samples"), restart === 0 ? 2 : 0);
+    }
+  });
+}
+
+test("a new disk gets the real sample although one peer has a zero there", async () => {
+  for (const [whole, behind] of ["bc", "cb"]) {
+    const cluster = await RepairCluster.start({ repair: { blockBytes: 1 } });
+    const fixtureOf = (id = ""): IngesterFixture => cluster.node(id).fixture;
+    for (const id of ["a", whole]) await pushMixed(fixtureOf(id), FIRST);
+    for (const id of ["a", whole, behind]) await pushSecond(fixtureOf(id));
+    await cluster.replaceDisk("a");
+    await cluster.untilSafe();
+    assert.deepEqual(await storedIn([fixtureOf("a")]), BOTH);
+  }
+});

@@ -6,7 +6,7 @@ import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
-import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
+import { isZeroAt, type SampleCodec, type Samples } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 
 /** About a millisecond of work. */
@@ -23,7 +23,7 @@ export class BlockSummary {
   /** Open addressing: the first 64 bits of a SeriesId, and its row plus one. */
   readonly #slots: Uint32Array;
   readonly #refs: Uint32Array;
-  /** By row: first time, last time, hash of all times. */
+  /** By row: first time, last time, hash of all times and of where the zeros are. */
   readonly #times: Float64Array;
   #count = 0;
 
@@ -49,8 +49,9 @@ export class BlockSummary {
       if (from > 0) await pause();
       const { refs, set } = await block.selectRefs(all.subarray(from, from + size), span);
       for (let series = 0; series < set.seriesCount; series++) {
-        const { times } = codec.decode(chunksOf(set, series, span));
-        if (times.length > 0) summary.#add(seriesIdOf(set, series), refs[series] as number, times);
+        const samples = codec.decode(chunksOf(set, series, span));
+        if (samples.times.length === 0) continue;
+        summary.#add(seriesIdOf(set, series), refs[series] as number, samples);
       }
     }
     return summary;
@@ -70,11 +71,12 @@ export class BlockSummary {
     return { minTimeMs: times[3 * row] as number, maxTimeMs: times[3 * row + 1] as number };
   }
 
-  hasExactly(row: number, timesMs: Float64Array): boolean {
-    return this.#times[3 * row + 2] === hashOf(timesMs);
+  hasExactly(row: number, samples: Samples): boolean {
+    return this.#times[3 * row + 2] === hashOf(samples);
   }
 
-  #add(id: Uint32Array, ref: number, timesMs: Float64Array): void {
+  #add(id: Uint32Array, ref: number, samples: Samples): void {
+    const timesMs = samples.times;
     const row = this.#count++;
     const slot = this.#slotOf(id, 0);
     this.#slots[slot] = id[0] as number;
@@ -83,7 +85,7 @@ export class BlockSummary {
     this.#refs[row] = ref;
     this.#times[3 * row] = timesMs[0] as number;
     this.#times[3 * row + 1] = timesMs[timesMs.length - 1] as number;
-    this.#times[3 * row + 2] = hashOf(timesMs);
+    this.#times[3 * row + 2] = hashOf(samples);
   }
 
   #slotOf(words: Uint32Array, at: number): number {
@@ -119,12 +121,13 @@ function* neighbours(refs: Uint32Array): Generator<Uint32Array> {
   }
 }
 
-/** 53 bits. The low 32 bits of a time tell it from all others of its block range. */
-function hashOf(timesMs: Float64Array): number {
+/** 53 bits. The low 31 bits of a time tell it from all others of its block range. */
+function hashOf(samples: Samples): number {
+  const timesMs = samples.times;
   let high = timesMs.length;
   let low = 0x811c9dc5;
   for (let i = 0; i < timesMs.length; i++) {
-    const time = (timesMs[i] as number) | 0;
+    const time = ((timesMs[i] as number) << 1) | (isZeroAt(samples, i) ? 1 : 0);
     high = Math.imul(high ^ time, 0x85ebca6b);
     high ^= high >>> 15;
     low = Math.imul((low + time) | 0, 0xc2b2ae35);

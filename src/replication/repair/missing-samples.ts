@@ -5,7 +5,7 @@ import { ChunkList } from "../../tsdb/block/merge-chunks.ts";
 import { SampleCodec, type TypedChunk } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 
-/** Subtracts this ingester's samples from a peer's, by timestamp: where the values differ, each keeps its own. */
+/** Subtracts this ingester's samples from a peer's, by timestamp: where the values differ, each keeps its own, unless that is a zero. */
 export class MissingSamples {
   readonly #theirs = new SampleCodec();
   /** Free for other uses between calls. */
@@ -52,7 +52,7 @@ export class MissingSamples {
     // Replicas mostly hold the same bytes.
     const differing = theirs.filter((chunk) => !ours.some((other) => isSame(chunk, other)));
     if (differing.length === 0) return [];
-    const known = this.codec.decode(ours.sort((a, b) => a.minTimeMs - b.minTimeMs)).times;
+    const known = this.codec.decode(ours.sort((a, b) => a.minTimeMs - b.minTimeMs));
     return this.#theirs.encode(this.#theirs.decode(differing, known));
   }
 }

@@ -41,10 +41,11 @@ export class SampleCodec {
 
   /**
    * Merges chunks that are sorted by minimum time. Of two samples with one timestamp, that of the earlier chunk stays, whatever
-   * their types, unless it is a zero and the other is not. Samples at the ascending times `except` are left out. Throws OpError "corruption".
+   * their types, unless it is a zero and the other is not. Samples that would lose to one of `except` are left out.
+   * Throws OpError "corruption".
    */
-  decode(chunks: readonly EncodedChunk[], except?: Float64Array): Samples {
-    const isWanted = except === undefined ? undefined : absentFrom(except);
+  decode(chunks: readonly EncodedChunk[], except?: Samples): Samples {
+    const isWanted = except === undefined ? undefined : addsTo(except);
     if (!chunks.some(({ encoding }) => isHistogramEncoding(encoding))) {
       const floats = this.#kernel.decode(chunks);
       return isWanted === undefined ? floats : filterInPlace(floats, isWanted);
@@ -54,9 +55,12 @@ export class SampleCodec {
     for (const row of rows) {
       const last = kept.at(-1);
       if (last?.timeMs !== row.timeMs) kept.push(row);
-      else if (isZero(last) && !isZero(row)) kept[kept.length - 1] = row;
+      else if (isZeroAt(last.source, last.index) && !isZeroAt(row.source, row.index))
+        kept[kept.length - 1] = row;
     }
-    return samplesOfRows(isWanted ? kept.filter(({ timeMs }) => isWanted(timeMs)) : kept);
+    return samplesOfRows(
+      isWanted ? kept.filter(({ source, index }) => isWanted(source, index)) : kept,
+    );
   }
 
   /** The histogram encoder finds counter resets by comparing neighbours, and begins a chunk at each. */
@@ -121,9 +125,9 @@ export function histogramAt({ histograms }: Samples, index: number): Uint8Array 
 }
 
 /** It may stand for a start timestamp (kernel/assembly/head/zero-samples.ts). */
-function isZero({ source, index }: Row): boolean {
-  if (!Object.is(source.values[index], 0)) return false;
-  const message = histogramAt(source, index);
+export function isZeroAt(samples: Samples, index: number): boolean {
+  if (!Object.is(samples.values[index], 0)) return false;
+  const message = histogramAt(samples, index);
   return message === undefined || decodeHistogram(message).histogram.count === 0;
 }
 
@@ -148,20 +152,25 @@ function samplesOfRows(rows: readonly Row[]): Samples {
   return { times, values, histograms: { offsets, bytes: messages.written } };
 }
 
-/** The test must be given ascending times. */
-function absentFrom(timesMs: Float64Array): (timeMs: number) => boolean {
+type SampleTest = (samples: Samples, index: number) => boolean;
+
+/** The test must be given samples by ascending time. */
+function addsTo(known: Samples): SampleTest {
+  const { times } = known;
   let at = 0;
-  return (timeMs) => {
-    while (at < timesMs.length && (timesMs[at] as number) < timeMs) at++;
-    return timesMs[at] !== timeMs;
+  return (samples, index) => {
+    const timeMs = samples.times[index] as number;
+    while (at < times.length && (times[at] as number) < timeMs) at++;
+    return times[at] !== timeMs || (isZeroAt(known, at) && !isZeroAt(samples, index));
   };
 }
 
-function filterInPlace({ times, values }: Columns, isWanted: (timeMs: number) => boolean): Columns {
+function filterInPlace(floats: Columns, isWanted: SampleTest): Columns {
+  const { times, values } = floats;
   const bits = new Uint32Array(values.buffer, values.byteOffset, 2 * values.length);
   let count = 0;
   for (let at = 0; at < times.length; at++) {
-    if (!isWanted(times[at] as number)) continue;
+    if (!isWanted(floats, at)) continue;
     times[count] = times[at] as number;
     bits[2 * count] = bits[2 * at] as number;
     bits[2 * count + 1] = bits[2 * at + 1] as number;
