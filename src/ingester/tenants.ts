@@ -80,7 +80,7 @@ export class Tenants {
     this.#options = options;
     this.#deps = deps;
     this.#remover = new DataRemover(deps);
-    this.#patterns = new PatternCache(deps);
+    this.#patterns = new PatternCache();
   }
 
   get size(): number {

@@ -1,6 +1,5 @@
 import { LRUCache } from "lru-cache";
 import { RE2JS, RE2JSException, RE2JSSyntaxException } from "re2js";
-import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Work } from "../base/work.ts";
 import type { Matcher } from "./matchers.ts";
@@ -56,8 +55,6 @@ export const REGEX_SIZE_MAX = 1 << 15;
 const TESTS_MAX = 32;
 
 export interface PatternCacheOptions {
-  /** Not used. */
-  readonly clock?: Clock;
   readonly patternsMax?: number;
 }
 

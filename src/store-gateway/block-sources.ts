@@ -1,7 +1,6 @@
 /** The files of blocks as things to read from: ranges of objects, through caches, each request's reads counted. */
 
 import type { ByteSource } from "../base/byte-source.ts";
-import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { compareText } from "../base/text-order.ts";
@@ -35,7 +34,6 @@ export interface BlockName {
 }
 
 export interface BlockSourcesDependencies {
-  readonly clock: Clock;
   readonly bucket: Bucket;
   /** Undefined: the bucket is as near as a cache would be. */
   readonly indexCache: RangeCache | undefined;
@@ -60,7 +58,7 @@ export class BlockSources {
 
   constructor(deps: BlockSourcesDependencies) {
     this.#deps = deps;
-    this.patterns = new PatternCache(deps);
+    this.patterns = new PatternCache();
   }
 
   index(block: BlockName, sizeBytes: number, toc: IndexToc, reading: Reading): ByteSource {

@@ -36,7 +36,7 @@ test("a thread writes the blocks of a cut, and ends when it is closed", async (c
     },
   );
   const options = { chunkRangeMs: RANGE, seed: 1n, memoryBytesMax: 2 ** 30 };
-  const head = new Head(options, chunkFiles, new PatternCache({ clock: new TestClock() }));
+  const head = new Head(options, chunkFiles, new PatternCache());
   const series = ["b", "a"].map((name) => ({
     labels: { __name__: name },
     samples: Array.from({ length: 300 }, (_, i): [number, number] => [i * 1000, i]),

@@ -25,7 +25,7 @@ export async function openHead(records: readonly LogRecord[] = []) {
     metrics: headChunkMetrics(new Registry()),
   });
   const options = { chunkRangeMs: RANGE, seed: 1n, memoryBytesMax: 2 ** 30 };
-  const head = new Head(options, files, new PatternCache({ clock }));
+  const head = new Head(options, files, new PatternCache());
   let replayPeakBytes = 0;
   for (const { type, payload } of records) {
     assert.notEqual(
