@@ -365,6 +365,7 @@ export class Ingester implements LocalIngester {
       perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
       oldBeforeMs: oldBeforeMs(limits, this.#deps.clock.nowMs()),
+      zerosFromMs: rows.size.hasStarts ? tenant.blocks.endMs : undefined,
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
     tenant.lastPushMs = this.#deps.clock.monotonicMs();

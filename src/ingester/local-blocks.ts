@@ -103,6 +103,12 @@ export class LocalBlocks {
     return this.#held.map(({ block }) => block.meta);
   }
 
+  /** No block has a sample from this time on. Undefined without blocks. */
+  get endMs(): number | undefined {
+    if (this.#held.length === 0) return undefined;
+    return maxOf(this.metas.map(({ maxTimeMs }) => maxTimeMs));
+  }
+
   /** The end of the newest block that came from the head. */
   get cutUntilMs(): number {
     return maxOf(this.metas.filter(isCutFromHead).map(({ maxTimeMs }) => maxTimeMs));

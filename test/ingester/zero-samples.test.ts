@@ -83,3 +83,29 @@ test("a new disk gets the real sample although one peer has a zero there", async
     assert.deepEqual(await storedIn([fixtureOf("a")]), BOTH);
   }
 });
+
+test("a head puts no zero among samples that have left it for a block", async () => {
+  const before = await IngesterFixture.start();
+  // The process restarted, and its clock is behind: its start is before its predecessor's last sample.
+  await pushMixed(before, { f: [[T + 5, 1000]], h: [[T + 5, counted(1000)]] });
+  await before.flush();
+  const files = before.files.crash(new SeededRandom(1));
+  for (const fixture of [before, await IngesterFixture.start({ files, seed: 2 })]) {
+    const batch = mixedBatch({ ...SECOND, later: [[T + 15, 1]] });
+    await fixture.ingester.push("t", { ...batch, startAgesMs: Uint32Array.of(15, 15, 9) });
+    assert.deepEqual(await storedIn([fixture]), {
+      f: [
+        [5, 1000],
+        [15, 1015],
+      ],
+      h: [
+        [5, "h1000"],
+        [15, "h1015"],
+      ],
+      later: [
+        [6, 0],
+        [15, 1],
+      ],
+    });
+  }
+});

@@ -124,6 +124,7 @@ export { listActive, nextSeriesWalId, seriesEnd, seriesLive, skipSeriesWalIds } 
 export { addRow, newSumsArea } from "./query/row-sums";
 export { decodeSeries } from "./query/series-decode";
 export { findLastSamples, findRefs, listIds, putLastHistograms } from "./head/series-ids";
+export { allowZerosFrom } from "./head/zero-samples";
 export { snappyDecode } from "./base/snappy";
 export { runWindow } from "./query/window";
 export { runHistogramWindow } from "./query/window-histograms";

@@ -23,6 +23,7 @@ export interface HeadExports {
   appendFrame(at: number, length: number, seriesMax: number, lateWindowMs: bigint): number;
   appendFrameGuardsIntact(): number;
   tellBefore(time: bigint): void;
+  allowZerosFrom(time: bigint): void;
   limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
   setFailover(on: number): void;
   resetOutput(): void;

@@ -22,11 +22,17 @@ export const ZERO_ROWS = 2;
 
 let empty: usize = 0;
 let message: usize = 0;
+let earliestStart: i64 = i64.MIN_VALUE;
+
+/** The head cannot see what a series has in blocks, and a zero among those samples would look like a counter reset. */
+export function allowZerosFrom(time: i64): void {
+  earliestStart = time;
+}
 
 /** Whether the sample at `time` gets a zero at `start`, which the caller then appends. `value` is the sum of a histogram. */
 export function claimZero(record: usize, start: i64, time: i64, value: u64, histogram: usize): bool {
   const last = load<i64>(record, S.LAST_TIME);
-  if (start <= last || start >= time || value == H.STALE_SUM) return false;
+  if (start <= last || start < earliestStart || start >= time || value == H.STALE_SUM) return false;
   if (histogram != 0 && <u32>load<u8>(histogram, H.HINT) == H.HINT_GAUGE) return false;
   const late = newestLate(record);
   if (start <= (late != 0 ? load<i64>(late) : maxClosedTime(record, last))) return false;
