@@ -11,8 +11,12 @@ import { fromIngesters } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
 import { allLosses } from "../replication/losses.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
-import { ExtrasPool, extrasPushRoute, extrasReadRoutes } from "../rpc/http/extras-calls.ts";
-import { extrasCallMetrics } from "../rpc/metrics.ts";
+import {
+  ExemplarMetadataPool,
+  exemplarMetadataPushRoute,
+  exemplarMetadataReadRoutes,
+} from "../rpc/http/exemplar-metadata-calls.ts";
+import { exemplarMetadataCallMetrics } from "../rpc/metrics.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { ingesterOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
@@ -46,7 +50,10 @@ export const extrasStoreModule = module(
       shareOf: (tenant, globalMax) =>
         localShare(globalMax, limits.forTenant(tenant), rings.ingester, tenant),
     });
-    rpc.serve([extrasPushRoute(part), ...extrasReadRoutes("ingester", () => part)]);
+    rpc.serve([
+      exemplarMetadataPushRoute(part),
+      ...exemplarMetadataReadRoutes("ingester", () => part),
+    ]);
     return { part, start: () => part.start(), stop: () => part.stop() };
   },
 );
@@ -61,10 +68,10 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
         options: rpc.clientOptions,
         bulkhead: { inflightRequestsMax: maxInflightRequests, inflightBytesMax: maxInflightBytes },
         clock: machine.clock,
-        metrics: extrasCallMetrics(registry),
+        metrics: exemplarMetadataCallMetrics(registry),
       };
-      const poolOf = (ring: RingWatch): ExtrasPool => {
-        const pool = new ExtrasPool(deps);
+      const poolOf = (ring: RingWatch): ExemplarMetadataPool => {
+        const pool = new ExemplarMetadataPool(deps);
         ring.onChange(() =>
           pool.retain(new Set(ring.view.members.map(({ instance }) => instance.id))),
         );
@@ -74,10 +81,10 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
       const ownId = instanceId("ingester", config, machine.hostName);
       return {
         part: {
-          ingesterFor: ({ instance: { id, address, registeredAtMs: lifeMs } }) =>
+          ingesterFor: ({ instance: { id, address, registeredAtMs: epochMs } }) =>
             local !== undefined && id === ownId
               ? local
-              : ingesters.clientFor({ instanceId: id, address, lifeMs }),
+              : ingesters.clientFor({ instanceId: id, address, epochMs }),
           sidecarFor: ({ instance: { id, address } }) =>
             sidecars.clientFor({ component: "sidecar", instanceId: id, address }),
         },

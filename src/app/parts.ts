@@ -22,7 +22,7 @@ import type { Queriers } from "../query-frontend/scheduler/component.ts";
 import type { WriteCopies } from "../replication/repair/write-copies.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { Member } from "../ring/ring-view.ts";
-import type { ExtrasClient, ExtrasReads } from "../rpc/extras.ts";
+import type { ExemplarMetadataClient, ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
 import type { IngesterReads } from "../rpc/ingester.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
@@ -52,10 +52,10 @@ export interface Parts {
   };
   readonly repair: undefined;
   /** The exemplars and metadata of this process's ingester. */
-  readonly extrasStore: ExtrasClient;
+  readonly extrasStore: ExemplarMetadataClient;
   readonly extrasClients: {
-    readonly ingesterFor: (member: Member) => ExtrasClient;
-    readonly sidecarFor: (member: Member) => ExtrasReads;
+    readonly ingesterFor: (member: Member) => ExemplarMetadataClient;
+    readonly sidecarFor: (member: Member) => ExemplarMetadataReads;
   };
   readonly extrasWriter: ExtrasStore;
   readonly extrasReader: ExtrasService;

@@ -33,8 +33,8 @@ export const repairModule = moduleOf<Parts>()(
       ring: rings.ingester,
       member: ingester.member,
       unreachable: () => new Set(cluster.reachability?.failing().keys()),
-      connect: ({ instance: { id: instanceId, address, registeredAtMs: lifeMs } }) =>
-        new HttpRepairClient({ instanceId, address, lifeMs }, rpc.clientOptions(), clock),
+      connect: ({ instance: { id: instanceId, address, registeredAtMs: epochMs } }) =>
+        new HttpRepairClient({ instanceId, address, epochMs }, rpc.clientOptions(), clock),
     });
     return { part: undefined, start: () => repair.start(), stop: () => repair.stop() };
   },

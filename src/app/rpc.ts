@@ -46,7 +46,7 @@ export interface RpcDependencies {
 interface LocalIngester {
   readonly id: string;
   readonly ingester: IngesterClient;
-  readonly lifeMs: () => number | undefined;
+  readonly epochMs: () => number | undefined;
 }
 
 export class Rpc {
@@ -65,10 +65,10 @@ export class Rpc {
     this.#deps = deps;
   }
 
-  /** Calls to this instance stay in the process. `lifeMs`: when its present life began. Before `start`. */
-  serveIngester(ingester: IngesterClient, lifeMs: () => number | undefined): void {
+  /** Calls to this instance stay in the process. `epochMs`: when its present life began. Before `start`. */
+  serveIngester(ingester: IngesterClient, epochMs: () => number | undefined): void {
     const { config, machine } = this.#context;
-    this.#local = { id: instanceId("ingester", config, machine.hostName), ingester, lifeMs };
+    this.#local = { id: instanceId("ingester", config, machine.hostName), ingester, epochMs };
     pushAll(this.#routes, ingesterRoutes(ingester));
   }
 
@@ -104,10 +104,10 @@ export class Rpc {
   readonly ingesterFor = ({ instance }: Member): IngesterClient => {
     if (this.#local !== undefined && instance.id === this.#local.id) return this.#local.ingester;
     const pool = must(this.#pool, "ingesters are called once RPC has started");
-    const { id: instanceId, address, registeredAtMs: lifeMs } = instance;
+    const { id: instanceId, address, registeredAtMs: epochMs } = instance;
     const onRingDigest = (digest: string | undefined): void =>
       this.#deps.rings.catchUp.heard(instanceId, digest);
-    return pool.clientFor({ instanceId, address, lifeMs, onRingDigest });
+    return pool.clientFor({ instanceId, address, epochMs, onRingDigest });
   };
 
   readonly storeGateways: GatewayClients = {
@@ -140,7 +140,7 @@ export class Rpc {
       ...common,
       turns: machine.turns,
       httpMetrics,
-      lifeMs: () => this.#local?.lifeMs(),
+      epochMs: () => this.#local?.epochMs(),
       ringDigest: () => ringDigest(rings.ingester.view),
     });
     this.#server.register(this.#routes);

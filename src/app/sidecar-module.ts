@@ -2,7 +2,7 @@
 import { instanceAddress } from "../cluster/rings.ts";
 import { SidecarRing } from "../querier/sources/sidecars/sidecar-ring.ts";
 import { membersLacking } from "../replication/capabilities.ts";
-import { extrasReadRoutes } from "../rpc/http/extras-calls.ts";
+import { exemplarMetadataReadRoutes } from "../rpc/http/exemplar-metadata-calls.ts";
 import { SidecarPool } from "../rpc/http/sidecar-pool.ts";
 import { sidecarRoutes } from "../rpc/http/sidecar-routes.ts";
 import { RingEntry } from "../sidecar/ring-entry.ts";
@@ -31,7 +31,10 @@ export const sidecarModules: readonly Module<Parts>[] = [
         clock: machine.clock,
       }),
     });
-    rpc.serve([...sidecarRoutes(part.reads), ...extrasReadRoutes("sidecar", part.extras)]);
+    rpc.serve([
+      ...sidecarRoutes(part.reads),
+      ...exemplarMetadataReadRoutes("sidecar", part.extras),
+    ]);
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import type { LocalIngester, PushAnswer, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
+import type { LocalIngester, PushResponse, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
 import type { ReplicationMetrics } from "./metrics.ts";
 import type { DecodedPush, RowStore } from "./row-store.ts";
 import { subset } from "./subset.ts";
@@ -37,7 +37,7 @@ export class DirectStore implements RowStore {
   }
 
   /** Gives up waiting after the remote timeout; whatever comes later is ignored. */
-  #send({ tenant, isFailover }: DecodedPush, batch: SeriesBatch): Promise<PushAnswer> {
+  #send({ tenant, isFailover }: DecodedPush, batch: SeriesBatch): Promise<PushResponse> {
     const { clock, remoteTimeoutMs, ingester } = this.#deps;
     return new Promise((resolve, reject) => {
       const timer = clock.after(remoteTimeoutMs, () => {
@@ -61,7 +61,7 @@ export function renumbered(
 }
 
 /** Throws if series are unknown that came with labels. */
-export function mustKnow(answer: PushAnswer, who: string): void {
+export function mustKnow(answer: PushResponse, who: string): void {
   if (answer.unknownSeries.length === 0) return;
   throw new OpError("unavailable", `${who} does not know series that came with labels`, {
     series: answer.unknownSeries.length,

@@ -5,7 +5,7 @@ import { hasCapability } from "../replication/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import { type Member, type RingView } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
-import type { ExtrasWrites, MetadataLimit } from "../rpc/extras.ts";
+import type { ExemplarMetadataWrites, MetadataLimit } from "../rpc/exemplars-metadata.ts";
 import { planReplicas, type ReplicaPlan } from "./replica-plan.ts";
 import { failureOf } from "./replicated-store.ts";
 import { FINAL_REFUSALS } from "./row-store.ts";
@@ -38,7 +38,7 @@ export interface ExtrasReplicasDependencies {
     shard(request: ShardRequest): RingView;
     changed(timeoutMs: number): Promise<boolean>;
   };
-  readonly clientFor: (member: Member) => ExtrasWrites;
+  readonly clientFor: (member: Member) => ExemplarMetadataWrites;
   readonly clock: Clock;
   readonly remoteTimeoutMs: number;
 }
@@ -48,7 +48,7 @@ type Timeout = Pick<ExtrasReplicasDependencies, "clock" | "remoteTimeoutMs">;
 /** As for samples: a ring change or a replica that is shutting down should not fail a push. */
 const RETRY_AFTER_MS = [100, 400];
 
-export function sendToLocal(ingester: ExtrasWrites, timeout: Timeout): SendBatch {
+export function sendToLocal(ingester: ExemplarMetadataWrites, timeout: Timeout): SendBatch {
   return async ({ tenant, encode }) => {
     const rejected = await within(timeout, ingester.push(tenant, encode(undefined)));
     return {

@@ -9,7 +9,7 @@ import { afterIo, type Clock, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { hasCapability } from "../replication/capabilities.ts";
 import type { Member } from "../ring/ring-view.ts";
-import type { IngesterClient, PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
+import type { IngesterClient, PushResponse, RejectedSamples } from "../rpc/ingester.ts";
 import { asJoinable, type JoinableFrame, joinFrames } from "../wire/joined-frame.ts";
 import { JOINED_SERIES_MAX } from "../wire/push-frame.ts";
 
@@ -23,7 +23,7 @@ const APART_MS = 10_000;
 /** The sum of the frames may have caused these, so each is tried alone. */
 const SIZE_ERRORS: ReadonlySet<string> = new Set(["body-too-large", "push-too-large", "head-full"]);
 
-const ALL_STORED: PushAnswer = { unknownSeries: new Uint32Array(0), rejected: [] };
+const ALL_STORED: PushResponse = { unknownSeries: new Uint32Array(0), rejected: [] };
 
 export interface PushJoinerDependencies {
   readonly clock: Clock;
@@ -32,7 +32,7 @@ export interface PushJoinerDependencies {
 
 interface Waiting {
   readonly frame: JoinableFrame;
-  readonly resolve: (answer: PushAnswer | Promise<PushAnswer>) => void;
+  readonly resolve: (answer: PushResponse | Promise<PushResponse>) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -61,7 +61,12 @@ export class PushJoiner {
   }
 
   /** As `IngesterClient.pushFrame`. */
-  push(member: Member, tenant: string, bytes: Uint8Array, isNeeded: boolean): Promise<PushAnswer> {
+  push(
+    member: Member,
+    tenant: string,
+    bytes: Uint8Array,
+    isNeeded: boolean,
+  ): Promise<PushResponse> {
     const mayJoin = !isNeeded && bytes.length <= FRAME_BYTES_MAX && this.#mayJoin(member, tenant);
     const frame = mayJoin ? asJoinable(bytes) : undefined;
     const lane = this.#lanes.get(tenant)?.get(member.instance.id);
@@ -119,7 +124,7 @@ export class PushJoiner {
     return lane;
   }
 
-  async #call(lane: Lane, bytes: Uint8Array): Promise<PushAnswer> {
+  async #call(lane: Lane, bytes: Uint8Array): Promise<PushResponse> {
     lane.calls++;
     try {
       return await lane.client.pushFrame(lane.tenant, bytes, undefined, false);
@@ -168,7 +173,7 @@ export class PushJoiner {
 }
 
 /** Gives each frame its part of the answer, with its own row numbers. */
-function shareOut({ unknownSeries, rejected }: PushAnswer, waiting: readonly Waiting[]): void {
+function shareOut({ unknownSeries, rejected }: PushResponse, waiting: readonly Waiting[]): void {
   if (unknownSeries.length === 0 && rejected.length === 0) {
     for (const { resolve } of waiting) resolve(ALL_STORED);
     return;

@@ -13,7 +13,7 @@ import { hasCapability } from "../replication/capabilities.ts";
 import { WriteQuorum } from "../ring/quorum.ts";
 import { type RingView, shownState } from "../ring/ring-view.ts";
 import type { ShardRequest } from "../ring/shuffle-shard.ts";
-import type { PushAnswer, RejectedSamples } from "../rpc/ingester.ts";
+import type { PushResponse, RejectedSamples } from "../rpc/ingester.ts";
 import { asFailoverFrame, hasHistograms, hasStarts, withoutStarts } from "../wire/push-frame.ts";
 import { mustKnow, renumbered } from "./direct-store.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
@@ -157,7 +157,7 @@ export class ReplicatedStore implements RowStore {
     metrics.sentBytes.inc(frame.length);
     try {
       const isFlagged = push.isFailover === true && hasCapability(member.instance, "ha-failover");
-      const send = (bytes: Uint8Array): Promise<PushAnswer> => {
+      const send = (bytes: Uint8Array): Promise<PushResponse> => {
         // It has joined since the push was decoded. If the others are no quorum, the sender's retry is told so.
         if (hasHistograms(bytes) && !hasCapability(member.instance, "histograms")) {
           throw new OpError("unavailable", "it must be upgraded to store native histograms");

@@ -123,7 +123,7 @@ export class IngesterLife {
     await this.#deps.ingester.flush();
   }
 
-  /** Since when it has kept its samples; undefined before `enter`. Callers say which life they mean (rpc/other-life.ts). */
+  /** Since when it has kept its samples; undefined before `enter`. Callers say which life they mean (rpc/epoch.ts). */
   get beganAtMs(): number | undefined {
     return this.#deps.member.instance?.registeredAtMs;
   }

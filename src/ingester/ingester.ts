@@ -14,7 +14,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { LocalData } from "../replication/repair/local-data.ts";
 import {
   type LocalIngester,
-  type PushAnswer,
+  type PushResponse,
   type RejectedSamples,
   type SeriesBatch,
 } from "../rpc/ingester.ts";
@@ -274,16 +274,16 @@ export class Ingester implements LocalIngester {
 
   // ------------------------------------------------------------------------------------------- write
 
-  async push(tenant: string, batch: SeriesBatch): Promise<PushAnswer> {
+  async push(tenant: string, batch: SeriesBatch): Promise<PushResponse> {
     return await this.#push(tenant, batchRows(batch));
   }
 
-  async pushFrame(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<PushAnswer> {
+  async pushFrame(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<PushResponse> {
     signal?.throwIfAborted();
     return await untilAborted(this.#push(tenant, frameRows(frame)), signal);
   }
 
-  async #push(tenant: string, rows: PushRows): Promise<PushAnswer> {
+  async #push(tenant: string, rows: PushRows): Promise<PushResponse> {
     this.#mustRun();
     this.#askLog(rows.size);
     const sizeBytes = this.#admission.enter(rows.size);
@@ -312,7 +312,7 @@ export class Ingester implements LocalIngester {
     if (tenant !== undefined) await this.#pushOpen(tenant, rows);
   }
 
-  async #pushNew(name: string, rows: PushRows): Promise<PushAnswer> {
+  async #pushNew(name: string, rows: PushRows): Promise<PushResponse> {
     await mustNotBeDeleting(name, this.#deps.deletedTenants);
     if (this.#tenants.get(name) !== undefined) await this.#removeDeleted();
     const tenant = await this.#tenants.openForPush(name);
@@ -357,7 +357,7 @@ export class Ingester implements LocalIngester {
     if (refused) throw refused;
   }
 
-  async #pushOpen(tenant: Tenant, rows: PushRows): Promise<PushAnswer> {
+  async #pushOpen(tenant: Tenant, rows: PushRows): Promise<PushResponse> {
     const admitted = this.#deps.admitPush?.(tenant.name);
     const limits = this.#deps.limits.forTenant(tenant.name);
     const report = rows.append(tenant.head, {

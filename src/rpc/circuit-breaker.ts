@@ -1,25 +1,25 @@
 /**
- * A circuit breaker by failure rate, with Mimir's rules: pure state, the clock is asked.
+ * A failure-rate circuit breaker with Mimir's rules.
  *
- *     closed ──rate of failures ≥ threshold──► open ──cooldown is over──► half-open ──all probes well──► closed
- *                (of enough executions)          ▲                             │
- *                                                └──────one probe fails────────┘
+ *     closed ──failure rate ≥ threshold──► open ──cooldown ends──► half-open ──probes succeed──► closed
+ *                                           ▲                          │
+ *                                           └──────a probe fails───────┘
  *
- * Failures are counted over a sliding period of PERIOD_SLICES slices. An execution that was let in under an earlier
- * state says nothing about the present one, and its outcome is dropped.
+ * Failures are counted over a sliding window of PERIOD_SLICES slices. The outcome of an execution
+ * that was admitted in an earlier state is ignored.
  */
 import type { Clock } from "../base/clock.ts";
 
 export interface CircuitBreakerOptions {
   readonly enabled: boolean;
-  /** Opens at this share of failures, in percent of the executions of a period. */
+  /** Failure rate within a period at which the breaker opens. */
   readonly failureThresholdPercent: number;
-  /** The rate means nothing below this number of executions in a period. */
+  /** Minimum number of executions in a period before the breaker may open. */
   readonly failureExecutionThreshold: number;
   readonly thresholdingPeriodMs: number;
-  /** How long nothing is let through. */
+  /** How long the breaker stays open. */
   readonly cooldownPeriodMs: number;
-  /** Executions at a time while half open, and successes that close it. */
+  /** Concurrent probes while half-open, and the number of successes that close the breaker. */
   readonly probesMax: number;
 }
 
@@ -34,10 +34,10 @@ export const CIRCUIT_BREAKER_DEFAULTS: CircuitBreakerOptions = {
 
 export type BreakerState = "closed" | "open" | "half-open";
 
-/** "ignored": it says nothing about the other side, for example because the caller gave up. */
+/** "ignored": not the peer's fault or merit, for example a cancelled call. */
 export type Outcome = "success" | "failure" | "ignored";
 
-/** Under which state an execution was let in. */
+/** The generation in which an execution was admitted. */
 export type Permit = number;
 
 export const PERIOD_SLICES = 10;
@@ -47,11 +47,11 @@ export class CircuitBreaker {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #onTransition: (state: BreakerState) => void;
   #state: BreakerState = "closed";
-  /** Goes up with every change of state. */
-  #era = 0;
+  /** Incremented on every state change. */
+  #generation = 0;
   #openUntilMs = 0;
-  #probesUnderWay = 0;
-  #probesWell = 0;
+  #probesInFlight = 0;
+  #probeSuccesses = 0;
   #window = new SlidingCounts();
 
   constructor(
@@ -64,40 +64,40 @@ export class CircuitBreaker {
     this.#onTransition = onTransition;
   }
 
-  /** "open" until somebody asks after the cooldown. */
+  /** Stays "open" until the first `admit` after the cooldown. */
   get state(): BreakerState {
     return this.#state;
   }
 
-  /** Until executions are let in again; 0 if they are, or if probes are under way. */
+  /** Remaining cooldown; 0 unless open. */
   get remainingDelayMs(): number {
     if (this.#state !== "open") return 0;
     return Math.max(0, this.#openUntilMs - this.#clock.monotonicMs());
   }
 
-  /** Undefined: not now. A permit must come back by `record`. */
+  /** Undefined: rejected. Every permit must be passed to `record`. */
   admit(): Permit | undefined {
     if (this.#state === "open" && this.#clock.monotonicMs() >= this.#openUntilMs) {
       this.#enter("half-open");
     }
     if (this.#state === "open") return undefined;
     if (this.#state === "half-open") {
-      if (this.#probesUnderWay >= this.#options.probesMax) return undefined;
-      this.#probesUnderWay++;
+      if (this.#probesInFlight >= this.#options.probesMax) return undefined;
+      this.#probesInFlight++;
     }
-    return this.#era;
+    return this.#generation;
   }
 
   record(permit: Permit, outcome: Outcome): void {
-    if (permit !== this.#era) return;
+    if (permit !== this.#generation) return;
     if (this.#state === "half-open") this.#recordProbe(outcome);
     else if (outcome !== "ignored") this.#recordExecution(outcome === "failure");
   }
 
   #recordProbe(outcome: Outcome): void {
-    this.#probesUnderWay--;
+    this.#probesInFlight--;
     if (outcome === "failure") this.#open();
-    else if (outcome === "success" && ++this.#probesWell >= this.#options.probesMax) {
+    else if (outcome === "success" && ++this.#probeSuccesses >= this.#options.probesMax) {
       this.#enter("closed");
     }
   }
@@ -119,9 +119,9 @@ export class CircuitBreaker {
 
   #enter(state: BreakerState): void {
     this.#state = state;
-    this.#era++;
-    this.#probesUnderWay = 0;
-    this.#probesWell = 0;
+    this.#generation++;
+    this.#probesInFlight = 0;
+    this.#probeSuccesses = 0;
     this.#window = new SlidingCounts();
     this.#onTransition(state);
   }

@@ -1,7 +1,6 @@
 /**
- * What keeps one slow or broken ingester from slowing or bloating a distributor: a bulkhead (so many calls and bytes
- * under way to it, and no more) and a circuit breaker (when too many calls fail, it is left alone for a while), for
- * pushes and for reads apart.
+ * Protects a caller from one slow or broken ingester with a bulkhead (a limit on calls and bytes in
+ * flight) and a circuit breaker. Pushes and reads each have their own.
  */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
@@ -21,13 +20,13 @@ import {
   type CircuitBreakerOptions,
   type Outcome,
 } from "./circuit-breaker.ts";
-import type { IngesterClient, PushAnswer } from "./ingester.ts";
+import type { IngesterClient, PushResponse } from "./ingester.ts";
 import type { GuardCounts, RequestType } from "./metrics.ts";
 
 export interface GuardOptions {
-  /** To one ingester, of pushes and again of reads. */
+  /** Per ingester, separately for pushes and reads. */
   readonly inflightRequestsMax: number;
-  /** Frames of pushes under way to one ingester. */
+  /** Push frames in flight to one ingester. */
   readonly inflightBytesMax: number;
   readonly pushBreaker: CircuitBreakerOptions;
   readonly readBreaker: CircuitBreakerOptions;
@@ -67,8 +66,8 @@ export class GuardedIngester implements IngesterClient {
     frame: Uint8Array,
     signal?: AbortSignal,
     isNeeded = false,
-  ): Promise<PushAnswer> {
-    const call = (): Promise<PushAnswer> => this.#ingester.pushFrame(tenant, frame, signal);
+  ): Promise<PushResponse> {
+    const call = (): Promise<PushResponse> => this.#ingester.pushFrame(tenant, frame, signal);
     return this.pushGuard.run(frame.length, call, isNeeded);
   }
 
@@ -107,7 +106,7 @@ export class GuardedIngester implements IngesterClient {
   }
 }
 
-/** Bulkhead and breaker around one kind of calls to one ingester. */
+/** The bulkhead and breaker for one type of call to one ingester. */
 export class CallGuard {
   readonly #type: RequestType;
   readonly #instanceId: string;
@@ -149,15 +148,15 @@ export class CallGuard {
   }
 
   /**
-   * Rejects with "ingester-overloaded" or "ingester-circuit-open", and then `call` was not made. A call that is needed passes an
-   * open breaker: it protects the caller from one ingester as long as there are others.
+   * Rejects with "ingester-overloaded" or "ingester-circuit-open" without making the call. A needed
+   * call bypasses an open breaker, which only helps while other replicas can take over.
    */
-  async run<Answer>(
+  async run<Result>(
     sizeBytes: number,
-    call: () => Promise<Answer>,
+    call: () => Promise<Result>,
     isNeeded = false,
-  ): Promise<Answer> {
-    this.#checkRoom(sizeBytes);
+  ): Promise<Result> {
+    this.#checkLimits(sizeBytes);
     const permit = this.#admit(isNeeded);
     this.#inflightRequests++;
     this.#inflightBytes += sizeBytes;
@@ -175,7 +174,7 @@ export class CallGuard {
     }
   }
 
-  #checkRoom(sizeBytes: number): void {
+  #checkLimits(sizeBytes: number): void {
     const { inflightRequestsMax, inflightBytesMax } = this.#options;
     if (this.#inflightRequests >= inflightRequestsMax) {
       this.#counts.overloaded.requests++;
@@ -183,7 +182,7 @@ export class CallGuard {
         `${this.#inflightRequests} calls to it are in flight, the limit set by -ingester.client.max-inflight-requests`,
       );
     }
-    // One call is let through whatever its size: it could never go otherwise.
+    // A call larger than the limit is admitted alone; otherwise it could never be sent.
     if (this.#inflightBytes > 0 && this.#inflightBytes + sizeBytes > inflightBytesMax) {
       this.#counts.overloaded.bytes++;
       throw this.#overloaded(
@@ -231,9 +230,9 @@ export class CallGuard {
 }
 
 /**
- * Timeouts and 5xx tell against the ingester; that a tenant asks for too much does not. Where nobody listens, the connection
- * broke, or another life of it answers, that is known at once and nobody is slowed by it: a breaker would only keep an ingester away that has just been started
- * again, and the next one that fails would be one too many.
+ * Timeouts and 5xx count as failures; 4xx do not. A refused or broken connection and an epoch
+ * mismatch fail fast and slow no caller. Counting them would keep a restarted ingester excluded
+ * while the next one restarts.
  */
 function outcomeOf(error: unknown): Outcome {
   if (error instanceof OpError && IGNORED.has(error.code)) return "ignored";

@@ -7,42 +7,42 @@ import type {
 import type { LateSamples } from "../storage/late-samples.ts";
 import type { Queryable } from "../storage/queryable.ts";
 
-/** What queriers ask of an ingester. */
+/** The calls that queriers make. */
 export interface IngesterReads extends Queryable {
-  /** Which hours got samples when answers about them could be kept already. */
+  /** The hours that received samples after results for them became cacheable. */
   lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples>;
 }
 
 /**
- * What a distributor and a querier see of an ingester: in-process with -target=all, over HTTP otherwise.
- * Known series travel without labels, as their 128-bit SeriesId.
+ * An ingester as distributors and queriers use it: in-process with -target=all, otherwise over
+ * HTTP. Known series are sent as their 128-bit SeriesId, without labels.
  */
 export interface IngesterClient extends IngesterReads {
   /**
-   * Stores the rows of a push frame (docs/formats/push-frame.md). The frame must not change until the promise is settled.
-   * `signal` ends the waiting; what was sent may be stored all the same. `isNeeded`: the other replicas do not suffice, so this one
-   * is to be tried even if it has failed lately.
+   * Stores the rows of a push frame (docs/formats/push-frame.md). The frame must not change until
+   * the promise settles. `signal` ends the wait, but the rows may still be stored. `isNeeded`: the
+   * quorum depends on this replica, so try it even after recent failures.
    */
   pushFrame(
     tenant: string,
     frame: Uint8Array,
     signal?: AbortSignal,
     isNeeded?: boolean,
-  ): Promise<PushAnswer>;
+  ): Promise<PushResponse>;
   /**
    * For each row of a push frame: the series' last sample that is not one of the frame's, which an earlier attempt
    * may have stored. Stores nothing. See last-samples.ts.
    */
   lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
-  /** Of the head of the tenant there. */
+  /** Statistics of the tenant's head. */
   labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics>;
-  /** Of each tenant that has a head there. */
+  /** One entry per tenant with a head. */
   allUserStats(signal?: AbortSignal): Promise<readonly UserStats[]>;
 }
 
-/** An ingester in the same process takes rows as they lie in memory too. */
+/** An in-process ingester also takes rows without a frame. */
 export interface LocalIngester extends IngesterClient {
-  push(tenant: string, batch: SeriesBatch): Promise<PushAnswer>;
+  push(tenant: string, batch: SeriesBatch): Promise<PushResponse>;
 }
 
 /**
@@ -71,10 +71,10 @@ export interface SeriesBatch {
 }
 
 /**
- * Once the promise resolves, every sample that the answer does not list is in the WAL.
- * A rejection (OpError) means that nothing of the batch may be taken as stored: retry all of it.
+ * Once the push resolves, every sample that is not listed here is in the WAL. After a rejection
+ * (OpError) the caller must retry the whole batch.
  */
-export interface PushAnswer {
+export interface PushResponse {
   /** Indices of series whose id the ingester does not know, from the first one without labels on: send them again with labels. */
   readonly unknownSeries: Uint32Array;
   /** Samples that were not stored, by reason; empty in the ordinary case. */
@@ -86,10 +86,10 @@ export interface RejectedSamples {
   readonly count: number;
   /** How many of them are native histograms; absent: none. */
   readonly histograms?: number;
-  /** The first of them, for the message: which series of the batch, and when. */
+  /** The first rejected sample, for the error message. */
   readonly seriesIndex: number;
   readonly timestampMs: number;
-  /** Limit or window that was passed, where the reason has one (series per user; out-of-order window in ms). */
+  /** The exceeded limit, if the reason has one (series per user; out-of-order window in ms). */
   readonly limit?: number;
   /** Set by the distributor: they were sent with the failover flag. */
   readonly isFailover?: boolean;

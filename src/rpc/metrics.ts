@@ -4,7 +4,7 @@ import { FastHistogram, type HistogramSeries } from "../http/fast-histogram.ts";
 /** Seconds, Mimir's buckets of this metric. */
 const DURATION_BOUNDS = [0.001, 0.004, 0.016, 0.064, 0.256, 1.024, 4.096, 16.384];
 
-/** What the listener for other members counts besides its requests, which are in the metrics of all HTTP requests. */
+/** Metrics of the RPC server. Its requests are counted with all other HTTP requests. */
 export interface RpcServerMetrics {
   readonly rejected: Counter<"reason">;
 }
@@ -53,14 +53,14 @@ export function sidecarCallMetrics(registry: Registry): CallMetrics {
   });
 }
 
-export function extrasCallMetrics(registry: Registry): CallMetrics {
+export function exemplarMetadataCallMetrics(registry: Registry): CallMetrics {
   return new CallMetrics(registry, {
     name: "muninn_exemplars_client_request_duration_seconds",
     help: "Time (in seconds) spent on calls for exemplars and metadata, by outcome: 2xx, 4xx, 5xx, cancel, or error when there was no response.",
   });
 }
 
-/** Durations of calls to one kind of member. Series are made on their first use and kept. */
+/** Call durations for one component. Series are created on first use. */
 export class CallMetrics {
   readonly #duration: FastHistogram<"operation" | "status_code">;
   readonly #series = new Map<string, Map<string, HistogramSeries>>();
@@ -97,7 +97,7 @@ const REQUEST_TYPES: readonly RequestType[] = ["push", "read"];
 const RESULTS = ["success", "error", "circuit_breaker_open"] as const;
 const STATES = ["closed", "open", "half-open"] as const;
 
-/** Plain numbers that the guards of all ingesters add to, read when somebody looks. */
+/** Counters that all ingesters' guards share, read at scrape time. */
 export interface GuardCounts {
   readonly results: Record<RequestType, Record<(typeof RESULTS)[number], number>>;
   readonly transitions: Record<RequestType, Record<(typeof STATES)[number], number>>;
@@ -116,17 +116,20 @@ export function newGuardCounts(): GuardCounts {
   };
 }
 
-/** Of one kind of calls to one ingester. */
+/** For one type of call to one ingester. */
 export interface GuardState {
   readonly inflightRequests: number;
   readonly inflightBytes: number;
   readonly breakerState: (typeof STATES)[number] | undefined;
 }
 
-/** What the gauges read: the ingesters that calls may go to. */
+/** The current ingester clients, for the gauges. */
 export type GuardStates = () => readonly Readonly<Record<RequestType, GuardState>>[];
 
-/** Mimir has the breaker's metrics at the ingester; here the caller has the breaker, and they have its prefix. */
+/**
+ * Mimir's breaker is in the ingester. Ours is in the client, so its metrics have the client's
+ * prefix.
+ */
 export function registerGuardMetrics(
   registry: Registry,
   counts: GuardCounts,

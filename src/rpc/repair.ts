@@ -1,8 +1,8 @@
-/** What an ingester asks of its peers to catch up with them (docs/replica-repair.md). */
+/** The calls with which an ingester catches up from its peers (docs/replica-repair.md). */
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 
 export interface RepairPeer {
-  /** Where the peer may have samples that it took after `sinceMs`. */
+  /** The ranges in which the peer may have received samples after `sinceMs`. */
   plan(request: RepairPlanRequest, signal?: AbortSignal): Promise<RepairPlan>;
   /** The next series of a task. A series comes once for the head and once for each block that has it. */
   page(tenant: string, request: RepairPageRequest, signal?: AbortSignal): Promise<RepairPage>;
@@ -42,7 +42,7 @@ export interface RepairPageRequest {
   readonly cursor?: RepairCursor | undefined;
 }
 
-/** Only the peer that made it knows what it means. */
+/** Opaque to the caller. */
 export interface RepairCursor {
   readonly part: string;
   readonly at: number;

@@ -1,4 +1,4 @@
-/** What sidecars and queriers agree on: a sidecar's entry in its ring (docs/formats/sidecar.md), and how it is read. */
+/** A sidecar's ring entry (docs/formats/sidecar.md) and its read interface. */
 
 import { createHash } from "node:crypto";
 import { z } from "zod";
@@ -12,13 +12,16 @@ export type LabelRecord = Readonly<Record<string, string>>;
 /** One Prometheus, as its sidecar describes it. */
 export interface SidecarSource {
   readonly tenant: string;
-  /** Of its data directory. */
+  /** Identifies its data directory. */
   readonly sourceId: string;
   /** `labelSetId` of all its external labels. */
   readonly labelSet: string;
   /** Its external labels; in a ring entry, as many as fit. */
   readonly labels: LabelRecord;
-  /** When it got the right to its label set; 0: the bucket could not be asked. Of two with one set, the later one is read. */
+  /**
+   * When it claimed its label set; 0 if the bucket was unavailable. Queries read the latest
+   * claimant.
+   */
   readonly claimedAtMs: number;
   /** Another source has the label set. */
   readonly isRefused: boolean;
@@ -52,8 +55,11 @@ export function labelsText(labels: LabelRecord): string {
 /** Every heartbeat carries them, and should fit in a packet. */
 const LABELS_BYTES_MAX = 512;
 
-/** For `Instance.versions`. Labels that do not fit are left out: queriers use them only to skip sidecars that cannot match. */
-export function sidecarFacts(source: SidecarSource): Record<string, string> {
+/**
+ * Ring metadata. Labels that do not fit are omitted: queriers use them only to skip sidecars that
+ * cannot match.
+ */
+export function sidecarMetadata(source: SidecarSource): Record<string, string> {
   const fitting: [string, string][] = [];
   for (const label of sortedEntries(source.labels)) {
     const sizeBytes = Buffer.byteLength(JSON.stringify([...fitting, label]));
@@ -71,7 +77,7 @@ export function sidecarFacts(source: SidecarSource): Record<string, string> {
 
 const labelRecord = z.record(z.string(), z.string());
 
-/** What cannot be read makes the sidecar be asked more often, never less. */
+/** Unreadable metadata gets defaults under which the sidecar is queried more often, never less. */
 export function sourceOf({ id, versions }: Pick<Instance, "id" | "versions">): SidecarSource {
   return {
     tenant: versions["tenant_id"] ?? "",
@@ -108,7 +114,8 @@ export interface KnownSidecar {
 }
 
 /**
- * Always asked of Prometheus, also where blocks have it: it may have taken samples out of order since. A day is not downsampled
- * earlier than four hours after its end, so what both have is raw, and counts once.
+ * This recent range is always read from Prometheus, which may have taken out-of-order samples since
+ * it uploaded a block. A day is downsampled no earlier than four hours after its end, so the
+ * overlap is raw data and is deduplicated.
  */
 export const RECENT_MS = 4 * 3_600_000;

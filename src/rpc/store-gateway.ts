@@ -2,39 +2,40 @@ import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 
 /**
- * What a querier sees of a store-gateway: in-process with -target=all, over HTTP otherwise. The querier has chosen the blocks (from the
- * bucket index) and the gateway (from its ring); the answer says which blocks were really read, and the querier asks for the others elsewhere.
+ * A store-gateway as a querier uses it: in-process with -target=all, otherwise over HTTP. The
+ * response lists the blocks that were read; the querier retries the others elsewhere.
  */
 export interface StoreGatewayClient {
   select(
     tenant: string,
-    request: SelectRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>>;
+    request: SelectRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>>;
   labelNames(
     tenant: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>>;
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>>;
   labelValues(
     tenant: string,
     name: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>>;
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>>;
   series(
     tenant: string,
-    request: SeriesRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>>;
+    request: SeriesRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>>;
 }
 
-export interface BlocksWanted {
+export interface RequestedBlocks {
   /** ULIDs. */
   readonly blocks: readonly string[];
 }
 
-export interface BlocksAnswer<Answer> {
-  readonly answer: Answer;
-  /** ULIDs of the blocks that were wanted and are in the answer. */
+export interface BlocksResponse<Result> {
+  /** Named after its key on the wire. */
+  readonly answer: Result;
+  /** ULIDs of the requested blocks that were read. */
   readonly blocks: readonly string[];
-  /** Blocks that could not be read, and why: damage, which another gateway will meet as well. */
+  /** Corrupt blocks, which would fail on another gateway too. */
   readonly failures: readonly BlockFailure[];
   readonly cost: BucketCost;
 }
@@ -44,7 +45,7 @@ export interface BlockFailure {
   readonly message: string;
 }
 
-/** What the answer took from the bucket, caches not counted. */
+/** Bucket reads, excluding cache hits. */
 export interface BucketCost {
   readonly requests: number;
   readonly bytes: number;

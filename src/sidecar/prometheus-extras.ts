@@ -6,7 +6,11 @@ import type { Share } from "../base/work.ts";
 import { packLabels } from "../model/extras.ts";
 import { withLabels } from "../model/labels.ts";
 import { parseFloatGo } from "../promql/syntax/go-text.ts";
-import { checkExemplarCount, type ExemplarsRequest, type MetadataRequest } from "../rpc/extras.ts";
+import {
+  checkExemplarCount,
+  type ExemplarsRequest,
+  type MetadataRequest,
+} from "../rpc/exemplars-metadata.ts";
 import type { LabelRecord } from "../rpc/sidecar.ts";
 import { requestLeft, withoutEmpty } from "../storage/external-labels.ts";
 import { BatchWriter } from "../wire/extras-batch.ts";

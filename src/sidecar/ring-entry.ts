@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
-import { type SidecarSource, sidecarFacts, sidecarId, sourceOf } from "../rpc/sidecar.ts";
+import { type SidecarSource, sidecarId, sidecarMetadata, sourceOf } from "../rpc/sidecar.ts";
 
 /** So long queries warn of a source that was replaced. */
 const REPLACED_KEPT_MS = 24 * 3_600_000;
@@ -35,9 +35,9 @@ export class RingEntry {
     const id = sidecarId(source);
     if (before?.id === id) {
       this.#entered = { ...before, source };
-      await before.member.tellFacts(sidecarFacts(source));
+      await before.member.tellFacts(sidecarMetadata(source));
     } else {
-      const member = newMember(id, sidecarFacts(source));
+      const member = newMember(id, sidecarMetadata(source));
       await member.enter(address());
       this.#entered = { id, source, member };
       await member.ready();

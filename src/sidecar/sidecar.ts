@@ -16,7 +16,7 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import { Turns } from "../base/turns.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import type { ExtrasReads } from "../rpc/extras.ts";
+import type { ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
 import {
   type LabelRecord,
   labelSetId,
@@ -135,7 +135,7 @@ export class Sidecar {
     };
   };
 
-  readonly extras = (instanceId: string): ExtrasReads => ({
+  readonly extras = (instanceId: string): ExemplarMetadataReads => ({
     exemplars: async (tenant, request) => {
       const labels = this.#labelsFor(instanceId, tenant);
       return await this.#turns.within(tenant, request, (own) =>

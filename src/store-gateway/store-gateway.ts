@@ -21,8 +21,8 @@ import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type {
   BlockFailure,
-  BlocksAnswer,
-  BlocksWanted,
+  BlocksResponse,
+  RequestedBlocks,
   StoreGatewayClient,
 } from "../rpc/store-gateway.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
@@ -57,7 +57,7 @@ export interface StoreGatewayDependencies
   readonly chunksCache: RangeCache | undefined;
 }
 
-interface Found<Answer> extends Omit<BlocksAnswer<unknown>, "answer"> {
+interface Found<Answer> extends Omit<BlocksResponse<unknown>, "answer"> {
   readonly answers: readonly Answer[];
 }
 
@@ -127,8 +127,8 @@ export class StoreGateway implements StoreGatewayClient {
 
   async select(
     tenant: string,
-    request: SelectRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>> {
+    request: SelectRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>> {
     return await this.#answer(tenant, withEveryLabel(request), request, {
       read: (block, own) => block.select(own),
       merge: mergeSelected,
@@ -137,8 +137,8 @@ export class StoreGateway implements StoreGatewayClient {
 
   async labelNames(
     tenant: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>> {
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>> {
     return await this.#answer<LabelsRequest, string[]>(tenant, request, request, {
       read: (block, own) => block.labelNames(own),
       merge: mergeTexts,
@@ -149,8 +149,8 @@ export class StoreGateway implements StoreGatewayClient {
   async labelValues(
     tenant: string,
     name: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>> {
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>> {
     return await this.#answer<LabelsRequest, string[]>(tenant, request, request, {
       read: (block, own) => block.labelValues(name, own),
       merge: mergeTexts,
@@ -160,8 +160,8 @@ export class StoreGateway implements StoreGatewayClient {
 
   async series(
     tenant: string,
-    request: SeriesRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>> {
+    request: SeriesRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>> {
     return await this.#answer(tenant, request, request, {
       read: (block, own) => block.series(own),
       merge: mergeSeries,
@@ -171,13 +171,13 @@ export class StoreGateway implements StoreGatewayClient {
   #answer<Request extends Pick<SelectRequest, "signal" | "share">, Answer>(
     tenant: string,
     request: Request,
-    { blocks }: BlocksWanted,
+    { blocks }: RequestedBlocks,
     how: {
       readonly read: (block: SeriesStore, request: Request) => Promise<Answer>;
       readonly merge: (answers: readonly Answer[], request: Request) => Promise<Answer>;
       readonly use?: typeof LABELS;
     },
-  ): Promise<BlocksAnswer<Answer>> {
+  ): Promise<BlocksResponse<Answer>> {
     return this.#turns.within(tenant, request, async (own) => {
       const wanted = { blocks, signal: own.signal };
       const { answers, ...found } = await this.#read(
@@ -195,7 +195,7 @@ export class StoreGateway implements StoreGatewayClient {
 
   async #read<Answer>(
     tenant: string,
-    { blocks, signal }: BlocksWanted & { readonly signal?: AbortSignal | undefined },
+    { blocks, signal }: RequestedBlocks & { readonly signal?: AbortSignal | undefined },
     read: (block: SeriesStore) => Promise<Answer>,
     { appliesTombstones } = { appliesTombstones: true },
   ): Promise<Found<Answer>> {

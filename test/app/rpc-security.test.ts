@@ -48,7 +48,7 @@ test("the certificates of RPC are reloaded, the caller's and the port's", async 
       tenant: "",
       body: Buffer.alloc(0),
       timeoutMs: 60_000,
-      answerMaxBytes: 4096,
+      responseMaxBytes: 4096,
     });
 
   await assert.rejects(call(), { code: "ingester-unreachable" });

@@ -5,7 +5,7 @@ import { OpError } from "../../src/base/errors.ts";
 import { PushJoiner } from "../../src/distributor/push-joiner.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
-import type { PushAnswer } from "../../src/rpc/ingester.ts";
+import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { asJoinable, joinFrames } from "../../src/wire/joined-frame.ts";
 import {
   asFailoverFrame,
@@ -23,7 +23,7 @@ import { RealReplicas } from "./real-replicas.ts";
 type Row = readonly [series: number, timeMs: number, value: number];
 
 const MEMBER: Member = { instance: instance("a", { versions: OWN_CAPABILITIES }), isAlive: true };
-const STORED: PushAnswer = { unknownSeries: new Uint32Array(0), rejected: [] };
+const STORED: PushResponse = { unknownSeries: new Uint32Array(0), rejected: [] };
 
 function frameOf(rows: readonly Row[], withLabels = false): Uint8Array {
   const series = rows.map(([number, timeMs, value]) => ({
@@ -42,14 +42,14 @@ function timesOf(frame: Uint8Array): number[] {
 /** A joiner before an ingester that responds when told to. */
 function held() {
   const clock = new TestClock();
-  const calls: ({ tenant: string; times: number[] } & PromiseWithResolvers<PushAnswer>)[] = [];
-  const pushFrame = (tenant: string, frame: Uint8Array): Promise<PushAnswer> => {
-    const call = { tenant, times: timesOf(frame), ...Promise.withResolvers<PushAnswer>() };
+  const calls: ({ tenant: string; times: number[] } & PromiseWithResolvers<PushResponse>)[] = [];
+  const pushFrame = (tenant: string, frame: Uint8Array): Promise<PushResponse> => {
+    const call = { tenant, times: timesOf(frame), ...Promise.withResolvers<PushResponse>() };
     calls.push(call);
     return call.promise;
   };
   const joiner = new PushJoiner({ clock, clientFor: () => ({ pushFrame }) });
-  const push = (timeMs: number, tenant = "t", member = MEMBER): Promise<PushAnswer> =>
+  const push = (timeMs: number, tenant = "t", member = MEMBER): Promise<PushResponse> =>
     joiner.push(member, tenant, frameOf([[0, timeMs, 1]]), false);
   return { clock, calls, joiner, push, sent: () => calls.map(({ times }) => times) };
 }

@@ -8,7 +8,7 @@ import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../src/distrib
 import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
 import { registerDistributorRoutes } from "../../src/distributor/routes.ts";
 import { formatLabels } from "../../src/model/labels.ts";
-import type { PushAnswer, RejectedSamples, SeriesBatch } from "../../src/rpc/ingester.ts";
+import type { PushResponse, RejectedSamples, SeriesBatch } from "../../src/rpc/ingester.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
 import { decodeCanonicalLabels } from "../../src/wire/remote-write.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
@@ -83,7 +83,7 @@ export class Recording {
     return Object.fromEntries(metric.values.map(({ labels, value }) => [labels["reason"], value]));
   }
 
-  #push(batch: SeriesBatch): PushAnswer {
+  #push(batch: SeriesBatch): PushResponse {
     if (this.failure !== undefined) throw this.failure;
     this.frameSizes.push(encodePushFrame(batch).length);
     this.startTimes += batch.startAgesMs?.filter((ageMs) => ageMs !== 0).length ?? 0;

@@ -8,7 +8,7 @@ import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
 import { ReplicatedStore } from "../../src/distributor/replicated-store.ts";
 import type { RingView } from "../../src/ring/ring-view.ts";
-import type { PushAnswer } from "../../src/rpc/ingester.ts";
+import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { FakeIngester } from "../testkit/fake-ingester.ts";
 import type { TestClock } from "../testkit/test-clock.ts";
@@ -43,7 +43,7 @@ export class Replica extends FakeIngester {
     frame: Uint8Array,
     _signal?: AbortSignal,
     isNeeded = false,
-  ): Promise<PushAnswer> {
+  ): Promise<PushResponse> {
     this.needed.push(isNeeded);
     const { does, afterMs } = this.behaviour;
     if (does === "hangs") return new Promise(() => undefined);

@@ -28,7 +28,7 @@ import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { hashText } from "../../src/ring/hash-text.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import type { Loss, Member, RingView } from "../../src/ring/ring-view.ts";
-import type { ExtrasClient } from "../../src/rpc/extras.ts";
+import type { ExemplarMetadataClient } from "../../src/rpc/exemplars-metadata.ts";
 import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
@@ -99,7 +99,7 @@ export class ExtrasFixture {
     this.#options = options;
     this.#instances = grow({ count, tokenCount: 16 });
     this.nodes = this.#instances.map(() => new Node());
-    const clientFor = (member: Member): ExtrasClient => this.#clientFor(member);
+    const clientFor = (member: Member): ExemplarMetadataClient => this.#clientFor(member);
     const ring = { shard: () => this.#view(), changed: async () => false };
     this.#writer = new ExtrasWriter({
       send: sendToReplicas({ ring, clientFor, clock, remoteTimeoutMs: 2000 }),
@@ -220,7 +220,7 @@ export class ExtrasFixture {
     return viewOf(members, { replicationFactor: Math.min(3, members.length) });
   }
 
-  #clientFor({ instance }: Member): ExtrasClient {
+  #clientFor({ instance }: Member): ExemplarMetadataClient {
     const node = this.nodes[this.#instances.findIndex(({ id }) => id === instance.id)] as Node;
     if (node.isOld) throw new Error("an old ingester was called");
     if (node.isDown) throw new OpError("ingester-unreachable", "connection refused");

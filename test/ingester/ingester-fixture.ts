@@ -14,7 +14,7 @@ import {
 } from "../../src/ingester/options.ts";
 import type { Limits, LimitsSource } from "../../src/model/limits.ts";
 import type { Bucket } from "../../src/objstore/bucket.ts";
-import type { PushAnswer } from "../../src/rpc/ingester.ts";
+import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { headChunkMetrics } from "../../src/tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../../src/tsdb/wal/metrics.ts";
 import { DEFAULT_WAL_OPTIONS, type WalOptions } from "../../src/tsdb/wal/options.ts";
@@ -102,7 +102,7 @@ export class IngesterFixture {
   }
 
   /** As a distributor does: ids first, labels for those that the ingester does not know. */
-  async push(tenant: string, series: readonly BatchSeries[]): Promise<PushAnswer> {
+  async push(tenant: string, series: readonly BatchSeries[]): Promise<PushResponse> {
     const first = await this.ingester.push(tenant, seriesBatch(series, false));
     const unknown = [...first.unknownSeries].map((index) => series[index] as BatchSeries);
     if (unknown.length === 0) return first;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodePushAnswer, encodePushAnswer } from "../../src/rpc/http/messages.ts";
+import { decodePushResponse, encodePushResponse } from "../../src/rpc/http/messages.ts";
 import { type FixtureOptions, IngesterFixture } from "./ingester-fixture.ts";
 
 const T0 = 1_700_000_000_000;
@@ -59,7 +59,7 @@ test("the count survives a restart, and series that leave the head free their pl
 test("the refusal travels under a reason that older distributors know", () => {
   const refusal = { count: 1, seriesIndex: 0, timestampMs: T0, limit: 2 };
   const rejected = [{ ...refusal, reason: "max-series-per-metric" as const }];
-  const text = encodePushAnswer({ unknownSeries: new Uint32Array(), rejected });
+  const text = encodePushResponse({ unknownSeries: new Uint32Array(), rejected });
   assert.match(text, /"reason":"max-series-per-user"/);
-  assert.deepEqual(decodePushAnswer(Buffer.from(text)).rejected, rejected);
+  assert.deepEqual(decodePushResponse(Buffer.from(text)).rejected, rejected);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PushAnswer, SeriesBatch } from "../../src/rpc/ingester.ts";
+import type { PushResponse, SeriesBatch } from "../../src/rpc/ingester.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
 import { type BatchSeries, seriesBatch } from "../testkit/series-batch.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -20,7 +20,7 @@ test("a frame has the answer and the effect of its rows as a batch, also after a
   const limits = { maxGlobalSeriesPerUser: 2, outOfOrderTimeWindowMs: 600_000 };
   const byBatch = await IngesterFixture.start({ limits });
   const byFrame = await IngesterFixture.start({ limits });
-  const both = async (all: readonly BatchSeries[], withLabels: boolean): Promise<PushAnswer> => {
+  const both = async (all: readonly BatchSeries[], withLabels: boolean): Promise<PushResponse> => {
     const batch: SeriesBatch = seriesBatch(all, withLabels);
     const answer = await byFrame.ingester.pushFrame("t", encodePushFrame(batch));
     assert.deepEqual(answer, await byBatch.ingester.push("t", batch));

@@ -154,7 +154,7 @@ export class SimProcess {
       ingester: this.#ingester,
       gateway: this.#gateway?.gateway,
       repair: this.#repair?.source,
-      lifeMs: () => this.#life?.beganAtMs,
+      epochMs: () => this.#life?.beganAtMs,
       ringDigest: () => ringDigest(this.rings.ingester.view),
     };
     this.#machine.rpc.serve(this.address, this.#served);

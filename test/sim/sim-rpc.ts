@@ -5,9 +5,9 @@
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import type { Instance } from "../../src/ring/instance.ts";
+import { epochMismatch } from "../../src/rpc/epoch.ts";
 import { remoteError } from "../../src/rpc/http/peer-error.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
-import { otherLife } from "../../src/rpc/other-life.ts";
 import type { RepairPeer } from "../../src/rpc/repair.ts";
 import type { StoreGatewayClient } from "../../src/rpc/store-gateway.ts";
 import type { SimNetwork } from "../testkit/sim-network.ts";
@@ -23,7 +23,7 @@ export interface ServingEndpoint extends Endpoint {
   readonly ingester: IngesterClient | undefined;
   readonly gateway: StoreGatewayClient | undefined;
   readonly repair: RepairPeer | undefined;
-  readonly lifeMs: () => number | undefined;
+  readonly epochMs: () => number | undefined;
   readonly ringDigest: () => string;
 }
 
@@ -199,8 +199,8 @@ export class SimRpc {
 
 function mustBeLifeOf(
   { id, address, registeredAtMs }: Instance,
-  { lifeMs }: ServingEndpoint,
+  { epochMs }: ServingEndpoint,
 ): void {
-  const refusal = otherLife(registeredAtMs, lifeMs());
+  const refusal = epochMismatch(registeredAtMs, epochMs());
   if (refusal !== undefined) throw remoteError({ instanceId: id, address }, refusal);
 }

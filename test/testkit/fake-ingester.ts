@@ -1,7 +1,7 @@
 import { assert } from "../../src/base/assert.ts";
 import type {
   LocalIngester,
-  PushAnswer,
+  PushResponse,
   RejectedSamples,
   SeriesBatch,
 } from "../../src/rpc/ingester.ts";
@@ -31,7 +31,7 @@ export class FakeIngester implements Pick<LocalIngester, "push" | "pushFrame"> {
   /** Claims to know nothing, labels or not. */
   amnesia = false;
 
-  async push(tenant: string, batch: SeriesBatch): Promise<PushAnswer> {
+  async push(tenant: string, batch: SeriesBatch): Promise<PushResponse> {
     this.calls.push({ series: batch.seriesCount, withLabels: batch.labels !== undefined });
     const answer = this.#store(tenant, batch);
     await this.gate;
@@ -39,7 +39,7 @@ export class FakeIngester implements Pick<LocalIngester, "push" | "pushFrame"> {
     return answer;
   }
 
-  async pushFrame(tenant: string, frame: Uint8Array): Promise<PushAnswer> {
+  async pushFrame(tenant: string, frame: Uint8Array): Promise<PushResponse> {
     const decoded = decodePushFrame(frame);
     assert(!("malformed" in decoded), "a distributor sends whole frames");
     return this.push(tenant, decoded);
@@ -61,7 +61,7 @@ export class FakeIngester implements Pick<LocalIngester, "push" | "pushFrame"> {
     return Object.fromEntries(all.map(({ labels, samples }) => [labels, samples]));
   }
 
-  #store(tenant: string, batch: SeriesBatch): PushAnswer {
+  #store(tenant: string, batch: SeriesBatch): PushResponse {
     const series = this.tenants.get(tenant) ?? new Map<string, StoredSeries>();
     this.tenants.set(tenant, series);
     const unknown: number[] = [];

@@ -1,5 +1,5 @@
 import type { OpError } from "../../src/base/errors.ts";
-import type { IngesterClient, PushAnswer } from "../../src/rpc/ingester.ts";
+import type { IngesterClient, PushResponse } from "../../src/rpc/ingester.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import {
   type LabelStatistics,
@@ -16,7 +16,7 @@ export class MemoryIngester implements IngesterClient {
   readonly pushes: { readonly tenant: string; readonly frame: Uint8Array }[] = [];
   /** Of the calls that came so far, in order; undefined where the caller gave none. */
   readonly signals: (AbortSignal | undefined)[] = [];
-  answer: PushAnswer = { unknownSeries: new Uint32Array(0), rejected: [] };
+  answer: PushResponse = { unknownSeries: new Uint32Array(0), rejected: [] };
   stats: readonly UserStats[] = [];
   statistics: LabelStatistics = NO_STATISTICS;
   readonly statisticsRequests: LabelStatisticsRequest[] = [];
@@ -37,7 +37,7 @@ export class MemoryIngester implements IngesterClient {
     return this.#stored.selects;
   }
 
-  pushFrame(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<PushAnswer> {
+  pushFrame(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<PushResponse> {
     this.pushes.push({ tenant, frame: new Uint8Array(frame) });
     return this.#run(signal, async () => this.answer);
   }

@@ -1,8 +1,8 @@
 import { mergedQueryable } from "../../src/querier/sources/merged-queryable.ts";
 import type {
   BlockFailure,
-  BlocksAnswer,
-  BlocksWanted,
+  BlocksResponse,
+  RequestedBlocks,
   StoreGatewayClient,
 } from "../../src/rpc/store-gateway.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
@@ -22,37 +22,37 @@ export class MemoryStoreGateway implements StoreGatewayClient {
 
   select(
     tenant: string,
-    request: SelectRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>> {
+    request: SelectRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>> {
     return this.#answer(request, (stored) => stored.select(tenant, request));
   }
 
   labelNames(
     tenant: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>> {
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>> {
     return this.#answer(request, (stored) => stored.labelNames(tenant, request));
   }
 
   labelValues(
     tenant: string,
     name: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>> {
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>> {
     return this.#answer(request, (stored) => stored.labelValues(tenant, name, request));
   }
 
   series(
     tenant: string,
-    request: SeriesRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>> {
+    request: SeriesRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>> {
     return this.#answer(request, (stored) => stored.series(tenant, request));
   }
 
   async #answer<Answer>(
-    { blocks }: BlocksWanted,
+    { blocks }: RequestedBlocks,
     ask: (stored: ReturnType<typeof mergedQueryable>) => Promise<Answer>,
-  ): Promise<BlocksAnswer<Answer>> {
+  ): Promise<BlocksResponse<Answer>> {
     if (this.failure !== undefined) throw this.failure;
     this.asked.push(...blocks);
     const failures: BlockFailure[] = blocks.flatMap((block) => {

@@ -2,7 +2,7 @@ import type { TimeSlices } from "../../base/time-slices.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { type Exemplar, type PackedLabels, unpackLabels } from "../../model/extras.ts";
 import { labelValue, METRIC_NAME } from "../../model/labels.ts";
-import { checkExemplarCount, type ExemplarsRequest } from "../../rpc/extras.ts";
+import { checkExemplarCount, type ExemplarsRequest } from "../../rpc/exemplars-metadata.ts";
 import { BatchWriter } from "../../wire/extras-batch.ts";
 import { SortedExemplars } from "./sorted-exemplars.ts";
 

@@ -11,11 +11,11 @@ import { compileMatcher, PatternCache } from "../../model/compiled-matcher.ts";
 import type { Exemplar, MetricMetadata } from "../../model/extras.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type {
+  ExemplarMetadataClient,
   ExemplarsRequest,
-  ExtrasClient,
   MetadataRequest,
   RejectedMetadata,
-} from "../../rpc/extras.ts";
+} from "../../rpc/exemplars-metadata.ts";
 import type { WalOptions } from "../../tsdb/wal/options.ts";
 import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
 import { mustNotBeDeleting } from "../tenant-deletion.ts";
@@ -59,7 +59,7 @@ const UNLIMITED: MetadataRoom = {
 };
 
 /** The exemplars and metadata of an ingester's tenants: in memory, with a WAL. */
-export class IngesterExtras implements ExtrasClient {
+export class IngesterExtras implements ExemplarMetadataClient {
   readonly #options: IngesterExtrasOptions;
   readonly #deps: IngesterExtrasDependencies;
   readonly #tenants = new Map<string, TenantExtras>();

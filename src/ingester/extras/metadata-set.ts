@@ -1,5 +1,5 @@
 import { isSameMetadata, type MetricMetadata } from "../../model/extras.ts";
-import type { MetadataLimit } from "../../rpc/extras.ts";
+import type { MetadataLimit } from "../../rpc/exemplars-metadata.ts";
 
 export interface StoredMetadata extends MetricMetadata {
   /** When it was last pushed. */

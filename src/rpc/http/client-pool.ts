@@ -2,7 +2,7 @@ interface PoolEntry {
   readonly http: { close(): Promise<void> };
 }
 
-/** Clients by instance. One that is replaced or not retained closes; its calls under way may finish. */
+/** Clients by instance. One that is replaced or removed is closed once its calls in flight end. */
 export abstract class ClientPool<Entry extends PoolEntry> {
   protected readonly entries = new Map<string, Entry>();
   readonly #closing = new Set<Promise<void>>();
@@ -22,7 +22,7 @@ export abstract class ClientPool<Entry extends PoolEntry> {
     }
   }
 
-  /** Resolves when no call is under way any more. */
+  /** Resolves when no call is in flight. */
   async close(): Promise<void> {
     this.retain(new Set());
     await Promise.all(this.#closing);

@@ -1,4 +1,4 @@
-/** One request of another member and its answer, on node:http's objects. */
+/** Reads one RPC request and writes its response, on node:http. */
 
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -10,17 +10,17 @@ import { answerFor, type ErrorAnswer } from "../../http/errors.ts";
 import { lengthOf } from "../../http/long-body.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { encodeSeriesSet, frameBlocks, frameSizeBytes } from "../../storage/series-set-frame.ts";
-import { encodeListAnswer } from "./list-answer.ts";
+import { encodeListResponse } from "./list-response.ts";
 import { encodeFailure } from "./messages.ts";
 import { PREAMBLE_HEADER } from "./protocol.ts";
-import type { RpcAnswer, RpcRoute } from "./rpc-route.ts";
+import type { RouteResponse, RpcRoute } from "./rpc-route.ts";
 
 /** Frames up to this size are sent in one piece: copying them costs less than many small writes. */
 const ONE_PIECE_BYTES = 64 * 1024;
 const JSON_TYPE = "application/json";
 const BYTES_TYPE = "application/octet-stream";
 
-/** Bytes that a request announces; undefined if it does not say. */
+/** The request's Content-Length, if known. */
 export function announcedBytes(request: IncomingMessage): number | undefined {
   const header = request.headers["content-length"];
   if (header !== undefined) return Number(header);
@@ -29,7 +29,7 @@ export function announcedBytes(request: IncomingMessage): number | undefined {
     : undefined;
 }
 
-/** The body, which node:http holds to the announced length. Undefined: the caller went away. */
+/** node:http enforces the Content-Length. Undefined: the caller disconnected. */
 export function readBody(request: IncomingMessage): Promise<Buffer | undefined> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = [];
@@ -38,38 +38,41 @@ export function readBody(request: IncomingMessage): Promise<Buffer | undefined> 
       const only = chunks.length === 1 ? chunks[0] : undefined;
       resolve(only ?? Buffer.concat(chunks));
     });
-    // After "end" this means nothing.
+    // No effect after "end".
     request.on("close", () => resolve(undefined));
     request.on("error", () => resolve(undefined));
   });
 }
 
-/** `hold` is told what stays in memory while the answer is sent. */
-export async function sendAnswer(
+/** `hold` receives the buffers that stay in memory until the response is sent. */
+export async function sendResponse(
   response: ServerResponse,
-  answer: RpcAnswer,
+  result: RouteResponse,
   share: Share,
   hold: (parts: readonly ArrayBufferView[]) => void,
 ): Promise<void> {
-  if (answer.kind === "done") response.writeHead(204).end();
-  else if (answer.kind === "json") sendText(response, 200, answer.text);
-  else if (answer.kind === "list") {
-    const parts = await share.run(encodeListAnswer(answer));
+  if (result.kind === "done") response.writeHead(204).end();
+  else if (result.kind === "json") sendText(response, 200, result.text);
+  else if (result.kind === "list") {
+    const parts = await share.run(encodeListResponse(result));
     hold(parts);
     sendParts(response, parts);
-  } else if (answer.kind === "bytes") {
-    hold([answer.bytes]);
-    sendBytes(response, answer.bytes, Buffer.from(answer.preamble));
+  } else if (result.kind === "bytes") {
+    hold([result.bytes]);
+    sendBytes(response, result.bytes, Buffer.from(result.preamble));
   } else {
-    hold(Object.values(answer.set).filter((column) => ArrayBuffer.isView(column)));
-    await sendSeries(response, answer.set, Buffer.from(answer.preamble ?? "", "utf8"));
+    hold(Object.values(result.set).filter((column) => ArrayBuffer.isView(column)));
+    await sendSeries(response, result.set, Buffer.from(result.preamble ?? "", "utf8"));
   }
 }
 
-/** Counts an answer in the part of the budget that its work used, until the result is called. `isSent`: no write refers to it any more. */
-export function holdAnswer(
+/**
+ * Counts a response against the memory budget until the returned function is called. `isSent`: no
+ * pending write refers to its buffers.
+ */
+export function holdResponse(
   turns: Turns,
-  { forTenant, ownsAnswer }: RpcRoute,
+  { forTenant, ownsResponse }: RpcRoute,
   tenant: string,
   parts: readonly ArrayBufferView[],
 ): (isSent: boolean) => void {
@@ -77,23 +80,23 @@ export function holdAnswer(
   // Only a querier is called for several tenants.
   const release = turns.hold(tenant, sizeBytes, forTenant === "several" ? "queries" : "peers");
   return (isSent) => {
-    if (isSent && ownsAnswer === true) freeLargeBytes(parts);
+    if (isSent && ownsResponse === true) freeLargeBytes(parts);
     release();
   };
 }
 
-/** What the caller gets for anything that was thrown; also the status and how loudly to log it. */
+/** The error body for anything thrown, with its status and log level. */
 export function failureText(error: unknown): {
-  readonly answer: ErrorAnswer;
+  readonly failure: ErrorAnswer;
   readonly text: string;
 } {
-  const answer = answerFor(error);
-  const { message } = answer;
+  const failure = answerFor(error);
+  const { message } = failure;
   const text =
     error instanceof OpError
       ? encodeFailure({ code: error.code, message, data: { ...error.data } })
       : encodeFailure({ code: "ingester-bug", message, data: {} });
-  return { answer, text };
+  return { failure, text };
 }
 
 export function sendText(response: ServerResponse, status: number, text: string): void {
@@ -135,7 +138,7 @@ async function sendSeries(
   response.end();
 }
 
-/** Resolves too when the caller has gone. */
+/** Also resolves when the caller disconnects. */
 async function drained(response: ServerResponse): Promise<void> {
   const ended = new AbortController();
   const { signal } = ended;

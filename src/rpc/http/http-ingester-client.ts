@@ -8,14 +8,12 @@ import type {
 } from "../../storage/label-statistics.ts";
 import type { LateSamples } from "../../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/queryable.ts";
-import type { IngesterClient, PushAnswer } from "../ingester.ts";
+import type { IngesterClient, PushResponse } from "../ingester.ts";
 import type { CallMetrics } from "../metrics.ts";
-import { JSON_MAX_BYTES } from "./answer-json.ts";
-import { bodyOf, seriesInSteps } from "./answers.ts";
 import {
   decodeLateSamples,
   decodeList,
-  decodePushAnswer,
+  decodePushResponse,
   decodeUserStats,
   encodeLabelsRequest,
   encodeLabelValuesRequest,
@@ -29,12 +27,14 @@ import type { RpcClientOptions } from "./options.ts";
 import { OutgoingStreams } from "./outgoing-stream.ts";
 import type { Peer } from "./peer-error.ts";
 import { type IngesterCall, OPERATIONS, PATHS } from "./protocol.ts";
+import { JSON_MAX_BYTES } from "./response-json.ts";
+import { bodyOf, seriesInSteps } from "./responses.ts";
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "./rpc-connection.ts";
-import { decodeStatisticsInSteps } from "./statistics-answer.ts";
+import { decodeStatisticsInSteps } from "./statistics-response.ts";
 
-const PUSHES = { path: PATHS.push, answerMaxBytes: 64 * 1024 * 1024, isExclusive: false };
+const PUSHES = { path: PATHS.push, responseMaxBytes: 64 * 1024 * 1024, isExclusive: false };
 
-const ALL_STORED: PushAnswer = { unknownSeries: new Uint32Array(0), rejected: [] };
+const ALL_STORED: PushResponse = { unknownSeries: new Uint32Array(0), rejected: [] };
 
 export interface HttpIngesterClientDependencies {
   readonly clock: Clock;
@@ -42,9 +42,9 @@ export interface HttpIngesterClientDependencies {
 }
 
 /**
- * An ingester in another process. Its own errors come back with their codes; besides them "ingester-unreachable",
- * "ingester-timeout", "ingester-answer-too-large", "canceled" and the "rpc-…" codes. Pushes and reads have
- * connections of their own, so that long reads hold up no push.
+ * A remote ingester. Its errors keep their codes; the client adds "ingester-unreachable",
+ * "ingester-timeout", "ingester-answer-too-large", "canceled" and the "rpc-…" codes. Pushes and
+ * reads use separate connections, so long reads delay no push.
  */
 export class HttpIngesterClient implements IngesterClient {
   readonly #options: RpcClientOptions;
@@ -60,11 +60,11 @@ export class HttpIngesterClient implements IngesterClient {
     this.#reads = new RpcConnection(peer, options, deps.clock);
   }
 
-  pushFrame(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<PushAnswer> {
+  pushFrame(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<PushResponse> {
     return this.#run(
       "push",
       () => this.#pushes.call(tenant, frame, signal),
-      (response) => (response.status === 204 ? ALL_STORED : decodePushAnswer(bodyOf(response))),
+      (response) => (response.status === 204 ? ALL_STORED : decodePushResponse(bodyOf(response))),
     );
   }
 
@@ -132,7 +132,7 @@ export class HttpIngesterClient implements IngesterClient {
     );
   }
 
-  /** Calls under way may finish; later ones are refused. */
+  /** Calls in flight may finish; later ones are rejected. */
   async close(): Promise<void> {
     await Promise.all([this.#pushes.close(), this.#reads.close()]);
   }
@@ -145,8 +145,8 @@ export class HttpIngesterClient implements IngesterClient {
   ): Promise<EncodedSeriesSet> {
     const call: OutgoingCall = {
       ...this.#read(name, tenant, body, { signal, share }),
-      answerMaxBytes: this.#options.responseSizeMaxBytes,
-      wantsSeries: true,
+      responseMaxBytes: this.#options.responseSizeMaxBytes,
+      expectsSeries: true,
     };
     return this.#run(
       name,
@@ -166,17 +166,17 @@ export class HttpIngesterClient implements IngesterClient {
       tenant,
       body,
       timeoutMs: this.#options.readTimeoutMs,
-      answerMaxBytes: Math.min(this.#options.responseSizeMaxBytes, JSON_MAX_BYTES),
+      responseMaxBytes: Math.min(this.#options.responseSizeMaxBytes, JSON_MAX_BYTES),
       signal,
       share,
     };
   }
 
-  #run<Response extends RpcResponse, Answer>(
+  #run<Response extends RpcResponse, Result>(
     name: IngesterCall,
     call: () => Promise<Response>,
-    decode: (response: Response) => Answer | Promise<Answer>,
-  ): Promise<Answer> {
+    decode: (response: Response) => Result | Promise<Result>,
+  ): Promise<Result> {
     return observedCall(this.#observer, OPERATIONS[name], call, decode);
   }
 }

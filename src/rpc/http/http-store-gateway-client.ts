@@ -3,9 +3,7 @@ import { perform } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../storage/queryable.ts";
 import type { CallMetrics } from "../metrics.ts";
-import type { BlocksAnswer, BlocksWanted, StoreGatewayClient } from "../store-gateway.ts";
-import { JSON_MAX_BYTES } from "./answer-json.ts";
-import { bodyOf, preambleOf, seriesInSteps } from "./answers.ts";
+import type { BlocksResponse, RequestedBlocks, StoreGatewayClient } from "../store-gateway.ts";
 import {
   encodeLabelsRequest,
   encodeLabelValuesRequest,
@@ -20,9 +18,11 @@ import {
   STORE_GATEWAY_PATHS,
   type StoreGatewayCall,
 } from "./protocol.ts";
+import { JSON_MAX_BYTES } from "./response-json.ts";
+import { bodyOf, preambleOf, seriesInSteps } from "./responses.ts";
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "./rpc-connection.ts";
 import { withWarningsOf } from "./set-warnings.ts";
-import { decodeBlocksAnswer, decodeBlocksRead } from "./store-gateway-messages.ts";
+import { decodeBlocksRead, decodeBlocksResponse } from "./store-gateway-messages.ts";
 
 export interface HttpStoreGatewayClientDependencies {
   readonly clock: Clock;
@@ -43,44 +43,44 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
 
   select(
     tenant: string,
-    request: SelectRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>> {
+    request: SelectRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>> {
     const { blocks } = request;
     return this.#series("select", tenant, encodeSelectRequest(request, { blocks }), request);
   }
 
   labelNames(
     tenant: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>> {
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>> {
     const { blocks } = request;
     const body = encodeLabelsRequest(request, { blocks });
     return this.#run("labelNames", this.#call("labelNames", tenant, body, request), (response) =>
-      perform(decodeBlocksAnswer(bodyOf(response)), request.share),
+      perform(decodeBlocksResponse(bodyOf(response)), request.share),
     );
   }
 
   labelValues(
     tenant: string,
     name: string,
-    request: LabelsRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<string[]>> {
+    request: LabelsRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<string[]>> {
     const { blocks } = request;
     const body = encodeLabelValuesRequest(name, request, { blocks });
     return this.#run("labelValues", this.#call("labelValues", tenant, body, request), (response) =>
-      perform(decodeBlocksAnswer(bodyOf(response)), request.share),
+      perform(decodeBlocksResponse(bodyOf(response)), request.share),
     );
   }
 
   series(
     tenant: string,
-    request: SeriesRequest & BlocksWanted,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>> {
+    request: SeriesRequest & RequestedBlocks,
+  ): Promise<BlocksResponse<EncodedSeriesSet>> {
     const { blocks } = request;
     return this.#series("series", tenant, encodeSeriesRequest(request, { blocks }), request);
   }
 
-  /** Calls under way may finish; later ones are refused. */
+  /** Calls in flight may finish; later ones are rejected. */
   close(): Promise<void> {
     return this.#connection.close();
   }
@@ -90,11 +90,11 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
     tenant: string,
     body: string,
     { signal, share }: Pick<SelectRequest, "signal" | "share">,
-  ): Promise<BlocksAnswer<EncodedSeriesSet>> {
+  ): Promise<BlocksResponse<EncodedSeriesSet>> {
     const call: OutgoingCall = {
       ...this.#call(name, tenant, body, { signal, share }),
-      answerMaxBytes: this.#options.responseSizeMaxBytes,
-      wantsSeries: true,
+      responseMaxBytes: this.#options.responseSizeMaxBytes,
+      expectsSeries: true,
     };
     return this.#run(name, call, async (response) => {
       const set = await perform(seriesInSteps(response), share);
@@ -114,17 +114,17 @@ export class HttpStoreGatewayClient implements StoreGatewayClient {
       tenant,
       body,
       timeoutMs: this.#options.readTimeoutMs,
-      answerMaxBytes: Math.min(this.#options.responseSizeMaxBytes, JSON_MAX_BYTES),
+      responseMaxBytes: Math.min(this.#options.responseSizeMaxBytes, JSON_MAX_BYTES),
       signal,
       share,
     };
   }
 
-  #run<Answer>(
+  #run<Result>(
     name: StoreGatewayCall,
     call: OutgoingCall,
-    decode: (response: RpcResponse) => Answer | Promise<Answer>,
-  ): Promise<Answer> {
+    decode: (response: RpcResponse) => Result | Promise<Result>,
+  ): Promise<Result> {
     const connection = this.#connection;
     return observedCall(
       { ...this.#deps, peer: connection.peer },

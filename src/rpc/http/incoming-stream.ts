@@ -1,10 +1,10 @@
 /** Server's side of a stream of calls: each message is a call of the same route, answered in whatever order they finish. */
 import { OpError } from "../../base/errors.ts";
 import { UNCOUNTED_BYTES } from "../../base/memory-budget.ts";
-import type { BodyRoom } from "./body-room.ts";
+import type { BodyLimiter } from "./body-limiter.ts";
 import { Outbox, type Socket } from "./outbox.ts";
 import { GOING_AWAY } from "./protocol.ts";
-import type { RpcAnswer } from "./rpc-route.ts";
+import type { RouteResponse } from "./rpc-route.ts";
 import {
   BODY_MAX_BYTES,
   MessageReader,
@@ -13,16 +13,16 @@ import {
 } from "./stream-message.ts";
 
 export interface IncomingStreamDependencies {
-  readonly room: BodyRoom;
-  /** See holdAnswer. */
+  readonly limiter: BodyLimiter;
+  /** See holdResponse. */
   readonly hold: (tenant: string, bytes: Uint8Array) => (isSent: boolean) => void;
   readonly tenantOf: (name: string) => string | OpError;
   /** Never rejects. */
-  readonly answer: (tenant: string, body: Buffer) => Promise<StreamAnswer>;
-  readonly refusal: (error: OpError) => StreamAnswer;
+  readonly handle: (tenant: string, body: Buffer) => Promise<StreamResponse>;
+  readonly refusal: (error: OpError) => StreamResponse;
 }
 
-export interface StreamAnswer {
+export interface StreamResponse {
   readonly status: number;
   /** JSON. */
   readonly text: string;
@@ -40,13 +40,13 @@ export class IncomingStream {
   /** `head`: what came behind the request. */
   constructor(socket: Socket, head: Buffer, deps: IncomingStreamDependencies) {
     this.#deps = deps;
-    this.#reader = new MessageReader(deps.room.take);
+    this.#reader = new MessageReader(deps.limiter.tryAcquire);
     this.#outbox = new Outbox(socket);
     socket.setTimeout(0);
     socket.on("data", (piece: Buffer) => this.#receive(piece));
     socket.on("end", () => socket.end());
     socket.on("error", () => undefined);
-    socket.once("close", () => deps.room.giveBack(this.#reader.partialBytes));
+    socket.once("close", () => deps.limiter.release(this.#reader.partialBytes));
     this.#receive(head);
   }
 
@@ -60,20 +60,20 @@ export class IncomingStream {
   }
 
   async #serve({ call, name, body, sizeBytes }: StreamMessage): Promise<void> {
-    const { answer, refusal, room, hold } = this.#deps;
+    const { handle, refusal, limiter, hold } = this.#deps;
     if (body === undefined) {
-      this.#send(call, refusal(room.whyNoRoom(sizeBytes)));
+      this.#send(call, refusal(limiter.limitError(sizeBytes)));
       return;
     }
     const tenant = this.#deps.tenantOf(name);
-    const answered = tenant instanceof OpError ? refusal(tenant) : await answer(tenant, body);
-    this.#send(call, answered);
-    room.giveBack(sizeBytes);
-    const { bytes = NO_BODY } = answered;
+    const response = tenant instanceof OpError ? refusal(tenant) : await handle(tenant, body);
+    this.#send(call, response);
+    limiter.release(sizeBytes);
+    const { bytes = NO_BODY } = response;
     if (bytes.length > UNCOUNTED_BYTES) this.#outbox.afterWrites(hold(tenant as string, bytes));
   }
 
-  #send(call: number, { status, text, bytes }: StreamAnswer): void {
+  #send(call: number, { status, text, bytes }: StreamResponse): void {
     const json = text === "" ? NO_BODY : Buffer.from(text, "utf8");
     const name = bytes === undefined ? "" : String(json.length);
     const header = messageHeader({ call, code: status, name }, json.length + (bytes?.length ?? 0));
@@ -84,13 +84,13 @@ export class IncomingStream {
 }
 
 /** Series do not travel on streams: such an answer is for a request of its own. */
-export function streamAnswer(answer: RpcAnswer): StreamAnswer {
-  if (answer.kind === "done") return { status: 204, text: "" };
-  if (answer.kind === "json") return { status: 200, text: answer.text };
-  if (answer.kind === "series" || answer.kind === "list") {
+export function streamResponse(result: RouteResponse): StreamResponse {
+  if (result.kind === "done") return { status: 204, text: "" };
+  if (result.kind === "json") return { status: 200, text: result.text };
+  if (result.kind === "series" || result.kind === "list") {
     throw new OpError("rpc-malformed-request", "this call cannot be made on a stream");
   }
-  const { preamble: text, bytes } = answer;
+  const { preamble: text, bytes } = result;
   if (Buffer.byteLength(text) + bytes.length <= BODY_MAX_BYTES) return { status: 200, text, bytes };
   throw new OpError(
     "ingester-answer-too-large",

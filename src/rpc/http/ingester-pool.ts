@@ -28,8 +28,8 @@ interface Entry {
 }
 
 /**
- * The clients to the ingesters of the ring, each behind its guard. One pool for a process: distributor and querier
- * then share connections, and what one learns of an ingester helps the other.
+ * Guarded clients for the ring's ingesters. The distributor and querier of a process share the
+ * pool, and so its connections.
  */
 export class IngesterPool extends ClientPool<Entry> {
   readonly #options: RpcClientOptions;
@@ -58,11 +58,11 @@ export class IngesterPool extends ClientPool<Entry> {
     );
   }
 
-  /** Nothing is opened before the first call. An instance that moved to another address, or began a new life, gets a new client. */
+  /** Connects on the first call. A new address or epoch gets a new client. */
   clientFor(peer: Peer): IngesterClient {
-    const { instanceId, address, lifeMs } = peer;
+    const { instanceId, address, epochMs } = peer;
     const known = this.entries.get(instanceId);
-    if (known?.peer.address === address && known.peer.lifeMs === lifeMs) return known.guarded;
+    if (known?.peer.address === address && known.peer.epochMs === epochMs) return known.guarded;
     const entry = this.#open(peer);
     this.replace(instanceId, entry);
     return entry.guarded;

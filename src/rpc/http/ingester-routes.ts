@@ -1,29 +1,29 @@
 import type { IngesterClient } from "../ingester.ts";
-import { answerJson } from "./answer-json.ts";
-import { listAnswer } from "./list-answer.ts";
+import { listResponse } from "./list-response.ts";
 import {
   decodeLabelsRequest,
   decodeLabelValuesRequest,
   decodeSelectRequest,
   decodeSeriesRequest,
   decodeStatisticsRequest,
-  encodePushAnswer,
+  encodePushResponse,
 } from "./messages.ts";
 import { type IngesterCall, OPERATIONS, PATHS } from "./protocol.ts";
-import type { RpcAnswer, RpcRoute } from "./rpc-route.ts";
-import { statisticsAnswer } from "./statistics-answer.ts";
+import { responseJson } from "./response-json.ts";
+import type { RouteResponse, RpcRoute } from "./rpc-route.ts";
+import { statisticsResponse } from "./statistics-response.ts";
 
-const DONE: RpcAnswer = { kind: "done" };
+const DONE: RouteResponse = { kind: "done" };
 
-/** An ingester of this process, for the distributors and queriers of others. */
+/** Serves the local ingester to remote distributors and queriers. */
 export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
   return [
     {
-      // A push goes on when its caller is gone: it is nearly done, and its rows are wanted.
+      // A push is not cancelled when its caller disconnects: its rows should still be stored.
       ...forTenant("push", async ({ tenant, body }) => {
-        const answer = await ingester.pushFrame(tenant, body);
-        const isAllStored = answer.unknownSeries.length === 0 && answer.rejected.length === 0;
-        return isAllStored ? DONE : json(encodePushAnswer(answer));
+        const result = await ingester.pushFrame(tenant, body);
+        const isAllStored = result.unknownSeries.length === 0 && result.rejected.length === 0;
+        return isAllStored ? DONE : json(encodePushResponse(result));
       }),
       isStreamed: true,
       isPush: true,
@@ -33,18 +33,18 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
       set: await ingester.select(tenant, decodeSelectRequest(body, signal)),
     })),
     forTenant("labelNames", async ({ tenant, body, signal }) =>
-      listAnswer(await ingester.labelNames(tenant, decodeLabelsRequest(body, signal))),
+      listResponse(await ingester.labelNames(tenant, decodeLabelsRequest(body, signal))),
     ),
     forTenant("labelValues", async ({ tenant, body, signal }) => {
       const { name, request } = decodeLabelValuesRequest(body, signal);
-      return listAnswer(await ingester.labelValues(tenant, name, request));
+      return listResponse(await ingester.labelValues(tenant, name, request));
     }),
     forTenant("series", async ({ tenant, body, signal }) => ({
       kind: "series",
       set: await ingester.series(tenant, decodeSeriesRequest(body, signal)),
     })),
     forTenant("labelStatistics", async ({ tenant, body, signal }) =>
-      statisticsAnswer(
+      statisticsResponse(
         await ingester.labelStatistics(tenant, decodeStatisticsRequest(body, signal)),
       ),
     ),
@@ -63,22 +63,22 @@ export function ingesterRoutes(ingester: IngesterClient): RpcRoute[] {
   ];
 }
 
-function forTenant(call: IngesterCall, answer: RpcRoute["answer"]): RpcRoute {
+function forTenant(call: IngesterCall, handle: RpcRoute["handle"]): RpcRoute {
   const operation = OPERATIONS[call];
   return {
     method: "POST",
     path: PATHS[call],
     operation,
     forTenant: true,
-    ownsAnswer: true,
-    answer,
+    ownsResponse: true,
+    handle,
   };
 }
 
-function json(text: string): RpcAnswer {
+function json(text: string): RouteResponse {
   return { kind: "json", text };
 }
 
-function jsonOf(value: unknown): RpcAnswer {
-  return json(answerJson(value));
+function jsonOf(value: unknown): RouteResponse {
+  return json(responseJson(value));
 }

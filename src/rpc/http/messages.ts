@@ -1,6 +1,6 @@
 /**
- * Requests and answers as JSON. Pushes and the answers to `select` are frames instead: docs/formats.
- * What comes from another process is checked field by field; what is wrong is an OpError that says where.
+ * JSON requests and responses, validated field by field. Pushes and `select` responses are binary
+ * frames instead (docs/formats).
  */
 
 import { z } from "zod";
@@ -22,9 +22,9 @@ import {
 } from "../../storage/queryable.ts";
 import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
 import { readPushFrameHeader } from "../../wire/push-frame.ts";
-import type { PushAnswer } from "../ingester.ts";
+import type { PushResponse } from "../ingester.ts";
 import { decodeLastSamples } from "../last-samples.ts";
-import { splitListAnswer } from "./list-answer.ts";
+import { splitListResponse } from "./list-response.ts";
 
 const count = z.int().nonnegative();
 
@@ -91,7 +91,7 @@ const statistics = z.object({
   ),
 });
 
-const pushAnswer = z.object({
+const pushResponse = z.object({
   unknownSeries: z.array(z.uint32()),
   rejected: z.array(
     z.object({
@@ -124,7 +124,7 @@ const failure = z.object({
 
 export type Failure = z.infer<typeof failure>;
 
-/** JSON knows no infinity: bounds that say "from the beginning", "to the end" become numbers beyond every sample. */
+/** JSON has no infinity, so open bounds become the extreme safe integers. */
 function timesOf(request: { readonly minTimeMs: number; readonly maxTimeMs: number }): object {
   return {
     minTimeMs: Math.max(request.minTimeMs, Number.MIN_SAFE_INTEGER),
@@ -140,7 +140,7 @@ function matchFields(request: MatchRequest): object {
   return { matcherSets: request.matcherSets.map(matchersOf), ...timesOf(request) };
 }
 
-/** `more`: keys beside those of the request, for who reads them. So in the others. */
+/** `more`, here and below: additional keys for store-gateways and sidecars. */
 export function encodeSelectRequest(request: SelectRequest, more: object = {}): string {
   const { labelsWanted, shard, hints, limits } = request;
   return JSON.stringify({
@@ -213,13 +213,13 @@ export function decodeStatisticsRequest(body: Buffer, signal: AbortSignal): Labe
 }
 
 export function decodeStatistics(body: Buffer): LabelStatistics {
-  return parsed("answer", statistics, body);
+  return parsed("response", statistics, body);
 }
 
-export function encodePushAnswer({ unknownSeries, rejected }: PushAnswer): string {
+export function encodePushResponse({ unknownSeries, rejected }: PushResponse): string {
   return JSON.stringify({
     unknownSeries: [...unknownSeries],
-    // Older distributors refuse an answer with an unknown reason, and ignore an unknown field.
+    // Older distributors reject an unknown reason, but ignore an unknown field.
     rejected: rejected.map((one) =>
       one.reason === "max-series-per-metric"
         ? { ...one, reason: "max-series-per-user", perMetric: true }
@@ -228,8 +228,8 @@ export function encodePushAnswer({ unknownSeries, rejected }: PushAnswer): strin
   });
 }
 
-export function decodePushAnswer(body: Buffer): PushAnswer {
-  const { unknownSeries, rejected } = parsed("answer", pushAnswer, body);
+export function decodePushResponse(body: Buffer): PushResponse {
+  const { unknownSeries, rejected } = parsed("response", pushResponse, body);
   return {
     unknownSeries: Uint32Array.from(unknownSeries),
     rejected: rejected.map(({ limit, perMetric, histograms, ...rest }) => ({
@@ -247,7 +247,7 @@ const lateSamples = z.object({
 });
 
 export function decodeLateSamples(body: Buffer): LateSamples {
-  return parsed("answer", lateSamples, body);
+  return parsed("response", lateSamples, body);
 }
 
 export function lastSamplesOf(body: Buffer, frame: Uint8Array): BigInt64Array {
@@ -256,30 +256,30 @@ export function lastSamplesOf(body: Buffer, frame: Uint8Array): BigInt64Array {
   const words = body.length % 8 === 0 && new BigInt64Array(new Uint8Array(body).buffer);
   if (words && decodeLastSamples(words, rowCount)) return words;
   throw malformed(
-    "answer",
+    "response",
     `expected ${16 * rowCount} bytes of samples and whole histograms, got ${body.length} bytes`,
   );
 }
 
 export function decodeUserStats(body: Buffer): readonly UserStats[] {
-  return parsed("answer", userStats, body);
+  return parsed("response", userStats, body);
 }
 
-/** Names or values of labels: there may be a million, so they are checked by a plain loop. */
+/** There may be a million strings, so a plain loop checks them instead of a schema. */
 export function decodeStrings(body: Buffer): string[] {
-  return stringsOf(json("answer", body));
+  return stringsOf(json("response", body));
 }
 
 export function* decodeList(body: Buffer): Work<string[]> {
-  return (yield* splitListAnswer(body)).items ?? decodeStrings(body);
+  return (yield* splitListResponse(body)).items ?? decodeStrings(body);
 }
 
 export function stringsOf(texts: unknown): string[] {
   if (isStrings(texts)) return texts;
-  throw malformed("answer", "an array of strings is expected");
+  throw malformed("response", "an array of strings is expected");
 }
 
-/** An error for the other side. What JSON cannot say of its data (functions, cycles) stays here. */
+/** Data that JSON cannot represent (functions, cycles) is dropped. */
 export function encodeFailure({ code, message, data }: Failure): string {
   try {
     return JSON.stringify({ code, message, data }, withoutBigInts);
@@ -288,7 +288,7 @@ export function encodeFailure({ code, message, data }: Failure): string {
   }
 }
 
-/** Undefined: it is no error of ours, for example a proxy's. */
+/** Undefined if the body is not an RPC error, for example a proxy's. */
 export function decodeFailure(body: Buffer): Failure | undefined {
   try {
     return failure.safeParse(JSON.parse(body.toString("utf8"))).data;
@@ -305,7 +305,7 @@ function isStrings(value: unknown): value is string[] {
   return Array.isArray(value) && value.every((text) => typeof text === "string");
 }
 
-type Side = "request" | "answer";
+type Side = "request" | "response";
 
 export function parsed<Value>(side: Side, schema: z.ZodType<Value>, body: Buffer): Value {
   const result = schema.safeParse(json(side, body));

@@ -1,5 +1,5 @@
 /**
- * Node's http module. An `import` of it would also load what it exports lazily, which is Node's own fetch: 50 ms of CPU at
- * each start, for something that nobody here uses.
+ * An `import` of node:http would also load its lazy exports, including Node's fetch, at 50 ms of
+ * CPU per start.
  */
 export const { createServer, request } = process.getBuiltinModule("node:http");

@@ -1,8 +1,8 @@
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { CallMetrics } from "../metrics.ts";
-import { failureOf, withPeer } from "./answers.ts";
 import type { Peer } from "./peer-error.ts";
+import { failureOf, withPeer } from "./responses.ts";
 import type { RpcResponse } from "./rpc-connection.ts";
 
 export interface CallObserver {
@@ -11,13 +11,16 @@ export interface CallObserver {
   readonly metrics: CallMetrics;
 }
 
-/** A call to a member, counted by what came of it. Whatever is no answer is an OpError that names the member. */
-export async function observedCall<Response extends RpcResponse, Answer>(
+/**
+ * Makes a call and records its duration by outcome. A failure becomes an OpError that names the
+ * peer.
+ */
+export async function observedCall<Response extends RpcResponse, Result>(
   { peer, clock, metrics }: CallObserver,
   operation: string,
   call: () => Promise<Response>,
-  decode: (response: Response) => Answer | Promise<Answer>,
-): Promise<Answer> {
+  decode: (response: Response) => Result | Promise<Result>,
+): Promise<Result> {
   const startMs = clock.monotonicMs();
   let outcome = "error";
   try {

@@ -1,22 +1,22 @@
-/** How the listener for other members behaves (`-server.rpc-…`). */
+/** The RPC server's options (`-server.rpc-…`). */
 export interface RpcServerOptions {
   /** "" listens on every address, IPv4 and IPv6. */
   readonly listenAddress: string;
   /** 0 takes a free port (tests). */
   readonly listenPort: number;
   readonly clusterLabel: string;
-  /** Callers must send the same one; "" asks for none. */
+  /** Callers must send it; "" disables the check. */
   readonly secret: string;
   readonly tls?: RpcServerTls | undefined;
-  /** Bodies of requests. */
+  /** Per request. */
   readonly bodySizeMaxBytes: number;
-  /** Of all pushes that are being read or handled, and again of all other calls. */
+  /** Total of the bodies in flight, separately for pushes and other calls. */
   readonly bodiesSizeMaxBytes: number;
   /** Longest time for a whole request to arrive. */
   readonly readTimeoutMs: number;
   /** Keep-alive connections without a request are closed after this. */
   readonly idleTimeoutMs: number;
-  /** On shutdown, requests under way get this long to finish. */
+  /** On shutdown, requests in flight get this long to finish. */
   readonly shutdownTimeoutMs: number;
   /** 0 = unlimited. */
   readonly connectionsMax: number;
@@ -26,7 +26,7 @@ export interface RpcServerOptions {
 export interface RpcServerTls {
   readonly cert: string;
   readonly key: string;
-  /** Given: a caller must show a certificate of this authority. */
+  /** If set, callers need a certificate from this CA. */
   readonly clientCa?: string | undefined;
   /** Absent: 1.2. */
   readonly minVersion?: "TLSv1.2" | "TLSv1.3";
@@ -47,28 +47,28 @@ export const RPC_SERVER_DEFAULTS: RpcServerOptions = {
   connectionsMax: 10_000,
 };
 
-/** How other members are called (`-ingester.client.…`). */
+/** The RPC clients' options (`-ingester.client.…`). */
 export interface RpcClientOptions {
   readonly clusterLabel: string;
   readonly secret: string;
   readonly tls?: RpcClientTls | undefined;
   readonly connectTimeoutMs: number;
-  /** From the call to the last byte of the answer. */
+  /** Until the last byte of the response. */
   readonly pushTimeoutMs: number;
   readonly readTimeoutMs: number;
-  /** To one ingester, for pushes and again for reads. A call beyond them waits for a free one. */
+  /** Per ingester, separately for pushes and reads. Further calls wait for a free connection. */
   readonly connectionsMax: number;
-  /** Answers of reads. */
+  /** Per read response. */
   readonly responseSizeMaxBytes: number;
 }
 
-/** PEM texts, read for each new connection: their owner may replace them. */
+/** PEM, read for each new connection so that it can be reloaded. */
 export interface RpcClientTls {
-  /** Authorities that a server's certificate must come from; absent: those that Node knows. */
+  /** Trusted CAs; absent: Node's default ones. */
   readonly ca?: string | undefined;
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
-  /** The name that the certificate must have, in place of the one in the address. */
+  /** The name to verify instead of the address's host. */
   readonly serverName?: string | undefined;
 }
 

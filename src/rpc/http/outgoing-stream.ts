@@ -7,20 +7,20 @@ import { request as httpsRequest } from "node:https";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Admit } from "../../base/retry-for-memory.ts";
-import { failureOf } from "./answers.ts";
+import { abortReason } from "./abort-reason.ts";
 import { request as httpRequest } from "./node-http.ts";
 import type { RpcClientOptions } from "./options.ts";
 import { Outbox, type Socket } from "./outbox.ts";
 import {
-  answerTooLarge,
-  malformedAnswer,
-  NO_ROOM,
+  malformedResponse,
   type Peer,
+  responseTooLarge,
   timedOut,
   unreachable,
+  WAITING_FOR_MEMORY,
 } from "./peer-error.ts";
 import { GOING_AWAY, memberHeaders, STREAM_PROTOCOL } from "./protocol.ts";
-import { reasonOf } from "./reason-of.ts";
+import { failureOf } from "./responses.ts";
 import { type BytesResponse, bytesResponse } from "./rpc-connection.ts";
 import { MessageReader, messageHeader, type StreamMessage } from "./stream-message.ts";
 
@@ -32,7 +32,7 @@ export interface StreamOptions {
   readonly path: string;
   /** From a call to the last byte of its answer. */
   readonly timeoutMs: number;
-  readonly answerMaxBytes: number;
+  readonly responseMaxBytes: number;
   /**
    * False: all calls share a stream, and one that is given up is carried out all the same.
    * True: a call has a stream to itself while it is under way. A long answer then holds up no other one, and a call that is given up ends
@@ -79,7 +79,7 @@ export class OutgoingStreams {
     signal?: AbortSignal,
     admit?: Admit,
   ): Promise<BytesResponse> {
-    if (signal?.aborted === true) return Promise.reject(reasonOf(signal));
+    if (signal?.aborted === true) return Promise.reject(abortReason(signal));
     const stream = this.#stream();
     if (stream instanceof OpError) return Promise.reject(stream);
     return stream.call(tenant, body, signal, admit);
@@ -117,7 +117,7 @@ export class OutgoingStreams {
     const origin = new URL(`${tls === undefined ? "http" : "https"}://${this.#peer.address}`);
     const url = new URL(path, origin);
     const headers = {
-      ...memberHeaders(this.#options, this.#peer.lifeMs),
+      ...memberHeaders(this.#options, this.#peer.epochMs),
       connection: "upgrade",
       upgrade: STREAM_PROTOCOL,
     };
@@ -188,7 +188,7 @@ class OutgoingStream {
     else this.#outbox.write(header, body);
     return new Promise((resolve, reject) => {
       const onAbort = (): void => {
-        if (signal !== undefined) this.#giveUp(call, reasonOf(signal));
+        if (signal !== undefined) this.#giveUp(call, abortReason(signal));
       };
       signal?.addEventListener("abort", onAbort);
       const sentMs = this.#clock.monotonicMs();
@@ -232,7 +232,9 @@ class OutgoingStream {
       sizeBytes += piece.length;
       if (sizeBytes <= REFUSAL_MAX_BYTES) pieces.push(piece);
       else
-        this.end(malformedAnswer(this.#peer, "it rejected the stream with an oversized response"));
+        this.end(
+          malformedResponse(this.#peer, "it rejected the stream with an oversized response"),
+        );
     });
     response.on("close", () => {
       const status = response.statusCode ?? 0;
@@ -246,10 +248,12 @@ class OutgoingStream {
   }
 
   #isWanted(sizeBytes: number): boolean {
-    const { answerMaxBytes, isExclusive } = this.#options;
-    if (!isExclusive) return sizeBytes <= answerMaxBytes;
-    if (sizeBytes > answerMaxBytes) this.end(answerTooLarge(this.#peer, answerMaxBytes, sizeBytes));
-    else if (this.#pending.get(this.#lastCall)?.admit?.(sizeBytes) === false) this.end(NO_ROOM);
+    const { responseMaxBytes, isExclusive } = this.#options;
+    if (!isExclusive) return sizeBytes <= responseMaxBytes;
+    if (sizeBytes > responseMaxBytes)
+      this.end(responseTooLarge(this.#peer, responseMaxBytes, sizeBytes));
+    else if (this.#pending.get(this.#lastCall)?.admit?.(sizeBytes) === false)
+      this.end(WAITING_FOR_MEMORY);
     return !this.#isClosed;
   }
 
@@ -258,7 +262,7 @@ class OutgoingStream {
     // Of a call that nobody waits for any more nothing is known here.
     const pending = this.#taken(call);
     if (body !== undefined) pending?.resolve(bytesResponse(code, body, Number(name)));
-    else pending?.reject(answerTooLarge(this.#peer, this.#options.answerMaxBytes, sizeBytes));
+    else pending?.reject(responseTooLarge(this.#peer, this.#options.responseMaxBytes, sizeBytes));
     this.#endIfDone();
   }
 

@@ -1,4 +1,4 @@
-/** Everything that can go wrong on the way to another member and back, as OpErrors that name the member. */
+/** Transport and protocol errors, as OpErrors that name the peer. */
 import { OpError } from "../../base/errors.ts";
 import type { Failure } from "./messages.ts";
 
@@ -9,9 +9,9 @@ export interface Peer {
   readonly instanceId: string;
   /** "host:port" */
   readonly address: string;
-  /** When the life of the instance began that is meant; undefined: whichever is there. */
-  readonly lifeMs?: number | undefined;
-  /** Gets the RING_HEADER of each successful answer. */
+  /** The expected registration epoch; undefined: any. */
+  readonly epochMs?: number | undefined;
+  /** Receives the RING_HEADER of each successful response. */
   readonly onRingDigest?: (digest: string | undefined) => void;
 }
 
@@ -56,10 +56,10 @@ const REASONS: Readonly<Record<string, string>> = {
     "it does not accept our certificate: see -ingester.client.tls-cert-path and -server.rpc-tls-ca-path there",
 };
 
-/** Known only after a while of waiting, unlike the others. */
+/** Errors that take a timeout to detect. */
 const SLOW = new Set(["ETIMEDOUT", "UND_ERR_CONNECT_TIMEOUT", "EHOSTUNREACH", "ENETUNREACH"]);
 
-/** No answer: refused, reset, not found, no TLS …; "ingester-timeout" if that was known only after a while. */
+/** A connection failure; "ingester-timeout" if it took a timeout to detect. */
 export function unreachable(peer: Peer, cause: unknown): OpError {
   const code = codeOf(cause);
   const message = cause instanceof Error ? cause.message : String(cause);
@@ -91,7 +91,7 @@ export function timedOut(peer: Peer, timeoutMs: number): OpError {
   );
 }
 
-export function answerTooLarge(
+export function responseTooLarge(
   peer: Peer,
   limitBytes: number,
   sizeBytes: number | undefined,
@@ -104,13 +104,13 @@ export function answerTooLarge(
   );
 }
 
-export function malformedAnswer(peer: Peer, message: string): OpError {
+export function malformedResponse(peer: Peer, message: string): OpError {
   return new OpError("rpc-malformed-answer", `${peerName(peer)}: ${message}`, {
     instance: peer.instanceId,
   });
 }
 
-/** What the caller of the public API must not take for his own mistake: it lies between two members. */
+/** Faults between two members, which an API client must not see as its own 4xx. */
 const BETWEEN_MEMBERS = new Set([
   "not-found",
   "method-not-allowed",
@@ -119,7 +119,7 @@ const BETWEEN_MEMBERS = new Set([
   "body-too-large",
 ]);
 
-/** An error that the other member answered, with its code. */
+/** An error that the peer returned, with its code. */
 export function remoteError(peer: Peer, { code, message, data }: Failure): OpError {
   if (!code.startsWith("rpc-") && !BETWEEN_MEMBERS.has(code))
     return new OpError(code, message, data);
@@ -128,4 +128,7 @@ export function remoteError(peer: Peer, { code, message, data }: Failure): OpErr
 }
 
 /** Ends a call whose response has to wait for the memory budget; see retryForMemory. */
-export const NO_ROOM = new OpError("canceled", "there is no memory for the response yet");
+export const WAITING_FOR_MEMORY = new OpError(
+  "canceled",
+  "there is no memory for the response yet",
+);

@@ -1,6 +1,6 @@
 /**
- * What both sides of the protocol between members agree on: docs/rpc.md is the page about it.
- * A change that an older member would misread gets a new version, and with it new paths.
+ * The RPC protocol's paths and headers (docs/rpc.md). A change that an older member would misread
+ * needs a new version, and so new paths.
  */
 export const PROTOCOL_VERSION = 1;
 
@@ -77,7 +77,7 @@ export const QUERIER_PATHS = {
   read: `${QUERIER}/read`,
 } as const;
 
-/** Mimir's frontend sends the requests of its clients as they are, all under one name. */
+/** Mimir has no counterparts: its frontend forwards all requests under one name. */
 export const QUERIER_OPERATIONS = {
   query: "/muninn.Querier/Query",
   labelNames: "/muninn.Querier/LabelNames",
@@ -88,19 +88,19 @@ export const QUERIER_OPERATIONS = {
 
 export type QuerierCall = keyof typeof QUERIER_OPERATIONS;
 
-/** Label of the caller's cluster: members of two clusters never talk by accident. */
+/** The caller's cluster label, so that two clusters never talk by accident. */
 export const CLUSTER_HEADER = "x-muninn-cluster";
 export const SECRET_HEADER = "authorization";
-/** Of an answer that is no JSON as a whole: so many bytes of JSON stand before the rest. */
+/** The length of the JSON that precedes a binary response body. */
 export const PREAMBLE_HEADER = "x-muninn-preamble-bytes";
-/** Which life of an ingester the caller means: other-life.ts. */
-export const LIFE_HEADER = "x-muninn-instance-life";
-/** Of an answer: a digest of the ring of ingesters as that member knows it (ring/ring-digest.ts). */
+/** The registration epoch that the caller expects (rpc/epoch.ts). */
+export const EPOCH_HEADER = "x-muninn-instance-life";
+/** In a response: a digest of the responder's ingester ring. */
 export const RING_HEADER = "x-muninn-ring-digest";
 
-/** What a request is upgraded to for calls one after another and side by side on its connection. */
+/** The Upgrade token for multiplexing calls on one connection. */
 export const STREAM_PROTOCOL = "muninn-calls";
-/** The code of a message that asks for no more calls on the stream. */
+/** The message code that tells the caller to start no more calls on the stream. */
 export const GOING_AWAY = 1;
 
 /** Labels and secrets may hold anything; header values may not. */
@@ -112,15 +112,15 @@ export function secretValue(secret: string): string {
   return `Bearer ${Buffer.from(secret, "utf8").toString("base64url")}`;
 }
 
-/** What every request to another member carries. `lifeMs`: the life of the ingester that is meant. */
+/** The headers of every RPC request. `epochMs`: the expected epoch of the ingester. */
 export function memberHeaders(
   caller: { readonly clusterLabel: string; readonly secret: string },
-  lifeMs: number | undefined,
+  epochMs: number | undefined,
 ): Record<string, string> {
   const { clusterLabel, secret } = caller;
   return {
     [CLUSTER_HEADER]: clusterValue(clusterLabel),
-    ...(lifeMs === undefined ? {} : { [LIFE_HEADER]: String(lifeMs) }),
+    ...(epochMs === undefined ? {} : { [EPOCH_HEADER]: String(epochMs) }),
     ...(secret === "" ? {} : { [SECRET_HEADER]: secretValue(secret) }),
   };
 }

@@ -9,19 +9,19 @@ import {
   type RepairPlan,
   type RepairPlanRequest,
 } from "../repair.ts";
-import { answerJson, JSON_MAX_BYTES } from "./answer-json.ts";
-import { bodyOf, failureOf, preambleOf, seriesOf, withPeer } from "./answers.ts";
 import { parsed } from "./messages.ts";
 import type { RpcClientOptions } from "./options.ts";
 import type { Peer } from "./peer-error.ts";
 import { PROTOCOL_VERSION } from "./protocol.ts";
+import { JSON_MAX_BYTES, responseJson } from "./response-json.ts";
+import { bodyOf, failureOf, preambleOf, seriesOf, withPeer } from "./responses.ts";
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "./rpc-connection.ts";
 import type { RpcRoute } from "./rpc-route.ts";
 
 const PLAN_PATH = `/rpc/v${PROTOCOL_VERSION}/ingester/repair-plan`;
 const PAGE_PATH = `/rpc/v${PROTOCOL_VERSION}/ingester/repair-page`;
 
-/** A page takes milliseconds. A peer that hangs holds up the repair from the others for this long. */
+/** A page takes milliseconds. A hung peer delays repair from the others for this long. */
 const PAGE_TIMEOUT_MS = 30_000;
 
 const count = z.int().nonnegative();
@@ -49,9 +49,9 @@ export function repairRoutes(source: RepairPeer): RpcRoute[] {
       path: PLAN_PATH,
       operation: "/muninn.Ingester/RepairPlan",
       forTenant: false,
-      answer: async ({ body, signal }) => ({
+      handle: async ({ body, signal }) => ({
         kind: "json",
-        text: answerJson(await source.plan(parsed("request", planRequest, body), signal)),
+        text: responseJson(await source.plan(parsed("request", planRequest, body), signal)),
       }),
     },
     {
@@ -59,7 +59,7 @@ export function repairRoutes(source: RepairPeer): RpcRoute[] {
       path: PAGE_PATH,
       operation: "/muninn.Ingester/RepairPage",
       forTenant: true,
-      answer: async ({ tenant, body, signal }) => {
+      handle: async ({ tenant, body, signal }) => {
         const request = parsed("request", pageRequest, body);
         const { set, ...preamble } = await source.page(tenant, request, signal);
         return { kind: "series", set, preamble: JSON.stringify(preamble) };
@@ -84,10 +84,10 @@ export class HttpRepairClient implements RepairPeer {
       tenant: "",
       body: JSON.stringify(request),
       timeoutMs: this.#options.readTimeoutMs,
-      answerMaxBytes: JSON_MAX_BYTES,
+      responseMaxBytes: JSON_MAX_BYTES,
       signal,
     };
-    return this.#call(call, (response) => parsed("answer", plan, bodyOf(response)));
+    return this.#call(call, (response) => parsed("response", plan, bodyOf(response)));
   }
 
   page(tenant: string, request: RepairPageRequest, signal?: AbortSignal): Promise<RepairPage> {
@@ -96,13 +96,13 @@ export class HttpRepairClient implements RepairPeer {
       tenant,
       body: JSON.stringify(request),
       timeoutMs: PAGE_TIMEOUT_MS,
-      answerMaxBytes: this.#options.responseSizeMaxBytes,
-      wantsSeries: true,
+      responseMaxBytes: this.#options.responseSizeMaxBytes,
+      expectsSeries: true,
       signal,
     };
     return this.#call(call, (response) => ({
       set: seriesOf(response),
-      ...parsed("answer", pagePreamble, preambleOf(response)),
+      ...parsed("response", pagePreamble, preambleOf(response)),
     }));
   }
 
@@ -110,10 +110,10 @@ export class HttpRepairClient implements RepairPeer {
     return this.#connection.close();
   }
 
-  async #call<Answer>(
+  async #call<Result>(
     call: OutgoingCall,
-    decode: (response: RpcResponse) => Answer,
-  ): Promise<Answer> {
+    decode: (response: RpcResponse) => Result,
+  ): Promise<Result> {
     const { peer } = this.#connection;
     try {
       const response = await this.#connection.call(call);

@@ -1,6 +1,6 @@
 /**
- * The HTTP client to one member: a bounded set of keep-alive connections, one call at a time on each. Built on undici's
- * `dispatch`, the layer below its promises and streams: that is half of the CPU of a push.
+ * The HTTP client for one peer: a bounded pool of keep-alive connections, one call at a time on
+ * each. It uses undici's `dispatch`, which avoids the CPU cost of its promises and streams.
  */
 import { createRequire } from "node:module";
 import type { Dispatcher, Pool } from "undici";
@@ -10,25 +10,25 @@ import { type Admit, retryForMemory } from "../../base/retry-for-memory.ts";
 import type { Share } from "../../base/work.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { SeriesSetReceiver } from "../../storage/series-set-frame.ts";
+import { abortReason } from "./abort-reason.ts";
 import type { RpcClientOptions } from "./options.ts";
 import {
-  answerTooLarge,
-  malformedAnswer,
-  NO_ROOM,
+  malformedResponse,
   type Peer,
+  responseTooLarge,
   timedOut,
   unreachable,
+  WAITING_FOR_MEMORY,
 } from "./peer-error.ts";
 import { memberHeaders, PREAMBLE_HEADER, RING_HEADER } from "./protocol.ts";
-import { reasonOf } from "./reason-of.ts";
 
 const require = createRequire(import.meta.url);
 
-/** Answers other than 2xx say what went wrong: in less than this. */
+/** The limit for error responses. */
 const FAILURE_SIZE_MAX_BYTES = 1024 * 1024;
 /** For servers that do not say how long they keep a connection. */
 const KEEP_ALIVE_MS = 10_000;
-/** Joining a larger answer at its end would hold up the thread. */
+/** Concatenating a larger response at its end would stall the thread. */
 const JOINED_BYTES_MAX = 2 ** 20;
 
 export interface OutgoingCall {
@@ -37,12 +37,15 @@ export interface OutgoingCall {
   readonly tenant: string;
   readonly body: Uint8Array | string;
   readonly timeoutMs: number;
-  /** Of a 2xx answer. */
-  readonly answerMaxBytes: number;
-  /** The answer is a series set frame. */
-  readonly wantsSeries?: boolean;
+  /** The limit for a 2xx response. */
+  readonly responseMaxBytes: number;
+  /** The response is a series set frame. */
+  readonly expectsSeries?: boolean;
   readonly signal?: AbortSignal | undefined;
-  /** The answer is reserved in it. If that has to wait, the call is made again afterwards, so it must be a read. */
+  /**
+   * Reserves memory for the response. If that has to wait the call is repeated, so it must be a
+   * read.
+   */
   readonly share?: Share | undefined;
 }
 
@@ -54,7 +57,7 @@ export interface BytesResponse {
   readonly preamble?: Buffer;
 }
 
-/** `preambleBytes`: how many of the bytes are the preamble, as the other side says. */
+/** `preambleBytes`: the preamble's length according to the peer. */
 export function bytesResponse(status: number, bytes: Buffer, preambleBytes: number): BytesResponse {
   if (!(preambleBytes > 0)) return { kind: "bytes", status, body: bytes };
   const preamble = bytes.subarray(0, preambleBytes);
@@ -63,7 +66,7 @@ export function bytesResponse(status: number, bytes: Buffer, preambleBytes: numb
 
 export type RpcResponse =
   | BytesResponse
-  /** Whole as far as its length goes; it may be malformed. */
+  /** Complete, but not yet validated. */
   | {
       readonly kind: "series";
       readonly receiver: SeriesSetReceiver;
@@ -74,7 +77,7 @@ export type RpcResponse =
 export class RpcConnection {
   readonly peer: Peer;
   readonly #clock: Clock;
-  /** The error of every call if the ring holds an address that is none. */
+  /** An OpError, returned by every call, if the peer's address is invalid. */
   readonly #pool: Pool | OpError;
   readonly #headers: readonly string[];
   #closed: Promise<void> | undefined;
@@ -82,11 +85,13 @@ export class RpcConnection {
   constructor(peer: Peer, options: RpcClientOptions, clock: Clock) {
     this.peer = peer;
     this.#clock = clock;
-    this.#headers = Object.entries(memberHeaders(options, peer.lifeMs)).flat();
+    this.#headers = Object.entries(memberHeaders(options, peer.epochMs)).flat();
     this.#pool = openPool(peer, options);
   }
 
-  /** Rejects with an OpError if there is no answer, or `signal` fires; an answer of any status is a value. */
+  /**
+   * Resolves for a response of any status. Rejects with an OpError if there is none, or on abort.
+   */
   call(call: OutgoingCall): Promise<RpcResponse> {
     return retryForMemory(call.share, (admit) => this.#dispatch(call, admit));
   }
@@ -95,7 +100,7 @@ export class RpcConnection {
     const { path, tenant, body, signal } = call;
     const pool = this.#pool;
     if (pool instanceof OpError) return Promise.reject(pool);
-    if (signal?.aborted === true) return Promise.reject(reasonOf(signal));
+    if (signal?.aborted === true) return Promise.reject(abortReason(signal));
     return new Promise((resolve, reject) => {
       const pending = new PendingCall(this.peer, call, this.#clock, { admit, resolve, reject });
       const headers =
@@ -104,13 +109,13 @@ export class RpcConnection {
     });
   }
 
-  /** Calls under way may finish. May be called again. */
+  /** Calls in flight may finish. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#pool instanceof OpError ? Promise.resolve() : this.#pool.close();
     return this.#closed;
   }
 
-  /** Closes it at once: calls under way fail with the error. */
+  /** Closes immediately; calls in flight fail with the error. */
   abandon(error: OpError): void {
     if (this.#pool instanceof OpError) return;
     const destroyed = this.#pool.destroy(error);
@@ -120,14 +125,14 @@ export class RpcConnection {
 
 function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
   const { tls } = options;
-  // Loaded for the first member: a process that is alone starts without it.
+  // Loaded lazily: single-process mode never needs it.
   const { Pool, buildConnector } = require("undici") as typeof import("undici");
   try {
     return new Pool(`${tls === undefined ? "http" : "https"}://${peer.address}`, {
       connections: options.connectionsMax,
       pipelining: 1,
       keepAliveTimeout: KEEP_ALIVE_MS,
-      // A call has one limit of time, and that is ours.
+      // The call's own timeout is the only one.
       headersTimeout: 0,
       bodyTimeout: 0,
       // Built for each connection, with the certificates of that moment.
@@ -175,7 +180,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
     const { timeoutMs, signal } = call;
     this.#timer = clock.after(timeoutMs, () => this.#fail(timedOut(peer, timeoutMs)));
     this.#onAbort = () => {
-      if (signal !== undefined) this.#fail(reasonOf(signal));
+      if (signal !== undefined) this.#fail(abortReason(signal));
     };
     signal?.addEventListener("abort", this.#onAbort);
   }
@@ -199,10 +204,10 @@ class PendingCall implements Dispatcher.DispatchHandler {
     const sizeBytes = Number(announced);
     const limitBytes = this.#limitBytes;
     if (!(sizeBytes <= limitBytes)) {
-      this.#fail(answerTooLarge(this.#peer, limitBytes, sizeBytes));
+      this.#fail(responseTooLarge(this.#peer, limitBytes, sizeBytes));
     } else if (status === 200 && !this.#waiter.admit(sizeBytes)) {
-      this.#fail(NO_ROOM);
-    } else if (status === 200 && this.#call.wantsSeries === true) {
+      this.#fail(WAITING_FOR_MEMORY);
+    } else if (status === 200 && this.#call.expectsSeries === true) {
       this.#preambleBytesLeft = Math.min(this.#preambleBytes, sizeBytes);
       this.#receiver = new SeriesSetReceiver(sizeBytes - this.#preambleBytesLeft);
     } else if (sizeBytes > JOINED_BYTES_MAX) {
@@ -215,9 +220,9 @@ class PendingCall implements Dispatcher.DispatchHandler {
     this.#sizeBytes += chunk.length;
     const limitBytes = this.#limitBytes;
     if (this.#sizeBytes > limitBytes) {
-      this.#fail(answerTooLarge(this.#peer, limitBytes, undefined));
+      this.#fail(responseTooLarge(this.#peer, limitBytes, undefined));
     } else if (this.#receiver !== undefined) {
-      // What comes before the frame is kept as other answers are.
+      // The preamble is buffered like any other body.
       const preamble = chunk.subarray(0, this.#preambleBytesLeft);
       this.#preambleBytesLeft -= preamble.length;
       if (preamble.length > 0) this.#chunks.push(preamble);
@@ -234,8 +239,8 @@ class PendingCall implements Dispatcher.DispatchHandler {
     const receiver = this.#receiver;
     if (receiver !== undefined) {
       this.#waiter.resolve({ kind: "series", receiver, preamble: Buffer.concat(this.#chunks) });
-    } else if (this.#status === 200 && this.#call.wantsSeries === true) {
-      this.#waiter.reject(malformedAnswer(this.#peer, "the response has no Content-Length"));
+    } else if (this.#status === 200 && this.#call.expectsSeries === true) {
+      this.#waiter.reject(malformedResponse(this.#peer, "the response has no Content-Length"));
     } else {
       const only =
         this.#chunks.length === 1 ? this.#chunks[0] : this.#whole?.subarray(0, this.#sizeBytes);
@@ -250,10 +255,10 @@ class PendingCall implements Dispatcher.DispatchHandler {
   }
 
   get #limitBytes(): number {
-    return this.#status < 300 ? this.#call.answerMaxBytes : FAILURE_SIZE_MAX_BYTES;
+    return this.#status < 300 ? this.#call.responseMaxBytes : FAILURE_SIZE_MAX_BYTES;
   }
 
-  /** Nobody waits any more: on the wire the call ends with its connection, so that the other side notices. */
+  /** Fails the call and closes its connection, so that the peer notices. */
   #fail(failure: OpError): void {
     if (!this.#settle()) return;
     this.#failure = failure;
@@ -263,7 +268,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
     this.#controller?.abort(failure);
   }
 
-  /** False if it is already. */
+  /** False if the call is already settled. */
   #settle(): boolean {
     if (this.#isSettled) return false;
     this.#isSettled = true;

@@ -1,7 +1,7 @@
 import type { Work } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 
-/** One path of the listener for other members. */
+/** A route of the RPC server. */
 export interface RpcRoute {
   readonly method: "GET" | "POST";
   readonly path: string;
@@ -13,28 +13,28 @@ export interface RpcRoute {
   readonly isStreamed?: boolean;
   /** Its bodies are limited apart from those of reads, so that reads cannot fail a push. */
   readonly isPush?: boolean;
-  /** Nothing else holds the series or bytes of its answers, so they are freed once sent. */
-  readonly ownsAnswer?: boolean;
-  /** Rejects with an OpError for whatever the caller is to know. */
-  readonly answer: (call: RpcCall) => Promise<RpcAnswer>;
+  /** Nothing else refers to its responses' buffers, so they are freed once sent. */
+  readonly ownsResponse?: boolean;
+  /** An OpError is passed on to the caller. */
+  readonly handle: (call: RpcCall) => Promise<RouteResponse>;
 }
 
 export interface RpcCall {
   /** "" on routes that are not for a tenant. */
   readonly tenant: string;
   readonly body: Buffer;
-  /** Fires when the caller has gone away; on a stream, where it cannot be told of one call, when the stream has ended. */
+  /** Aborts when the caller disconnects; on a stream, only when the whole stream ends. */
   readonly signal: AbortSignal;
 }
 
-/** JSON that is too long to be written at once; see list-answer.ts. */
-export interface ListAnswer {
+/** JSON that is encoded in steps; see list-response.ts. */
+export interface ListResponse {
   readonly kind: "list";
   readonly parts: Work<Buffer[]>;
 }
 
-export type RpcAnswer =
-  | ListAnswer
+export type RouteResponse =
+  | ListResponse
   | { readonly kind: "done" }
   | { readonly kind: "json"; readonly text: string }
   /** `preamble`: JSON about the bytes, sent before them. */

@@ -1,9 +1,8 @@
 /**
- * The listener for other members of the cluster (`-server.rpc-listen-port`). It answers nothing but the paths that are
- * registered here, and they exist nowhere else. Plain node:http, because a push of 52 kB through fastify costs twice the
- * CPU (docs/decisions/0011-rpc-over-plain-http.md), and a route here is a whole path.
+ * The RPC server (`-server.rpc-listen-port`). It uses plain node:http, because fastify doubles the
+ * CPU cost of a 52 kB push (docs/decisions/0011-rpc-over-plain-http.md).
  *
- *   life of a call   head arrives → secret, version, cluster, life → path → tenant → size → body → route → answer
+ *     headers → secret, version, cluster, epoch → path → tenant → size → body → handler → response
  */
 
 import { once } from "node:events";
@@ -23,17 +22,17 @@ import { HEADER_BYTES_MAX } from "../../http/options.ts";
 import type { ListenAddress } from "../../http/server.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { newRpcServerMetrics, type RpcServerMetrics } from "../metrics.ts";
-import { Admission, tenantOf } from "./admit-caller.ts";
-import { BodyRoom } from "./body-room.ts";
+import { Admission, tenantOf } from "./admission.ts";
+import { BodyLimiter } from "./body-limiter.ts";
 import {
   announcedBytes,
   failureText,
-  holdAnswer,
+  holdResponse,
   readBody,
-  sendAnswer,
+  sendResponse,
   sendText,
 } from "./exchange.ts";
-import { IncomingStream, type StreamAnswer, streamAnswer } from "./incoming-stream.ts";
+import { IncomingStream, type StreamResponse, streamResponse } from "./incoming-stream.ts";
 import { createServer } from "./node-http.ts";
 import type { RpcServerOptions, RpcServerTls } from "./options.ts";
 import type { Socket } from "./outbox.ts";
@@ -47,10 +46,10 @@ export interface RpcServerDependencies {
   readonly turns?: Turns | undefined;
   readonly logger: Logger;
   readonly registry: Registry;
-  /** Of the public server: calls are counted beside its requests, under Mimir's names of routes. */
+  /** Shared with the public server; calls are counted under Mimir's route names. */
   readonly httpMetrics: Pick<HttpMetrics, "forRoute">;
-  /** When the life of the ingester of this process began; undefined: there is none in the ring. */
-  readonly lifeMs: () => number | undefined;
+  /** The local ingester's registration epoch; undefined if it is not in the ring. */
+  readonly epochMs: () => number | undefined;
   /** For RING_HEADER. */
   readonly ringDigest?: () => string;
 }
@@ -58,10 +57,10 @@ export interface RpcServerDependencies {
 interface Endpoint {
   readonly route: RpcRoute;
   readonly metrics: RouteMetrics;
-  readonly room: BodyRoom;
+  readonly limiter: BodyLimiter;
 }
 
-/** A request that may be read and answered. Its body has taken its room. */
+/** An admitted request, whose body is counted in the limiter. */
 interface AdmittedCall {
   readonly endpoint: Endpoint;
   readonly tenant: string;
@@ -69,9 +68,12 @@ interface AdmittedCall {
 }
 
 const FLAGS = "-server.rpc-listen-address and -server.rpc-listen-port";
-/** Refusals are logged at most this often for each code: a flood of strangers must not fill the log. */
+/**
+ * Each refusal code is logged at most this often, so that unauthenticated peers cannot flood the
+ * log.
+ */
 const REFUSAL_LOG_PERIOD_MS = 60_000;
-/** node:http's number for a caller that hung up; nginx' and Mimir's too. */
+/** The status that nginx and Mimir record for a client that disconnected. */
 const STATUS_CALLER_GONE = 499;
 
 const HEALTH: RpcRoute = {
@@ -79,7 +81,7 @@ const HEALTH: RpcRoute = {
   path: PATHS.health,
   operation: "/grpc.health.v1.Health/Check",
   forTenant: false,
-  answer: () => Promise.resolve({ kind: "json", text: '{"status":"ok"}' }),
+  handle: () => Promise.resolve({ kind: "json", text: '{"status":"ok"}' }),
 };
 
 export class RpcServer {
@@ -97,10 +99,10 @@ export class RpcServer {
   readonly #unfinished = new Set<ServerResponse>();
   readonly #streams = new Set<IncomingStream>();
   readonly #refusalsLoggedMs = new Map<string, number>();
-  readonly #rooms: Readonly<Record<"pushes" | "reads", BodyRoom>>;
+  readonly #limiters: Readonly<Record<"pushes" | "reads", BodyLimiter>>;
   #shutdown: Promise<void> | undefined;
 
-  /** Throws an Error if the certificate or key is none. */
+  /** Throws if the certificate or key is invalid. */
   constructor(options: RpcServerOptions, deps: RpcServerDependencies) {
     this.#options = options;
     this.#clock = deps.clock;
@@ -108,9 +110,9 @@ export class RpcServer {
     this.#logger = deps.logger;
     this.#httpMetrics = deps.httpMetrics;
     this.#metrics = newRpcServerMetrics(deps.registry, () => this.#sockets.size);
-    this.#admission = new Admission(options, deps.lifeMs);
+    this.#admission = new Admission(options, deps.epochMs);
     this.#ringDigest = deps.ringDigest;
-    this.#rooms = { pushes: new BodyRoom(options), reads: new BodyRoom(options) };
+    this.#limiters = { pushes: new BodyLimiter(options), reads: new BodyLimiter(options) };
     this.#server = newServer(options);
     this.#prepareServer();
     this.register([HEALTH]);
@@ -120,12 +122,12 @@ export class RpcServer {
     for (const route of routes) {
       assert(!this.#endpoints.has(route.path), `${route.path} is registered twice`);
       const metrics = this.#httpMetrics.forRoute(route.method, route.operation);
-      const room = this.#rooms[route.isPush === true ? "pushes" : "reads"];
-      this.#endpoints.set(route.path, { route, metrics, room });
+      const limiter = this.#limiters[route.isPush === true ? "pushes" : "reads"];
+      this.#endpoints.set(route.path, { route, metrics, limiter });
     }
   }
 
-  /** For new connections of a server that was made with TLS; open ones stay. */
+  /** Applies to new connections of a TLS server. */
   replaceCertificates(tls: RpcServerTls): void {
     (this.#server as TlsServer).setSecureContext(secureContext(tls));
   }
@@ -145,7 +147,7 @@ export class RpcServer {
     return { address, port };
   }
 
-  /** As the public server's: no new connections, calls under way may finish. May be called again. */
+  /** Stops accepting connections and lets calls in flight finish. Idempotent. */
   shutdown(): Promise<void> {
     this.#shutdown ??= this.#drain();
     return this.#shutdown;
@@ -156,7 +158,7 @@ export class RpcServer {
       if (!response.headersSent) response.setHeader("connection", "close");
     }
     for (const stream of this.#streams) stream.goAway();
-    // Node takes a connection that has never said anything for a request under way, and would wait for it.
+    // Node treats a connection that has sent nothing as a request in flight, and would wait for it.
     for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy();
     const deadline = this.#clock.after(this.#options.shutdownTimeoutMs, () => {
       this.#logger.warn({ calls: this.#unfinished.size }, "forcibly closing RPC connections");
@@ -200,7 +202,7 @@ export class RpcServer {
     void this.#serve(admitted, request, response);
   }
 
-  /** Calls of one route, many on one connection: docs/rpc.md. */
+  /** Opens a stream, which multiplexes calls of one route (docs/rpc.md). */
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
     const path = request.url ?? "";
     const endpoint = this.#endpoints.get(path);
@@ -217,11 +219,11 @@ export class RpcServer {
       `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${STREAM_PROTOCOL}\r\n\r\n`,
     );
     const stream = new IncomingStream(socket, head, {
-      room: endpoint.room,
-      hold: (tenant, bytes) => holdAnswer(this.#turns, endpoint.route, tenant, [bytes]),
+      limiter: endpoint.limiter,
+      hold: (tenant, bytes) => holdResponse(this.#turns, endpoint.route, tenant, [bytes]),
       tenantOf: (name) => tenantOf(name, endpoint.route.forTenant === "several"),
-      answer: (tenant, body) =>
-        this.#answerOnStream(endpoint, { tenant, body, signal: gone.signal }),
+      handle: (tenant, body) =>
+        this.#handleOnStream(endpoint, { tenant, body, signal: gone.signal }),
       refusal: (error) => this.#refusalOnStream(error, socket),
     });
     this.#streams.add(stream);
@@ -241,27 +243,27 @@ export class RpcServer {
     );
   }
 
-  #refusalOnStream(error: OpError, { remoteAddress }: Socket): StreamAnswer {
+  #refusalOnStream(error: OpError, { remoteAddress }: Socket): StreamResponse {
     this.#metrics.rejected.inc({ reason: error.code });
     this.#logRefusal(error.code, error.message, remoteAddress);
-    const { answer, text } = failureText(error);
-    return { status: answer.status, text };
+    const { failure, text } = failureText(error);
+    return { status: failure.status, text };
   }
 
-  async #answerOnStream({ route, metrics }: Endpoint, call: RpcCall): Promise<StreamAnswer> {
+  async #handleOnStream({ route, metrics }: Endpoint, call: RpcCall): Promise<StreamResponse> {
     const startMs = this.#clock.monotonicMs();
     metrics.inflight = (metrics.inflight ?? 0) + 1;
     metrics.requestBytes.observe(call.body.length);
-    let answer: StreamAnswer;
+    let result: StreamResponse;
     try {
-      answer = streamAnswer(await route.answer(call));
+      result = streamResponse(await route.handle(call));
     } catch (error) {
-      answer = this.#failure(error, route, call.tenant);
+      result = this.#failure(error, route, call.tenant);
     }
     metrics.inflight--;
-    metrics.durationFor(answer.status).observe((this.#clock.monotonicMs() - startMs) / 1000);
-    metrics.responseBytes.observe(answer.text.length + (answer.bytes?.length ?? 0));
-    return answer;
+    metrics.durationFor(result.status).observe((this.#clock.monotonicMs() - startMs) / 1000);
+    metrics.responseBytes.observe(result.text.length + (result.bytes?.length ?? 0));
+    return result;
   }
 
   #admit(request: IncomingMessage): AdmittedCall | OpError {
@@ -281,8 +283,10 @@ export class RpcServer {
     if (sizeBytes === undefined) {
       return new OpError("rpc-malformed-request", "the call has no Content-Length");
     }
-    const { room } = endpoint;
-    return room.take(sizeBytes) ? { endpoint, tenant, sizeBytes } : room.whyNoRoom(sizeBytes);
+    const { limiter } = endpoint;
+    return limiter.tryAcquire(sizeBytes)
+      ? { endpoint, tenant, sizeBytes }
+      : limiter.limitError(sizeBytes);
   }
 
   async #serve(
@@ -296,24 +300,24 @@ export class RpcServer {
     try {
       const body = await readBody(request);
       if (body === undefined) return;
-      const answer = await endpoint.route.answer({ tenant, body, signal: gone.signal });
+      const result = await endpoint.route.handle({ tenant, body, signal: gone.signal });
       if (response.destroyed) return;
       const hold = (parts: readonly ArrayBufferView[]): void => {
         if (response.destroyed) return;
-        const end = holdAnswer(this.#turns, endpoint.route, tenant, parts);
+        const end = holdResponse(this.#turns, endpoint.route, tenant, parts);
         let isSent = false;
         response.once("finish", () => (isSent = !request.socket.destroyed));
         response.once("close", () => end(isSent));
       };
-      await sendAnswer(response, answer, this.#turns.shareOf(tenant, gone.signal), hold);
+      await sendResponse(response, result, this.#turns.shareOf(tenant, gone.signal), hold);
     } catch (error) {
       this.#fail(error, call, response);
     } finally {
-      endpoint.room.giveBack(sizeBytes);
+      endpoint.limiter.release(sizeBytes);
     }
   }
 
-  /** Counts the call, and tells its handler when nobody waits for the answer any more. */
+  /** Records the call's metrics, and aborts its handler if the caller disconnects. */
   #watch(
     metrics: RouteMetrics,
     sizeBytes: number,
@@ -327,9 +331,9 @@ export class RpcServer {
     response.once("close", () => {
       metrics.inflight = (metrics.inflight ?? 1) - 1;
       this.#unfinished.delete(response);
-      const isAnswered = response.writableEnded;
-      if (!isAnswered) gone.abort(new OpError("canceled", "the caller disconnected"));
-      const status = isAnswered ? response.statusCode : STATUS_CALLER_GONE;
+      const hasResponded = response.writableEnded;
+      if (!hasResponded) gone.abort(new OpError("canceled", "the caller disconnected"));
+      const status = hasResponded ? response.statusCode : STATUS_CALLER_GONE;
       metrics.durationFor(status).observe((this.#clock.monotonicMs() - startMs) / 1000);
       metrics.responseBytes.observe(Number(response.getHeader("content-length") ?? 0));
     });
@@ -337,32 +341,32 @@ export class RpcServer {
 
   #fail(error: unknown, { endpoint, tenant }: AdmittedCall, response: ServerResponse): void {
     const { status, text } = this.#failure(error, endpoint.route, tenant);
-    // Half an answer is taken back by breaking off.
+    // Closing the connection marks a partly sent response as failed.
     if (response.headersSent) response.destroy();
     else if (!response.destroyed) sendText(response, status, text);
   }
 
-  /** Logs it, too. */
-  #failure(error: unknown, { operation }: RpcRoute, tenant: string): StreamAnswer {
-    const { answer, text } = failureText(error);
-    const fields = { call: operation, user: tenant, status: answer.status };
+  /** Logs the error and encodes it. */
+  #failure(error: unknown, { operation }: RpcRoute, tenant: string): StreamResponse {
+    const { failure, text } = failureText(error);
+    const fields = { call: operation, user: tenant, status: failure.status };
     if (error instanceof OpError) {
-      this.#logger[answer.level](
+      this.#logger[failure.level](
         { ...fields, code: error.code, reason: error.message },
         "call failed",
       );
     } else {
       this.#logger.error({ ...fields, err: error }, "BUG: call failed");
     }
-    return { status: answer.status, text };
+    return { status: failure.status, text };
   }
 
-  /** The body is not wanted: the answer goes out at once, and the connection ends. */
+  /** Responds without reading the body, and closes the connection. */
   #refuse(error: OpError, request: IncomingMessage, response: ServerResponse): void {
-    const { answer, text } = failureText(error);
+    const { failure, text } = failureText(error);
     this.#metrics.rejected.inc({ reason: error.code });
     this.#logRefusal(error.code, error.message, request.socket.remoteAddress);
-    response.writeHead(answer.status, {
+    response.writeHead(failure.status, {
       "content-type": "application/json",
       "content-length": Buffer.byteLength(text),
       connection: "close",

@@ -1,4 +1,7 @@
-/** The series set frame has no room for warnings, so they go in the preamble. Older peers ignore the field. */
+/**
+ * The series set frame has no field for warnings, so they go in the preamble. Older peers ignore
+ * them.
+ */
 import { z } from "zod";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { parsed } from "./messages.ts";
@@ -6,6 +9,6 @@ import { parsed } from "./messages.ts";
 const warned = z.object({ warnings: z.array(z.string()).optional() });
 
 export function withWarningsOf(preamble: Buffer, set: EncodedSeriesSet): EncodedSeriesSet {
-  const { warnings } = preamble.length === 0 ? {} : parsed("answer", warned, preamble);
+  const { warnings } = preamble.length === 0 ? {} : parsed("response", warned, preamble);
   return warnings === undefined ? set : { ...set, warnings };
 }

@@ -3,8 +3,6 @@ import type { Clock } from "../../base/clock.ts";
 import { perform, type Work } from "../../base/work.ts";
 import type { MatchRequest, Queryable } from "../../storage/queryable.ts";
 import { type CallMetrics, sidecarCallMetrics } from "../metrics.ts";
-import { JSON_MAX_BYTES } from "./answer-json.ts";
-import { bodyOf, preambleOf, seriesInSteps } from "./answers.ts";
 import { ClientPool } from "./client-pool.ts";
 import {
   decodeList,
@@ -17,6 +15,8 @@ import { observedCall } from "./observed-call.ts";
 import type { RpcClientOptions } from "./options.ts";
 import type { Peer } from "./peer-error.ts";
 import { SIDECAR_OPERATIONS, SIDECAR_PATHS, type SidecarCall } from "./protocol.ts";
+import { JSON_MAX_BYTES } from "./response-json.ts";
+import { bodyOf, preambleOf, seriesInSteps } from "./responses.ts";
 import { RpcConnection, type RpcResponse } from "./rpc-connection.ts";
 import { withWarningsOf } from "./set-warnings.ts";
 
@@ -55,13 +55,13 @@ export class SidecarPool extends ClientPool<Entry> {
     const { readTimeoutMs: timeoutMs, responseSizeMaxBytes } = this.#options();
     const observer = { peer: http.peer, clock: this.#clock, metrics: this.#metrics };
     const to = { sidecar: http.peer.instanceId };
-    const caller = <Answer>(
-      wantsSeries: boolean,
-      decode: (response: RpcResponse) => Work<Answer>,
+    const caller = <Result>(
+      expectsSeries: boolean,
+      decode: (response: RpcResponse) => Work<Result>,
     ) => {
-      const answerMaxBytes = Math.min(
+      const responseMaxBytes = Math.min(
         responseSizeMaxBytes,
-        wantsSeries ? Infinity : JSON_MAX_BYTES,
+        expectsSeries ? Infinity : JSON_MAX_BYTES,
       );
       return (
         name: SidecarCall,
@@ -70,7 +70,16 @@ export class SidecarPool extends ClientPool<Entry> {
         { signal, share }: Pick<MatchRequest, "signal" | "share">,
       ) => {
         const path = SIDECAR_PATHS[name];
-        const call = { path, tenant, body, timeoutMs, answerMaxBytes, wantsSeries, signal, share };
+        const call = {
+          path,
+          tenant,
+          body,
+          timeoutMs,
+          responseMaxBytes,
+          expectsSeries,
+          signal,
+          share,
+        };
         return observedCall(
           observer,
           SIDECAR_OPERATIONS[name],

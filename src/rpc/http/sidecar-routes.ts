@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Queryable } from "../../storage/queryable.ts";
 import type { SidecarReads } from "../sidecar.ts";
-import { listAnswer } from "./list-answer.ts";
+import { listResponse } from "./list-response.ts";
 import {
   decodeLabelsRequest,
   decodeLabelValuesRequest,
@@ -10,23 +10,23 @@ import {
   parsed,
 } from "./messages.ts";
 import { SIDECAR_OPERATIONS, SIDECAR_PATHS, type SidecarCall } from "./protocol.ts";
-import type { RpcAnswer, RpcCall, RpcRoute } from "./rpc-route.ts";
+import type { RouteResponse, RpcCall, RpcRoute } from "./rpc-route.ts";
 
 const addressed = z.object({ sidecar: z.string() });
 
-/** A sidecar of this process, for the queriers of others. */
+/** Serves the local sidecar to remote queriers. */
 export function sidecarRoutes(reads: SidecarReads): RpcRoute[] {
   const route = (
     name: SidecarCall,
-    answer: (sidecar: Queryable, call: RpcCall) => Promise<RpcAnswer>,
+    handle: (sidecar: Queryable, call: RpcCall) => Promise<RouteResponse>,
   ): RpcRoute => ({
     method: "POST",
     path: SIDECAR_PATHS[name],
     operation: SIDECAR_OPERATIONS[name],
     forTenant: true,
-    ownsAnswer: true,
-    answer: async (call) =>
-      await answer(reads(parsed("request", addressed, call.body).sidecar), call),
+    ownsResponse: true,
+    handle: async (call) =>
+      await handle(reads(parsed("request", addressed, call.body).sidecar), call),
   });
   return [
     route("select", async (sidecar, { tenant, body, signal }) => {
@@ -38,11 +38,11 @@ export function sidecarRoutes(reads: SidecarReads): RpcRoute[] {
       set: await sidecar.series(tenant, decodeSeriesRequest(body, signal)),
     })),
     route("labelNames", async (sidecar, { tenant, body, signal }) =>
-      listAnswer(await sidecar.labelNames(tenant, decodeLabelsRequest(body, signal))),
+      listResponse(await sidecar.labelNames(tenant, decodeLabelsRequest(body, signal))),
     ),
     route("labelValues", async (sidecar, { tenant, body, signal }) => {
       const { name, request } = decodeLabelValuesRequest(body, signal);
-      return listAnswer(await sidecar.labelValues(tenant, name, request));
+      return listResponse(await sidecar.labelValues(tenant, name, request));
     }),
   ];
 }

@@ -1,14 +1,17 @@
-/** What a call to a store-gateway has beside what one to an ingester has: the blocks that are meant, and what became of each. */
+/**
+ * The fields that store-gateway calls add to ingester calls: the requested blocks and their
+ * outcomes.
+ */
 import { z } from "zod";
 import type { Work } from "../../base/work.ts";
-import type { BlocksAnswer, BlocksWanted } from "../store-gateway.ts";
-import { listAnswer, splitListAnswer } from "./list-answer.ts";
+import type { BlocksResponse, RequestedBlocks } from "../store-gateway.ts";
+import { listResponse, splitListResponse } from "./list-response.ts";
 import { parsed, stringsOf } from "./messages.ts";
-import type { ListAnswer } from "./rpc-route.ts";
+import type { ListResponse } from "./rpc-route.ts";
 
 const count = z.int().nonnegative();
 
-const blocksWanted = z.object({ blocks: z.array(z.string()) });
+const requestedBlocks = z.object({ blocks: z.array(z.string()) });
 
 const blocksRead = z.object({
   blocks: z.array(z.string()),
@@ -16,13 +19,13 @@ const blocksRead = z.object({
   cost: z.object({ requests: count, bytes: count }),
 });
 
-const blocksAnswer = blocksRead.extend({ answer: z.unknown() });
+const blocksResponse = blocksRead.extend({ answer: z.unknown() });
 
-/** An answer without what was asked for. */
-export type BlocksRead = Omit<BlocksAnswer<unknown>, "answer">;
+/** A response without its payload. */
+export type BlocksRead = Omit<BlocksResponse<unknown>, "answer">;
 
-export function decodeBlocksWanted(body: Buffer): BlocksWanted {
-  return parsed("request", blocksWanted, body);
+export function decodeRequestedBlocks(body: Buffer): RequestedBlocks {
+  return parsed("request", requestedBlocks, body);
 }
 
 export function encodeBlocksRead(
@@ -33,16 +36,16 @@ export function encodeBlocksRead(
 }
 
 export function decodeBlocksRead(preamble: Buffer): BlocksRead {
-  return parsed("answer", blocksRead, preamble);
+  return parsed("response", blocksRead, preamble);
 }
 
-export function encodeBlocksAnswer(read: BlocksRead, answer: readonly string[]): ListAnswer {
+export function encodeBlocksResponse(read: BlocksRead, result: readonly string[]): ListResponse {
   const { blocks, failures, cost } = read;
-  return listAnswer(answer, { key: "answer", rest: { blocks, failures, cost } });
+  return listResponse(result, { key: "answer", rest: { blocks, failures, cost } });
 }
 
-export function* decodeBlocksAnswer(body: Buffer): Work<BlocksAnswer<string[]>> {
-  const { items, rest } = yield* splitListAnswer(body, { key: "answer", nextKey: "blocks" });
-  const { answer, ...read } = parsed("answer", blocksAnswer, rest);
+export function* decodeBlocksResponse(body: Buffer): Work<BlocksResponse<string[]>> {
+  const { items, rest } = yield* splitListResponse(body, { key: "answer", nextKey: "blocks" });
+  const { answer, ...read } = parsed("response", blocksResponse, rest);
   return { ...read, answer: items ?? stringsOf(answer) };
 }

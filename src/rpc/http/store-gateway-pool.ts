@@ -33,7 +33,7 @@ export class StoreGatewayPool extends ClientPool<Entry> {
     this.#metrics = storeGatewayCallMetrics(deps.registry);
   }
 
-  /** Nothing is opened before the first call. An instance that moved to another address gets a new client. */
+  /** Connects on the first call. A new address gets a new client. */
   clientFor(peer: Peer): StoreGatewayClient {
     const { instanceId, address } = peer;
     const known = this.entries.get(instanceId);
@@ -45,27 +45,27 @@ export class StoreGatewayPool extends ClientPool<Entry> {
       metrics: this.#metrics,
     });
     const health = new PeerHealth(clock);
-    const entry: Entry = { address, http, client: noting(http, health), health };
+    const entry: Entry = { address, http, client: trackingHealth(http, health), health };
     this.replace(instanceId, entry);
     return entry.client;
   }
 
-  /** It could not be reached a moment ago. */
+  /** True if it was recently unreachable. */
   isAvoided(instanceId: string): boolean {
     return this.entries.get(instanceId)?.health.isAvoided ?? false;
   }
 }
 
-function noting(client: StoreGatewayClient, health: PeerHealth): StoreGatewayClient {
-  const noted = <Answer>(answer: Promise<Answer>): Promise<Answer> =>
-    answer.catch((error: unknown) => {
+function trackingHealth(client: StoreGatewayClient, health: PeerHealth): StoreGatewayClient {
+  const tracked = <Result>(result: Promise<Result>): Promise<Result> =>
+    result.catch((error: unknown) => {
       if (isUnreachable(error)) health.failed();
       throw error;
     });
   return {
-    select: (tenant, request) => noted(client.select(tenant, request)),
-    labelNames: (tenant, request) => noted(client.labelNames(tenant, request)),
-    labelValues: (tenant, name, request) => noted(client.labelValues(tenant, name, request)),
-    series: (tenant, request) => noted(client.series(tenant, request)),
+    select: (tenant, request) => tracked(client.select(tenant, request)),
+    labelNames: (tenant, request) => tracked(client.labelNames(tenant, request)),
+    labelValues: (tenant, name, request) => tracked(client.labelValues(tenant, name, request)),
+    series: (tenant, request) => tracked(client.series(tenant, request)),
   };
 }

@@ -15,13 +15,13 @@ import type {
 } from "../../query/service.ts";
 import { addChildStats, type QueryStats } from "../../query/stats.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
-import { JSON_MAX_BYTES } from "../http/answer-json.ts";
-import { bodyOf, preambleOf } from "../http/answers.ts";
 import { type CallObserver, observedCall } from "../http/observed-call.ts";
 import type { RpcClientOptions } from "../http/options.ts";
 import { OutgoingStreams } from "../http/outgoing-stream.ts";
 import type { Peer } from "../http/peer-error.ts";
 import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../http/protocol.ts";
+import { JSON_MAX_BYTES } from "../http/response-json.ts";
+import { bodyOf, preambleOf } from "../http/responses.ts";
 import { type OutgoingCall, RpcConnection, type RpcResponse } from "../http/rpc-connection.ts";
 import type { CallMetrics } from "../metrics.ts";
 import {
@@ -74,7 +74,7 @@ export class HttpQuerierClient implements QuerierClient {
     const streams = {
       path: QUERIER_PATHS.query,
       timeoutMs: options.readTimeoutMs + DEADLINE_GRACE_MS,
-      answerMaxBytes: options.responseSizeMaxBytes,
+      responseMaxBytes: options.responseSizeMaxBytes,
       isExclusive: true,
     };
     this.#queries = new OutgoingStreams(querier, { ...options, ...streams }, deps.clock);
@@ -168,7 +168,7 @@ export class HttpQuerierClient implements QuerierClient {
       ...request,
       path: QUERIER_PATHS[name],
       timeoutMs,
-      answerMaxBytes: isText
+      responseMaxBytes: isText
         ? Math.min(responseSizeMaxBytes, JSON_MAX_BYTES)
         : responseSizeMaxBytes,
     };

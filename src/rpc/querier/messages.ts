@@ -14,9 +14,9 @@ import type {
 } from "../../query/service.ts";
 import type { ChildStats, QueryStats } from "../../query/stats.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
-import { listAnswer, splitListAnswer } from "../http/list-answer.ts";
+import { listResponse, splitListResponse } from "../http/list-response.ts";
 import { matcher, parsed, queryShard, stringsOf } from "../http/messages.ts";
-import type { ListAnswer } from "../http/rpc-route.ts";
+import type { ListResponse } from "../http/rpc-route.ts";
 
 const texts = z.array(z.string());
 const count = z.int().nonnegative();
@@ -208,7 +208,7 @@ export function encodeQueryPreamble(
 }
 
 export function decodeQueryPreamble(preamble: Buffer): WithStats<Omit<QueryResult, "body">> {
-  return parsed("answer", queryPreamble, preamble);
+  return parsed("response", queryPreamble, preamble);
 }
 
 export function encodeReadPreamble(
@@ -219,18 +219,18 @@ export function encodeReadPreamble(
 }
 
 export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadResult, "format">> {
-  return parsed("answer", readPreamble, preamble);
+  return parsed("response", readPreamble, preamble);
 }
 
 export type WithStats<Result> = Result & { readonly stats: ChildStats };
 
-export function encodeListResult({ items, truncated, warnings }: ListResult<string>): ListAnswer {
-  return listAnswer(items, { key: "items", rest: { truncated, warnings } });
+export function encodeListResult({ items, truncated, warnings }: ListResult<string>): ListResponse {
+  return listResponse(items, { key: "items", rest: { truncated, warnings } });
 }
 
 export function* decodeListResult(body: Buffer): Work<ListResult<string>> {
-  const { items, rest } = yield* splitListAnswer(body, { key: "items", nextKey: "truncated" });
-  const result = parsed("answer", listResult, rest);
+  const { items, rest } = yield* splitListResponse(body, { key: "items", nextKey: "truncated" });
+  const result = parsed("response", listResult, rest);
   return { ...result, items: items ?? stringsOf(result.items) };
 }
 
@@ -239,7 +239,7 @@ export function encodeListStatus({ truncated, warnings }: ListStatus): string {
 }
 
 export function decodeListStatus(preamble: Buffer): ListStatus {
-  return parsed("answer", listStatus, preamble);
+  return parsed("response", listStatus, preamble);
 }
 
 /** Error data that carries the stats of a failed query. */

@@ -6,7 +6,7 @@ import { OpError } from "../../base/errors.ts";
 import type { QueryRequest, QueryService, RemoteReadService } from "../../query/service.ts";
 import { newQueryStats, type QueryStats } from "../../query/stats.ts";
 import { QUERIER_OPERATIONS, QUERIER_PATHS, type QuerierCall } from "../http/protocol.ts";
-import type { RpcAnswer, RpcRoute } from "../http/rpc-route.ts";
+import type { RouteResponse, RpcRoute } from "../http/rpc-route.ts";
 import {
   decodeLabelsQuery,
   decodeLabelValuesQuery,
@@ -53,11 +53,11 @@ export class QuerierServer {
       this.#route("read", async ({ tenant, body, signal }) => {
         const request = decodeReadRequest(body);
         return await withStats(async (stats) => {
-          const answer = await reader.read(tenant, request, signal, stats);
+          const result = await reader.read(tenant, request, signal, stats);
           return {
             kind: "bytes",
-            bytes: answer.bytes,
-            preamble: encodeReadPreamble(answer, stats),
+            bytes: result.bytes,
+            preamble: encodeReadPreamble(result, stats),
           };
         });
       }),
@@ -93,19 +93,19 @@ export class QuerierServer {
     timer.cancel();
   }
 
-  #route(call: QuerierCall, answer: RpcRoute["answer"]): RpcRoute {
+  #route(call: QuerierCall, handle: RpcRoute["handle"]): RpcRoute {
     return {
       method: "POST",
       path: QUERIER_PATHS[call],
       operation: QUERIER_OPERATIONS[call],
       forTenant: "several",
-      ownsAnswer: true,
+      ownsResponse: true,
       isStreamed: call === "query",
-      answer: async (request) => {
+      handle: async (request) => {
         if (this.#isFinishing) throw new OpError("stopping", "the querier is shutting down");
         this.#inFlight++;
         try {
-          return await answer(request);
+          return await handle(request);
         } finally {
           this.#inFlight--;
           if (this.#inFlight === 0) this.#onIdle();
@@ -129,10 +129,12 @@ function refuseUnreadable({ readsHistograms, stepMs }: QueryRequest, body: Uint8
 }
 
 /** Attaches the stats to the error of a failed query. */
-async function withStats(answer: (stats: QueryStats) => Promise<RpcAnswer>): Promise<RpcAnswer> {
+async function withStats(
+  handle: (stats: QueryStats) => Promise<RouteResponse>,
+): Promise<RouteResponse> {
   const stats = newQueryStats();
   try {
-    return await answer(stats);
+    return await handle(stats);
   } catch (error) {
     if (!(error instanceof OpError)) throw error;
     const data = { ...error.data, ...statsForFailure(stats) };

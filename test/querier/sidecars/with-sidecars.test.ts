@@ -10,7 +10,7 @@ import {
   type KnownSidecar,
   labelSetId,
   type SidecarSource,
-  sidecarFacts,
+  sidecarMetadata,
   sourceOf,
 } from "../../../src/rpc/sidecar.ts";
 import type { Queryable, SelectRequest } from "../../../src/storage/queryable.ts";
@@ -198,7 +198,7 @@ test("labels too long for a ring entry are left out of it, and still tell source
   const labels = { cluster: "eu", note: "é".repeat(2_000) };
   const own = { tenant: "t", sourceId: "s", claimedAtMs: 5, isRefused: false, dataSinceMs: 7 };
   const source = { ...own, labels, labelSet: labelSetId(labels) };
-  const read = sourceOf({ id: "x", versions: sidecarFacts(source) });
+  const read = sourceOf({ id: "x", versions: sidecarMetadata(source) });
   assert.deepEqual(read, { ...source, labels: { cluster: "eu" } });
   assert.notEqual(read.labelSet, labelSetId(read.labels));
 });

@@ -30,7 +30,7 @@ interface HeldCall extends RpcCall {
 }
 
 function streamsTo(port: number, clock: TestClock, options: Options = {}): OutgoingStreams {
-  const usual = { path: PATH, timeoutMs: TIMEOUT_MS, answerMaxBytes: 2 ** 24, isExclusive: true };
+  const usual = { path: PATH, timeoutMs: TIMEOUT_MS, responseMaxBytes: 2 ** 24, isExclusive: true };
   return new OutgoingStreams(
     { instanceId: "querier-1", address: `127.0.0.1:${port}` },
     { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue", ...usual, ...options },
@@ -49,7 +49,7 @@ async function heldMember(options: Options = {}, server: Partial<RpcServerOption
       operation: "held",
       forTenant: "several",
       isStreamed: true,
-      answer: (call) =>
+      handle: (call) =>
         new Promise((resolve) => {
           calls.push({
             ...call,
@@ -161,7 +161,7 @@ test("a member that shuts down answers what it has, and does not wait for idle s
 });
 
 test("an answer that is too large is refused by its header", async () => {
-  using member = await frozenMember({ answerMaxBytes: 4 });
+  using member = await frozenMember({ responseMaxBytes: 4 });
   member.socket.write(UPGRADED);
   member.socket.write(GOLDEN_ANSWER.subarray(0, 12));
   await assert.rejects(member.response, { code: "ingester-answer-too-large" });

@@ -6,7 +6,7 @@ import {
   decodeFailure,
   decodeLabelsRequest,
   decodeLabelValuesRequest,
-  decodePushAnswer,
+  decodePushResponse,
   decodeSelectRequest,
   decodeSeriesRequest,
   decodeStrings,
@@ -14,11 +14,11 @@ import {
   encodeFailure,
   encodeLabelsRequest,
   encodeLabelValuesRequest,
-  encodePushAnswer,
+  encodePushResponse,
   encodeSelectRequest,
   encodeSeriesRequest,
 } from "../../../src/rpc/http/messages.ts";
-import type { PushAnswer } from "../../../src/rpc/ingester.ts";
+import type { PushResponse } from "../../../src/rpc/ingester.ts";
 import {
   AGGREGATES,
   type LabelsRequest,
@@ -61,7 +61,7 @@ const selectRequest = fc.record(
   },
   { noNullPrototype: true, requiredKeys: ["matchers", "minTimeMs", "maxTimeMs", "limits"] },
 ) as fc.Arbitrary<SelectRequest>;
-const pushAnswer: fc.Arbitrary<PushAnswer> = fc.record(
+const pushResponse: fc.Arbitrary<PushResponse> = fc.record(
   {
     unknownSeries: fc.uint32Array({ maxLength: 20 }),
     rejected: fc.array(
@@ -109,8 +109,8 @@ test("requests come back as they were, with the signal of the other side", () =>
 
 test("answers come back as they were", () => {
   fc.assert(
-    fc.property(pushAnswer, fc.array(text), (answer, texts) => {
-      assert.deepEqual(decodePushAnswer(Buffer.from(encodePushAnswer(answer))), answer);
+    fc.property(pushResponse, fc.array(text), (answer, texts) => {
+      assert.deepEqual(decodePushResponse(Buffer.from(encodePushResponse(answer))), answer);
       assert.deepEqual(decodeStrings(Buffer.from(JSON.stringify(texts))), texts);
     }),
   );
@@ -122,14 +122,14 @@ test("whatever the bytes, a decoder gives a value or an OpError", () => {
     (body) => decodeLabelsRequest(body, signal),
     (body) => decodeLabelValuesRequest(body, signal),
     (body) => decodeSeriesRequest(body, signal),
-    decodePushAnswer,
+    decodePushResponse,
     decodeUserStats,
     decodeStrings,
   ];
   const valid = fc.oneof(
     selectRequest.map(encodeSelectRequest),
     labelsRequest.map(encodeLabelsRequest),
-    pushAnswer.map(encodePushAnswer),
+    pushResponse.map(encodePushResponse),
   );
   const mutated = fc
     .tuple(valid, fc.nat(), fc.constantFrom("", "null", '"', "[", "-1", "{}", "1e999"))

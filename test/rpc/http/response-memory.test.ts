@@ -51,7 +51,7 @@ async function largeMember() {
   const query: RpcRoute = {
     ...{ method: "POST", path: QUERIER_PATHS.query, operation: "query" },
     ...{ forTenant: "several", isStreamed: true },
-    answer: async () => {
+    handle: async () => {
       calls.count++;
       const preamble = encodeQueryPreamble({ warnings: [], infos: [] }, newQueryStats());
       return { kind: "bytes", bytes: new Uint8Array(SIZE).fill(7), preamble };

@@ -32,7 +32,7 @@ export class RpcFixture implements AsyncDisposable {
   readonly #clients: HttpIngesterClient[] = [];
   port = 0;
   /** When the life of the ingester here began. */
-  lifeMs: number | undefined;
+  epochMs: number | undefined;
 
   private constructor(options: Partial<RpcServerOptions>, turns: Turns | undefined) {
     this.server = new RpcServer(
@@ -49,7 +49,7 @@ export class RpcFixture implements AsyncDisposable {
         logger: this.logger,
         registry: this.registry,
         httpMetrics: new HttpMetrics(this.registry, { connections: () => 0, connectionsMax: 0 }),
-        lifeMs: () => this.lifeMs,
+        epochMs: () => this.epochMs,
       },
     );
   }

@@ -3,7 +3,7 @@ import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { isAborted, isClientError } from "../../../rpc/request-faults.ts";
-import type { BlocksAnswer, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
+import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
 
 export interface StoreGateway {
   readonly id: string;
@@ -21,7 +21,10 @@ export interface BlocksReadRequest<Result> {
   readonly range: ChosenRange;
   /** The block's owners, preferred first. */
   readonly gatewaysFor: (ulid: string) => readonly StoreGateway[];
-  readonly read: (gateway: StoreGateway, request: GatewayRequest) => Promise<BlocksAnswer<Result>>;
+  readonly read: (
+    gateway: StoreGateway,
+    request: GatewayRequest,
+  ) => Promise<BlocksResponse<Result>>;
 }
 
 export interface MissingBlock extends ChosenRange {
@@ -96,7 +99,7 @@ export class BlocksRead<Result> {
     const { isCut } = first.chosen;
     const { minTimeMs, maxTimeMs } = isCut ? first.chosen : this.#request.range;
     const blocks = members.map(({ chosen }) => chosen.block.ulid);
-    let found: BlocksAnswer<Result>;
+    let found: BlocksResponse<Result>;
     try {
       const request = { blocks, minTimeMs, maxTimeMs, isCut };
       found = await this.#request.read(gateway, request);
@@ -112,7 +115,7 @@ export class BlocksRead<Result> {
     return members.filter((wanted) => this.#needsRetry(wanted, gateway, found));
   }
 
-  #needsRetry(wanted: Wanted, gateway: StoreGateway, found: BlocksAnswer<unknown>): boolean {
+  #needsRetry(wanted: Wanted, gateway: StoreGateway, found: BlocksResponse<unknown>): boolean {
     const { block: indexed } = wanted.chosen;
     const { ulid } = indexed;
     if (found.blocks.includes(ulid)) {

@@ -6,7 +6,7 @@ import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
-import type { BlocksAnswer, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
+import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import {
   mergeSelected,
@@ -78,7 +78,7 @@ interface Read<Result> {
 type Fetch<Result> = (
   client: StoreGatewayClient,
   part: GatewayRequest,
-) => Promise<BlocksAnswer<Result>>;
+) => Promise<BlocksResponse<Result>>;
 
 export class BlocksReader {
   readonly #deps: BlocksReaderDependencies;

@@ -8,7 +8,7 @@ import { errorMessage, OpError } from "../../../base/errors.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
 import { planReads, ReadQuorum } from "../../../replication/completeness.ts";
 import { describeMembers, type Loss, type Member, type RingView } from "../../../ring/ring-view.ts";
-import type { ExtrasReads } from "../../../rpc/extras.ts";
+import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import { isClientError } from "../../../rpc/request-faults.ts";
 import type { ExtrasSource } from "./extras-source.ts";
 
@@ -22,7 +22,7 @@ export interface FromIngestersDependencies {
   readonly shardOf: (tenant: string) => { readonly view: RingView; readonly sinceMs: number };
   /** Departures and lost disks, whether or not the samples were saved. */
   readonly losses: () => readonly Loss[];
-  readonly clientFor: (member: Member) => ExtrasReads;
+  readonly clientFor: (member: Member) => ExemplarMetadataReads;
   readonly clock: Clock;
 }
 

@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { hasCapability } from "../../../replication/capabilities.ts";
 import { type Member, shownState } from "../../../ring/ring-view.ts";
-import type { ExtrasReads } from "../../../rpc/extras.ts";
+import type { ExemplarMetadataReads } from "../../../rpc/exemplars-metadata.ts";
 import { isClientError } from "../../../rpc/request-faults.ts";
 import type { KnownSidecar } from "../../../rpc/sidecar.ts";
 import { describeSidecar, isServing, planSidecars } from "../sidecars/sidecar-plan.ts";
@@ -13,7 +13,7 @@ const TIMEOUT_MS = 15_000;
 
 export interface FromSidecarsDependencies {
   readonly sidecars: { of(tenant: string): readonly KnownSidecar[] };
-  readonly clientFor: (member: Member) => ExtrasReads;
+  readonly clientFor: (member: Member) => ExemplarMetadataReads;
   readonly clock: Clock;
 }
 

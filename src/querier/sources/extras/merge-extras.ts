@@ -12,7 +12,7 @@ import {
 } from "../../../model/extras.ts";
 import { compareLabels, type Labels } from "../../../model/labels.ts";
 import type { SeriesExemplars } from "../../../query/extras-service.ts";
-import { checkExemplarCount } from "../../../rpc/extras.ts";
+import { checkExemplarCount } from "../../../rpc/exemplars-metadata.ts";
 import { BatchReader } from "../../../wire/extras-batch.ts";
 import type { DeletedSpans } from "./deleted-exemplars.ts";
 

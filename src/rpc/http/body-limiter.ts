@@ -4,7 +4,7 @@ import type { RpcServerOptions } from "./options.ts";
 const SIZE_FLAG = "-server.rpc-max-recv-msg-size";
 
 /** Limits the bodies of calls that are being read or handled. */
-export class BodyRoom {
+export class BodyLimiter {
   readonly #options: RpcServerOptions;
   #usedBytes = 0;
 
@@ -12,8 +12,8 @@ export class BodyRoom {
     this.#options = options;
   }
 
-  /** False: there is no room, for the reason that `whyNoRoom` gives. */
-  readonly take = (sizeBytes: number): boolean => {
+  /** False if a limit would be exceeded; `limitError` says which. */
+  readonly tryAcquire = (sizeBytes: number): boolean => {
     const { bodySizeMaxBytes, bodiesSizeMaxBytes } = this.#options;
     if (sizeBytes > bodySizeMaxBytes || this.#usedBytes + sizeBytes > bodiesSizeMaxBytes)
       return false;
@@ -21,11 +21,11 @@ export class BodyRoom {
     return true;
   };
 
-  readonly giveBack = (sizeBytes: number): void => {
+  readonly release = (sizeBytes: number): void => {
     this.#usedBytes -= sizeBytes;
   };
 
-  readonly whyNoRoom = (sizeBytes: number): OpError => {
+  readonly limitError = (sizeBytes: number): OpError => {
     const { bodySizeMaxBytes, bodiesSizeMaxBytes } = this.#options;
     if (sizeBytes > bodySizeMaxBytes) {
       return new OpError(

@@ -1,9 +1,9 @@
 import { OpError } from "../../base/errors.ts";
 
-/** JSON of an answer that grows with the data, such as label values. It can exceed V8's longest string. */
-export function answerJson(answer: unknown): string {
+/** For responses that grow with the data and can exceed V8's maximum string length. */
+export function responseJson(result: unknown): string {
   try {
-    return JSON.stringify(answer);
+    return JSON.stringify(result);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     throw new OpError(
@@ -13,5 +13,5 @@ export function answerJson(answer: unknown): string {
   }
 }
 
-/** The most that a client accepts. A string of Node holds no more than half a gigabyte. */
+/** The largest JSON response that a client accepts; V8's strings end at 512 MiB. */
 export const JSON_MAX_BYTES = 256 * 1024 * 1024;

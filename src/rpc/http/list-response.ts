@@ -1,19 +1,19 @@
-/** A JSON answer that is, or holds, a list of label names or values. The list is written and read in steps. */
+/** JSON responses with a list of label names or values, encoded and decoded in steps. */
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
 import type { Work } from "../../base/work.ts";
 import { listJson, parseListJson } from "../../wire/list-json.ts";
-import { JSON_MAX_BYTES } from "./answer-json.ts";
-import type { ListAnswer } from "./rpc-route.ts";
+import { JSON_MAX_BYTES } from "./response-json.ts";
+import type { ListResponse } from "./rpc-route.ts";
 
-/** Smaller answers are parsed at once. */
+/** Smaller responses are parsed in one step. */
 const SMALL_BYTES = 64 * 1024;
 
-/** Alone, or as the first member of an object, followed by those of `rest`. */
-export function listAnswer(
+/** A bare list, or an object with the list first and then the members of `rest`. */
+export function listResponse(
   items: readonly string[],
   member?: { readonly key: string; readonly rest: object },
-): ListAnswer {
+): ListResponse {
   if (member === undefined) return { kind: "list", parts: listJson(items) };
   const after = `,${JSON.stringify(member.rest).slice(1)}`;
   return { kind: "list", parts: between(`{"${member.key}":`, items, after) };
@@ -23,8 +23,8 @@ function* between(before: string, items: readonly string[], after: string): Work
   return [Buffer.from(before), ...(yield* listJson(items)), Buffer.from(after)];
 }
 
-export function* encodeListAnswer(answer: ListAnswer): Work<Buffer[]> {
-  const parts = yield* answer.parts;
+export function* encodeListResponse(result: ListResponse): Work<Buffer[]> {
+  const parts = yield* result.parts;
   if (parts.reduce((sum, { length }) => sum + length, 0) <= JSON_MAX_BYTES) return parts;
   throw new OpError(
     "ingester-answer-too-large",
@@ -33,10 +33,11 @@ export function* encodeListAnswer(answer: ListAnswer): Work<Buffer[]> {
 }
 
 /**
- * The list of a large answer, and the answer with an empty list in its place. `nextKey` is that of the member after the list. An
- * answer that is small, malformed or laid out differently is returned as it is, for a decoder that takes it whole.
+ * Parses the list of a large response, and returns the response with that list emptied. `nextKey`
+ * is the key that follows the list. A small, malformed or differently ordered response is returned
+ * unchanged for the ordinary decoder.
  */
-export function* splitListAnswer(
+export function* splitListResponse(
   body: Buffer,
   member?: { readonly key: string; readonly nextKey: string },
 ): Work<{ readonly items?: string[]; readonly rest: Buffer }> {

@@ -1,16 +1,16 @@
 /**
- * Who may call: a member of the same cluster that knows the secret, speaks our version and means us. Asked when the head of
- * a request is there, before its body is read. The secret comes first: a stranger is told nothing else.
+ * Checks secret, protocol version, cluster and epoch before a request's body is read. The secret
+ * comes first, so that an unauthenticated peer learns nothing else.
  */
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { OpError } from "../../base/errors.ts";
 import { parseTenant, parseTenants } from "../../http/tenancy.ts";
-import { otherLife } from "../other-life.ts";
+import { epochMismatch } from "../epoch.ts";
 import {
   CLUSTER_HEADER,
   clusterValue,
-  LIFE_HEADER,
+  EPOCH_HEADER,
   PROTOCOL_VERSION,
   SECRET_HEADER,
   secretValue,
@@ -19,31 +19,31 @@ import {
 export class Admission {
   readonly #clusterValue: string;
   readonly #secret: SecretCheck | undefined;
-  readonly #lifeMs: () => number | undefined;
+  readonly #epochMs: () => number | undefined;
 
-  /** `lifeMs`: when the life of the ingester that runs here began, if it has entered the ring. */
+  /** `epochMs`: the local ingester's registration epoch, once it is in the ring. */
   constructor(
     { clusterLabel, secret }: { readonly clusterLabel: string; readonly secret: string },
-    lifeMs: () => number | undefined,
+    epochMs: () => number | undefined,
   ) {
-    this.#lifeMs = lifeMs;
+    this.#epochMs = epochMs;
     this.#clusterValue = clusterValue(clusterLabel);
     this.#secret = secret === "" ? undefined : new SecretCheck(secretValue(secret));
   }
 
-  /** Why the caller is refused. */
+  /** Undefined if the call is admitted. */
   refusal(path: string, headers: IncomingHttpHeaders): OpError | undefined {
     return (
       this.#secretRefusal(headers) ??
       versionRefusal(path) ??
       this.#clusterRefusal(headers) ??
-      this.#lifeRefusal(headers)
+      this.#epochRefusal(headers)
     );
   }
 
-  #lifeRefusal(headers: IncomingHttpHeaders): OpError | undefined {
-    const sent = headers[LIFE_HEADER];
-    return sent === undefined ? undefined : otherLife(Number(sent), this.#lifeMs());
+  #epochRefusal(headers: IncomingHttpHeaders): OpError | undefined {
+    const sent = headers[EPOCH_HEADER];
+    return sent === undefined ? undefined : epochMismatch(Number(sent), this.#epochMs());
   }
 
   #secretRefusal(headers: IncomingHttpHeaders): OpError | undefined {
@@ -67,7 +67,7 @@ export class Admission {
   }
 }
 
-/** Of what a call says: the error is the caller's, who has counted the tenants where there may be several. */
+/** The caller has already enforced the limit on the number of tenants. */
 export function tenantOf(text: string | undefined, mayBeSeveral = false): string | OpError {
   const parsed = mayBeSeveral ? parseTenants(text, 0) : parseTenant(text);
   if (parsed.kind === "tenant") return parsed.tenant;
@@ -75,7 +75,7 @@ export function tenantOf(text: string | undefined, mayBeSeveral = false): string
   return new OpError("invalid-tenant", parsed.message);
 }
 
-/** For a text: in quotes, and not all of what a stranger may send. */
+/** Quoted and truncated for an error message, since the value is untrusted. */
 function labelOf(value: string): string {
   const short = value.slice(0, 200);
   try {
@@ -94,7 +94,7 @@ function versionRefusal(path: string): OpError | undefined {
   );
 }
 
-/** Compares in a time that depends on the length of the expected text alone. */
+/** Constant-time comparison. */
 class SecretCheck {
   readonly #expected: Buffer;
   readonly #sent: Buffer;

@@ -1,4 +1,7 @@
-/** Calls for exemplars and metadata, to members with the capability "exemplars". Bytes are batches (wire/extras-batch.ts). */
+/**
+ * Exemplar and metadata calls, for peers with the capability "exemplars". Payloads are batches
+ * (wire/extras-batch.ts).
+ */
 import { OpError } from "../base/errors.ts";
 import type { MatchRequest } from "../storage/queryable.ts";
 
@@ -16,7 +19,7 @@ export interface RejectedMetadata {
   readonly reason: MetadataLimit;
 }
 
-export interface ExtrasWrites {
+export interface ExemplarMetadataWrites {
   /** `message`: a BATCH_TYPE, then the batch. Once it resolves, all but the listed items are in the WAL. */
   push(tenant: string, message: Uint8Array): Promise<readonly RejectedMetadata[]>;
 }
@@ -33,12 +36,12 @@ export interface MetadataRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface ExtrasReads {
+export interface ExemplarMetadataReads {
   exemplars(tenant: string, request: ExemplarsRequest): Promise<Uint8Array>;
   metadata(tenant: string, request: MetadataRequest): Promise<Uint8Array>;
 }
 
-export interface ExtrasClient extends ExtrasWrites, ExtrasReads {}
+export interface ExemplarMetadataClient extends ExemplarMetadataWrites, ExemplarMetadataReads {}
 
 export function checkExemplarCount(count: number, exemplarsMax: number): void {
   if (exemplarsMax === 0 || count <= exemplarsMax) return;

@@ -91,7 +91,7 @@ test("a call for another life of the ingester is refused, one for whichever is t
   const ingester = new MemoryIngester();
   await using fixture = await RpcFixture.open(ingester);
   const peer = { instanceId: "ingester-1", address: `127.0.0.1:${fixture.port}` };
-  const client = fixture.client({}, { ...peer, lifeMs: 1_700_000_000_000 });
+  const client = fixture.client({}, { ...peer, epochMs: 1_700_000_000_000 });
   const refusedTwice = async (text: RegExp): Promise<void> => {
     const calls = [() => client.pushFrame("t", FRAME), () => client.labelNames("t", LABELS)];
     for (const call of calls) {
@@ -103,12 +103,12 @@ test("a call for another life of the ingester is refused, one for whichever is t
     }
   };
   await refusedTwice(/2023-11-14T22:13:20.000Z, but this process has not joined the ring yet/);
-  fixture.lifeMs = 1_700_000_000_001;
+  fixture.epochMs = 1_700_000_000_001;
   await refusedTwice(
     /2023-11-14T22:13:20.000Z, but this one registered at 2023-11-14T22:13:20.001Z/,
   );
   await fixture.client().pushFrame("t", FRAME);
-  fixture.lifeMs = 1_700_000_000_000;
+  fixture.epochMs = 1_700_000_000_000;
   await client.pushFrame("t", FRAME);
   await client.labelNames("t", LABELS);
   assert.equal(ingester.pushes.length, 2);

@@ -1,7 +1,7 @@
 import { OpError } from "../../base/errors.ts";
 
-/** Of a signal that has fired. */
-export function reasonOf(signal: AbortSignal): OpError {
+/** The error for an aborted signal. */
+export function abortReason(signal: AbortSignal): OpError {
   if (signal.reason instanceof OpError) return signal.reason;
   return new OpError(
     "canceled",

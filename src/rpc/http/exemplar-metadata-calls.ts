@@ -3,17 +3,16 @@ import { z } from "zod";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import {
+  type ExemplarMetadataClient,
+  type ExemplarMetadataReads,
+  type ExemplarMetadataWrites,
   type ExemplarsRequest,
-  type ExtrasClient,
-  type ExtrasReads,
-  type ExtrasWrites,
   METADATA_LIMITS,
   type MetadataRequest,
   type RejectedMetadata,
-} from "../extras.ts";
+} from "../exemplars-metadata.ts";
 import type { GuardOptions } from "../guard.ts";
 import type { CallMetrics } from "../metrics.ts";
-import { bodyOf } from "./answers.ts";
 import { ClientPool } from "./client-pool.ts";
 import { matcher, parsed } from "./messages.ts";
 import { type CallObserver, observedCall } from "./observed-call.ts";
@@ -21,11 +20,12 @@ import type { RpcClientOptions } from "./options.ts";
 import { OutgoingStreams } from "./outgoing-stream.ts";
 import { type Peer, peerName } from "./peer-error.ts";
 import { PROTOCOL_VERSION } from "./protocol.ts";
+import { bodyOf } from "./responses.ts";
 import { RpcConnection } from "./rpc-connection.ts";
-import type { RpcAnswer, RpcRoute } from "./rpc-route.ts";
+import type { RouteResponse, RpcRoute } from "./rpc-route.ts";
 
 type Component = "ingester" | "sidecar";
-type Read = keyof ExtrasReads;
+type Read = keyof ExemplarMetadataReads;
 
 const PUSH = {
   path: `/rpc/v${PROTOCOL_VERSION}/ingester/push-extras`,
@@ -41,7 +41,7 @@ const OPERATIONS = {
 } as const;
 
 /** A list of rejections for the largest batch that a distributor sends is far smaller. */
-const PUSH_ANSWER_MAX_BYTES = 1024 * 1024;
+const PUSH_RESPONSE_MAX_BYTES = 1024 * 1024;
 
 function readPath(component: Component, read: Read): string {
   return `/rpc/v${PROTOCOL_VERSION}/${component}/${read}`;
@@ -59,14 +59,14 @@ const rejections = z.array(
   z.object({ index: z.int().nonnegative(), reason: z.enum(METADATA_LIMITS) }),
 );
 
-export function extrasPushRoute(writes: ExtrasWrites): RpcRoute {
+export function exemplarMetadataPushRoute(writes: ExemplarMetadataWrites): RpcRoute {
   return {
     ...PUSH,
     method: "POST",
     forTenant: true,
     isStreamed: true,
     isPush: true,
-    answer: async ({ tenant, body }) => {
+    handle: async ({ tenant, body }) => {
       const rejected = await writes.push(tenant, body);
       if (rejected.length === 0) return { kind: "done" };
       return { kind: "json", text: JSON.stringify(rejected) };
@@ -74,19 +74,19 @@ export function extrasPushRoute(writes: ExtrasWrites): RpcRoute {
   };
 }
 
-/** `readsOf` gets the id of the instance that the caller means. */
-export function extrasReadRoutes(
+/** `readsOf` receives the id of the addressed instance. */
+export function exemplarMetadataReadRoutes(
   component: Component,
-  readsOf: (instanceId: string) => ExtrasReads,
+  readsOf: (instanceId: string) => ExemplarMetadataReads,
 ): RpcRoute[] {
-  const route = (read: Read, answer: RpcRoute["answer"]): RpcRoute => ({
+  const route = (read: Read, handle: RpcRoute["handle"]): RpcRoute => ({
     method: "POST",
     path: readPath(component, read),
     operation: OPERATIONS[component][read],
     forTenant: true,
-    answer,
+    handle,
   });
-  const batch = (bytes: Uint8Array): RpcAnswer => ({ kind: "bytes", bytes, preamble: "" });
+  const batch = (bytes: Uint8Array): RouteResponse => ({ kind: "bytes", bytes, preamble: "" });
   return [
     route("exemplars", async ({ tenant, body, signal }) => {
       const { instance, ...request } = parsed("request", exemplarsRequest, body);
@@ -99,7 +99,7 @@ export function extrasReadRoutes(
   ];
 }
 
-export interface ExtrasPoolDependencies {
+export interface ExemplarMetadataPoolDependencies {
   readonly options: () => RpcClientOptions;
   readonly bulkhead: Pick<GuardOptions, "inflightRequestsMax" | "inflightBytesMax">;
   readonly clock: Clock;
@@ -107,33 +107,35 @@ export interface ExtrasPoolDependencies {
 }
 
 /** Clients to the members of one ring. */
-export class ExtrasPool extends ClientPool<{ readonly http: HttpExtrasClient }> {
-  readonly #deps: ExtrasPoolDependencies;
+export class ExemplarMetadataPool extends ClientPool<{
+  readonly http: HttpExemplarMetadataClient;
+}> {
+  readonly #deps: ExemplarMetadataPoolDependencies;
 
-  constructor(deps: ExtrasPoolDependencies) {
+  constructor(deps: ExemplarMetadataPoolDependencies) {
     super();
     this.#deps = deps;
   }
 
-  clientFor(peer: Peer): ExtrasClient {
+  clientFor(peer: Peer): ExemplarMetadataClient {
     const known = this.entries.get(peer.instanceId)?.http;
-    if (known?.peer.address === peer.address && known.peer.lifeMs === peer.lifeMs) return known;
-    const http = new HttpExtrasClient(peer, this.#deps);
+    if (known?.peer.address === peer.address && known.peer.epochMs === peer.epochMs) return known;
+    const http = new HttpExemplarMetadataClient(peer, this.#deps);
     this.replace(peer.instanceId, { http });
     return http;
   }
 }
 
-class HttpExtrasClient implements ExtrasClient {
+class HttpExemplarMetadataClient implements ExemplarMetadataClient {
   readonly peer: Peer;
   readonly #options: RpcClientOptions;
-  readonly #bulkhead: ExtrasPoolDependencies["bulkhead"];
+  readonly #bulkhead: ExemplarMetadataPoolDependencies["bulkhead"];
   readonly #observer: CallObserver;
   readonly #pushes: OutgoingStreams;
   readonly #reads: RpcConnection;
   readonly #inflight = { requests: 0, bytes: 0 };
 
-  constructor(peer: Peer, { options, bulkhead, clock, metrics }: ExtrasPoolDependencies) {
+  constructor(peer: Peer, { options, bulkhead, clock, metrics }: ExemplarMetadataPoolDependencies) {
     this.peer = peer;
     this.#options = options();
     this.#bulkhead = bulkhead;
@@ -141,7 +143,7 @@ class HttpExtrasClient implements ExtrasClient {
     const stream = {
       path: PUSH.path,
       timeoutMs: this.#options.pushTimeoutMs,
-      answerMaxBytes: PUSH_ANSWER_MAX_BYTES,
+      responseMaxBytes: PUSH_RESPONSE_MAX_BYTES,
       isExclusive: false,
     };
     this.#pushes = new OutgoingStreams(peer, { ...this.#options, ...stream }, clock);
@@ -168,7 +170,7 @@ class HttpExtrasClient implements ExtrasClient {
         PUSH.operation,
         () => this.#pushes.call(tenant, message),
         (response) =>
-          response.status === 204 ? [] : parsed("answer", rejections, bodyOf(response)),
+          response.status === 204 ? [] : parsed("response", rejections, bodyOf(response)),
       );
     } finally {
       inflight.requests--;
@@ -199,7 +201,7 @@ class HttpExtrasClient implements ExtrasClient {
       tenant,
       body: JSON.stringify({ ...fields, instance: this.peer.instanceId }),
       timeoutMs: this.#options.readTimeoutMs,
-      answerMaxBytes: this.#options.responseSizeMaxBytes,
+      responseMaxBytes: this.#options.responseSizeMaxBytes,
       signal,
     };
     const operation = OPERATIONS[component][read];

@@ -1,10 +1,10 @@
-/** From what came back of a call to what was asked for, or to the error that it is. */
+/** Turns an RPC response into its payload or an error. */
 
 import { OpError } from "../../base/errors.ts";
 import { finish, type Work } from "../../base/work.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { decodeFailure } from "./messages.ts";
-import { malformedAnswer, type Peer, remoteError } from "./peer-error.ts";
+import { malformedResponse, type Peer, remoteError } from "./peer-error.ts";
 import type { RpcResponse } from "./rpc-connection.ts";
 
 export function bodyOf(response: RpcResponse): Buffer {
@@ -31,21 +31,21 @@ export function failureOf(
 ): OpError {
   const failure = decodeFailure(response.body);
   if (failure !== undefined) return remoteError(peer, failure);
-  return malformedAnswer(
+  return malformedResponse(
     peer,
     `it responded with status ${response.status}, but not in the RPC protocol`,
   );
 }
 
-/** The decoders do not know whose bytes they read. */
+/** Adds the peer to a decoder's error. */
 export function withPeer(error: unknown, peer: Peer): unknown {
   const isOurs = error instanceof OpError && error.code === "rpc-malformed-answer";
   return isOurs && error.data["instance"] === undefined
-    ? malformedAnswer(peer, error.message)
+    ? malformedResponse(peer, error.message)
     : error;
 }
 
-/** Empty, and so no JSON, if there was none. */
+/** Empty, which is not valid JSON, if there was none. */
 export function preambleOf({ preamble }: RpcResponse): Buffer {
   return preamble ?? Buffer.alloc(0);
 }

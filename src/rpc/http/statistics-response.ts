@@ -4,7 +4,7 @@ import { inSteps, type Work } from "../../base/work.ts";
 import type { LabelStatistics } from "../../storage/label-statistics.ts";
 import { listJson, parseListJson } from "../../wire/list-json.ts";
 import { decodeStatistics } from "./messages.ts";
-import type { ListAnswer } from "./rpc-route.ts";
+import type { ListResponse } from "./rpc-route.ts";
 
 /** Neither can occur inside a string, where quotes are escaped. */
 const VALUES = ',"values":';
@@ -13,7 +13,7 @@ const STEP_COUNTS = 8192;
 const STEP_BYTES = 32 * 1024;
 const COUNT_LIST = /^(?:0|[1-9]\d{0,14})(?:,(?:0|[1-9]\d{0,14}))*$/;
 
-export function statisticsAnswer(statistics: LabelStatistics): ListAnswer {
+export function statisticsResponse(statistics: LabelStatistics): ListResponse {
   return { kind: "list", parts: encode(statistics) };
 }
 
