@@ -4,7 +4,7 @@ import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { addressText } from "../base/network.ts";
 import type { Cluster } from "../cluster/cluster.ts";
-import { metaTexts } from "../cluster/members.ts";
+import { parseMeta } from "../cluster/members.ts";
 import type { Rings } from "../cluster/rings.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
@@ -97,7 +97,7 @@ function memberView(member: GossipMember, nowMs: number): MemberView {
     name,
     address: addressText(member),
     status,
-    meta: metaTexts(meta),
+    meta: parseMeta(meta),
     statusForMs: Math.max(0, nowMs - statusSinceMs),
     roundTripMs,
     incarnation,

@@ -99,7 +99,7 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
     ({ config, machine: { clock }, registry }, { cluster, rings, extrasClients, extrasStore }) => {
       const timeout = { clock, remoteTimeoutMs: config.distributor.remoteTimeoutMs };
       const send =
-        cluster.isAlone && extrasStore !== undefined
+        cluster.isSingleProcess && extrasStore !== undefined
           ? sendToLocal(extrasStore, timeout)
           : sendToReplicas({
               ...timeout,
@@ -144,13 +144,13 @@ export const extrasReaderModule = module(
       },
     });
     const ingesters: ExtrasSource = async (tenant, request, read) => {
-      if (cluster.isAlone && extrasStore !== undefined) {
+      if (cluster.isSingleProcess && extrasStore !== undefined) {
         return [await read(extrasStore, request.signal)];
       }
       // A cluster of sidecars needs no ingesters.
       const areAbsent =
         rings.ingester.descriptor.size === 0 &&
-        cluster.knowsCluster &&
+        cluster.isSynced &&
         (rings.sidecar.view.members.length > 0 || sidecar !== undefined);
       return areAbsent ? [] : await ofRing(tenant, request, read);
     };

@@ -162,7 +162,7 @@ export const modules: readonly Module<Parts>[] = [
       });
       rpc.serveIngester(part, () => life.beganAtMs);
       const member = rings.ingesterMember();
-      const { isAlone } = parts.cluster;
+      const isAlone = parts.cluster.isSingleProcess;
       const lifeOptions = { ...ingesterLifeOptions(config), sharesBucket: sharesBucket(context) };
       const life: IngesterLife = new IngesterLife(lifeOptions, {
         ...machine,
@@ -247,7 +247,7 @@ export const modules: readonly Module<Parts>[] = [
       const { remoteTimeoutMs } = options;
       const metrics = newReplicationMetrics(registry);
       const store =
-        cluster.isAlone && ingester !== undefined
+        cluster.isSingleProcess && ingester !== undefined
           ? new DirectStore({ ingester: ingester.ingester, clock, metrics, remoteTimeoutMs })
           : new ReplicatedStore({
               ring: rings.ingester,

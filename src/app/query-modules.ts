@@ -58,10 +58,10 @@ export const queryModules: readonly Module<Parts>[] = [
         clock: machine.clock,
         metrics: ingesterReadMetrics(registry),
       });
-      const isOnly = cluster.isAlone && ingester !== undefined;
+      const isOnly = cluster.isSingleProcess && ingester !== undefined;
       const areAbsent = (): boolean =>
         rings.ingester.descriptor.size === 0 &&
-        cluster.knowsCluster &&
+        cluster.isSynced &&
         (rings.sidecar.view.members.length > 0 || config.target.includes("sidecar"));
       const all = withoutDeletedTenants(optionalIngesters(ring, areAbsent), deletedTenants);
       return { part: isOnly ? ingester.ingester : all };
@@ -89,13 +89,13 @@ export const queryModules: readonly Module<Parts>[] = [
       const { limits, cluster, rings, rpc, bucketIndexes, deletions, ingesterReads } = parts;
       const { storeGateway, sidecarReads } = parts;
       const source = allSamples(
-        { ingesterRetentionMs: config.tsdb.retentionPeriodMs, isAlone: cluster.isAlone },
+        { ingesterRetentionMs: config.tsdb.retentionPeriodMs, isAlone: cluster.isSingleProcess },
         {
           ingesters: ingesterReads,
           ingesterRing: rings.ingester,
           indexes: bucketIndexes,
           gatewaysFor:
-            cluster.isAlone && storeGateway !== undefined
+            cluster.isSingleProcess && storeGateway !== undefined
               ? onlyGateway(storeGateway.gateway)
               : gatewaysOfRing(new BlockOwners(rings.storeGateway, limits), rpc.storeGateways),
           clock: machine.clock,
@@ -268,7 +268,7 @@ function answerCache(
   const readers = [parts.rings.querier, parts.rings.storeGateway];
   const hasOldReaders = (): boolean => membersLacking(readers, "downsampled-v2").length > 0;
   const { refreshPeriodMs, stalePeriodMaxMs } = bucketIndexesOptions(config);
-  const propagation = parts.cluster.isAlone
+  const propagation = parts.cluster.isSingleProcess
     ? undefined
     : { usualMs: 2 * refreshPeriodMs, maxMs: stalePeriodMaxMs };
   return {

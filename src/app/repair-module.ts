@@ -13,7 +13,7 @@ export const repairModule = moduleOf<Parts>()(
   "repair",
   ["limits", "bucket", "deletedTenants", "cluster", "rings", "rpc", "ingester"],
   (context, { limits, bucket, deletedTenants, cluster, rings, rpc, ingester }) => {
-    if (cluster.isAlone) return { part: undefined };
+    if (cluster.isSingleProcess) return { part: undefined };
     const { machine, registry } = context;
     const { clock } = machine;
     const options = repairOptions(context);

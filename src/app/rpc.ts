@@ -122,7 +122,7 @@ export class Rpc {
 
   async start(): Promise<void> {
     const { cluster, rings, httpMetrics } = this.#deps;
-    if (cluster.isAlone) return;
+    if (cluster.isSingleProcess) return;
     const { machine, registry } = this.#context;
     const logger = machine.logger.child({ component: "rpc" });
     const common = { clock: machine.clock, logger, registry };

@@ -65,7 +65,7 @@ export const blockModules: readonly Module<Parts>[] = [
   ),
 
   module("storeGatewayRing", ["rings", "rpc"], (context, { rings, rpc }) =>
-    membership("storeGateway", rings.sharingMember("storeGateway"), context, rpc),
+    membership("storeGateway", rings.shardingMember("storeGateway"), context, rpc),
   ),
 
   module(
@@ -94,7 +94,7 @@ export const blockModules: readonly Module<Parts>[] = [
   ),
 
   module("compactorRing", ["rings", "rpc"], (context, { rings, rpc }) =>
-    membership("compactor", rings.sharingMember("compactor"), context, rpc),
+    membership("compactor", rings.shardingMember("compactor"), context, rpc),
   ),
 
   module(
@@ -125,7 +125,9 @@ export const blockModules: readonly Module<Parts>[] = [
         indexes: bucketIndexes,
         bucket: bucket.bucketFor("compactor"),
         oldMembers: () => membersLacking(rings.all, "downsampled-v2"),
-        ...(cluster.isAlone ? {} : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),
+        ...(cluster.isSingleProcess
+          ? {}
+          : { ownership: ringOwnership(rings.compactor, id, shardSizeOf) }),
       });
       http.routes((app) => part.registerRoutes(app));
       return {

@@ -1,6 +1,6 @@
 /**
- * What holds the members of a cluster together: gossip, and the key-value store on it. A process that is alone has the
- * same store without gossip, so rings work the same in it.
+ * Gossip and the key-value store on top of it. Single-process mode has the same store without
+ * gossip, so rings work the same there.
  */
 import { createHash } from "node:crypto";
 import type { Timer } from "../base/clock.ts";
@@ -24,32 +24,32 @@ import { RingMemory, type RingMemoryOptions } from "../replication/ring-snapshot
 import { ringOf } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { Acquaintance, type Acquainted } from "./acquaintance.ts";
+import { Bootstrap, type BootstrapResult } from "./bootstrap.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice } from "./interfaces.ts";
-import { addressesOf, isLiveAt, metaTexts, others } from "./members.ts";
+import { addressesOf, isLiveAt, others, parseMeta } from "./members.ts";
 import { Reachability } from "./reachability.ts";
 import { instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
 
-/** How long a change that others must know of is given to reach them. */
-const TELL_TIMEOUT_MS = 3_000;
-const TELL_AT_ONCE_MAX = 64;
-/** How often a starting process asks for somebody who knows the cluster, and how often one that has gone on without. */
+/** How long to wait for an urgent change to reach the other members. */
+const NOTIFY_TIMEOUT_MS = 3_000;
+const NOTIFY_CONCURRENCY = 64;
+/** Bootstrap retry intervals: during startup, and afterwards in the background. */
 const RETRY_MS_MAX = 500;
-const ASK_AGAIN_MS = 5_000;
+const BACKGROUND_RETRY_MS = 5_000;
 export class Cluster {
   readonly store: KvStore;
-  /** Undefined in a process that is alone. */
+  /** Undefined in single-process mode. */
   readonly gossip: Gossip | undefined;
   readonly reachability: Reachability | undefined;
   readonly label: string;
   readonly #config: Config["memberlist"];
   readonly #context: Context;
-  readonly #memories: readonly RingMemory[];
-  #acquaintance: Acquaintance | undefined;
+  readonly #snapshots: readonly RingMemory[];
+  #bootstrap: Bootstrap | undefined;
   #rejoin: Timer | undefined;
   #backoffMs: number;
-  #isSettled = false;
+  #isSynced = false;
   #isStopped = false;
 
   constructor(context: Context, types: readonly ValueType<unknown>[]) {
@@ -78,50 +78,54 @@ export class Cluster {
       ? new Gossip(gossipOptions(context, this.label), {
           ...machine,
           logger,
-          metrics: newGossipMetrics(registry, () => this.gossip ?? NOBODY),
+          metrics: newGossipMetrics(registry, () => this.gossip ?? NO_MEMBERS),
           user: this.store,
         })
       : undefined;
     this.reachability = this.gossip && new Reachability(this.gossip, machine.clock);
     const deps = { store: this.store, files: machine.fileSystem, clock: machine.clock, logger };
-    this.#memories = isInCluster
-      ? keptRings(context).map((ring) => new RingMemory(ring, deps))
+    this.#snapshots = isInCluster
+      ? snapshotOptions(context).map((ring) => new RingMemory(ring, deps))
       : [];
   }
 
-  /** False while it goes on without anybody who knows the cluster: the rings may have members that it has not heard of. */
-  get knowsCluster(): boolean {
-    return this.isAlone || this.#isSettled;
+  /** False until the initial sync: the rings may lack members. */
+  get isSynced(): boolean {
+    return this.isSingleProcess || this.#isSynced;
   }
 
-  /** This process is the whole cluster, and needs neither ports nor replicas. */
-  get isAlone(): boolean {
+  /** A single process needs neither ports nor replicas. */
+  get isSingleProcess(): boolean {
     return this.gossip === undefined;
   }
 
   /**
-   * Resolves when the other members have been told of an instance that is in our store, or cannot be told soon. Each one is told itself: in a
-   * rolling restart the next ingester goes as soon as this one is back, and whom gossip had passed by would find two of three away.
+   * Sends a ring entry to every member directly and waits for gossip, up to a timeout. In a rolling
+   * restart the next ingester stops as soon as this one is back, and a member that gossip had
+   * missed would see two of three down.
    */
   async announce(ringKey: string, instance: Instance): Promise<void> {
     if (this.gossip === undefined || this.gossip.liveCount < 2) return;
-    await Promise.all([this.tell(ringKey, instance), this.store.waitUntilSent(TELL_TIMEOUT_MS)]);
+    await Promise.all([
+      this.notify(ringKey, instance),
+      this.store.waitUntilSent(NOTIFY_TIMEOUT_MS),
+    ]);
   }
 
-  /** The same without waiting for gossip. */
-  async tell(ringKey: string, instance: Instance): Promise<void> {
+  /** Like `announce`, without waiting for gossip. */
+  async notify(ringKey: string, instance: Instance): Promise<void> {
     if (this.gossip === undefined) return;
     const value = RING_VALUE.encode(ringOf([instance]));
     const message = encodePairs([{ key: ringKey, type: RING_VALUE.id, value }]);
     await this.#sendToEach(this.gossip, message);
   }
 
-  /** Exchanges all values with this ingester. False: it cannot be reached. */
+  /** Exchanges the full state with this ingester. False if it is unreachable. */
   async fetchFrom(ingesterId: string): Promise<boolean> {
     const { gossip } = this;
     if (gossip === undefined) return true;
     const addresses = (members: readonly Member[]): string[] =>
-      addressesOf(members.filter(({ meta }) => metaTexts(meta)["ingester"] === ingesterId));
+      addressesOf(members.filter(({ meta }) => parseMeta(meta)["ingester"] === ingesterId));
     // After a partition it counts as dead, and after a long one gossip has forgotten it.
     if (addresses(gossip.members).length === 0) await gossip.join(this.#config.joinMembers);
     const live = addresses(others(gossip));
@@ -130,8 +134,8 @@ export class Cluster {
 
   async #sendToEach(gossip: Gossip, message: Uint8Array): Promise<void> {
     const { clock, logger } = this.#context.machine;
-    const untilMs = clock.monotonicMs() + TELL_TIMEOUT_MS;
-    await mapConcurrently(others(gossip), TELL_AT_ONCE_MAX, async (member) => {
+    const untilMs = clock.monotonicMs() + NOTIFY_TIMEOUT_MS;
+    await mapConcurrently(others(gossip), NOTIFY_CONCURRENCY, async (member) => {
       const leftMs = untilMs - clock.monotonicMs();
       try {
         if (leftMs > 0) await gossip.sendReliably(member, message, leftMs);
@@ -144,12 +148,12 @@ export class Cluster {
     });
   }
 
-  /** Listens, and asks those of `join_members` that answer for what they know. */
+  /** Starts listening and bootstraps from the seeds. */
   async start(): Promise<void> {
     const { gossip } = this;
     if (gossip === undefined) return;
     const { logger } = this.#context.machine;
-    for (const memory of this.#memories) await memory.start();
+    for (const snapshot of this.#snapshots) await snapshot.start();
     try {
       await gossip.start();
     } catch (error) {
@@ -161,15 +165,17 @@ export class Cluster {
       "gossip is listening",
     );
     const { joinMembers, minJoinBackoffMs } = this.#config;
-    const acquainted = await this.#getAcquainted(gossip, Math.min(minJoinBackoffMs, RETRY_MS_MAX));
-    const isKnown = this.#report(acquainted);
-    if (acquainted.verdict === "gives-up") void this.#goOnAsking(gossip);
-    else this.#sayIsSettled(gossip);
-    if (!isKnown) this.#joinFirstSender(gossip);
-    if (joinMembers.length > 0) this.#rejoinLater(!isKnown);
+    const result = await this.#runBootstrap(gossip, Math.min(minJoinBackoffMs, RETRY_MS_MAX));
+    const hasPeers = this.#report(result);
+    if (result.decision === "unsynced") void this.#retryBootstrap(gossip);
+    else this.#markSynced(gossip);
+    if (!hasPeers) this.#joinFirstSender(gossip);
+    if (joinMembers.length > 0) this.#rejoinLater(!hasPeers);
   }
 
-  /** The only seed has nobody to ask after a restart, and the next periodic state exchange is up to half a minute away. */
+  /**
+   * A sole seed has no peer to join after a restart, and the next state exchange may be 30 s away.
+   */
   #joinFirstSender(gossip: Gossip): void {
     let isJoining = false;
     const join = async (address: string): Promise<void> => {
@@ -182,39 +188,39 @@ export class Cluster {
     });
   }
 
-  #getAcquainted(gossip: Gossip, retryMs: number): Promise<Acquainted> {
+  #runBootstrap(gossip: Gossip, retryMs: number): Promise<BootstrapResult> {
     const { clock } = this.#context.machine;
     const { joinMembers } = this.#config;
     const isIngester = ingesterId(this.#context) !== undefined;
-    this.#acquaintance = new Acquaintance(
+    this.#bootstrap = new Bootstrap(
       { joinMembers, retryMs, isIngester },
-      { gossip, clock, holders: () => this.#otherHolders },
+      { gossip, clock, ingestersWithData: () => this.#otherIngestersWithData },
     );
-    return this.#acquaintance.make();
+    return this.#bootstrap.run();
   }
 
-  /** Until somebody knows the cluster, nobody who starts shall take this process for one that does. */
-  async #goOnAsking(gossip: Gossip): Promise<void> {
+  /** Until this succeeds, the process must not advertise that it is synced. */
+  async #retryBootstrap(gossip: Gossip): Promise<void> {
     while (!this.#isStopped) {
-      const { verdict } = await this.#getAcquainted(gossip, ASK_AGAIN_MS);
-      if (verdict === "gives-up") continue;
-      this.#sayIsSettled(gossip);
+      const { decision } = await this.#runBootstrap(gossip, BACKGROUND_RETRY_MS);
+      if (decision === "unsynced") continue;
+      this.#markSynced(gossip);
       return;
     }
   }
 
-  #sayIsSettled(gossip: Gossip): void {
-    this.#isSettled = true;
-    if (!this.#isStopped) void gossip.updateMeta(metaOf(this.#context, true), TELL_TIMEOUT_MS);
+  #markSynced(gossip: Gossip): void {
+    this.#isSynced = true;
+    if (!this.#isStopped) void gossip.updateMeta(metaOf(this.#context, true), NOTIFY_TIMEOUT_MS);
   }
 
-  /** False: there is nobody to know yet. */
-  #report({ verdict, outcome }: Acquainted): boolean {
+  /** Logs the result. False if no member has responded. */
+  #report({ decision, outcome }: BootstrapResult): boolean {
     const { logger } = this.#context.machine;
     const { joined, failures } = outcome;
-    if (verdict === "known") {
+    if (decision === "synced") {
       logger.info({ joined, failed: failures.length }, "joined the gossip cluster");
-    } else if (verdict === "new-cluster") {
+    } else if (decision === "new-cluster") {
       if (joined > 0) logger.info({ joined }, "joined a new gossip cluster");
     } else {
       if (joined === 0 && this.#config.abortIfClusterJoinFails) throw joinFailed(outcome);
@@ -226,35 +232,37 @@ export class Cluster {
     return joined > 0;
   }
 
-  /** Tells the others that this member goes. */
+  /** Leaves the cluster. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#acquaintance?.cancel();
+    this.#bootstrap?.cancel();
     this.#rejoin?.cancel();
     if (this.gossip === undefined) return;
-    await this.gossip.leave(Math.min(this.#config.leaveTimeoutMs, TELL_TIMEOUT_MS));
+    await this.gossip.leave(Math.min(this.#config.leaveTimeoutMs, NOTIFY_TIMEOUT_MS));
     await this.gossip.stop();
-    for (const memory of this.#memories) await memory.stop();
+    for (const snapshot of this.#snapshots) await snapshot.stop();
   }
 
-  /** What a start waits for. */
+  /** A status text during bootstrap. */
   get progress(): string | undefined {
-    return this.#acquaintance?.progress;
+    return this.#bootstrap?.progress;
   }
 
-  get #otherHolders(): string[] {
+  get #otherIngestersWithData(): string[] {
     const own = ingesterId(this.#context);
     return [...this.store.get(RING_KEYS.ingester, RING_VALUE).values()]
       .filter((instance) => isMember(instance) && instance.hasData && instance.id !== own)
       .map(({ id }) => id);
   }
 
-  /** Soon and ever later as long as nobody has answered; then now and then, so that a cluster cut in two becomes one. */
-  #rejoinLater(isAlone: boolean): void {
+  /** With backoff while no member responds; then periodically, to heal partitions. */
+  #rejoinLater(isIsolated: boolean): void {
     const { rejoinIntervalMs, maxJoinBackoffMs, minJoinBackoffMs } = this.#config;
-    if (this.#isStopped || (!isAlone && rejoinIntervalMs === 0)) return;
-    const delayMs = isAlone ? this.#backoffMs : rejoinIntervalMs;
-    this.#backoffMs = isAlone ? Math.min(2 * this.#backoffMs, maxJoinBackoffMs) : minJoinBackoffMs;
+    if (this.#isStopped || (!isIsolated && rejoinIntervalMs === 0)) return;
+    const delayMs = isIsolated ? this.#backoffMs : rejoinIntervalMs;
+    this.#backoffMs = isIsolated
+      ? Math.min(2 * this.#backoffMs, maxJoinBackoffMs)
+      : minJoinBackoffMs;
     this.#rejoin = this.#context.machine.clock.after(delayMs, () => void this.#joinAgain());
   }
 
@@ -266,8 +274,8 @@ export class Cluster {
   }
 }
 
-/** Members with samples have a disk. They keep the rings of those who have samples, for when the whole cluster starts again. */
-function keptRings(context: Context): RingMemoryOptions[] {
+/** Ingesters and sidecars persist their two rings, for a restart of the whole cluster. */
+function snapshotOptions(context: Context): RingMemoryOptions[] {
   const { config } = context;
   const isIngester = ingesterId(context) !== undefined;
   if (!isIngester && !config.target.includes("sidecar")) return [];
@@ -286,7 +294,7 @@ function joinFailed(outcome: JoinOutcome): OpError {
   );
 }
 
-const NOBODY = { liveCount: 0, healthScore: 0 };
+const NO_MEMBERS = { liveCount: 0, healthScore: 0 };
 
 function failuresText({ failures }: JoinOutcome): string {
   return failures.map(({ target, reason }) => `${target}: ${reason}`).join("; ");
@@ -337,8 +345,8 @@ function gossipOptions(context: Context, label: string): GossipOptions {
   };
 }
 
-/** What members tell of themselves: to people, and to those who start. */
-function metaOf(context: Context, isSettled: boolean): Uint8Array {
+/** This member's gossip metadata, for the status pages and for bootstrapping members. */
+function metaOf(context: Context, isSynced: boolean): Uint8Array {
   const { target, ring } = context.config;
   const zone = ring.instanceAvailabilityZone;
   const ingester = ingesterId(context);
@@ -346,18 +354,20 @@ function metaOf(context: Context, isSettled: boolean): Uint8Array {
     role: target.join(","),
     ...(zone === "" ? {} : { zone }),
     ...(ingester === undefined ? {} : { ingester }),
-    ...(isSettled ? { settled: "yes" } : {}),
+    ...(isSynced ? { settled: "yes" } : {}),
   };
   return new TextEncoder().encode(JSON.stringify(texts));
 }
 
-/** In the ring, if this process has an ingester. */
+/** Undefined if this process has no ingester. */
 function ingesterId({ config, machine }: Context): string | undefined {
   const isIngester = config.target.some((name) => name === "all" || name === "ingester");
   return isIngester ? instanceId("ingester", config, machine.hostName) : undefined;
 }
 
-/** Members that share a bucket share the label; a local directory that nobody named is not shared by anybody. */
+/**
+ * Members that share a bucket share the label. A default local directory is not a shared bucket.
+ */
 export function clusterLabel(
   { memberlist, storage }: Config,
   explicit: ReadonlySet<string>,

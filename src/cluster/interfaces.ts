@@ -1,4 +1,4 @@
-/** From which network interfaces a process takes the address that it advertises. */
+/** Chooses the network interface whose address a process advertises. */
 import { OpError } from "../base/errors.ts";
 import type { InterfaceChoice, Network } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
@@ -25,7 +25,7 @@ export function interfaceChoice(config: Config, own: InterfaceOptions): Interfac
   };
 }
 
-/** `isCalled`: other processes will use it, so interfaces that were named must have one. */
+/** `isCalled`: peers will use the address, so a configured interface must have one. */
 export function interfaceHost(
   network: Pick<Network, "reachableHost">,
   choice: InterfaceChoice,

@@ -1,9 +1,9 @@
-/** What members of the gossip cluster tell of themselves in their metadata, and where they are. */
+/** Addresses and metadata of gossip members. */
 import { addressText } from "../base/network.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { Member } from "../gossip/membership/member.ts";
 
-/** The live ones, as far as they are known. */
+/** The other live members. */
 export function others(gossip: Gossip): readonly Member[] {
   const own = gossip.status.nodeName;
   return gossip.members.filter(({ status, name }) => status === "alive" && name !== own);
@@ -18,8 +18,8 @@ export function isLiveAt(gossip: Gossip, address: string): boolean {
   return addressesOf(others(gossip)).includes(address);
 }
 
-/** Of any member: what is not of this kind, as that of other programs, gives nothing. */
-export function metaTexts(meta: Uint8Array): Readonly<Record<string, string>> {
+/** Empty for metadata in another format, such as that of other programs. */
+export function parseMeta(meta: Uint8Array): Readonly<Record<string, string>> {
   try {
     const parsed: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(meta));
     if (typeof parsed !== "object" || parsed === null) return {};

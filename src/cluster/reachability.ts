@@ -3,7 +3,7 @@ import { LRUCache } from "lru-cache";
 import type { Clock } from "../base/clock.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { Member } from "../gossip/membership/member.ts";
-import { metaTexts } from "./members.ts";
+import { parseMeta } from "./members.ts";
 
 export interface ReachabilityEvent {
   readonly atMs: number;
@@ -12,7 +12,7 @@ export interface ReachabilityEvent {
 }
 
 const DEAD_MAX = 1000;
-const EVENTS_KEPT = 200;
+const EVENTS_MAX = 200;
 
 export class Reachability {
   readonly #gossip: Pick<Gossip, "members">;
@@ -32,7 +32,7 @@ export class Reachability {
       if (isDead) this.#dead.set(id, true);
       else this.#dead.delete(id);
       this.#events.push({ atMs: clock.nowMs(), id, isReachable: !isDead });
-      this.#events.splice(0, this.#events.length - EVENTS_KEPT);
+      this.#events.splice(0, this.#events.length - EVENTS_MAX);
     });
   }
 
@@ -57,5 +57,5 @@ export class Reachability {
 }
 
 function instanceIdOf({ name, meta }: Member): string {
-  return metaTexts(meta)["ingester"] ?? name;
+  return parseMeta(meta)["ingester"] ?? name;
 }

@@ -17,7 +17,7 @@ export function tokensFile({ ring, tsdb }: Config): string {
   return ring.tokensFilePath === "" ? `${tsdb.dir}/tokens` : ring.tokensFilePath;
 }
 
-/** What the operator set for this ring, or for the ingester ring, or for gossip, or the name of the machine. */
+/** The id configured for this ring, the ingester ring or gossip; otherwise the host name. */
 export function instanceId(name: RingName, config: Config, hostName: string): string {
   const own = name === "ingester" || name === "sidecar" ? "" : config[`${name}Ring`].instanceId;
   return own || config.ring.instanceId || config.memberlist.nodeName || hostName;

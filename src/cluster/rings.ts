@@ -23,12 +23,12 @@ import { SeedWatch } from "./seed-watch.ts";
 
 /** A tenant's shard takes some kilobytes for each instance in it. */
 const SHARDS_MAX = 2_000;
-/** Components whose ring says only who is there. */
+/** For rings that only list their members. */
 const SERVICE_TOKENS = 1;
-/** Those that share out work: any of them can do all of it, so the shares need not be equal to the last percent. */
-const SHARING_TOKENS = 128;
+/** For rings that shard work. Any member can do any of it, so shards need not be exactly equal. */
+const SHARDING_TOKENS = 128;
 
-/** In place of the configured name, and beside the usual `versions`. */
+/** Replaces the configured id, and adds to the usual metadata. */
 interface OwnEntry {
   readonly id: string;
   readonly versions: Readonly<Record<string, string>>;
@@ -41,7 +41,7 @@ export class Rings {
   readonly storeGateway: RingWatch;
   readonly compactor: RingWatch;
   readonly sidecar: RingWatch;
-  /** With the ring of an ingester that has answered a query. */
+  /** Catches up with the ring of an ingester that has responded to a query. */
   readonly catchUp: RingCatchUp;
   readonly #context: Context;
   readonly #cluster: Cluster;
@@ -56,13 +56,13 @@ export class Rings {
     this.#context = context;
     this.#cluster = cluster;
     const logger = context.machine.logger.child({ component: "ring" });
-    // Who is alone need not read that each of its parts has joined itself.
-    this.#logger = cluster.isAlone ? newsAsDetails(logger) : logger;
+    // A single process need not log that its components have joined.
+    this.#logger = cluster.isSingleProcess ? infoAsDebug(logger) : logger;
     this.#metrics = newRingMetrics(context.registry);
     this.ingester = this.#watch("ingester", {
       heartbeatTimeoutMs: ring.heartbeatTimeoutMs,
       // One process holds every sample once, whatever factor a cluster's configuration asks for.
-      replicationFactor: cluster.isAlone ? 1 : ring.replicationFactor,
+      replicationFactor: cluster.isSingleProcess ? 1 : ring.replicationFactor,
       zoneAware: ring.zoneAwarenessEnabled,
       excludedZones: ring.excludedZones,
       replicas: REPLICA_RULES,
@@ -90,7 +90,7 @@ export class Rings {
     });
     this.storeGateway = this.#watch("storeGateway", {
       ...service,
-      replicationFactor: cluster.isAlone ? 1 : storeGatewayRing.replicationFactor,
+      replicationFactor: cluster.isSingleProcess ? 1 : storeGatewayRing.replicationFactor,
       zoneAware: storeGatewayRing.zoneAwarenessEnabled,
       heartbeatTimeoutMs: storeGatewayRing.heartbeatTimeoutMs,
     });
@@ -101,7 +101,7 @@ export class Rings {
     this.sidecar = this.#watch("sidecar", {
       ...service,
       heartbeatTimeoutMs: context.config.sidecarRing.heartbeatTimeoutMs,
-      // Nobody else has its samples: without its entry, queries would leave them out silently.
+      // Its samples have no replica: without its entry, queries would silently omit them.
       autoForgetPeriods: 0,
     });
   }
@@ -118,8 +118,8 @@ export class Rings {
   }
 
   /**
-   * Members that cannot handle native histograms: an old compactor loses them, and no old ingester can open a WAL that has them.
-   * Asked for every push.
+   * Members without native histogram support: an old compactor loses them, and an old ingester
+   * cannot open a WAL that has them. Cached, because every push reads it.
    */
   get lackingHistograms(): readonly string[] {
     const rings = this.all.filter((ring) => ring !== this.sidecar);
@@ -130,7 +130,9 @@ export class Rings {
     return this.#lacking.members;
   }
 
-  /** Under which a push may be acknowledged now. Asked for every push. */
+  /**
+   * The weakest quorum with which a push may be acknowledged. Cached, because every push reads it.
+   */
   get weakestQuorum(): Quorum {
     const { ingester, distributor } = this;
     const version = ingester.version + distributor.version;
@@ -162,8 +164,8 @@ export class Rings {
     const member = this.#member("ingester", {
       seeds: gossip && memberlist.joinMembers,
       heartbeatPeriodMs: ring.heartbeatPeriodMs,
-      // Nobody can join a process that is alone: there is nothing to see.
-      observePeriodMs: this.#cluster.isAlone ? 0 : ring.observePeriodMs,
+      // No member can join a single process, so there is nothing to observe.
+      observePeriodMs: this.#cluster.isSingleProcess ? 0 : ring.observePeriodMs,
       observationsMax: Math.ceil(
         ring.waitStabilityMaxDurationMs / Math.max(1, ring.observePeriodMs),
       ),
@@ -180,7 +182,7 @@ export class Rings {
     return member;
   }
 
-  /** The membership of a component without data: others count it. */
+  /** The membership of a stateless component. */
   serviceMember(name: "distributor" | "querier" | "sidecar", own?: OwnEntry): RingMember {
     const { heartbeatPeriodMs, heartbeatTimeoutMs } = this.#context.config[`${name}Ring`];
     const member = this.#member(name, {
@@ -193,28 +195,28 @@ export class Rings {
       ...own,
     });
     if (name === "distributor") {
-      const tellQuorum = (): void =>
+      const publishQuorum = (): void =>
         void member.tellFacts({
           [DISTRIBUTOR_QUORUM_FACT]: quorumText(quorumOf(this.ingester.view)),
         });
-      // Its own entering is the first change of its ring that it follows.
-      for (const ring of [this.ingester, this.distributor]) ring.onChange(tellQuorum);
+      // The first change that it sees is its own registration.
+      for (const ring of [this.ingester, this.distributor]) ring.onChange(publishQuorum);
     }
     return member;
   }
 
-  /** The membership of a component whose ring shares out work. */
-  sharingMember(name: "storeGateway" | "compactor"): RingMember {
+  /** The membership of a component whose ring shards work. */
+  shardingMember(name: "storeGateway" | "compactor"): RingMember {
     const options = this.#context.config[`${name}Ring`];
     const { heartbeatPeriodMs, heartbeatTimeoutMs, waitStabilityMinDurationMs } = options;
     const zoneAware = "zoneAwarenessEnabled" in options && options.zoneAwarenessEnabled;
     return this.#member(name, {
       heartbeatPeriodMs,
-      observePeriodMs: this.#cluster.isAlone ? 0 : waitStabilityMinDurationMs,
+      observePeriodMs: this.#cluster.isSingleProcess ? 0 : waitStabilityMinDurationMs,
       observationsMax: Math.ceil(
         options.waitStabilityMaxDurationMs / Math.max(1, waitStabilityMinDurationMs),
       ),
-      tokens: { tokenCount: SHARING_TOKENS, zoneAware, heartbeatTimeoutMs },
+      tokens: { tokenCount: SHARDING_TOKENS, zoneAware, heartbeatTimeoutMs },
       tokensFile: "tokensFilePath" in options ? options.tokensFilePath : undefined,
       finalSleepMs: 0,
     });
@@ -226,7 +228,7 @@ export class Rings {
   ): RingWatch {
     const { clock } = this.#context.machine;
     return new RingWatch(
-      { ...options, name: shownName(name), key: RING_KEYS[name], shardsMax: SHARDS_MAX },
+      { ...options, name: displayName(name), key: RING_KEYS[name], shardsMax: SHARDS_MAX },
       {
         store: this.#cluster.store,
         clock,
@@ -267,20 +269,20 @@ export class Rings {
         logger: this.#logger,
         metrics: this.#metrics,
         announce: (instance) => this.#cluster.announce(RING_KEYS[name], instance),
-        tell: (instance) => this.#cluster.tell(RING_KEYS[name], instance),
+        tell: (instance) => this.#cluster.notify(RING_KEYS[name], instance),
         exchangeWith: (id) => this.#cluster.fetchFrom(id),
       },
     );
   }
 }
 
-function newsAsDetails(logger: Logger): Logger {
+function infoAsDebug(logger: Logger): Logger {
   return {
     debug: (fields, message) => logger.debug(fields, message),
     info: (fields, message) => logger.debug(fields, message),
     warn: (fields, message) => logger.warn(fields, message),
     error: (fields, message) => logger.error(fields, message),
-    child: (fields) => newsAsDetails(logger.child(fields)),
+    child: (fields) => infoAsDebug(logger.child(fields)),
   };
 }
 
@@ -290,11 +292,11 @@ function zoneOf(name: RingName, { ring, storeGatewayRing }: Config): string {
 }
 
 /** On pages, in metrics and in the log. */
-function shownName(name: RingName): string {
+function displayName(name: RingName): string {
   return name === "storeGateway" ? "store-gateway" : name;
 }
 
-/** host:port where others reach this process: as the operator says, or as far as we can see. */
+/** The advertised host:port: configured, or else detected. */
 export function instanceAddress(
   { config, machine }: Context,
   name: RingName,

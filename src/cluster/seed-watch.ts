@@ -1,4 +1,4 @@
-/** Keeps the list of unheard seeds in an ingester's entry (ring/unheard-seeds.ts) current, until it is empty. */
+/** Updates the list of unheard seeds in an ingester's ring entry until it is empty. */
 import { type Clock, every } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Gossip } from "../gossip/gossip.ts";
@@ -7,7 +7,7 @@ import type { RingMember } from "../replication/ring-member.ts";
 import { UNHEARD_FACT } from "../replication/state.ts";
 import { unheardFact, unheardSinceMs } from "../replication/unheard-seeds.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { isLiveAt, metaTexts, others } from "./members.ts";
+import { isLiveAt, others, parseMeta } from "./members.ts";
 import { RING_KEYS } from "./ring-names.ts";
 
 const PROBE_MS = 5_000;
@@ -22,14 +22,14 @@ export interface SeedWatchDependencies {
 
 export class SeedWatch {
   readonly #deps: SeedWatchDependencies;
-  /** By seed: the seed itself, or those of its addresses that have not answered. */
+  /** By seed: its addresses that have not responded, or the seed itself before it is resolved. */
   readonly #unheard: Map<string, readonly string[]>;
   readonly #heard = new Set<string>();
   readonly #probing = new Set<string>();
   /** Ingesters that gossip has shown and the ring has not: whether they have samples is not known yet. */
   readonly #entering = new Set<string>();
   readonly #subscriptions: { cancel(): void }[];
-  #hasBegun = false;
+  #hasStarted = false;
   #isStopped = false;
   #logged = "";
 
@@ -51,22 +51,22 @@ export class SeedWatch {
     if (member.instance === undefined || this.#isStopped) return;
     const startMs = unheardSinceMs(member.instance.versions);
     if (startMs === 0) return this.stop();
-    if (!this.#hasBegun) this.#begin();
+    if (!this.#hasStarted) this.#start();
     for (const { meta } of others(gossip)) {
-      const id = metaTexts(meta)["ingester"];
+      const id = parseMeta(meta)["ingester"];
       if (id !== undefined) this.#entering.add(id);
     }
     for (const id of store.get(RING_KEYS.ingester, RING_VALUE).keys()) this.#entering.delete(id);
-    const silent = [...this.#unheard.values()].flat().filter((one) => !this.#isHeard(one));
-    const names = [...new Set([...silent, ...this.#entering])];
+    const addresses = [...this.#unheard.values()].flat().filter((one) => !this.#isHeard(one));
+    const names = [...new Set([...addresses, ...this.#entering])];
     void member.tellFacts({ [UNHEARD_FACT]: unheardFact(startMs, names) });
   }
 
-  #begin(): void {
+  #start(): void {
     const { gossip, clock } = this.#deps;
-    this.#hasBegun = true;
+    this.#hasStarted = true;
     this.#subscriptions.push(
-      // Outside the step of gossip that reports the change.
+      // Deferred, so that gossip is not re-entered.
       gossip.onMemberChange(() => queueMicrotask(() => this.#probe())),
       every(clock, PROBE_MS, () => {
         this.#log();
@@ -83,8 +83,8 @@ export class SeedWatch {
 
   #probe(): void {
     if (this.#isStopped) return;
-    for (const [seed, silent] of this.#unheard) {
-      if (silent.length > 0 && !this.#probing.has(seed)) void this.#probeSeed(seed);
+    for (const [seed, addresses] of this.#unheard) {
+      if (addresses.length > 0 && !this.#probing.has(seed)) void this.#probeSeed(seed);
     }
     this.#update();
   }
@@ -109,7 +109,7 @@ export class SeedWatch {
 
   #log(): void {
     const seeds = [...this.#unheard]
-      .filter(([, silent]) => silent.length > 0)
+      .filter(([, addresses]) => addresses.length > 0)
       .map(([seed]) => seed);
     if (seeds.length === 0 || seeds.join() === this.#logged) return;
     this.#logged = seeds.join();

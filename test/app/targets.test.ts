@@ -24,7 +24,7 @@ for (const target of Object.keys(TARGETS) as (keyof typeof TARGETS)[]) {
     assert.equal(parts.distributor !== undefined, target === "all" || target === "distributor");
     assert.equal(parts.querier !== undefined, target === "all" || target === "querier");
     const isAlone = target === "all" || target === "sidecar";
-    assert.equal(parts.cluster?.isAlone, isAlone);
+    assert.equal(parts.cluster?.isSingleProcess, isAlone);
     assert.equal(parts.rpc?.address === undefined, isAlone, "alone it needs no port");
     const hasPage = async (path: string): Promise<boolean> =>
       (await get(server, path)).status === 200;

@@ -64,7 +64,7 @@ test("the label is what members that share a bucket share, and no one else", () 
 test("a process that is alone has no gossip, opens no port, and waits for nobody", async () => {
   const processes = new Processes();
   const alone = processes.at(1, {}, []);
-  assert.equal(alone.isAlone, true);
+  assert.equal(alone.isSingleProcess, true);
   await alone.start();
   await announce(alone, ONE);
   await alone.stop();

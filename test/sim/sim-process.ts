@@ -132,7 +132,7 @@ export class SimProcess {
         this.queryable = this.#newQueryable(context);
         break;
       case "store-gateway":
-        this.#member = this.rings.sharingMember("storeGateway");
+        this.#member = this.rings.shardingMember("storeGateway");
         this.#gateway = this.#newGateway(context);
         break;
     }

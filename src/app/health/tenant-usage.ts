@@ -65,7 +65,7 @@ export class TenantUsage implements UsageSource {
     const limits = this.#parts.limits.forTenant(tenant);
     const usage = [await this.#largestMetric(tenant, limits.maxGlobalSeriesPerMetric)];
     const held = (await this.#context.overview.tenants()).find((view) => view.tenant === tenant);
-    if (held !== undefined && !this.#parts.cluster.isAlone) {
+    if (held !== undefined && !this.#parts.cluster.isSingleProcess) {
       usage.push({
         title: "Series in this ingester, against its share",
         setting: "max_global_series_per_user",
@@ -124,7 +124,7 @@ export class TenantUsage implements UsageSource {
   /** The page is needed most when ingesters fail, so their failure is a value. */
   async #askIngesters<Answer>(ask: () => Promise<Answer>): Promise<Answer | OpError> {
     const { cluster, rpc } = this.#parts;
-    if (!cluster.isAlone && rpc.address === undefined) {
+    if (!cluster.isSingleProcess && rpc.address === undefined) {
       return new OpError("starting", "the process is starting");
     }
     return await ask().catch((error: unknown) => {
