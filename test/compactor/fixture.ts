@@ -1,6 +1,8 @@
 /** A bucket with a tenant's blocks, and compactors that come and go. Time stands still until a test moves it. */
 import { Registry } from "prom-client";
+import type { Clock } from "../../src/base/clock.ts";
 import type { FileSystem } from "../../src/base/file-system.ts";
+import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { newUlid } from "../../src/base/ulid.ts";
 import { folderFor, isUlid } from "../../src/blocks/layout.ts";
@@ -52,6 +54,15 @@ export class TestTenant {
   bucket: MemoryBucket;
   readonly #random = new SeededRandom(7);
   options = OPTIONS;
+  logger: Logger = SILENT;
+  limitsDoubt: string | undefined;
+  /** By which the wall clock of compactors is wrong. */
+  skewMs = 0;
+  readonly wallClock: Clock = {
+    nowMs: () => this.clock.nowMs() + this.skewMs,
+    monotonicMs: () => this.clock.monotonicMs(),
+    after: (delayMs, run) => this.clock.after(delayMs, run),
+  };
   limits: Limits = { ...defaultConfig().limits, compactorDownsamplingEnabled: false };
 
   constructor() {
@@ -81,7 +92,8 @@ export class TestTenant {
 
   /** A compactor with nothing but the bucket and its disk. */
   compactor(files = new MemoryFileSystem(), bucket = this.bucket): Compactor {
-    const deps = { bucket, clock: this.clock, logger: SILENT };
+    const deps = { bucket, clock: this.wallClock, logger: this.logger };
+    const doubt = () => this.limitsDoubt;
     const runner = new JobRunner(OPTIONS.directory, {
       ...deps,
       files,
@@ -92,7 +104,12 @@ export class TestTenant {
       ...deps,
       runner,
       metrics: compactorMetrics(new Registry()),
-      limits: { forTenant: () => this.limits },
+      limits: {
+        forTenant: () => this.limits,
+        get doubt() {
+          return doubt();
+        },
+      },
       ownership: { ownsTenant: () => true, ownsJob: () => true },
     });
   }
@@ -113,12 +130,12 @@ export class TestTenant {
   }
 
   /** Complete blocks; without those that are marked for deletion unless asked. */
-  async blocks({ withMarked = false } = {}): Promise<BlockMeta[]> {
+  async blocks({ withMarked = false, except = "" } = {}): Promise<BlockMeta[]> {
     const keys = await this.keys();
     const metas: BlockMeta[] = [];
     for (const key of keys) {
       const [ulid = "", file] = key.split("/").slice(-2);
-      if (!isUlid(ulid) || file !== "meta.json") continue;
+      if (!isUlid(ulid) || file !== "meta.json" || ulid === except) continue;
       if (!withMarked && keys.includes(key.replace(file, "deletion-mark.json"))) continue;
       metas.push(parseBlockMeta((await this.bucket.get(key, 2 ** 20)) as Uint8Array, key));
     }

@@ -332,6 +332,23 @@ test("an emptied file keeps the overrides and is reported; one that was empty at
   await overrides.stop();
 });
 
+test("limits are in doubt while a file is empty or its reload fails", async () => {
+  const { overrides, clock, write } = await setUp({ "r.yaml": "" });
+  await overrides.start();
+  assert.match(overrides.doubt ?? "", /r.yaml is empty/);
+  for (const [text, doubt] of [
+    ["# overrides follow\n", /r.yaml is empty/],
+    ["overrides: {}\n", /^$/],
+    ["overrides: [\n", /failed to reload: r.yaml/],
+    [teamA, /^$/],
+  ] as const) {
+    await write("r.yaml", text);
+    await clock.advance(60_000);
+    assert.match(overrides.doubt ?? "", doubt);
+  }
+  await overrides.stop();
+});
+
 test("overrides without effect are logged once and not shown as in force", async () => {
   const text = `${teamA}    ruler_max_rules_per_rule_group: 7
     alertmanager_max_alerts_count: 1

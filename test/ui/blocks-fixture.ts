@@ -101,6 +101,16 @@ export const JOBS: readonly PlannedJob[] = [
   { ...MERGE, key: "elsewhere", isOurs: false, kind: "downsample" },
 ];
 
+const PENDING = [
+  {
+    ulid: ulidOf(5),
+    reason: "retention",
+    evidence: "it ends at noon",
+    sizeBytes: 1024,
+    dueAtMs: BLOCKS_NOW_MS + 11 * HOUR_MS,
+  },
+];
+
 export const STATUS: CompactorView = {
   round: { beganAtMs: BLOCKS_NOW_MS - 600_000, failures: 0 },
   lastSuccessMs: BLOCKS_NOW_MS - 1_200_000,
@@ -160,7 +170,7 @@ export function fakeBlocksPages({
       status: () => ({ ...STATUS, ...status }),
       plannedJobs: async (tenant) => ({
         jobs: tenant === "team-a" ? jobs : [],
-        pending: [],
+        pending: tenant === "team-a" ? PENDING : [],
         doubts: [],
       }),
     },

@@ -130,7 +130,9 @@ test("blocks: what is wrong in the bucket is named", async () => {
   });
   assert.match(
     text,
-    new RegExp(`Block ${ulidOf(9)} cannot be read , and is left out of queries: it is no JSON`),
+    new RegExp(
+      `Block ${ulidOf(9)} cannot be read , and is kept; queries over its time warn: it is no JSON`,
+    ),
   );
   assert.match(text, new RegExp(`only future samples.*: ${ulidOf(7)}`));
   assert.match(text, new RegExp(`1 upload is not complete: ${ulidOf(8)}`));
@@ -161,6 +163,32 @@ test("compactor: what runs, what failed, why, and what to do", async () => {
   });
   assert.match(well, /Last run ended just now Nothing failed/);
   assert.doesNotMatch(well, /What to do/);
+});
+
+test("compactor: pending deletions, why deletion is paused, and what is not ours", async () => {
+  const report = {
+    tenant: "team-a",
+    pendingCount: 3,
+    pendingBytes: 2048,
+    nextDueMs: BLOCKS_NOW_MS + HOUR_MS,
+    doubts: [],
+    foreign: [],
+  };
+  const doubts = [{ reason: "settings", message: "the runtime file <a> is empty" }];
+  const status = {
+    deletions: [report, { ...report, tenant: "team-b", doubts, foreign: ["team-b/<x>"] }],
+  };
+  const text = await page("/compactor/tenants", { status });
+  assert.match(
+    text,
+    /Deletion is paused for data of 1 tenant team-b: the runtime file .* is empty\. .* Correct the runtime file/,
+  );
+  assert.match(text, /Pending deletions .* team-a 3 2.00 KiB in 1h team-b 3 2.00 KiB paused/);
+  assert.match(text, /Not recognised, and left alone: team-b\/&lt;x&gt;/);
+  assert.match(
+    await page(JOBS_URL),
+    new RegExp(`Pending deletions .* ${ulidOf(5)} retention it ends at noon 1.00 KiB in 11h`),
+  );
 });
 
 test("planned jobs: each says what it waits for", async () => {

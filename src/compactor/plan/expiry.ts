@@ -57,9 +57,12 @@ export function expiryId(expiry: SeriesExpiry): string {
 export function isWithin(past: SeriesExpiry, present: SeriesExpiry | undefined): boolean {
   if (present === undefined) return false;
   const earlier = new Set<string>();
+  const reachable = present.rules.filter(
+    ({ selector }, i, all) => all.findIndex((rule) => rule.selector === selector) === i,
+  );
   // The series that `selector` decided on; undefined stands for those that no rule selected.
   const areExpired = (selector: string | undefined): boolean => {
-    const decisive = present.rules.find(
+    const decisive = reachable.find(
       (rule) => !earlier.has(rule.selector) && (!rule.hasExpired || rule.selector === selector),
     );
     return decisive?.hasExpired ?? present.othersExpired;

@@ -1,0 +1,104 @@
+/** `muninn tool bucket restore` and `dry-run`, on a tenant that a real compactor has worked on. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
+import { parseBucketArguments } from "../../../src/cli/tool/bucket/bucket-arguments.ts";
+import { dryRun } from "../../../src/cli/tool/bucket/dry-run.ts";
+import { restore } from "../../../src/cli/tool/bucket/restore.ts";
+import { defaultConfig } from "../../../src/config/defaults.ts";
+import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "../../compactor/fixture.ts";
+import { deleteSeries } from "../../compactor/observed-round.ts";
+import { compactAndClean, uploadHours } from "../../compactor/small-day.ts";
+import { A, B, liveCounts, saved, settle } from "../../compactor/stored-data.ts";
+import { SILENT } from "../../testkit/loggers.ts";
+import { writeTenantDeletion } from "../../testkit/marks.ts";
+import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
+
+const WHOLE = { [A]: 120, [B]: 120 };
+
+async function fixture() {
+  const tenant = new TestTenant();
+  const block = await uploadHours(tenant);
+  await tenant.clock.advance(4 * DAY_MS);
+  const run = async (verb: "restore" | "dry-run", ...words: readonly string[]) => {
+    const [out, err]: [string[], string[]] = [[], []];
+    const limits = { forTenant: () => tenant.limits, version: 1 };
+    const storage = { bucket: tenant.bucket, config: defaultConfig(), limits, logger: SILENT };
+    const code = await (verb === "restore" ? restore : dryRun)(
+      storage,
+      parseBucketArguments(verb, words),
+      {
+        clock: tenant.clock,
+        http: { request: () => Promise.reject(new Error("nobody is asked")) },
+        fileSystem: new MemoryFileSystem(),
+        env: {},
+        out: (line) => out.push(line),
+        err: (line) => err.push(line),
+      },
+    );
+    return { code, out: out.join("\n"), err: err.join("\n") };
+  };
+  return { tenant, block, run };
+}
+
+test("a dry run shows what each kind of retention would take, and writes nothing", async () => {
+  const { tenant, block, run } = await fixture();
+  const [right, before] = [tenant.limits, await saved(tenant, "")];
+  assert.match((await run("dry-run")).out, /^t: nothing to delete/);
+  tenant.limits = { ...right, compactorBlocksRetentionPeriodMs: DAY_MS };
+  assert.match(
+    (await run("dry-run")).out,
+    new RegExp(`${block} +mark .* 2026-01-12T00:00:00.000Z +retention +it ends at .* is 1d`),
+  );
+  tenant.limits = {
+    ...right,
+    compactorSeriesRetention: [{ selector: '{job="a"}', periodMs: DAY_MS }],
+  };
+  const [{ blocks }] = JSON.parse((await run("dry-run", TENANT, "--json")).out);
+  assert.deepEqual([blocks[0].action, blocks[0].evidence], ["rewrite", 'without {job="a"}']);
+  tenant.limits = { ...right, compactorDownsamplingEnabled: true, compactorRetentionRawMs: DAY_MS };
+  assert.match((await run("dry-run")).out, new RegExp(`${block} +downsample`));
+  assert.deepEqual(await saved(tenant, ""), before);
+});
+
+test("restore unmarks a block, warns if the settings expire it again, and fails once it is gone", async () => {
+  const { tenant, block, run } = await fixture();
+  tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
+  await compactAndClean(tenant);
+  const { code, err } = await run("restore", TENANT);
+  assert.deepEqual([code, await liveCounts(tenant)], [0, WHOLE]);
+  assert.match(err, /will mark it again: .* retention period is 1d/);
+  await settle(tenant, 8);
+  assert.equal((await run("restore", TENANT, block)).code, 1);
+});
+
+test("restore abandons one series deletion, and leaves merged blocks marked", async () => {
+  const { tenant, run } = await fixture();
+  await uploadHours(tenant);
+  await tenant.clock.advance(HOUR_MS);
+  await compactAndClean(tenant);
+  assert.match((await run("restore", TENANT)).out, /no marked block has samples to bring back/);
+  await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  await compactAndClean(tenant);
+  assert.deepEqual(await liveCounts(tenant), { [B]: 120 });
+  assert.equal((await run("restore", TENANT, "--series-deletion=none")).code, 1);
+  assert.equal((await run("restore", TENANT, `--series-deletion=${"0".repeat(26)}`)).code, 0);
+  assert.deepEqual(
+    [await readDeletions(tenant.bucket, TENANT), await liveCounts(tenant)],
+    [[], WHOLE],
+  );
+});
+
+test("a deleted tenant can be restored within the delay, and not after it", async () => {
+  const { tenant, run } = await fixture();
+  const codes = [];
+  for (const hours of [11, 12]) {
+    assert.deepEqual(await liveCounts(tenant), WHOLE);
+    await writeTenantDeletion(tenant.bucket, TENANT, { requestedAtMs: tenant.clock.nowMs() });
+    await tenant.clock.advance(hours * HOUR_MS);
+    await compactAndClean(tenant);
+    codes.push((await run("restore", TENANT)).code);
+    await settle(tenant, 2);
+  }
+  assert.deepEqual([codes, await tenant.keys()], [[0, 1], []]);
+});

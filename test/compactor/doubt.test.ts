@@ -1,0 +1,185 @@
+/** What is not ours, or cannot be judged, is kept and reported. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import type { Compactor } from "../../src/compactor/compactor.ts";
+import { text, ulid } from "../blocks/bucket-fixture.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
+import { applyAction, writeTenantDeletion } from "../testkit/marks.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "./fixture.ts";
+import { compactAndClean, uploadHours } from "./small-day.ts";
+import { A, B, liveCounts, putAll, saved, settle } from "./stored-data.ts";
+
+const YEAR_MS = 365 * DAY_MS;
+const WHOLE = { [A]: 120, [B]: 120 };
+
+function reasons({ status }: Compactor): string[] {
+  return status.deletions.flatMap(({ doubts }) => doubts.map(({ reason }) => reason));
+}
+
+async function oldBlock(retentionMs = 0, tenant = new TestTenant()) {
+  tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: retentionMs };
+  const block = await uploadHours(tenant);
+  await tenant.clock.advance(3 * DAY_MS);
+  return { tenant, block };
+}
+
+for (const options of [{ disabledTenants: [TENANT] }, { enabledTenants: ["other"] }]) {
+  test(`an excluded tenant is untouched: ${Object.keys(options).join()}`, async () => {
+    const { tenant } = await oldBlock(DAY_MS);
+    tenant.options = { ...tenant.options, ...options };
+    const before = await saved(tenant, "");
+    await settle(tenant, 9);
+    assert.deepEqual(await saved(tenant, ""), before);
+  });
+}
+
+test("nothing expires while the limits are in doubt, and merging goes on", async () => {
+  const { tenant } = await oldBlock(DAY_MS);
+  await uploadHours(tenant, 2 * HOUR_MS);
+  tenant.limitsDoubt = "the runtime file is empty";
+  const compactor = tenant.compactor();
+  await settle(tenant, 9, compactor);
+  assert.deepEqual(reasons(compactor), ["settings"]);
+  assert.equal((await tenant.blocks({ withMarked: true })).length, 1);
+  assert.deepEqual(await liveCounts(tenant), { [A]: 240, [B]: 240 });
+  tenant.limitsDoubt = undefined;
+  await compactor.clean();
+  assert.deepEqual([reasons(compactor), await liveCounts(tenant)], [[], {}]);
+});
+
+for (const isSharedWithBucket of [false, true]) {
+  for (const isAtStart of [false, true]) {
+    test(`a clock that is a year ahead for 3 s loses nothing: bucket too ${isSharedWithBucket}, at the start ${isAtStart}`, async () => {
+      const tenant = new TestTenant();
+      if (isSharedWithBucket) tenant.bucket = new MemoryBucket(tenant.wallClock);
+      tenant.options = { ...tenant.options, deleteUptimeMinMs: 60_000 };
+      await oldBlock(30 * DAY_MS, tenant);
+      const marked = await uploadHours(tenant, DAY_MS);
+      const mark = {
+        kind: "mark",
+        ulid: marked,
+        cause: { reason: "request" },
+        evidence: "",
+      } as const;
+      await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs(), mark);
+      let compactor = tenant.compactor();
+      await tenant.clock.advance(HOUR_MS);
+      tenant.skewMs = YEAR_MS;
+      if (isAtStart) compactor = tenant.compactor();
+      await compactAndClean(tenant, compactor);
+      // With one clock for both, and no time to compare it with, nothing shows that it is wrong.
+      assert.deepEqual(reasons(compactor), isSharedWithBucket && isAtStart ? [] : ["clock"]);
+      await tenant.clock.advance(3000);
+      tenant.skewMs = 0;
+      await compactAndClean(tenant, compactor);
+      assert.deepEqual(await liveCounts(tenant), WHOLE);
+      assert.equal((await tenant.blocks({ withMarked: true })).length, 2);
+      await settle(tenant, 3, compactor);
+      assert.deepEqual(
+        [reasons(compactor), (await tenant.blocks({ withMarked: true })).length],
+        [[], 1],
+      );
+    });
+  }
+}
+
+test("a mark has its whole delay, whatever the clock of its writer said", async () => {
+  for (const skewMs of [-YEAR_MS, YEAR_MS]) {
+    const { tenant, block } = await oldBlock();
+    const mark = { kind: "mark", ulid: block, cause: { reason: "request" }, evidence: "" } as const;
+    await applyAction(tenant.bucket, TENANT, tenant.clock.nowMs() + skewMs, mark);
+    const counts = [];
+    for (const hours of [0, 11, 1]) {
+      await tenant.clock.advance(hours * HOUR_MS);
+      await tenant.compactor().clean();
+      counts.push((await tenant.blocks({ withMarked: true })).length);
+    }
+    assert.deepEqual(counts, [1, 1, 0]);
+  }
+});
+
+for (const index of ["intact", "corrupt"]) {
+  test(`an indexed block that loses its meta.json is kept and named: the index is ${index}`, async () => {
+    const { tenant, block } = await oldBlock();
+    await tenant.compactor().clean();
+    const backup = await saved(tenant, `t/${block}/meta.json`);
+    await tenant.bucket.delete(`t/${block}/meta.json`);
+    if (index === "corrupt") await tenant.bucket.put("t/bucket-index.json.gz", text("{"));
+    for (let restart = 0; restart < 2; restart++) await settle(tenant, 3);
+    const damaged = (await readBucketIndex(tenant.bucket, TENANT))?.damagedBlocks;
+    assert.deepEqual(
+      damaged?.map((one) => one.ulid),
+      [block],
+    );
+    await putAll(tenant, backup);
+    await tenant.compactor().clean();
+    assert.equal((await readBucketIndex(tenant.bucket, TENANT))?.damagedBlocks, undefined);
+    assert.deepEqual(await liveCounts(tenant), WHOLE);
+  });
+}
+
+for (const hours of [23, 35]) {
+  test(`a block with old modification times whose meta.json comes ${hours} h later is kept`, async () => {
+    const { tenant, block } = await oldBlock();
+    const meta = await saved(tenant, `t/${block}/meta.json`);
+    await tenant.bucket.delete(`t/${block}/meta.json`);
+    for (let hour = 0; hour < hours; hour++) {
+      await tenant.compactor().clean();
+      await tenant.clock.advance(HOUR_MS);
+    }
+    await putAll(tenant, meta);
+    await settle(tenant);
+    assert.deepEqual(await liveCounts(tenant), WHOLE);
+  });
+}
+
+const CORRUPT = {
+  "series-deletions": () => "t/series-deletions.json",
+  "tenant-mark": () => "t/markers/tenant-deletion-mark.json",
+  block: (block: string) => `t/${block}/deletion-mark.json`,
+};
+
+for (const [reason, keyOf] of Object.entries(CORRUPT)) {
+  test(`corrupt state destroys nothing: ${keyOf("BLOCK")}`, async () => {
+    const { tenant, block } = await oldBlock(reason === "block" ? 0 : DAY_MS);
+    await tenant.bucket.put(keyOf(block), text("{"));
+    const compactor = tenant.compactor();
+    await settle(tenant, 9, compactor);
+    assert.deepEqual(reasons(compactor), [reason]);
+    await tenant.bucket.delete(keyOf(block));
+    assert.deepEqual(await liveCounts(tenant), WHOLE);
+  });
+}
+
+test("objects of other programs are left alone, and reported once", async () => {
+  const { tenant, block } = await oldBlock();
+  const logger = new MemoryLogger();
+  tenant.logger = logger;
+  const atRoot = [...(await saved(tenant, `t/${block}/`))].map(
+    ([key, bytes]) => [key.slice(2), bytes] as const,
+  );
+  const keys = [
+    `uploads/${ulid(1)}/report.pdf`,
+    `t/${ulid(2)}/report.pdf`,
+    `t/${block}/notes.txt`,
+    "t/README",
+    "t/markers/notes.txt",
+    "t/exports/a.csv",
+  ];
+  const foreign = new Map([...atRoot, ...keys.map((key) => [key, text(key)] as const)]);
+  await putAll(tenant, foreign);
+  const compactor = tenant.compactor();
+  await settle(tenant, 3, compactor);
+  await writeTenantDeletion(tenant.bucket, TENANT, { requestedAtMs: tenant.clock.nowMs() });
+  await settle(tenant, 4, compactor);
+  const left = await saved(tenant, "");
+  left.delete("__mimir_cluster/muninn-clock");
+  assert.deepEqual(left, foreign);
+  const reports = logger.lines.filter(({ message }) => message.startsWith("unrecognised"));
+  assert.deepEqual(
+    reports.map(({ fields }) => fields["user"]),
+    [block, TENANT, "uploads"],
+  );
+});
