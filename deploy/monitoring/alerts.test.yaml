@@ -434,6 +434,20 @@ tests:
           - labels: '{job="muninn", instance="a", reason="error"}'
             value: 1
 
+  - name: MuninnDeletionPaused
+    interval: 1m
+    input_series:
+      - series: muninn_compactor_deletion_paused{job="muninn", user="a", reason="settings"}
+        values: 1x20
+      - series: muninn_compactor_deletion_paused{job="muninn", user="a", reason="clock"}
+        values: _x14 1x5
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnDeletionPaused", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - labels: '{job="muninn", reason="settings"}'
+            value: 1
+
   - name: MuninnBlockVerificationFailed
     interval: 1m
     input_series:

@@ -257,6 +257,15 @@ groups:
           summary: "The compactor on {{ $labels.instance }} has had no run without a failure for two hours."
           runbook: docs/runbook.md#muninncompactionfailing
 
+      - alert: MuninnDeletionPaused
+        expr: count by (namespace, job, reason) (muninn_compactor_deletion_paused{job=~".*muninn.*"} == 1)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Compactors have paused deletion for {{ $value }} tenants (reason: {{ $labels.reason }})."
+          runbook: docs/runbook.md#muninndeletionpaused
+
       - alert: MuninnBlockVerificationFailed
         expr: |
           increase(muninn_ingester_block_verification_failures_total{job=~".*muninn.*"}[1h]) > 0
