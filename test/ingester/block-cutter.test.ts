@@ -96,7 +96,7 @@ test("a tenant that has stopped sending goes into blocks as a whole", async () =
 
 async function shipped(bucket: Bucket): Promise<string[]> {
   const keys: string[] = [];
-  for await (const { key } of bucket.list("")) keys.push(key);
+  for await (const { key } of bucket.list("t/")) keys.push(key);
   return keys;
 }
 
