@@ -17,7 +17,10 @@ export function cycleFaults(files: readonly SourceFile[]): string[] {
       return;
     }
     for (const { text } of importsOf(file)) {
-      if (text.startsWith(".")) visit(posix.join(posix.dirname(path), text), [...above, path]);
+      if (!text.startsWith(".")) continue;
+      const target = posix.join(posix.dirname(path), text);
+      // AssemblyScript's imports have no extension.
+      visit(sources.has(target) ? target : `${target}.ts`, [...above, path]);
     }
     done.add(path);
   };

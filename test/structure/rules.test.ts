@@ -53,6 +53,16 @@ test("cycles: a ring of imports is found, through types too; a diamond is none",
   check(cycleFaults([file("a", "b"), file("b", "c"), file("c", "a")]), /a.ts -> .*c.ts -> .*a.ts/);
 });
 
+test("cycles: the kernel's imports, which have no extension, are followed", () => {
+  const file = (name: string, specifier: string) => ({
+    path: `src/kernel/assembly/${name}.ts`,
+    text: `import * as X from "${specifier}";`,
+  });
+  const series = file("head/series", "../chunk/xor");
+  check(cycleFaults([series, file("chunk/xor", "../base/memory")]), "none");
+  check(cycleFaults([series, file("chunk/xor", "../head/series")]), /series.ts -> .*xor.ts -> /);
+});
+
 test("layers: down is fine, up, sideways, out and unknown are not", () => {
   const of = (path: string, specifier: string): string[] =>
     layerFaults([{ path, text: `import { x } from "${specifier}";` }]);

@@ -23,8 +23,7 @@ import { alloc, allocArea, releaseArea } from "../base/memory";
 import { putBytes, putU8, putVarint } from "../base/buffer";
 import * as T from "../base/next-table";
 import { addRef, dropRemoved } from "./postings";
-import { grownWords, seriesEnd, seriesLive } from "./series";
-import { findByWalId, NO_WAL_ID, PAIRS, reindex } from "./wal-ids";
+import { grownWords, NO_WAL_ID, seriesEnd, seriesLive } from "./series";
 
 const NAME_BYTES: usize = 24;
 const PAIR_BYTES: usize = 40;
@@ -39,12 +38,12 @@ export const POSTINGS_COUNT: usize = 16;
 export const NEXT_PAIR: usize = 20;
 const PAIR_HASH: usize = 24;
 export const PAIR_SYMBOL: usize = 28;
-const PAIR_WAL_ID: usize = 32;
+export const PAIR_WAL_ID: usize = 32;
 
 export const NAME_LENGTH: usize = 4;
 export const FIRST_PAIR: usize = 8;
 const LIVE_PAIRS: usize = 12;
-const NAME_HASH: usize = 16;
+export const NAME_HASH: usize = 16;
 export const NAME_SYMBOL: usize = 20;
 
 export const ENTRY_PAIR: u32 = 1;
@@ -162,7 +161,7 @@ export function findName(at: usize, length: usize): i32 {
   return findNameHashed(at, length, <u32>hashBytes(at, length, seed));
 }
 
-function findPairHashed(nameId: u32, at: usize, length: usize, hash: u32): i32 {
+export function findPairHashed(nameId: u32, at: usize, length: usize, hash: u32): i32 {
   if (pairTableCapacity == 0) return -1;
   const mask = pairTableCapacity - 1;
   let slot = hash & mask;
@@ -186,7 +185,7 @@ function findPairHashed(nameId: u32, at: usize, length: usize, hash: u32): i32 {
 
 // @ts-ignore: decorator
 @inline
-function pairHash(nameHash: u32, at: usize, length: usize): u32 {
+export function pairHash(nameHash: u32, at: usize, length: usize): u32 {
   return <u32>hashBytes(at, length, seed ^ (<u64>nameHash * M1));
 }
 
@@ -222,50 +221,17 @@ export function internPair(
   return pairId;
 }
 
+export function internName(at: usize, length: usize): u32 {
+  const hash = <u32>hashBytes(at, length, seed);
+  const found = findNameHashed(at, length, hash);
+  return found >= 0 ? <u32>found : addName(at, length, hash);
+}
+
 /** At most how many bytes the tables grow by for `count` new names and pairs. */
 export function indexGrowth(count: u32): u64 {
   const ofPairs = T.successorGrowth(nextPairTable, pairsLive + count, pairTableCapacity);
   // Per name 32 bytes of the records' area and two table slots, doubled.
   return ofPairs + (namesCount + count > namesCapacity ? <u64>namesCapacity * 80 : 0);
-}
-
-/**
- * Replay: defines a pair; defining it twice is fine. A pair that the head dropped can come back under another WAL id.
- * Returns false if it still has series then, which no valid WAL says.
- */
-export function definePair(
-  walId: u64,
-  nameAt: usize,
-  nameLength: usize,
-  valueAt: usize,
-  valueLength: usize,
-): bool {
-  const nameHash = <u32>hashBytes(nameAt, nameLength, seed);
-  const nameFound = findNameHashed(nameAt, nameLength, nameHash);
-  const nameId = nameFound >= 0 ? <u32>nameFound : addName(nameAt, nameLength, nameHash);
-  const hash = pairHash(nameHash, valueAt, valueLength);
-  const known = findPairHashed(nameId, valueAt, valueLength, hash);
-  const holder = walId < nextWalId ? findByWalId(PAIRS, walId) : -1;
-  if (holder >= 0) {
-    if (holder == known || hasSeries(holder)) return true;
-    // A tenant that was empty at a restart begins its ids again in the same WAL.
-    store<u64>(pairRecord(holder), NO_WAL_ID, PAIR_WAL_ID);
-  }
-  if (known < 0) {
-    addPair(walId, nameId, valueAt, valueLength, hash);
-    return true;
-  }
-  if (hasSeries(known)) return false;
-  store<u64>(pairRecord(known), walId, PAIR_WAL_ID);
-  skipPairWalIds(walId + 1);
-  reindex(PAIRS, known);
-  return true;
-}
-
-function hasSeries(pairId: u32): bool {
-  const pair = pairRecord(pairId);
-  dropRemoved(pair + POSTINGS);
-  return load<u32>(pair, POSTINGS_COUNT) != 0;
 }
 
 // @ts-ignore: decorator
@@ -338,7 +304,7 @@ function putNameSlot(nameId: u32, hash: u32): void {
   store<u32>(nameTable + (<usize>slot << 2), nameId + 1);
 }
 
-function addPair(walId: u64, nameId: u32, valueAt: usize, valueLength: usize, hash: u32): u32 {
+export function addPair(walId: u64, nameId: u32, valueAt: usize, valueLength: usize, hash: u32): u32 {
   const pairId = pairsEnd++;
   putPair(pairId, nameId, valueAt, valueLength, hash);
   store<u64>(pairRecord(pairId), walId, PAIR_WAL_ID);

@@ -25,7 +25,6 @@
  */
 import { alloc, allocArea, releaseArea } from "../base/memory";
 import * as T from "../base/next-table";
-import { NO_WAL_ID } from "./wal-ids";
 
 export const RECORD_BYTES: usize = 88;
 const PAGE_SERIES_LOG2: u32 = 10;
@@ -51,6 +50,8 @@ export const CLOSED: usize = 68;
 export const OUT_OF_ORDER: usize = 72;
 export const CLOSED_COUNT: usize = 76;
 export const WAL_ID: usize = 80;
+
+export const NO_WAL_ID: u64 = u64.MAX_VALUE;
 
 export const FLAG_LIVE: u32 = 1;
 export const FLAG_HAS_SAMPLES: u32 = 2;

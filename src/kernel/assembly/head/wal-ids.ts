@@ -11,11 +11,10 @@
  */
 import { pairEnd, pairWalId } from "./label-index";
 import { alloc } from "../base/memory";
-import { grownWords, seriesEnd, seriesWalId } from "./series";
+import { grownWords, NO_WAL_ID, seriesEnd, seriesWalId } from "./series";
 
 export const SERIES: u32 = 0;
 export const PAIRS: u32 = 1;
-export const NO_WAL_ID: u64 = u64.MAX_VALUE;
 /** Centuries at a million ids a second. Only corrupt entries exceed it. */
 export const WAL_IDS_MAX: u64 = 1 << 53;
 
