@@ -75,8 +75,15 @@ export function withExternalLabels(store: SeriesStore, given: LabelRecord): Seri
   };
 }
 
+const MERGED = "series that differ only in a label that external labels replace";
+
+/** Unlike other warnings, it describes the stored data and will never go away. */
+export function isMergedWarning(warning: string): boolean {
+  return warning.includes(MERGED);
+}
+
 function mergedWarning(names: readonly string[]): string {
-  return `series that differ only in a label that external labels replace (${names.map(formatLabelName).join(", ")}) were merged, keeping one sample per timestamp; rename the label in Prometheus`;
+  return `${MERGED} (${names.map(formatLabelName).join(", ")}) were merged, keeping one sample per timestamp; rename the label in Prometheus`;
 }
 
 /** A label with an empty value is no label. */

@@ -7,6 +7,8 @@ import snappy from "snappyjs";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
 import { runReadJob } from "../../src/querier/remote-read/read-job.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../src/storage/encoded-series.ts";
+import { type SeriesStore, withExternalLabels } from "../../src/storage/external-labels.ts";
+import type { SelectRequest } from "../../src/storage/queryable.ts";
 import {
   decodeReadAnswer,
   encodeReadRequest,
@@ -191,6 +193,23 @@ test("a result with a warning fails, since the protocol cannot carry one", async
   const response = await ask(api, encodeReadRequest(EVERYTHING));
   assert.equal(response.statusCode, 503);
   assert.match(response.body, /samples of block B may be missing/);
+});
+
+test("series that an external label makes equal are returned as one", async () => {
+  const stored = new MemoryQueryable({
+    t: ["a", "b"].map((site, i) => testSeries({ site }, 1000 + i, 1000, [1])),
+  });
+  const source = new Source();
+  const store = {
+    select: (request: SelectRequest) => stored.select("t", request),
+  } as SeriesStore;
+  const limits = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
+  const request = { matchers: [], minTimeMs: 0, maxTimeMs: 2000, limits };
+  const merged = await withExternalLabels(store, { site: "eu" }).select(request);
+  assert.deepEqual([merged.seriesCount, merged.warnings?.length], [1, 1]);
+  source.answer = () => merged;
+  await using api = queryFixture([source]);
+  assert.equal((await ask(api, encodeReadRequest(EVERYTHING))).statusCode, 200);
 });
 
 test("what is refused", async () => {

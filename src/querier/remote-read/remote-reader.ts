@@ -11,6 +11,7 @@ import type { ReadResult } from "../../query/service.ts";
 import { addSourceRead, type QueryStats } from "../../query/stats.ts";
 import { checkQueryLength, earliestMs } from "../../query/window.ts";
 import { emptySeriesSet, transferList } from "../../storage/encoded-series.ts";
+import { isMergedWarning } from "../../storage/external-labels.ts";
 import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/remote-read.ts";
 import type { QuerierDependencies } from "../querier.ts";
 import type { ReadJob, ReadJobResult, ReadPart } from "./read-job.ts";
@@ -72,7 +73,7 @@ export class RemoteReader {
         signal: deadline.signal,
         share,
       });
-      const [warning] = set.warnings ?? [];
+      const warning = set.warnings?.find((text) => !isMergedWarning(text));
       if (warning === undefined) return { ...range, set };
       throw new OpError(
         "unavailable",
