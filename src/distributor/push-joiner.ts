@@ -7,11 +7,11 @@
  */
 import { afterIo, type Clock, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
+import { JOINED_SERIES_MAX } from "../kernel/layout/push-frame.ts";
 import { hasCapability } from "../replication/capabilities.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { IngesterClient, PushResponse, RejectedSamples } from "../rpc/ingester.ts";
 import { asJoinable, type JoinableFrame, joinFrames } from "../wire/joined-frame.ts";
-import { JOINED_SERIES_MAX } from "../wire/push-frame.ts";
 
 /** A slow ingester gets the next call after this, without having responded. */
 const WAIT_MS_MAX = 20;

@@ -1,3 +1,5 @@
+import * as Chunks from "../kernel/layout/chunks.ts";
+
 /**
  * Series with their encoded chunks: what an ingester or a store-gateway answers to `select`, and what a
  * query worker is given. Columnar and made of typed arrays only, so that it moves between threads without
@@ -33,19 +35,19 @@ export interface EncodedSeriesSet {
 /** Prometheus' numbers where Prometheus has the encoding. */
 export const CHUNK_ENCODING = {
   /** Gorilla XOR, Prometheus' bit layout: u16 big-endian sample count, then the bit stream. */
-  xor: 1,
+  xor: Chunks.ENCODING_XOR,
   /** Native histograms, of integers and of floats. */
-  histogram: 2,
-  floatHistogram: 3,
+  histogram: Chunks.ENCODING_HISTOGRAM,
+  floatHistogram: Chunks.ENCODING_FLOAT_HISTOGRAM,
   /** Floats as newer Prometheus releases can write them. Read and copied; what is encoded again becomes XOR. */
-  xor2: 4,
+  xor2: Chunks.ENCODING_XOR2,
   /** Samples as they lie in memory: (int64 little-endian timestamp ms, float64 little-endian value), sorted. */
-  raw: 128,
+  raw: Chunks.ENCODING_RAW,
   /**
    * Aggregates as a query reads them: what it does not need is left out, and their resolution goes with them. Bytes: the head of
    * src/kernel/assembly/query/aggregates.ts. What answers a `select` gives these, never those of a block.
    */
-  windows: 129,
+  windows: Chunks.ENCODING_WINDOWS,
   /** Thanos' aggregates in a downsampled block: count, sum, min, max, counter, each a chunk of its own. */
   aggregates: 255,
 } as const;

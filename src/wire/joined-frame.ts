@@ -1,6 +1,12 @@
 /** Joins the push frames of several small pushes into one (docs/formats/push-frame.md#the-joined-flag). */
 import { crc32c } from "../kernel/host/crc32c.ts";
-import { CRC_BYTES, FLAG_JOINED, FLAG_ONE_SAMPLE, HEADER_BYTES, VERSION } from "./push-frame.ts";
+import {
+  CRC_BYTES,
+  FLAG_JOINED,
+  FLAG_ONE_SAMPLE,
+  HEADER_BYTES,
+  VERSION,
+} from "../kernel/layout/push-frame.ts";
 
 /** A frame of version 1 without labels or other flags, with one float per series. */
 export interface JoinableFrame {

@@ -1,4 +1,18 @@
 import { crc32c } from "../kernel/host/crc32c.ts";
+import {
+  CRC_BYTES,
+  FLAG_FAILOVER,
+  FLAG_IN_ORDER,
+  FLAG_JOINED,
+  FLAG_ONE_SAMPLE,
+  FLAG_STARTS,
+  FLAGS_KNOWN,
+  HEADER_BYTES,
+  JOINED_SERIES_MAX,
+  MAGIC,
+  VERSION,
+  VERSION_HISTOGRAMS,
+} from "../kernel/layout/push-frame.ts";
 import type { HistogramColumn } from "../model/histogram.ts";
 
 /**
@@ -33,19 +47,6 @@ export interface PushFrameMalformed {
   readonly offsetBytes: number;
 }
 
-/** "MNPF" */
-const MAGIC = 0x46504e4d;
-export const VERSION = 1;
-const VERSION_HISTOGRAMS = 2;
-export const FLAG_ONE_SAMPLE = 1;
-const FLAG_FAILOVER = 2;
-const FLAG_IN_ORDER = 4;
-export const FLAG_JOINED = 8;
-const FLAG_STARTS = 16;
-const FLAGS_KNOWN = FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED | FLAG_STARTS;
-export const JOINED_SERIES_MAX = 8192;
-export const HEADER_BYTES = 20;
-export const CRC_BYTES = 4;
 const LABELS_MAX = 65_535;
 
 // --------------------------------------------------------------------------------------------- encode

@@ -204,7 +204,7 @@ test("every reason has advice, and every setting that it names exists", () => {
   const limits = limitsTree(defaultConfig().limits);
   const flags = placedOptions.map(({ option }) => option.flag);
   for (const reason of [
-    ...REJECT_CODES.filter((code) => code !== ""),
+    ...Object.keys(REJECT_CODES),
     "max-series-per-metric",
     "sample-timestamp-too-old",
     "tenant-max-request-rate",

@@ -3,16 +3,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { PushJoiner } from "../../src/distributor/push-joiner.ts";
+import { JOINED_SERIES_MAX } from "../../src/kernel/layout/push-frame.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { asJoinable, joinFrames } from "../../src/wire/joined-frame.ts";
-import {
-  asFailoverFrame,
-  decodePushFrame,
-  encodePushFrame,
-  JOINED_SERIES_MAX,
-} from "../../src/wire/push-frame.ts";
+import { asFailoverFrame, decodePushFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries } from "../testkit/remote-write.ts";

@@ -8,10 +8,10 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../src/base/random.ts";
 import { type AppendReport, HeadKernel } from "../../src/kernel/host/head-kernel.ts";
+import { FLAG_JOINED } from "../../src/kernel/layout/push-frame.ts";
 import {
   decodePushFrame,
   encodePushFrame,
-  FLAG_JOINED,
   readPushFrameHeader,
 } from "../../src/wire/push-frame.ts";
 import { type FrameRow, frameBatch, resealed } from "../testkit/push-frame.ts";

@@ -1,10 +1,10 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
+import * as Chunks from "../layout/chunks.ts";
 import { instantiateKernel } from "./module.ts";
 
 /** As Prometheus cuts the chunks of a block. */
 const CHUNK_SAMPLES = 120;
-const TABLE_ENTRY_BYTES = 32;
 
 /** A chunk of a series, where it lies. Samples outside of the times do not count. */
 export interface EncodedChunk {
@@ -42,17 +42,16 @@ export class ChunkKernel {
     const tableAt = this.#exports.tableArea(chunks.length);
     const { buffer } = this.#exports.memory;
     const input = new Uint8Array(buffer, inputAt, inputBytes);
-    // The table of chunks as src/kernel/assembly/chunk/columns.ts has it.
-    const table = new DataView(buffer, tableAt, TABLE_ENTRY_BYTES * chunks.length);
+    const table = new DataView(buffer, tableAt, Chunks.TABLE_ENTRY_BYTES * chunks.length);
     let at = 0;
     chunks.forEach(({ encoding, data, offset, length, minTimeMs, maxTimeMs }, i) => {
       input.set(data.subarray(offset, offset + length), at);
-      const entry = TABLE_ENTRY_BYTES * i;
+      const entry = Chunks.TABLE_ENTRY_BYTES * i;
       table.setUint32(entry, at, true);
-      table.setUint32(entry + 4, length, true);
-      table.setUint32(entry + 8, encoding, true);
-      table.setFloat64(entry + 16, minTimeMs, true);
-      table.setFloat64(entry + 24, maxTimeMs, true);
+      table.setUint32(entry + Chunks.TABLE_LENGTH, length, true);
+      table.setUint32(entry + Chunks.TABLE_ENCODING, encoding, true);
+      table.setFloat64(entry + Chunks.TABLE_MIN_TIME, minTimeMs, true);
+      table.setFloat64(entry + Chunks.TABLE_MAX_TIME, maxTimeMs, true);
       at += length;
     });
     const count = this.#exports.decodeSeries(inputAt, inputBytes, chunks.length, 1);
@@ -66,7 +65,7 @@ export class ChunkKernel {
   /**
    * As `decode`, of an XOR chunk in which times may repeat: the counters of downsampled data give their last one twice.
    */
-  decodePoints(data: Uint8Array, encoding = 1): Columns {
+  decodePoints(data: Uint8Array, encoding = Chunks.ENCODING_XOR): Columns {
     this.#exports.allowRepeatedTimes(1);
     try {
       const all = { minTimeMs: -Infinity, maxTimeMs: Infinity };
@@ -85,12 +84,12 @@ export class ChunkKernel {
     const table = new DataView(buffer, this.#exports.bufferAddress(this.#exports.encodedTable()));
     const encodedAt = this.#exports.bufferAddress(this.#exports.encodedBuffer());
     return Array.from({ length: chunkCount }, (_, i) => ({
-      minTimeMs: table.getFloat64(24 * i, true),
-      maxTimeMs: table.getFloat64(24 * i + 8, true),
+      minTimeMs: table.getFloat64(Chunks.OUT_BYTES * i, true),
+      maxTimeMs: table.getFloat64(Chunks.OUT_BYTES * i + Chunks.OUT_SECOND, true),
       bytes: new Uint8Array(
         buffer,
-        encodedAt + table.getUint32(24 * i + 16, true),
-        table.getUint32(24 * i + 20, true),
+        encodedAt + table.getUint32(Chunks.OUT_BYTES * i + Chunks.OUT_POSITION, true),
+        table.getUint32(Chunks.OUT_BYTES * i + Chunks.OUT_LAST, true),
       ),
     }));
   }
@@ -114,12 +113,11 @@ export class ChunkKernel {
   }
 }
 
-/** Error codes of src/kernel/assembly/chunk/columns.ts. */
 const DECODE_ERRORS: Readonly<Record<number, string>> = {
-  [-1]: "it ends early",
-  [-2]: "its timestamps do not increase",
-  [-3]: "chunks of its encoding cannot be merged",
-  [-4]: "a value has more than 64 bits",
+  [Chunks.ERROR_TRUNCATED]: "it ends early",
+  [Chunks.ERROR_ORDER]: "its timestamps do not increase",
+  [Chunks.ERROR_ENCODING]: "chunks of its encoding cannot be merged",
+  [Chunks.ERROR_BITS]: "a value has more than 64 bits",
 };
 
 interface ChunkExports {

@@ -1,3 +1,5 @@
+import * as Reads from "../layout/head-reads.ts";
+
 /**
  * Series with chunks that go into a block, as columns that belong to the caller: series i has the label pairs
  * pairIds[pairOffsets[i] .. pairOffsets[i+1]], sorted by name, and chunks chunkOffsets[i] .. chunkOffsets[i+1], in no order. The
@@ -25,7 +27,16 @@ export function copyCutSeries(
   column: (index: number) => Uint8Array,
 ): CutSeries {
   // The only column of 8-byte values goes first, for its alignment.
-  const columns = [3, 7, 0, 1, 2, 4, 5, 6].map(column);
+  const columns = [
+    Reads.CUT_MIN_TIMES,
+    Reads.CUT_IDS,
+    Reads.CUT_PAIR_OFFSETS,
+    Reads.CUT_PAIR_IDS,
+    Reads.CUT_CHUNK_OFFSETS,
+    Reads.CUT_FILES,
+    Reads.CUT_BYTE_OFFSETS,
+    Reads.CUT_BYTE_LENGTHS,
+  ].map(column);
   const bytes = new Uint8Array(columns.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
   const next = <Column>(Type: ColumnType<Column>): Column => {

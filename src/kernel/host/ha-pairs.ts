@@ -1,4 +1,5 @@
 /** HA pairs as the intake kernel reads and tells them: the host side of kernel/assembly/intake/ha-pairs.ts. */
+import * as Buffers from "../layout/intake-buffers.ts";
 
 /** A series with both labels comes from one of a pair of senders, and is stored without the replica label. */
 export interface HaLabels {
@@ -16,7 +17,7 @@ export interface HaPair {
 }
 
 /** The column of a pair that is one too many. */
-export const HA_PAIR_REFUSED = 0xffff_ffff;
+export const HA_PAIR_REFUSED = Buffers.HA_PAIR_REFUSED;
 
 /** What the control block says of HA; 0 bytes: it is off. */
 export interface HaControl {
@@ -28,7 +29,6 @@ export const HA_OFF: HaControl = { clusterBytes: 0, replicaBytes: 0, pairsMax: 0
 
 /** A byte order mark is part of a value as anything else is. */
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
-const RECORD_HEAD_BYTES = 8;
 
 /** The records of `newHaPairs`, `count` of them at `at`. */
 export function readHaPairs(memory: ArrayBuffer, at: number, count: number): HaPair[] {
@@ -40,8 +40,8 @@ export function readHaPairs(memory: ArrayBuffer, at: number, count: number): HaP
   };
   return Array.from({ length: count }, () => {
     const clusterBytes = view.getUint32(next, true);
-    const replicaBytes = view.getUint32(next + 4, true);
-    next += RECORD_HEAD_BYTES;
+    const replicaBytes = view.getUint32(next + Buffers.HA_PAIR_REPLICA_BYTES, true);
+    next += Buffers.HA_PAIR_VALUES;
     return { cluster: take(clusterBytes), replica: take(replicaBytes) };
   });
 }

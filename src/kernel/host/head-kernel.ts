@@ -1,3 +1,4 @@
+import * as Report from "../layout/head-report.ts";
 import { type CutSeries, copyCutSeries } from "./cut-columns.ts";
 import type { HeadExports } from "./head-exports.ts";
 import {
@@ -68,14 +69,16 @@ interface CutSlice {
   readonly frames: Uint8Array;
 }
 
-/** The order of the kernel's reason numbers. */
-export const REFUSALS = [
-  "sample-out-of-order",
-  "sample-timestamp-too-old",
-  "sample-duplicate-timestamp",
-  "max-series-per-user",
-  "max-series-per-metric",
-] as const;
+const REASONS = {
+  [Report.REASON_OUT_OF_ORDER]: "sample-out-of-order",
+  [Report.REASON_TOO_OLD]: "sample-timestamp-too-old",
+  [Report.REASON_DUPLICATE]: "sample-duplicate-timestamp",
+  [Report.REASON_SERIES_LIMIT]: "max-series-per-user",
+  [Report.REASON_METRIC_LIMIT]: "max-series-per-metric",
+} as const;
+
+/** Indexed by the kernel's reason number. */
+export const REFUSALS = Object.values(REASONS);
 
 export interface AppendReport {
   readonly acceptedSamples: number;
@@ -297,13 +300,13 @@ export class HeadKernel {
     const at = kernel.reportAddress();
     const unknown = kernel.unknownLength();
     return {
-      acceptedSamples: view.getUint32(at, true),
-      duplicateSamples: view.getUint32(at + 4, true),
-      outOfOrderSamples: view.getUint32(at + 8, true),
-      createdSeries: view.getUint32(at + 12, true),
-      isFull: view.getUint32(at + 120, true) !== 0,
-      old: oldTimes(view, at + 104),
-      refused: listedRefusals(kernel, view, REFUSALS) ?? this.#refusals(view, at + 24),
+      acceptedSamples: view.getUint32(at + Report.ACCEPTED, true),
+      duplicateSamples: view.getUint32(at + Report.DUPLICATES, true),
+      outOfOrderSamples: view.getUint32(at + Report.OUT_OF_ORDER_STORED, true),
+      createdSeries: view.getUint32(at + Report.CREATED_SERIES, true),
+      isFull: view.getUint32(at + Report.IS_FULL, true) !== 0,
+      old: oldTimes(view, at),
+      refused: listedRefusals(kernel, view, REFUSALS) ?? this.#refusals(view, at),
       unchecked: uncheckedSamples(kernel, this.#memory),
       unknownSeries:
         unknown === 0 ? EMPTY : this.#memory.words(kernel.unknownAddress(), unknown / 4).slice(),
@@ -316,11 +319,12 @@ export class HeadKernel {
   #refusals(view: DataView, at: number): Refusal[] {
     const refusals: Refusal[] = [];
     for (const [index, reason] of REFUSALS.entries()) {
-      const count = view.getUint32(at + index * 16, true);
+      const refusal = at + Report.REFUSALS + index * Report.REFUSAL_BYTES;
+      const count = view.getUint32(refusal, true);
       if (count === 0) continue;
-      const seriesIndex = view.getUint32(at + index * 16 + 4, true);
-      const timestampMs = Number(view.getBigInt64(at + index * 16 + 8, true));
-      const histograms = view.getUint32(at + 104 + index * 4, true);
+      const seriesIndex = view.getUint32(refusal + Report.REFUSAL_SERIES, true);
+      const timestampMs = Number(view.getBigInt64(refusal + Report.REFUSAL_TIME, true));
+      const histograms = view.getUint32(at + Report.REFUSED_HISTOGRAMS + index * 4, true);
       refusals.push({
         reason,
         count,
@@ -467,7 +471,10 @@ function offsetsAscend(offsets: Uint32Array, count: number, end: number): boolea
 }
 
 function oldTimes(view: DataView, at: number): SampleTimes | undefined {
-  const newest = view.getBigInt64(at + 8, true);
+  const newest = view.getBigInt64(at + Report.NEWEST_TOLD, true);
   if (newest === INT64_MIN) return undefined;
-  return { oldestMs: Number(view.getBigInt64(at, true)), newestMs: Number(newest) };
+  return {
+    oldestMs: Number(view.getBigInt64(at + Report.OLDEST_TOLD, true)),
+    newestMs: Number(newest),
+  };
 }

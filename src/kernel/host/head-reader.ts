@@ -1,6 +1,7 @@
 import { OpError } from "../../base/errors.ts";
 import { copyText, stringsOf, type TextColumn } from "../../base/text-column.ts";
 import { finish, inSteps, type Work } from "../../base/work.ts";
+import * as Reads from "../layout/head-reads.ts";
 import { type CollectedPiece, type CollectedSeries, joinPieces } from "./collected-series.ts";
 import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
 import { PairBatch } from "./pair-batch.ts";
@@ -33,13 +34,12 @@ export interface Census {
 
 export type CollectFailure = "too-many-series" | "too-many-chunks" | "too-many-bytes";
 
-const FAILURES: readonly CollectFailure[] = [
-  "too-many-series",
-  "too-many-chunks",
-  "too-many-bytes",
-];
+const FAILURES: Readonly<Record<number, CollectFailure>> = {
+  [Reads.TOO_MANY_SERIES]: "too-many-series",
+  [Reads.TOO_MANY_CHUNKS]: "too-many-chunks",
+  [Reads.TOO_MANY_BYTES]: "too-many-bytes",
+};
 
-const POSTINGS_AT = 12;
 /** Refs of a piece, and pairs of a batch. The first batch is small, since it often settles a question. */
 const PIECE_REFS = 2048;
 const BATCH_PAIRS = 1024;
@@ -110,13 +110,13 @@ export class HeadReader {
   *census(sinceMs: number): Work<Census> {
     const total = { activeSeries: 0, activeHistograms: 0, activeBuckets: 0, chunks: 0 };
     yield* inSteps(this.refEnd, SLICE_IDS, (from, to) => {
-      const at = this.#memory.input(32);
+      const at = this.#memory.input(Reads.CENSUS_BYTES);
       this.#kernel.census(toInt64(sinceMs), from, to, at);
       const { view } = this.#memory;
       total.activeSeries += view.getFloat64(at, true);
-      total.activeHistograms += view.getFloat64(at + 8, true);
-      total.activeBuckets += view.getFloat64(at + 16, true);
-      total.chunks += view.getFloat64(at + 24, true);
+      total.activeHistograms += view.getFloat64(at + Reads.CENSUS_HISTOGRAMS, true);
+      total.activeBuckets += view.getFloat64(at + Reads.CENSUS_BUCKETS, true);
+      total.chunks += view.getFloat64(at + Reads.CENSUS_CHUNKS, true);
     });
     return total;
   }
@@ -156,9 +156,9 @@ export class HeadReader {
 
   /** Five words for each series among `count` refs from `fromRef` on: its SeriesId, then its ref. */
   idsAndRefs(fromRef: number, count: number): Uint32Array {
-    const at = this.#memory.input(20 * count);
+    const at = this.#memory.input(Reads.ID_AND_REF_BYTES * count);
     const found = this.#kernel.listIds(fromRef, fromRef + count, at);
-    return this.#memory.words(at, 5 * found).slice();
+    return this.#memory.words(at, (Reads.ID_AND_REF_BYTES / 4) * found).slice();
   }
 
   /** For SeriesIds of four words each: the ref, or -1. */
@@ -184,7 +184,10 @@ export class HeadReader {
   name(id: number): string {
     const record = this.#kernel.nameRecord(id);
     const view = this.#memory.view;
-    return this.#memory.text(view.getUint32(record, true), view.getUint32(record + 4, true));
+    return this.#memory.text(
+      view.getUint32(record, true),
+      view.getUint32(record + Reads.NAME_LENGTH, true),
+    );
   }
 
   names(ids: Uint32Array): TextColumn {
@@ -192,11 +195,14 @@ export class HeadReader {
     const records = Array.from(ids, (id) => this.#kernel.nameRecord(id));
     const offsets = new Uint32Array(ids.length + 1);
     for (const [i, record] of records.entries()) {
-      offsets[i + 1] = (offsets[i] as number) + view.getUint32(record + 4, true);
+      offsets[i + 1] = (offsets[i] as number) + view.getUint32(record + Reads.NAME_LENGTH, true);
     }
     const bytes = new Uint8Array(offsets[ids.length] as number);
     for (const [i, record] of records.entries()) {
-      const [from, length] = [view.getUint32(record, true), view.getUint32(record + 4, true)];
+      const [from, length] = [
+        view.getUint32(record, true),
+        view.getUint32(record + Reads.NAME_LENGTH, true),
+      ];
       copyText(memory, from, length, bytes, offsets[i] as number);
     }
     return { bytes, offsets };
@@ -250,8 +256,8 @@ export class HeadReader {
   }
 
   pairs(ids: Uint32Array): PairBatch {
-    const at = this.#memory.input(20 * ids.length);
-    const idsAt = at + 16 * ids.length;
+    const at = this.#memory.input((Reads.DESCRIBED_BYTES + 4) * ids.length);
+    const idsAt = at + Reads.DESCRIBED_BYTES * ids.length;
     this.#memory.words(idsAt, ids.length).set(ids);
     this.#kernel.describePairs(idsAt, ids.length, at);
     return new PairBatch(ids, this.#memory.bytes, at);
@@ -261,10 +267,11 @@ export class HeadReader {
   postings(pairId: number): Uint32Array {
     const record = this.#kernel.pairRecord(pairId);
     const view = this.#memory.view;
-    const count = view.getUint32(record + POSTINGS_AT + 4, true);
+    const count = view.getUint32(record + Reads.POSTINGS_COUNT, true);
     if (count === 0) return new Uint32Array(0);
     // A single ref is stored in place of the address.
-    const at = count === 1 ? record + POSTINGS_AT : view.getUint32(record + POSTINGS_AT, true);
+    const at =
+      count === 1 ? record + Reads.POSTINGS : view.getUint32(record + Reads.POSTINGS, true);
     return this.#memory.words(at, count);
   }
 
@@ -322,9 +329,9 @@ export class HeadReader {
     try {
       return {
         done: this.#kernel.collectKeys(at, refs.length, minTime, maxTime),
-        bytes: new Uint8Array(this.#column(0)),
-        offsets: new Uint32Array(this.#column(1)),
-        refs: new Uint32Array(this.#column(12)),
+        bytes: new Uint8Array(this.#column(Reads.COLUMN_SYMBOL_BYTES)),
+        offsets: new Uint32Array(this.#column(Reads.COLUMN_SYMBOL_OFFSETS)),
+        refs: new Uint32Array(this.#column(Reads.COLUMN_SYMBOL_KEYS)),
       };
     } finally {
       this.#kernel.endCollect();
@@ -363,30 +370,30 @@ export class HeadReader {
     this.#kernel.beginCollect();
     try {
       const done = collect();
-      if (done < 0) return FAILURES[-done - 1] as CollectFailure;
+      if (done < 0) return FAILURES[done] as CollectFailure;
       let sizeBytes = 0;
       const column = (index: number): ArrayBuffer => {
         const bytes = this.#column(index);
         sizeBytes += bytes.byteLength;
         return bytes;
       };
-      const labelOffsets = new Uint32Array(column(2));
+      const labelOffsets = new Uint32Array(column(Reads.COLUMN_LABEL_OFFSETS));
       const series = {
         seriesCount: labelOffsets.length - 1,
-        symbolBytes: new Uint8Array(column(0)),
-        symbolOffsets: new Uint32Array(column(1)),
+        symbolBytes: new Uint8Array(column(Reads.COLUMN_SYMBOL_BYTES)),
+        symbolOffsets: new Uint32Array(column(Reads.COLUMN_SYMBOL_OFFSETS)),
         labelOffsets,
-        labels: new Uint32Array(column(3)),
-        chunkOffsets: new Uint32Array(column(4)),
-        chunkMinTimesMs: new Float64Array(column(5)),
-        chunkMaxTimesMs: new Float64Array(column(6)),
-        chunkEncodings: new Uint8Array(column(7)),
-        chunkFiles: new Uint32Array(column(8)),
-        chunkByteOffsets: new Uint32Array(column(9)),
-        chunkByteLengths: new Uint32Array(column(10)),
-        data: new Uint8Array(column(11)),
+        labels: new Uint32Array(column(Reads.COLUMN_LABELS)),
+        chunkOffsets: new Uint32Array(column(Reads.COLUMN_CHUNK_OFFSETS)),
+        chunkMinTimesMs: new Float64Array(column(Reads.COLUMN_MIN_TIMES)),
+        chunkMaxTimesMs: new Float64Array(column(Reads.COLUMN_MAX_TIMES)),
+        chunkEncodings: new Uint8Array(column(Reads.COLUMN_ENCODINGS)),
+        chunkFiles: new Uint32Array(column(Reads.COLUMN_FILES)),
+        chunkByteOffsets: new Uint32Array(column(Reads.COLUMN_BYTE_OFFSETS)),
+        chunkByteLengths: new Uint32Array(column(Reads.COLUMN_BYTE_LENGTHS)),
+        data: new Uint8Array(column(Reads.COLUMN_DATA)),
       };
-      const symbolKeys = new Uint32Array(column(12));
+      const symbolKeys = new Uint32Array(column(Reads.COLUMN_SYMBOL_KEYS));
       return { series, symbolKeys, sizeBytes, done };
     } finally {
       this.#kernel.endCollect();

@@ -1,11 +1,10 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
+import * as Chunks from "../layout/chunks.ts";
 import { instantiateKernel } from "./module.ts";
 
 /** As Prometheus cuts the chunks that it merges. */
 const CHUNK_SAMPLES = 120;
-/** See src/kernel/assembly/chunk/histogram-columns.ts. */
-const ENTRY_BYTES = 24;
 
 /** Samples that are all histograms, times ascending. `histograms` is a `HistogramColumn`, and `values` has the sums. */
 export interface HistogramSamples {
@@ -30,22 +29,25 @@ let instance: (Exports & { readonly memory: WebAssembly.Memory }) | undefined;
  * and "no reset" for the others. Throws OpError "corruption".
  */
 export function decodeHistogramChunk(encoding: number, bytes: Uint8Array): HistogramSamples {
-  assert(encoding === 2 || encoding === 3, "a histogram chunk has encoding 2 or 3");
+  assert(
+    encoding === Chunks.ENCODING_HISTOGRAM || encoding === Chunks.ENCODING_FLOAT_HISTOGRAM,
+    "a histogram chunk has encoding 2 or 3",
+  );
   const kernel = (instance ??= instantiateKernel<Exports>());
   const at = kernel.histogramInput(bytes.length);
   new Uint8Array(kernel.memory.buffer).set(bytes, at);
   const status = kernel.decodeHistograms(encoding, at, bytes.length);
   if (status < 0) throw new OpError("corruption", `malformed histogram chunk: ${ERRORS[status]}`);
   const table = new DataView(copyOf(kernel.histogramTable()).buffer);
-  const count = table.byteLength / ENTRY_BYTES;
+  const count = table.byteLength / Chunks.OUT_BYTES;
   const timestampsMs = new BigInt64Array(count);
   // As bits: a JavaScript number may not keep the staleness marker.
   const sums = new BigInt64Array(count);
   const offsets = new Uint32Array(count + 1);
   for (let i = 0; i < count; i++) {
-    timestampsMs[i] = table.getBigInt64(ENTRY_BYTES * i, true);
-    sums[i] = table.getBigInt64(ENTRY_BYTES * i + 8, true);
-    offsets[i + 1] = table.getUint32(ENTRY_BYTES * i + 16, true);
+    timestampsMs[i] = table.getBigInt64(Chunks.OUT_BYTES * i, true);
+    sums[i] = table.getBigInt64(Chunks.OUT_BYTES * i + Chunks.OUT_SECOND, true);
+    offsets[i + 1] = table.getUint32(Chunks.OUT_BYTES * i + Chunks.OUT_POSITION, true);
   }
   const histograms = { offsets, bytes: copyOf(kernel.histogramOutput()) };
   return { timestampsMs, values: new Float64Array(sums.buffer), histograms };
@@ -80,12 +82,12 @@ export function encodeHistogramChunks(
   const table = new DataView(copyOf(kernel.histogramTable()).buffer);
   const output = copyOf(kernel.histogramOutput());
   const chunks: HistogramChunk[] = [];
-  for (let entry = 0, start = 0; entry < table.byteLength; entry += ENTRY_BYTES) {
-    const end = table.getUint32(entry + 16, true);
+  for (let entry = 0, start = 0; entry < table.byteLength; entry += Chunks.OUT_BYTES) {
+    const end = table.getUint32(entry + Chunks.OUT_POSITION, true);
     chunks.push({
-      encoding: table.getUint32(entry + 20, true),
+      encoding: table.getUint32(entry + Chunks.OUT_LAST, true),
       minTimeMs: Number(table.getBigInt64(entry, true)),
-      maxTimeMs: Number(table.getBigInt64(entry + 8, true)),
+      maxTimeMs: Number(table.getBigInt64(entry + Chunks.OUT_SECOND, true)),
       bytes: output.subarray(start, end),
     });
     start = end;
@@ -100,11 +102,11 @@ function copyOf(buffer: number): Uint8Array {
 }
 
 const ERRORS: Readonly<Record<number, string>> = {
-  [-1]: "it ends early",
-  [-2]: "its timestamps do not increase",
-  [-4]: "a value has more than 64 bits",
-  [-20]: "its schema, spans or buckets are invalid",
-  [-21]: "its samples take more than 256 MiB",
+  [Chunks.ERROR_TRUNCATED]: "it ends early",
+  [Chunks.ERROR_ORDER]: "its timestamps do not increase",
+  [Chunks.ERROR_BITS]: "a value has more than 64 bits",
+  [Chunks.ERROR_HISTOGRAM_LAYOUT]: "its schema, spans or buckets are invalid",
+  [Chunks.ERROR_TOO_LARGE]: "its samples take more than 256 MiB",
 };
 
 interface Exports {

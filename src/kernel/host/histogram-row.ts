@@ -1,4 +1,5 @@
-/** Histograms of a query outside of the kernel. The layouts are in assembly/query/float-histogram.ts and float-histogram-rows.ts. */
+/** Histograms of a query outside of the kernel. The layouts are in layout/float-histogram.ts and assembly/query/float-histogram-rows.ts. */
+import * as Histogram from "../layout/float-histogram.ts";
 
 /** One histogram. Only the kernel looks at its buckets. */
 export type HistogramRecord = Uint8Array;
@@ -9,9 +10,6 @@ export interface HistogramRow {
   /** A view of the first bytes: where each step's record begins, or 0. */
   readonly offsets: Uint32Array;
 }
-
-const HEADER_BYTES = 56;
-const CUSTOM_SCHEMA = -53;
 
 /** `bytes` must be aligned to 8. Undefined if there is no record. */
 export function histogramRow(bytes: Uint8Array, steps: number): HistogramRow | undefined {
@@ -37,8 +35,13 @@ function wordAt(bytes: Uint8Array, at: number): number {
 }
 
 function recordBytes(bytes: Uint8Array, at: number): number {
-  const buckets = (wordAt(bytes, at + 8) >>> 0) + (wordAt(bytes, at + 12) >>> 0);
-  return HEADER_BYTES + 8 * (buckets + Math.ceil(buckets / 2) + (wordAt(bytes, at + 16) >>> 0));
+  const buckets =
+    (wordAt(bytes, at + Histogram.POSITIVES) >>> 0) +
+    (wordAt(bytes, at + Histogram.NEGATIVES) >>> 0);
+  return (
+    Histogram.COUNTS +
+    8 * (buckets + Math.ceil(buckets / 2) + (wordAt(bytes, at + Histogram.CUSTOMS) >>> 0))
+  );
 }
 
 /** A record that is repeated at consecutive steps is stored once. */
@@ -65,14 +68,15 @@ export function rowOfRecords(
 export function isWellFormedRow({ bytes, offsets }: HistogramRow): boolean {
   return offsets.every((at) => {
     if (at === 0) return true;
-    if (at % 8 !== 0 || at < offsets.byteLength || at + HEADER_BYTES > bytes.length) return false;
-    const schema = wordAt(bytes, at);
-    const isKnown = schema === CUSTOM_SCHEMA || (schema >= -4 && schema <= 8);
+    if (at % 8 !== 0 || at < offsets.byteLength || at + Histogram.COUNTS > bytes.length)
+      return false;
+    const schema = wordAt(bytes, at + Histogram.SCHEMA);
+    const isKnown = schema === Histogram.CUSTOM_SCHEMA || (schema >= -4 && schema <= 8);
     return isKnown && at + recordBytes(bytes, at) <= bytes.length;
   });
 }
 
 export function countAndSumOf(record: HistogramRecord): [count: number, sum: number] {
-  const view = new DataView(record.buffer, record.byteOffset, HEADER_BYTES);
-  return [view.getFloat64(32, true), view.getFloat64(40, true)];
+  const view = new DataView(record.buffer, record.byteOffset, Histogram.COUNTS);
+  return [view.getFloat64(Histogram.COUNT, true), view.getFloat64(Histogram.SUM, true)];
 }

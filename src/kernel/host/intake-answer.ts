@@ -1,19 +1,12 @@
 /** What the intake kernel made of a request, read from its control block and buffers (kernel/assembly/intake/report.ts). */
+
 import { assert } from "../../base/assert.ts";
 import type { Work } from "../../base/work.ts";
+import * as Buffers from "../layout/intake-buffers.ts";
+import * as Control from "../layout/intake-control.ts";
 import type { HaPair } from "./ha-pairs.ts";
 import { type IntakeExtras, readExtras } from "./intake-extras.ts";
-import {
-  COUNTERS_AT,
-  FIELD,
-  NO_TIME,
-  OUTPUT,
-  RECORD_BYTES,
-  RECORD_TEXT_BYTES,
-  RECORDS_AT,
-  REJECT_CODES,
-  type RejectCode,
-} from "./intake-layout.ts";
+import { NO_TIME, REJECT_CODES, type RejectCode } from "./intake-layout.ts";
 import { Symbols } from "./intake-symbols.ts";
 
 /** The shape of rpc's SeriesBatch, and what else is known about the request. */
@@ -95,10 +88,14 @@ export interface SeriesProblem {
 /** Enough of a series for its message (200 characters of text), and a bound on what is copied. */
 const PROBLEM_SERIES_BYTES_MAX = 1 << 20;
 
+const REJECT_NAMES = new Map(
+  Object.entries(REJECT_CODES).map(([name, code]) => [code, name as RejectCode]),
+);
+
 const utf8 = new TextDecoder();
 
 interface Decoded {
-  /** The address of a buffer of OUTPUT. */
+  /** The address of an output buffer. */
   readonly output: (which: number) => number;
   /** Undefined: HA is off. */
   readonly pairs: readonly HaPair[] | undefined;
@@ -108,43 +105,43 @@ interface Decoded {
 /** Exemplars and metadata: `readRows` makes an object of each. */
 export function listedCount(control: DataView): number {
   const count = (at: number): number => control.getUint32(at, true);
-  return count(80) + count(FIELD.metadataListed);
+  return count(Control.REQUEST_EXEMPLARS) + count(Control.METADATA_LISTED);
 }
 
 /** `control` is a view of the kernel's memory. */
 export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows> {
   const { output, pairs } = decoded;
   const memory = control.buffer;
-  const rows = control.getUint32(64, true);
-  const samples = control.getUint32(68, true);
-  const latest = control.getBigInt64(112, true);
+  const rows = control.getUint32(Control.ROWS, true);
+  const samples = control.getUint32(Control.ROW_SAMPLES, true);
+  const latest = control.getBigInt64(Control.LATEST_TIME, true);
   const counts = countsOf(control);
   const problems: SeriesProblem[] = [];
-  for (let index = 0; index < control.getUint32(104, true); index++) {
-    problems.push(problemOf(control, RECORDS_AT + RECORD_BYTES * index, decoded));
+  for (let index = 0; index < control.getUint32(Control.PROBLEM_COUNT, true); index++) {
+    problems.push(problemOf(control, Control.PROBLEMS + Control.PROBLEM_BYTES * index, decoded));
   }
   const column = (bytesAt: number, offsetsAt: number, count: number): IntakeRows["labels"] => {
     const offsets = new Uint32Array(memory, output(offsetsAt), count + 1);
     if (offsets[count] === 0) return undefined;
     return { bytes: new Uint8Array(memory, output(bytesAt), offsets[count]), offsets };
   };
-  const labels = column(OUTPUT.labels, OUTPUT.labelOffsets, rows);
+  const labels = column(Buffers.OUTPUT_LABELS, Buffers.OUTPUT_LABEL_OFFSETS, rows);
   return {
     kind: "rows",
     seriesCount: rows,
-    ids: new Uint8Array(memory, output(OUTPUT.ids), 16 * rows),
-    sampleOffsets: new Uint32Array(memory, output(OUTPUT.offsets), rows + 1),
-    timestampsMs: new BigInt64Array(memory, output(OUTPUT.times), samples),
-    values: new Float64Array(memory, output(OUTPUT.values), samples),
+    ids: new Uint8Array(memory, output(Buffers.OUTPUT_IDS), 16 * rows),
+    sampleOffsets: new Uint32Array(memory, output(Buffers.OUTPUT_OFFSETS), rows + 1),
+    timestampsMs: new BigInt64Array(memory, output(Buffers.OUTPUT_TIMES), samples),
+    values: new Float64Array(memory, output(Buffers.OUTPUT_VALUES), samples),
     startAgesMs:
-      control.getUint32(FIELD.startTimes, true) === 0
+      control.getUint32(Control.START_TIMES, true) === 0
         ? undefined
-        : new Uint32Array(memory, output(OUTPUT.startAges), samples),
+        : new Uint32Array(memory, output(Buffers.OUTPUT_START_AGES), samples),
     histograms:
       counts.rowHistograms === 0
         ? undefined
-        : column(OUTPUT.histogramBytes, OUTPUT.histogramOffsets, samples),
-    tokens: new Uint32Array(memory, output(OUTPUT.tokens), rows),
+        : column(Buffers.OUTPUT_HISTOGRAM_BYTES, Buffers.OUTPUT_HISTOGRAM_OFFSETS, samples),
+    tokens: new Uint32Array(memory, output(Buffers.OUTPUT_TOKENS), rows),
     extras: yield* extrasOf(control, decoded),
     counts,
     latestTimeMs: latest === NO_TIME ? undefined : Number(latest),
@@ -152,7 +149,7 @@ export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows>
     problems,
     ...(pairs === undefined
       ? {}
-      : { ha: { numbers: new Uint32Array(memory, output(OUTPUT.haPairs), rows), pairs } }),
+      : { ha: { numbers: new Uint32Array(memory, output(Buffers.OUTPUT_HA_PAIRS), rows), pairs } }),
     ...(labels === undefined ? {} : { labels }),
   };
 }
@@ -160,72 +157,77 @@ export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows>
 function countsOf(control: DataView): IntakeCounts {
   const count = (at: number): number => control.getUint32(at, true);
   return {
-    series: count(72),
-    samples: count(76),
-    exemplars: count(80),
-    histograms: count(84),
-    metadata: count(88),
-    unknownToTable: count(96),
-    droppedSamples: count(124),
-    droppedHistograms: count(FIELD.droppedHistograms),
-    droppedExemplars: count(FIELD.droppedExemplars),
-    rowHistograms: count(FIELD.rowHistograms),
-    ignoredHistograms: count(FIELD.ignoredHistograms),
-    reducedHistograms: count(FIELD.reducedHistograms),
-    decodedBytes: count(100),
-    labelBytes: count(FIELD.labelBytes),
+    series: count(Control.REQUEST_SERIES),
+    samples: count(Control.REQUEST_SAMPLES),
+    exemplars: count(Control.REQUEST_EXEMPLARS),
+    histograms: count(Control.REQUEST_HISTOGRAMS),
+    metadata: count(Control.REQUEST_METADATA),
+    unknownToTable: count(Control.UNKNOWN_SERIES),
+    droppedSamples: count(Control.DROPPED_SAMPLES),
+    droppedHistograms: count(Control.DROPPED_HISTOGRAMS),
+    droppedExemplars: count(Control.DROPPED_EXEMPLARS),
+    rowHistograms: count(Control.ROW_HISTOGRAMS),
+    ignoredHistograms: count(Control.IGNORED_HISTOGRAMS),
+    reducedHistograms: count(Control.REDUCED_HISTOGRAMS),
+    decodedBytes: count(Control.DECODED_BYTES),
+    labelBytes: count(Control.LABEL_BYTES),
   };
 }
 
 function symbolsOf(control: DataView, { output, hasSymbols }: Decoded): Symbols | undefined {
   if (!hasSymbols) return undefined;
-  const count = control.getUint32(FIELD.symbolCount, true);
-  return new Symbols(Buffer.from(control.buffer), output(OUTPUT.symbols), count);
+  const count = control.getUint32(Control.SYMBOL_COUNT, true);
+  return new Symbols(Buffer.from(control.buffer), output(Buffers.OUTPUT_SYMBOLS), count);
 }
 
 function* extrasOf(control: DataView, decoded: Decoded): Work<IntakeExtras | undefined> {
-  const bytes = control.getUint32(FIELD.exemplarListBytes, true);
-  const count = control.getUint32(FIELD.metadataListed, true);
-  const excessExemplars = control.getUint32(FIELD.excessExemplars, true);
-  const excessMetadata = control.getUint32(FIELD.excessMetadata, true);
+  const bytes = control.getUint32(Control.EXEMPLAR_LIST_BYTES, true);
+  const count = control.getUint32(Control.METADATA_LISTED, true);
+  const excessExemplars = control.getUint32(Control.EXCESS_EXEMPLARS, true);
+  const excessMetadata = control.getUint32(Control.EXCESS_METADATA, true);
   if (bytes + count + excessExemplars + excessMetadata === 0) return undefined;
   return yield* readExtras({
     memory: Buffer.from(control.buffer),
     symbols: symbolsOf(control, decoded),
-    exemplars: { at: decoded.output(OUTPUT.exemplars), bytes, excess: excessExemplars },
-    metadata: { at: decoded.output(OUTPUT.metadata), count, excess: excessMetadata },
+    exemplars: { at: decoded.output(Buffers.OUTPUT_EXEMPLARS), bytes, excess: excessExemplars },
+    metadata: { at: decoded.output(Buffers.OUTPUT_METADATA), count, excess: excessMetadata },
   });
 }
 
 function rejectionsOf(control: DataView): Rejection[] {
-  return REJECT_CODES.flatMap((code, index) => {
-    const at = COUNTERS_AT + 8 * index;
+  return [...REJECT_NAMES].flatMap(([number, code]) => {
+    const at = Control.REJECTIONS + Control.REJECTION_BYTES * number;
     const series = control.getUint32(at, true);
-    if (code === "" || series === 0) return [];
-    return { code, series, samples: control.getUint32(at + 4, true) };
+    if (series === 0) return [];
+    return { code, series, samples: control.getUint32(at + Control.REJECTED_SAMPLES, true) };
   });
 }
 
 function problemOf(control: DataView, at: number, decoded: Decoded): SeriesProblem {
   const memory = control.buffer;
-  const code = REJECT_CODES[control.getUint32(at, true)];
-  assert(code !== undefined && code !== "", "unknown code of a rejected series");
-  const seriesAt = decoded.output(OUTPUT.decoded) + control.getUint32(at + 8, true);
-  const seriesBytes = control.getUint32(at + 12, true);
+  const code = REJECT_NAMES.get(control.getUint32(at + Control.PROBLEM_CODE, true));
+  assert(code !== undefined, "unknown code of a rejected series");
+  const seriesAt =
+    decoded.output(Buffers.OUTPUT_DECODED) +
+    control.getUint32(at + Control.PROBLEM_SERIES_AT, true);
+  const seriesBytes = control.getUint32(at + Control.PROBLEM_SERIES_BYTES, true);
   const whole = seriesBytes <= PROBLEM_SERIES_BYTES_MAX;
   const series = new Uint8Array(memory, seriesAt, whole ? seriesBytes : 0);
   const text = (start: number, lengthAt: number): string => {
-    const kept = Math.min(control.getUint32(at + lengthAt, true), RECORD_TEXT_BYTES);
+    const kept = Math.min(control.getUint32(at + lengthAt, true), Control.PROBLEM_TEXT_BYTES);
     return utf8.decode(new Uint8Array(memory, control.byteOffset + at + start, kept));
   };
   return {
     code,
-    seriesIndex: control.getUint32(at + 4, true),
+    seriesIndex: control.getUint32(at + Control.PROBLEM_SERIES_INDEX, true),
     series: symbolsOf(control, decoded)?.asVersion1(series) ?? series.slice(),
-    labelCount: control.getUint32(at + 16, true),
-    labelName: text(48, 20),
-    labelValue: text(256, 24),
-    timestampMs: control.getBigInt64(at + 32, true),
-    details: [control.getFloat64(at + 456, true), control.getFloat64(at + 464, true)],
+    labelCount: control.getUint32(at + Control.PROBLEM_LABEL_COUNT, true),
+    labelName: text(Control.PROBLEM_NAME, Control.PROBLEM_NAME_BYTES),
+    labelValue: text(Control.PROBLEM_VALUE, Control.PROBLEM_VALUE_BYTES),
+    timestampMs: control.getBigInt64(at + Control.PROBLEM_TIME, true),
+    details: [
+      control.getFloat64(at + Control.PROBLEM_FIRST_DETAIL, true),
+      control.getFloat64(at + Control.PROBLEM_SECOND_DETAIL, true),
+    ],
   };
 }

@@ -1,6 +1,8 @@
 /** Exemplars and metric metadata of a request, from the lists that kernel/assembly/intake/extras.ts builds. */
+
 import protobuf from "protobufjs/light.js";
 import type { Work } from "../../base/work.ts";
+import * as Buffers from "../layout/intake-buffers.ts";
 import type { Symbols } from "./intake-symbols.ts";
 
 /** Copies, the same for either protocol version. */
@@ -124,10 +126,17 @@ function* readExemplars(
   const found: IntakeExemplar[] = [];
   for (let at = 0, count = 0; at < list.length; ) {
     const seriesId = list.subarray(at, at + 16);
-    const [token, haNumber] = [list.readUInt32LE(at + 16), list.readUInt32LE(at + 20)];
-    const seriesLabels = list.subarray(at + 32, at + 32 + list.readUInt32LE(at + 24));
-    let left = list.readUInt32LE(at + 28);
-    for (at += 32 + seriesLabels.length; left > 0; left--, at += 8) {
+    const [token, haNumber] = [
+      list.readUInt32LE(at + Buffers.EXEMPLARS_TOKEN),
+      list.readUInt32LE(at + Buffers.EXEMPLARS_HA_PAIR),
+    ];
+    const labelsAt = at + Buffers.EXEMPLARS_LABELS;
+    const seriesLabels = list.subarray(
+      labelsAt,
+      labelsAt + list.readUInt32LE(at + Buffers.EXEMPLARS_LABEL_BYTES),
+    );
+    let left = list.readUInt32LE(at + Buffers.EXEMPLARS_COUNT);
+    for (at = labelsAt + seriesLabels.length; left > 0; left--, at += 8) {
       if (++count % STEP_ITEMS === 0) yield;
       const start = list.readUInt32LE(at);
       const bytes = memory.subarray(start, start + list.readUInt32LE(at + 4));
@@ -169,7 +178,8 @@ function* readMetadata(
 ): Work<IntakeMetadata[]> {
   const found = new Map<string, IntakeMetadata>();
   for (let index = 0; index < metadata.count; index++) {
-    const word = (at: number): number => memory.readUInt32LE(metadata.at + 16 * index + 4 * at);
+    const word = (at: number): number =>
+      memory.readUInt32LE(metadata.at + Buffers.METADATA_ENTRY_BYTES * index + 4 * at);
     const one =
       symbols === undefined
         ? metadataOfMessage(memory.subarray(word(0), word(0) + word(1)))

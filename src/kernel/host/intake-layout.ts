@@ -1,4 +1,7 @@
-/** What kernel/assembly/intake/remote-write.ts exports, and its numbers and places, as they are drawn there. */
+/** What kernel/assembly/intake/remote-write.ts exports, and the names of its codes. */
+
+import * as Code from "../layout/intake-codes.ts";
+import * as Control from "../layout/intake-control.ts";
 
 export interface IntakeExports {
   intakeStart(seedLow: number, seedHigh: number): number;
@@ -24,107 +27,63 @@ export interface IntakeExports {
   memoryUsed(): number;
 }
 
-export const INPUT = { body: 0, tenant: 1, wanted: 2, haLabels: 3, decoded: 4 };
-export const OUTPUT = {
-  decoded: 0,
-  ids: 1,
-  tokens: 2,
-  offsets: 3,
-  times: 4,
-  values: 5,
-  labels: 6,
-  labelOffsets: 7,
-  haPairs: 8,
-  newHaPairs: 9,
-  histogramBytes: 10,
-  histogramOffsets: 11,
-  exemplars: 12,
-  metadata: 13,
-  startAges: 14,
-  symbols: 15,
-};
-/** The named fields of the control block (kernel/assembly/intake/report.ts). */
-export const FIELD = {
-  rowHistograms: 384,
-  droppedHistograms: 388,
-  ignoredHistograms: 392,
-  reducedHistograms: 396,
-  exemplarListBytes: 400,
-  metadataListed: 404,
-  startTimes: 408,
-  excessExemplars: 412,
-  excessMetadata: 416,
-  symbolCount: 420,
-  droppedExemplars: 424,
-  labelBytes: 428,
-  format: 448,
-  histogramMode: 452,
-  bucketsMax: 456,
-  reducesBuckets: 460,
-  isFirstPass: 464,
-  generation: 468,
-  minute: 472,
-  wantsZeros: 476,
-};
-export const FORMATS = ["1.0", "2.0", "1.0-uncompressed"] as const;
+export const FORMATS = {
+  "1.0": Control.FORMAT_V1,
+  "2.0": Control.FORMAT_V2,
+  "1.0-uncompressed": Control.FORMAT_V1_UNCOMPRESSED,
+} as const;
 
 /**
  * Remote write versions. "1.0-uncompressed" is for bodies that this process translates from another protocol: its TimeSeries may
  * have `int64 created_timestamp = 6`, with the meaning it has in 2.0.
  */
-export type IntakeFormat = (typeof FORMATS)[number];
+export type IntakeFormat = keyof typeof FORMATS;
 
-export const REJECT_CODES = [
-  "",
-  "missing-metric-name",
-  "metric-name-invalid",
-  "max-label-names-per-series",
-  "max-label-names-per-info-series",
-  "label-invalid",
-  "label-name-too-long",
-  "label-value-invalid",
-  "label-value-too-long",
-  "duplicate-label-names",
-  "too-far-in-future",
-  "too-far-in-past",
-  "sample-duplicate-timestamp",
-  "ha-label-value-too-long",
-  "",
-  "invalid-native-histogram-schema",
-  "max-native-histogram-buckets",
-  "not-reducible-native-histogram",
-  "native-histogram-custom-buckets-not-reducible",
-  "native-histogram-count-mismatch",
-  "native-histogram-count-not-big-enough",
-  "native-histogram-negative-bucket-count",
-  "native-histogram-span-negative-offset",
-  "native-histogram-spans-buckets-mismatch",
-  "native-histogram-custom-buckets-mismatch",
-  "native-histogram-custom-buckets-invalid",
-  "native-histogram-custom-buckets-infinite",
-  "native-histogram-invalid",
-  "native-histograms-disabled",
-  "native-histograms-await-upgrade",
-  "symbol-reference-invalid",
-] as const;
+/** Ascending. */
+export const REJECT_CODES = {
+  "missing-metric-name": Code.METRIC_NAME_MISSING,
+  "metric-name-invalid": Code.METRIC_NAME_INVALID,
+  "max-label-names-per-series": Code.TOO_MANY_LABELS,
+  "max-label-names-per-info-series": Code.TOO_MANY_INFO_LABELS,
+  "label-invalid": Code.LABEL_NAME_INVALID,
+  "label-name-too-long": Code.LABEL_NAME_TOO_LONG,
+  "label-value-invalid": Code.LABEL_VALUE_INVALID,
+  "label-value-too-long": Code.LABEL_VALUE_TOO_LONG,
+  "duplicate-label-names": Code.LABEL_DUPLICATE,
+  "too-far-in-future": Code.TOO_FAR_IN_FUTURE,
+  "too-far-in-past": Code.TOO_FAR_IN_PAST,
+  "sample-duplicate-timestamp": Code.DUPLICATE_TIMESTAMPS,
+  "ha-label-value-too-long": Code.HA_VALUE_TOO_LONG,
+  "invalid-native-histogram-schema": Code.INVALID_SCHEMA,
+  "max-native-histogram-buckets": Code.TOO_MANY_BUCKETS,
+  "not-reducible-native-histogram": Code.NOT_REDUCIBLE,
+  "native-histogram-custom-buckets-not-reducible": Code.CUSTOM_NOT_REDUCIBLE,
+  "native-histogram-count-mismatch": Code.COUNT_MISMATCH,
+  "native-histogram-count-not-big-enough": Code.COUNT_TOO_SMALL,
+  "native-histogram-negative-bucket-count": Code.NEGATIVE_BUCKET,
+  "native-histogram-span-negative-offset": Code.NEGATIVE_OFFSET,
+  "native-histogram-spans-buckets-mismatch": Code.SPANS_MISMATCH,
+  "native-histogram-custom-buckets-mismatch": Code.BOUNDS_MISMATCH,
+  "native-histogram-custom-buckets-invalid": Code.BOUNDS_UNORDERED,
+  "native-histogram-custom-buckets-infinite": Code.BOUNDS_INFINITE,
+  "native-histogram-invalid": Code.INVALID,
+  "native-histograms-disabled": Code.HISTOGRAMS_DISABLED,
+  "native-histograms-await-upgrade": Code.HISTOGRAMS_AWAIT_UPGRADE,
+  "symbol-reference-invalid": Code.SYMBOL_REFERENCE_INVALID,
+} as const;
 
-export type RejectCode = Exclude<(typeof REJECT_CODES)[number], "">;
+export type RejectCode = keyof typeof REJECT_CODES;
 
 export const FAILURES: Readonly<Record<number, IntakeFailure["kind"]>> = {
-  [-1]: "bad-snappy",
-  [-2]: "too-large",
-  [-3]: "malformed",
-  [-4]: "too-many-samples",
-  [-5]: "wrong-version",
-  [-6]: "first-symbol-not-empty",
-  [-7]: "too-many-symbols",
-  [-8]: "labels-too-large",
+  [Code.BAD_SNAPPY]: "bad-snappy",
+  [Code.TOO_LARGE]: "too-large",
+  [Code.MALFORMED]: "malformed",
+  [Code.TOO_MANY_SAMPLES]: "too-many-samples",
+  [Code.WRONG_VERSION]: "wrong-version",
+  [Code.FIRST_SYMBOL_NOT_EMPTY]: "first-symbol-not-empty",
+  [Code.TOO_MANY_SYMBOLS]: "too-many-symbols",
+  [Code.LABELS_TOO_LARGE]: "labels-too-large",
 };
-export const COUNTERS_AT = 128;
-export const RECORDS_AT = 512;
-export const RECORD_BYTES = 512;
-export const RECORD_TEXT_BYTES = 200;
-export const CONTROL_BYTES = RECORDS_AT + 8 * RECORD_BYTES;
 export const NO_TIME = -(2n ** 63n);
 
 /** The body as a whole cannot be read; nothing of it counts. */

@@ -1,7 +1,8 @@
 /** The symbol table of a remote write 2.0 request (kernel/assembly/intake/symbols.ts). A view of kernel memory. */
-import protobuf from "protobufjs/light.js";
 
-const SYMBOL_BYTES = 32;
+import protobuf from "protobufjs/light.js";
+import * as Buffers from "../layout/intake-buffers.ts";
+
 /** Of a series in an error message, which shows less. */
 const SHOWN_LABELS_MAX = 200;
 const SHOWN_BYTES_MAX = 1024;
@@ -23,7 +24,9 @@ export class Symbols {
   }
 
   byteLength(ref: number): number {
-    return this.#memory.readUInt32LE(this.#tableAt + SYMBOL_BYTES * ref + 20);
+    return this.#memory.readUInt32LE(
+      this.#tableAt + Buffers.SYMBOL_BYTES * ref + Buffers.SYMBOL_LENGTH,
+    );
   }
 
   text(ref: number): string {
@@ -48,7 +51,9 @@ export class Symbols {
   }
 
   #bytes(ref: number): Buffer {
-    const start = this.#memory.readUInt32LE(this.#tableAt + SYMBOL_BYTES * ref + 16);
+    const start = this.#memory.readUInt32LE(
+      this.#tableAt + Buffers.SYMBOL_BYTES * ref + Buffers.SYMBOL_ADDRESS,
+    );
     return this.#memory.subarray(start, start + this.byteLength(ref));
   }
 }

@@ -1,18 +1,17 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import { copyBytes, finish, type Work } from "../../base/work.ts";
+import * as Buffers from "../layout/intake-buffers.ts";
+import * as Code from "../layout/intake-codes.ts";
+import * as Control from "../layout/intake-control.ts";
 import { HA_OFF, type HaControl, type HaLabels, type HaPair, readHaPairs } from "./ha-pairs.ts";
 import { type IntakeRows, listedCount, readRows } from "./intake-answer.ts";
 import {
-  CONTROL_BYTES,
   FAILURES,
-  FIELD,
   FORMATS,
-  INPUT,
   type IntakeExports,
   type IntakeFailure,
   type IntakeFormat,
-  OUTPUT,
   REJECT_CODES,
 } from "./intake-layout.ts";
 import { instantiateKernel } from "./module.ts";
@@ -90,9 +89,13 @@ interface KnownTenant {
   generation: number;
 }
 
-/** See assembly/intake/steps.ts. */
-const PAUSED = 1;
 const STEP_BYTES = 32 * 1024;
+
+const HISTOGRAM_MODES = {
+  accept: Control.HISTOGRAMS_ACCEPTED,
+  ignore: Control.HISTOGRAMS_IGNORED,
+  ...REJECT_CODES,
+};
 
 const ALL_HISTOGRAMS: HistogramLimits = { mode: "accept", bucketsMax: 0xffff_ffff, reduces: false };
 
@@ -143,7 +146,7 @@ export class IntakeKernel {
       yield* copyBytes(body, new Uint8Array(this.#kernel.memory.buffer), bodyAt);
       this.#kernel.setIntakeStep(stepBytes);
       let code = this.#kernel.intake(body.length);
-      for (; code === PAUSED; code = this.#kernel.resumeIntake()) yield;
+      for (; code === Code.PAUSED; code = this.#kernel.resumeIntake()) yield;
       this.#kernel.setIntakeStep(0);
       this.#notePairs(tenant);
       return yield* this.#answer(tenant, limits, code);
@@ -262,7 +265,7 @@ export class IntakeKernel {
   #refresh(): void {
     const buffer = this.#kernel.memory.buffer;
     if (this.#control?.buffer === buffer) return;
-    this.#control = new DataView(buffer, this.#controlAt, CONTROL_BYTES);
+    this.#control = new DataView(buffer, this.#controlAt, Control.CONTROL_BYTES);
   }
 
   /** A trap can only mean that the memory is full (4 GiB): its state is unknown, so a new one takes its place. */
@@ -299,11 +302,11 @@ export class IntakeKernel {
     const wanted = typeof pass === "string" ? undefined : pass;
     const known = this.#tenant(tenant);
     // All room first: each may grow the memory, which detaches views.
-    const input = limits.format === "1.0-uncompressed" ? INPUT.decoded : INPUT.body;
+    const input = limits.format === "1.0-uncompressed" ? Buffers.INPUT_DECODED : Buffers.INPUT_BODY;
     const bodyAt = this.#kernel.intakeInput(input, bodyBytes);
-    const tenantAt = this.#kernel.intakeInput(INPUT.tenant, known.name.length);
+    const tenantAt = this.#kernel.intakeInput(Buffers.INPUT_TENANT, known.name.length);
     const wantedAt =
-      wanted === undefined ? 0 : this.#kernel.intakeInput(INPUT.wanted, 4 * wanted.length);
+      wanted === undefined ? 0 : this.#kernel.intakeInput(Buffers.INPUT_WANTED, 4 * wanted.length);
     const ha = limits.ha === undefined ? undefined : this.#writeHaLabels(limits.ha);
     const memory = this.#kernel.memory.buffer;
     new Uint8Array(memory, tenantAt, known.name.length).set(known.name);
@@ -351,57 +354,58 @@ export class IntakeKernel {
     wanted: Uint32Array | undefined,
   ): void {
     const control = this.#control;
-    control.setUint32(0, limits.decodedBytesMax, true);
-    control.setUint32(4, number, true);
-    control.setUint32(8, name.length, true);
-    control.setUint32(12, limits.utf8Names ? 1 : 0, true);
-    control.setFloat64(16, limits.maxTimeMs, true);
-    control.setFloat64(24, limits.minTimeMs, true);
-    control.setUint32(32, limits.labelsMax, true);
-    control.setUint32(36, limits.infoLabelsMax, true);
-    control.setUint32(40, limits.nameBytesMax, true);
-    control.setUint32(44, limits.valueBytesMax, true);
-    control.setUint32(48, wanted?.length ?? 0, true);
-    control.setUint32(52, wanted === undefined ? 0 : 1, true);
+    control.setUint32(Control.DECODED_BYTES_MAX, limits.decodedBytesMax, true);
+    control.setUint32(Control.TENANT_NUMBER, number, true);
+    control.setUint32(Control.TENANT_NAME_BYTES, name.length, true);
+    control.setUint32(Control.UTF8_NAMES, limits.utf8Names ? 1 : 0, true);
+    control.setFloat64(Control.TIME_MAX, limits.maxTimeMs, true);
+    control.setFloat64(Control.TIME_MIN, limits.minTimeMs, true);
+    control.setUint32(Control.LABELS_MAX, limits.labelsMax, true);
+    control.setUint32(Control.INFO_LABELS_MAX, limits.infoLabelsMax, true);
+    control.setUint32(Control.NAME_BYTES_MAX, limits.nameBytesMax, true);
+    control.setUint32(Control.VALUE_BYTES_MAX, limits.valueBytesMax, true);
+    control.setUint32(Control.WANTED_ROWS, wanted?.length ?? 0, true);
+    control.setUint32(Control.IS_RESEND, wanted === undefined ? 0 : 1, true);
   }
 
   #writeSettings({ generation }: KnownTenant, limits: IntakeLimits, isFirstPass: boolean): void {
     const { mode, bucketsMax, reduces } = limits.histograms ?? ALL_HISTOGRAMS;
     const set = (at: number, value: number): void => this.#control.setUint32(at, value, true);
-    set(FIELD.format, FORMATS.indexOf(limits.format ?? "1.0"));
-    set(
-      FIELD.histogramMode,
-      mode === "accept" ? 0 : mode === "ignore" ? 1 : REJECT_CODES.indexOf(mode),
-    );
-    set(FIELD.bucketsMax, bucketsMax);
-    set(FIELD.reducesBuckets, Number(reduces));
-    set(FIELD.isFirstPass, Number(isFirstPass));
-    set(FIELD.generation, generation);
-    set(FIELD.minute, limits.minute ?? 0);
-    set(FIELD.wantsZeros, Number(limits.wantsZeros === true));
+    set(Control.FORMAT, FORMATS[limits.format ?? "1.0"]);
+    set(Control.HISTOGRAM_MODE, HISTOGRAM_MODES[mode]);
+    set(Control.BUCKETS_MAX, bucketsMax);
+    set(Control.REDUCES_BUCKETS, Number(reduces));
+    set(Control.IS_FIRST_PASS, Number(isFirstPass));
+    set(Control.GENERATION, generation);
+    set(Control.MINUTE, limits.minute ?? 0);
+    set(Control.WANTS_ZEROS, Number(limits.wantsZeros === true));
   }
 
   /** May grow the memory. */
   #writeHaLabels({ clusterLabel, replicaLabel, pairsMax }: HaLabels): HaControl {
     const names = Buffer.from(clusterLabel + replicaLabel);
     const clusterBytes = Buffer.byteLength(clusterLabel);
-    const at = this.#kernel.intakeInput(INPUT.haLabels, names.length);
+    const at = this.#kernel.intakeInput(Buffers.INPUT_HA_LABELS, names.length);
     new Uint8Array(this.#kernel.memory.buffer, at, names.length).set(names);
     return { clusterBytes, replicaBytes: names.length - clusterBytes, pairsMax };
   }
 
   #writeHaControl(pairs: number, ha: HaControl | undefined): void {
     const { clusterBytes, replicaBytes, pairsMax } = ha ?? HA_OFF;
-    for (const [index, value] of [pairs, pairsMax, clusterBytes, replicaBytes].entries()) {
+    const set = (at: number, value: number): void => {
       assert(value <= 0xffff, "a number of the HA tracker has more than 16 bits");
-      this.#control.setUint16(56 + 2 * index, value, true);
-    }
+      this.#control.setUint16(at, value, true);
+    };
+    set(Control.HA_PAIRS, pairs);
+    set(Control.HA_PAIRS_MAX, pairsMax);
+    set(Control.HA_CLUSTER_BYTES, clusterBytes);
+    set(Control.HA_REPLICA_BYTES, replicaBytes);
   }
 
   #newPairs(): HaPair[] {
-    const count = this.#control.getUint32(108, true);
+    const count = this.#control.getUint32(Control.NEW_HA_PAIRS, true);
     if (count === 0) return [];
-    const at = this.#kernel.intakeOutput(OUTPUT.newHaPairs);
+    const at = this.#kernel.intakeOutput(Buffers.OUTPUT_NEW_HA_PAIRS);
     return readHaPairs(this.#kernel.memory.buffer, at, count);
   }
 
@@ -410,8 +414,8 @@ export class IntakeKernel {
     assert(kind !== undefined, `kernel answered ${code}`);
     return {
       kind,
-      declaredBytes: this.#control.getUint32(100, true),
-      offsetBytes: this.#control.getUint32(120, true),
+      declaredBytes: this.#control.getUint32(Control.DECODED_BYTES, true),
+      offsetBytes: this.#control.getUint32(Control.MALFORMED_AT, true),
     };
   }
 }

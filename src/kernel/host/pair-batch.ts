@@ -1,4 +1,11 @@
 import { copyText, type TextColumn } from "../../base/text-column.ts";
+import * as Reads from "../layout/head-reads.ts";
+
+// In words.
+const ENTRY = Reads.DESCRIBED_BYTES / 4;
+const VALUE_BYTES = Reads.DESCRIBED_VALUE_BYTES / 4;
+const REFS = Reads.DESCRIBED_REFS / 4;
+const REF_COUNT = Reads.DESCRIBED_REF_COUNT / 4;
 
 /** Label pairs of a head with their values and postings. A view: good until the head is called, so never across a `yield`. */
 export class PairBatch {
@@ -13,25 +20,25 @@ export class PairBatch {
     this.ids = ids;
     this.bytes = memory;
     this.words = new Uint32Array(memory.buffer);
-    this.#places = this.words.subarray(placesAt / 4, placesAt / 4 + 4 * ids.length);
+    this.#places = this.words.subarray(placesAt / 4, placesAt / 4 + ENTRY * ids.length);
   }
 
   valueAt(index: number): number {
-    return this.#places[4 * index] as number;
+    return this.#places[ENTRY * index] as number;
   }
 
   valueBytes(index: number): number {
-    return this.#places[4 * index + 1] as number;
+    return this.#places[ENTRY * index + VALUE_BYTES] as number;
   }
 
   /** An index of `words`. */
   refsAt(index: number): number {
-    return (this.#places[4 * index + 2] as number) >>> 2;
+    return (this.#places[ENTRY * index + REFS] as number) >>> 2;
   }
 
   /** 0: the pair has no series, or was removed. */
   refCount(index: number): number {
-    return this.#places[4 * index + 3] as number;
+    return this.#places[ENTRY * index + REF_COUNT] as number;
   }
 
   refs(index: number): Uint32Array {

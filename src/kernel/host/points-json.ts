@@ -1,10 +1,9 @@
+import { POWER_MAX, POWER_MIN } from "../layout/query.ts";
 import type { HistogramRecord } from "./histogram-row.ts";
 import { instantiateKernel } from "./module.ts";
 
 /** Points that the kernel writes at once: its memory stays small however long a series is. */
 const POINTS_AT_ONCE = 4096;
-const POWER_MIN = -292;
-const POWER_MAX = 324;
 
 /** Points of a range query as JSON: src/kernel/assembly/query/points-json.ts. */
 export class PointsJson {

@@ -2,8 +2,11 @@
  * The native histogram side of a QueryKernel: the histogram samples of the loaded series, and operators on rows of histograms
  * (assembly/query/float-histogram-*.ts). Every method may grow the kernel's memory, and every result is a copy.
  */
+
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
+import * as Histogram from "../layout/float-histogram.ts";
+import * as Query from "../layout/query.ts";
 import {
   type HistogramRecord,
   type HistogramRow,
@@ -11,34 +14,51 @@ import {
   recordAtOffset,
 } from "./histogram-row.ts";
 
-/** Bits of what an operation reports; the same numbers as in assembly/query/float-histogram-math.ts. */
+/** Bits of what an operation reports. */
 export const HISTOGRAM_NOTE = {
-  mixedSchemas: 1,
-  otherBounds: 2,
-  mixedTypes: 4,
-  notCounter: 8,
-  notGauge: 16,
-  ignored: 32,
-  nanResult: 64,
-  nanSkew: 128,
-  nanFraction: 256,
+  mixedSchemas: Query.NOTE_MIXED_SCHEMAS,
+  otherBounds: Query.NOTE_OTHER_BOUNDS,
+  mixedTypes: Query.NOTE_MIXED_TYPES,
+  notCounter: Query.NOTE_NOT_COUNTER,
+  notGauge: Query.NOTE_NOT_GAUGE,
+  ignored: Query.NOTE_IGNORED,
+  nanResult: Query.NOTE_NAN_RESULT,
+  nanSkew: Query.NOTE_NAN_SKEW,
+  nanFraction: Query.NOTE_NAN_FRACTION,
 } as const;
 
-/** The same numbers as in assembly/query/float-histogram-rows.ts. */
-const OPERAND = { left: 0, right: 1, mask: 2, first: 3, second: 4 } as const;
-const CALCULATIONS = { "+": 0, "-": 1, "*": 2, "/": 3, negate: 4 } as const;
+const OPERAND = {
+  left: Query.LEFT,
+  right: Query.RIGHT,
+  mask: Query.MASK,
+  first: Query.FIRST,
+  second: Query.SECOND,
+} as const;
+const CALCULATIONS = {
+  "+": Query.OP_ADD,
+  "-": Query.OP_SUBTRACT,
+  "*": Query.OP_MULTIPLY,
+  "/": Query.OP_DIVIDE,
+  negate: Query.OP_NEGATE,
+} as const;
 const MEASURES = {
-  equal: 5,
-  histogram_count: 6,
-  histogram_sum: 7,
-  histogram_avg: 8,
-  histogram_stddev: 9,
-  histogram_stdvar: 10,
-  histogram_quantile: 11,
-  histogram_fraction: 12,
+  equal: Query.OP_EQUAL,
+  histogram_count: Query.OP_COUNT,
+  histogram_sum: Query.OP_SUM,
+  histogram_avg: Query.OP_AVG,
+  histogram_stddev: Query.OP_STDDEV,
+  histogram_stdvar: Query.OP_STDVAR,
+  histogram_quantile: Query.OP_QUANTILE,
+  histogram_fraction: Query.OP_FRACTION,
 } as const;
 
 export type HistogramMeasure = keyof typeof MEASURES;
+
+// A sample entry, in 4-byte words and in doubles.
+const WORDS = Histogram.ENTRY_BYTES / 4;
+const DOUBLES = Histogram.ENTRY_BYTES / 8;
+const OFFSET_WORD = Histogram.ENTRY_OFFSET / 4;
+const TRANSITIONS_WORD = Histogram.ENTRY_TRANSITIONS / 4;
 
 /** Buffers of the kernel hold at most 2 GiB. */
 const BYTES_MAX = 2 ** 30;
@@ -122,12 +142,12 @@ export class QueryHistograms {
   entries(): HistogramEntries {
     const count = this.#sampleCount;
     const at = this.#exports.entryOf(0);
-    const doubles = new Float64Array(this.#buffer, at, 2 * count);
-    const words = new Uint32Array(this.#buffer, at, 4 * count);
+    const doubles = new Float64Array(this.#buffer, at, DOUBLES * count);
+    const words = new Uint32Array(this.#buffer, at, WORDS * count);
     const entries = { times: new Float64Array(count), offsets: new Uint32Array(count) };
     for (let i = 0; i < count; i++) {
-      entries.times[i] = doubles[2 * i]!;
-      entries.offsets[i] = words[4 * i + 2]!;
+      entries.times[i] = doubles[DOUBLES * i]!;
+      entries.offsets[i] = words[WORDS * i + OFFSET_WORD]!;
     }
     return entries;
   }
@@ -136,11 +156,11 @@ export class QueryHistograms {
   setEntries({ times, offsets }: HistogramEntries, row?: HistogramRow): void {
     if (row !== undefined) this.#copy(row.bytes, this.#exports.sampleRecords(row.bytes.length));
     const at = this.#exports.sampleEntries(times.length);
-    const doubles = new Float64Array(this.#buffer, at, 2 * times.length);
-    const words = new Uint32Array(this.#buffer, at, 4 * times.length);
+    const doubles = new Float64Array(this.#buffer, at, DOUBLES * times.length);
+    const words = new Uint32Array(this.#buffer, at, WORDS * times.length);
     for (let i = 0; i < times.length; i++) {
-      doubles[2 * i] = times[i]!;
-      words[4 * i + 2] = offsets[i]!;
+      doubles[DOUBLES * i] = times[i]!;
+      words[WORDS * i + OFFSET_WORD] = offsets[i]!;
     }
     this.#sampleCount = times.length;
     this.#check();
@@ -156,12 +176,12 @@ export class QueryHistograms {
     this.#exports.countTransitions(1);
     this.#check();
     const count = this.#sampleCount;
-    const words = new Uint32Array(this.#buffer, this.#exports.entryOf(0), 4 * count);
+    const words = new Uint32Array(this.#buffer, this.#exports.entryOf(0), WORDS * count);
     const records = new Float64Array(this.#buffer, this.#exports.recordAtOffset(0));
     const counters = { counts: new Float64Array(count), resets: new Uint32Array(count) };
     for (let i = 0; i < count; i++) {
-      counters.counts[i] = records[words[4 * i + 2]! / 8 + 4]!;
-      counters.resets[i] = words[4 * i + 3]!;
+      counters.counts[i] = records[(words[WORDS * i + OFFSET_WORD]! + Histogram.COUNT) / 8]!;
+      counters.resets[i] = words[WORDS * i + TRANSITIONS_WORD]!;
     }
     return counters;
   }

@@ -1,5 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
+import * as Chunks from "../layout/chunks.ts";
+import * as Query from "../layout/query.ts";
 import { instantiateKernel } from "./module.ts";
 import { type HistogramExports, QueryHistograms, type RowResult } from "./query-histograms.ts";
 
@@ -83,7 +85,7 @@ export class QueryKernel {
   #hold(data: Uint8Array): HeldBytes | undefined {
     const known = this.#held.get(data);
     if (known !== undefined) return known;
-    const sizeBytes = data.length + SLACK_BYTES;
+    const sizeBytes = data.length + Chunks.INPUT_SLACK_BYTES;
     if (this.#heldBytes + sizeBytes > HELD_BYTES_MAX) return undefined;
     const at = this.#exports.allocArea(sizeBytes);
     this.#refresh();
@@ -136,7 +138,7 @@ export class QueryKernel {
     return this.#decode(inputAt, total, chunks, range);
   }
 
-  /** Entry `index` of the table of chunks (src/kernel/assembly/chunk/columns.ts). */
+  /** Entry `index` of the table of chunks (layout/chunks.ts). */
   #describe(
     tableAt: number,
     index: number,
@@ -144,15 +146,15 @@ export class QueryKernel {
     chunk: number,
     offset: number,
   ): void {
-    const word = (tableAt >>> 2) + 8 * index;
+    const word = (tableAt + Chunks.TABLE_ENTRY_BYTES * index) >>> 2;
     this.#words[word] = offset;
-    this.#words[word + 1] = source.chunkByteLengths[chunk]!;
+    this.#words[word + Chunks.TABLE_LENGTH / 4] = source.chunkByteLengths[chunk]!;
     const encoding = source.chunkEncodings[chunk]!;
-    this.#words[word + 2] = encoding;
+    this.#words[word + Chunks.TABLE_ENCODING / 4] = encoding;
     if (isHistogramEncoding(encoding)) this.#hasHistogramChunks = true;
-    const double = (tableAt >>> 3) + 4 * index;
-    this.#doubles[double + 2] = source.chunkMinTimesMs[chunk]!;
-    this.#doubles[double + 3] = source.chunkMaxTimesMs[chunk]!;
+    const double = word >>> 1;
+    this.#doubles[double + Chunks.TABLE_MIN_TIME / 8] = source.chunkMinTimesMs[chunk]!;
+    this.#doubles[double + Chunks.TABLE_MAX_TIME / 8] = source.chunkMaxTimesMs[chunk]!;
   }
 
   #decode(inputAt: number, inputLength: number, chunks: number, range: ChunkRange): number {
@@ -285,8 +287,14 @@ export interface WindowView {
 
 const NO_WINDOWS = { firstEndMs: Infinity, endStepMs: 0, rangeMs: 0 };
 
-/** The same numbers as in src/kernel/assembly/query/aggregates.ts. */
-const SHOWN_NUMBERS = { count: 0, sum: 1, min: 2, max: 3, counter: 4, mean: 5 } as const;
+const SHOWN_NUMBERS = {
+  count: Query.SHOW_COUNT,
+  sum: Query.SHOW_SUM,
+  min: Query.SHOW_MIN,
+  max: Query.SHOW_MAX,
+  counter: Query.SHOW_COUNTER,
+  mean: Query.SHOW_MEAN,
+} as const;
 
 export type ShownAggregate = keyof typeof SHOWN_NUMBERS;
 
@@ -295,8 +303,6 @@ interface HeldBytes {
   readonly sizeBytes: number;
 }
 
-/** The decoder looks this far ahead. */
-const SLACK_BYTES = 64;
 /** Sets of one query that are held whole; what goes over is copied series by series, which costs a cache miss for each chunk. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -311,7 +317,7 @@ export interface ChunkSource {
 }
 
 function isHistogramEncoding(encoding: number): boolean {
-  return encoding === 2 || encoding === 3;
+  return encoding === Chunks.ENCODING_HISTOGRAM || encoding === Chunks.ENCODING_FLOAT_HISTOGRAM;
 }
 
 function isOutside(
@@ -334,35 +340,34 @@ export interface Windows {
   readonly evalStepMs: number;
 }
 
-/** The same numbers as in src/kernel/assembly/query/window.ts. */
 const FUNCTION_NUMBERS = {
-  rate: 0,
-  increase: 1,
-  delta: 2,
-  irate: 3,
-  idelta: 4,
-  sum_over_time: 5,
-  avg_over_time: 6,
-  min_over_time: 7,
-  max_over_time: 8,
-  count_over_time: 9,
-  last_over_time: 10,
-  first_over_time: 11,
-  present_over_time: 12,
-  stddev_over_time: 13,
-  stdvar_over_time: 14,
-  changes: 15,
-  resets: 16,
-  deriv: 17,
-  predict_linear: 18,
-  quantile_over_time: 19,
-  ts_of_last_over_time: 20,
-  ts_of_min_over_time: 21,
-  ts_of_max_over_time: 22,
-  mad_over_time: 23,
-  instant: 24,
-  instant_time: 25,
-  ts_of_first_over_time: 26,
+  rate: Query.FN_RATE,
+  increase: Query.FN_INCREASE,
+  delta: Query.FN_DELTA,
+  irate: Query.FN_IRATE,
+  idelta: Query.FN_IDELTA,
+  sum_over_time: Query.FN_SUM,
+  avg_over_time: Query.FN_AVG,
+  min_over_time: Query.FN_MIN,
+  max_over_time: Query.FN_MAX,
+  count_over_time: Query.FN_COUNT,
+  last_over_time: Query.FN_LAST,
+  first_over_time: Query.FN_FIRST,
+  present_over_time: Query.FN_PRESENT,
+  stddev_over_time: Query.FN_STDDEV,
+  stdvar_over_time: Query.FN_STDVAR,
+  changes: Query.FN_CHANGES,
+  resets: Query.FN_RESETS,
+  deriv: Query.FN_DERIV,
+  predict_linear: Query.FN_PREDICT_LINEAR,
+  quantile_over_time: Query.FN_QUANTILE,
+  ts_of_last_over_time: Query.FN_TIME_OF_LAST,
+  ts_of_min_over_time: Query.FN_TIME_OF_MIN,
+  ts_of_max_over_time: Query.FN_TIME_OF_MAX,
+  mad_over_time: Query.FN_MAD,
+  instant: Query.FN_INSTANT,
+  instant_time: Query.FN_INSTANT_TIME,
+  ts_of_first_over_time: Query.FN_TIME_OF_FIRST,
 } as const;
 
 export type WindowFunction = keyof typeof FUNCTION_NUMBERS;
@@ -371,13 +376,12 @@ export function isWindowFunction(name: string): name is WindowFunction {
   return Object.hasOwn(FUNCTION_NUMBERS, name) && !name.startsWith("instant");
 }
 
-/** Error codes of src/kernel/assembly/chunk/columns.ts. */
 const DECODE_ERRORS: Readonly<Record<number, string>> = {
-  [-1]: "it ends early",
-  [-2]: "its timestamps do not increase",
-  [-3]: "its encoding is not supported",
-  [-4]: "a value has more than 64 bits",
-  [-20]: "its schema, spans or buckets are invalid",
+  [Chunks.ERROR_TRUNCATED]: "it ends early",
+  [Chunks.ERROR_ORDER]: "its timestamps do not increase",
+  [Chunks.ERROR_ENCODING]: "its encoding is not supported",
+  [Chunks.ERROR_BITS]: "a value has more than 64 bits",
+  [Chunks.ERROR_HISTOGRAM_LAYOUT]: "its schema, spans or buckets are invalid",
 };
 
 function malformed(why: string): OpError {

@@ -1,3 +1,4 @@
+import * as Report from "../layout/head-report.ts";
 import type { HeadExports } from "./head-exports.ts";
 
 /** One per sample, if the frame was a joined one (assembly/head/refusal-list.ts). */
@@ -6,13 +7,15 @@ export function listedRefusals<Reason>(
   view: DataView,
   reasons: readonly Reason[],
 ): { reason: Reason; count: number; seriesIndex: number; timestampMs: number }[] | undefined {
-  const length = kernel.refusalListLength() / 16;
+  const length = kernel.refusalListLength() / Report.REFUSAL_BYTES;
   if (length === 0) return undefined;
   const start = kernel.refusalListAddress() >>> 0;
   return Array.from({ length }, (_, index) => ({
-    reason: reasons[view.getUint32(start + 16 * index, true)] as Reason,
+    reason: reasons[view.getUint32(start + Report.REFUSAL_BYTES * index, true)] as Reason,
     count: 1,
-    seriesIndex: view.getUint32(start + 16 * index + 4, true),
-    timestampMs: Number(view.getBigInt64(start + 16 * index + 8, true)),
+    seriesIndex: view.getUint32(start + Report.REFUSAL_BYTES * index + Report.REFUSAL_SERIES, true),
+    timestampMs: Number(
+      view.getBigInt64(start + Report.REFUSAL_BYTES * index + Report.REFUSAL_TIME, true),
+    ),
   }));
 }

@@ -1,5 +1,8 @@
 /** The host side of kernel/assembly/intake/relabel.ts: label slots in, protobuf label fields out. */
+
 import { isUtf8 } from "node:buffer";
+import * as Buffers from "../layout/intake-buffers.ts";
+import * as Code from "../layout/intake-codes.ts";
 
 /** Changes the labels in place. False: the series is dropped. */
 export type RelabelSeries = (labels: Map<string, string>) => boolean;
@@ -9,9 +12,7 @@ interface RelabelExports {
   relabelOutput(lengthBytes: number): number;
 }
 
-const DROPPED = 0;
-const UNCHANGED = -1;
-const SLOT_WORDS = 4;
+const SLOT_WORDS = Buffers.LABEL_SLOT_BYTES / 4;
 
 export function relabelSlots(
   kernel: RelabelExports,
@@ -26,8 +27,8 @@ export function relabelSlots(
   for (let word = 0; word < slots.length; word += SLOT_WORDS)
     labels.set(text(word), text(word + 2));
   // Validation refuses a series with a duplicate name.
-  if (labels.size < count) return UNCHANGED;
-  if (!relabel(labels) || labels.size === 0) return DROPPED;
+  if (labels.size < count) return Code.RELABEL_UNCHANGED;
+  if (!relabel(labels) || labels.size === 0) return Code.RELABEL_DROPPED;
   let bytesMax = 0;
   for (const [name, value] of labels)
     bytesMax += 3 * (name.length + value.length + FIELD_HEAD_BYTES);

@@ -1,7 +1,5 @@
+import { ROW_STEPS } from "../layout/query.ts";
 import { instantiateKernel } from "./module.ts";
-
-/** The same as in src/kernel/assembly/query/row-sums.ts. */
-const ROW_STEPS = 2048;
 
 /** Compensated sums by step: `values` + `second` where `present` is 1. */
 interface Sums {

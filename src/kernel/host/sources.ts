@@ -9,6 +9,7 @@ import { OpError } from "../../base/errors.ts";
 
 const SECTION = "sources";
 const SOURCES = join(import.meta.dirname, "../assembly");
+const LAYOUTS = join(import.meta.dirname, "../layout");
 
 /** Throws OpError "kernel-outdated". A hash takes milliseconds, so it is made only if a source is newer than the kernel. */
 export function checkSources(kernel: WebAssembly.Module, builtMs: number): void {
@@ -36,8 +37,10 @@ function sourcesHash(): Buffer {
 }
 
 function sourceFiles(): string[] {
-  return readdirSync(SOURCES, { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts"))
-    .sort()
-    .map((name) => join(SOURCES, name));
+  return [SOURCES, LAYOUTS].flatMap((folder) =>
+    readdirSync(folder, { recursive: true, encoding: "utf8" })
+      .filter((name) => name.endsWith(".ts"))
+      .sort()
+      .map((name) => join(folder, name)),
+  );
 }

@@ -3,22 +3,17 @@
  *
  *     times     f64[capacity]   milliseconds; exact up to 2^53, and still in order beyond
  *     values    f64[capacity]   bits as they came, so that staleness markers stay what they are
- *     input     bytes           chunks of one series, copied in by the host, 64 bytes of slack behind
- *     table     32 bytes * n    per chunk: u32 offset in input, u32 length, u32 encoding, u32 unused, f64 first and f64 last
- *                               time: samples outside of these are not the chunk's to give
+ *     input     bytes           chunks of one series, copied in by the host, then INPUT_SLACK_BYTES
+ *     table     an entry per chunk (layout/chunks.ts)
  *     output    f64[steps] values, then f64[steps] parameters, then u8[steps] presence
  *     scratch   working memory of the window functions
  *
  * Times in the columns grow strictly. Every area only grows; a grown area's old memory goes back to `base/memory.ts`.
  */
 import { allocArea, releaseArea } from "../base/memory";
+import { INPUT_SLACK_BYTES, TABLE_ENTRY_BYTES } from "../../layout/chunks";
 
 const STALE_BITS: u64 = 0x7ff0000000000002;
-
-export const ERROR_TRUNCATED: i32 = -1;
-export const ERROR_ORDER: i32 = -2;
-export const ERROR_ENCODING: i32 = -3;
-export const ERROR_BITS: i32 = -4;
 
 let timesAt: usize = 0;
 let valuesAt: usize = 0;
@@ -85,7 +80,7 @@ export function reserveColumns(wanted: u32): void {
 }
 
 export function inputArea(size: usize): usize {
-  const wanted = size + 64;
+  const wanted = size + INPUT_SLACK_BYTES;
   if (wanted > inputBytes) {
     if (inputBytes != 0) releaseArea(inputAt, inputBytes);
     inputAt = allocArea(wanted);
@@ -95,7 +90,7 @@ export function inputArea(size: usize): usize {
 }
 
 export function tableArea(chunkCount: u32): usize {
-  const wanted = <usize>chunkCount * 32 + 32;
+  const wanted = <usize>chunkCount * TABLE_ENTRY_BYTES + TABLE_ENTRY_BYTES;
   if (wanted > tableBytes) {
     if (tableBytes != 0) releaseArea(tableAt, tableBytes);
     tableAt = allocArea(wanted);

@@ -2,26 +2,25 @@
  * Histogram chunks to and from columns of messages, for host/histogram-chunks.ts.
  *
  *     input    a chunk; or n times i64, n + 1 offsets u32, messages
- *     table    per decoded sample: i64 time, f64 sum, u32 end of its message in the output, u32 0
- *              per encoded chunk: i64 first time, i64 last time, u32 end of its bytes in the output, u32 encoding
+ *     table    an entry per decoded sample or encoded chunk (layout/chunks.ts)
  */
 import { bufferLength, newBuffer, putBytes, reserve, resetBuffer, setBufferLength } from "../base/buffer";
-import { ERROR_ORDER } from "./columns";
 import { headerAfterCut, refusedHeader, tryAppend } from "./histogram-append";
-import {
-  ERROR_HISTOGRAM_LAYOUT,
-  histogramRecord,
-  histogramTime,
-  newHistogramIterator,
-  nextHistogram,
-  openHistogramChunk,
-} from "./histogram-read";
+import { histogramRecord, histogramTime, newHistogramIterator, nextHistogram, openHistogramChunk } from "./histogram-read";
 import { lastRecord, lastTime, newState, sampleCount } from "./histogram-state";
 import { chunkAddress, chunkLength, releaseChunk, startChunk } from "./histogram-write";
 import { parseHistogram, writeHistogram } from "../histogram/message";
 import { encodingOf, SUM } from "../histogram/record";
+import {
+  ERROR_HISTOGRAM_LAYOUT,
+  ERROR_ORDER,
+  ERROR_TOO_LARGE,
+  OUT_BYTES,
+  OUT_LAST,
+  OUT_POSITION,
+  OUT_SECOND,
+} from "../../layout/chunks";
 
-const ERROR_TOO_LARGE: i32 = -21;
 /** Every message repeats the layout, so a small chunk can decode to gigabytes. */
 const DECODED_BYTES_MAX: usize = 1 << 28;
 const CHUNK_BYTES_TARGET: u32 = 1 << 20;
@@ -58,12 +57,12 @@ export function histogramOutput(): usize {
 }
 
 function putEntry(first: i64, second: i64, encoding: u32): void {
-  const at = reserve(table, 24);
+  const at = reserve(table, OUT_BYTES);
   store<i64>(at, first);
-  store<i64>(at, second, 8);
-  store<u32>(at, bufferLength(output), 16);
-  store<u32>(at, encoding, 20);
-  setBufferLength(table, bufferLength(table) + 24);
+  store<i64>(at, second, OUT_SECOND);
+  store<u32>(at, bufferLength(output), OUT_POSITION);
+  store<u32>(at, encoding, OUT_LAST);
+  setBufferLength(table, bufferLength(table) + OUT_BYTES);
 }
 
 /** Returns 0 or an error code. */

@@ -6,13 +6,16 @@
  *     while ((status = nextHistogram(iterator)) > 0) use(histogramTime(iterator), histogramRecord(iterator));
  */
 import { newBuffer, reserve } from "../base/buffer";
-import { ERROR_BITS, ERROR_ORDER, ERROR_TRUNCATED } from "./columns";
 import * as C from "./histogram-state";
 import * as H from "../histogram/record";
 import { alloc } from "../base/memory";
-
-/** An unknown schema, or spans that are invalid. The other errors are those of columns.ts. */
-export const ERROR_HISTOGRAM_LAYOUT: i32 = -20;
+import {
+  ENCODING_FLOAT_HISTOGRAM,
+  ERROR_BITS,
+  ERROR_HISTOGRAM_LAYOUT,
+  ERROR_ORDER,
+  ERROR_TRUNCATED,
+} from "../../layout/chunks";
 
 const CHUNK_BYTES_MAX: u32 = 1 << 27;
 
@@ -33,7 +36,7 @@ export function openHistogramChunk(iterator: usize, encoding: u32, at: usize, by
   store<u32>(iterator, bytes, C.CHUNK_BYTES);
   store<u32>(iterator, C.CHUNK_HEADER_BYTES << 3, C.BITS);
   store<u16>(iterator, 0, C.SAMPLES);
-  store<u8>(iterator, encoding == H.ENCODING_FLOAT ? 1 : 0, C.IS_FLOAT);
+  store<u8>(iterator, encoding == ENCODING_FLOAT_HISTOGRAM ? 1 : 0, C.IS_FLOAT);
 }
 
 export function histogramTime(iterator: usize): i64 {

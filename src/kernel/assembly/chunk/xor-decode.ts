@@ -10,19 +10,9 @@
  * after relies on it.
  */
 
-import {
-  columnCount,
-  columnTimes,
-  columnValues,
-  ERROR_BITS,
-  ERROR_ORDER,
-  ERROR_TRUNCATED,
-  isStale,
-  mayBecomeStale,
-  noteStale,
-  reserveColumns,
-} from "./columns";
+import { columnCount, columnTimes, columnValues, isStale, mayBecomeStale, noteStale, reserveColumns } from "./columns";
 import { allocArea, releaseArea } from "../base/memory";
+import { ERROR_BITS, ERROR_ORDER, ERROR_TRUNCATED } from "../../layout/chunks";
 
 /** Zeros behind the stream: a sample takes 145 bits at most, and a load reads 8 bytes. */
 const SLACK_BYTES: usize = 48;

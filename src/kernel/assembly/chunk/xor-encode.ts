@@ -2,7 +2,7 @@
  * The columns (columns.ts) as XOR chunks, for blocks. The encoder is that of the head (xor-append.ts), on a series record of its own.
  *
  *     encoded    bytes of the chunks, one behind the other
- *     table      per chunk (24 bytes): f64 first time, f64 last time, u32 offset in encoded, u32 length
+ *     table      an entry per chunk (layout/chunks.ts)
  */
 import { bufferLength, newBuffer, putBytes, putF64, putU32, resetBuffer } from "../base/buffer";
 import { columnCount, columnTimes, columnValues } from "./columns";

@@ -10,17 +10,8 @@
  * A staleness marker does not replace the value that the next one is XORed with. The start byte says which samples are followed by
  * a start time: sample 0 if its high bit is set, and all from the index in its low bits on, unless that is 0. These are skipped.
  */
-import {
-  columnCount,
-  columnTimes,
-  columnValues,
-  ERROR_BITS,
-  ERROR_ORDER,
-  ERROR_TRUNCATED,
-  isStale,
-  noteStale,
-  reserveColumns,
-} from "./columns";
+import { columnCount, columnTimes, columnValues, isStale, noteStale, reserveColumns } from "./columns";
+import { ERROR_BITS, ERROR_ORDER, ERROR_TRUNCATED } from "../../layout/chunks";
 
 const STALE_BITS: u64 = 0x7ff0000000000002;
 /** One byte for each number of leading ones in a start time's prefix: the width of what follows, for 0 to 7. */

@@ -3,6 +3,7 @@ import { lastRecord } from "../chunk/histogram-state";
 import { totalBuckets } from "../histogram/record";
 import { endsInHistogram, openHistograms } from "./open-histograms";
 import * as S from "./series";
+import { CENSUS_BUCKETS, CENSUS_CHUNKS, CENSUS_HISTOGRAMS } from "../../layout/head-reads";
 
 /**
  * Writes four f64 to `out`: the series whose last in-order sample is not older than `since`, those of them that end in a
@@ -25,7 +26,7 @@ export function census(since: i64, fromRef: u32, toRef: u32, out: usize): void {
     if (state != 0) buckets += <f64>totalBuckets(lastRecord(state));
   }
   store<f64>(out, <f64>active);
-  store<f64>(out, <f64>histograms, 8);
-  store<f64>(out, buckets, 16);
-  store<f64>(out, <f64>chunks, 24);
+  store<f64>(out, <f64>histograms, CENSUS_HISTOGRAMS);
+  store<f64>(out, buckets, CENSUS_BUCKETS);
+  store<f64>(out, <f64>chunks, CENSUS_CHUNKS);
 }

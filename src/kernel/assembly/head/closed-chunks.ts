@@ -19,6 +19,7 @@ import { allocArea, releaseArea } from "../base/memory";
 import { lastFingerprint, openHistograms, releaseOpen } from "./open-histograms";
 import * as S from "./series";
 import { openChunkBytes, sealOpenChunk } from "../chunk/xor-append";
+import { ENCODING_XOR } from "../../layout/chunks";
 
 export const CLOSED_BYTES: usize = 32;
 export const MAX_TIME: usize = 8;
@@ -31,7 +32,6 @@ const DATA_LENGTH_HIGH: usize = 28;
 
 const FRAME_HEADER_BYTES: usize = 24;
 const FRAME_CRC_BYTES: usize = 4;
-const ENCODING_XOR: u8 = 1;
 export const OUT_OF_ORDER_CHUNK: u8 = 1;
 /** Goes when the block is durable, see cut.ts. */
 export const CUT_CHUNK: u8 = 2;
@@ -85,7 +85,7 @@ export function closeChunk(record: usize, holder: usize, flags: u8): void {
     putClosedHistograms(record, state, minTime, flags);
     store<u64>(holder, lastFingerprint(holder), S.LAST_DELTA);
   } else {
-    putClosed(record, minTime, load<i64>(holder, S.LAST_TIME), ENCODING_XOR, flags, sealOpenChunk(holder), openChunkBytes(holder));
+    putClosed(record, minTime, load<i64>(holder, S.LAST_TIME), <u8>ENCODING_XOR, flags, sealOpenChunk(holder), openChunkBytes(holder));
   }
   releaseOpen(holder);
 }

@@ -2,12 +2,7 @@
  * Answers a select: for a list of refs, the columns of storage/encoded-series.ts, cut to a time range.
  * Chunks that are still here (open ones, side buffers) are copied into the data column; closed ones are named by
  * their place in the head-chunk files, for the host to read.
- *
- *     columns (growable buffers, taken by the host as they are)
- *     0 symbol bytes       1 symbol offsets u32     2 label offsets u32 (in pairs)   3 labels u32 (name, value symbol)
- *     4 chunk offsets u32  5 min times f64          6 max times f64                  7 encodings u8
- *     8 chunk files u32 (0 = the bytes are in the data column)                       9 chunk byte offsets u32
- *    10 chunk byte lengths u32                     11 data                        12 symbol keys u32: 2 * pair id, or 2 * name id + 1
+ * The columns (layout/head-reads.ts) are growable buffers, which the host copies.
  *
  * A large result leaves in pieces, so that a read needs little time and memory here: a call stops when the columns are large, and the
  * host takes them and begins another collect with the remaining refs. Each piece is complete in itself, so other reads may come between.
@@ -30,16 +25,7 @@ import { CLOSED_BYTES, closedLength, OUT_OF_ORDER_CHUNK } from "./closed-chunks"
 import { lastRecord, lastTime } from "../chunk/histogram-state";
 import { chunkAddress, chunkLength } from "../chunk/histogram-write";
 import { encodingOf } from "../histogram/record";
-import {
-  NAME_LENGTH,
-  NAME_SYMBOL,
-  nameRecord,
-  PAIR_NAME,
-  PAIR_SYMBOL,
-  PAIR_VALUE,
-  PAIR_VALUE_LENGTH,
-  pairRecord,
-} from "./label-index";
+import { NAME_SYMBOL, nameRecord, PAIR_NAME, PAIR_SYMBOL, PAIR_VALUE, PAIR_VALUE_LENGTH, pairRecord } from "./label-index";
 import { encodeLate, lateChunk } from "./out-of-order-histograms";
 import { alloc } from "../base/memory";
 import { endsInHistogram, openHistograms } from "./open-histograms";
@@ -47,15 +33,29 @@ import { hasLateHistograms, lateCount, lateSamples, OOO_SAMPLE } from "./out-of-
 import * as S from "./series";
 import { isOfShard } from "./series-shard";
 import { openChunkBytes, sealOpenChunk } from "../chunk/xor-append";
+import {
+  COLUMNS,
+  COLUMN_BYTE_LENGTHS,
+  COLUMN_BYTE_OFFSETS,
+  COLUMN_CHUNK_OFFSETS,
+  COLUMN_DATA,
+  COLUMN_ENCODINGS,
+  COLUMN_FILES,
+  COLUMN_LABELS,
+  COLUMN_LABEL_OFFSETS,
+  COLUMN_MAX_TIMES,
+  COLUMN_MIN_TIMES,
+  COLUMN_SYMBOL_BYTES,
+  COLUMN_SYMBOL_KEYS,
+  COLUMN_SYMBOL_OFFSETS,
+  NAME_LENGTH,
+  TOO_MANY_BYTES,
+  TOO_MANY_CHUNKS,
+  TOO_MANY_SERIES,
+} from "../../layout/head-reads";
+import { ENCODING_RAW, ENCODING_XOR } from "../../layout/chunks";
 
-const COLUMNS: usize = 13;
 const PIECE_BYTES: u64 = 1 << 19;
-const ENCODING_XOR: u32 = 1;
-const ENCODING_RAW: u32 = 128;
-
-const TOO_MANY_SERIES: i32 = -1;
-const TOO_MANY_CHUNKS: i32 = -2;
-const TOO_MANY_BYTES: i32 = -3;
 
 let columns: usize = 0;
 let symbols: u32 = 0;
@@ -111,7 +111,7 @@ export function collect(
     if (chunksMax != 0 && chunks > chunksMax) return TOO_MANY_CHUNKS;
     if (bytesMax != 0 && <f64>bytes > bytesMax) return TOO_MANY_BYTES;
     putLabels(record, wanted);
-    putU32(column(4), chunks);
+    putU32(column(COLUMN_CHUNK_OFFSETS), chunks);
     if (resultBytes() >= PIECE_BYTES) return <i32>(i + 1);
   }
   return <i32>count;
@@ -147,15 +147,15 @@ export function collectKeys(refs: usize, count: u32, minTime: i64, maxTime: i64)
       putKeyText(load<u32>(name), load<u32>(name, NAME_LENGTH));
       putKeyText(load<u32>(pair, PAIR_VALUE), load<u32>(pair, PAIR_VALUE_LENGTH));
     }
-    putU32(column(1), symbolBytes);
-    putU32(column(12), ref);
+    putU32(column(COLUMN_SYMBOL_OFFSETS), symbolBytes);
+    putU32(column(COLUMN_SYMBOL_KEYS), ref);
     if (resultBytes() >= PIECE_BYTES) return <i32>(i + 1);
   }
   return <i32>count;
 }
 
 function putKeyText(at: usize, length: usize): void {
-  const keys = column(0);
+  const keys = column(COLUMN_SYMBOL_BYTES);
   putBytes(keys, at, length);
   const text = bufferAddress(keys) + symbolBytes;
   // UTF-8 has no byte 255.
@@ -183,14 +183,14 @@ export function beginCollect(): void {
   labelCount = 0;
   symbolBytes = 0;
   dataBytes = 0;
-  putU32(column(1), 0);
-  putU32(column(2), 0);
-  putU32(column(4), 0);
+  putU32(column(COLUMN_SYMBOL_OFFSETS), 0);
+  putU32(column(COLUMN_LABEL_OFFSETS), 0);
+  putU32(column(COLUMN_CHUNK_OFFSETS), 0);
 }
 
 /** Empties the columns. Must follow each collect, whatever it returned. */
 export function endCollect(): void {
-  const keys = bufferAddress(column(12));
+  const keys = bufferAddress(column(COLUMN_SYMBOL_KEYS));
   for (let i: usize = 0; i < <usize>symbols; i++) {
     const key = load<u32>(keys + (i << 2));
     if (key & 1) store<u32>(nameRecord(key >> 1), 0, NAME_SYMBOL);
@@ -281,12 +281,12 @@ function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): bool 
   while (from < to && isOutside(to - CLOSED_BYTES, minTime, maxTime)) to -= CLOSED_BYTES;
   if (from == to) return false;
   const most = (to - from) / CLOSED_BYTES;
-  const starts = reserve(column(5), most << 3);
-  const ends = reserve(column(6), most << 3);
-  const encodings = reserve(column(7), most);
-  const files = reserve(column(8), most << 2);
-  const offsets = reserve(column(9), most << 2);
-  const lengths = reserve(column(10), most << 2);
+  const starts = reserve(column(COLUMN_MIN_TIMES), most << 3);
+  const ends = reserve(column(COLUMN_MAX_TIMES), most << 3);
+  const encodings = reserve(column(COLUMN_ENCODINGS), most);
+  const files = reserve(column(COLUMN_FILES), most << 2);
+  const offsets = reserve(column(COLUMN_BYTE_OFFSETS), most << 2);
+  const lengths = reserve(column(COLUMN_BYTE_LENGTHS), most << 2);
   let hasOthers = false;
   let count: usize = 0;
   let total: u64 = 0;
@@ -308,10 +308,10 @@ function putClosed(record: usize, minTime: i64, maxTime: i64, flags: u32): bool 
   }
   chunks += <u32>count;
   bytes += total;
-  setBufferLength(column(5), <usize>chunks << 3);
-  setBufferLength(column(6), <usize>chunks << 3);
-  setBufferLength(column(7), chunks);
-  for (let i: usize = 8; i <= 10; i++) setBufferLength(column(i), <usize>chunks << 2);
+  setBufferLength(column(COLUMN_MIN_TIMES), <usize>chunks << 3);
+  setBufferLength(column(COLUMN_MAX_TIMES), <usize>chunks << 3);
+  setBufferLength(column(COLUMN_ENCODINGS), chunks);
+  for (let i: usize = COLUMN_FILES; i <= COLUMN_BYTE_LENGTHS; i++) setBufferLength(column(i), <usize>chunks << 2);
   return hasOthers;
 }
 
@@ -322,13 +322,13 @@ function isOutside(closed: usize, minTime: i64, maxTime: i64): bool {
 }
 
 function putHere(start: i64, end: i64, encoding: u32, source: usize, length: usize): void {
-  inline.always(putF64(column(5), <f64>start));
-  inline.always(putF64(column(6), <f64>end));
-  inline.always(putU8(column(7), encoding));
-  inline.always(putU32(column(8), 0));
-  inline.always(putU32(column(9), dataBytes));
-  inline.always(putU32(column(10), <u32>length));
-  putBytes(column(11), source, length);
+  inline.always(putF64(column(COLUMN_MIN_TIMES), <f64>start));
+  inline.always(putF64(column(COLUMN_MAX_TIMES), <f64>end));
+  inline.always(putU8(column(COLUMN_ENCODINGS), encoding));
+  inline.always(putU32(column(COLUMN_FILES), 0));
+  inline.always(putU32(column(COLUMN_BYTE_OFFSETS), dataBytes));
+  inline.always(putU32(column(COLUMN_BYTE_LENGTHS), <u32>length));
+  putBytes(column(COLUMN_DATA), source, length);
   chunks++;
   bytes += length;
   dataBytes += <u32>length;
@@ -336,7 +336,7 @@ function putHere(start: i64, end: i64, encoding: u32, source: usize, length: usi
 
 /** Stable insertion sort of the chunks from `first` on by their min time; lists are short and nearly sorted. */
 function sortChunks(first: u32): void {
-  const starts = bufferAddress(column(5));
+  const starts = bufferAddress(column(COLUMN_MIN_TIMES));
   for (let i = first + 1; i < chunks; i++) {
     for (let j = i; j > first && load<f64>(starts + (<usize>(j - 1) << 3)) > load<f64>(starts + (<usize>j << 3)); j--) {
       swapChunks(j - 1);
@@ -345,12 +345,12 @@ function sortChunks(first: u32): void {
 }
 
 function swapChunks(index: u32): void {
-  swap8(bufferAddress(column(5)), index);
-  swap8(bufferAddress(column(6)), index);
-  swap4(bufferAddress(column(8)), index);
-  swap4(bufferAddress(column(9)), index);
-  swap4(bufferAddress(column(10)), index);
-  const encodings = bufferAddress(column(7)) + index;
+  swap8(bufferAddress(column(COLUMN_MIN_TIMES)), index);
+  swap8(bufferAddress(column(COLUMN_MAX_TIMES)), index);
+  swap4(bufferAddress(column(COLUMN_FILES)), index);
+  swap4(bufferAddress(column(COLUMN_BYTE_OFFSETS)), index);
+  swap4(bufferAddress(column(COLUMN_BYTE_LENGTHS)), index);
+  const encodings = bufferAddress(column(COLUMN_ENCODINGS)) + index;
   const kept = load<u8>(encodings);
   store<u8>(encodings, load<u8>(encodings, 1));
   store<u8>(encodings, kept, 1);
@@ -373,7 +373,7 @@ function swap4(at: usize, index: u32): void {
 function putLabels(record: usize, wanted: usize): void {
   const count: u32 = load<u16>(record, S.PAIR_COUNT);
   const pairs = <usize>load<u32>(record, S.PAIRS);
-  const labels = column(3);
+  const labels = column(COLUMN_LABELS);
   for (let i: u32 = 0; i < count; i++) {
     const pairId = load<u32>(pairs + (<usize>i << 2));
     const pair = pairRecord(pairId);
@@ -383,7 +383,7 @@ function putLabels(record: usize, wanted: usize): void {
     putU32(labels, valueSymbol(pairId, pair));
     labelCount++;
   }
-  putU32(column(2), labelCount);
+  putU32(column(COLUMN_LABEL_OFFSETS), labelCount);
 }
 
 function nameSymbol(nameId: u32): u32 {
@@ -404,9 +404,9 @@ function valueSymbol(pairId: u32, pair: usize): u32 {
 }
 
 function putSymbol(key: u32, at: usize, length: usize): u32 {
-  putU32(column(12), key);
-  putBytes(column(0), at, length);
+  putU32(column(COLUMN_SYMBOL_KEYS), key);
+  putBytes(column(COLUMN_SYMBOL_BYTES), at, length);
   symbolBytes += <u32>length;
-  putU32(column(1), symbolBytes);
+  putU32(column(COLUMN_SYMBOL_OFFSETS), symbolBytes);
   return symbols++;
 }

@@ -7,10 +7,6 @@
  *
  * A chunk is in the block if and only if it has the mark, so a sample that comes late, when its time was cut already, is
  * in a chunk without one and stays. A replay of the log marks and forgets the same samples at the same places.
- *
- *     columns of collectCut
- *     0 pair offsets u32    1 pair ids u32 (sorted by name)    2 chunk offsets u32    3 chunk minimum times f64
- *     4 files u32           5 offsets of the data u32          6 lengths of the data u32    7 SeriesIds, 16 bytes each
  */
 import { newBuffer, putBytes, putF64, putU32, putU8, putVarint, reserve, resetBuffer, setBufferLength, bufferLength } from "../base/buffer";
 import {
@@ -33,10 +29,20 @@ import { openHistograms } from "./open-histograms";
 import { closeLateBefore, hasLateHistograms, lateCount, lateSamples } from "./out-of-order";
 import * as S from "./series";
 import { findByWalId, SERIES } from "./wal-ids";
+import {
+  CUT_BYTE_LENGTHS,
+  CUT_BYTE_OFFSETS,
+  CUT_CHUNK_OFFSETS,
+  CUT_COLUMNS,
+  CUT_FILES,
+  CUT_IDS,
+  CUT_MIN_TIMES,
+  CUT_PAIR_IDS,
+  CUT_PAIR_OFFSETS,
+} from "../../layout/head-reads";
 
 export const ENTRY_CUT: u32 = 5;
 export const ENTRY_TRIM: u32 = 6;
-const COLUMNS: usize = 8;
 const SLICE_BYTES: usize = 4 << 20;
 
 /** Marks what is older than `before` in series [fromRef, toRef). Returns how many chunks have the mark. */
@@ -100,14 +106,14 @@ export function cutColumn(index: u32): usize {
 /** Fills the columns with the series of [fromRef, toRef) that have marked chunks. Returns how many. */
 export function collectCut(fromRef: u32, toRef: u32): u32 {
   if (columns == 0) {
-    columns = alloc(COLUMNS << 2);
-    for (let i: usize = 0; i < COLUMNS; i++) store<u32>(columns + (i << 2), <u32>newBuffer());
+    columns = alloc(CUT_COLUMNS << 2);
+    for (let i: usize = 0; i < CUT_COLUMNS; i++) store<u32>(columns + (i << 2), <u32>newBuffer());
   }
   let series: u32 = 0;
   let pairs: u32 = 0;
   let chunks: u32 = 0;
-  putU32(cutColumn(0), 0);
-  putU32(cutColumn(2), 0);
+  putU32(cutColumn(CUT_PAIR_OFFSETS), 0);
+  putU32(cutColumn(CUT_CHUNK_OFFSETS), 0);
   const end = min<u32>(toRef, S.seriesEnd());
   for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
     const record = S.recordOf(ref);
@@ -117,10 +123,10 @@ export function collectCut(fromRef: u32, toRef: u32): u32 {
     chunks += found;
     const pairCount: u32 = load<u16>(record, S.PAIR_COUNT);
     pairs += pairCount;
-    putBytes(cutColumn(1), load<u32>(record, S.PAIRS), <usize>pairCount << 2);
-    putU32(cutColumn(0), pairs);
-    putU32(cutColumn(2), chunks);
-    putBytes(cutColumn(7), record, 16);
+    putBytes(cutColumn(CUT_PAIR_IDS), load<u32>(record, S.PAIRS), <usize>pairCount << 2);
+    putU32(cutColumn(CUT_PAIR_OFFSETS), pairs);
+    putU32(cutColumn(CUT_CHUNK_OFFSETS), chunks);
+    putBytes(cutColumn(CUT_IDS), record, 16);
   }
   return series;
 }
@@ -132,10 +138,10 @@ function putMarked(record: usize): u32 {
   for (let i: u32 = 0; i < count; i++) {
     const closed = at + <usize>i * CLOSED_BYTES;
     if (!(load<u8>(closed, CHUNK_FLAGS) & CUT_CHUNK)) continue;
-    putF64(cutColumn(3), <f64>load<i64>(closed));
-    putU32(cutColumn(4), load<u32>(closed, FILE));
-    putU32(cutColumn(5), load<u32>(closed, DATA_OFFSET));
-    putU32(cutColumn(6), closedLength(closed));
+    putF64(cutColumn(CUT_MIN_TIMES), <f64>load<i64>(closed));
+    putU32(cutColumn(CUT_FILES), load<u32>(closed, FILE));
+    putU32(cutColumn(CUT_BYTE_OFFSETS), load<u32>(closed, DATA_OFFSET));
+    putU32(cutColumn(CUT_BYTE_LENGTHS), closedLength(closed));
     found++;
   }
   return found;
@@ -143,7 +149,7 @@ function putMarked(record: usize): u32 {
 
 /** Empties the columns. */
 export function endCut(): void {
-  for (let i: u32 = 0; i < <u32>COLUMNS; i++) resetBuffer(cutColumn(i), 1 << 16);
+  for (let i: u32 = 0; i < <u32>CUT_COLUMNS; i++) resetBuffer(cutColumn(i), 1 << 16);
 }
 
 /**

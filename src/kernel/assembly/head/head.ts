@@ -8,12 +8,7 @@
  *     entries buffer             WAL entries: new pairs, new series, removals (label-index.ts, entries below)
  *     frames buffer              closed chunks for the head-chunk file (closed-chunks.ts)
  *     unknown buffer             u32 indices of series whose id is not known
- *     report (148 bytes)         0 u32 accepted  4 u32 duplicates  8 u32 out-of-order stored  12 u32 series created
- *                                16 i64 newest time accepted
- *                                24 + 16*reason: u32 samples refused, u32 first series index, i64 first time
- *                                104 i64 oldest  112 i64 newest of the accepted ones before the time of `tellBefore`
- *                                120 u32 not 0: memory ran short and part of the batch was left out
- *                                128 + 4*reason: u32 histograms among the samples refused
+ *     report                     see layout/head-report.ts
  *
  * What becomes of a sample of a known series (as in Prometheus):
  *
@@ -44,18 +39,29 @@ import { findByWalId, SERIES } from "./wal-ids";
 import { beginRows, nextRow, openRows, putHistogramRow, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
 import { appendSample, openChunk } from "../chunk/xor-append";
 import { appendEmptyHistogram, claimZero, holdsZero, isReplaceable, noteRepeatedRow, ZERO_ROWS } from "./zero-samples";
+import {
+  ACCEPTED,
+  CREATED_SERIES,
+  DUPLICATES,
+  IS_FULL,
+  NEWEST_ACCEPTED,
+  NEWEST_TOLD,
+  OLDEST_TOLD,
+  OUT_OF_ORDER_STORED,
+  REASON_DUPLICATE,
+  REASON_METRIC_LIMIT,
+  REASON_OUT_OF_ORDER,
+  REASON_SERIES_LIMIT,
+  REASON_TOO_OLD,
+  REFUSALS,
+  REFUSAL_BYTES,
+  REFUSAL_SERIES,
+  REFUSAL_TIME,
+  REFUSED_HISTOGRAMS,
+  REPORT_BYTES,
+} from "../../layout/head-report";
 
 export const ENTRY_REMOVE: u32 = 4;
-
-const REASON_OUT_OF_ORDER: u32 = 0;
-const REASON_TOO_OLD: u32 = 1;
-const REASON_DUPLICATE: u32 = 2;
-const REASON_SERIES_LIMIT: u32 = 3;
-const REASON_METRIC_LIMIT: u32 = 4;
-const REPORT_BYTES: usize = 148;
-const OLDEST_TOLD: usize = 104;
-const NEWEST_TOLD: usize = 112;
-const FULL: usize = 120;
 
 const NO_TIME: i64 = i64.MIN_VALUE;
 export const CHUNK_SAMPLES: u32 = 120;
@@ -165,7 +171,7 @@ export function appendBatch(
   if (labels != 0 && !labelsAreWhole(seriesCount, labels, labelOffsets)) return -1;
   if (messageOffsets != 0 && !messagesAreValid(load<u32>(offsets + (<usize>seriesCount << 2)), messages, messageOffsets)) return -2;
   memory.fill(report, 0, REPORT_BYTES);
-  store<i64>(report, NO_TIME, 16);
+  store<i64>(report, NO_TIME, NEWEST_ACCEPTED);
   store<i64>(report, i64.MAX_VALUE, OLDEST_TOLD);
   store<i64>(report, NO_TIME, NEWEST_TOLD);
   lateWindow = lateWindowMs;
@@ -173,8 +179,8 @@ export function appendBatch(
   beginRows();
   let newest = headMaxTime;
   for (let first: u32 = 0; first < seriesCount; first += BLOCK) {
-    if (!hasRoom(0)) count(FULL, 1);
-    if (load<u32>(report, FULL) != 0) break;
+    if (!hasRoom(0)) count(IS_FULL, 1);
+    if (load<u32>(report, IS_FULL) != 0) break;
     const end = min<u32>(first + BLOCK, seriesCount);
     S.warmSeries(ids + (<usize>first << 4), end - first);
     for (let i = first; i < end; i++) {
@@ -205,7 +211,7 @@ export function appendBatch(
         if (messageOffsets != 0 && takeMessage(messages, messageOffsets + (<usize>s << 2))) {
           if (!hasRoom(HISTOGRAM_MEMORY_FACTOR * <u64>messageLength + 2 * <u64>(framesLength() + rowsLength()))) {
             // The rest is left out too: after a later sample, the retry of this one would be out of order.
-            count(FULL, 1);
+            count(IS_FULL, 1);
             i = end;
             break;
           }
@@ -217,7 +223,7 @@ export function appendBatch(
     }
   }
   headMaxTime = newest;
-  store<i64>(report, newest, 16);
+  store<i64>(report, newest, NEWEST_ACCEPTED);
   return 0;
 }
 
@@ -252,7 +258,7 @@ function meetSeries(
     return -1;
   }
   const ref = createFromLabels(h1, h2, labels, labelsEnd, entries);
-  count(ref < 0 ? FULL : 12, 1);
+  count(ref < 0 ? IS_FULL : CREATED_SERIES, 1);
   return ref;
 }
 
@@ -285,13 +291,13 @@ function count(field: usize, by: u32): void {
 }
 
 function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32, histograms: u32): void {
-  count(128 + (reason << 2), histograms);
+  count(REFUSED_HISTOGRAMS + (reason << 2), histograms);
   listRefusal(reason, seriesIndex, time);
-  const at = report + 24 + (<usize>reason << 4);
+  const at = report + REFUSALS + <usize>reason * REFUSAL_BYTES;
   // New series of a block are judged before the samples of known ones.
-  if (load<u32>(at) == 0 || seriesIndex < load<u32>(at, 4)) {
-    store<u32>(at, seriesIndex, 4);
-    store<i64>(at, time, 8);
+  if (load<u32>(at) == 0 || seriesIndex < load<u32>(at, REFUSAL_SERIES)) {
+    store<u32>(at, seriesIndex, REFUSAL_SERIES);
+    store<i64>(at, time, REFUSAL_TIME);
   }
   store<u32>(at, load<u32>(at) + samples);
 }
@@ -305,7 +311,7 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64, start
     if (startAge != 0) appendZero(record, time - startAge, time, value, 0);
     appendInOrder(record, time, value);
     putRow(rows, load<u64>(record, S.WAL_ID), time, value);
-    count(0, 1);
+    count(ACCEPTED, 1);
     return true;
   }
   return appendLate(record, seriesIndex, time, value, 0);
@@ -314,7 +320,7 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64, start
 /** A gap is not filled after a failover: other ingesters may have the old replica's samples there. */
 function leaveOut(record: usize, seriesIndex: u32, time: i64, histograms: u32): bool {
   const found = coverage(record, seriesIndex, time, histograms);
-  if (found == COVERED) count(4, 1);
+  if (found == COVERED) count(DUPLICATES, 1);
   else if (found == IN_GAP) refuse(REASON_OUT_OF_ORDER, seriesIndex, time, 1, histograms);
   return false;
 }
@@ -337,7 +343,7 @@ function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: us
   headMinTime = min<i64>(headMinTime, time);
   appendHistogram(record, time, histogram);
   putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, message, messageLength);
-  count(0, 1);
+  count(ACCEPTED, 1);
   return true;
 }
 
@@ -349,7 +355,7 @@ function appendZero(record: usize, start: i64, time: i64, value: u64, histogram:
     appendInOrder(record, start, 0);
     for (let i = 0; i < ZERO_ROWS; i++) putRow(rows, load<u64>(record, S.WAL_ID), start, 0);
   } else appendEmptyHistogram(rows, record, start, histogram);
-  count(0, 1);
+  count(ACCEPTED, 1);
   if (start < toldBefore) tell(start);
 }
 
@@ -360,7 +366,7 @@ function putLate(record: usize, time: i64, value: u64, histogram: usize): u32 {
 function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, histogram: usize): bool {
   const found = findInOrder(record, time, value, histogram);
   if (found == SAME || (found == CONFLICT && !isReplaceable(record, time))) {
-    if (found == SAME) count(4, 1);
+    if (found == SAME) count(DUPLICATES, 1);
     else refuse(REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
   }
@@ -370,14 +376,14 @@ function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, hist
     return false;
   }
   const outcome = putLate(record, time, value, histogram);
-  if (outcome == SAME) count(4, 1);
+  if (outcome == SAME) count(DUPLICATES, 1);
   else if (outcome == CONFLICT) refuse(REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
   if (outcome != 0) return false;
   headMinTime = min<i64>(headMinTime, time);
   if (histogram == 0) putRow(rows, load<u64>(record, S.WAL_ID), time, value);
   else putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, message, messageLength);
-  count(0, 1);
-  count(8, 1);
+  count(ACCEPTED, 1);
+  count(OUT_OF_ORDER_STORED, 1);
   return true;
 }
 

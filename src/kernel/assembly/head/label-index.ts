@@ -24,6 +24,7 @@ import { putBytes, putU8, putVarint } from "../base/buffer";
 import * as T from "../base/next-table";
 import { addRef, dropRemoved } from "./postings";
 import { grownWords, NO_WAL_ID, seriesEnd, seriesLive } from "./series";
+import { NAME_LENGTH, POSTINGS, POSTINGS_COUNT } from "../../layout/head-reads";
 
 const NAME_BYTES: usize = 24;
 const PAIR_BYTES: usize = 40;
@@ -33,14 +34,11 @@ const PAGE_PAIRS: u32 = 1024;
 export const PAIR_NAME: usize = 0;
 export const PAIR_VALUE: usize = 4;
 export const PAIR_VALUE_LENGTH: usize = 8;
-export const POSTINGS: usize = 12;
-export const POSTINGS_COUNT: usize = 16;
 export const NEXT_PAIR: usize = 20;
 const PAIR_HASH: usize = 24;
 export const PAIR_SYMBOL: usize = 28;
 export const PAIR_WAL_ID: usize = 32;
 
-export const NAME_LENGTH: usize = 4;
 export const FIRST_PAIR: usize = 8;
 const LIVE_PAIRS: usize = 12;
 export const NAME_HASH: usize = 16;

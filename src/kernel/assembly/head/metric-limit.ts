@@ -1,7 +1,8 @@
 /** The limit on the series of one metric name. The postings of its `__name__` pair are the count, so there is nothing to restore or collect. */
 import { addressOf, newBuffer, reserve } from "../base/guarded-buffer";
-import { findName, findPair, pairRecord, POSTINGS_COUNT } from "./label-index";
+import { findName, findPair, pairRecord } from "./label-index";
 import * as R from "../base/reader";
+import { POSTINGS_COUNT } from "../../layout/head-reads";
 
 /** 0: no limit. */
 let seriesMax: u32 = 0;

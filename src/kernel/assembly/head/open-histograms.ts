@@ -13,6 +13,7 @@ import * as H from "../histogram/record";
 import { allocArea, releaseArea } from "../base/memory";
 import * as S from "./series";
 import { NEIGHBOURS, releaseOpenChunk } from "../chunk/xor-append";
+import { ENCODING_FLOAT_HISTOGRAM, ENCODING_HISTOGRAM } from "../../layout/chunks";
 
 let iterator: usize = 0;
 
@@ -77,7 +78,7 @@ export function restoreOpenHistograms(record: usize, bytes: usize, length: u32):
   memory.copy(chunk, bytes, length);
   const isFloat = (load<u8>(record, S.FLAGS) & S.FLAG_FLOAT_HISTOGRAM) != 0;
   // Having read a chunk to its end, an iterator has the state of its appender.
-  openHistogramChunk(state, isFloat ? H.ENCODING_FLOAT : H.ENCODING_INTEGER, chunk, length);
+  openHistogramChunk(state, isFloat ? ENCODING_FLOAT_HISTOGRAM : ENCODING_HISTOGRAM, chunk, length);
   let status = nextHistogram(state);
   store<i64>(record, C.lastTime(state), S.OPEN_MIN_TIME);
   while (status > 0) status = nextHistogram(state);

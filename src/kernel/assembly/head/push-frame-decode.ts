@@ -1,5 +1,5 @@
 /**
- * A push frame (base/push-frame.ts) into a head. The frame lies in the memory as it came: ids, values, start ages and label bytes are used
+ * A push frame (layout/push-frame.ts) into a head. The frame lies in the memory as it came: ids, values, start ages and label bytes are used
  * where they are; the columns of varints are decoded into
  *
  *     sampleOffsets u32/series + 1 · times i64/sample · labelOffsets u32/series + 1 · messageOffsets u32/sample + 1
@@ -9,10 +9,9 @@
 import { crc32c } from "../base/crc32c";
 import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "../base/guarded-buffer";
 import { appendBatch } from "./head";
-import { CRC_BYTES, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION } from "../base/push-frame";
+import { CRC_BYTES, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION, VERSION_HISTOGRAMS } from "../../layout/push-frame";
 import { listRefusals } from "./refusal-list";
 
-const VERSION_HISTOGRAMS: u32 = 2;
 const KEEP_BYTES: u32 = 1 << 18;
 
 let sampleOffsets: usize = 0;

@@ -1,7 +1,6 @@
 /**
  * Each refusal of a joined push frame, so that the distributor can tell which of its pushes it belongs to.
- *
- *     u32 reason · u32 series index · i64 time
+ * The entries are described in layout/head-report.ts.
  */
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "../base/buffer";
 

@@ -9,13 +9,12 @@ import {
   PAIR_WAL_ID,
   pairHash,
   pairRecord,
-  POSTINGS,
-  POSTINGS_COUNT,
   skipPairWalIds,
 } from "./label-index";
 import { dropRemoved } from "./postings";
 import { NO_WAL_ID } from "./series";
 import { findByWalId, PAIRS, reindex } from "./wal-ids";
+import { POSTINGS, POSTINGS_COUNT } from "../../layout/head-reads";
 
 /**
  * Defines a pair; defining it twice is fine. A pair that the head dropped can come back under another WAL id.

@@ -8,6 +8,7 @@ import { hasRoom } from "../base/memory";
 import { endsInHistogram, openHistograms } from "./open-histograms";
 import { hasLateHistograms, lateCount, lateSamples, newestLate } from "./out-of-order";
 import { findSeries, ID_HIGH, LAST_TIME, LAST_VALUE, recordOf, tryRecord } from "./series";
+import { ID_AND_REF_BYTES } from "../../layout/head-reads";
 
 /** Writes 20 bytes for each live series in [fromRef, toRef): its id, then its ref. Returns how many. */
 export function listIds(fromRef: u32, toRef: u32, out: usize): u32 {
@@ -15,7 +16,7 @@ export function listIds(fromRef: u32, toRef: u32, out: usize): u32 {
   for (let ref = fromRef; ref < toRef; ref++) {
     const record = tryRecord(ref);
     if (record == 0) continue;
-    const at = out + <usize>count * 20;
+    const at = out + <usize>count * ID_AND_REF_BYTES;
     store<u64>(at, load<u64>(record));
     store<u64>(at, load<u64>(record, ID_HIGH), 8);
     store<u32>(at, ref, 16);

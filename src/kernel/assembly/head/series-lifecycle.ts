@@ -1,13 +1,14 @@
 /** Creates and drops the series of a head, with their labels and WAL entries. */
 import { putBytes, putU8, putVarint } from "../base/buffer";
 import { releaseClosed } from "./closed-chunks";
-import { addPosting, ENTRY_SERIES, indexGrowth, internPair, pairRecord, pairWalId, POSTINGS } from "./label-index";
+import { addPosting, ENTRY_SERIES, indexGrowth, internPair, pairRecord, pairWalId } from "./label-index";
 import { allocArea, hasRoom, releaseArea } from "../base/memory";
 import { releaseOpen } from "./open-histograms";
 import { releaseLate } from "./out-of-order";
 import { postingsGrowth } from "./postings";
 import * as R from "../base/reader";
 import * as S from "./series";
+import { POSTINGS } from "../../layout/head-reads";
 
 /** Labels in canonical label bytes, or -1 if they are malformed. */
 export function countLabels(at: usize, end: usize): i32 {

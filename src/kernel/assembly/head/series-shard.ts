@@ -3,9 +3,10 @@
  * question; after that it stands in the series' record.
  */
 import { bufferAddress, bufferLength, newBuffer, putBytes, putU8, setBufferLength } from "../base/buffer";
-import { NAME_LENGTH, nameRecord, PAIR_NAME, PAIR_VALUE, PAIR_VALUE_LENGTH, pairRecord } from "./label-index";
+import { nameRecord, PAIR_NAME, PAIR_VALUE, PAIR_VALUE_LENGTH, pairRecord } from "./label-index";
 import * as S from "./series";
 import { xxhash64 } from "../base/xxhash";
+import { NAME_LENGTH } from "../../layout/head-reads";
 
 const SEPARATOR: u32 = 0xff;
 

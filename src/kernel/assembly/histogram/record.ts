@@ -11,6 +11,7 @@
  * A staleness marker has the sum STALE_SUM, its type and hint, and zeros elsewhere.
  */
 import { newBuffer, reserve } from "../base/buffer";
+import { ENCODING_FLOAT_HISTOGRAM, ENCODING_HISTOGRAM } from "../../layout/chunks";
 
 export const COUNT: usize = 0;
 export const ZERO_COUNT: usize = 8;
@@ -37,9 +38,6 @@ export const HINT_GAUGE: u32 = 3;
 export const CUSTOM_SCHEMA: i32 = -53;
 export const STALE_SUM: u64 = 0x7ff0000000000002;
 
-export const ENCODING_INTEGER: u32 = 2;
-export const ENCODING_FLOAT: u32 = 3;
-
 /** Spans, bounds and buckets of one histogram together. Keeps a head chunk below the 8 MiB that its frame can hold. */
 export const ITEMS_MAX: u32 = 1 << 19;
 
@@ -48,7 +46,7 @@ export function isFloat(record: usize): bool {
 }
 
 export function encodingOf(record: usize): u32 {
-  return isFloat(record) ? ENCODING_FLOAT : ENCODING_INTEGER;
+  return isFloat(record) ? ENCODING_FLOAT_HISTOGRAM : ENCODING_HISTOGRAM;
 }
 
 export function isStaleRecord(record: usize): bool {

@@ -14,26 +14,25 @@
  * No memory is taken per series once the buffers have grown, and nothing becomes a string.
  */
 import { addressOf, capacityOf, newBuffer, reserve, SLACK_BYTES } from "../base/guarded-buffer";
-import { RELABEL_DROPPED, RELABEL_UNCHANGED, relabelled, relabels, relabelSeries } from "./relabel";
-
-/** Codes of a series that breaks a rule, in the order in which the rules are checked. */
-export const SERIES_VALID: i32 = 0;
-export const METRIC_NAME_MISSING: i32 = 1;
-export const METRIC_NAME_INVALID: i32 = 2;
-export const TOO_MANY_LABELS: i32 = 3;
-export const TOO_MANY_INFO_LABELS: i32 = 4;
-export const LABEL_NAME_INVALID: i32 = 5;
-export const LABEL_NAME_TOO_LONG: i32 = 6;
-export const LABEL_VALUE_INVALID: i32 = 7;
-export const LABEL_VALUE_TOO_LONG: i32 = 8;
-export const LABEL_DUPLICATE: i32 = 9;
-/** 10 to 12 concern samples (series.ts); from 15 on, histograms (histograms.ts) and symbols. */
-export const HA_VALUE_TOO_LONG: i32 = 13;
-/** No error: the tenant's relabel rules drop it. */
-export const SERIES_DROPPED: i32 = 14;
-
-/** The bytes are not protobuf: the whole request is refused. Shared with remote-write.ts. */
-export const MALFORMED: i32 = -3;
+import { relabelled, relabels, relabelSeries } from "./relabel";
+import {
+  HA_VALUE_TOO_LONG,
+  LABEL_DUPLICATE,
+  LABEL_NAME_INVALID,
+  LABEL_NAME_TOO_LONG,
+  LABEL_VALUE_INVALID,
+  LABEL_VALUE_TOO_LONG,
+  MALFORMED,
+  METRIC_NAME_INVALID,
+  METRIC_NAME_MISSING,
+  RELABEL_DROPPED,
+  RELABEL_UNCHANGED,
+  SERIES_DROPPED,
+  SERIES_VALID,
+  TOO_MANY_INFO_LABELS,
+  TOO_MANY_LABELS,
+} from "../../layout/intake-codes";
+import { LABEL_SLOT_BYTES } from "../../layout/intake-buffers";
 
 /** Labels of one series, whatever the tenant's limit says: bounds the work of sorting. */
 const LABELS_HARD_MAX: u32 = 65535;
@@ -162,7 +161,7 @@ function decodeLabel(p: usize, end: usize, slot: usize): i32 {
 function decodeLabels(p: usize, end: usize): i32 {
   labelCount = 0;
   let slots = reserve(labelSlots, 0, 64 * 16);
-  let slotsMax = capacityOf(labelSlots) >> 4;
+  let slotsMax = capacityOf(labelSlots) / LABEL_SLOT_BYTES;
   while (p < end) {
     p = readVarint(p, end);
     if (p == 0) return MALFORMED;
@@ -172,9 +171,9 @@ function decodeLabels(p: usize, end: usize): i32 {
     const stored = min<u32>(labelCount, LABELS_HARD_MAX);
     if (stored >= slotsMax) {
       slots = reserve(labelSlots, stored << 4, stored << 5);
-      slotsMax = capacityOf(labelSlots) >> 4;
+      slotsMax = capacityOf(labelSlots) / LABEL_SLOT_BYTES;
     }
-    const slot = slots + ((<usize>stored) << 4);
+    const slot = slots + <usize>stored * LABEL_SLOT_BYTES;
     const code = decodeLabel(p, labelEnd, slot);
     if (code < 0) return code;
     if (load<u32>(slot, 12) != 0) labelCount++;
@@ -210,7 +209,7 @@ function compareSlots(a: usize, b: usize): i32 {
 
 function isSorted(slots: usize, count: u32): bool {
   for (let i: u32 = 1; i < count; i++) {
-    const at = slots + ((<usize>i) << 4);
+    const at = slots + <usize>i * LABEL_SLOT_BYTES;
     if (compareSlots(at - 16, at) > 0) return false;
   }
   return true;
@@ -223,11 +222,11 @@ function sortSlots(slots: usize, count: u32): void {
   for (; gap > 0; gap /= 3) {
     const gapBytes = (<usize>gap) << 4;
     for (let i = gap; i < count; i++) {
-      const from = slots + ((<usize>i) << 4);
+      const from = slots + <usize>i * LABEL_SLOT_BYTES;
       const moved = v128.load(from);
       let at = from;
       // The moved slot is kept past the end (there is room for one more) so that both sides have an address.
-      const held = slots + ((<usize>count) << 4);
+      const held = slots + <usize>count * LABEL_SLOT_BYTES;
       v128.store(held, moved);
       while (at >= slots + gapBytes && compareSlots(at - gapBytes, held) > 0) {
         v128.store(at, v128.load(at - gapBytes));
@@ -328,7 +327,7 @@ function takeHaLabels(slots: usize): i32 {
   let cluster: usize = 0;
   let replica: usize = 0;
   for (let i: u32 = 0; i < labelCount; i++) {
-    const slot = slots + ((<usize>i) << 4);
+    const slot = slots + <usize>i * LABEL_SLOT_BYTES;
     if (isNamed(slot, replicaLabel, replicaLabelLength)) {
       blamedSlot = slot;
       if (replica != 0) return LABEL_DUPLICATE;
@@ -346,7 +345,7 @@ function takeHaLabels(slots: usize): i32 {
   haReplicaLength = load<u32>(replica, 12);
   labelCount--;
   // The others move up, so that labels that came sorted need no sorting.
-  const last = slots + ((<usize>labelCount) << 4);
+  const last = slots + <usize>labelCount * LABEL_SLOT_BYTES;
   for (let slot = replica; slot < last; slot += 16) v128.store(slot, v128.load(slot + 16));
   return SERIES_VALID;
 }
@@ -360,7 +359,7 @@ function checkSeries(
   const stored = min<u32>(labelCount, LABELS_HARD_MAX);
   let metric: usize = 0;
   for (let i: u32 = 0; i < stored; i++) {
-    const slot = slots + ((<usize>i) << 4);
+    const slot = slots + <usize>i * LABEL_SLOT_BYTES;
     if (isMetricLabel(slot)) {
       metric = slot;
       break;
@@ -385,7 +384,7 @@ function checkSeries(
 
 function checkLabels(slots: usize, utf8Names: bool, nameMax: u32, valueMax: u32): i32 {
   for (let i: u32 = 0; i < labelCount; i++) {
-    const slot = slots + ((<usize>i) << 4);
+    const slot = slots + <usize>i * LABEL_SLOT_BYTES;
     blamedSlot = slot;
     const name = <usize>load<u32>(slot);
     const nameLength = load<u32>(slot, 4);
@@ -430,7 +429,7 @@ function writeCanonical(slots: usize, rawLength: u32): void {
   const start = reserve(canonical, 0, rawLength);
   let p = start;
   for (let i: u32 = 0; i < labelCount; i++) {
-    const slot = slots + ((<usize>i) << 4);
+    const slot = slots + <usize>i * LABEL_SLOT_BYTES;
     const nameLength = load<u32>(slot, 4);
     const valueLength = load<u32>(slot, 12);
     p = writeVarint(p, nameLength);

@@ -1,9 +1,6 @@
 /**
  * What a request has beside its samples, listed in the first pass for the host (host/intake-extras.ts).
- *
- *     exemplarList   per series: 0 id 16 B · 16 ring token u32 · 20 HA pair u32 · 24 label bytes u32 · 28 exemplars u32
- *                    · canonical labels · address u32 and length u32 of each Exemplar message
- *     metadataList   4 × u32 each. 1.0: address and length of the message. 2.0: symbols of name, help and unit, and the type
+ * The lists are described in layout/intake-buffers.ts.
  *
  * In 2.0 every series repeats its metadata, so it is listed only when it is news. The host changes GENERATION when it could not
  * store it, which makes all of the tenant's news again.
@@ -11,9 +8,10 @@
 import { canonical, canonicalLength } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, guardIntact, newBuffer, reserve } from "../base/guarded-buffer";
+import { add, bump, setting } from "./report";
+import { metricNameRef, symbolAt } from "./symbols";
+import { alloc } from "../base/memory";
 import {
-  add,
-  bump,
   EXCESS_EXEMPLARS,
   EXCESS_METADATA,
   EXEMPLAR_LIST_BYTES,
@@ -21,10 +19,16 @@ import {
   IS_FIRST_PASS,
   METADATA_LISTED,
   MINUTE,
-  setting,
-} from "./report";
-import { metricNameRef, symbolAt } from "./symbols";
-import { alloc } from "../base/memory";
+} from "../../layout/intake-control";
+import {
+  EXEMPLARS_COUNT,
+  EXEMPLARS_HA_PAIR,
+  EXEMPLARS_LABELS,
+  EXEMPLARS_LABEL_BYTES,
+  EXEMPLARS_TOKEN,
+  METADATA_ENTRY_BYTES,
+  SYMBOL_LENGTH,
+} from "../../layout/intake-buffers";
 
 /** Of the exemplars of one request, and again of its metadata: the host makes objects of them. */
 const BUDGET_BYTES: u64 = 16 << 20;
@@ -57,7 +61,7 @@ export function beginExtras(): void {
 /** Lists the fields with `tag` of the series in [start, end), whose canonical labels were just written. */
 export function listExemplars(start: usize, end: usize, tag: u32, idLow: u64, idHigh: u64, token: u32, haPair: u32): void {
   const recordAt = setting(EXEMPLAR_LIST_BYTES);
-  let used = recordAt + 32 + canonicalLength;
+  let used = recordAt + EXEMPLARS_LABELS + canonicalLength;
   let count: u32 = 0;
   exemplarBytes += canonicalLength;
   reserve(exemplarList, recordAt, used);
@@ -79,11 +83,11 @@ export function listExemplars(start: usize, end: usize, tag: u32, idLow: u64, id
   const record = addressOf(exemplarList) + recordAt;
   store<u64>(record, idLow);
   store<u64>(record, idHigh, 8);
-  store<u32>(record, token, 16);
-  store<u32>(record, haPair, 20);
-  store<u32>(record, canonicalLength, 24);
-  store<u32>(record, count, 28);
-  memory.copy(record + 32, addressOf(canonical), canonicalLength);
+  store<u32>(record, token, EXEMPLARS_TOKEN);
+  store<u32>(record, haPair, EXEMPLARS_HA_PAIR);
+  store<u32>(record, canonicalLength, EXEMPLARS_LABEL_BYTES);
+  store<u32>(record, count, EXEMPLARS_COUNT);
+  memory.copy(record + EXEMPLARS_LABELS, addressOf(canonical), canonicalLength);
   add(EXEMPLAR_LIST_BYTES, used - recordAt);
 }
 
@@ -104,7 +108,7 @@ export function listSeriesMetadata(type: u32, helpRef: u32, unitRef: u32): void 
   const salt = (((<u64>setting(GENERATION)) << 32) | type) * 0x9e3779b97f4a7c15;
   const hash = load<u64>(name) + rotl<u64>(load<u64>(help, 8), 21) + rotl<u64>(load<u64>(unit), 42) + salt;
   if (!isPending(hash)) return;
-  const bytes = <u64>load<u32>(name, 20) + load<u32>(help, 20) + load<u32>(unit, 20);
+  const bytes = <u64>load<u32>(name, SYMBOL_LENGTH) + load<u32>(help, SYMBOL_LENGTH) + load<u32>(unit, SYMBOL_LENGTH);
   appendMetadata(bytes, nameRef, helpRef, unitRef, type);
 }
 
@@ -128,8 +132,8 @@ function appendMetadata(bytes: u64, first: u32, second: u32, third: u32, fourth:
     return;
   }
   metadataBytes += ITEM_BYTES + bytes;
-  const used = setting(METADATA_LISTED) << 4;
-  const at = reserve(metadataList, used, used + 16) + used;
+  const used = setting(METADATA_LISTED) * METADATA_ENTRY_BYTES;
+  const at = reserve(metadataList, used, used + METADATA_ENTRY_BYTES) + used;
   store<u32>(at, first);
   store<u32>(at, second, 4);
   store<u32>(at, third, 8);

@@ -14,9 +14,8 @@ import { addressOf, guardIntact, newBuffer, reserve } from "../base/guarded-buff
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
 import { bump, control } from "./report";
 import { allocArea, releaseArea } from "../base/memory";
-
-/** The tenant has as many pairs as it may. */
-export const HA_PAIR_REFUSED: u32 = 0xffffffff;
+import { HA_PAIRS, HA_PAIRS_MAX, NEW_HA_PAIRS } from "../../layout/intake-control";
+import { HA_PAIR_REFUSED, HA_PAIR_REPLICA_BYTES, HA_PAIR_VALUES } from "../../layout/intake-buffers";
 
 const SLOT_BYTES: usize = 24;
 const SLOTS_MIN: u32 = 256;
@@ -46,16 +45,16 @@ export function beginHaPairs(): void {
 
 /** Number of the pair that the labels just checked name (canonical.ts), or HA_PAIR_REFUSED. */
 export function internHaPair(tenant: u32): u32 {
-  const recordBytes = 8 + haClusterLength + haReplicaLength;
+  const recordBytes = HA_PAIR_VALUES + haClusterLength + haReplicaLength;
   const record = reserve(newHaPairs, newBytes, newBytes + recordBytes) + newBytes;
   store<u32>(record, haClusterLength);
-  store<u32>(record, haReplicaLength, 4);
-  writeBytes(writeBytes(record + 8, haCluster, haClusterLength), haReplica, haReplicaLength);
+  store<u32>(record, haReplicaLength, HA_PAIR_REPLICA_BYTES);
+  writeBytes(writeBytes(record + HA_PAIR_VALUES, haCluster, haClusterLength), haReplica, haReplicaLength);
   murmur3(record, recordBytes, seed ^ (<u64>tenant * 0x9e3779b97f4a7c15));
   let slot: usize = slotCount == 0 ? 0 : slotOf(hashLow, hashHigh, tenant);
   if (slot != 0 && load<u32>(slot, 16) != 0) return load<u32>(slot, 20);
-  const count = <u32>load<u16>(control, 56) + load<u32>(control, 108);
-  if (count >= <u32>load<u16>(control, 58)) return HA_PAIR_REFUSED;
+  const count = <u32>load<u16>(control, HA_PAIRS) + load<u32>(control, NEW_HA_PAIRS);
+  if (count >= <u32>load<u16>(control, HA_PAIRS_MAX)) return HA_PAIR_REFUSED;
   if (liveCount >= slotCount >> 1) {
     if (slotCount >= SLOTS_MAX) return HA_PAIR_REFUSED;
     rebuild(max<u32>(SLOTS_MIN, 2 * slotCount), 0);
@@ -67,7 +66,7 @@ export function internHaPair(tenant: u32): u32 {
   store<u32>(slot, count + 1, 20);
   liveCount++;
   newBytes += recordBytes;
-  bump(108);
+  bump(NEW_HA_PAIRS);
   return count + 1;
 }
 

@@ -12,32 +12,24 @@ import { addressOf, guardIntact, newBuffer, reserve } from "../base/guarded-buff
 import { hadInvalidLayout, messageTime, parseHistogram, writeHistogram } from "../histogram/message";
 import * as H from "../histogram/record";
 import { reduceResolution, SCHEMA_MAX } from "./resolution";
-import {
-  BUCKETS_MAX,
-  bump,
-  explained,
-  REDUCED_HISTOGRAMS,
-  REDUCES_BUCKETS,
-  ROW_HISTOGRAMS,
-  setting,
-} from "./report";
+import { bump, explained, setting } from "./report";
 import { appendMessage, sampleCount, startAges, times, values } from "./rows";
-
-/** Indexes into REJECT_CODES of host/intake-layout.ts. */
-const INVALID_SCHEMA: i32 = 15;
-const TOO_MANY_BUCKETS: i32 = 16;
-const NOT_REDUCIBLE: i32 = 17;
-const CUSTOM_NOT_REDUCIBLE: i32 = 18;
-const COUNT_MISMATCH: i32 = 19;
-const COUNT_TOO_SMALL: i32 = 20;
-const NEGATIVE_BUCKET: i32 = 21;
-const NEGATIVE_OFFSET: i32 = 22;
-const SPANS_MISMATCH: i32 = 23;
-const BOUNDS_MISMATCH: i32 = 24;
-const BOUNDS_UNORDERED: i32 = 25;
-const BOUNDS_INFINITE: i32 = 26;
-/** Its first detail is an index into OTHER_CAUSES of distributor/histogram-messages.ts. */
-const INVALID: i32 = 27;
+import { BUCKETS_MAX, REDUCED_HISTOGRAMS, REDUCES_BUCKETS, ROW_HISTOGRAMS } from "../../layout/intake-control";
+import {
+  BOUNDS_INFINITE,
+  BOUNDS_MISMATCH,
+  BOUNDS_UNORDERED,
+  COUNT_MISMATCH,
+  COUNT_TOO_SMALL,
+  CUSTOM_NOT_REDUCIBLE,
+  INVALID,
+  INVALID_SCHEMA,
+  NEGATIVE_BUCKET,
+  NEGATIVE_OFFSET,
+  NOT_REDUCIBLE,
+  SPANS_MISMATCH,
+  TOO_MANY_BUCKETS,
+} from "../../layout/intake-codes";
 
 /** Far beyond the buckets of any float64, and small enough that the gap between two fits a span. */
 const INDEX_MAX: i64 = 1 << 29;

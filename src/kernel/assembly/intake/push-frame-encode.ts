@@ -1,11 +1,11 @@
 /**
- * Rows of the intake (rows.ts) as a push frame (base/push-frame.ts): all of them, or those that the host names.
+ * Rows of the intake (rows.ts) as a push frame (layout/push-frame.ts): all of them, or those that the host names.
  *
  *     frame     the frame, to be copied by the host          chosen    u32 row numbers, written by the host
  */
 import { crc32c } from "../base/crc32c";
 import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "../base/guarded-buffer";
-import { setting, START_TIMES } from "./report";
+import { setting } from "./report";
 import {
   histogramBytes,
   histogramBytesLength,
@@ -19,9 +19,9 @@ import {
   times,
   values,
 } from "./rows";
-import { CRC_BYTES, FLAG_ONE_SAMPLE, FLAG_STARTS, HEADER_BYTES, MAGIC, VERSION } from "../base/push-frame";
+import { CRC_BYTES, FLAG_ONE_SAMPLE, FLAG_STARTS, HEADER_BYTES, MAGIC, VERSION, VERSION_HISTOGRAMS } from "../../layout/push-frame";
+import { START_TIMES } from "../../layout/intake-control";
 
-const VERSION_HISTOGRAMS: u32 = 2;
 const COUNT_BYTES_MAX: u64 = 5;
 const TIME_BYTES_MAX: u64 = 10;
 const FRAME_BYTES_MAX: u64 = 0x7fffff00;

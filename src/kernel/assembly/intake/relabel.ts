@@ -4,10 +4,6 @@
  */
 import { guardIntact, newBuffer, reserve } from "../base/guarded-buffer";
 
-/** What `relabelSeries` answers, if not the length of the label fields that it wrote to `relabelOutput`. */
-export const RELABEL_DROPPED: i32 = 0;
-export const RELABEL_UNCHANGED: i32 = -1;
-
 /** `slots`: as in canonical.ts. */
 // @ts-ignore: decorator
 @external("host", "relabelSeries")

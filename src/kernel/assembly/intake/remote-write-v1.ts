@@ -6,7 +6,7 @@
  *
  * A series is known by the hash of its label fields as they came. They normally lie together; if not they are gathered first.
  */
-import { METRIC_NAME_MISSING, varint } from "./canonical";
+import { varint } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, reserve } from "../base/guarded-buffer";
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
@@ -22,11 +22,12 @@ import {
   rejectSeries,
   takeSample,
   tenantSeed,
-  WRONG_VERSION,
 } from "./series";
-import { PAUSED, stepEnd } from "./steps";
+import { stepEnd } from "./steps";
 import { gathered } from "./symbols";
 import { warmKnownSeries } from "./known-series";
+import { REQUEST_METADATA } from "../../layout/intake-control";
+import { METRIC_NAME_MISSING, PAUSED, WRONG_VERSION } from "../../layout/intake-codes";
 
 const LABEL_TAG: u32 = 10;
 const SAMPLE_TAG: u32 = 18;
@@ -68,7 +69,7 @@ export function walkRequestV1(end: usize, hasCreatedTimes: bool): i32 {
       continue;
     }
     if (tag == 26) {
-      bump(88);
+      bump(REQUEST_METADATA);
       listMetadata(<u32>payloadAt, <u32>(next - payloadAt));
       isEmpty = false;
     } else if (tag >> 3 == 1 || tag >> 3 == 3) return malformed(p);

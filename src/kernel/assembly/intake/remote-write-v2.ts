@@ -5,10 +5,10 @@
  *               timeseries = 5 { labels_refs = 1, samples = 2, histograms = 3, exemplars = 4,
  *                                metadata = 5 { type = 1, help_ref = 3, unit_ref = 4 }, created_timestamp = 6 } }
  */
-import { METRIC_NAME_MISSING, varint } from "./canonical";
+import { varint } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { listSeriesMetadata } from "./extras";
-import { bump, control, explained, LABEL_BYTES, SYMBOL_COUNT } from "./report";
+import { bump, control, explained } from "./report";
 import {
   beginSeries,
   finishSeries,
@@ -21,9 +21,8 @@ import {
   rejectSeries,
   takeSample,
   tenantSeed,
-  WRONG_VERSION,
 } from "./series";
-import { PAUSED, stepEnd } from "./steps";
+import { stepEnd } from "./steps";
 import {
   addSymbol,
   badRef,
@@ -37,12 +36,16 @@ import {
   refsTextBytes,
   symbolCount,
 } from "./symbols";
-
-const FIRST_SYMBOL_NOT_EMPTY: i32 = -6;
-const TOO_MANY_SYMBOLS: i32 = -7;
-const LABELS_TOO_LARGE: i32 = -8;
-
-const SYMBOL_REFERENCE_INVALID: i32 = 30;
+import { DECODED_BYTES_MAX, LABEL_BYTES, REQUEST_METADATA, SYMBOL_COUNT } from "../../layout/intake-control";
+import {
+  FIRST_SYMBOL_NOT_EMPTY,
+  LABELS_TOO_LARGE,
+  METRIC_NAME_MISSING,
+  PAUSED,
+  SYMBOL_REFERENCE_INVALID,
+  TOO_MANY_SYMBOLS,
+  WRONG_VERSION,
+} from "../../layout/intake-codes";
 
 /** Bytes that the labels of all series so far stand for. A few references can name a long symbol many times. */
 let labelTextBytes: u64 = 0;
@@ -129,11 +132,11 @@ function walkSeries(start: usize, end: usize): i32 {
   const lastRef = max<u32>(helpRef, unitRef);
   if (lastRef >= symbolCount) return rejectSeries(explained(SYMBOL_REFERENCE_INVALID, lastRef, symbolCount));
   labelTextBytes += refsTextBytes + (refsTextBytes >> 7) + refCount;
-  if (labelTextBytes > <u64>load<u32>(control)) return LABELS_TOO_LARGE;
+  if (labelTextBytes > <u64>load<u32>(control, DECODED_BYTES_MAX)) return LABELS_TOO_LARGE;
   noteMetricType(metricType);
   const code = finishSeries(refsLow, refsHigh, 0, 0);
   if ((metricType | lastRef) != 0) {
-    bump(88);
+    bump(REQUEST_METADATA);
     if (isSeriesValid) listSeriesMetadata(metricType, helpRef, unitRef);
   }
   return code;

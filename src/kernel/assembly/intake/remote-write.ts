@@ -19,7 +19,7 @@ import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "../base/
 import { beginHaPairs, newHaPairs, newHaPairsIntact, prepareHaPairs } from "./ha-pairs";
 import { beginExtras, exemplarList, extrasIntact, metadataList, prepareExtras } from "./extras";
 import { histogramsIntact, prepareHistograms } from "./histograms";
-import { clearReport, control, FORMAT, newControl, setting } from "./report";
+import { clearReport, control, newControl, setting } from "./report";
 import {
   beginRows,
   endRows,
@@ -42,17 +42,45 @@ import {
 } from "./rows";
 import { beginRequest, latestTime, prepareSeries, tenantName, wanted } from "./series";
 import { gathered, prepareSymbols, symbols, symbolsIntact } from "./symbols";
-import { isStepped, PAUSED, stepEnd } from "./steps";
+import { isStepped, stepEnd } from "./steps";
 import { relabelledIntact } from "./relabel";
 import { beginRequestV1, walkRequestV1 } from "./remote-write-v1";
 import { beginRequestV2, walkRequestV2 } from "./remote-write-v2";
 import { beginSnappy, decodeElements, snappyAt, snappyDeclaredLength } from "../base/snappy";
-
-const BAD_SNAPPY: i32 = -1;
-const TOO_LARGE: i32 = -2;
-
-const FORMAT_V2: u32 = 1;
-const FORMAT_V1_UNCOMPRESSED: u32 = 2;
+import {
+  DECODED_BYTES,
+  DECODED_BYTES_MAX,
+  FORMAT,
+  FORMAT_V1_UNCOMPRESSED,
+  FORMAT_V2,
+  HA_CLUSTER_BYTES,
+  HA_REPLICA_BYTES,
+  LATEST_TIME,
+  ROWS,
+  ROW_SAMPLES,
+} from "../../layout/intake-control";
+import { BAD_SNAPPY, PAUSED, TOO_LARGE } from "../../layout/intake-codes";
+import {
+  INPUT_BODY,
+  INPUT_HA_LABELS,
+  INPUT_TENANT,
+  INPUT_WANTED,
+  OUTPUT_DECODED,
+  OUTPUT_EXEMPLARS,
+  OUTPUT_HA_PAIRS,
+  OUTPUT_HISTOGRAM_BYTES,
+  OUTPUT_HISTOGRAM_OFFSETS,
+  OUTPUT_IDS,
+  OUTPUT_LABELS,
+  OUTPUT_LABEL_OFFSETS,
+  OUTPUT_METADATA,
+  OUTPUT_NEW_HA_PAIRS,
+  OUTPUT_OFFSETS,
+  OUTPUT_START_AGES,
+  OUTPUT_TIMES,
+  OUTPUT_TOKENS,
+  OUTPUT_VALUES,
+} from "../../layout/intake-buffers";
 
 let body: usize = 0;
 let decoded: usize = 0;
@@ -78,35 +106,32 @@ export function intakeStart(seedLow: u32, seedHigh: u32): usize {
   return control;
 }
 
-/**
- * Where the host writes: 0 body, 1 name of the tenant, 2 wanted rows, 3 names of the HA labels, 4 an uncompressed body. Room for
- * `length` bytes.
- */
+/** The address of an INPUT buffer, with room for `length` bytes. */
 export function intakeInput(which: u32, length: u32): usize {
-  if (which == 0) return reserve(body, 0, length);
-  if (which == 1) return reserve(tenantName, 0, length + 16);
-  if (which == 2) return reserve(wanted, 0, length);
-  if (which == 3) return reserve(haLabels, 0, length);
+  if (which == INPUT_BODY) return reserve(body, 0, length);
+  if (which == INPUT_TENANT) return reserve(tenantName, 0, length + 16);
+  if (which == INPUT_WANTED) return reserve(wanted, 0, length);
+  if (which == INPUT_HA_LABELS) return reserve(haLabels, 0, length);
   return reserve(decoded, 0, length);
 }
 
-/** Where the host reads; the numbers are OUTPUT of host/intake-layout.ts. */
+/** The address of an OUTPUT buffer. */
 export function intakeOutput(which: u32): usize {
-  if (which == 0) return addressOf(decoded);
-  if (which == 1) return addressOf(ids);
-  if (which == 2) return addressOf(tokens);
-  if (which == 3) return addressOf(offsets);
-  if (which == 4) return addressOf(times);
-  if (which == 5) return addressOf(values);
-  if (which == 6) return addressOf(labels);
-  if (which == 7) return addressOf(labelOffsets);
-  if (which == 8) return addressOf(haPairs);
-  if (which == 9) return addressOf(newHaPairs);
-  if (which == 10) return addressOf(histogramBytes);
-  if (which == 11) return addressOf(histogramOffsets);
-  if (which == 12) return addressOf(exemplarList);
-  if (which == 13) return addressOf(metadataList);
-  if (which == 14) return addressOf(startAges);
+  if (which == OUTPUT_DECODED) return addressOf(decoded);
+  if (which == OUTPUT_IDS) return addressOf(ids);
+  if (which == OUTPUT_TOKENS) return addressOf(tokens);
+  if (which == OUTPUT_OFFSETS) return addressOf(offsets);
+  if (which == OUTPUT_TIMES) return addressOf(times);
+  if (which == OUTPUT_VALUES) return addressOf(values);
+  if (which == OUTPUT_LABELS) return addressOf(labels);
+  if (which == OUTPUT_LABEL_OFFSETS) return addressOf(labelOffsets);
+  if (which == OUTPUT_HA_PAIRS) return addressOf(haPairs);
+  if (which == OUTPUT_NEW_HA_PAIRS) return addressOf(newHaPairs);
+  if (which == OUTPUT_HISTOGRAM_BYTES) return addressOf(histogramBytes);
+  if (which == OUTPUT_HISTOGRAM_OFFSETS) return addressOf(histogramOffsets);
+  if (which == OUTPUT_EXEMPLARS) return addressOf(exemplarList);
+  if (which == OUTPUT_METADATA) return addressOf(metadataList);
+  if (which == OUTPUT_START_AGES) return addressOf(startAges);
   return addressOf(symbols);
 }
 
@@ -145,17 +170,17 @@ export function intake(bodyLength: u32): i32 {
   const source = addressOf(body);
   const declared: i64 = isPlain ? <i64>bodyLength : snappyDeclaredLength(source, bodyLength);
   if (declared < 0) return BAD_SNAPPY;
-  store<u32>(control, <u32>declared, 100);
-  if (declared > <i64>load<u32>(control)) return TOO_LARGE;
+  store<u32>(control, <u32>declared, DECODED_BYTES);
+  if (declared > <i64>load<u32>(control, DECODED_BYTES_MAX)) return TOO_LARGE;
   // An element of at most 5 bytes makes at most 64: a declaration beyond that is a lie, and not worth memory.
   if (declared > <i64>bodyLength * 64) return BAD_SNAPPY;
   const start = reserve(decoded, 0, <u32>declared);
   decodedBytes = <u32>declared;
   compressedEnd = isPlain ? 0 : source + bodyLength;
   if (!isPlain) beginSnappy(source, start);
-  const clusterLabelLength: u32 = load<u16>(control, 60);
+  const clusterLabelLength: u32 = load<u16>(control, HA_CLUSTER_BYTES);
   const labelsAt = addressOf(haLabels);
-  setHaLabels(labelsAt, clusterLabelLength, labelsAt + clusterLabelLength, load<u16>(control, 62));
+  setHaLabels(labelsAt, clusterLabelLength, labelsAt + clusterLabelLength, load<u16>(control, HA_REPLICA_BYTES));
   beginHaPairs();
   beginRows(<u32>declared);
   if (isStepped()) reserveRows(<u32>declared);
@@ -179,8 +204,8 @@ export function resumeIntake(): i32 {
   const code = format == FORMAT_V2 ? walkRequestV2(start, end) : walkRequestV1(end, format == FORMAT_V1_UNCOMPRESSED);
   if (code != 0) return code;
   endRows();
-  store<u32>(control, rowCount, 64);
-  store<u32>(control, sampleCount, 68);
-  store<i64>(control, latestTime, 112);
+  store<u32>(control, rowCount, ROWS);
+  store<u32>(control, sampleCount, ROW_SAMPLES);
+  store<i64>(control, latestTime, LATEST_TIME);
   return 0;
 }

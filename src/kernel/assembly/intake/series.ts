@@ -6,19 +6,10 @@
  * A series that breaks a rule, or one of whose floats does, is left out as a whole and recorded; an invalid histogram is left out
  * alone. The rest goes on.
  */
-import {
-  blamedSlot,
-  canonical,
-  canonicalise,
-  canonicalLength,
-  haClusterLength,
-  MALFORMED,
-  METRIC_NAME_MISSING,
-  SERIES_DROPPED,
-} from "./canonical";
+import { blamedSlot, canonical, canonicalise, canonicalLength, haClusterLength } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, newBuffer } from "../base/guarded-buffer";
-import { HA_PAIR_REFUSED, internHaPair } from "./ha-pairs";
+import { internHaPair } from "./ha-pairs";
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
 import { listExemplars } from "./extras";
 import {
@@ -32,20 +23,7 @@ import {
   messages,
   startTimeOf,
 } from "./histograms";
-import {
-  add,
-  blame,
-  bump,
-  control,
-  countDropped,
-  DROPPED_EXEMPLARS,
-  HISTOGRAM_MODE,
-  IGNORED_HISTOGRAMS,
-  IS_FIRST_PASS,
-  setting,
-  START_TIMES,
-  WANTS_ZEROS,
-} from "./report";
+import { add, blame, bump, control, countDropped, setting } from "./report";
 import {
   appendHaPair,
   appendLabels,
@@ -63,16 +41,44 @@ import { expandRefs, gathered, hasQuantileLabel } from "./symbols";
 import { DROPPED, findSeries, insertSeries } from "./known-series";
 import { tokenOf } from "./ring-token";
 import { readSample, sampleStartTime, sampleTime, sampleValue } from "./sample";
-
-const TOO_MANY_SAMPLES: i32 = -4;
-/** The body is a message of the other protocol version. */
-export const WRONG_VERSION: i32 = -5;
-
-const TOO_FAR_IN_FUTURE: i32 = 10;
-const TOO_FAR_IN_PAST: i32 = 11;
-const DUPLICATE_TIMESTAMPS: i32 = 12;
-
-const HISTOGRAMS_IGNORED: u32 = 1;
+import {
+  DROPPED_EXEMPLARS,
+  HA_CLUSTER_BYTES,
+  HISTOGRAMS_IGNORED,
+  HISTOGRAM_MODE,
+  IGNORED_HISTOGRAMS,
+  INFO_LABELS_MAX,
+  IS_FIRST_PASS,
+  IS_RESEND,
+  LABELS_MAX,
+  MALFORMED_AT,
+  NAME_BYTES_MAX,
+  REQUEST_EXEMPLARS,
+  REQUEST_HISTOGRAMS,
+  REQUEST_SAMPLES,
+  REQUEST_SERIES,
+  SERIES_WITH_DUPLICATES,
+  START_TIMES,
+  TENANT_NAME_BYTES,
+  TENANT_NUMBER,
+  TIME_MAX,
+  TIME_MIN,
+  UNKNOWN_SERIES,
+  UTF8_NAMES,
+  VALUE_BYTES_MAX,
+  WANTED_ROWS,
+  WANTS_ZEROS,
+} from "../../layout/intake-control";
+import {
+  DUPLICATE_TIMESTAMPS,
+  MALFORMED,
+  METRIC_NAME_MISSING,
+  SERIES_DROPPED,
+  TOO_FAR_IN_FUTURE,
+  TOO_FAR_IN_PAST,
+  TOO_MANY_SAMPLES,
+} from "../../layout/intake-codes";
+import { HA_PAIR_REFUSED } from "../../layout/intake-buffers";
 
 /** Metric types of 2.0. The others are kinds of gauges. */
 const TYPE_UNKNOWN: u32 = 0;
@@ -132,17 +138,17 @@ export function beginRequest(start: usize, version2: bool): void {
   rowNumber = 0;
   wantedIndex = 0;
   latestTime = i64.MIN_VALUE;
-  timeMax = <i64>load<f64>(control, 16);
-  timeMin = <i64>load<f64>(control, 24);
-  tenant = load<u32>(control, 4);
+  timeMax = <i64>load<f64>(control, TIME_MAX);
+  timeMin = <i64>load<f64>(control, TIME_MIN);
+  tenant = load<u32>(control, TENANT_NUMBER);
   tenantSeed = hashSeed ^ (<u64>tenant * 0x9e3779b97f4a7c15);
-  resend = load<u32>(control, 52) != 0;
-  haOn = load<u16>(control, 60) != 0;
+  resend = load<u32>(control, IS_RESEND) != 0;
+  haOn = load<u16>(control, HA_CLUSTER_BYTES) != 0;
   capacity = sampleCapacity();
 }
 
 export function malformed(at: usize): i32 {
-  store<u32>(control, <u32>(at - decodedAt), 120);
+  store<u32>(control, <u32>(at - decodedAt), MALFORMED_AT);
   return MALFORMED;
 }
 
@@ -160,18 +166,18 @@ export function beginSeries(start: usize, end: usize): void {
   createdTime = 0;
   hasSampleStarts = false;
   metricType = TYPE_UNKNOWN;
-  bump(72);
+  bump(REQUEST_SERIES);
 }
 
 /** Histograms are read once the series is known to be valid. */
 export function noteHistogram(fieldAt: usize): void {
   if (histograms++ == 0) firstHistogramAt = fieldAt;
-  bump(84);
+  bump(REQUEST_HISTOGRAMS);
 }
 
 export function noteExemplar(): void {
   hasExemplars = true;
-  bump(80);
+  bump(REQUEST_EXEMPLARS);
 }
 
 export function noteCreatedTime(time: i64): void {
@@ -277,14 +283,14 @@ function blameSeries(code: i32, samples: u32, time: i64, slot: usize): i32 {
 
 /** In place of `finishSeries`. */
 export function rejectSeries(code: i32): i32 {
-  add(76, count - sampleCount);
+  add(REQUEST_SAMPLES, count - sampleCount);
   return blameSeries(code, count - sampleCount + histograms, 0, 0);
 }
 
 /** `rawLow/High`: the series' key in the table. The label fields are those of 1.0; in 2.0 they are made when needed. */
 export function finishSeries(rawLow: u64, rawHigh: u64, labelsAt: usize, labelsLength: u32): i32 {
   const floats = count - sampleCount;
-  add(76, floats);
+  add(REQUEST_SAMPLES, floats);
   isSeriesValid = false;
   const entry = findSeries(rawLow, rawHigh, tenant);
   // Whether `canonical` has this series' labels.
@@ -300,7 +306,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, labelsAt: usize, labelsL
     haPair = load<u32>(entry, 44);
     if (haPair == DROPPED) return dropSeries(floats);
   } else {
-    bump(96);
+    bump(UNKNOWN_SERIES);
     const code = validate(labelsAt, labelsLength);
     if (code < 0) return malformed(seriesAt);
     if (code == SERIES_DROPPED) {
@@ -333,7 +339,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, labelsAt: usize, labelsL
   if (!rising) orderSamples(floats, hasHistograms);
   const number = rowNumber++;
   if (resend) {
-    if (wantedIndex >= load<u32>(control, 48)) return 0;
+    if (wantedIndex >= load<u32>(control, WANTED_ROWS)) return 0;
     if (load<u32>(addressOf(wanted) + ((<usize>wantedIndex) << 2)) != number) return 0;
     wantedIndex++;
     sendsLabels = true;
@@ -400,7 +406,7 @@ function orderSamples(floats: u32, hasHistograms: bool): void {
   if (hasHistograms && floats != 0) mergeByTime(floats, count - sampleCount);
   const kept = dropDuplicates(count, hasHistograms ? addressOf(messages) : 0);
   if (kept == count) return;
-  bump(92);
+  bump(SERIES_WITH_DUPLICATES);
   blameSeries(DUPLICATE_TIMESTAMPS, count - kept, firstDuplicate, 0);
   count = kept;
 }
@@ -413,14 +419,14 @@ function validate(labelsAt: usize, labelsLength: u32): i32 {
   return canonicalise(
     labelsAt,
     labelsLength,
-    load<u32>(control, 12) != 0,
-    load<u32>(control, 32),
-    load<u32>(control, 36),
-    load<u32>(control, 40),
-    load<u32>(control, 44),
+    load<u32>(control, UTF8_NAMES) != 0,
+    load<u32>(control, LABELS_MAX),
+    load<u32>(control, INFO_LABELS_MAX),
+    load<u32>(control, NAME_BYTES_MAX),
+    load<u32>(control, VALUE_BYTES_MAX),
   );
 }
 
 function ringToken(idLow: u64, idHigh: u64): u32 {
-  return tokenOf(addressOf(tenantName), load<u32>(control, 8), idLow, idHigh);
+  return tokenOf(addressOf(tenantName), load<u32>(control, TENANT_NAME_BYTES), idLow, idHigh);
 }

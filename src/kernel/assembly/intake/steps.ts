@@ -1,7 +1,5 @@
 /** A large body is decoded in steps: the host sets a step size, and calls `resumeIntake` for as long as it gets PAUSED. */
 
-export const PAUSED: i32 = 1;
-
 /** Input bytes of one step; 0: no pauses. */
 let stepBytes: usize = 0;
 

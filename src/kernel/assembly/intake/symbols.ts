@@ -1,7 +1,7 @@
 /**
  * The symbol table of a remote write 2.0 request, and the label references of the series being read.
  *
- *     symbols    32 bytes each: 0 h1 u64 · 8 h2 u64 · 16 address u32 · 20 length u32
+ *     symbols    see layout/intake-buffers.ts
  *     refs       u32 each: name, value, name, value …
  *     gathered   label fields as remote write 1.0 has them, for canonical.ts
  *
@@ -12,6 +12,7 @@ import { readVarint, varint, writeBytes, writeVarint } from "./canonical";
 import { addressOf, guardIntact, newBuffer, reserve } from "../base/guarded-buffer";
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
 import { decodeShortVarints, OVERRUN_BYTES } from "../base/short-varints";
+import { SYMBOL_ADDRESS, SYMBOL_BYTES, SYMBOL_LENGTH } from "../../layout/intake-buffers";
 
 /** Tags and lengths of a Label field, at most. */
 const LABEL_OVERHEAD_BYTES: u32 = 18;
@@ -45,17 +46,17 @@ export function clearSymbols(): void {
 // @ts-ignore: decorator
 @inline
 export function symbolAt(ref: u32): usize {
-  return addressOf(symbols) + ((<usize>ref) << 5);
+  return addressOf(symbols) + <usize>ref * SYMBOL_BYTES;
 }
 
 export function addSymbol(at: usize, length: u32, seed: u64): void {
-  const used = symbolCount << 5;
+  const used = symbolCount * SYMBOL_BYTES;
   const symbol = reserve(symbols, used, used + 32) + used;
   murmur3(at, length, seed);
   store<u64>(symbol, hashLow);
   store<u64>(symbol, hashHigh, 8);
-  store<u32>(symbol, <u32>at, 16);
-  store<u32>(symbol, length, 20);
+  store<u32>(symbol, <u32>at, SYMBOL_ADDRESS);
+  store<u32>(symbol, length, SYMBOL_LENGTH);
   symbolCount++;
 }
 
@@ -96,11 +97,11 @@ export function hashRefs(): bool {
       badRef = ref;
       return false;
     }
-    const symbol = table + ((<usize>ref) << 5);
+    const symbol = table + <usize>ref * SYMBOL_BYTES;
     // MurmurHash3's step, on blocks that are mixed already.
     h1 = (rotl<u64>(h1 ^ load<u64>(symbol), 27) + h2) * 5 + 0x52dce729;
     h2 = (rotl<u64>(h2 ^ load<u64>(symbol, 8), 31) + h1) * 5 + 0x38495ab5;
-    bytes += load<u32>(symbol, 20);
+    bytes += load<u32>(symbol, SYMBOL_LENGTH);
   }
   refsLow = h1;
   refsHigh = h2;
@@ -123,7 +124,7 @@ function valueRefOf(wanted: u64): u32 {
   const end = addressOf(refs) + ((<usize>refCount) << 2);
   for (let at = addressOf(refs); at < end; at += 8) {
     const name = symbolAt(load<u32>(at));
-    if (load<u32>(name, 20) == 8 && load<u64>(load<u32>(name, 16)) == wanted) return load<u32>(at, 4);
+    if (load<u32>(name, SYMBOL_LENGTH) == 8 && load<u64>(load<u32>(name, SYMBOL_ADDRESS)) == wanted) return load<u32>(at, 4);
   }
   return 0;
 }
@@ -145,12 +146,12 @@ export function expandRefs(): u32 {
 }
 
 function fieldBytes(symbol: usize): u32 {
-  const length = load<u32>(symbol, 20);
+  const length = load<u32>(symbol, SYMBOL_LENGTH);
   return 1 + (38 - clz<u32>(length | 1)) / 7 + length;
 }
 
 function writeSymbol(out: usize, tag: u8, symbol: usize): usize {
-  const length = load<u32>(symbol, 20);
+  const length = load<u32>(symbol, SYMBOL_LENGTH);
   store<u8>(out, tag);
-  return writeBytes(writeVarint(out + 1, length), load<u32>(symbol, 16), length);
+  return writeBytes(writeVarint(out + 1, length), load<u32>(symbol, SYMBOL_ADDRESS), length);
 }

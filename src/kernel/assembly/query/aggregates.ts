@@ -18,26 +18,11 @@
  * whoever reads the columns too.
  */
 import { bufferAddress, bufferLength, newBuffer, putF64, setBufferLength } from "../base/buffer";
-import {
-  columnCount,
-  columnTimes,
-  columnValues,
-  ERROR_ENCODING,
-  ERROR_ORDER,
-  ERROR_TRUNCATED,
-  isStale,
-  reserveColumns,
-  scratchArea,
-  setColumnCount,
-} from "../chunk/columns";
+import { columnCount, columnTimes, columnValues, isStale, reserveColumns, scratchArea, setColumnCount } from "../chunk/columns";
 import { timeAt } from "./window-state";
 import { allowRepeatedTimes, decodeXor } from "../chunk/xor-decode";
-
-/** What is shown: the number of a part, or the mean. Numbers are known to src/kernel/host/query-kernel.ts. */
-const SHOW_COUNT: u32 = 0;
-const SHOW_SUM: u32 = 1;
-const SHOW_COUNTER: u32 = 4;
-const SHOW_MEAN: u32 = 5;
+import { ERROR_ENCODING, ERROR_ORDER, ERROR_TRUNCATED } from "../../layout/chunks";
+import { SHOW_COUNT, SHOW_COUNTER, SHOW_MEAN, SHOW_SUM } from "../../layout/query";
 
 const HEADER_BYTES: u32 = 8;
 const PIECES_MAX: u32 = 256;

@@ -2,21 +2,17 @@
 import {
   boundOf,
   bucketsOf,
-  COUNT,
   countAddress,
   indexAt,
   indexesOf,
   isCustom,
   makeRoom,
-  NEGATIVES,
-  POSITIVES,
   recordIn,
-  SUM,
   thresholdOf,
-  ZERO_COUNT,
 } from "./float-histogram";
-import { NOTE_NAN_FRACTION, NOTE_NAN_RESULT, NOTE_NAN_SKEW } from "./float-histogram-math";
 import { kahanAdd, kahanRest, kahanTotal, setKahan } from "./window-state";
+import { NOTE_NAN_FRACTION, NOTE_NAN_RESULT, NOTE_NAN_SKEW } from "../../layout/query";
+import { COUNT, NEGATIVES, POSITIVES, SUM, ZERO_COUNT } from "../../layout/float-histogram";
 
 /** A listed bucket: f64 lower bound | f64 upper bound | f64 count | f64 boundary rule, as in the query API. */
 export const LISTED_BYTES: usize = 32;

@@ -5,7 +5,6 @@ import * as F from "./float-histogram";
 import { appendRecord } from "./float-histogram-rows";
 import {
   ENTRIES,
-  ENTRY_BYTES,
   entryOf,
   RECORDS,
   recordAtOffset,
@@ -24,9 +23,18 @@ import {
 } from "../chunk/histogram-read";
 import * as H from "../histogram/record";
 import { timeAt } from "./window-state";
-
-const TABLE_ENTRY_BYTES: u32 = 32;
-const ENCODING_WINDOWS: u32 = 129;
+import {
+  ENCODING_FLOAT_HISTOGRAM,
+  ENCODING_HISTOGRAM,
+  ENCODING_WINDOWS,
+  TABLE_ENCODING,
+  TABLE_ENTRY_BYTES,
+  TABLE_LENGTH,
+  TABLE_MAX_TIME,
+  TABLE_MIN_TIME,
+} from "../../layout/chunks";
+import { ENTRY_BYTES, ENTRY_OFFSET } from "../../layout/float-histogram";
+import * as L from "../../layout/float-histogram";
 
 const SAMPLE = memory.data(8, 8);
 
@@ -54,26 +62,26 @@ export function decodeHistogramSamples(input: usize, chunkCount: u32, keepStale:
 }
 
 function isHistogramChunk(chunk: usize): bool {
-  const encoding = load<u32>(chunk, 8);
-  return encoding == H.ENCODING_INTEGER || encoding == H.ENCODING_FLOAT;
+  const encoding = load<u32>(chunk, TABLE_ENCODING);
+  return encoding == ENCODING_HISTOGRAM || encoding == ENCODING_FLOAT_HISTOGRAM;
 }
 
 function decodeChunk(input: usize, chunk: usize): i32 {
-  openHistogramChunk(iterator, load<u32>(chunk, 8), input + load<u32>(chunk), load<u32>(chunk, 4));
+  openHistogramChunk(iterator, load<u32>(chunk, TABLE_ENCODING), input + load<u32>(chunk), load<u32>(chunk, TABLE_LENGTH));
   const before = sampleCount();
   let known = before;
-  while (known > 0 && sampleTime(known - 1) >= load<f64>(chunk, 16)) known--;
+  while (known > 0 && sampleTime(known - 1) >= load<f64>(chunk, TABLE_MIN_TIME)) known--;
   let hasLayout = false;
   let isConsecutive = false;
   let status: i32;
   while ((status = nextHistogram(iterator)) > 0) {
     const time = <f64>histogramTime(iterator);
-    if (time > load<f64>(chunk, 24)) return 0;
+    if (time > load<f64>(chunk, TABLE_MAX_TIME)) return 0;
     while (known < before && sampleTime(known) < time) known++;
     const stored = histogramRecord(iterator);
     const isKnown = known < before && sampleTime(known) == time;
     const isZero = H.isZeroRecord(stored);
-    if (time < load<f64>(chunk, 16) || (isKnown ? isZero || !isZeroSample(known) : losesToFloat(chunk, time, isZero))) {
+    if (time < load<f64>(chunk, TABLE_MIN_TIME) || (isKnown ? isZero || !isZeroSample(known) : losesToFloat(chunk, time, isZero))) {
       isConsecutive = false;
       continue;
     }
@@ -87,7 +95,7 @@ function decodeChunk(input: usize, chunk: usize): i32 {
       if (!isConsecutive || isKnown) forgetHint(offset);
     }
     if (isKnown) {
-      store<u32>(entryOf(known), offset, 8);
+      store<u32>(entryOf(known), offset, ENTRY_OFFSET);
       if (known + 1 < before) forgetHint(sampleOffset(known + 1));
       isConsecutive = false;
       continue;
@@ -105,10 +113,10 @@ function copyLayout(stored: usize): void {
   const bounds = load<u32>(stored, H.BOUND_COUNT);
   const buckets = H.totalBuckets(stored);
   const h = F.makeRoom(SAMPLE, F.recordBytes(buckets, bounds));
-  memory.fill(h, 0, F.COUNTS);
-  store<i32>(h, load<i32>(stored, H.SCHEMA), F.SCHEMA);
-  store<u32>(h, bounds, F.CUSTOMS);
-  store<f64>(h, load<f64>(stored, H.ZERO_THRESHOLD), F.THRESHOLD);
+  memory.fill(h, 0, L.COUNTS);
+  store<i32>(h, load<i32>(stored, H.SCHEMA), L.SCHEMA);
+  store<u32>(h, bounds, L.CUSTOMS);
+  store<f64>(h, load<f64>(stored, H.ZERO_THRESHOLD), L.THRESHOLD);
   const indexes = F.countAddress(h, buckets);
   let at = indexes;
   for (let side: u32 = 0; side < 2; side++) {
@@ -123,26 +131,26 @@ function copyLayout(stored: usize): void {
 function withCounts(stored: usize): usize {
   const h = F.recordIn(SAMPLE);
   const isFloat = H.isFloat(stored);
-  store<u32>(h, load<u8>(stored, H.HINT), F.HINT);
-  store<f64>(h, isFloat ? load<f64>(stored, H.COUNT) : <f64>load<u64>(stored, H.COUNT), F.COUNT);
-  store<f64>(h, isFloat ? load<f64>(stored, H.ZERO_COUNT) : <f64>load<u64>(stored, H.ZERO_COUNT), F.ZERO_COUNT);
-  store<u64>(h, load<u64>(stored, H.SUM), F.SUM);
+  store<u32>(h, load<u8>(stored, H.HINT), L.HINT);
+  store<f64>(h, isFloat ? load<f64>(stored, H.COUNT) : <f64>load<u64>(stored, H.COUNT), L.COUNT);
+  store<f64>(h, isFloat ? load<f64>(stored, H.ZERO_COUNT) : <f64>load<u64>(stored, H.ZERO_COUNT), L.ZERO_COUNT);
+  store<u64>(h, load<u64>(stored, H.SUM), L.SUM);
   const counts = H.bucketsOf(stored, H.POSITIVE);
   const size = <usize>H.totalBuckets(stored) << 3;
-  if (isFloat) memory.copy(h + F.COUNTS, counts, size);
-  else for (let at: usize = 0; at < size; at += 8) store<f64>(h + at, <f64>load<i64>(counts + at), F.COUNTS);
+  if (isFloat) memory.copy(h + L.COUNTS, counts, size);
+  else for (let at: usize = 0; at < size; at += 8) store<f64>(h + at, <f64>load<i64>(counts + at), L.COUNTS);
   return h;
 }
 
 /** For a sample that does not follow its predecessor in the chunk. */
 function forgetHint(offset: u32): void {
   const h = recordAtOffset(offset);
-  if (offset != 0 && !F.isGauge(h)) store<u32>(h, F.HINT_UNKNOWN, F.HINT);
+  if (offset != 0 && !F.isGauge(h)) store<u32>(h, F.HINT_UNKNOWN, L.HINT);
 }
 
 function isZeroSample(i: u32): bool {
   const h = recordAtOffset(sampleOffset(i));
-  return sampleOffset(i) != 0 && (load<u64>(h, F.COUNT) | load<u64>(h, F.SUM)) == 0;
+  return sampleOffset(i) != 0 && (load<u64>(h, L.COUNT) | load<u64>(h, L.SUM)) == 0;
 }
 
 function losesToFloat(chunk: usize, time: f64, isZero: bool): bool {
@@ -156,8 +164,8 @@ function losesToFloat(chunk: usize, time: f64, isZero: bool): bool {
   if (low == columnCount() || timeAt(columnTimes(), low) != time) return false;
   if (isZero != (load<u64>(columnValues() + (<usize>low << 3)) == 0)) return isZero;
   for (let earlier = tableBase(); earlier < chunk; earlier += TABLE_ENTRY_BYTES) {
-    const isRaw = !isHistogramChunk(earlier) && load<u32>(earlier, 8) != ENCODING_WINDOWS;
-    if (isRaw && load<f64>(earlier, 16) <= time && time <= load<f64>(earlier, 24)) return true;
+    const isRaw = !isHistogramChunk(earlier) && load<u32>(earlier, TABLE_ENCODING) != ENCODING_WINDOWS;
+    if (isRaw && load<f64>(earlier, TABLE_MIN_TIME) <= time && time <= load<f64>(earlier, TABLE_MAX_TIME)) return true;
   }
   return false;
 }

@@ -1,7 +1,8 @@
 /** A histogram record as the query API prints it: `{"count":"3","sum":"1.5","buckets":[[0,"0.5","1","3"]]}`. */
-import { bucketsOf, COUNT, makeRoom, recordIn, SUM } from "./float-histogram";
+import { bucketsOf, makeRoom, recordIn } from "./float-histogram";
 import { listBuckets, LISTED_BYTES, listedBuckets } from "./float-histogram-buckets";
 import { NUMBER_BYTES_MAX, writeNumber } from "./number-text";
+import { COUNT, SUM } from "../../layout/float-histogram";
 
 const RECORD = memory.data(8, 8);
 const TEXT = memory.data(8, 8);

@@ -4,13 +4,9 @@ import {
   boundOf,
   bucketsOf,
   closeRecord,
-  COUNT,
   countAddress,
-  COUNTS,
-  CUSTOMS,
   customsOf,
   hasSameLayout,
-  HINT,
   HINT_GAUGE,
   HINT_NO_RESET,
   HINT_RESET,
@@ -21,27 +17,14 @@ import {
   makeRoom,
   recordBytes,
   recordIn,
-  SCHEMA,
   schemaOf,
   setRegister,
   sideEnd,
   sideStart,
-  SUM,
-  THRESHOLD,
   thresholdOf,
-  ZERO_COUNT,
 } from "./float-histogram";
-
-/** Bits of what an operation reports. They are known to host/query-histograms.ts. */
-export const NOTE_MIXED_SCHEMAS: u32 = 1;
-export const NOTE_OTHER_BOUNDS: u32 = 2;
-export const NOTE_MIXED_TYPES: u32 = 4;
-export const NOTE_NOT_COUNTER: u32 = 8;
-export const NOTE_NOT_GAUGE: u32 = 16;
-export const NOTE_IGNORED: u32 = 32;
-export const NOTE_NAN_RESULT: u32 = 64;
-export const NOTE_NAN_SKEW: u32 = 128;
-export const NOTE_NAN_FRACTION: u32 = 256;
+import { NOTE_MIXED_SCHEMAS, NOTE_OTHER_BOUNDS } from "../../layout/query";
+import { COUNT, COUNTS, CUSTOMS, HINT, SCHEMA, SUM, THRESHOLD, ZERO_COUNT } from "../../layout/float-histogram";
 
 const MERGED = memory.data(8, 8);
 const REDUCED = memory.data(8, 8);

@@ -8,8 +8,6 @@
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/buffer";
 import {
   clearRegister,
-  COUNT,
-  HINT,
   HINT_UNKNOWN,
   isGauge,
   makeRoom,
@@ -17,31 +15,30 @@ import {
   REGISTER_BYTES,
   setRegister,
   sizeOf,
-  SUM,
 } from "./float-histogram";
 import { fractionOf, histogramVariance, quantileOf, takeEstimateNotes } from "./float-histogram-buckets";
 import { addTo, addToMean, areEqual, compact, divide, multiply } from "./float-histogram-math";
 import { allocArea, releaseArea } from "../base/memory";
 import { timeAt } from "./window-state";
-
-/** The numbers of operands and operators are known to host/query-histograms.ts. */
-const LEFT: u32 = 0;
-const RIGHT: u32 = 1;
-const MASK: u32 = 2;
-const FIRST: u32 = 3;
-const SECOND: u32 = 4;
-
-const OP_ADD: u32 = 0;
-const OP_MULTIPLY: u32 = 2;
-const OP_DIVIDE: u32 = 3;
-const OP_NEGATE: u32 = 4;
-const OP_EQUAL: u32 = 5;
-const OP_COUNT: u32 = 6;
-const OP_SUM: u32 = 7;
-const OP_AVG: u32 = 8;
-const OP_STDDEV: u32 = 9;
-const OP_STDVAR: u32 = 10;
-const OP_QUANTILE: u32 = 11;
+import {
+  FIRST,
+  LEFT,
+  MASK,
+  OP_ADD,
+  OP_AVG,
+  OP_COUNT,
+  OP_DIVIDE,
+  OP_EQUAL,
+  OP_MULTIPLY,
+  OP_NEGATE,
+  OP_QUANTILE,
+  OP_STDDEV,
+  OP_STDVAR,
+  OP_SUM,
+  RIGHT,
+  SECOND,
+} from "../../layout/query";
+import { COUNT, HINT, SUM } from "../../layout/float-histogram";
 
 const OPERANDS = memory.data(40, 8);
 const RESULT = memory.data(12, 4);

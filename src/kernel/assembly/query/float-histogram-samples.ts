@@ -1,17 +1,16 @@
 /**
  * The histogram samples of one series, beside its float columns (chunk/columns.ts).
  *
- *     entries   f64 time | u32 offset of the record (0: staleness marker) | u32 resets or changes up to here (`countTransitions`)
+ *     entries   one per sample (layout/float-histogram.ts)
  *     records   8 unused bytes | records (float-histogram.ts)
  *
  * Times grow strictly. A hint that there was no reset refers to the previous entry.
  */
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/buffer";
-import { HINT, HINT_NO_RESET, HINT_RESET, isGauge, recordIn, setRegister } from "./float-histogram";
+import { HINT_NO_RESET, HINT_RESET, isGauge, recordIn, setRegister } from "./float-histogram";
 import { addTo, hasChanged, hasFallen, isReset, multiply } from "./float-histogram-math";
 import { appendRecord } from "./float-histogram-rows";
-
-export const ENTRY_BYTES: u32 = 16;
+import { ENTRY_BYTES, ENTRY_OFFSET, ENTRY_TRANSITIONS, HINT } from "../../layout/float-histogram";
 
 export const ENTRIES = memory.data(12, 4);
 export const RECORDS = memory.data(12, 4);
@@ -49,7 +48,7 @@ export function recordAtOffset(offset: u32): usize {
 }
 
 export function sampleOffset(i: u32): u32 {
-  return load<u32>(entryOf(i), 8);
+  return load<u32>(entryOf(i), ENTRY_OFFSET);
 }
 
 export function sampleAt(i: u32): usize {
@@ -58,7 +57,7 @@ export function sampleAt(i: u32): usize {
 
 /** Of samples (low, last], after `countTransitions`. */
 export function transitionsBetween(low: u32, last: u32): u32 {
-  return load<u32>(entryOf(last), 12) - load<u32>(entryOf(low), 12);
+  return load<u32>(entryOf(last), ENTRY_TRANSITIONS) - load<u32>(entryOf(low), ENTRY_TRANSITIONS);
 }
 
 /** Counts resets, or else changes, once for all windows. There must be no staleness markers. */
@@ -69,7 +68,7 @@ export function countTransitions(resetsOnly: bool): void {
       const previous = sampleAt(i - 1);
       total += <u32>(resetsOnly ? isReset(previous, sampleAt(i)) : hasChanged(previous, sampleAt(i)));
     }
-    store<u32>(entryOf(i), total, 12);
+    store<u32>(entryOf(i), total, ENTRY_TRANSITIONS);
   }
 }
 
@@ -121,6 +120,6 @@ function grow(i: u32, from: u32, to: u32, share: f64): bool {
   setRegister(SPLICED, sampleAt(i - 1));
   if (addTo(SPLICED, recordIn(GROWTH), 1) != 0) return false;
   const offset = appendRecord(RECORDS, recordIn(SPLICED));
-  if (offset != 0) store<u32>(entryOf(i), offset, 8);
+  if (offset != 0) store<u32>(entryOf(i), offset, ENTRY_OFFSET);
   return offset != 0;
 }

@@ -1,35 +1,17 @@
 /**
- * A native histogram as queries hold it: one record without pointers, 8-byte aligned (also read by host/histogram-row.ts).
- *
- *      0 i32 schema | 4 u32 reset hint | 8 u32 positive buckets | 12 u32 negative buckets | 16 u32 custom bounds | 20 zero
- *     24 f64 zero threshold | 32 f64 count | 40 f64 sum | 48 f64 zero count
- *     56 f64 bucket counts | i32 bucket indexes, zero-padded to 8 bytes | f64 custom bounds
- *
- * Positive buckets come first, and indexes ascend on each side.
+ * Native histograms as queries hold them: the record of layout/float-histogram.ts.
  *
  * A register holds one record that may change its size: u32 address (0: empty) | u32 capacity.
  */
 import { exponentialBound } from "./bucket-bounds";
 import { allocArea, releaseArea } from "../base/memory";
-
-export const CUSTOM_SCHEMA: i32 = -53;
+import { COUNTS, CUSTOMS, CUSTOM_SCHEMA, HINT, NEGATIVES, POSITIVES, SCHEMA, THRESHOLD } from "../../layout/float-histogram";
 
 /** As in src/model/histogram.ts. */
 export const HINT_UNKNOWN: u32 = 0;
 export const HINT_RESET: u32 = 1;
 export const HINT_NO_RESET: u32 = 2;
 export const HINT_GAUGE: u32 = 3;
-
-export const SCHEMA: usize = 0;
-export const HINT: usize = 4;
-export const POSITIVES: usize = 8;
-export const NEGATIVES: usize = 12;
-export const CUSTOMS: usize = 16;
-export const THRESHOLD: usize = 24;
-export const COUNT: usize = 32;
-export const SUM: usize = 40;
-export const ZERO_COUNT: usize = 48;
-export const COUNTS: usize = 56;
 
 export const REGISTER_BYTES: u32 = 8;
 

@@ -8,9 +8,9 @@
  *     powers    16 bytes each (high, low u64), 10^-292 .. 10^324, scaled to 128 bits and rounded up
  */
 import { alloc } from "../base/memory";
+import { POWER_MAX, POWER_MIN } from "../../layout/query";
 
-const POWER_MIN: i32 = -292;
-const POWER_COUNT: usize = 617;
+const POWER_COUNT: usize = POWER_MAX - POWER_MIN + 1;
 
 /** The longest text has 25 bytes; digits are moved in blocks of 16 that may reach beyond it. */
 export const NUMBER_BYTES_MAX: usize = 48;

@@ -4,9 +4,8 @@
  *     area    sums f64[ROW_STEPS] | compensations f64[ROW_STEPS] | values f64[ROW_STEPS] | present u8[ROW_STEPS] | seen u8[ROW_STEPS]
  */
 import { alloc } from "../base/memory";
+import { ROW_STEPS } from "../../layout/query";
 
-/** Known to src/kernel/host/row-sums.ts. */
-const ROW_STEPS: usize = 2048;
 const ROW_BYTES: usize = 8 * ROW_STEPS;
 
 export function newSumsArea(): usize {

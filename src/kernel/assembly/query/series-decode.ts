@@ -7,9 +7,6 @@ import {
   columnValues,
   dropStaleMarkers,
   emptyColumns,
-  ERROR_ENCODING,
-  ERROR_ORDER,
-  ERROR_TRUNCATED,
   isStale,
   mergeTail,
   noteStale,
@@ -19,14 +16,22 @@ import {
 } from "../chunk/columns";
 import { decodeXor } from "../chunk/xor-decode";
 import { decodeXor2 } from "../chunk/xor2-decode";
-
-const ENCODING_XOR: u32 = 1;
-/** Skipped here: see float-histogram-decode.ts. */
-const ENCODING_HISTOGRAM: u32 = 2;
-const ENCODING_FLOAT_HISTOGRAM: u32 = 3;
-const ENCODING_XOR2: u32 = 4;
-const ENCODING_RAW: u32 = 128;
-const ENCODING_WINDOWS: u32 = 129;
+import {
+  ENCODING_FLOAT_HISTOGRAM,
+  ENCODING_HISTOGRAM,
+  ENCODING_RAW,
+  ENCODING_WINDOWS,
+  ENCODING_XOR,
+  ENCODING_XOR2,
+  ERROR_ENCODING,
+  ERROR_ORDER,
+  ERROR_TRUNCATED,
+  TABLE_ENCODING,
+  TABLE_ENTRY_BYTES,
+  TABLE_LENGTH,
+  TABLE_MAX_TIME,
+  TABLE_MIN_TIME,
+} from "../../layout/chunks";
 
 const CACHE_LINE: u64 = 64;
 
@@ -43,11 +48,11 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
   let entry = tableBase();
   for (let i: u32 = 0; i < chunkCount; i++) {
     const offset = load<u32>(entry);
-    const length = load<u32>(entry, 4);
-    const encoding = load<u32>(entry, 8);
-    const minTime = load<f64>(entry, 16);
-    const maxTime = load<f64>(entry, 24);
-    entry += 32;
+    const length = load<u32>(entry, TABLE_LENGTH);
+    const encoding = load<u32>(entry, TABLE_ENCODING);
+    const minTime = load<f64>(entry, TABLE_MIN_TIME);
+    const maxTime = load<f64>(entry, TABLE_MAX_TIME);
+    entry += TABLE_ENTRY_BYTES;
     if (offset > inputLength || length > inputLength - offset) return ERROR_TRUNCATED;
     const before = columnCount();
     let result: i32;
@@ -55,6 +60,7 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
     else if (encoding == ENCODING_XOR2) result = decodeXor2(input + offset, length);
     else if (encoding == ENCODING_RAW) result = decodeRaw(input + offset, length);
     else if (encoding == ENCODING_WINDOWS) result = decodeAggregates(input + offset, length);
+    // Left to float-histogram-decode.ts.
     else if (encoding == ENCODING_HISTOGRAM || encoding == ENCODING_FLOAT_HISTOGRAM) continue;
     else return ERROR_ENCODING;
     if (result < 0) return result;
@@ -92,9 +98,9 @@ let touched: u32 = 0;
 function touchChunks(input: usize, inputLength: u32, chunkCount: u32): void {
   let sum: u32 = 0;
   let entry = tableBase();
-  for (let i: u32 = 0; i < chunkCount; i++, entry += 32) {
+  for (let i: u32 = 0; i < chunkCount; i++, entry += TABLE_ENTRY_BYTES) {
     const offset = load<u32>(entry);
-    const end = min<u64>(inputLength, <u64>offset + load<u32>(entry, 4));
+    const end = min<u64>(inputLength, <u64>offset + load<u32>(entry, TABLE_LENGTH));
     for (let at = <u64>offset; at < end; at += CACHE_LINE) sum += load<u8>(input + <usize>at);
   }
   touched = sum;

@@ -4,21 +4,8 @@
  * histogram results.
  */
 import { columnCount, columnTimes, columnValues, outputPresence, outputValues } from "../chunk/columns";
-import { HINT, HINT_GAUGE, isCustom, isGauge, recordIn, schemaOf, setRegister } from "./float-histogram";
-import {
-  addTo,
-  addToMean,
-  compact,
-  divide,
-  isReset,
-  multiply,
-  NOTE_IGNORED,
-  NOTE_MIXED_SCHEMAS,
-  NOTE_MIXED_TYPES,
-  NOTE_NOT_COUNTER,
-  NOTE_NOT_GAUGE,
-  reduceSchema,
-} from "./float-histogram-math";
+import { HINT_GAUGE, isCustom, isGauge, recordIn, schemaOf, setRegister } from "./float-histogram";
+import { addTo, addToMean, compact, divide, isReset, multiply, reduceSchema } from "./float-histogram-math";
 import { beginRow, putOffset, putRecord } from "./float-histogram-rows";
 import {
   countTransitions,
@@ -28,6 +15,9 @@ import {
   sampleTime,
   transitionsBetween,
 } from "./float-histogram-samples";
+import { isTransition } from "./window";
+import { extrapolationFactor } from "./window-rate";
+import { endStep, firstEnd, putStep, range, setWindows, steps, timeAt } from "./window-state";
 import {
   FN_AVG,
   FN_CHANGES,
@@ -46,10 +36,13 @@ import {
   FN_SUM,
   FN_TIME_OF_FIRST,
   FN_TIME_OF_LAST,
-  isTransition,
-} from "./window";
-import { extrapolationFactor } from "./window-rate";
-import { endStep, firstEnd, putStep, range, setWindows, steps, timeAt } from "./window-state";
+  NOTE_IGNORED,
+  NOTE_MIXED_SCHEMAS,
+  NOTE_MIXED_TYPES,
+  NOTE_NOT_COUNTER,
+  NOTE_NOT_GAUGE,
+} from "../../layout/query";
+import { HINT } from "../../layout/float-histogram";
 
 const WORK = memory.data(8, 8);
 

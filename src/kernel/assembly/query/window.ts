@@ -39,37 +39,35 @@ import {
   timeAt,
 } from "./window-state";
 import { average, slidingSums, slidingVariances, sum, varianceOf } from "./window-sums";
-
-/** Numbers are known to src/kernel/host/query-kernel.ts. */
-export const FN_RATE: u32 = 0;
-export const FN_INCREASE: u32 = 1;
-export const FN_DELTA: u32 = 2;
-export const FN_IRATE: u32 = 3;
-export const FN_IDELTA: u32 = 4;
-export const FN_SUM: u32 = 5;
-export const FN_AVG: u32 = 6;
-const FN_MIN: u32 = 7;
-const FN_MAX: u32 = 8;
-export const FN_COUNT: u32 = 9;
-export const FN_LAST: u32 = 10;
-export const FN_FIRST: u32 = 11;
-export const FN_PRESENT: u32 = 12;
-const FN_STDDEV: u32 = 13;
-const FN_STDVAR: u32 = 14;
-export const FN_CHANGES: u32 = 15;
-export const FN_RESETS: u32 = 16;
-const FN_DERIV: u32 = 17;
-const FN_PREDICT_LINEAR: u32 = 18;
-const FN_QUANTILE: u32 = 19;
-export const FN_TIME_OF_LAST: u32 = 20;
-const FN_TIME_OF_MIN: u32 = 21;
-const FN_TIME_OF_MAX: u32 = 22;
-const FN_MAD: u32 = 23;
-/** Instant vector selectors: the last sample of the window, absent if it is a staleness marker. */
-export const FN_INSTANT: u32 = 24;
-/** The same, giving the time of the sample in seconds. */
-export const FN_INSTANT_TIME: u32 = 25;
-export const FN_TIME_OF_FIRST: u32 = 26;
+import {
+  FN_AVG,
+  FN_CHANGES,
+  FN_COUNT,
+  FN_DELTA,
+  FN_DERIV,
+  FN_FIRST,
+  FN_IDELTA,
+  FN_INCREASE,
+  FN_INSTANT,
+  FN_INSTANT_TIME,
+  FN_IRATE,
+  FN_LAST,
+  FN_MAD,
+  FN_MAX,
+  FN_MIN,
+  FN_PREDICT_LINEAR,
+  FN_PRESENT,
+  FN_QUANTILE,
+  FN_RATE,
+  FN_RESETS,
+  FN_STDDEV,
+  FN_STDVAR,
+  FN_SUM,
+  FN_TIME_OF_FIRST,
+  FN_TIME_OF_LAST,
+  FN_TIME_OF_MAX,
+  FN_TIME_OF_MIN,
+} from "../../layout/query";
 
 /** Windows that overlap more than this many times share partial sums. It must not depend on how many steps there are. */
 const DIRECT_OVERLAP_MAX: f64 = 4;

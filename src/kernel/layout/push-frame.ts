@@ -1,6 +1,6 @@
 /**
- * The push frame (docs/formats/push-frame.md): what its encoder (intake/push-frame-encode.ts, in the intake) and its decoder
- * (head/push-frame-decode.ts, in a head) share. The columns of fixed width come first, so their places follow from the header:
+ * The push frame (docs/formats/push-frame.md): what the kernel and wire/push-frame.ts share.
+ * The fixed-width columns come first, so their offsets follow from the header:
  *
  *      0 magic u32 · 4 version u16 · 6 flags u16 · 8 series u32 · 12 samples u32 · 16 label bytes u32
  *     20 ids 16 B/series | values f64/sample | start ages u32/sample, with FLAG_STARTS
@@ -11,15 +11,15 @@
 /** "MNPF", read as a little-endian number. */
 export const MAGIC: u32 = 0x46504e4d;
 export const VERSION: u32 = 1;
+export const VERSION_HISTOGRAMS: u32 = 2;
 export const FLAG_ONE_SAMPLE: u32 = 1;
-/** The host reads this one, and calls `setFailover`. */
-const FLAG_FAILOVER: u32 = 2;
-/** The host reads this one too. */
-const FLAG_IN_ORDER: u32 = 4;
+export const FLAG_FAILOVER: u32 = 2;
+export const FLAG_IN_ORDER: u32 = 4;
 export const FLAG_JOINED: u32 = 8;
 export const FLAG_STARTS: u32 = 16;
 export const JOINED_SERIES_MAX: u32 = 8192;
-export const FLAGS_KNOWN: u32 = FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED | FLAG_STARTS;
+export const FLAGS_KNOWN: u32 =
+  FLAG_ONE_SAMPLE | FLAG_FAILOVER | FLAG_IN_ORDER | FLAG_JOINED | FLAG_STARTS;
 
 export const HEADER_BYTES: u32 = 20;
 export const CRC_BYTES: u32 = 4;
