@@ -72,13 +72,15 @@ export class MarkReview {
   }
 
   #findExpired(): ReadonlySet<string> {
-    const { metas, marks, unsound } = this.#inventory;
+    const { metas, marks, unsound, notToCompact } = this.#inventory;
     // A copy with a retention mark is either about to be restored, or of a resolution that is no longer needed.
-    const blocks = metas.filter(
-      ({ ulid }) => (marks.get(ulid)?.cause.reason ?? "retention") === "retention",
-    );
-    const { retention, nowMs } = this.#options;
-    return new Set(expiredBlocks(blocks, unsound, retention, nowMs).map(({ ulid }) => ulid));
+    const blocks = metas.filter(({ ulid }) => {
+      const reason = marks.get(ulid)?.cause.reason ?? "retention";
+      return reason === "retention" || (reason === "replaced" && this.of(ulid).verdict === "fails");
+    });
+    const untrusted = { has: (ulid: string) => unsound.has(ulid) || notToCompact.has(ulid) };
+    const expired = expiredBlocks(blocks, untrusted, this.#options, this.#options.nowMs);
+    return new Set(expired.map(({ ulid }) => ulid));
   }
 
   #replacement(meta: BlockMeta, { successors, edits }: Replaced): Finding {

@@ -38,6 +38,14 @@ export function planDownsampling(
   const longestMs = rangesMs.at(-1) ?? 0;
   const untouchable = new Set(marked);
   for (const job of planned) for (const { ulid } of job.blocks) untouchable.add(ulid);
+  let proofs: ReadonlySet<unknown> | undefined;
+  // Two blocks with the same samples would replace each other's copy for ever.
+  const isProof = (copy: BlockMeta): boolean => {
+    proofs ??= new Set(
+      blocks.map((one) => successors.proofFor(one, isResolutionOver(one, retention, nowMs))),
+    );
+    return proofs.has(copy);
+  };
   return blocks.flatMap((block) => {
     const resolutionMs = nextResolutionOf(block);
     if (resolutionMs === undefined || untouchable.has(block.ulid)) return [];
@@ -51,7 +59,7 @@ export function planDownsampling(
       .olderCopies(block, resolutionMs)
       .filter(({ ulid }) => !untouchable.has(ulid));
     const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block));
-    const compared = older.filter((copy) => !outdated.includes(copy));
+    const compared = older.filter((copy) => !outdated.includes(copy) && !isProof(copy));
     return [
       jobOf(
         { kind: "downsample", blocks: [block], resolutionMs, outdated, compared },

@@ -1,4 +1,5 @@
 /** What a block says in `compaction.hints` of what was left out of it: an id for each wish. */
+import { isUlid } from "../../blocks/layout.ts";
 import { withoutOwnLabels } from "../../blocks/own-labels.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 
@@ -34,6 +35,14 @@ export function hasOwnExpiry({ compaction }: BlockMeta, other: BlockMeta): boole
   return (compaction.hints ?? []).some(
     (hint) => hint.startsWith(HINT + EXPIRY_PREFIX) && !other.compaction.hints?.includes(hint),
   );
+}
+
+/** Ids of the series deletions that the block has been through and the other has not. */
+export function ownDeletions({ compaction }: BlockMeta, other: BlockMeta): string[] {
+  return (compaction.hints ?? [])
+    .filter((hint) => hint.startsWith(HINT) && !other.compaction.hints?.includes(hint))
+    .map((hint) => hint.slice(HINT.length))
+    .filter(isUlid);
 }
 
 /** Earlier releases matched selectors without external labels, so their edits of such a block are done again. */

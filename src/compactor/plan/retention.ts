@@ -7,6 +7,7 @@
  */
 import { formatDuration } from "../../base/duration.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
+import type { Wishes } from "./edits.ts";
 import { isPast, longestPeriod, type Retention } from "./expiry.ts";
 import { resolutionOf } from "./stream.ts";
 import { Successors } from "./successors.ts";
@@ -23,12 +24,13 @@ export interface ExpiredBlock {
 export function expiredBlocks(
   blocks: readonly BlockMeta[],
   unsound: Pick<ReadonlySet<string>, "has">,
-  retention: Retention,
+  wishes: Wishes,
   nowMs: number,
 ): ExpiredBlock[] {
+  const { retention } = wishes;
   const sound = blocks.filter(({ ulid }) => !unsound.has(ulid));
-  const successors = new Successors(sound, retention, nowMs);
-  return blocks.flatMap((block) => {
+  const successors = new Successors(sound, wishes, nowMs);
+  const found = blocks.flatMap((block) => {
     const { ulid, maxTimeMs } = block;
     const expired = (periodMs: number, more: string): ExpiredBlock[] => {
       const end = new Date(maxTimeMs).toJSON();
@@ -49,6 +51,14 @@ export function expiredBlocks(
     const ownMs = retention.byResolution.get(resolutionOf(block)) ?? 0;
     return expired(ownMs, ` for its resolution; ${copy}`);
   });
+  // A block waits for a restored ancestor to be merged with it. Apart, each would get copies of its own.
+  const gone = new Set(found.map(({ ulid }) => ulid));
+  const staying = new Map(
+    sound.filter(({ ulid }) => !gone.has(ulid)).map((block) => [block.ulid, resolutionOf(block)]),
+  );
+  return found.filter(
+    ({ block }) => !block.origin?.ancestors.some((one) => staying.get(one) === resolutionOf(block)),
+  );
 }
 
 /** Tells whether blocks of a resolution, of the same time as the block, have had their time. */

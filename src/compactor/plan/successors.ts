@@ -1,8 +1,9 @@
 /** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
 import { copyOf } from "../../blocks/copy-of.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
-import { isExpiryInForce, type Retention } from "./expiry.ts";
-import { hasOwnExpiry, isAsEdited } from "./hints.ts";
+import type { Wishes } from "./edits.ts";
+import { isExpiryInForce } from "./expiry.ts";
+import { hasOwnExpiry, isAsEdited, ownDeletions } from "./hints.ts";
 import { resolutionOf, seriesKey } from "./stream.ts";
 
 /** The resolution that is made of blocks of this one. */
@@ -21,8 +22,10 @@ export class Successors {
   /** By group, and then by the start of the block. */
   readonly #groups = new Map<string, Map<number, BlockMeta[]>>();
   readonly #isExpiryInForce: (copy: BlockMeta) => boolean;
+  readonly #pendingDeletions: ReadonlySet<string>;
 
-  constructor(blocks: readonly BlockMeta[], retention: Retention, nowMs: number) {
+  constructor(blocks: readonly BlockMeta[], { retention, deletions }: Wishes, nowMs: number) {
+    this.#pendingDeletions = new Set(deletions.map(({ id }) => id));
     this.#isExpiryInForce = (block) => isExpiryInForce(block, retention, nowMs);
     const coarse = blocks.filter((block) => resolutionOf(block) > 0);
     const groups = Map.groupBy(coarse, (block) => successorKey(block, resolutionOf(block)));
@@ -81,14 +84,18 @@ export class Successors {
   isOutdatedBy(copy: BlockMeta, block: BlockMeta): boolean {
     const versions = new Set<string | undefined>([block.ulid, ...(block.origin?.ancestors ?? [])]);
     const isOfAncestor = versions.has(copyOf(copy)) || versions.has(copy.origin?.ancestors[0]);
-    return isOfAncestor && (!hasOwnExpiry(block, copy) || this.#isExpiryInForce(block));
+    return isOfAncestor && this.#lacksOnlyUnwanted(block, copy);
   }
 
   #isUpToDate(copy: BlockMeta, block: BlockMeta): boolean {
+    return isMadeOf(copy, block) && isAsEdited(copy, block) && this.#lacksOnlyUnwanted(copy, block);
+  }
+
+  /** No edit that the block has been through, and the other has not, was withdrawn since. */
+  #lacksOnlyUnwanted(block: BlockMeta, other: BlockMeta): boolean {
     return (
-      isMadeOf(copy, block) &&
-      isAsEdited(copy, block) &&
-      (!hasOwnExpiry(copy, block) || this.#isExpiryInForce(copy))
+      ownDeletions(block, other).every((id) => this.#pendingDeletions.has(id)) &&
+      (!hasOwnExpiry(block, other) || this.#isExpiryInForce(block))
     );
   }
 

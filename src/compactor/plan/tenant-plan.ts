@@ -65,7 +65,7 @@ export function planTenant(
     : options.retention;
   const expired = options.isExpiryPaused
     ? []
-    : expiredBlocks(current, { has: isUntrusted }, retention, nowMs);
+    : expiredBlocks(current, { has: isUntrusted }, { ...options, retention }, nowMs);
   const gone = new Set(expired.map(({ ulid }) => ulid));
   const kept = current.filter(({ ulid }) => !gone.has(ulid));
   const usable = kept.filter(({ ulid }) => !notToCompact.has(ulid));
@@ -75,7 +75,7 @@ export function planTenant(
   const marked = new Set([...leftAlone, ...overlapping(kept, leftAlone)]);
   // A copy that has lost a file is made again. One with a no-compact mark is the operator's to deal with.
   const copies = kept.filter(({ ulid }) => notToCompact.has(ulid) || !unsound?.has(ulid));
-  const successors = new Successors(copies, options.retention, nowMs);
+  const successors = new Successors(copies, options, nowMs);
   const rewrites = planRewrites(
     editable,
     { planned: compactions, marked, successors },
