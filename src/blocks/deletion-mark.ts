@@ -60,6 +60,7 @@ const causeSchema = z.discriminatedUnion("reason", [
   z.object({ reason: z.literal("retention"), expiration: expirationSchema.exactOptional() }),
   z.object({ reason: z.literal("abandoned-upload"), files: z.string() }),
   z.object({ reason: z.literal("request") }),
+  z.object({ reason: z.literal("unproved") }),
 ]);
 
 const markSchema = z.object({

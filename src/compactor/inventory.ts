@@ -178,7 +178,11 @@ export class Inventories {
       watched: (typeof indexed === "object" && indexed.partialBlocks) || [],
       damaged,
       foreign,
-      isTenant: built.hasTenantFiles || metas.length > 0 || listed.values().some(hasChunksOrUpload),
+      // Earlier releases wrote an index into every folder, also into a block at the bucket's root.
+      isTenant:
+        (built.hasTenantFiles && !foreign.includes(`${tenant}/${META_FILE}`)) ||
+        metas.length > 0 ||
+        listed.values().some(hasChunksOrUpload),
     };
   }
 

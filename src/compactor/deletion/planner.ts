@@ -95,13 +95,17 @@ export function planDeletions(
     }
   }
   if (pause === undefined) pushAll(marks, redundantMarks(compaction));
-  pushAll(marks, retentionMarks(compaction.expired, times.nowMs));
+  const restored = new Set(unmarks.map(({ ulid }) => ulid));
+  const expired = compaction.expired.filter(
+    ({ block }) => !block.origin?.ancestors.some((ulid) => restored.has(ulid)),
+  );
+  pushAll(marks, retentionMarks(expired, times.nowMs));
   if (mayExpire && partialDelayMs > 0)
     pushAll(marks, abandonedMarks(inventory, partial, partialDelayMs, times));
   return {
     unmarks,
     marks,
-    ...schedule(inventory, { unmarks, marks, held }, settings.options, times),
+    ...schedule(inventory, { unmarks, marks, held, partial }, settings.options, times),
     finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
     partial,
     doubts,
@@ -177,12 +181,18 @@ export function planTenantDeletion(
   const isOver = finishedAtMs !== undefined && blocks.length === 0;
   let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
   if (finishedAtMs === undefined && blocks.length > 0) delayMs = options.deletionDelayMs;
-  const dueAtMs = modifiedMs + delayMs;
+  const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
+  if (isAhead && finishedAtMs === undefined) {
+    return { action: { kind: "mark-tenant", requestedAtMs, evidence }, pending: [], doubts: [] };
+  }
+  // A purge writes the mark again too.
+  const dueAtMs = isAhead ? 0 : modifiedMs + delayMs;
   const heldBy = times.doubt ?? startupHold(options, times);
   if (heldBy === undefined && dueAtMs <= (times.bucketNowMs ?? 0)) {
-    const action: TenantAction = isOver
-      ? { kind: "release-tenant", requestedAtMs, evidence }
-      : { kind: "purge-tenant", requestedAtMs, evidence, blocks: blocks.map(({ ulid }) => ulid) };
+    const action: TenantAction =
+      isOver && !isAhead
+        ? { kind: "release-tenant", requestedAtMs, evidence }
+        : { kind: "purge-tenant", requestedAtMs, evidence, blocks: blocks.map(({ ulid }) => ulid) };
     return { action, pending: [], doubts: [] };
   }
   const common = {
@@ -284,11 +294,14 @@ function abandonedMarks(
 }
 
 /** Written with a wrong clock. It is written again, or its delay would never end. */
-function isOfTheFuture({ timeMs, modifiedMs }: StoredMark, { nowMs }: Times): boolean {
+function isOfTheFuture(
+  { timeMs, modifiedMs }: Pick<StoredMark, "timeMs" | "modifiedMs">,
+  { nowMs }: Times,
+): boolean {
   return Math.max(timeMs, modifiedMs) > nowMs + 2 * CLOCK_TOLERANCE_MS;
 }
 
-interface Changes extends Pick<DeletionPlan, "marks" | "unmarks"> {
+interface Changes extends Pick<DeletionPlan, "marks" | "unmarks" | "partial"> {
   /** Why each of these marked blocks must stay. */
   readonly held: ReadonlyMap<string, string>;
 }
@@ -296,7 +309,7 @@ interface Changes extends Pick<DeletionPlan, "marks" | "unmarks"> {
 /** When each marked block goes. */
 function schedule(
   { marks: stored, listed }: Inventory,
-  { marks: added, unmarks, held }: Changes,
+  { marks: added, unmarks, held, partial }: Changes,
   options: CompactorOptions,
   times: Times,
 ): Pick<DeletionPlan, "deletes" | "pending"> {
@@ -315,6 +328,7 @@ function schedule(
       restingOn.set(successor, [...(restingOn.get(successor) ?? []), ulid]);
     }
   }
+  const changedMs = new Map(partial.map(({ ulid, sinceMs }) => [ulid, sinceMs]));
   const deletes: DeleteAction[] = [];
   const pending = new Map<string, PendingDeletion | undefined>();
   const visit = (ulid: string): PendingDeletion | undefined => {
@@ -329,12 +343,17 @@ function schedule(
     // The delay must be over by both clocks, and starts again when a block is copied in with its mark.
     const copiedMs = block.files.get(META_FILE)?.modifiedMs ?? 0;
     const storedMs = Math.max(mark.modifiedMs, copiedMs > bucketNowMs ? 0 : copiedMs);
+    // Without meta.json it is half deleted, or half copied in with old modification times.
+    const settledMs = (changedMs.get(ulid) ?? -Infinity) + options.deletionDelayMs;
     const own = {
       ulid,
       reason: cause.reason,
       evidence,
       sizeBytes: sizeOf(block),
-      dueAtMs: Math.max(mark.timeMs, storedMs + nowMs - bucketNowMs) + delayMs,
+      dueAtMs: Math.max(
+        mark.timeMs + delayMs,
+        Math.max(storedMs + delayMs, settledMs) + nowMs - bucketNowMs,
+      ),
     };
     pending.set(ulid, own);
     const after = restingOn.get(ulid) ?? [];

@@ -9,7 +9,9 @@ export class Retries {
   readonly #waiting = new Map<string, WaitingJob>();
 
   isDue(tenant: string, key: string, nowMs: number): boolean {
-    return (this.#waiting.get(idOf(tenant, key))?.nextTryMs ?? 0) <= nowMs;
+    const waitMs = (this.#waiting.get(idOf(tenant, key))?.nextTryMs ?? 0) - nowMs;
+    // A longer wait was set by a wrong clock.
+    return waitMs <= 0 || waitMs > DELAY_MAX_MS;
   }
 
   failed(tenant: string, key: string, nowMs: number, message: string): void {

@@ -83,12 +83,14 @@ export function isOfTheFuture(
 /** Cut from a head and just uploaded: others for the same time may follow. */
 export function isFresh(
   block: BlockMeta,
-  { firstLevelWaitMs }: Pick<CompactionOptions, "firstLevelWaitMs">,
+  { firstLevelWaitMs, rangesMs }: Pick<CompactionOptions, "firstLevelWaitMs" | "rangesMs">,
   nowMs: number,
 ): boolean {
   // A downsampled block has the level of its source.
   const isOfHead = block.compaction.level === 1 && resolutionOf(block) === 0;
-  return isOfHead && (block.thanos?.uploadedAtMs ?? 0) > nowMs - firstLevelWaitMs;
+  const ageMs = nowMs - (block.thanos?.uploadedAtMs ?? 0);
+  // A time far ahead is a wrong clock's, and would hold up the block's day until then.
+  return isOfHead && ageMs < firstLevelWaitMs && -ageMs <= (rangesMs[0] ?? 0);
 }
 
 /** A block that fits no window is merged only with blocks within it that share a source, and so may be duplicates. */

@@ -1,0 +1,163 @@
+/** Restores, copies and wrong clocks that meet downsampling, marks and retries. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { copyOfHint } from "../../src/blocks/copy-of.ts";
+import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { Retries } from "../../src/compactor/jobs/retries.ts";
+import { text, ulid } from "../blocks/bucket-fixture.ts";
+import { writeTenantDeletion } from "../testkit/marks.ts";
+import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { deleteSeries } from "./observed-round.ts";
+import { compactAndClean, uploadHours } from "./small-day.ts";
+import { A, B, liveCounts, putAll, saved, settle } from "./stored-data.ts";
+
+const YEAR_MS = 365 * DAY_MS;
+
+async function downsampled(): Promise<TestTenant> {
+  const tenant = new TestTenant();
+  tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  return tenant;
+}
+
+async function seriesCounts(tenant: TestTenant): Promise<number[]> {
+  return (await tenant.blocks()).map(({ stats }) => stats.numSeries);
+}
+
+/** Runs `write` while the bucket's clock is off. */
+async function withBucketClock(
+  { clock }: TestTenant,
+  offsetMs: number,
+  write: () => Promise<unknown>,
+): Promise<void> {
+  const right = clock.nowMs.bind(clock);
+  clock.nowMs = () => right() + offsetMs;
+  await write();
+  clock.nowMs = right;
+}
+
+for (const kept5mMs of [0, DAY_MS]) {
+  test(`an abandoned series deletion is taken back at 1h too when raw data has expired (5m kept for ${kept5mMs} ms)`, async () => {
+    const tenant = await downsampled();
+    tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+    await settle(tenant, 8);
+    await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+    await compactAndClean(tenant);
+    assert.deepEqual(await seriesCounts(tenant), [1, 1]);
+    await changeDeletions(tenant.bucket, TENANT, () => []);
+    tenant.limits = { ...tenant.limits, compactorRetention5mMs: kept5mMs };
+    await settle(tenant, 9);
+    assert.deepEqual(await seriesCounts(tenant), kept5mMs === 0 ? [2, 2] : [2]);
+  });
+}
+
+test("a series retention that is corrected after raw data has expired leaves one block of each resolution", async () => {
+  const tenant = await downsampled();
+  const right = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+  const compactorSeriesRetention = [{ selector: '{job="a"}', periodMs: DAY_MS }];
+  tenant.limits = { ...tenant.limits, compactorSeriesRetention };
+  await settle(tenant, 1);
+  tenant.limits = { ...right, compactorSeriesRetention };
+  await settle(tenant, 1);
+  tenant.limits = right;
+  await settle(tenant, 16);
+  assert.deepEqual(await seriesCounts(tenant), [2, 2]);
+});
+
+test("two 5m blocks with the same samples do not replace each other's copy for ever", async () => {
+  const tenant = await downsampled();
+  tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 8);
+  const copy = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === 300_000);
+  const original = copy?.ulid ?? "";
+  // As if it were the copy of another raw block with the same sources.
+  for (const [key, bytes] of await saved(tenant, `t/downsampled/${original}/`)) {
+    const json = (): string =>
+      JSON.stringify({
+        ...(JSON.parse(new TextDecoder().decode(bytes)) as object),
+        ulid: ulid(1),
+        compaction: { ...copy?.compaction, hints: [copyOfHint(ulid(2))] },
+      });
+    await tenant.bucket.put(
+      key.replace(original, ulid(1)),
+      key.endsWith("meta.json") ? text(json()) : bytes,
+    );
+  }
+  // A round ends only when no job is left.
+  let requests = 0;
+  tenant.bucket.before = async ({ key }) => {
+    if (key.endsWith("/chunks/000001") && ++requests > 50) throw new Error("it does not rest");
+  };
+  await settle(tenant);
+  assert.deepEqual(await seriesCounts(tenant), [2, 2, 2, 2]);
+});
+
+test("a block that is being copied in with an old mark and old modification times is kept", async () => {
+  const tenant = new TestTenant();
+  const block = await uploadHours(tenant);
+  const right = tenant.limits;
+  tenant.limits = { ...right, compactorBlocksRetentionPeriodMs: DAY_MS };
+  await tenant.clock.advance(3 * DAY_MS);
+  await compactAndClean(tenant);
+  const backup = await saved(tenant, `t/${block}/`);
+  await settle(tenant, 9);
+  tenant.limits = right;
+  const early = new Map([...backup].filter(([key]) => !key.endsWith("meta.json")));
+  await withBucketClock(tenant, -9 * DAY_MS, () => putAll(tenant, early));
+  await compactAndClean(tenant);
+  await putAll(tenant, new Map([...backup].filter(([key]) => !early.has(key))));
+  await settle(tenant);
+  assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120 });
+});
+
+for (const isBegun of [false, true]) {
+  test(`a tenant whose mark was stored a year ahead is deleted after the usual delay (begun: ${isBegun})`, async () => {
+    const tenant = new TestTenant();
+    if (!isBegun) await uploadHours(tenant);
+    const mark = { requestedAtMs: START_MS, ...(isBegun && { finishedAtMs: START_MS }) };
+    await withBucketClock(tenant, YEAR_MS, () => writeTenantDeletion(tenant.bucket, TENANT, mark));
+    await settle(tenant, 1);
+    assert.equal((await tenant.blocks()).length, isBegun ? 0 : 1);
+    await settle(tenant, 2);
+    assert.deepEqual(await tenant.keys(), []);
+  });
+}
+
+test("a block that was stored a year ahead is merged", async () => {
+  const tenant = new TestTenant();
+  await uploadHours(tenant);
+  await withBucketClock(tenant, YEAR_MS, () => uploadHours(tenant, 2 * HOUR_MS));
+  await settle(tenant);
+  assert.equal((await tenant.blocks()).length, 1);
+});
+
+test("a job that failed while the clock was a year ahead is tried again", () => {
+  const retries = new Retries();
+  retries.failed(TENANT, "job", START_MS + YEAR_MS, "no space");
+  assert.equal(retries.isDue(TENANT, "job", START_MS + YEAR_MS), false);
+  assert.equal(retries.isDue(TENANT, "job", START_MS), true);
+});
+
+test("an earlier release's mark of the future stays readable when it is written again", async () => {
+  const tenant = await downsampled();
+  const copy = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === HOUR_MS);
+  const mark = {
+    details: "all of its samples are in other blocks",
+    deletion_time: (START_MS + YEAR_MS) / 1000,
+  };
+  const folder = `t/downsampled/${copy?.ulid}/`;
+  await tenant.bucket.put(`${folder}deletion-mark.json`, text(JSON.stringify(mark)));
+  await settle(tenant);
+  assert.equal((await saved(tenant, folder)).size, 0);
+});
+
+test("a block at the bucket's root is no tenant, though an earlier release wrote an index into it", async () => {
+  const tenant = new TestTenant();
+  for (const name of ["meta.json", "index", "chunks/000001", "bucket-index.json.gz"]) {
+    await tenant.bucket.put(`t/${name}`, text("theirs"));
+  }
+  const before = await saved(tenant, "t/");
+  await settle(tenant, 1);
+  assert.deepEqual(await saved(tenant, "t/"), before);
+});
