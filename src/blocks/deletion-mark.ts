@@ -33,7 +33,7 @@ export type MarkCause =
   | { readonly reason: "abandoned-upload"; readonly files: string }
   /** By an operator or another program. */
   | { readonly reason: "request" }
-  /** By an earlier release, which inferred from `compaction.sources` that the block was redundant. */
+  /** By an earlier release, which did not record what replaced the block or removed all of its samples. */
   | { readonly reason: "unproved" };
 
 export interface DeletionMark {
@@ -110,7 +110,10 @@ function causeInDetails(details: string): MarkCause {
   if (/^older than the retention period(?: of its resolution)?$/.test(details)) {
     return { reason: "retention" };
   }
-  if (details === "all of its samples are in other blocks") return { reason: "unproved" };
+  const isUnproved =
+    details === "all of its samples are in other blocks" ||
+    /^(?:merge|split|rewrite): nothing of it is to be kept$/.test(details);
+  if (isUnproved) return { reason: "unproved" };
   const successors = /^(?:merge|split|rewrite) into (.+)$/.exec(details)?.[1]?.split(", ");
   return successors?.every(isUlid)
     ? { reason: "replaced", successors, edits: NO_EDITS_APPLIED }

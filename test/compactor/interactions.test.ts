@@ -9,7 +9,7 @@ import { writeTenantDeletion } from "../testkit/marks.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
 import { compactAndClean, uploadHours } from "./small-day.ts";
-import { A, B, liveCounts, putAll, saved, settle } from "./stored-data.ts";
+import { A, B, editMeta, liveCounts, putAll, saved, settle } from "./stored-data.ts";
 
 const YEAR_MS = 365 * DAY_MS;
 
@@ -160,4 +160,67 @@ test("a block at the bucket's root is no tenant, though an earlier release wrote
   const before = await saved(tenant, "t/");
   await settle(tenant, 1);
   assert.deepEqual(await saved(tenant, "t/"), before);
+});
+
+/** Rewrites the marked block's records as an earlier release left them. */
+async function asEarlierRelease(tenant: TestTenant, block: string): Promise<void> {
+  const [successor] = await tenant.blocks();
+  if (successor !== undefined) {
+    await editMeta(tenant, successor.ulid, (meta) => {
+      meta.muninn = undefined;
+    });
+  }
+  const details = successor
+    ? `rewrite into ${successor.ulid}`
+    : "rewrite: nothing of it is to be kept";
+  const mark = JSON.stringify({ details, deletion_time: tenant.clock.nowMs() / 1000 });
+  for (const key of [`t/${block}/deletion-mark.json`, `t/markers/${block}-deletion-mark.json`]) {
+    await tenant.bucket.put(key, text(mark));
+  }
+}
+
+for (const [selector, left] of [
+  ['{job="a"}', { [B]: 120 }],
+  ["up", {}],
+] as const) {
+  for (const edit of ["deletion", "retention"]) {
+    test(`an earlier release's ${edit} of ${selector} holds, and can be taken back within the delay`, async () => {
+      for (const isTakenBack of [false, true]) {
+        const tenant = new TestTenant();
+        const [block, right] = [await uploadHours(tenant), tenant.limits];
+        await tenant.clock.advance(3 * DAY_MS);
+        if (edit === "deletion") await deleteSeries(tenant, selector, 0, DAY_MS);
+        else
+          tenant.limits = { ...right, compactorSeriesRetention: [{ selector, periodMs: DAY_MS }] };
+        await tenant.compactor().compact();
+        await asEarlierRelease(tenant, block);
+        if (isTakenBack) {
+          tenant.limits = right;
+          await changeDeletions(tenant.bucket, TENANT, () => []);
+        }
+        await settle(tenant, 9);
+        assert.deepEqual(await liveCounts(tenant), isTakenBack ? { [A]: 120, [B]: 120 } : left);
+        assert.deepEqual(await tenant.blocks({ withMarked: true }), await tenant.blocks());
+      }
+    });
+  }
+}
+
+test("series that an earlier release deleted without seeing external labels come back", async () => {
+  const tenant = new TestTenant();
+  const block = await uploadHours(tenant);
+  await editMeta(tenant, block, (meta) => {
+    Object.assign(meta, {
+      thanos: { ...(meta as { thanos?: object }).thanos, labels: { site: "eu" } },
+    });
+  });
+  await tenant.clock.advance(3 * DAY_MS);
+  await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  await tenant.compactor().compact();
+  await asEarlierRelease(tenant, block);
+  await changeDeletions(tenant.bucket, TENANT, (all) =>
+    all.map((one) => ({ ...one, selectors: ['{job="a",site!="eu"}'] })),
+  );
+  await settle(tenant);
+  assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120 });
 });

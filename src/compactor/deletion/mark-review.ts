@@ -6,9 +6,11 @@ import { META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory } from "../inventory.ts";
 import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
+import { isExpiryInForce } from "../plan/expiry.ts";
+import { hasOwnExpiry, ownDeletions } from "../plan/hints.ts";
 import { covers } from "../plan/redundant.ts";
 import { expiredBlocks } from "../plan/retention.ts";
-import { resolutionOf } from "../plan/stream.ts";
+import { externalLabels, resolutionOf } from "../plan/stream.ts";
 
 export type Finding =
   | { readonly verdict: "holds" }
@@ -91,10 +93,31 @@ export class MarkReview {
       const fault = this.#faultOf(ulid, meta);
       if (fault !== undefined) return fails(`its successor ${ulid} ${fault}`);
     }
+    const unrecorded = successors
+      .map((ulid) => this.#unrecordedEdits(meta, this.#metas.get(ulid) as BlockMeta))
+      .find(({ verdict }) => verdict !== "holds");
+    if (unrecorded !== undefined) return unrecorded;
     const { doubt, nowMs } = this.#options;
     if (edits.expiry !== undefined && doubt !== undefined) return unknown(doubt);
     const withdrawn = withdrawnEdit(edits, meta, this.#options, nowMs);
     return withdrawn === undefined ? HOLDS : fails(withdrawn);
+  }
+
+  /** Earlier releases recorded edits only in the successor's hints. */
+  #unrecordedEdits(block: BlockMeta, successor: BlockMeta): Finding {
+    if (successor.origin !== undefined) return HOLDS;
+    if (resolutionOf(block) === 0 && Object.keys(externalLabels(block)).length > 0) {
+      return fails("the release that replaced it matched selectors without external labels");
+    }
+    const { doubt, retention, nowMs } = this.#options;
+    const deletions = ownDeletions(successor, block);
+    const withdrawn = withdrawnEdit({ deletions }, block, this.#options, nowMs);
+    if (withdrawn !== undefined) return fails(withdrawn);
+    if (!hasOwnExpiry(successor, block)) return HOLDS;
+    if (doubt !== undefined) return unknown(doubt);
+    return isExpiryInForce(successor, retention, nowMs)
+      ? HOLDS
+      : fails("series retention has changed since it was rewritten");
   }
 
   #faultOf(ulid: string, block: BlockMeta): string | undefined {
