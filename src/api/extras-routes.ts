@@ -1,6 +1,7 @@
 /** `query_exemplars` and `metadata`. */
+
 import { Buffer } from "node:buffer";
-import { TimeSlices } from "../base/time-slices.ts";
+import { perform, type Work } from "../base/work.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
 import { type MetricMetadata, unpackLabels } from "../model/extras.ts";
 import type { Labels } from "../model/labels.ts";
@@ -20,13 +21,13 @@ import { replicaLabelsOf } from "./query-routes.ts";
 
 const PART_LENGTH = 64 * 1024;
 
-export function extrasRoutes({ extras, limits, clock }: ApiDependencies): readonly ApiRoute[] {
+export function extrasRoutes({ extras, limits }: ApiDependencies): readonly ApiRoute[] {
   return [
     {
       methods: ["GET", "POST"],
       path: "query_exemplars",
       op: "exemplars",
-      handle: async ({ tenant, parameters, signal, stats }) => {
+      handle: async ({ tenant, parameters, signal, share, stats }) => {
         const startMs = optionalTimeMs(parameters, "start", TIME_MIN_MS);
         const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
         if (endMs < startMs) throw badData("end timestamp must not be before start timestamp");
@@ -44,7 +45,7 @@ export function extrasRoutes({ extras, limits, clock }: ApiDependencies): readon
           signal,
           stats,
         });
-        const data = await partsOf(exemplarsJson(items), new TimeSlices(clock, signal));
+        const data = await perform(partsOf(exemplarsJson(items), signal), share);
         return success(data, { warnings, infos: [] });
       },
     },
@@ -52,7 +53,7 @@ export function extrasRoutes({ extras, limits, clock }: ApiDependencies): readon
       methods: ["GET"],
       path: "metadata",
       op: "metadata",
-      handle: async ({ tenant, parameters, signal, stats }) => {
+      handle: async ({ tenant, parameters, signal, share, stats }) => {
         const limit = optionalInteger(parameters, "limit") ?? -1;
         const perMetric = optionalInteger(parameters, "limit_per_metric") ?? -1;
         const metric = parameters.get("metric") ?? "";
@@ -60,7 +61,7 @@ export function extrasRoutes({ extras, limits, clock }: ApiDependencies): readon
         // As in Prometheus, a `limit` of 0 means none and a `limit_per_metric` of 0 means all.
         const metrics = limit < 0 ? items : items.slice(0, limit);
         const json = metadataJson(metrics, perMetric > 0 ? perMetric : Infinity);
-        return success(await partsOf(json, new TimeSlices(clock, signal)), { warnings, infos: [] });
+        return success(await perform(partsOf(json, signal), share), { warnings, infos: [] });
       },
     },
   ];
@@ -112,7 +113,7 @@ function* metadataJson(
   yield "}";
 }
 
-async function partsOf(texts: Iterable<string>, slices: TimeSlices): Promise<JsonParts> {
+function* partsOf(texts: Iterable<string>, signal: AbortSignal): Work<JsonParts> {
   const parts: Buffer[] = [];
   let part = "";
   for (const text of texts) {
@@ -120,7 +121,8 @@ async function partsOf(texts: Iterable<string>, slices: TimeSlices): Promise<Jso
     if (part.length < PART_LENGTH) continue;
     parts.push(Buffer.from(part));
     part = "";
-    if (slices.isOver) await slices.next();
+    yield;
+    signal.throwIfAborted();
   }
   parts.push(Buffer.from(part));
   return parts;

@@ -42,6 +42,7 @@ export const extrasStoreModule = module(
     };
     const part = new IngesterExtras(options, {
       files: machine.fileSystem,
+      turns: machine.turns,
       clock: machine.clock,
       logger: machine.logger.child({ component: "ingester" }),
       registry,
@@ -128,7 +129,7 @@ export const extrasReaderModule = module(
     "extrasStore?",
     "sidecar?",
   ],
-  ({ config, machine: { clock } }, parts) => {
+  ({ config, machine: { clock, turns } }, parts) => {
     const { limits, cluster, rings, rpc, extrasClients, extrasStore, sidecar } = parts;
     const ofRing = fromIngesters({
       clock,
@@ -172,6 +173,7 @@ export const extrasReaderModule = module(
         queue: parts.queriers.newQueue(),
         limits,
         clock,
+        turns,
       }),
     };
   },

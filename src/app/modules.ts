@@ -5,6 +5,7 @@
  * on the way out it is first: no new work, then the work under way, then the parts below.
  */
 
+import { pause } from "../base/turns.ts";
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { instanceId } from "../cluster/ring-names.ts";
@@ -271,11 +272,10 @@ export const modules: readonly Module<Parts>[] = [
       http.routes((app) => {
         app.addHook("onRequest", gate.hook);
         registerDistributorRoutes(app, part, options);
-        const pause = (): Promise<void> => new Promise((resolve) => void clock.after(0, resolve));
         registerOtlpRoutes(app, options, {
           distributor: part,
           limits,
-          pause,
+          pause: () => pause(clock),
           noteGarbage: machine.noteGarbage,
         });
       });

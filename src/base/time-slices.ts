@@ -1,4 +1,5 @@
 import type { Clock } from "./clock.ts";
+import { pause } from "./turns.ts";
 
 const SLICE_MS = 10;
 
@@ -20,7 +21,7 @@ export class TimeSlices {
 
   /** Rejects with the signal's reason once it has aborted. */
   async next(): Promise<void> {
-    await new Promise<void>((resolve) => void this.#clock.after(0, resolve));
+    await pause(this.#clock);
     this.#signal?.throwIfAborted();
     this.#untilMs = this.#clock.monotonicMs() + SLICE_MS;
   }

@@ -34,6 +34,14 @@ export interface BudgetParts {
   readonly peers?: MemoryBudget | undefined;
 }
 
+/**
+ * For a job that cannot be `Work` because it awaits I/O between its steps. It takes a timer, not one
+ * iteration of the event loop, so that a push, which needs several, can finish in the gap.
+ */
+export function pause(clock: Pick<Clock, "after">): Promise<void> {
+  return new Promise((resolve) => void clock.after(0, resolve));
+}
+
 export class Turns {
   readonly #clock: Clock;
   readonly #budgets: BudgetParts;

@@ -14,6 +14,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
+import { pause } from "../base/turns.ts";
 import { newUlid } from "../base/ulid.ts";
 import { OUT_OF_ORDER_LABEL } from "../blocks/own-labels.ts";
 import type { LimitsSource } from "../model/limits.ts";
@@ -197,7 +198,7 @@ export class BlockCutter {
 
   /** Lets requests that wait go first. Throws if the log could not take what the next slice of the head has to say. */
   async #pause(): Promise<void> {
-    await new Promise<void>((resolve) => void this.#deps.clock.after(0, resolve));
+    await pause(this.#deps.clock);
     const refused = this.#wal.admit(SLICE_LOG_BYTES);
     if (refused) throw refused;
   }

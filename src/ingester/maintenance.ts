@@ -3,6 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import { SteadyClock } from "../base/steady-clock.ts";
+import { pause } from "../base/turns.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { BlockCutter } from "./block-cutter.ts";
 import type { Checkpoint } from "./checkpoint.ts";
@@ -138,7 +139,7 @@ export class Maintenance {
       const mustPurge = deleted > 0 || closed >= CLOSED_TENANTS_LOGGED_MAX;
       if (this.#cutter.hasUnfinished || !(mustPurge || (await this.#checkpoint.isDue()))) return;
       metrics.checkpointCreations.inc();
-      await this.#checkpoint.write(() => this.#pause());
+      await this.#checkpoint.write(() => pause(this.#deps.clock));
       this.#removed = { closed: 0, deleted: 0 };
     });
   }
@@ -217,7 +218,7 @@ export class Maintenance {
     const nowMs = this.#deps.clock.nowMs();
     const pushes = this.#restedMs(tenant) < idleMs;
     const beforeMs = (pushes ? Math.min(nowMs, newestMs) : nowMs) - idleMs;
-    const closed = await tenant.head.closeIdleChunks(beforeMs, () => this.#pause());
+    const closed = await tenant.head.closeIdleChunks(beforeMs, () => pause(this.#deps.clock));
     if (closed > 0) this.#deps.metrics.idleChunksClosed.inc(closed);
   }
 
@@ -255,17 +256,10 @@ export class Maintenance {
     const [{ clock, metrics }, user] = [this.#deps, tenant.name];
     const work = tenant.head.census(clock.nowMs() - this.#options.activeSeriesIdleTimeoutMs);
     let step = work.next();
-    for (; step.done !== true; step = work.next()) await this.#pause();
+    for (; step.done !== true; step = work.next()) await pause(this.#deps.clock);
     if (this.#tenants.get(user) !== tenant) return;
     metrics.activeSeries.set({ user }, step.value.activeSeries);
     metrics.activeHistogramSeries.set({ user }, step.value.activeHistograms);
     metrics.activeHistogramBuckets.set({ user }, step.value.activeBuckets);
-  }
-
-  /** Lets requests that wait go first. */
-  #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#deps.clock.after(0, resolve);
-    });
   }
 }

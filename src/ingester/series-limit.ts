@@ -5,7 +5,9 @@
  * Owned series are counted only when a push with new series would otherwise pass the limit. The count holds until the ring changes
  * or series are removed.
  */
+
 import type { Clock } from "../base/clock.ts";
+import { pause } from "../base/turns.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { RingView, WriteSet } from "../ring/ring-view.ts";
 import { TOKEN_SPACE } from "../ring/token-table.ts";
@@ -111,7 +113,7 @@ export class SeriesLimit {
     const isOwned = new Uint8Array(table.tokens.length);
     let ownedKeys = 0;
     for (let range = 0; range < isOwned.length; range++) {
-      if (range > 0 && range % SLICE_RANGES === 0) await this.#pause();
+      if (range > 0 && range % SLICE_RANGES === 0) await pause(this.#deps.clock);
       if (!this.#isIn(shard.writeSetOfRange(range))) continue;
       isOwned[range] = 1;
       ownedKeys += table.rangeSize(range);
@@ -120,7 +122,7 @@ export class SeriesLimit {
     let slices = 0;
     for (const tokens of tenant.head.ringTokens(tenant.name)) {
       for (const token of tokens) if (isOwned[table.rangeOf(token)] !== 1) unowned++;
-      if (slices++ > 0) await this.#pause();
+      if (slices++ > 0) await pause(this.#deps.clock);
     }
     this.#counts.set(tenant, { shard, share: ownedKeys / TOKEN_SPACE, unowned, balance });
   }
@@ -129,9 +131,5 @@ export class SeriesLimit {
     return (
       set?.members.some(({ instance }) => instance.id === this.#deps.ring?.instanceId) ?? false
     );
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#deps.clock.after(0, resolve));
   }
 }

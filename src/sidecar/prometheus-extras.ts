@@ -1,8 +1,6 @@
 /** The exemplars and metadata of a Prometheus, as batches. */
 import { z } from "zod";
-import type { Clock } from "../base/clock.ts";
-import { TimeSlices } from "../base/time-slices.ts";
-import type { Share } from "../base/work.ts";
+import { perform, type Share, type Work } from "../base/work.ts";
 import { packLabels } from "../model/extras.ts";
 import { withLabels } from "../model/labels.ts";
 import { parseFloatGo } from "../promql/syntax/go-text.ts";
@@ -36,12 +34,10 @@ export async function readExemplars(
   prometheus: Prometheus,
   given: LabelRecord,
   request: ExemplarsRequest & { readonly share?: Share | undefined },
-  clock: Clock,
 ): Promise<Uint8Array> {
-  const batch = new BatchWriter();
   const external = withoutEmpty(given);
   const left = requestLeft(request, external);
-  if (left === undefined) return batch.written;
+  if (left === undefined) return new Uint8Array(0);
   const parameters = new URLSearchParams({
     query: left.matcherSets.map(selectorOf).join(" or "),
     start: String(Math.max(left.minTimeMs, -TIME_MAX_MS) / 1000),
@@ -50,14 +46,22 @@ export async function readExemplars(
   const path = `query_exemplars?${parameters.toString()}`;
   const read = (part: unknown): z.infer<typeof exemplarSeries> => exemplarSeries.parse(part ?? []);
   const found = await prometheus.list(path, read, request);
-  const slices = new TimeSlices(clock, request.signal);
+  return await perform(batchOf(found, external, request.exemplarsMax), request.share);
+}
+
+function* batchOf(
+  found: z.infer<typeof exemplarSeries>,
+  external: LabelRecord,
+  exemplarsMax: number,
+): Work<Uint8Array> {
+  const batch = new BatchWriter();
   let count = 0;
   for (const { seriesLabels, exemplars } of found) {
     count += exemplars.length;
-    checkExemplarCount(count, request.exemplarsMax);
+    checkExemplarCount(count, exemplarsMax);
     const series = packLabels(withLabels([], { ...seriesLabels, ...external }));
     for (const { labels, value, timestamp } of exemplars) {
-      if (slices.isOver) await slices.next();
+      yield;
       batch.exemplar({
         series,
         timestampMs: Math.round(timestamp * 1000),

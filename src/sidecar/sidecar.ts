@@ -139,7 +139,7 @@ export class Sidecar {
     exemplars: async (tenant, request) => {
       const labels = this.#labelsFor(instanceId, tenant);
       return await this.#turns.within(tenant, request, (own) =>
-        readExemplars(this.#prometheus, labels, own, this.#deps.clock),
+        readExemplars(this.#prometheus, labels, own),
       );
     },
     metadata: async (tenant, request) => {

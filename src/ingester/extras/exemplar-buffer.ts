@@ -1,4 +1,4 @@
-import type { TimeSlices } from "../../base/time-slices.ts";
+import type { Work } from "../../base/work.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { type Exemplar, type PackedLabels, unpackLabels } from "../../model/extras.ts";
 import { labelValue, METRIC_NAME } from "../../model/labels.ts";
@@ -80,15 +80,14 @@ export class ExemplarBuffer {
     this.#first = 0;
   }
 
-  async select(
+  *select(
     matcherSets: readonly (readonly CompiledMatcher[])[],
     { minTimeMs, maxTimeMs, exemplarsMax }: ExemplarsRequest,
-    slices: TimeSlices,
-  ): Promise<Uint8Array> {
+  ): Work<Uint8Array> {
     const batch = new BatchWriter();
     let count = 0;
     for (const { labels: packed, exemplars } of this.#candidates(matcherSets)) {
-      if (slices.isOver) await slices.next();
+      yield;
       const labels = unpackLabels(packed);
       const matches = (one: CompiledMatcher): boolean => one.matches(labelValue(labels, one.name));
       if (!matcherSets.some((matchers) => matchers.every(matches))) continue;
@@ -96,7 +95,7 @@ export class ExemplarBuffer {
       count += found.length;
       checkExemplarCount(count, exemplarsMax);
       for (const exemplar of found) {
-        if (slices.isOver) await slices.next();
+        yield;
         batch.exemplar(exemplar);
       }
     }

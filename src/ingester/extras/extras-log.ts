@@ -3,7 +3,6 @@
  * depend on heads, and releases that do not know it ignore it.
  */
 import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
-import { TimeSlices } from "../../base/time-slices.ts";
 import type { WalOptions } from "../../tsdb/wal/options.ts";
 import { Wal, type WalDependencies } from "../../tsdb/wal/wal.ts";
 import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
@@ -32,13 +31,11 @@ const FRAME_BYTES = 16;
 
 export class ExtrasLog {
   readonly #wal: Wal;
-  readonly #deps: WalDependencies;
   /** Since the last checkpoint began. */
   sizeBytes = 0;
 
-  private constructor(wal: Wal, deps: WalDependencies) {
+  private constructor(wal: Wal) {
     this.#wal = wal;
-    this.#deps = deps;
   }
 
   static async open(
@@ -46,7 +43,7 @@ export class ExtrasLog {
     deps: WalDependencies,
     replay: (record: ExtrasRecord) => void,
   ): Promise<ExtrasLog> {
-    const log = new ExtrasLog(await Wal.open(options, deps), deps);
+    const log = new ExtrasLog(await Wal.open(options, deps));
     await log.#wal.replay((tenant, type, payload, { segment, offsetBytes }) => {
       log.sizeBytes += FRAME_BYTES + payload.length;
       const batch = new BatchReader(payload);
@@ -79,7 +76,6 @@ export class ExtrasLog {
   async checkpoint(tenants: ReadonlyMap<string, TenantExtras>): Promise<void> {
     const first = await this.#wal.cutSegment();
     const oldBytes = this.sizeBytes;
-    const slices = new TimeSlices(this.#deps.clock);
     let writes: Promise<void>[] = [];
     let waitedAtBytes = oldBytes;
     for (const tenant of [...tenants.values()]) {
@@ -87,11 +83,11 @@ export class ExtrasLog {
         // Deleted meanwhile.
         if (tenants.get(tenant.name) !== tenant) break;
         writes.push(this.append(tenant, type, timeMs, batch));
-        if (this.sizeBytes - waitedAtBytes < RECORD_BYTES_MAX && !slices.isOver) continue;
+        if (this.sizeBytes - waitedAtBytes < RECORD_BYTES_MAX) continue;
+        // Waiting for the write also lets other work run.
         await Promise.all(writes);
         writes = [];
         waitedAtBytes = this.sizeBytes;
-        if (slices.isOver) await slices.next();
       }
     }
     await Promise.all(writes);

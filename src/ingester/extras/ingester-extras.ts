@@ -5,7 +5,8 @@ import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import { SteadyClock } from "../../base/steady-clock.ts";
-import { TimeSlices } from "../../base/time-slices.ts";
+import { Turns } from "../../base/turns.ts";
+import type { Work } from "../../base/work.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { compileMatcher, PatternCache } from "../../model/compiled-matcher.ts";
 import type { Exemplar, MetricMetadata } from "../../model/extras.ts";
@@ -41,6 +42,7 @@ export interface IngesterExtrasOptions {
 export interface IngesterExtrasDependencies {
   readonly files: FileSystem;
   readonly clock: Clock;
+  readonly turns?: Turns | undefined;
   readonly logger: Logger;
   readonly registry: Registry;
   readonly limits: LimitsSource;
@@ -62,6 +64,7 @@ const UNLIMITED: MetadataRoom = {
 export class IngesterExtras implements ExemplarMetadataClient {
   readonly #options: IngesterExtrasOptions;
   readonly #deps: IngesterExtrasDependencies;
+  readonly #turns: Turns;
   readonly #tenants = new Map<string, TenantExtras>();
   readonly #totals: ExtrasTotals = {
     exemplars: 0,
@@ -83,6 +86,7 @@ export class IngesterExtras implements ExemplarMetadataClient {
   constructor(options: IngesterExtrasOptions, deps: IngesterExtrasDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#metrics = extrasMetrics(deps.registry, this.#totals);
     this.#steadyClock = new SteadyClock(
       deps.clock,
@@ -215,25 +219,31 @@ export class IngesterExtras implements ExemplarMetadataClient {
 
   async exemplars(tenant: string, request: ExemplarsRequest): Promise<Uint8Array> {
     this.#mustRun();
-    const slices = new TimeSlices(this.#deps.clock, request.signal);
+    return await this.#turns.shareOf(tenant, request.signal).run(this.#exemplars(tenant, request));
+  }
+
+  *#exemplars(tenant: string, request: ExemplarsRequest): Work<Uint8Array> {
     const matcherSets = [];
     for (const matchers of request.matcherSets) {
-      if (slices.isOver) await slices.next();
+      yield;
       matcherSets.push(matchers.map((matcher) => compileMatcher(matcher, this.#patterns)));
     }
-    const found = await this.#live(tenant)?.exemplars.select(matcherSets, request, slices);
-    return found ?? new Uint8Array(0);
+    const live = this.#live(tenant);
+    return live ? yield* live.exemplars.select(matcherSets, request) : new Uint8Array(0);
   }
 
   async metadata(tenant: string, { metric, signal }: MetadataRequest): Promise<Uint8Array> {
     this.#mustRun();
+    return await this.#turns.shareOf(tenant, signal).run(this.#metadata(tenant, metric));
+  }
+
+  *#metadata(tenant: string, metric: string): Work<Uint8Array> {
     const metadata = this.#live(tenant)?.metadata;
     if (metadata === undefined) return new Uint8Array(0);
-    const slices = new TimeSlices(this.#deps.clock, signal);
     const sinceMs = this.#steadyClock.nowMs() - this.#metadataRetentionMs;
     const batch = new BatchWriter();
     for (const name of metric === "" ? metadata.metrics() : [metric]) {
-      if (slices.isOver) await slices.next();
+      yield;
       for (const entry of metadata.of(name)) if (entry.seenAtMs >= sinceMs) batch.metadata(entry);
     }
     return batch.written;
@@ -321,15 +331,18 @@ export class IngesterExtras implements ExemplarMetadataClient {
     return this.#maintaining;
   }
 
-  async #maintain(): Promise<void> {
-    const slices = new TimeSlices(this.#deps.clock);
+  *#expireAll(): Work<void> {
     for (const tenant of [...this.#tenants.values()]) {
       for (const _ of this.#expire(tenant)) {
-        if (slices.isOver) await slices.next();
+        yield;
         if (this.#live(tenant.name) !== tenant) break;
       }
     }
-    while (this.#enforceInstanceLimit()) if (slices.isOver) await slices.next();
+    while (this.#enforceInstanceLimit()) yield;
+  }
+
+  async #maintain(): Promise<void> {
+    await this.#turns.shareOf("", undefined).run(this.#expireAll());
     const log = must(this.#log, "the WAL is opened first");
     const mustPurge = this.#mustPurge;
     if (!mustPurge && !this.#isCheckpointDue(log)) return;

@@ -1,8 +1,10 @@
 /** Serves this ingester's samples to peers that catch up. It keeps no session: a cursor says where a page begins. */
+
 import { LRUCache } from "lru-cache";
 import { maxOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import { pause } from "../../base/turns.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import { RingKeyHasher } from "../../kernel/host/series-id.ts";
 import type { LimitsSource } from "../../model/limits.ts";
@@ -245,7 +247,7 @@ export class RepairSource implements RepairPeer {
   }
 
   async #pause(signal: AbortSignal | undefined): Promise<void> {
-    await new Promise<void>((resolve) => void this.#deps.clock.after(0, resolve));
+    await pause(this.#deps.clock);
     signal?.throwIfAborted();
   }
 }

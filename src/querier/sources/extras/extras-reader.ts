@@ -1,7 +1,8 @@
 /** Answers requests for exemplars and metadata, in the process that serves the API: there is nothing to evaluate or cache. */
+
 import type { Clock } from "../../../base/clock.ts";
 import { mapConcurrently } from "../../../base/map-concurrently.ts";
-import { TimeSlices } from "../../../base/time-slices.ts";
+import { Turns } from "../../../base/turns.ts";
 import type { DeletedTenants } from "../../../blocks/deleted-tenants.ts";
 import type { MetricMetadata } from "../../../model/extras.ts";
 import type { Labels } from "../../../model/labels.ts";
@@ -33,13 +34,16 @@ export interface ExtrasReaderDependencies {
   /** Per tenant, not combined. */
   readonly limits: LimitsSource;
   readonly clock: Clock;
+  readonly turns?: Turns | undefined;
 }
 
 export class ExtrasReader implements ExtrasService {
   readonly #deps: ExtrasReaderDependencies;
+  readonly #turns: Turns;
 
   constructor(deps: ExtrasReaderDependencies) {
     this.#deps = deps;
+    this.#turns = deps.turns ?? new Turns(deps.clock);
   }
 
   exemplars(name: string, query: ExemplarsQuery): Promise<Found<SeriesExemplars>> {
@@ -50,7 +54,8 @@ export class ExtrasReader implements ExtrasService {
     const partial =
       (query.partialResponse ?? combined.queryPartialResponse) ? "accepted" : "refused";
     return this.#run(name, query, async (signal, warn) => {
-      const merge = new ExemplarMerge(exemplarsMax, new TimeSlices(clock, signal));
+      const merge = new ExemplarMerge(exemplarsMax);
+      const share = this.#turns.shareOf(name, signal);
       await mapConcurrently(tenantsOf(name), TENANTS_AT_ONCE, async (tenant) => {
         const minTimeMs = Math.max(
           query.startMs,
@@ -68,16 +73,19 @@ export class ExtrasReader implements ExtrasService {
           (isFederated(name) ? labelsOfTenant(stored, tenant) : stored).filter(
             (label) => !replicaLabels.includes(label.name),
           );
-        await merge.add(batches, { deleted: await deleted.of(tenant, own, warn), shown });
+        await share.run(
+          merge.add(batches, { deleted: await deleted.of(tenant, own, warn), shown }),
+        );
       });
-      return await merge.finish();
+      return await share.run(merge.finish());
     });
   }
 
   metadata(name: string, query: MetadataQuery): Promise<Found<readonly MetricMetadata[]>> {
     const { clock } = this.#deps;
     return this.#run(name, query, async (signal, warn) => {
-      const merge = new MetadataMerge(new TimeSlices(clock, signal));
+      const merge = new MetadataMerge();
+      const share = this.#turns.shareOf(name, signal);
       const nowMs = clock.nowMs();
       // A query builder is more useful with a warning about one sidecar than without any metadata.
       const request = { matcherSets: [], minTimeMs: nowMs, maxTimeMs: Infinity, signal, warn };
@@ -87,9 +95,9 @@ export class ExtrasReader implements ExtrasService {
           { ...request, partial: "accepted" },
           (member, ending) => member.metadata(tenant, { metric: query.metric, signal: ending }),
         );
-        await merge.add(batches);
+        await share.run(merge.add(batches));
       });
-      return await merge.finish();
+      return await share.run(merge.finish());
     });
   }
 

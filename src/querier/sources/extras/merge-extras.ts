@@ -1,6 +1,8 @@
-/** Merges the batches of replicas, sidecars and tenants, in time slices. */
+/** Merges the batches of replicas, sidecars and tenants. */
+
+import { sortInSteps } from "../../../base/sort-in-steps.ts";
 import { compareText } from "../../../base/text-order.ts";
-import type { TimeSlices } from "../../../base/time-slices.ts";
+import type { Work } from "../../../base/work.ts";
 import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
 import {
   compareExemplars,
@@ -29,21 +31,19 @@ export interface TenantView {
 
 export class ExemplarMerge {
   readonly #exemplarsMax: number;
-  readonly #slices: TimeSlices;
   readonly #series = new Map<PackedLabels, MergedSeries>();
   #count = 0;
 
-  constructor(exemplarsMax: number, slices: TimeSlices) {
+  constructor(exemplarsMax: number) {
     this.#exemplarsMax = exemplarsMax;
-    this.#slices = slices;
   }
 
   /** The batches of one tenant. */
-  async add(batches: readonly Uint8Array[], view: TenantView): Promise<void> {
+  *add(batches: readonly Uint8Array[], view: TenantView): Work<void> {
     const seen = new Map<PackedLabels, { into: MergedSeries; cuts: readonly TimeSpan[] }>();
     for (const batch of distinct(batches)) {
       for (const exemplar of new BatchReader(batch).exemplars()) {
-        if (this.#slices.isOver) await this.#slices.next();
+        yield;
         const { series, timestampMs, value, labels } = exemplar;
         let known = seen.get(series);
         if (known === undefined) {
@@ -62,14 +62,15 @@ export class ExemplarMerge {
     }
   }
 
-  async finish(): Promise<SeriesExemplars[]> {
+  *finish(): Work<SeriesExemplars[]> {
     const found: SeriesExemplars[] = [];
     for (const { labels, exemplars } of this.#series.values()) {
+      yield;
       if (exemplars.size === 0) continue;
-      const inOrder = await sorted([...exemplars.values()], compareExemplars, this.#slices);
+      const inOrder = yield* sortInSteps([...exemplars.values()], compareExemplars);
       found.push({ labels, exemplars: inOrder });
     }
-    return await sorted(found, (a, b) => compareLabels(a.labels, b.labels), this.#slices);
+    return yield* sortInSteps(found, (a, b) => compareLabels(a.labels, b.labels));
   }
 
   #seriesOf(labels: Labels): MergedSeries {
@@ -81,17 +82,12 @@ export class ExemplarMerge {
 }
 
 export class MetadataMerge {
-  readonly #slices: TimeSlices;
   readonly #metrics = new Map<string, Map<string, MetricMetadata>>();
 
-  constructor(slices: TimeSlices) {
-    this.#slices = slices;
-  }
-
-  async add(batches: readonly Uint8Array[]): Promise<void> {
+  *add(batches: readonly Uint8Array[]): Work<void> {
     for (const batch of distinct(batches)) {
       for (const entry of new BatchReader(batch).metadata()) {
-        if (this.#slices.isOver) await this.#slices.next();
+        yield;
         const { metricFamily, type, unit, help } = entry;
         const entries = this.#metrics.get(metricFamily) ?? new Map<string, MetricMetadata>();
         entries.set(`${type.length} ${unit.length} ${type}${unit}${help}`, entry);
@@ -101,11 +97,12 @@ export class MetadataMerge {
   }
 
   /** The order does not depend on which replica responded first. */
-  async finish(): Promise<MetricMetadata[][]> {
+  *finish(): Work<MetricMetadata[][]> {
     const found: MetricMetadata[][] = [];
-    for (const name of await sorted([...this.#metrics.keys()], compareText, this.#slices)) {
+    for (const name of yield* sortInSteps([...this.#metrics.keys()], compareText)) {
+      yield;
       const entries = [...(this.#metrics.get(name)?.values() ?? [])];
-      found.push(await sorted(entries, compareMetadata, this.#slices));
+      found.push(yield* sortInSteps(entries, compareMetadata));
     }
     return found;
   }
@@ -120,26 +117,4 @@ function distinct(batches: readonly Uint8Array[]): Uint8Array[] {
 
 function compareMetadata(a: MetricMetadata, b: MetricMetadata): number {
   return compareText(a.type, b.type) || compareText(a.help, b.help) || compareText(a.unit, b.unit);
-}
-
-const SORTED_AT_ONCE = 2048;
-
-/** A merge sort that can pause. */
-async function sorted<Item>(
-  items: Item[],
-  compare: (a: Item, b: Item) => number,
-  slices: TimeSlices,
-): Promise<Item[]> {
-  if (slices.isOver) await slices.next();
-  if (items.length <= SORTED_AT_ONCE) return items.sort(compare);
-  const half = items.length >>> 1;
-  const left = await sorted(items.slice(0, half), compare, slices);
-  const right = await sorted(items.slice(half), compare, slices);
-  for (let [l, r] = [0, 0]; l + r < items.length; ) {
-    if ((l + r) % SORTED_AT_ONCE === 0 && slices.isOver) await slices.next();
-    const isLeft =
-      r === right.length || (l < left.length && compare(left[l] as Item, right[r] as Item) <= 0);
-    items[l + r] = (isLeft ? left[l++] : right[r++]) as Item;
-  }
-  return items;
 }
