@@ -92,3 +92,55 @@ test("start times, target_info, units and bounds from -Inf", async () => {
     }
   }
 });
+
+test("target_info covers requests that overlap in time, and is no rejected point", async () => {
+  await using folder = await temporaryFolder("otlp-overlap");
+  const options = { dataDirectory: folder.path };
+  await using muninn = await Muninn.start(options);
+  const startMs = Date.now() - 3_000_000;
+  const post = async (
+    name: string,
+    seconds: number[],
+    more = {},
+  ): Promise<{ rejectedDataPoints?: string; errorMessage: string } | undefined> => {
+    const dataPoints = seconds.map((at) => ({
+      timeUnixNano: nanos(startMs + 1000 * at),
+      asInt: 1,
+    }));
+    const attributes = { "service.name": "s", zone: "z", ...more };
+    const resource = resourceMetrics(attributes, [{ name, gauge: { dataPoints } }]);
+    const { status, body } = await muninn.request("/otlp/v1/metrics", {
+      method: "POST",
+      tenant: "t",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ resourceMetrics: [resource] }),
+    });
+    assert.equal(status, 200, body);
+    return JSON.parse(body).partialSuccess;
+  };
+  assert.equal(await post("a", [0, 60]), undefined);
+  assert.equal(await post("b", [30, 120]), undefined);
+  assert.equal(await post("a", [2000]), undefined);
+  assert.equal(await post("b", [1000]), undefined);
+  // The second point is half an hour in the future.
+  assert.equal((await post("b", [2900, 4800]))?.rejectedDataPoints, "1");
+  const warning = await post("c", [0, 600], { long: "x".repeat(3000) });
+  assert.equal(Number(warning?.rejectedDataPoints ?? 0), 0);
+  assert.match(warning?.errorMessage ?? "", /label-value-too-long/);
+  const late = [{ timestampMs: startMs + 1, value: 1 }];
+  const labels = { __name__: "a", job: "s" };
+  assert.equal((await muninn.push("t", [{ labels, samples: late }])).status, 400);
+
+  await muninn.stop("SIGKILL");
+  await using restarted = await Muninn.start(options);
+  const api = new Api(`${restarted.url}/prometheus`, "t");
+  for (const stage of ["head", "block"]) {
+    if (stage === "block") await restarted.flush();
+    const [samples] = (await api.samples("target_info[2h]", startMs + 5_000_000)).values();
+    assert.deepEqual(
+      Array.from(samples?.keys() ?? [], (timeMs) => (timeMs - startMs) / 1000),
+      [0, 30, 60, 120, 1000, 2000, 2900],
+      stage,
+    );
+  }
+});

@@ -31,7 +31,7 @@ import { type Admission, Inflight } from "./admission.ts";
 import type { ExtrasStore } from "./extras-store.ts";
 import { HaDedup } from "./ha-dedup.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
-import { intakeLimits, seriesRules } from "./intake-limits.ts";
+import { intakeLimits, seriesRules, type ValidTimes, validTimes } from "./intake-limits.ts";
 import { LargeBodies } from "./large-bodies.ts";
 import { isLarge, storeInPieces } from "./large-push.ts";
 import { ingestionRateText, instanceLimitText, requestRateText, seriesText } from "./messages.ts";
@@ -149,6 +149,10 @@ export class Distributor {
       knownSeries: this.#kernel.knownSeries,
       kernelMemoryBytes: this.#kernel.memoryBytes,
     };
+  }
+
+  validTimesOf(tenant: string): ValidTimes {
+    return validTimes(this.#dependencies.limits.forTenant(tenant), this.#clock.nowMs());
   }
 
   /** For what is counted outside a push. */

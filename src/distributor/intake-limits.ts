@@ -35,7 +35,7 @@ export function intakeLimits(
     format = "1.0",
     hasOldMembers = false,
   } = request;
-  const { pastGracePeriodMs, outOfOrderTimeWindowMs, creationGracePeriodMs } = limits;
+  const { minTimeMs, maxTimeMs } = validTimes(limits, nowMs);
   return {
     decodedBytesMax,
     utf8Names: limits.nameValidationScheme === "utf8",
@@ -43,11 +43,8 @@ export function intakeLimits(
     infoLabelsMax: asUint32(limits.maxLabelNamesPerInfoSeries),
     nameBytesMax: asUint32(limits.maxLabelNameLength),
     valueBytesMax: asUint32(limits.maxLabelValueLength),
-    maxTimeMs: Math.min(TIME_MS_MAX, nowMs + creationGracePeriodMs),
-    minTimeMs:
-      pastGracePeriodMs > 0
-        ? Math.max(-TIME_MS_MAX, nowMs - pastGracePeriodMs - outOfOrderTimeWindowMs)
-        : -TIME_MS_MAX,
+    maxTimeMs,
+    minTimeMs,
     format,
     histograms: {
       mode: histogramMode(limits, format, hasOldMembers),
@@ -59,6 +56,20 @@ export function intakeLimits(
     minute: Math.floor(nowMs / 60_000) % 2 ** 16,
     ...(hasHaTracker && limits.acceptHaSamples ? { ha: haLabels(limits) } : {}),
     ...(relabel === undefined ? {} : { relabel }),
+  };
+}
+
+export type ValidTimes = Pick<IntakeLimits, "minTimeMs" | "maxTimeMs">;
+
+/** A series with a sample outside these is rejected whole. */
+export function validTimes(limits: Limits, nowMs: number): ValidTimes {
+  const { pastGracePeriodMs, outOfOrderTimeWindowMs, creationGracePeriodMs } = limits;
+  return {
+    maxTimeMs: Math.min(TIME_MS_MAX, nowMs + creationGracePeriodMs),
+    minTimeMs:
+      pastGracePeriodMs > 0
+        ? Math.max(-TIME_MS_MAX, nowMs - pastGracePeriodMs - outOfOrderTimeWindowMs)
+        : -TIME_MS_MAX,
   };
 }
 

@@ -89,7 +89,8 @@ export async function storeInPieces(
         const seriesIndex = kept?.[row] ?? row;
         const count = (first?.count ?? 0) + one.count;
         const histograms = (first?.histograms ?? 0) + (one.histograms ?? 0);
-        rejected.set(one.reason, { ...one, seriesIndex, ...first, count, histograms });
+        const example = first && first.seriesIndex <= seriesIndex ? first : { ...one, seriesIndex };
+        rejected.set(one.reason, { ...example, count, histograms });
       }
     } catch (error) {
       // The sender will not retry this one, so the other series must be stored now.

@@ -27,7 +27,8 @@ export function mergeRejections(
     field: "count" | "histograms",
   ): number => list.reduce((sum, one) => sum + (one.reason === reason ? (one[field] ?? 0) : 0), 0);
   return [...Map.groupBy([...decisive, ...all], ({ reason }) => reason)].flatMap(
-    ([reason, [first]]) => {
+    ([reason, list]) => {
+      const [first] = list.toSorted((a, b) => a.seriesIndex - b.seriesIndex);
       const merged = (field: "count" | "histograms"): number =>
         Math.max(total(decisive, reason, field), Math.round(total(all, reason, field) / copies));
       const [count, histograms] = [merged("count"), merged("histograms")];

@@ -28,7 +28,9 @@ export function lossOf(
       count === 0 ? "ignored" : `${count} data point${count === 1 ? "" : "s"} rejected, first`;
     return { id: "otlp-parse-error", samples: count, text: `${what} in ${text}.`, example: "" };
   });
-  const { refusedSamples: refused = 0, storedSamples = 0 } = outcome.counts ?? {};
+  const { refusedSamples = 0, storedSamples = 0 } = outcome.counts ?? {};
+  const ofTargets = translation.endsWithTargets ? targetSamples(outcome.refusals ?? []) : 0;
+  const refused = Math.max(0, refusedSamples - ofTargets);
   const message = [...ours.map(({ text }) => text), outcome.message].join(" ").trim();
   const refusals = [...ours, ...(outcome.refusals ?? [])];
   return {
@@ -36,4 +38,14 @@ export function lossOf(
     isTotal: omitted + refused > 0 && storedSamples === 0,
     error: new OpError("push-invalid", message, { refusals, storedSamples }),
   };
+}
+
+/** A refusal's example is its first row. If that is a `target_info`, so are the rest, and the sender has lost no point. */
+function targetSamples(refusals: readonly Refusal[]): number {
+  let count = 0;
+  for (const [first, ...others] of Map.groupBy(refusals, ({ id }) => id).values()) {
+    if (first === undefined || others.length > 0) continue;
+    if (String(first.example).startsWith("target_info{")) count += first.samples;
+  }
+  return count;
 }

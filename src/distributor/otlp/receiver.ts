@@ -2,12 +2,11 @@
 import { OpError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
 import { QueryGate } from "../../base/query-gate.ts";
-import type { OtlpLimits } from "../../model/limits.ts";
 import { jsonToProtobuf } from "../../wire/otlp/json.ts";
 import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
 import type { OtlpEncoding } from "../../wire/otlp/responses.ts";
 import { type Compression, decompress } from "./decompress.ts";
-import { type Translation, translate } from "./translate.ts";
+import { type Translation, type TranslationOptions, translate } from "./translate.ts";
 
 export interface OtlpOptions {
   /** Of a body, before and after decompression. */
@@ -24,6 +23,8 @@ export interface OtlpBody {
   /** Whether the client has hung up. */
   readonly isAbandoned: () => boolean;
 }
+
+type Rules = Pick<TranslationOptions, "limits" | "validTimes">;
 
 export const SIZE_FLAG = "-distributor.max-otlp-request-size";
 
@@ -48,7 +49,7 @@ export class OtlpReceiver {
     this.#pause = pause;
   }
 
-  async translate(body: OtlpBody, limits: OtlpLimits): Promise<Translation> {
+  async translate(body: OtlpBody, rules: Rules): Promise<Translation> {
     let leave: (() => void) | undefined;
     const pause = async (): Promise<void> => {
       leave ??= await this.#large.enter(body.tenant, NEVER);
@@ -60,7 +61,7 @@ export class OtlpReceiver {
       const bounds = { bytesMax, sliceBytes: SLICE_BYTES, pause };
       const plain = await decompress(body.bytes, body.compression, bounds);
       if (plain === undefined) throw tooLarge("after decompression", bytesMax, SIZE_FLAG);
-      const steps = this.#steps(plain, body.encoding, limits);
+      const steps = this.#steps(plain, body.encoding, rules);
       for (;;) {
         const step = steps.next();
         if (step.done === true) {
@@ -74,7 +75,7 @@ export class OtlpReceiver {
     }
   }
 
-  *#steps(plain: Buffer, encoding: OtlpEncoding, limits: OtlpLimits): Generator<void, Translation> {
+  *#steps(plain: Buffer, encoding: OtlpEncoding, rules: Rules): Generator<void, Translation> {
     const { maxOtlpRequestSizeBytes, maxRecvMsgSizeBytes: bytesMax } = this.#options;
     let request = plain;
     if (encoding === "json") {
@@ -87,7 +88,7 @@ export class OtlpReceiver {
       request = out.written;
     }
     const translation = yield* translate(request, {
-      limits,
+      ...rules,
       bytesMax,
       sliceBytes: SLICE_BYTES,
       tooLarge: () => tooLarge("as Prometheus series", bytesMax, "-distributor.max-recv-msg-size"),

@@ -51,7 +51,7 @@ export function registerOtlpRoutes(
     await reserveDecoded(request, Math.min(plainBytes, options.maxOtlpRequestSizeBytes));
     const translation = await receiver.translate(
       { tenant, bytes, encoding, compression, isAbandoned },
-      limits.forTenant(tenant),
+      { limits: limits.forTenant(tenant), validTimes: distributor.validTimesOf(tenant) },
     );
     noteGarbage?.(translation.body.buffer.byteLength);
     admission.resize(bytes.length + translation.body.length);

@@ -12,6 +12,7 @@ import {
   resourcesOf,
   TEMPORALITY,
 } from "../../wire/otlp/request.ts";
+import type { ValidTimes } from "../intake-limits.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
 import { CACHE_ENTRIES_MAX, LabelTranslator } from "./labels.ts";
 import { metricName, type NameRules, nameRules, unitName } from "./names.ts";
@@ -23,6 +24,8 @@ export interface Translation {
   /** Data points in `body`, and the samples that they became. */
   readonly points: number;
   readonly samples: number;
+  /** In `body`, no series of a point follows a `target_info` or has its name. */
+  readonly endsWithTargets: boolean;
   /** What is not in `body`, with the first example of each reason. */
   readonly omissions: readonly Omission[];
 }
@@ -35,6 +38,8 @@ export interface Omission {
 
 export interface TranslationOptions {
   readonly limits: OtlpLimits;
+  /** Points at other times will be rejected, and get no `target_info`. */
+  readonly validTimes?: ValidTimes | undefined;
   /** A larger result throws `tooLarge()`: labels are repeated for each series, so it can be many times the request. */
   readonly bytesMax: number;
   readonly tooLarge: () => Error;
@@ -73,6 +78,7 @@ class Translator {
   readonly #targets = new Map<string, TimeSpan[]>();
   readonly #pointTimes = new PointTimes();
   #points = 0;
+  #endsWithTargets = true;
   #readBytes = 0;
   #sliceEnd: number;
 
@@ -92,13 +98,16 @@ class Translator {
     const resources = resourcesOf(this.#reader);
     for (let span = resources.next(); span !== undefined; span = resources.next()) {
       yield* this.#resource(span);
-      if (this.#targets.size >= CACHE_ENTRIES_MAX) this.#writeTargets();
+      if (this.#targets.size < CACHE_ENTRIES_MAX) continue;
+      this.#writeTargets();
+      this.#endsWithTargets = false;
     }
     this.#writeTargets();
     return {
       body: this.#out.written,
       points: this.#points,
       samples: this.#series.samples,
+      endsWithTargets: this.#endsWithTargets,
       omissions: [...this.#omissions.values()],
     };
   }
@@ -152,7 +161,11 @@ class Translator {
     }
     this.#series.write(family, point);
     this.#points++;
-    this.#pointTimes.add(point.timeMs);
+    const { timeMs } = point;
+    const valid = this.#options.validTimes;
+    if (valid === undefined || (timeMs >= valid.minTimeMs && timeMs <= valid.maxTimeMs)) {
+      this.#pointTimes.add(timeMs);
+    }
   }
 
   #metricProblem({ name, unit, description, temporality }: Metric): Problem | undefined {
@@ -205,6 +218,7 @@ class Translator {
     out.byte((1 << 3) | VARINT);
     out.byte(metadataType(family));
     out.field(2, Buffer.from(family.name));
+    if (family.name === "target_info") this.#endsWithTargets = false;
     out.field(4, reader.bytes, metric.description.start, metric.description.end);
     out.field(5, Buffer.from(unitName(unit)));
     out.close(opened);
@@ -220,7 +234,6 @@ class Translator {
     else for (const span of spans) known.push(span);
   }
 
-  /** A row for each run, because a row with one sample too far in the future is rejected whole. */
   #writeTargets(): void {
     for (const [key, spans] of this.#targets) {
       const labels = Buffer.from(key, "latin1");

@@ -40,3 +40,8 @@ export function rangeEndOf(time: i64): i64 {
   if (time < rangeStart || time >= rangeEnd) crossesRange(time, time);
   return rangeEnd;
 }
+
+/** time - span, where that is a time. */
+export function earlier(time: i64, span: i64): i64 {
+  return time < i64.MIN_VALUE + span ? i64.MIN_VALUE : time - span;
+}

@@ -15,12 +15,13 @@
  *     later than the series' last one, and not older than the in-order floor  ──► open chunk
  *     the last one's time: same value ──► silent duplicate; another value ──► refused
  *     else, within the out-of-order window below the newest time of the head ──► side buffer
+ *     else, `target_info` not older than the in-order floor ──► side buffer
  *     else ──► refused: too old, or out of order where the window is off
  *
  * In-order floor: the newest time of the head less half the chunk range.
  */
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "../base/buffer";
-import { chunkRangeMs, leavesRange, setChunkRange } from "./chunk-range";
+import { chunkRangeMs, earlier, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength } from "./closed-chunks";
 import { COVERED, coverage, IN_GAP, isBehind, resetUnchecked } from "./failover";
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./histograms";
@@ -35,6 +36,7 @@ import { CONFLICT, findInOrder, insertLate, insertLateHistogram, SAME } from "./
 import { listRefusal, resetRefusalList } from "./refusal-list";
 import { BLOCK, blockRecord, blockRow, initBlock, setBlockRecord, warmBlock } from "./row-block";
 import * as S from "./series";
+import { isTargetInfo } from "./target-info";
 import { findByWalId, SERIES } from "./wal-ids";
 import { beginRows, nextRow, openRows, putHistogramRow, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
 import { appendSample, openChunk } from "../chunk/xor-append";
@@ -259,11 +261,6 @@ function setFloors(): void {
   lateFloor = earlier(headMaxTime, lateWindow);
 }
 
-/** time - span, where that is a time. */
-function earlier(time: i64, span: i64): i64 {
-  return time < NO_TIME + span ? NO_TIME : time - span;
-}
-
 // @ts-ignore: decorator
 @inline
 function count(field: usize, by: u32): void {
@@ -350,7 +347,7 @@ function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, hist
     else refuse(R.REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
   }
-  if (lateWindow == 0 || time < lateFloor) {
+  if ((lateWindow == 0 || time < lateFloor) && (time < inOrderFloor || histogram != 0 || !isTargetInfo(record, value))) {
     const merelyLate = lateWindow == 0 && time >= inOrderFloor;
     refuse(merelyLate ? R.REASON_OUT_OF_ORDER : R.REASON_TOO_OLD, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
