@@ -95,6 +95,7 @@ export class Ingester implements LocalIngester {
   readonly #turns: Turns;
   readonly #seriesLimit: SeriesLimit;
   readonly #failover: FailoverReads;
+  #absentUntilMs: (tenant: string) => number = () => -Infinity;
 
   constructor(options: IngesterOptions, deps: IngesterDependencies) {
     this.#options = options;
@@ -257,7 +258,10 @@ export class Ingester implements LocalIngester {
   get localData(): LocalData {
     const mustRun = (): void => this.#mustRun();
     const parts = { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping };
-    return { ...parts, mustRun, admit: this.#deps.admitPush };
+    const watchAbsence: LocalData["watchAbsence"] = (untilMs) => {
+      this.#absentUntilMs = untilMs;
+    };
+    return { ...parts, mustRun, watchAbsence, admit: this.#deps.admitPush };
   }
 
   /** What the gauges show at a scrape. */
@@ -365,7 +369,9 @@ export class Ingester implements LocalIngester {
       perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
       oldBeforeMs: oldBeforeMs(limits, this.#deps.clock.nowMs()),
-      zerosFromMs: rows.size.hasStarts ? tenant.blocks.endMs : undefined,
+      zerosFromMs: rows.size.hasStarts
+        ? Math.max(tenant.blocks.endMs, this.#absentUntilMs(tenant.name))
+        : -Infinity,
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
     tenant.lastPushMs = this.#deps.clock.monotonicMs();

@@ -103,9 +103,8 @@ export class LocalBlocks {
     return this.#held.map(({ block }) => block.meta);
   }
 
-  /** No block has a sample from this time on. Undefined without blocks. */
-  get endMs(): number | undefined {
-    if (this.#held.length === 0) return undefined;
+  /** No block has a sample from this time on. -Infinity without blocks. */
+  get endMs(): number {
     return maxOf(this.metas.map(({ maxTimeMs }) => maxTimeMs));
   }
 

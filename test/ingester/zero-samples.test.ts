@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
+import { TENANTS_FACT } from "../../src/replication/state.ts";
 import { counted, storedIn, T } from "../distributor/start-fixture.ts";
 import { type MixedSeries, mixedBatch, pushMixed } from "./histogram-fixture.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -109,3 +110,91 @@ test("a head puts no zero among samples that have left it for a block", async ()
     });
   }
 });
+
+/** A counter's samples after a reset: its start is 2 s before LAST, the last sample of its predecessor. */
+const RESET: MixedSeries = { f: [[T + 30_000, 5]] };
+const LAST: MixedSeries = { f: [[T + 15_000, 1_200_000]] };
+
+async function pushAged(cluster: RepairCluster, id: string, series: MixedSeries): Promise<void> {
+  const batch = { ...mixedBatch(series), startAgesMs: Uint32Array.of(17_000) };
+  assert.deepEqual((await cluster.node(id).fixture.ingester.push("t", batch)).rejected, []);
+}
+
+const ABSENCES: Record<string, (cluster: RepairCluster) => Promise<void>> = {
+  "was down": async (cluster) => {
+    await cluster.crash("a");
+    await cluster.start("a");
+  },
+  "has a new disk": (cluster) => cluster.replaceDisk("a"),
+  "has repair turned off": async (cluster) => {
+    await cluster.crash("a");
+    await cluster.start("a", { enabled: false });
+    await cluster.clock.advance(60_000);
+  },
+  "was cut off": async (cluster) => {
+    cluster.unreachable = new Set("bc");
+    await cluster.clock.advance(1000);
+    cluster.unreachable = new Set();
+  },
+  "takes over from a read-only one": async (cluster) => {
+    cluster.change("d", { readOnly: true });
+    await cluster.clock.advance(1000);
+  },
+};
+
+for (const [how, miss] of Object.entries(ABSENCES)) {
+  test(`an ingester that ${how} puts no zero among the samples that it lacks`, async () => {
+    const cluster = await RepairCluster.start({ count: 4 });
+    await cluster.clock.advance(Math.max(0, T + 30_000 - cluster.clock.nowMs()));
+    for (const id of "bc") await pushMixed(cluster.node(id).fixture, LAST);
+    await miss(cluster);
+    for (const id of "abc") await pushAged(cluster, id, RESET);
+    assert.deepEqual(await storedIn(Array.from("abc", (id) => cluster.node(id).fixture)), {
+      f: [
+        [15_000, 1_200_000],
+        [30_000, 5],
+      ],
+    });
+  });
+}
+
+const PRESENCES: Record<string, (cluster: RepairCluster) => Promise<void>> = {
+  "it has caught up": async (cluster) => {
+    for (const id of "abcde") {
+      const names = Array.from({ length: 20 }, (_, at) => [`other_${at}`, [[T, 1]]]);
+      await pushMixed(cluster.node(id).fixture, Object.fromEntries(names));
+    }
+    await cluster.replaceDisk("a");
+    await cluster.untilSafe();
+  },
+  "only a peer has restarted": async (cluster) => {
+    await cluster.crash("b");
+    await cluster.clock.advance(1000);
+    await cluster.start("b");
+  },
+  "a minority of its peers is silent": async (cluster) => {
+    cluster.unreachable = new Set("bc");
+    await cluster.clock.advance(1000);
+  },
+  "the whole cluster has restarted": async (cluster) => {
+    for (const id of "abcde") await cluster.crash(id);
+    for (const id of "ba") await cluster.start(id);
+  },
+  "its peers had no samples of the tenant": async (cluster) => {
+    await cluster.crash("a");
+    for (const id of "bcde") cluster.member(id).setFacts({ [TENANTS_FACT]: "" });
+    await cluster.start("a");
+  },
+};
+
+for (const [when, prepare] of Object.entries(PRESENCES)) {
+  test(`an ingester stores zeros if ${when}`, async () => {
+    const cluster = await RepairCluster.start({ count: 5 });
+    await prepare(cluster);
+    await pushAged(cluster, "a", RESET);
+    assert.deepEqual((await storedIn([cluster.node("a").fixture]))["f"], [
+      [13_000, 0],
+      [30_000, 5],
+    ]);
+  });
+}

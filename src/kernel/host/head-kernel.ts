@@ -46,7 +46,7 @@ export interface AppendOptions extends FramePlace {
   /** Accepted samples before this are told apart as `old`. Absent: none are. */
   readonly oldBeforeMs?: number;
   /** Start timestamps before this get no zero. */
-  readonly zerosFromMs?: number | undefined;
+  readonly zerosFromMs?: number;
   /** See SeriesBatch. */
   readonly isFailover?: boolean | undefined;
 }
@@ -275,7 +275,7 @@ export class HeadKernel {
   }
 
   #beginAppend(options: AppendOptions): void {
-    const { oldBeforeMs, zerosFromMs, perMetric, isFailover } = options;
+    const { oldBeforeMs, zerosFromMs = -Infinity, perMetric, isFailover } = options;
     this.#kernel.setFailover(isFailover ? 1 : 0);
     const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
     const at = this.#kernel.limitSeriesPerMetric(
@@ -285,7 +285,7 @@ export class HeadKernel {
     if (exempt.length > 0) this.#memory.bytes.set(exempt, at);
     this.#kernel.resetOutput();
     this.#kernel.tellBefore(oldBeforeMs === undefined ? INT64_MIN : BigInt(oldBeforeMs));
-    this.#kernel.allowZerosFrom(zerosFromMs === undefined ? INT64_MIN : BigInt(zerosFromMs));
+    this.#kernel.allowZerosFrom(zerosFromMs === -Infinity ? INT64_MIN : BigInt(zerosFromMs));
     this.#beginFrames(options);
   }
 

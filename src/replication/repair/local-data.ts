@@ -27,6 +27,8 @@ export interface LocalData {
   };
   readonly lateLog: LateLog;
   readonly shipping: { isShipped(tenant: string, ulid: string): boolean } | undefined;
+  /** Tells the ingester until when it may lack samples of a tenant that its peers have. */
+  readonly watchAbsence: (untilMs: (tenant: string) => number) => void;
   /** Throws unless the ingester is running. */
   readonly mustRun: () => void;
   /** As for a push: resolves when the ring says that this ingester holds the tenant. */

@@ -8,6 +8,7 @@ import { hasCapability } from "../capabilities.ts";
 import { restartSafety } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
 import { UNVERIFIED_FACT } from "../state.ts";
+import { Absence } from "./absence.ts";
 import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
 import {
@@ -55,6 +56,8 @@ export class ReplicaRepair {
   readonly #deps: ReplicaRepairDependencies;
   readonly #state: RepairStateFile;
   readonly #store: CopyStore;
+  readonly #absence = new Absence();
+  #wasActive = false;
   #missing: MissingSamples | undefined;
   /** Peers that have no sample which this ingester is known to have missed. */
   readonly #caughtUp = new Set<string>();
@@ -86,6 +89,11 @@ export class ReplicaRepair {
     this.#lastTickMs = clock.monotonicMs();
     this.#tick();
     this.#timer = every(clock, TICK_MS, () => this.#tick());
+    this.#deps.local.watchAbsence((tenant) => {
+      // The first push after an absence may come before the next tick.
+      if (!this.#wasActive || this.#hasStalled) this.#noticeOutages();
+      return this.#absence.untilMs(tenant);
+    });
   }
 
   async stop(): Promise<void> {
@@ -113,12 +121,16 @@ export class ReplicaRepair {
     return this.#peers.filter(({ instance }) => !this.#caughtUp.has(instance.id));
   }
 
+  get #hasStalled(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#lastTickMs > STALL_MS;
+  }
+
   #noticeOutages(): void {
-    const { clock, member, unreachable } = this.#deps;
+    const { clock, member, ring, unreachable } = this.#deps;
     const { settleMs } = this.#options;
-    const nowMs = clock.monotonicMs();
-    if (nowMs - this.#lastTickMs > STALL_MS) this.#fallBehind(settleMs + BREAKER_MS);
-    this.#lastTickMs = nowMs;
+    const hasStalled = this.#hasStalled;
+    if (hasStalled) this.#fallBehind(settleMs + BREAKER_MS);
+    this.#lastTickMs = clock.monotonicMs();
     if (member.instance?.state !== "ACTIVE") {
       this.#running?.abort.abort();
       this.#fallBehind(settleMs);
@@ -133,6 +145,15 @@ export class ReplicaRepair {
     const back = active.filter(({ instance: { id } }) => this.#silent.has(id) && !silent.has(id));
     if (back.length > 0) this.#fallBehind(settleMs, back);
     this.#silent = silent;
+    const untilMs = clock.nowMs() + settleMs + BREAKER_MS;
+    const heard = active.filter(({ instance }) => !silent.has(instance.id));
+    const unheard = active.filter(({ instance }) => silent.has(instance.id));
+    if (hasStalled) this.#absence.note(ring.view, active, untilMs);
+    else if (!this.#wasActive) this.#absence.note(ring.view, heard, untilMs);
+    // If most peers are silent, this ingester is probably the one that is cut off.
+    else if (unheard.length > heard.length) this.#absence.note(ring.view, unheard, untilMs);
+    this.#absence.noteRing(ring.view, this.#peers, untilMs);
+    this.#wasActive = member.instance?.state === "ACTIVE";
   }
 
   #fallBehind(delayMs: number, peers: readonly Member[] = this.#peers): void {
@@ -232,6 +253,7 @@ export class ReplicaRepair {
       this.#failure = undefined;
       this.#retryMs = RETRY_MIN_MS;
       if (this.#behind.length > 0) return;
+      if (!isRoutine) this.#absence.end();
       metrics.lastSuccess.set(clock.nowMs() / 1000);
       const durationMs = Math.round(clock.monotonicMs() - startMs);
       if (!isRoutine) logger.info({ durationMs }, "caught up with the other replicas");
