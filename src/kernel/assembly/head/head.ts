@@ -41,7 +41,11 @@ import { findByWalId, SERIES } from "./wal-ids";
 import { beginRows, nextRow, openRows, putHistogramRow, putRow, rowRef, rowTime, rowValue } from "./wal-rows";
 import { appendSample, openChunk } from "../chunk/xor-append";
 import { appendEmptyHistogram, claimZero, holdsZero, isReplaceable, noteRepeatedRow, ZERO_ROWS } from "./zero-samples";
-import * as R from "../../layout/head-report";
+import {
+  ACCEPTED, CREATED_SERIES, DUPLICATES, IS_FULL, NEWEST_ACCEPTED, NEWEST_TOLD, OLDEST_TOLD, OUT_OF_ORDER_STORED,
+  REASON_DUPLICATE, REASON_METRIC_LIMIT, REASON_OUT_OF_ORDER, REASON_SERIES_LIMIT, REASON_TOO_OLD, REFUSALS, REFUSAL_BYTES,
+  REFUSAL_SERIES, REFUSAL_TIME, REFUSED_HISTOGRAMS, REPORT_BYTES,
+} from "../../layout/head-report";
 
 export const ENTRY_REMOVE: u32 = 4;
 
@@ -71,7 +75,7 @@ export function initHead(rangeMs: i64): void {
   rows = newBuffer();
   entries = newBuffer();
   unknown = newBuffer();
-  report = alloc(R.REPORT_BYTES);
+  report = alloc(REPORT_BYTES);
   initBlock();
   setChunkRange(rangeMs);
 }
@@ -119,8 +123,8 @@ export function tellBefore(time: i64): void {
 }
 
 function tell(time: i64): void {
-  store<i64>(report, min<i64>(load<i64>(report, R.OLDEST_TOLD), time), R.OLDEST_TOLD);
-  store<i64>(report, max<i64>(load<i64>(report, R.NEWEST_TOLD), time), R.NEWEST_TOLD);
+  store<i64>(report, min<i64>(load<i64>(report, OLDEST_TOLD), time), OLDEST_TOLD);
+  store<i64>(report, max<i64>(load<i64>(report, NEWEST_TOLD), time), NEWEST_TOLD);
 }
 
 /** Empties the output buffers; call when the host has copied them. */
@@ -152,17 +156,17 @@ export function appendBatch(
 ): i32 {
   if (labels != 0 && !labelsAreWhole(seriesCount, labels, labelOffsets)) return -1;
   if (messageOffsets != 0 && !messagesAreValid(load<u32>(offsets + (<usize>seriesCount << 2)), messages, messageOffsets)) return -2;
-  memory.fill(report, 0, R.REPORT_BYTES);
-  store<i64>(report, NO_TIME, R.NEWEST_ACCEPTED);
-  store<i64>(report, i64.MAX_VALUE, R.OLDEST_TOLD);
-  store<i64>(report, NO_TIME, R.NEWEST_TOLD);
+  memory.fill(report, 0, REPORT_BYTES);
+  store<i64>(report, NO_TIME, NEWEST_ACCEPTED);
+  store<i64>(report, i64.MAX_VALUE, OLDEST_TOLD);
+  store<i64>(report, NO_TIME, NEWEST_TOLD);
   lateWindow = lateWindowMs;
   setFloors();
   beginRows();
   let newest = headMaxTime;
   for (let first: u32 = 0; first < seriesCount; first += BLOCK) {
-    if (!hasRoom(0)) count(R.IS_FULL, 1);
-    if (load<u32>(report, R.IS_FULL) != 0) break;
+    if (!hasRoom(0)) count(IS_FULL, 1);
+    if (load<u32>(report, IS_FULL) != 0) break;
     const end = min<u32>(first + BLOCK, seriesCount);
     S.warmSeries(ids + (<usize>first << 4), end - first);
     for (let i = first; i < end; i++) {
@@ -193,7 +197,7 @@ export function appendBatch(
         if (messageOffsets != 0 && takeMessage(messages, messageOffsets + (<usize>s << 2))) {
           if (!hasRoom(HISTOGRAM_MEMORY_FACTOR * <u64>messageLength + 2 * <u64>(framesLength() + rowsLength()))) {
             // The rest is left out too: after a later sample, the retry of this one would be out of order.
-            count(R.IS_FULL, 1);
+            count(IS_FULL, 1);
             i = end;
             break;
           }
@@ -205,7 +209,7 @@ export function appendBatch(
     }
   }
   headMaxTime = newest;
-  store<i64>(report, newest, R.NEWEST_ACCEPTED);
+  store<i64>(report, newest, NEWEST_ACCEPTED);
   return 0;
 }
 
@@ -228,19 +232,19 @@ function meetSeries(
   }
   if (samples == 0) return -1;
   if (!acceptsAny(times, samples)) {
-    refuse(R.REASON_TOO_OLD, index, load<i64>(times), samples, histograms);
+    refuse(REASON_TOO_OLD, index, load<i64>(times), samples, histograms);
     return -1;
   }
   if (seriesMax != 0 && S.seriesLive() >= seriesMax) {
-    refuse(R.REASON_SERIES_LIMIT, index, load<i64>(times), samples, histograms);
+    refuse(REASON_SERIES_LIMIT, index, load<i64>(times), samples, histograms);
     return -1;
   }
   if (isMetricFull(labels, labelsEnd)) {
-    refuse(R.REASON_METRIC_LIMIT, index, load<i64>(times), samples, histograms);
+    refuse(REASON_METRIC_LIMIT, index, load<i64>(times), samples, histograms);
     return -1;
   }
   const ref = createFromLabels(h1, h2, labels, labelsEnd, entries);
-  count(ref < 0 ? R.IS_FULL : R.CREATED_SERIES, 1);
+  count(ref < 0 ? IS_FULL : CREATED_SERIES, 1);
   return ref;
 }
 
@@ -268,13 +272,13 @@ function count(field: usize, by: u32): void {
 }
 
 function refuse(reason: u32, seriesIndex: u32, time: i64, samples: u32, histograms: u32): void {
-  count(R.REFUSED_HISTOGRAMS + (reason << 2), histograms);
+  count(REFUSED_HISTOGRAMS + (reason << 2), histograms);
   listRefusal(reason, seriesIndex, time);
-  const at = report + R.REFUSALS + <usize>reason * R.REFUSAL_BYTES;
+  const at = report + REFUSALS + <usize>reason * REFUSAL_BYTES;
   // New series of a block are judged before the samples of known ones.
-  if (load<u32>(at) == 0 || seriesIndex < load<u32>(at, R.REFUSAL_SERIES)) {
-    store<u32>(at, seriesIndex, R.REFUSAL_SERIES);
-    store<i64>(at, time, R.REFUSAL_TIME);
+  if (load<u32>(at) == 0 || seriesIndex < load<u32>(at, REFUSAL_SERIES)) {
+    store<u32>(at, seriesIndex, REFUSAL_SERIES);
+    store<i64>(at, time, REFUSAL_TIME);
   }
   store<u32>(at, load<u32>(at) + samples);
 }
@@ -288,7 +292,7 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64, start
     if (startAge != 0) appendZero(record, time - startAge, time, value, 0);
     appendInOrder(record, time, value);
     putRow(rows, load<u64>(record, S.WAL_ID), time, value);
-    count(R.ACCEPTED, 1);
+    count(ACCEPTED, 1);
     return true;
   }
   return appendLate(record, seriesIndex, time, value, 0);
@@ -297,8 +301,8 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64, start
 /** A gap is not filled after a failover: other ingesters may have the old replica's samples there. */
 function leaveOut(record: usize, seriesIndex: u32, time: i64, histograms: u32): bool {
   const found = coverage(record, seriesIndex, time, histograms);
-  if (found == COVERED) count(R.DUPLICATES, 1);
-  else if (found == IN_GAP) refuse(R.REASON_OUT_OF_ORDER, seriesIndex, time, 1, histograms);
+  if (found == COVERED) count(DUPLICATES, 1);
+  else if (found == IN_GAP) refuse(REASON_OUT_OF_ORDER, seriesIndex, time, 1, histograms);
   return false;
 }
 
@@ -320,7 +324,7 @@ function appendMessage(record: usize, seriesIndex: u32, time: i64, histogram: us
   headMinTime = min<i64>(headMinTime, time);
   appendHistogram(record, time, histogram);
   putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, message, messageLength);
-  count(R.ACCEPTED, 1);
+  count(ACCEPTED, 1);
   return true;
 }
 
@@ -332,7 +336,7 @@ function appendZero(record: usize, start: i64, time: i64, value: u64, histogram:
     appendInOrder(record, start, 0);
     for (let i = 0; i < ZERO_ROWS; i++) putRow(rows, load<u64>(record, S.WAL_ID), start, 0);
   } else appendEmptyHistogram(rows, record, start, histogram);
-  count(R.ACCEPTED, 1);
+  count(ACCEPTED, 1);
   if (start < toldBefore) tell(start);
 }
 
@@ -343,24 +347,24 @@ function putLate(record: usize, time: i64, value: u64, histogram: usize): u32 {
 function appendLate(record: usize, seriesIndex: u32, time: i64, value: u64, histogram: usize): bool {
   const found = findInOrder(record, time, value, histogram);
   if (found == SAME || (found == CONFLICT && !isReplaceable(record, time))) {
-    if (found == SAME) count(R.DUPLICATES, 1);
-    else refuse(R.REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
+    if (found == SAME) count(DUPLICATES, 1);
+    else refuse(REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
   }
   if ((lateWindow == 0 || time < lateFloor) && (time < inOrderFloor || histogram != 0 || !isTargetInfo(record, value))) {
     const merelyLate = lateWindow == 0 && time >= inOrderFloor;
-    refuse(merelyLate ? R.REASON_OUT_OF_ORDER : R.REASON_TOO_OLD, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
+    refuse(merelyLate ? REASON_OUT_OF_ORDER : REASON_TOO_OLD, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
     return false;
   }
   const outcome = putLate(record, time, value, histogram);
-  if (outcome == SAME) count(R.DUPLICATES, 1);
-  else if (outcome == CONFLICT) refuse(R.REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
+  if (outcome == SAME) count(DUPLICATES, 1);
+  else if (outcome == CONFLICT) refuse(REASON_DUPLICATE, seriesIndex, time, 1, histogram == 0 ? 0 : 1);
   if (outcome != 0) return false;
   headMinTime = min<i64>(headMinTime, time);
   if (histogram == 0) putRow(rows, load<u64>(record, S.WAL_ID), time, value);
   else putHistogramRow(rows, load<u64>(record, S.WAL_ID), time, message, messageLength);
-  count(R.ACCEPTED, 1);
-  count(R.OUT_OF_ORDER_STORED, 1);
+  count(ACCEPTED, 1);
+  count(OUT_OF_ORDER_STORED, 1);
   return true;
 }
 
