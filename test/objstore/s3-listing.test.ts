@@ -42,6 +42,7 @@ test("a listing that cannot be completed fails", async () => {
     [[one, page("b", TRUNCATED + token(""))], /no continuation token/],
     [[one], /repeats a continuation token/],
     [[one, two, one], /repeats a continuation token/],
+    [[one, page("a", TRUNCATED + token("2"))], /repeats a page/],
     [[page("a", "<MaxKeys>1</MaxKeys>")], /whether the listing is complete/],
     [[""], /listing it/],
     [["<html><body>Please log in</body></html>"], /listing it/],

@@ -228,6 +228,7 @@ export class S3Bucket implements Bucket {
     const { delimiter, startAfter = "", signal } = options;
     const tokens = new Set<string>();
     let token: string | undefined;
+    let lastEnds = "";
     do {
       const input = {
         Bucket: this.#options.bucketName,
@@ -239,7 +240,10 @@ export class S3Bucket implements Bucket {
       const doing = `listing ${prefix || "it"}`;
       const page = await this.#requests.send(doing, signal, async ({ sdk, client }) => {
         const found = await client.send(new sdk.ListObjectsV2Command(input), abortable(signal));
-        return { ...found, next: nextToken(found, tokens) };
+        const [next, ends] = [nextToken(found, tokens), endsOf(found)];
+        // Tokens are opaque: a server that ignores ours may give a new one each time, for ever.
+        if (ends !== "" && ends === lastEnds) throw new Error("the server repeats a page");
+        return { ...found, next, ends };
       });
       const objects = (page.Contents ?? []).map(({ Key = "", Size = 0, LastModified }) => ({
         key: Key,
@@ -252,6 +256,7 @@ export class S3Bucket implements Bucket {
         if (compareText(entry.key, startAfter) > 0) yield entry;
       }
       token = page.next;
+      lastEnds = page.ends;
       if (token !== undefined) tokens.add(token);
     } while (token !== undefined);
   }
@@ -328,6 +333,12 @@ function nextToken(
   const isListing = count > 0 || page.Name !== undefined || page.KeyCount !== undefined;
   if (isListing && count < (page.MaxKeys || PAGE_KEYS)) return undefined;
   throw new Error("the response does not say whether the listing is complete");
+}
+
+/** The first and last entries of a page; empty if it has none. */
+function endsOf({ Contents = [], CommonPrefixes = [] }: ListObjectsV2CommandOutput): string {
+  const keys = [Contents[0]?.Key, Contents.at(-1)?.Key];
+  return [...keys, CommonPrefixes[0]?.Prefix, CommonPrefixes.at(-1)?.Prefix].join("");
 }
 
 function bodyOf({ Body }: GetObjectCommandOutput): Body {
