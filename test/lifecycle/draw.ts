@@ -1,0 +1,224 @@
+/** Draws a life from a seed. */
+import { Dice } from "../sim/dice.ts";
+import {
+  type BlockStep,
+  type Interruption,
+  type Key,
+  type Life,
+  type RunStep,
+  SELECTORS,
+  type Selector,
+  type Settings,
+  type Step,
+} from "./steps.ts";
+
+type Draw = (dice: Dice) => Step | Step[];
+type Weighted = readonly [weight: number, draw: Draw];
+
+const YEAR_MINUTES = 365 * 24 * 60;
+
+const ALWAYS: readonly Weighted[] = [
+  [3, push],
+  [3, block],
+  [7, run],
+  [1, () => ({ do: "flush" })],
+  [1, (dice) => ({ do: "wait", minutes: dice.oneOf([16, 61, 140, 13 * 60, 50 * 60]) })],
+  [1, () => ({ do: "rest" })],
+];
+
+/** A life has a few of these, so that each pair meets often and for long. */
+const FEATURES: Record<string, readonly Weighted[]> = {
+  retention: [
+    [3, (dice) => ({ do: "settings", change: retention(dice) })],
+    [1, () => ({ do: "undo settings" })],
+    [
+      2,
+      (dice) => [{ do: "settings", change: retention(dice) }, run(dice), { do: "undo settings" }],
+    ],
+  ],
+  layout: [[2, (dice) => ({ do: "settings", change: layout(dice) })]],
+  deletions: [
+    [3, deleteSeries],
+    [1, () => ({ do: "abandon deletions" })],
+    [1, (dice) => [deleteSeries(dice), { do: "damage deletions" }, { do: "restart server" }]],
+  ],
+  tenant: [[1, (dice) => [{ do: "delete tenant", on: which(dice) }, run(dice), run(dice)]]],
+  restores: [
+    [2, () => ({ do: "unmark" })],
+    [2, (dice) => ({ do: "copy again", pick: dice.between(0, 99) })],
+  ],
+  copies: [
+    [2, (dice) => [{ ...block(dice), via: "slow copy" }, run(dice)]],
+    [2, () => ({ do: "finish copy" })],
+  ],
+  damage: [
+    [3, damage],
+    [1, () => ({ do: "damage bucket index" })],
+    [1, () => ({ do: "repair" })],
+  ],
+  successors: [
+    [2, (dice) => [run(dice), { do: "lose successor", pick: dice.between(0, 99) }]],
+    [2, (dice) => [run(dice), { do: "restore sources", pick: dice.between(0, 99) }]],
+  ],
+  crashes: [
+    [4, (dice) => ({ ...run(dice), interruption: fault(dice) })],
+    [1, (dice) => [push(dice), { do: "flush", interruption: fault(dice) }]],
+    [1, () => ({ do: "restart server" })],
+    [1, (dice) => ({ do: "outage", minutes: dice.oneOf([1, 20, 90]) })],
+  ],
+  races: [[5, race]],
+  emptyFile: [
+    [1, (dice) => onOne(dice, (on) => ({ do: "restart compactor", on, emptyRuntimeFile: true }))],
+    [1, (dice) => ({ do: "restart compactor", on: which(dice) })],
+  ],
+  clocks: [
+    [2, (dice) => onOne(dice, (on) => ({ do: "clock", on, aheadMinutes: skew(dice) }))],
+    [1, (dice) => ({ do: "clock", on: which(dice), aheadMinutes: 0 })],
+  ],
+  foreign: [
+    [
+      2,
+      (dice) => ({
+        do: "plant",
+        what: dice.oneOf(["uploads", "root block", "in tenant", "excluded tenant"]),
+      }),
+    ],
+  ],
+};
+
+export function drawLife(seed: number): Life {
+  const dice = new Dice(seed);
+  const features = Object.entries(FEATURES).filter(([name]) =>
+    dice.chance(name === "retention" || name === "deletions" ? 0.55 : 0.25),
+  );
+  const draws = [...ALWAYS, ...features.flatMap(([, weighted]) => weighted)].flatMap(
+    ([weight, draw]) => Array.from({ length: weight }, () => draw),
+  );
+  const steps: Step[] = [block(dice), block(dice), push(dice)];
+  const length = dice.between(10, 22);
+  while (steps.length < length) steps.push(...[dice.oneOf(draws)(dice)].flat());
+  return {
+    seed,
+    hour: dice.between(0, 23),
+    settings: { ...layout(dice), ...(dice.chance(0.25) && retention(dice)) },
+    isAuto: dice.chance(0.3),
+    hasEnabledList: dice.chance(0.3),
+    isAwake: dice.chance(0.3),
+    steps,
+  };
+}
+
+function which(dice: Dice): 0 | 1 {
+  return dice.chance(0.7) ? 0 : 1;
+}
+
+/** Something happens to a compactor, which then runs. */
+function onOne(dice: Dice, step: (on: 0 | 1) => Step): Step[] {
+  const on = which(dice);
+  return [step(on), { ...run(dice), on }];
+}
+
+function skew(dice: Dice): number {
+  return dice.oneOf([4, -4, 3 * 60, 3 * 24 * 60, -3 * 24 * 60, YEAR_MINUTES]);
+}
+
+function keys(dice: Dice): Key[] {
+  return dice.oneOf<Key[]>([["a"], ["b"], ["a", "b"], ["b", "h"], ["a", "b", "h"]]);
+}
+
+function selector(dice: Dice): Selector {
+  return dice.oneOf(Object.keys(SELECTORS) as Selector[]);
+}
+
+function push(dice: Dice): Step {
+  return { do: "push", keys: keys(dice), hoursAgo: dice.oneOf([[1], [2, 1], [1, 4], [5], [3]]) };
+}
+
+function block(dice: Dice): BlockStep {
+  const common = {
+    do: "block",
+    keys: keys(dice),
+    // Close together, so that blocks share days.
+    endsHoursAgo: dice.oneOf([0, 24, 24, 72, 72, 96]) + dice.between(0, 8),
+    hours: dice.oneOf([1, 2, 2, 2, 2, 6, 12, 30]),
+  } as const;
+  if (dice.chance(0.12)) return { ...common, via: "upload" };
+  return {
+    ...common,
+    via: "copy",
+    site: dice.oneOf(["", "", "", "eu", "us"]),
+    source: dice.oneOf(["sidecar", "sidecar", "receive", "compactor", "bucket.rewrite", ""]),
+    ...(dice.chance(0.15) && { sharesSources: true }),
+    ...(dice.chance(0.12) && { ulidAheadHours: dice.oneOf([1, 24 * 365]) }),
+  };
+}
+
+function run(dice: Dice): RunStep {
+  return {
+    do: dice.oneOf(["round", "round", "round", "compact", "clean"]),
+    afterHours: dice.oneOf([0, 0, 0, 1, 3, 7, 13, 13, 26]),
+    on: which(dice),
+  };
+}
+
+function fault(dice: Dice): Interruption {
+  if (dice.chance(0.3)) {
+    return { by: "errors", atCall: dice.between(0, 40), count: dice.oneOf([1, 1, 3, 1000]) };
+  }
+  return { by: dice.oneOf(["crash", "crash", "lost response"]), atWrite: dice.between(0, 9) };
+}
+
+function race(dice: Dice): Step {
+  const meanwhile = dice.oneOf<(dice: Dice) => Step>([
+    run,
+    run,
+    run,
+    deleteSeries,
+    block,
+    () => ({ do: "settings", change: retention(dice) }),
+    () => ({ do: "undo settings" }),
+  ])(dice);
+  return {
+    ...run(dice),
+    do: dice.oneOf(["compact", "compact", "clean"]),
+    interruption: { by: "pause", atWrite: dice.between(0, 6), meanwhile },
+  };
+}
+
+function retention(dice: Dice): Partial<Settings> {
+  const days = (): number => dice.oneOf([2, 2, 3, 5, 30]);
+  switch (dice.between(0, 4)) {
+    case 0:
+      return { period: dice.oneOf([0, days(), days()]) };
+    case 1:
+      return { raw: days(), fiveMinutes: 0, hour: 0, downsampling: true };
+    case 2:
+      return { raw: 2, fiveMinutes: dice.oneOf([2, 3, 5]), hour: dice.oneOf([0, 5, 30]) };
+    case 3:
+      return { series: [[selector(dice), days()]] };
+    default: {
+      const first = selector(dice);
+      const second = first === "m" ? 'm{k="b"}' : "m";
+      const series = [[first, dice.oneOf([0, days()])] as const, [second, days()] as const];
+      return { period: dice.oneOf([0, days()]), series: series.slice(0, dice.between(1, 2)) };
+    }
+  }
+}
+
+function layout(dice: Dice): Partial<Settings> {
+  return { downsampling: dice.chance(0.5), shards: dice.oneOf([0, 0, 0, 2, 4]) };
+}
+
+function deleteSeries(dice: Dice): Step {
+  const until = dice.oneOf([0, 2, 26, 74]);
+  return {
+    do: "delete series",
+    selector: selector(dice),
+    ...(dice.chance(0.6) && { hoursAgo: [until + dice.oneOf([2, 6, 24, 60]), until] }),
+  };
+}
+
+function damage(dice: Dice): Step {
+  const what = dice.oneOf(["chunks", "index", "meta.json", "no meta.json", "no index"] as const);
+  return { do: "damage", what, pick: dice.between(0, 99) };
+}

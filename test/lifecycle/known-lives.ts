@@ -1,0 +1,129 @@
+/** Short lives that once lost data or gave a wrong answer, by what must happen instead. */
+import type { BlockStep, Life, Step } from "./steps.ts";
+
+const YEAR_HOURS = 365 * 24;
+const ROUND: Step = { do: "round" };
+const REST: Step = { do: "rest" };
+
+function block(fields: Partial<BlockStep> = {}): Step {
+  return { do: "block", via: "copy", keys: ["a", "b"], endsHoursAgo: 72, hours: 2, ...fields };
+}
+
+function life(steps: readonly Step[], fields: Partial<Life> = {}): Life {
+  return { seed: 1, ...fields, steps };
+}
+
+const TWO_SITES = [block({ site: "eu" }), block({ site: "us" })];
+const MERGED: Step[] = [block(), block({ endsHoursAgo: 74 }), { do: "round", afterHours: 1 }];
+const WRONG_SERIES_RULE: Step[] = [
+  block({ endsHoursAgo: 96 }),
+  REST,
+  { do: "settings", change: { series: [['m{k="b"}', 2]] } },
+  ROUND,
+  { do: "undo settings" },
+];
+
+export const KNOWN_LIVES: Record<string, Life> = {
+  "a deletion spares the external label that it excludes": life([
+    ...TWO_SITES,
+    { do: "delete series", selector: 'm{site!="eu"}' },
+  ]),
+  "a deletion by external label is permanent": life([
+    ...TWO_SITES,
+    { do: "delete series", selector: 'm{site="us"}' },
+  ]),
+  "series retention sees external labels": life(TWO_SITES, {
+    settings: { series: [['m{site!="eu"}', 2]] },
+  }),
+  "a disabled tenant is untouched": life([{ do: "plant", what: "excluded tenant" }]),
+  "a tenant that is not enabled is untouched": life([{ do: "plant", what: "excluded tenant" }], {
+    hasEnabledList: true,
+  }),
+  "default limits expire nothing while the runtime file is empty": life([
+    block(),
+    { do: "restart compactor", emptyRuntimeFile: true },
+    ROUND,
+  ]),
+  "blocks of different days with the same sources all stay": life(
+    [24, 48, 72].map((endsHoursAgo) => block({ endsHoursAgo, sharesSources: true })),
+  ),
+  "sources that are restored beside a corrupt merged block stay": life([
+    ...MERGED,
+    { do: "round", afterHours: 13 },
+    { do: "restore sources", pick: 0 },
+    ROUND,
+    { do: "round", afterHours: 13 },
+  ]),
+  "the sources of a lost block are unmarked": life([...MERGED, { do: "lose successor", pick: 0 }]),
+  "one version stays of a block from the future that is rewritten during a cleanup": life([
+    block({ ulidAheadHours: YEAR_HOURS }),
+    { do: "delete series", selector: 'm{k="b"}' },
+    { do: "compact", interruption: { by: "pause", atWrite: 3, meanwhile: { do: "clean" } } },
+  ]),
+  "an indexed block that loses meta.json is kept, and queries say so": life([
+    block(),
+    REST,
+    { do: "wait", minutes: 25 * 60 },
+    ROUND,
+    { do: "damage", what: "no meta.json", pick: 0 },
+    { do: "wait", minutes: 140 },
+    ROUND,
+    { do: "round", afterHours: 26 },
+    { do: "round", afterHours: 13 },
+  ]),
+  "a copy with old modification times is not taken for abandoned": life([
+    block({ via: "slow copy" }),
+    ROUND,
+    { do: "finish copy" },
+  ]),
+  "a corrected series retention brings the series back": life(WRONG_SERIES_RULE),
+  "a block that is unmarked after a wrong series retention stays": life([
+    ...WRONG_SERIES_RULE,
+    { do: "unmark" },
+  ]),
+  "a block that is uploaded again after a wrong series retention stays": life([
+    ...WRONG_SERIES_RULE.slice(0, -1),
+    { do: "round", afterHours: 8 * 24 },
+    { do: "undo settings" },
+    { do: "copy again", pick: 0 },
+  ]),
+  "a shortened retention destroys nothing for a week": life([
+    block({ endsHoursAgo: 96 }),
+    REST,
+    { do: "settings", change: { period: 2 } },
+    ROUND,
+    { do: "round", afterHours: 6 * 24 },
+    { do: "undo settings" },
+  ]),
+  "a clock that is a year ahead expires nothing": life(
+    [block(), ROUND, { do: "clock", aheadMinutes: 60 * YEAR_HOURS }, ROUND],
+    { settings: { period: 30 } },
+  ),
+  "a clock that is a year ahead does not shorten the deletion delay": life([
+    ...MERGED,
+    { do: "clock", aheadMinutes: 60 * YEAR_HOURS },
+    ROUND,
+  ]),
+  "deleted samples are not served when the list of deletions is corrupt": life([
+    block(),
+    REST,
+    { do: "delete series", selector: 'm{k="b"}' },
+    { do: "damage deletions" },
+    { do: "restart server" },
+  ]),
+  "another program's folder is untouched": life([{ do: "plant", what: "uploads" }]),
+  "a block at the root of the bucket is untouched": life([{ do: "plant", what: "root block" }]),
+  "other files in the tenant's folder are untouched": life([{ do: "plant", what: "in tenant" }]),
+  ...Object.fromEntries(
+    ["receive", "compactor"].map((source) => [
+      `a block with the source ${source} fills a cached gap`,
+      life([
+        block({ endsHoursAgo: 96 }),
+        REST,
+        block({ endsHoursAgo: 24, source }),
+        ROUND,
+        { do: "wait", minutes: 16 },
+      ]),
+    ]),
+  ),
+};

@@ -1,0 +1,229 @@
+/** Requests, accidents in the bucket and their repair. It reads only documented formats. */
+import assert from "node:assert/strict";
+import { gunzipSync } from "node:zlib";
+import { SKEW_MS } from "./model.ts";
+import { BLOCK_PATHS } from "./samples.ts";
+import { DAY_MS, type Damage, HOUR_MS, type Selector, TENANT, Violation } from "./steps.ts";
+import { markKeys, TENANT_MARK, ulidIn } from "./store.ts";
+import type { World } from "./world.ts";
+
+const DELETIONS_FILE = `${TENANT}/series-deletions.json`;
+const INDEX_FILE = `${TENANT}/bucket-index.json.gz`;
+
+interface StoredBlock {
+  readonly ulid: string;
+  readonly folder: string;
+  readonly minTime: number;
+  readonly maxTime: number;
+  readonly compaction: { readonly parents?: readonly { readonly ulid: string }[] };
+}
+
+export class Operator {
+  readonly #world: World;
+  /** What undoes each damage, by the ULID or key that has it. */
+  readonly #repairs = new Map<string, () => Promise<void>>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  get hasDamage(): boolean {
+    return this.#repairs.size > 0;
+  }
+
+  async deleteSeries(selector: Selector, [from, until]: readonly [number, number]): Promise<void> {
+    const { server, store, model, time, hourMs } = this.#world;
+    if (await store.has(TENANT_MARK)) return;
+    const [fromMs, untilMs] = [hourMs - from * HOUR_MS, hourMs - until * HOUR_MS];
+    const query = new URLSearchParams({
+      "match[]": selector,
+      start: `${fromMs / 1000}`,
+      end: `${(untilMs - 1) / 1000}`,
+    });
+    const url = `/prometheus/api/v1/admin/tsdb/delete_series?${query.toString()}`;
+    const { statusCode, body } = await server.request("POST", url);
+    if (this.#repairs.has(DELETIONS_FILE)) return assert.ok(statusCode >= 400, "it cannot be kept");
+    assert.equal(statusCode, 204, body);
+    const id = (await this.#pendingIds()).at(-1) as string;
+    model.deleteSeries({ id, selector, fromMs, untilMs, requestedAtMs: time.nowMs() });
+  }
+
+  /** Tells the model which requests the compactors have finished. */
+  async noteFinishedDeletions(): Promise<void> {
+    const { model, time } = this.#world;
+    if (model.pendingDeletions.length === 0 || this.#repairs.has(DELETIONS_FILE)) return;
+    const ids = await this.#pendingIds();
+    for (const deletion of model.pendingDeletions.filter(({ id }) => !ids.includes(id))) {
+      if (time.nowMs() < deletion.requestedAtMs + DAY_MS - SKEW_MS) {
+        throw new Violation("a request ended within a day", deletion.selector);
+      }
+      model.endDeletion(deletion, "finished");
+    }
+  }
+
+  async abandonDeletions(): Promise<void> {
+    const { store, model } = this.#world;
+    await store.delete(DELETIONS_FILE);
+    this.#repairs.delete(DELETIONS_FILE);
+    for (const deletion of model.pendingDeletions) model.endDeletion(deletion, "abandoned");
+  }
+
+  async deleteTenant(on: number): Promise<void> {
+    await this.repair();
+    const compactor = await this.#world.compactor(on);
+    const { statusCode, body } = await compactor.request("POST", "/compactor/delete_tenant");
+    assert.equal(statusCode, 200, body);
+    this.#world.model.deleteTenant();
+    this.#world.store.backup.clear();
+  }
+
+  async unmark(): Promise<void> {
+    const { store, model } = this.#world;
+    for (const { ulid } of await this.#blocks()) {
+      if (!store.marked.has(ulid) || this.#repairs.has(ulid)) continue;
+      for (const key of markKeys(ulid, "deletion-mark.json")) await store.delete(key);
+    }
+    model.restored({});
+  }
+
+  async damage(what: Damage, pick: number): Promise<void> {
+    const { store } = this.#world;
+    // Without meta.json, a block that was never indexed is an abandoned upload.
+    const index = await store.get(INDEX_FILE);
+    const indexed = index && !this.#repairs.has(INDEX_FILE) ? gunzipSync(index).toString() : "";
+    const block = oneOf(await this.#liveBlocks(), pick, ({ ulid }) => indexed.includes(ulid));
+    if (block === undefined) return;
+    const path = what === "chunks" ? "chunks/000001" : what.replace("no ", "");
+    const key = `${block.folder}/${path}`;
+    const bytes = await store.get(key);
+    if (bytes === undefined) return;
+    if (what.startsWith("no ")) await store.delete(key);
+    else await store.put(key, corrupted(bytes));
+    this.#damaged(block.ulid, async () => {
+      // It may have been replaced or have expired, and been deleted since.
+      const files = await store.keys(`${block.folder}/`);
+      const isWhole = BLOCK_PATHS.every(
+        (other) => other === path || files.includes(`${block.folder}/${other}`),
+      );
+      if (isWhole) await store.put(key, bytes);
+      for (const mark of markKeys(block.ulid, "no-compact-mark.json")) await store.delete(mark);
+    });
+  }
+
+  async damageDeletions(): Promise<void> {
+    const { store } = this.#world;
+    const bytes = await store.get(DELETIONS_FILE);
+    if (bytes === undefined || this.#repairs.has(DELETIONS_FILE)) return;
+    if (await store.has(TENANT_MARK)) return;
+    await store.put(DELETIONS_FILE, corrupted(bytes));
+    this.#damaged(DELETIONS_FILE, () => store.put(DELETIONS_FILE, bytes));
+  }
+
+  /** Readers list the bucket instead, so no query may fail. With it goes the knowledge of blocks that have lost meta.json. */
+  async damageIndex(): Promise<void> {
+    const { store } = this.#world;
+    if (this.hasDamage || !(await store.has(INDEX_FILE))) return;
+    await store.put(INDEX_FILE, "not gzip");
+  }
+
+  /** A new block vanishes while all of its sources are still there. */
+  async loseSuccessor(pick: number): Promise<void> {
+    const { store, model } = this.#world;
+    if (this.hasDamage) return;
+    const complete = new Set((await this.#blocks()).map(({ ulid }) => ulid));
+    const block = oneOf(await this.#liveBlocks(), pick, (one) => {
+      const parents = parentsOf(one);
+      return parents.length > 0 && parents.every((ulid) => complete.has(ulid));
+    });
+    if (block === undefined) return;
+    for (const key of await store.keys(`${block.folder}/`)) await store.delete(key);
+    model.displaced(block.minTime, block.maxTime);
+    this.#damaged(block.ulid, async () => undefined);
+  }
+
+  /** A merged block is found corrupt, and its sources are put back from a backup. The repair marks it for deletion. */
+  async restoreSources(pick: number): Promise<void> {
+    const { store, model, time } = this.#world;
+    if (this.hasDamage) return;
+    const block = oneOf(await this.#liveBlocks(), pick, (one) => {
+      const parents = parentsOf(one);
+      const isSaved = (ulid: string): boolean => store.backup.has(`${TENANT}/${ulid}/meta.json`);
+      return parents.length > 0 && parents.every(isSaved);
+    });
+    if (block === undefined) return;
+    const mark = async (file: string, fields: object): Promise<void> => {
+      if (!(await store.has(`${block.folder}/meta.json`))) return;
+      for (const key of markKeys(block.ulid, file).slice(0, 2)) {
+        await store.put(key, JSON.stringify({ id: block.ulid, version: 1, ...fields }));
+      }
+    };
+    const seconds = (): number => Math.floor(time.nowMs() / 1000);
+    const chunks = `${block.folder}/chunks/000001`;
+    await store.put(chunks, corrupted((await store.get(chunks)) as Uint8Array));
+    await mark("no-compact-mark.json", { reason: "critical", no_compact_time: seconds() });
+    for (const ulid of parentsOf(block)) {
+      for (const key of BLOCK_PATHS.map((path) => `${TENANT}/${ulid}/${path}`)) {
+        await store.put(key, store.backup.get(key) as Uint8Array);
+      }
+      for (const key of markKeys(ulid, "deletion-mark.json")) await store.delete(key);
+    }
+    model.restored({ fromMs: block.minTime, untilMs: block.maxTime, isBackup: true });
+    this.#damaged(block.ulid, async () => {
+      await mark("deletion-mark.json", { deletion_time: seconds() });
+      // Queries read a marked block for another hour.
+      await this.#world.wait(HOUR_MS);
+    });
+  }
+
+  async repair(): Promise<void> {
+    for (const repair of this.#repairs.values()) await repair();
+    this.#repairs.clear();
+    this.#world.model.endFaults();
+  }
+
+  #damaged(name: string, repair: () => Promise<void>): void {
+    this.#repairs.set(name, repair);
+    this.#world.model.beginFault();
+  }
+
+  async #pendingIds(): Promise<string[]> {
+    const bytes = await this.#world.store.get(DELETIONS_FILE);
+    const deletions: { id: string }[] = bytes ? parsed(bytes).deletions : [];
+    return deletions.map(({ id }) => id);
+  }
+
+  /** Those with an intact meta.json, oldest samples first. */
+  async #blocks(): Promise<StoredBlock[]> {
+    const { store } = this.#world;
+    if (await store.has(TENANT_MARK)) return [];
+    const blocks: StoredBlock[] = [];
+    for (const key of await store.keys()) {
+      if (!key.endsWith("/meta.json") || this.#repairs.has(ulidIn(key) ?? "")) continue;
+      const meta = parsed((await store.get(key)) as Uint8Array);
+      blocks.push({ ...meta, folder: key.slice(0, -"/meta.json".length) });
+    }
+    return blocks.sort((left, right) => left.minTime - right.minTime);
+  }
+
+  async #liveBlocks(): Promise<StoredBlock[]> {
+    return (await this.#blocks()).filter(({ ulid }) => !this.#world.store.marked.has(ulid));
+  }
+}
+
+function oneOf<Item>(items: readonly Item[], pick: number, qualifies: (item: Item) => boolean) {
+  const some = items.filter(qualifies);
+  return some[pick % some.length];
+}
+
+function parentsOf({ compaction }: StoredBlock): string[] {
+  return compaction.parents?.map(({ ulid }) => ulid) ?? [];
+}
+
+function parsed(bytes: Uint8Array) {
+  return JSON.parse(new TextDecoder().decode(bytes));
+}
+
+/** The same size, and garbage after a header. */
+function corrupted(bytes: Uint8Array): Uint8Array {
+  return bytes.map((byte, at) => (at < 12 ? byte : byte ^ 0x55));
+}
