@@ -95,7 +95,7 @@ export function drawLife(seed: number): Life {
     ([weight, draw]) => Array.from({ length: weight }, () => draw),
   );
   const steps: Step[] = [block(dice), block(dice), push(dice)];
-  const length = dice.between(10, 22);
+  const length = dice.between(9, 18);
   while (steps.length < length) steps.push(...[dice.oneOf(draws)(dice)].flat());
   return {
     seed,
@@ -139,7 +139,7 @@ function block(dice: Dice): BlockStep {
     do: "block",
     keys: keys(dice),
     // Close together, so that blocks share days.
-    endsHoursAgo: dice.oneOf([0, 24, 24, 72, 72, 96]) + dice.between(0, 8),
+    endsHoursAgo: dice.oneOf([0, 24, 24, 48, 72, 72]) + dice.between(0, 8),
     hours: dice.oneOf([1, 2, 2, 2, 2, 6, 12, 30]),
   } as const;
   if (dice.chance(0.12)) return { ...common, via: "upload" };
@@ -210,7 +210,7 @@ function layout(dice: Dice): Partial<Settings> {
 }
 
 function deleteSeries(dice: Dice): Step {
-  const until = dice.oneOf([0, 2, 26, 74]);
+  const until = dice.oneOf([0, 2, 26, 50]);
   return {
     do: "delete series",
     selector: selector(dice),

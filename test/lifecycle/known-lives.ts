@@ -111,6 +111,18 @@ export const KNOWN_LIVES: Record<string, Life> = {
     { do: "damage deletions" },
     { do: "restart server" },
   ]),
+  "an abandoned deletion leaves no gap in cached results": life([
+    block(),
+    REST,
+    { do: "delete series", selector: 'm{k="b"}' },
+    { do: "abandon deletions" },
+  ]),
+  "a recent block is read whatever its source": life([
+    REST,
+    { do: "wait", minutes: 6 * 60 },
+    block({ endsHoursAgo: 0, source: "receive" }),
+    { do: "wait", minutes: 90 },
+  ]),
   "another program's folder is untouched": life([{ do: "plant", what: "uploads" }]),
   "a block at the root of the bucket is untouched": life([{ do: "plant", what: "root block" }]),
   "other files in the tenant's folder are untouched": life([{ do: "plant", what: "in tenant" }]),

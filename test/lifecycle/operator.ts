@@ -9,6 +9,7 @@ import type { World } from "./world.ts";
 
 const DELETIONS_FILE = `${TENANT}/series-deletions.json`;
 const INDEX_FILE = `${TENANT}/bucket-index.json.gz`;
+const NOT_GZIP = "not gzip";
 
 interface StoredBlock {
   readonly ulid: string;
@@ -90,7 +91,7 @@ export class Operator {
     const { store } = this.#world;
     // Without meta.json, a block that was never indexed is an abandoned upload.
     const index = await store.get(INDEX_FILE);
-    const indexed = index && !this.#repairs.has(INDEX_FILE) ? gunzipSync(index).toString() : "";
+    const indexed = index && index.length > NOT_GZIP.length ? gunzipSync(index).toString() : "";
     const block = oneOf(await this.#liveBlocks(), pick, ({ ulid }) => indexed.includes(ulid));
     if (block === undefined) return;
     const path = what === "chunks" ? "chunks/000001" : what.replace("no ", "");
@@ -123,7 +124,7 @@ export class Operator {
   async damageIndex(): Promise<void> {
     const { store } = this.#world;
     if (this.hasDamage || !(await store.has(INDEX_FILE))) return;
-    await store.put(INDEX_FILE, "not gzip");
+    await store.put(INDEX_FILE, NOT_GZIP);
   }
 
   /** A new block vanishes while all of its sources are still there. */

@@ -83,9 +83,12 @@ export class Process {
   async start(settings: Settings | undefined): Promise<void> {
     await xxhashLoaded;
     await this.#writeRuntimeFile(settings);
-    // Steps say when a compactor runs.
-    this.clock.setsTimers = this.options.role === "server";
-    for (const { service } of this.#built) await this.options.time.during(service.start());
+    const { role, time } = this.options;
+    for (const { service } of this.#built) {
+      // Steps say when a compactor runs, and the rings of a single process never change.
+      this.clock.setsTimers = role === "server" && !/^rings$|Ring$/.test(service.name);
+      await time.during(service.start());
+    }
     this.clock.setsTimers = true;
     this.parts.gate?.open();
   }
@@ -151,6 +154,7 @@ function configOf({ hasEnabledList }: ProcessOptions): Config {
   return {
     ...DEFAULTS,
     storage: { ...DEFAULTS.storage, backend: "s3" },
+    ring: { ...DEFAULTS.ring, numTokens: 1, heartbeatPeriodMs: 365 * DAY_MS },
     compactor: { ...DEFAULTS.compactor, ...exclusion },
     runtimeConfig: { ...DEFAULTS.runtimeConfig, files: [RUNTIME_FILE] },
     // Short, so that it shows when the defaults are applied where they must not be.

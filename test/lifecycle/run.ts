@@ -91,6 +91,7 @@ class Run {
       await this.#world.wait(forMs);
       await this.#settle();
     }
+    await this.#checkNoJobs();
     await this.#check(false);
     const keys = await store.keys();
     const isPartial = (key: string): boolean =>
@@ -263,10 +264,11 @@ class Run {
     await this.#flush();
     await world.wait(TICK_MS);
     await this.#settle();
-    // New blocks become old enough to be merged, and the ingester drops what has been in the bucket for two hours.
+    // New blocks become old enough to be merged, failed jobs are due again, and the ingester drops what it has uploaded.
     await world.wait(2 * HOUR_MS + 10 * MINUTE_MS);
     const beganAtMs = world.time.nowMs();
     await this.#settle();
+    await this.#checkNoJobs();
     // Marks take effect, and readers load the index.
     await world.wait(HOUR_MS + 25 * MINUTE_MS);
     world.model.rested(beganAtMs);
@@ -274,17 +276,19 @@ class Run {
 
   /** Rounds until one changes nothing. */
   async #settle(): Promise<void> {
-    const { store, time } = this.#world;
+    const { store } = this.#world;
     for (let round = 0, before = -1; before !== store.changeCount; round++) {
       if (round === ROUNDS_MAX) throw new Violation("no rest", `${round} rounds changed blocks`);
       before = store.changeCount;
       await this.#runCompactor({ do: "round" });
     }
+  }
+
+  async #checkNoJobs(): Promise<void> {
+    const { store, time } = this.#world;
     if (await store.has(TENANT_MARK)) return;
     const { compactor } = (await this.#world.compactor()).parts.compactor;
     const { jobs } = await time.during(compactor.plannedJobs(TENANT));
-    // A job that has failed waits for some minutes.
-    const isWaiting = compactor.status.waiting.length > 0;
-    if (jobs.length > 0 && !isWaiting) throw new Violation("no rest", JSON.stringify(jobs));
+    if (jobs.length > 0) throw new Violation("no rest", JSON.stringify(jobs));
   }
 }

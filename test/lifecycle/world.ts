@@ -4,13 +4,20 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { Model, type Slot } from "./model.ts";
 import { Process, type ProcessOptions } from "./process.ts";
-import { DAY_MS, HOUR_MS, KEEP_ALL, type Life, MINUTE_MS, type Settings, TENANT } from "./steps.ts";
+import {
+  DAY_MS,
+  HOUR_MS,
+  KEEP_ALL,
+  type Life,
+  MINUTE_MS,
+  type Settings,
+  type Step,
+  TENANT,
+} from "./steps.ts";
 import { Connection, Store } from "./store.ts";
 import { Time } from "./time.ts";
 
 const FIRST_DAY_MS = Date.UTC(2026, 0, 10);
-/** Before the first day: no block is older. */
-const HISTORY_MS = 6 * DAY_MS;
 /** After a push, until the ingester has uploaded and dropped it. */
 const INGESTER_HOLDS_MS = 18 * HOUR_MS;
 
@@ -32,6 +39,7 @@ export class World {
   /** The first is started at once, the second when a step needs it. */
   readonly #compactors = new Map<number, Process>();
   readonly #logger: Logger;
+  readonly #oldestDayMs: number;
   #newestMs: number;
   #pushedAtMs = 0;
 
@@ -44,6 +52,8 @@ export class World {
     this.hasHadRawRetention = this.model.settings.raw > 0;
     this.#logger = logger;
     this.#newestMs = this.time.nowMs();
+    const oldestMs = this.#newestMs - Math.max(6, ...life.steps.map(reachHours)) * HOUR_MS;
+    this.#oldestDayMs = Math.floor(oldestMs / DAY_MS) * DAY_MS;
   }
 
   /** The start of the present hour. */
@@ -53,7 +63,7 @@ export class World {
 
   get queriedRange(): { startMs: number; endMs: number } {
     const endMs = Math.min(this.hourMs, this.#newestMs + DAY_MS);
-    return { startMs: FIRST_DAY_MS - HISTORY_MS, endMs };
+    return { startMs: this.#oldestDayMs, endMs };
   }
 
   get compactors(): Process[] {
@@ -131,4 +141,11 @@ export class World {
     await process.start(settings);
     return process;
   }
+}
+
+/** How far back the step's samples may lie. */
+function reachHours(step: Step): number {
+  if (step.do === "block") return step.endsHoursAgo + step.hours + 1;
+  const interruption = "interruption" in step ? step.interruption : undefined;
+  return interruption?.by === "pause" ? reachHours(interruption.meanwhile) : 0;
 }
