@@ -123,6 +123,16 @@ export const KNOWN_LIVES: Record<string, Life> = {
     block({ endsHoursAgo: 0, source: "receive" }),
     { do: "wait", minutes: 90 },
   ]),
+  "a block that is unmarked and marked again gets a new delay": life(
+    [block(), { do: "round", afterHours: 1 }, { do: "unmark" }, { do: "round", afterHours: 13 }],
+    { settings: { shards: 2 } },
+  ),
+  "a compactor that first sees a corrupt meta.json keeps the block in the index": life([
+    block(),
+    { do: "clean" },
+    { do: "damage", what: "meta.json", pick: 0 },
+    { do: "round", afterHours: 26, on: 1 },
+  ]),
   "another program's folder is untouched": life([{ do: "plant", what: "uploads" }]),
   "a block at the root of the bucket is untouched": life([{ do: "plant", what: "root block" }]),
   "other files in the tenant's folder are untouched": life([{ do: "plant", what: "in tenant" }]),

@@ -77,8 +77,8 @@ export class Store {
   async written(key: string, atMs: number): Promise<void> {
     const ulid = ulidIn(key);
     if (ulid === undefined) return;
-    if (key.endsWith("deletion-mark.json") && !this.#markedAtMs.has(ulid)) {
-      this.#markedAtMs.set(ulid, atMs);
+    if (key.endsWith("deletion-mark.json")) {
+      this.#markedAtMs.set(ulid, Math.min(atMs, this.#markedAtMs.get(ulid) ?? atMs));
     }
     if (isBlockFile(key) && !this.backup.has(key)) {
       this.backup.set(key, (await this.get(key)) as Uint8Array);

@@ -157,8 +157,10 @@ export class Writers {
     if (!compactor.hasLimits || compactor.clock.aheadMs !== 0) return;
     const url = `/api/v1/upload/block/${block.ulid}`;
     const begun = await compactor.request("POST", `${url}/start`, block.files["meta.json"]);
-    // Older than the retention period.
-    if (begun.statusCode === 422 && model.settings.period > 0) return;
+    const isExpired = [model.settings.period, model.settings.raw].some(
+      (days) => days > 0 && block.endMs + days * DAY_MS <= time.nowMs(),
+    );
+    if (begun.statusCode === 422 && isExpired) return;
     const responses = [begun];
     for (const path of BLOCK_PATHS.slice(0, -1)) {
       responses.push(
