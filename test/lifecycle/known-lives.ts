@@ -127,12 +127,32 @@ export const KNOWN_LIVES: Record<string, Life> = {
     [block(), { do: "round", afterHours: 1 }, { do: "unmark" }, { do: "round", afterHours: 13 }],
     { settings: { shards: 2 } },
   ),
-  "a compactor that first sees a corrupt meta.json keeps the block in the index": life([
-    block(),
-    { do: "clean" },
-    { do: "damage", what: "meta.json", pick: 0 },
-    { do: "round", afterHours: 26, on: 1 },
-  ]),
+  "a meta.json that turns out corrupt during a query is reported": life(
+    [
+      block({ hours: 12 }),
+      { do: "clean" },
+      { do: "damage", what: "meta.json", pick: 0 },
+      { do: "round", afterHours: 26, on: 1 },
+    ],
+    { hour: 9 },
+  ),
+  "two versions of a raw block do not take turns in being expired": life(
+    [
+      block(),
+      { do: "settings", change: { series: [['m{k="b"}', 2]] } },
+      { do: "round", afterHours: 1 },
+      { do: "undo settings" },
+    ],
+    { settings: { raw: 2, downsampling: true } },
+  ),
+  "two versions of a 5 m block do not take turns in being expired": life(
+    [block({ endsHoursAgo: 96 }), { do: "round", afterHours: 1 }, { do: "copy again", pick: 0 }],
+    { settings: { raw: 2, fiveMinutes: 3, downsampling: true, shards: 2 } },
+  ),
+  "a block that Thanos rewrote hides no other block's downsampled copy": life(
+    [block({ keys: ["a"] }), block({ keys: ["b"], hours: 30, source: "bucket.rewrite" })],
+    { settings: { downsampling: true } },
+  ),
   "another program's folder is untouched": life([{ do: "plant", what: "uploads" }]),
   "a block at the root of the bucket is untouched": life([{ do: "plant", what: "root block" }]),
   "other files in the tenant's folder are untouched": life([{ do: "plant", what: "in tenant" }]),

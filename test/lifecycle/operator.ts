@@ -72,6 +72,7 @@ export class Operator {
   async deleteTenant(on: number): Promise<void> {
     await this.repair();
     const compactor = await this.#world.compactor(on);
+    compactor.options.connection.plannedAtMs = this.#world.time.nowMs();
     const { statusCode, body } = await compactor.request("POST", "/compactor/delete_tenant");
     assert.equal(statusCode, 200, body);
     this.#world.model.deleteTenant();
@@ -120,11 +121,18 @@ export class Operator {
     this.#damaged(DELETIONS_FILE, () => store.put(DELETIONS_FILE, bytes));
   }
 
-  /** Readers list the bucket instead, so no query may fail. With it goes the knowledge of blocks that have lost meta.json. */
+  /** Readers list the bucket instead, so it is no fault by itself. */
   async damageIndex(): Promise<void> {
     const { store } = this.#world;
     if (this.hasDamage || !(await store.has(INDEX_FILE))) return;
     await store.put(INDEX_FILE, NOT_GZIP);
+  }
+
+  /** Without the index, readers cannot tell an unfinished upload from a block that has lost meta.json, and may warn. */
+  async noteDoubtfulFolders(): Promise<void> {
+    const { store, model } = this.#world;
+    if ((await store.bucket.attributes(INDEX_FILE))?.sizeBytes !== NOT_GZIP.length) return;
+    if ((await store.partialFiles()).length > 0) model.hadFault();
   }
 
   /** A new block vanishes while all of its sources are still there. */

@@ -19,7 +19,7 @@ import {
   TENANT,
   Violation,
 } from "./steps.ts";
-import { isBlockFile, TENANT_MARK, ulidIn } from "./store.ts";
+import { TENANT_MARK, ulidIn } from "./store.ts";
 import { type Tally, World } from "./world.ts";
 import { Writers } from "./writers.ts";
 
@@ -94,12 +94,11 @@ class Run {
     await this.#checkNoJobs();
     await this.#check(false);
     const keys = await store.keys();
-    const isPartial = (key: string): boolean =>
-      isBlockFile(key) && !keys.includes(key.replace(/(?:index|chunks\/\d+)$/, "meta.json"));
     const isOverdue = (key: string): boolean =>
       (store.marked.get(ulidIn(key) ?? "") ?? Infinity) < time.nowMs() - CHANGE_DELAY_MS - HOUR_MS;
     const left = [
-      ...keys.filter((key) => key === TENANT_MARK || isPartial(key) || isOverdue(key)),
+      ...keys.filter((key) => key === TENANT_MARK || isOverdue(key)),
+      ...(await store.partialFiles()),
       ...model.pendingDeletions.map(({ selector }) => `the request to delete ${selector}`),
     ];
     if (left.length > 0) throw new Violation("a deletion never ends", left.join(", "));
@@ -112,6 +111,7 @@ class Run {
   async #check(isAtRest: boolean): Promise<void> {
     const world = this.#world;
     if (world.store.violation) throw world.store.violation;
+    await this.#operator.noteDoubtfulFolders();
     await world.sync();
     await checkQueries(world, { isAtRest });
   }
@@ -204,6 +204,7 @@ class Run {
     const world = this.#world;
     const { model, time } = world;
     await world.wait(afterHours * HOUR_MS);
+    await this.#operator.noteDoubtfulFolders();
     const process = await world.compactor(on);
     const { compactor } = process.parts.compactor;
     // A process runs one compaction and one cleanup at a time.

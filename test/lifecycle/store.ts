@@ -19,7 +19,7 @@ export function ulidIn(key: string): string | undefined {
   return ULID.exec(key)?.[0];
 }
 
-export function isBlockFile(key: string): boolean {
+function isBlockFile(key: string): boolean {
   return BLOCK_FILE.test(key);
 }
 
@@ -69,13 +69,20 @@ export class Store {
     return (await Array.fromAsync(this.bucket.list(prefix))).map(({ key }) => key);
   }
 
-  /** ULIDs with a deletion mark, and since when. */
+  /** Block files in folders without meta.json. */
+  async partialFiles(): Promise<string[]> {
+    const keys = await this.keys();
+    const metaOf = (key: string): string => key.replace(/(?:index|chunks\/\d+)$/, "meta.json");
+    return keys.filter((key) => isBlockFile(key) && !keys.includes(metaOf(key)));
+  }
+
+  /** ULIDs with a deletion mark, or the tenant, and since when. */
   get marked(): ReadonlyMap<string, number> {
     return this.#markedAtMs;
   }
 
   async written(key: string, atMs: number): Promise<void> {
-    const ulid = ulidIn(key);
+    const ulid = key === TENANT_MARK ? TENANT : ulidIn(key);
     if (ulid === undefined) return;
     if (key.endsWith("deletion-mark.json")) {
       this.#markedAtMs.set(ulid, Math.min(atMs, this.#markedAtMs.get(ulid) ?? atMs));
@@ -86,6 +93,7 @@ export class Store {
   }
 
   async deleted(key: string): Promise<void> {
+    if (key === TENANT_MARK) this.#markedAtMs.delete(TENANT);
     const ulid = ulidIn(key);
     if (ulid === undefined || !key.endsWith("deletion-mark.json")) return;
     for (const mark of markKeys(ulid, "deletion-mark.json")) if (await this.has(mark)) return;
@@ -107,9 +115,9 @@ export class Store {
     } else if ([...this.foreign].some((part) => key.includes(part))) {
       violate("another program's object was touched");
     } else if (operation === "delete" && ulid !== undefined && isBlockFile(key)) {
-      if (await this.has(TENANT_MARK)) return;
-      const markedMs = this.#time.nowMs() - (this.#markedAtMs.get(ulid) ?? Number.NaN);
-      if (Number.isNaN(markedMs)) violate("deleted without a mark");
+      const marksMs = [ulid, TENANT].map((name) => this.#markedAtMs.get(name) ?? Infinity);
+      const markedMs = this.#time.nowMs() - Math.min(...marksMs);
+      if (markedMs === -Infinity) violate("deleted without a mark");
       else if (markedMs < DELETION_DELAY_MS - 2 * SKEW_MS - 1000) {
         violate("deleted before the delay", `, ${markedMs / 1000} s after its mark`);
       }

@@ -36,7 +36,7 @@ export class World {
   readonly tally = newTally();
   server!: Process;
   hasHadRawRetention = false;
-  /** The first is started at once, the second when a step needs it. */
+  /** Each is started when a step needs it. */
   readonly #compactors = new Map<number, Process>();
   readonly #logger: Logger;
   readonly #oldestDayMs: number;
