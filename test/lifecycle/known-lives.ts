@@ -129,6 +129,8 @@ export const KNOWN_LIVES: Record<string, Life> = {
   ),
   "a meta.json that turns out corrupt during a query is reported": life(
     [
+      // The index is loaded before the block exists, so the store-gateway has not opened it.
+      { do: "wait", minutes: 1 },
       block({ hours: 12 }),
       { do: "clean" },
       { do: "damage", what: "meta.json", pick: 0 },
