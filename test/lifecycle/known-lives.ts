@@ -140,9 +140,9 @@ export const KNOWN_LIVES: Record<string, Life> = {
   ),
   "two versions of a raw block do not take turns in being expired": life(
     [
-      block(),
-      { do: "settings", change: { series: [['m{k="b"}', 2]] } },
-      { do: "round", afterHours: 1 },
+      block({ source: "compactor" }),
+      { do: "settings", change: { series: [['m{site="us"}', 2]] } },
+      ROUND,
       { do: "undo settings" },
     ],
     { settings: { raw: 2, downsampling: true } },

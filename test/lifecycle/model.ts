@@ -248,11 +248,6 @@ export class Model {
     this.#faultUntilMs = Number.POSITIVE_INFINITY;
   }
 
-  /** One that may be over after this moment. */
-  hadFault(): void {
-    this.#faultUntilMs = Math.max(this.#faultUntilMs, this.#nowMs());
-  }
-
   endFaults(): void {
     this.#faultUntilMs = Math.min(this.#faultUntilMs, this.#nowMs());
   }

@@ -6,6 +6,7 @@ import { BLOCK_PATHS } from "./samples.ts";
 import { DAY_MS, type Damage, HOUR_MS, type Selector, TENANT, Violation } from "./steps.ts";
 import { markKeys, TENANT_MARK, ulidIn } from "./store.ts";
 import type { World } from "./world.ts";
+import type { Writers } from "./writers.ts";
 
 const DELETIONS_FILE = `${TENANT}/series-deletions.json`;
 const INDEX_FILE = `${TENANT}/bucket-index.json.gz`;
@@ -21,11 +22,13 @@ interface StoredBlock {
 
 export class Operator {
   readonly #world: World;
+  readonly #writers: Writers;
   /** What undoes each damage, by the ULID or key that has it. */
   readonly #repairs = new Map<string, () => Promise<void>>();
 
-  constructor(world: World) {
+  constructor(world: World, writers: Writers) {
     this.#world = world;
+    this.#writers = writers;
   }
 
   get hasDamage(): boolean {
@@ -128,11 +131,19 @@ export class Operator {
     await store.put(INDEX_FILE, NOT_GZIP);
   }
 
-  /** Without the index, readers cannot tell an unfinished upload from a block that has lost meta.json, and may warn. */
+  /** Without the index, readers cannot tell an unfinished upload from a block that has lost meta.json, and may warn until it is removed. */
   async noteDoubtfulFolders(): Promise<void> {
-    const { store, model } = this.#world;
+    const { store } = this.#world;
     if ((await store.bucket.attributes(INDEX_FILE))?.sizeBytes !== NOT_GZIP.length) return;
-    if ((await store.partialFiles()).length > 0) model.hadFault();
+    for (const key of await store.partialFiles()) {
+      const ulid = ulidIn(key) as string;
+      if (this.#repairs.has(ulid)) continue;
+      this.#damaged(ulid, async () => {
+        const left = (await store.partialFiles()).filter((other) => other.includes(ulid));
+        for (const other of left) await store.delete(other);
+        this.#writers.abandonCopy(ulid);
+      });
+    }
   }
 
   /** A new block vanishes while all of its sources are still there. */

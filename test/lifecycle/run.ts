@@ -69,7 +69,7 @@ class Run {
     this.#world = world;
     this.#logger = logger;
     this.#writers = new Writers(world);
-    this.#operator = new Operator(world);
+    this.#operator = new Operator(world, this.#writers);
   }
 
   async take(step: Step): Promise<void> {

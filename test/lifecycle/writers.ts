@@ -42,6 +42,10 @@ export class Writers {
     this.#unfinished = [];
   }
 
+  abandonCopy(ulid: string): void {
+    this.#unfinished = this.#unfinished.filter((block) => block.ulid !== ulid);
+  }
+
   async push(keys: readonly Key[], hoursAgo: readonly number[]): Promise<void> {
     const { server, store, time, hourMs } = this.#world;
     for (const ago of hoursAgo) {
