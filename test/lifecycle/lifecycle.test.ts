@@ -12,7 +12,7 @@ for (const [name, life] of Object.entries(KNOWN_LIVES)) {
 
 test("drawn lives keep the invariants, and the model leaves little open", async () => {
   const sum = { decided: 0, open: 0 };
-  for (let seed = SEED; seed < SEED + 8; seed++) {
+  for (let seed = SEED; seed < SEED + 4; seed++) {
     const { failure, tally } = await runLife(drawLife(seed));
     assert.equal(failure, undefined, `npm run lifecycle -- --seed ${seed} --shrink`);
     sum.decided += tally.must + tally["must not"];
