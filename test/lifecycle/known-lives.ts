@@ -104,6 +104,14 @@ export const KNOWN_LIVES: Record<string, Life> = {
     { do: "clock", aheadMinutes: 60 * YEAR_HOURS },
     ROUND,
   ]),
+  "a job that failed while the clock was ahead is retried": life([
+    block(),
+    block({ endsHoursAgo: 74 }),
+    { do: "clean", afterHours: 1 },
+    { do: "damage", what: "chunks", pick: 0 },
+    { do: "clock", aheadMinutes: 60 * YEAR_HOURS },
+    { do: "compact" },
+  ]),
   "deleted samples are not served when the list of deletions is corrupt": life([
     block(),
     REST,

@@ -25,6 +25,8 @@ export class Operator {
   readonly #writers: Writers;
   /** What undoes each damage, by the ULID or key that has it. */
   readonly #repairs = new Map<string, () => Promise<void>>();
+  /** ULIDs of corrupt blocks that were given up. Nobody unmarks them. */
+  readonly #discarded = new Set<string>();
 
   constructor(world: World, writers: Writers) {
     this.#world = world;
@@ -85,7 +87,7 @@ export class Operator {
   async unmark(): Promise<void> {
     const { store, model } = this.#world;
     for (const { ulid } of await this.#blocks()) {
-      if (!store.marked.has(ulid) || this.#repairs.has(ulid)) continue;
+      if (!store.marked.has(ulid) || this.#discarded.has(ulid)) continue;
       for (const key of markKeys(ulid, "deletion-mark.json")) await store.delete(key);
     }
     model.restored({});
@@ -189,6 +191,7 @@ export class Operator {
     }
     model.restored({ fromMs: block.minTime, untilMs: block.maxTime, isBackup: true });
     this.#damaged(block.ulid, async () => {
+      this.#discarded.add(block.ulid);
       await mark("deletion-mark.json", { deletion_time: seconds() });
       // Queries read a marked block for another hour.
       await this.#world.wait(HOUR_MS);
