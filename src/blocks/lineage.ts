@@ -30,8 +30,12 @@ export async function withLineage(
       if (coarse.unrelated.includes(fine.ulid)) return "unrelated";
       return coarse.lacks?.includes(fine.ulid) ? "lacks" : "covers";
     }
-    if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
-    if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
+    // A rewrite keeps the time range. A copy that names its raw block needs no such guess.
+    const isSameRange = fine.minTimeMs === coarse.minTimeMs && fine.maxTimeMs === coarse.maxTimeMs;
+    if (isSameRange && coarse.copyOf === undefined) {
+      if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
+      if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
+    }
     const ofFine = new Set(await sourcesOf(fine.ulid));
     const ofCoarse = new Set(await sourcesOf(coarse.ulid));
     if (ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
