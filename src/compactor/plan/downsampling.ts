@@ -27,9 +27,11 @@ export interface Untouchable {
   readonly successors: Successors;
 }
 
+/** `needsItsCopy`: the block is live, or is marked by retention on the strength of its copy. */
 export function planDownsampling(
   blocks: readonly BlockMeta[],
   { planned, marked, successors }: Untouchable,
+  needsItsCopy: (ulid: string) => boolean,
   options: DownsamplingOptions,
   nowMs: number,
 ): Job[] {
@@ -38,14 +40,6 @@ export function planDownsampling(
   const longestMs = rangesMs.at(-1) ?? 0;
   const untouchable = new Set(marked);
   for (const job of planned) for (const { ulid } of job.blocks) untouchable.add(ulid);
-  let proofs: ReadonlySet<unknown> | undefined;
-  // Two blocks with the same samples would replace each other's copy for ever.
-  const isProof = (copy: BlockMeta): boolean => {
-    proofs ??= new Set(
-      blocks.map((one) => successors.proofFor(one, isResolutionOver(one, retention, nowMs))),
-    );
-    return proofs.has(copy);
-  };
   return blocks.flatMap((block) => {
     const resolutionMs = nextResolutionOf(block);
     if (resolutionMs === undefined || untouchable.has(block.ulid)) return [];
@@ -55,11 +49,14 @@ export function planDownsampling(
     const isWaiting = isFresh(block, options, nowMs) && !isOver(0);
     if (nowMs < dayEndMs + 2 * settlingMs || isWaiting) return [];
     if (!needsCopy(block, successors, isOver)) return [];
-    const older = successors
-      .olderCopies(block, resolutionMs)
-      .filter(({ ulid }) => !untouchable.has(ulid));
+    const older = successors.olderCopies(block, resolutionMs).filter((copy) => {
+      // Two versions of a block would replace each other's copies for ever.
+      const parent = resolutionOf(block) === 0 ? copyOf(copy) : copy.origin?.ancestors[0];
+      const isAnothers = parent !== undefined && parent !== block.ulid && needsItsCopy(parent);
+      return !untouchable.has(copy.ulid) && !isAnothers;
+    });
     const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block));
-    const compared = older.filter((copy) => !outdated.includes(copy) && !isProof(copy));
+    const compared = older.filter((copy) => !outdated.includes(copy));
     return [
       jobOf(
         { kind: "downsample", blocks: [block], resolutionMs, outdated, compared },

@@ -2,6 +2,7 @@
  * Everything there is to do for one tenant, from what lies in the bucket and the time of day. Pure: every compactor comes to the same
  * plan, and a page can show it.
  */
+import type { DeletionMark } from "../../blocks/deletion-mark.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type CompactionOptions, isOfTheFuture, planCompactions } from "./compactions.ts";
 import { planDownsampling } from "./downsampling.ts";
@@ -24,6 +25,8 @@ export interface TenantBlocks {
   /** Those that have lost a file, or may be corrupt. */
   readonly unsound?: Pick<ReadonlySet<string>, "has">;
   readonly tombstoned?: ReadonlySet<string>;
+  /** The deletion marks of the other blocks, by ULID. */
+  readonly marks?: ReadonlyMap<string, Pick<DeletionMark, "cause">>;
 }
 
 export interface PlanOptions extends CompactionOptions, Wishes {
@@ -49,6 +52,7 @@ export function planTenant(
     notToDownsample = new Set(),
     unsound,
     tombstoned,
+    marks,
   }: TenantBlocks,
   options: PlanOptions,
   nowMs: number,
@@ -83,8 +87,11 @@ export function planTenant(
     nowMs,
   );
   const planned = [...compactions, ...rewrites];
+  const unreplaced = new Set(current.map(({ ulid }) => ulid));
+  const needsItsCopy = (ulid: string): boolean =>
+    unreplaced.has(ulid) || marks?.get(ulid)?.cause.reason === "retention";
   const downsampling = options.retention.isDownsampled
-    ? planDownsampling(kept, { planned, marked, successors }, options, nowMs)
+    ? planDownsampling(kept, { planned, marked, successors }, needsItsCopy, options, nowMs)
     : [];
   return {
     redundant,
