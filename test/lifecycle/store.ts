@@ -110,8 +110,7 @@ export class Store {
       this.violation ??= new Violation(kind, `${operation} ${key}${details}`);
     };
     if (key.startsWith(`${EXCLUDED_TENANT}/`)) {
-      // The index is derived from the blocks and changes none.
-      if (!key.endsWith("/bucket-index.json.gz")) violate("an excluded tenant was touched");
+      violate("an excluded tenant was touched");
     } else if ([...this.foreign].some((part) => key.includes(part))) {
       violate("another program's object was touched");
     } else if (operation === "delete" && ulid !== undefined && isBlockFile(key)) {
