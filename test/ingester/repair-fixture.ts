@@ -61,6 +61,7 @@ export class RepairCluster {
   readonly #instances = new Map<string, Instance>();
   readonly #nodes = new Map<string, RepairNode>();
   readonly #disks = new Map<string, MemoryFileSystem>();
+  readonly #resizes = new Map<string, (tenant: string, size: number) => void>();
   #starts = 0;
 
   private constructor(options: RepairClusterOptions) {
@@ -89,6 +90,11 @@ export class RepairCluster {
     this.ring.update(new Map(this.#instances), this.clock.nowMs());
   }
 
+  /** As a reload of the runtime file on every ingester. */
+  resizeShard(tenant: string, size: number): void {
+    for (const resize of this.#resizes.values()) resize(tenant, size);
+  }
+
   async start(id: string, overrides: Partial<RepairOptions> = {}): Promise<void> {
     const { clock, bucket, ring } = this;
     const files = this.#disks.get(id) ?? new MemoryFileSystem();
@@ -99,7 +105,16 @@ export class RepairCluster {
       maxCacheFreshnessMs: 600_000,
       ...this.#options.limits,
     };
-    const limits: LimitsSource = { forTenant: () => tenantLimits as Limits, version: 1 };
+    const limits: LimitsSource = {
+      forTenant: () => tenantLimits as Limits,
+      version: 1,
+      watchShardSizes: (listener) =>
+        this.#resizes.set(id, (tenant, size) => {
+          const sizeBefore = tenantLimits.ingestionTenantShardSize;
+          tenantLimits.ingestionTenantShardSize = size;
+          listener(tenant, sizeBefore);
+        }),
+    };
     const deletedTenants = new DeletedTenants({ bucket, clock, logger: new MemoryLogger() });
     await deletedTenants.refresh();
     const fixture = await IngesterFixture.start({

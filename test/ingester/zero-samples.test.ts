@@ -198,3 +198,57 @@ for (const [when, prepare] of Object.entries(PRESENCES)) {
     ]);
   });
 }
+
+/** The ingesters that store the zero of RESET, among five. */
+async function storingZeros(cluster: RepairCluster): Promise<string[]> {
+  const ids = [];
+  for (const id of "abcde") {
+    await pushAged(cluster, id, RESET);
+    if ((await storedIn([cluster.node(id).fixture]))["f"]?.length === 2) ids.push(id);
+  }
+  return ids;
+}
+
+for (const [what, from, to, sizeStoring] of [
+  ["a larger shard: only its former members", 3, 4, 3],
+  ["no shard any more: only its former members", 4, 0, 4],
+  ["a smaller shard: no ingester, as each has new series", 0, 3, undefined],
+  ["a shard of the same members: all", 0, 5, 0],
+  ["a change that ingesters have not read yet: only the members they know", 3, 3, 3],
+] as const) {
+  test(`who stores a zero from before ${what}`, async () => {
+    const limits = { ingestionTenantShardSize: from };
+    const cluster = await RepairCluster.start({ count: 5, limits });
+    await cluster.clock.advance(Math.max(0, T + 30_000 - cluster.clock.nowMs()));
+    cluster.resizeShard("t", to);
+    const members =
+      sizeStoring === undefined
+        ? []
+        : cluster.ring.shard({ tenant: "t", size: sizeStoring }).members;
+    assert.deepEqual(
+      await storingZeros(cluster),
+      members.map(({ instance }) => instance.id).toSorted(),
+    );
+  });
+}
+
+test("a shard size that is set before a tenant's first push costs no zero", async () => {
+  const cluster = await RepairCluster.start({ count: 5 });
+  await cluster.clock.advance(Math.max(0, T + 30_000 - cluster.clock.nowMs()));
+  for (const id of "abcde") cluster.member(id).setFacts({ [TENANTS_FACT]: "" });
+  cluster.resizeShard("t", 3);
+  assert.equal((await storingZeros(cluster)).length, 3);
+});
+
+test("a counter that starts after a change of the shard size gets its zero", async () => {
+  const cluster = await RepairCluster.start({ count: 5 });
+  cluster.resizeShard("t", 3);
+  await cluster.clock.advance(60_000);
+  const id = cluster.ring.shard({ tenant: "t", size: 3 }).members[0]?.instance.id ?? "";
+  const nowMs = cluster.clock.nowMs();
+  await pushAged(cluster, id, { f: [[nowMs, 5]] });
+  assert.deepEqual((await storedIn([cluster.node(id).fixture]))["f"], [
+    [nowMs - 17_000 - T, 0],
+    [nowMs - T, 5],
+  ]);
+});

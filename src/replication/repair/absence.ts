@@ -2,9 +2,12 @@
  * Until when this ingester may lack samples that other replicas have. It stores no zero at an earlier start timestamp: among
  * those samples the zero would look like a counter reset. The replicas that were there store it if it is due.
  */
+import { LRUCache } from "lru-cache";
 import type { Member, RingView } from "../../ring/ring-view.ts";
 import { TENANTS_FACT } from "../state.ts";
 import { mayHoldTenant } from "../tenant-filter.ts";
+
+const RESIZED_TENANTS_MAX = 10_000;
 
 export class Absence {
   #untilMs = -Infinity;
@@ -12,6 +15,8 @@ export class Absence {
   #tenantFilters: readonly (string | undefined)[] = [];
   /** Peers that took writes when the ring was last seen. */
   #owners: readonly string[] = [];
+  /** By tenant. A change of the shard size starts no catch-up, so `end` keeps these. */
+  readonly #resizedUntilMs = new LRUCache<string, number>({ max: RESIZED_TENANTS_MAX });
 
   /** `peers` have run without this ingester. Too few of them took no writes, as when a whole cluster starts. */
   note(view: RingView, peers: readonly Member[], untilMs: number): void {
@@ -29,6 +34,11 @@ export class Absence {
     }
   }
 
+  /** A new shard size has given this ingester series of the tenant. */
+  noteShard(tenant: string, peers: readonly Member[], untilMs: number): void {
+    if (mayBeHeld(filtersOf(peers), tenant)) this.#resizedUntilMs.set(tenant, untilMs);
+  }
+
   /** What was missed is in local blocks now, and zeros stay out of those. */
   end(): void {
     this.#untilMs = -Infinity;
@@ -37,14 +47,22 @@ export class Absence {
 
   /** -Infinity: it lacks nothing. */
   untilMs(tenant: string): number {
-    const wasWritten = this.#tenantFilters.some(
-      (filter) => filter === undefined || mayHoldTenant(filter, tenant),
+    return Math.max(
+      mayBeHeld(this.#tenantFilters, tenant) ? this.#untilMs : -Infinity,
+      this.#resizedUntilMs.get(tenant) ?? -Infinity,
     );
-    return wasWritten ? this.#untilMs : -Infinity;
   }
 
   #extend(peers: readonly Member[], untilMs: number): void {
     this.#untilMs = Math.max(this.#untilMs, untilMs);
-    this.#tenantFilters = peers.map(({ instance }) => instance.versions[TENANTS_FACT]);
+    this.#tenantFilters = filtersOf(peers);
   }
+}
+
+function filtersOf(peers: readonly Member[]): (string | undefined)[] {
+  return peers.map(({ instance }) => instance.versions[TENANTS_FACT]);
+}
+
+function mayBeHeld(filters: readonly (string | undefined)[], tenant: string): boolean {
+  return filters.some((filter) => filter === undefined || mayHoldTenant(filter, tenant));
 }

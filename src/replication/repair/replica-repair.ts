@@ -10,7 +10,7 @@ import type { RingMember } from "../ring-member.ts";
 import { UNVERIFIED_FACT } from "../state.ts";
 import { Absence } from "./absence.ts";
 import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
-import { ownedKeyRanges } from "./key-ranges.ts";
+import { hasKeysBeyond, ownedKeyRanges } from "./key-ranges.ts";
 import {
   allLosses,
   formatRepairFacts,
@@ -92,7 +92,13 @@ export class ReplicaRepair {
     this.#deps.local.watchAbsence((tenant) => {
       // The first push after an absence may come before the next tick.
       if (!this.#wasActive || this.#hasStalled) this.#noticeOutages();
+      // Distributors may read a new shard size before this process does.
+      if (this.#isOutsideShard(tenant)) return this.#settledAtMs;
       return this.#absence.untilMs(tenant);
+    });
+    this.#deps.limits.watchShardSizes?.((tenant, sizeBefore) => {
+      if (!hasKeysBeyond(this.#keyRanges(tenant), this.#keyRanges(tenant, sizeBefore))) return;
+      this.#absence.noteShard(tenant, this.#peers, this.#settledAtMs);
     });
   }
 
@@ -125,6 +131,28 @@ export class ReplicaRepair {
     return this.#deps.clock.monotonicMs() - this.#lastTickMs > STALL_MS;
   }
 
+  /** When all distributors will have acted on what happens now. */
+  get #settledAtMs(): number {
+    return this.#deps.clock.nowMs() + this.#options.settleMs + BREAKER_MS;
+  }
+
+  #shardSize(tenant: string): number {
+    return this.#deps.limits.forTenant(tenant).ingestionTenantShardSize;
+  }
+
+  #keyRanges(tenant: string, size = this.#shardSize(tenant)): readonly number[] {
+    const { ring, member } = this.#deps;
+    return ownedKeyRanges(ring.shard({ tenant, size }), member.instance?.id ?? "");
+  }
+
+  #isOutsideShard(tenant: string): boolean {
+    const { ring, member } = this.#deps;
+    const size = this.#shardSize(tenant);
+    if (size <= 0) return false;
+    const ownId = member.instance?.id;
+    return !ring.shard({ tenant, size }).members.some(({ instance }) => instance.id === ownId);
+  }
+
   #noticeOutages(): void {
     const { clock, member, ring, unreachable } = this.#deps;
     const { settleMs } = this.#options;
@@ -145,7 +173,7 @@ export class ReplicaRepair {
     const back = active.filter(({ instance: { id } }) => this.#silent.has(id) && !silent.has(id));
     if (back.length > 0) this.#fallBehind(settleMs, back);
     this.#silent = silent;
-    const untilMs = clock.nowMs() + settleMs + BREAKER_MS;
+    const untilMs = this.#settledAtMs;
     const heard = active.filter(({ instance }) => !silent.has(instance.id));
     const unheard = active.filter(({ instance }) => silent.has(instance.id));
     if (hasStalled) this.#absence.note(ring.view, active, untilMs);
@@ -216,16 +244,13 @@ export class ReplicaRepair {
   }
 
   #beginRound(): void {
-    const { clock, ring, member, limits } = this.#deps;
+    const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (this.#running !== undefined || nowMs < this.#notBeforeMs) return;
     const behind = this.#behind.filter(canServe);
     const isRoutine = behind.length === 0;
     if (isRoutine && nowMs < this.#routineAtMs) return;
-    const keyRanges = (tenant: string): readonly number[] => {
-      const size = limits.forTenant(tenant).ingestionTenantShardSize;
-      return ownedKeyRanges(ring.shard({ tenant, size }), member.instance?.id ?? "");
-    };
+    const keyRanges = (tenant: string): readonly number[] => this.#keyRanges(tenant);
     this.#missing ??= new MissingSamples();
     const abort = new AbortController();
     const parts = { state: this.#state, store: this.#store, missing: this.#missing, keyRanges };
