@@ -57,7 +57,6 @@ export interface PastDeletion extends SeriesDeletion {
 export async function readDeletionHistory(bucket: Bucket, tenant: string): Promise<PastDeletion[]> {
   // In this order, so that one that finishes in between is seen.
   const pending = await readList(bucket, seriesDeletionsFile(tenant));
-  if (pending.lastRequestedAtMs === 0) return [];
   const finished = await readList(bucket, finishedFile(tenant));
   return [
     ...pending.deletions.map((one) => ({ ...one, inForceUntilMs: Infinity })),

@@ -4,6 +4,8 @@ import fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import {
   changeDeletions,
+  finishDeletions,
+  readDeletionHistory,
   readDeletionList,
   readDeletions,
 } from "../../../src/blocks/deletions/deletions-store.ts";
@@ -78,4 +80,14 @@ test("when somebody deleted last is known for ever", async () => {
   await changeDeletions(bucket, "t", () => [DELETION]);
   await changeDeletions(bucket, "t", () => []);
   assert.deepEqual(await readDeletionList(bucket, "t"), { ...LIST, deletions: [] });
+});
+
+test("finished deletions are known after the pending list was removed", async () => {
+  const bucket = new MemoryBucket();
+  await changeDeletions(bucket, "t", () => [DELETION]);
+  await finishDeletions(bucket, "t", [DELETION], 7);
+  await bucket.delete(FILE);
+  assert.deepEqual(await readDeletionHistory(bucket, "t"), [
+    { ...DELETION, requestedAtMs: 7, inForceUntilMs: 7 },
+  ]);
 });
