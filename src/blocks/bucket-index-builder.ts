@@ -28,7 +28,7 @@ import {
   isDataFile,
   META_FILE,
 } from "./layout.ts";
-import { withLineage } from "./lineage.ts";
+import { type Descent, withLineage } from "./lineage.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
 
 /** Requests at the same time. */
@@ -111,7 +111,7 @@ export async function buildBucketIndex(
   const blocks = await withLineage(
     found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
     new Set(unknown.map(({ ulid }) => ulid)),
-    (ulid) => readSources(bucket, tenant, listed.get(ulid) as ListedBlock, signal),
+    (ulid) => readDescent(bucket, tenant, listed.get(ulid) as ListedBlock, signal),
   );
   const hasDownsampledInRoot = blocks.some(({ ulid, resolutionMs }) => {
     const block = listed.get(ulid);
@@ -132,17 +132,17 @@ export async function buildBucketIndex(
   };
 }
 
-/** None if the block is gone or its meta.json is corrupt. */
-async function readSources(
+/** Undefined if the block is gone or its meta.json is corrupt. */
+async function readDescent(
   bucket: Bucket,
   tenant: string,
   block: ListedBlock,
   signal: AbortSignal | undefined,
-): Promise<readonly string[]> {
+): Promise<Descent | undefined> {
   try {
-    return (await readListedMeta(bucket, tenant, block, signal))?.compaction.sources ?? [];
+    return await readListedMeta(bucket, tenant, block, signal);
   } catch (error) {
-    if (error instanceof CorruptionError) return [];
+    if (error instanceof CorruptionError) return undefined;
     throw error;
   }
 }

@@ -1,9 +1,10 @@
 /**
  * Blocks of different resolutions that cover the same time usually hold the same samples, so a query reads only one of them. A
- * backfill does not. Only `compaction.sources` tells the two cases apart, and it is too long for the bucket index: the index records
- * the outcome of the comparison instead.
+ * backfill does not. Only their sources and ancestors tell the two cases apart, and those are too long for the bucket index: the
+ * index records the outcome of the comparison instead.
  */
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
 import { groupOf } from "./choose-blocks.ts";
 
@@ -11,6 +12,9 @@ import { groupOf } from "./choose-blocks.ts";
 const COMPARISONS_MAX = 32;
 /** Thanos' rewrite tool replaces a block's sources by its own ULID. */
 const REWRITTEN_BY_THANOS = "bucket.rewrite";
+const EDIT_HINT = "muninn:without:";
+
+export type Descent = Pick<BlockMeta, "compaction" | "origin">;
 
 interface Pair {
   readonly fine: IndexedBlock;
@@ -23,7 +27,7 @@ type Relation = "unrelated" | "lacks" | "covers";
 export async function withLineage(
   blocks: readonly IndexedBlock[],
   added: ReadonlySet<string>,
-  sourcesOf: (ulid: string) => Promise<readonly string[]>,
+  descentOf: (ulid: string) => Promise<Descent | undefined>,
 ): Promise<IndexedBlock[]> {
   const relationOf = async ({ fine, coarse }: Pair): Promise<Relation> => {
     if (coarse.unrelated !== undefined && !added.has(fine.ulid)) {
@@ -36,15 +40,20 @@ export async function withLineage(
       if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
       if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
     }
-    const ofFine = new Set(await sourcesOf(fine.ulid));
-    const ofCoarse = new Set(await sourcesOf(coarse.ulid));
-    if (ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
+    const [fineMeta, coarseMeta] = [await descentOf(fine.ulid), await descentOf(coarse.ulid)];
+    const ofFine = new Set(fineMeta?.compaction.sources);
+    const ofCoarse = new Set(coarseMeta?.compaction.sources);
+    if (!fineMeta || !coarseMeta || ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
     // A shorter block is expected to lack the sources of other times.
     const isAsLong = fine.minTimeMs <= coarse.minTimeMs && fine.maxTimeMs >= coarse.maxTimeMs;
     if (ofFine.isDisjointFrom(ofCoarse) || (isAsLong && !ofCoarse.isSubsetOf(ofFine))) {
       return "unrelated";
     }
-    return ofFine.isSubsetOf(ofCoarse) ? "covers" : "lacks";
+    if (!ofFine.isSubsetOf(ofCoarse)) return "lacks";
+    const hasSameSources = ofFine.size === ofCoarse.size;
+    return hasSameSources && areStrangers({ ...fine, ...fineMeta }, { ...coarse, ...coarseMeta })
+      ? "unrelated"
+      : "covers";
   };
   const pairs = overlappingPairs(blocks).filter((pair) => !isCopy(pair));
   const compared = await mapConcurrently(pairs, COMPARISONS_MAX, async (pair) => ({
@@ -61,6 +70,22 @@ export async function withLineage(
     const lacks = named("lacks");
     return { ...rest, unrelated: named("unrelated"), ...(lacks.length > 0 && { lacks }) };
   });
+}
+
+/** Whether the copy's record shows that it was not made from the finer block or from another version of it. */
+function areStrangers(fine: IndexedBlock & Descent, coarse: IndexedBlock & Descent): boolean {
+  if (coarse.origin === undefined || coarse.copyOf === undefined) return false;
+  // Earlier releases rewrote blocks without a record of their ancestors.
+  const isEditedSince = fine.compaction.hints?.some(
+    (hint) => hint.startsWith(EDIT_HINT) && !coarse.compaction.hints?.includes(hint),
+  );
+  return !isEditedSince && familyOf(fine).isDisjointFrom(familyOf(coarse));
+}
+
+function familyOf({ ulid, copyOf, compaction, origin }: IndexedBlock & Descent): Set<string> {
+  const parents = compaction.parents?.map((parent) => parent.ulid) ?? [];
+  const { ancestors = [], replaces = [] } = origin ?? {};
+  return new Set([ulid, copyOf ?? ulid, ...parents, ...ancestors, ...replaces]);
 }
 
 function isCopy({ fine, coarse }: Pair): boolean {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
-import { withLineage } from "../../src/blocks/lineage.ts";
+import { type Descent, withLineage } from "../../src/blocks/lineage.ts";
 import { planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
 
 const DAY = { minTimeMs: 0, maxTimeMs: 86_400_000 };
@@ -23,7 +23,9 @@ function block(name: string) {
   };
 }
 const nameOf = (ulid: string) => ulid.replace(/^0+/, "");
-const sourcesOf = async (ulid: string) => nameOf(ulid).slice(1).split("");
+const sourcesOf = async (ulid: string) => ({
+  compaction: { level: 3, sources: nameOf(ulid).slice(1).split("") },
+});
 
 test("a query reads one resolution of each set of sources", async () => {
   for (const [stored, resolutionMaxMs, read] of [
@@ -73,4 +75,34 @@ test("sources are read again only to compare a new block", async () => {
   const added = block("R3");
   const [coarse] = await withLineage([...first, added], new Set([added.ulid]), sourcesOf);
   assert.deepEqual(coarse?.unrelated?.map(nameOf), ["R2", "R3"]);
+});
+
+test("a copy with a record gives way only to a version of its raw block", async () => {
+  const [raw, expired, source] = [block("R1"), block("R8").ulid, block("R9").ulid];
+  const { compaction } = await sourcesOf(raw.ulid);
+  const madeOf = (...ancestors: string[]): Descent => ({
+    compaction,
+    origin: { inputs: [], ancestors, replaces: [], edits: { deletions: [] } },
+  });
+  const copy = madeOf(expired, source);
+  const cases: [ofRaw: Descent, ofCopy: Descent, read: string][] = [
+    [{ compaction }, copy, "M1,R1"],
+    [madeOf(block("R7").ulid), copy, "M1,R1"],
+    [madeOf(expired), copy, "R1"],
+    [madeOf(source), copy, "R1"],
+    [{ compaction }, madeOf(expired, raw.ulid), "R1"],
+    [{ compaction: { ...compaction, parents: [{ ...DAY, ulid: expired }] } }, copy, "R1"],
+    [{ compaction: { ...compaction, hints: [`muninn:without:${source}`] } }, copy, "R1"],
+    [{ compaction }, { compaction }, "R1"],
+  ];
+  for (const [ofRaw, ofCopy, read] of cases) {
+    const stored = [raw, { ...block("M1"), copyOf: expired }];
+    const blocks = await withLineage(stored, new Set(), async (ulid) =>
+      ulid === raw.ulid ? ofRaw : ofCopy,
+    );
+    const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
+    const plan = planBlocks(index, DAY, { resolutionMaxMs: 0 });
+    const names = plan.blocks.map((one) => nameOf(one.block.ulid));
+    assert.equal(names.sort().join(), read, JSON.stringify([ofRaw, ofCopy]));
+  }
 });

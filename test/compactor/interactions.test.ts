@@ -4,11 +4,12 @@ import test from "node:test";
 import { copyOfHint } from "../../src/blocks/copy-of.ts";
 import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { Retries } from "../../src/compactor/jobs/retries.ts";
+import { planBlocks, RAW } from "../../src/querier/sources/blocks/plan-blocks.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
 import { writeTenantDeletion } from "../testkit/marks.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { deleteSeries } from "./observed-round.ts";
-import { compactAndClean, uploadHours } from "./small-day.ts";
+import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
 import { A, B, editMeta, liveCounts, putAll, saved, settle } from "./stored-data.ts";
 
 const YEAR_MS = 365 * DAY_MS;
@@ -223,4 +224,18 @@ test("series that an earlier release deleted without seeing external labels come
   );
   await settle(tenant);
   assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120 });
+});
+
+test("a raw block with the sources of an expired one does not hide that one's copies", async () => {
+  const tenant = await downsampled();
+  tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 9);
+  const copy = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === 300_000);
+  assert.ok(copy);
+  const other = await uploadHours(tenant);
+  await editMeta(tenant, other, (meta) => {
+    meta.compaction.sources = [...copy.compaction.sources];
+  });
+  const { blocks } = planBlocks((await listing(tenant)).index, DAY, RAW);
+  assert.deepEqual(new Set(blocks.map(({ block }) => block.ulid)), new Set([copy.ulid, other]));
 });
