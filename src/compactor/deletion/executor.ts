@@ -28,7 +28,7 @@ import { encodeNoCompactMark, encodeNoDownsampleMark } from "../../blocks/marks.
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { CompactorMetrics } from "../metrics.ts";
 import type { Action, DeleteAction, TenantAction } from "./actions.ts";
-import { encodeTenantDeletion, readTenantDeletion } from "./tenant-mark.ts";
+import { encodeTenantDeletion, readTenantDeletion, type TenantDeletion } from "./tenant-mark.ts";
 
 export interface ExecutorDependencies {
   readonly bucket: Bucket;
@@ -128,21 +128,34 @@ export class Executor {
       const mark = await readTenantDeletion(bucket, tenant, signal);
       return typeof mark === "object" && mark.requestedAtMs === requestedAtMs;
     };
-    const noteProgress = (): Promise<void> =>
-      bucket.put(key, encodeTenantDeletion({ requestedAtMs, finishedAtMs: clock.nowMs() }));
+    // Of a purge and a restore, the one that changes the mark first goes ahead.
+    const changeMark = async (next: TenantDeletion, mayHaveBegun = false): Promise<boolean> => {
+      const etag = (await bucket.attributes(key, signal))?.etag;
+      const mark = await readTenantDeletion(bucket, tenant, signal);
+      if (etag === undefined || typeof mark !== "object") return false;
+      if (mark.requestedAtMs !== requestedAtMs) return false;
+      if (mark.finishedAtMs !== undefined && !mayHaveBegun) return false;
+      return await bucket.putIf(key, encodeTenantDeletion(next), etag);
+    };
+    const noteProgress = (): Promise<boolean> =>
+      changeMark({ requestedAtMs, finishedAtMs: clock.nowMs() }, true);
     switch (action.kind) {
       case "mark-tenant":
         await bucket.put(key, encodeTenantDeletion({ requestedAtMs }));
         logger.warn(about, "tenant marked for deletion");
         return true;
-      case "unmark-tenant":
+      case "unmark-tenant": {
+        // There is no conditional delete. Another time cancels a planned purge; a later one would be a new deletion.
+        const isCorrupt = (await readTenantDeletion(bucket, tenant, signal)) === "unreadable";
+        if (!isCorrupt && !(await changeMark({ requestedAtMs: requestedAtMs - 1000 })))
+          return false;
         await bucket.delete(key);
         logger.info(about, "tenant restored");
         return true;
+      }
       case "purge-tenant":
-        if (!(await isMarked())) return false;
         // From here on the tenant cannot be restored.
-        await noteProgress();
+        if (!(await noteProgress())) return false;
         // The index goes first: queries do not look for blocks that are about to go.
         await this.#deleteAll(`${tenant}/`, isTenantFile);
         for (const ulid of action.blocks) {
@@ -150,7 +163,7 @@ export class Executor {
           await this.#deleteBlock(tenant, ulid);
           logger.info({ ...about, block: ulid }, "block deleted");
         }
-        if (action.blocks.length > 0 && (await isMarked())) await noteProgress();
+        if (action.blocks.length > 0) await noteProgress();
         return true;
       case "release-tenant":
         if (!(await isMarked())) return false;

@@ -102,3 +102,36 @@ test("a deleted tenant can be restored within the delay, and not after it", asyn
   }
   assert.deepEqual([codes, await tenant.keys()], [[0, 1], []]);
 });
+
+async function dueTenant() {
+  const found = await fixture();
+  const { bucket, clock } = found.tenant;
+  await writeTenantDeletion(bucket, TENANT, { requestedAtMs: clock.nowMs() });
+  await clock.advance(13 * HOUR_MS);
+  /** Runs `other` just before the first write to the tenant's mark. */
+  const beforeWrite = (other: () => Promise<void>): void => {
+    bucket.before = async ({ operation, key }) => {
+      if (!/put|delete/.test(operation) || !key.endsWith("tenant-deletion-mark.json")) return;
+      bucket.before = () => undefined;
+      await other();
+    };
+  };
+  return { ...found, beforeWrite };
+}
+
+test("restore fails, and names what is gone, if a purge begins just before it", async () => {
+  const { tenant, block, run, beforeWrite } = await dueTenant();
+  beforeWrite(() => tenant.compactor().clean());
+  const { code, out, err } = await run("restore", TENANT);
+  assert.deepEqual([code, out], [1, ""]);
+  assert.match(err, new RegExp(`${block}: a compactor deleted it`));
+});
+
+test("a purge that was planned before a restore does not begin after it", async () => {
+  const { tenant, run, beforeWrite } = await dueTenant();
+  const codes: number[] = [];
+  beforeWrite(async () => void codes.push((await run("restore", TENANT)).code));
+  await tenant.compactor().clean();
+  await settle(tenant, 2);
+  assert.deepEqual([codes, await liveCounts(tenant)], [[0], WHOLE]);
+});

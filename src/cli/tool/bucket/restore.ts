@@ -1,5 +1,6 @@
 /** `muninn tool bucket restore`: takes back deletions that are still within their delay. */
 
+import { listTenant } from "../../../blocks/block-listing.ts";
 import type { MarkCause } from "../../../blocks/deletion-mark.ts";
 import { changeDeletions } from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
@@ -38,7 +39,21 @@ export async function restore(
     if (mark !== "unreadable" && mark.finishedAtMs !== undefined) {
       return refuse(`${tenant}: the delay is over, and its blocks have been or are being deleted`);
     }
-    await executor.apply(tenant, { kind: "unmark-tenant", requestedAtMs: 0, evidence: EVIDENCE });
+    const requestedAtMs = mark === "unreadable" ? 0 : mark.requestedAtMs;
+    const action = { kind: "unmark-tenant", requestedAtMs, evidence: EVIDENCE } as const;
+    const isUnmarked = await executor.apply(tenant, action);
+    // Compactors of earlier releases purge without a conditional write.
+    const { blocks: left } = await listTenant(storage.bucket, tenant);
+    const gone = found.blocks.filter(
+      ({ ulid, files }) => files.has(META_FILE) && !left.get(ulid)?.files.has(META_FILE),
+    );
+    for (const { ulid } of gone) err(`${ulid}: a compactor deleted it meanwhile`);
+    if (!isUnmarked) {
+      return refuse(
+        `${tenant}: not restored: its deletion mark changed meanwhile; if a compactor has begun to delete its blocks, the rest will go too`,
+      );
+    }
+    if (gone.length > 0) return refuse(`${tenant}: unmarked, but ${gone.length} blocks are gone`);
     out(
       `${tenant}: restored with ${found.blocks.length} blocks; samples that only ingesters had are gone`,
     );
