@@ -135,3 +135,14 @@ test("a purge that was planned before a restore does not begin after it", async 
   await settle(tenant, 2);
   assert.deepEqual([codes, await liveCounts(tenant)], [[0], WHOLE]);
 });
+
+test("abandoning a series deletion fails if the original block is already deleted", async () => {
+  const { tenant, run } = await fixture();
+  await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  await compactAndClean(tenant);
+  await tenant.clock.advance(13 * HOUR_MS);
+  await compactAndClean(tenant);
+  const { code, err } = await run("restore", TENANT, `--series-deletion=${"0".repeat(26)}`);
+  assert.deepEqual([code, await liveCounts(tenant)], [1, { [B]: 120 }]);
+  assert.match(err, /2026-01-01T00:00:00.000Z to 2026-01-01T02:00:00.000Z cannot be brought back/);
+});

@@ -6,6 +6,7 @@ import { changeDeletions } from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
 import { Executor } from "../../../compactor/deletion/executor.ts";
 import { editsOf, lossesOf } from "../../../compactor/plan/edits.ts";
+import { hasBeenThrough } from "../../../compactor/plan/hints.ts";
 import type { Review, TenantReview } from "../../../compactor/review.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless } from "../table.ts";
@@ -92,6 +93,12 @@ export async function restore(
     if (again !== undefined)
       err(harmless(`${ulid}: with these settings a compactor will ${again}`));
   }
+  if (seriesDeletion !== undefined && after.kind === "tenant") {
+    for (const loss of finalLosses(after, seriesDeletion)) {
+      err(loss);
+      isComplete = false;
+    }
+  }
   if (chosen.length === 0) out(`${tenant}: no marked block has samples to bring back`);
   else if (restored.length > 0)
     out(
@@ -114,6 +121,20 @@ function unnamed({ inventory, plan }: TenantReview, onlyUnfounded: boolean): str
   return [...new Set(ulids)]
     .filter((ulid) => inventory.listed.get(ulid)?.files.has(META_FILE))
     .sort();
+}
+
+/** A request stays pending for longer than the blocks that were rewritten for it are kept. */
+function finalLosses({ inventory: { metas } }: TenantReview, id: string): string[] {
+  const present = new Set(metas.map(({ ulid }) => ulid));
+  return metas.flatMap((meta) => {
+    const inputs = meta.origin?.inputs ?? meta.compaction.parents?.map(({ ulid }) => ulid) ?? [];
+    const gone = inputs
+      .map((input) => input.split(" ")[0] as string)
+      .find((ulid) => !present.has(ulid));
+    if (gone === undefined || !hasBeenThrough(meta, id)) return [];
+    const [from, to] = [meta.minTimeMs, meta.maxTimeMs].map((ms) => new Date(ms).toJSON());
+    return `${meta.ulid}: deleted samples from ${from} to ${to} cannot be brought back, as its input ${gone} is gone`;
+  });
 }
 
 function losesSamples(cause: MarkCause): boolean {
