@@ -78,14 +78,17 @@ export class Cleaner {
     // First: deleting may take hours, and nobody should look for what is about to go.
     await writeBucketIndex(bucket, tenant, index);
     await this.#delete(tenant, review, signal);
-    if (plan.finished.length > 0) {
-      await this.#executor.apply(
-        tenant,
-        { kind: "finish-deletions", deletions: plan.finished },
-        signal,
-      );
-    }
+    if (plan.finished.length > 0) await this.#finishDeletions(tenant, signal);
     this.#measure(tenant, index, review);
+  }
+
+  /** Deleting may have taken hours, in which a block with deleted series may have arrived. */
+  async #finishDeletions(tenant: string, signal: AbortSignal): Promise<void> {
+    const review = await reviewTenant(tenant, this.#options, this.#deps, signal);
+    const deletions = review.kind === "tenant" ? review.plan.finished : [];
+    if (deletions.length > 0) {
+      await this.#executor.apply(tenant, { kind: "finish-deletions", deletions }, signal);
+    }
   }
 
   /** A block that cannot be deleted now is tried again next time, and holds up only its successors. */

@@ -164,6 +164,19 @@ test("an abandoned series deletion brings its blocks back within the delay", asy
   assert.equal((await tenant.blocks({ withMarked: true })).length, 1);
 });
 
+test("a block that arrives during a cleanup keeps a series deletion pending", async () => {
+  const tenant = new TestTenant();
+  await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  await tenant.clock.advance(2 * DAY_MS);
+  tenant.bucket.before = async ({ operation, key }) => {
+    if (operation !== "put" || key !== "t/bucket-index.json.gz") return;
+    tenant.bucket.before = () => undefined;
+    await uploadHours(tenant);
+  };
+  await settle(tenant);
+  assert.deepEqual(await liveCounts(tenant), { [B]: 120 });
+});
+
 test("an earlier release's mark by inference is not followed", async () => {
   const tenant = new TestTenant();
   const id = await uploadHours(tenant);

@@ -24,6 +24,23 @@ const WRONG_SERIES_RULE: Step[] = [
 ];
 
 export const KNOWN_LIVES: Record<string, Life> = {
+  "samples that expire as soon as they are uploaded leave the cache": life(
+    [
+      { do: "push", keys: ["a"], hoursAgo: [1] },
+      { do: "wait", minutes: 3000 },
+    ],
+    { seed: 2154, hour: 22, settings: { raw: 2 } },
+  ),
+  "an interrupted deletion of a half-marked block leaves no marker": life(
+    [
+      { do: "push", keys: ["a"], hoursAgo: [1] },
+      { do: "compact", afterHours: 13 },
+      { do: "wait", minutes: 1 },
+      { do: "round", afterHours: 7, interruption: { by: "crash", atWrite: 5 } },
+      { do: "round", afterHours: 13, interruption: { by: "lost response", atWrite: 5 } },
+    ],
+    { seed: 3570, hour: 7, settings: { shards: 2 } },
+  ),
   "a deletion spares the external label that it excludes": life([
     ...TWO_SITES,
     { do: "delete series", selector: 'm{site!="eu"}' },

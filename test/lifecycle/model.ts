@@ -86,6 +86,8 @@ export class Model {
   /** Until then, readers may have an index that looks newer than it is. */
   #misdatedUntilMs = 0;
   #faultUntilMs = Number.NEGATIVE_INFINITY;
+  /** Marked blocks have lost their successor, which only a cleanup puts right. */
+  #hasStranded = false;
 
   constructor(settings: Settings, nowMs: () => number) {
     this.#settings = settings;
@@ -153,10 +155,11 @@ export class Model {
     for (const copy of this.#copies) if (covers(deletion, copy)) copy.pending.add(deletion);
   }
 
-  endDeletion(deletion: Deletion, how: "finished" | "abandoned"): void {
+  /** Samples written from `concurrentMs` on arrived while a cleanup was ending the request, so either may have been first. */
+  endDeletion(deletion: Deletion, how: "finished" | "abandoned", concurrentMs = Infinity): void {
     for (const copy of this.#copies) {
       if (!copy.pending.delete(deletion)) continue;
-      if (how === "finished") copy.deleted = "yes";
+      if (how === "finished") copy.deleted = copy.writtenAtMs >= concurrentMs ? "maybe" : "yes";
       else if (this.#pending.get(deletion) && copy.deleted === "no") copy.deleted = "maybe";
     }
     this.#pending.delete(deletion);
@@ -185,7 +188,8 @@ export class Model {
         const expiry = copy.expiry[level];
         // A block that is rewritten or downsampled is replaced at once.
         const isReplaced = level !== "all" || this.#settings.series.length > 0;
-        const hiddenMs = nowMs + (isReplaced ? 0 : IGNORE_MARK_DELAY_MS - SKEW_MS);
+        // An expired block that has lost a file is not waited for.
+        const hiddenMs = nowMs + (isReplaced || this.mayFail ? 0 : IGNORE_MARK_DELAY_MS - SKEW_MS);
         expiry.markedAtMs = Math.min(expiry.markedAtMs, nowMs);
         expiry.mayBeHiddenFromMs = Math.min(expiry.mayBeHiddenFromMs, hiddenMs);
         const dueMs = Math.max(expiry.markedAtMs + DELETION_DELAY_MS, expiry.keptUntilMs);
@@ -217,6 +221,7 @@ export class Model {
 
   /** Without faults, compactors have done all that was due at `beganAtMs`, and queries know of it. */
   rested(beganAtMs: number): void {
+    this.#hasStranded = false;
     for (const copy of this.#copies) {
       copy.isDisplaced = false;
       for (const level of LEVELS) {
@@ -240,6 +245,7 @@ export class Model {
 
   /** A block of this time is lost while its marked sources still exist. */
   displaced(fromMs: number, untilMs: number): void {
+    this.#hasStranded = true;
     this.restored({ fromMs, untilMs });
     for (const copy of this.#within(fromMs, untilMs)) copy.isDisplaced = true;
   }
@@ -254,7 +260,7 @@ export class Model {
 
   /** Whether a query may fail or warn: a fault is in force, or readers cannot know yet that it is over. */
   get mayFail(): boolean {
-    return this.#faultUntilMs >= this.#knownUntilMs;
+    return this.#hasStranded || this.#faultUntilMs >= this.#knownUntilMs;
   }
 
   /** By `slotKey`. Slots that are not listed must not be returned. "raw": as raw samples. */

@@ -55,7 +55,7 @@ export class Operator {
   }
 
   /** Tells the model which requests the compactors have finished. */
-  async noteFinishedDeletions(): Promise<void> {
+  async noteFinishedDeletions(concurrentMs?: number): Promise<void> {
     const { model, time } = this.#world;
     if (model.pendingDeletions.length === 0 || this.#repairs.has(DELETIONS_FILE)) return;
     const ids = await this.#pendingIds();
@@ -63,7 +63,7 @@ export class Operator {
       if (time.nowMs() < deletion.requestedAtMs + DAY_MS - SKEW_MS) {
         throw new Violation("a request ended within a day", deletion.selector);
       }
-      model.endDeletion(deletion, "finished");
+      model.endDeletion(deletion, "finished", concurrentMs);
     }
   }
 

@@ -122,6 +122,8 @@ class Run {
       case "push":
         return await this.#writers.push(step.keys, step.hoursAgo);
       case "block":
+        // An upload ends with a cleanup, which would wait for the paused one.
+        if (step.via === "upload" && this.#paused?.on === 0) return;
         await this.#writers.addBlock(step);
         return await this.#operator.noteFinishedDeletions();
       case "finish copy":
@@ -221,7 +223,9 @@ class Run {
       if (compacts) await compactor.compact();
       if (cleans) await compactor.clean();
     };
+    let pausedAtMs: number | undefined;
     const hasCrashed = await this.#interrupted(process, interruption, work, async (meanwhile) => {
+      pausedAtMs = time.nowMs();
       const { plannedAtMs } = process.options.connection;
       this.#paused = { on, cleans: step.do === "clean" };
       await this.take(meanwhile);
@@ -232,7 +236,7 @@ class Run {
     });
     if (hasCrashed) await world.restartCompactor(on, { hasLimits: process.hasLimits });
     if (cleans && isUndisturbed && !isInDoubt) model.indexed();
-    await this.#operator.noteFinishedDeletions();
+    await this.#operator.noteFinishedDeletions(pausedAtMs);
   }
 
   /** True: the process has crashed. */

@@ -79,6 +79,11 @@ export class Executor {
         return log(action.reason, "block restored");
       case "delete":
         if (!(await this.#isStillMarked(action))) return false;
+        // Only the mark in the folder keeps an interrupted deletion listed to its end.
+        if (!action.listed.files.has(DELETION_MARK_FILE)) {
+          const key = blockFile(action.listed.folder, ulid, DELETION_MARK_FILE);
+          await bucket.put(key, encodeDeletionMark(ulid, action.mark));
+        }
         await this.#deleteBlock(tenant, ulid);
         return log(action.mark.cause.reason, "block deleted");
       case "no-compact": {

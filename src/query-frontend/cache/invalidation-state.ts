@@ -11,7 +11,7 @@ import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { KnownState } from "../../blocks/deletions/known-deletions.ts";
 import type { Limits } from "../../model/limits.ts";
 import { tenantsOf } from "../../query/tenants.ts";
-import { type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
+import { HOUR_MS, type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
 import { blockFacts, overlaps } from "./block-facts.ts";
 import type { TimeRange } from "./cacheable.ts";
 import { type Propagation, RecentChanges, STAGE } from "./recent-changes.ts";
@@ -103,15 +103,19 @@ export class InvalidationSource {
         maxTimeMs,
       }))
       .filter(({ minTimeMs, maxTimeMs }) => minTimeMs < maxTimeMs);
+    // After an outage, an ingester can hold older samples, whose block comes and goes between two queries.
+    const isBare = (range: TimeRange): boolean =>
+      range.minTimeMs < nowMs - periodMs && !facts.some((fact) => overlaps(fact, range));
     return {
       textOf: (range) =>
         [
           deleted,
           overlaps(ingested, range),
           ...facts.filter((fact) => overlaps(fact, range)).map(({ text }) => text),
+          ...(isBare(range) ? [Math.floor(nowMs / HOUR_MS)] : []),
         ].join(),
       stageOf: (range) =>
-        fading.some((one) => overlaps(one, range))
+        [...fading, ...(isBare(range) ? removed : [])].some((one) => overlaps(one, range))
           ? STAGE.unusable
           : (stageOf?.(range) ?? STAGE.final),
     };
