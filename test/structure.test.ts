@@ -2,6 +2,7 @@
  * The repository's own rules, held by reading the source as text (docs/development.md). The rules stand in
  * test/structure/ and are themselves tested there on planted faults.
  */
+
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -20,6 +21,7 @@ import { lengthFaults, linkFaults, noteFaults } from "./structure/housekeeping.t
 import { layerFaults } from "./structure/layers.ts";
 import { localRemovalFaults } from "./structure/local-removals.ts";
 import { machinePathFaults } from "./structure/machine-paths.ts";
+import { ringMetadataFaults } from "./structure/ring-metadata.ts";
 import type { SourceFile } from "./structure/source-text.ts";
 import { spreadFaults } from "./structure/spreads.ts";
 
@@ -55,6 +57,9 @@ test("files are short, or say why not", () => none(lengthFaults(files)));
 test("only the executor marks or deletes in the bucket", () => none(bucketDeleteFaults(files)));
 
 test("only the remover deletes from an ingester's disk", () => none(localRemovalFaults(files)));
+
+test("only the state module knows the keys of ring metadata", () =>
+  none(ringMetadataFaults(files)));
 
 test("no call in src/ has a spread argument", () => none(spreadFaults(files)));
 

@@ -9,7 +9,7 @@ import { ExtrasReader } from "../querier/sources/extras/extras-reader.ts";
 import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
 import { fromIngesters } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
-import { allLosses } from "../replication/losses.ts";
+import { exemplarLosses } from "../replication/losses.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import {
   ExemplarMetadataPool,
@@ -134,7 +134,7 @@ export const extrasReaderModule = module(
     const ofRing = fromIngesters({
       clock,
       clientFor: extrasClients.ingesterFor,
-      losses: () => allLosses(rings.ingester.descriptor),
+      losses: () => exemplarLosses(rings.ingester.descriptor),
       shardOf: (tenant) => {
         const { ingestionTenantShardSize, queryIngestersWithinMs } = limits.forTenant(tenant);
         const nowMs = clock.nowMs();

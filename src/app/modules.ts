@@ -39,7 +39,6 @@ import { clusterSources, formKey } from "./cluster-pages.ts";
 import { extrasStoreModule, extrasWriteModules } from "./extras-modules.ts";
 import { NodeHealth } from "./health/node-health.ts";
 import { TenantUsage } from "./health/tenant-usage.ts";
-import { ingesterHoldings, sharesBucket } from "./ingester-holdings.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import {
@@ -56,6 +55,7 @@ import { healthyMembers, localMetricLimit, localSeriesMax, tenantViews } from ".
 import { Rpc } from "./rpc.ts";
 import { registerRuntimeInfo } from "./runtime-info.ts";
 import { sidecarModules } from "./sidecar-module.ts";
+import { sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
 import { blockModules, bucketModules } from "./storage-modules.ts";
 import { TrafficGate } from "./traffic-gate.ts";
 
@@ -155,6 +155,7 @@ export const modules: readonly Module<Parts>[] = [
         chunkMetrics: headChunkMetrics(registry),
         writeCut: cuts.writeCut,
         admitPush: (tenant) => life.admitPush(tenant),
+        onDataLoss: () => member.reportLoss(),
         deletedTenants: parts.deletedTenants,
         storage: {
           bucket: bucket.bucketFor("ingester"),
@@ -164,6 +165,7 @@ export const modules: readonly Module<Parts>[] = [
       rpc.serveIngester(part, () => life.beganAtMs);
       const member = rings.ingesterMember();
       const isAlone = parts.cluster.isSingleProcess;
+      const own = { rings, member, ingester: part, isAlone };
       const lifeOptions = { ...ingesterLifeOptions(config), sharesBucket: sharesBucket(context) };
       const life: IngesterLife = new IngesterLife(lifeOptions, {
         ...machine,
@@ -171,7 +173,8 @@ export const modules: readonly Module<Parts>[] = [
         logger: machine.logger.child({ component: "ingester" }),
         ingester: part,
         member,
-        holdings: ingesterHoldings(context, { rings, member, ingester: part, isAlone }),
+        publisher: statePublisher(context, own),
+        writers: writerRecords(context, own, bucket.bucketFor("ingester")),
       });
       return {
         part: { ingester: part, life, member, writeCopies: cuts.writeCopies },

@@ -96,8 +96,10 @@ export function querierOptions({ querier, queryFrontend }: Config): QuerierOptio
   };
 }
 
-export function ingesterLifeOptions({ ring, dataDir }: Config): IngesterLifeOptions {
+export function ingesterLifeOptions(config: Config): IngesterLifeOptions {
+  const { ring, dataDir } = config;
   return {
+    flushOnShutdown: ingesterOptions(config).flushOnShutdown,
     unregisterOnShutdown: ring.unregisterOnShutdown,
     preparedFile: inside(dataDir, "shutdown-requested"),
     minReadyDurationMs: ring.minReadyDurationMs,

@@ -19,6 +19,7 @@ import type { WithSidecarsDependencies } from "../querier/sources/sidecars/with-
 import type { ExtrasService } from "../query/extras-service.ts";
 import type { QueryFrontend } from "../query-frontend/frontend.ts";
 import type { Queriers } from "../query-frontend/scheduler/component.ts";
+import type { ExemplarStore } from "../replication/repair/local-data.ts";
 import type { WriteCopies } from "../replication/repair/write-copies.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { Member } from "../ring/ring-view.ts";
@@ -52,7 +53,7 @@ export interface Parts {
   };
   readonly repair: undefined;
   /** The exemplars and metadata of this process's ingester. */
-  readonly extrasStore: ExemplarMetadataClient;
+  readonly extrasStore: ExemplarMetadataClient & ExemplarStore;
   readonly extrasClients: {
     readonly ingesterFor: (member: Member) => ExemplarMetadataClient;
     readonly sidecarFor: (member: Member) => ExemplarMetadataReads;

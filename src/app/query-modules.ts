@@ -29,6 +29,7 @@ import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
 import { membersLacking } from "../replication/capabilities.ts";
+import { incompleteness, planReads } from "../replication/completeness.ts";
 import { extrasReaderModule } from "./extras-modules.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -93,6 +94,12 @@ export const queryModules: readonly Module<Parts>[] = [
         {
           ingesters: ingesterReads,
           ingesterRing: rings.ingester,
+          lossWarning: cluster.isSingleProcess
+            ? (minTimeMs) => {
+                const { view, retainedSinceMs } = rings.ingester;
+                return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
+              }
+            : undefined,
           indexes: bucketIndexes,
           gatewaysFor:
             cluster.isSingleProcess && storeGateway !== undefined

@@ -11,16 +11,20 @@ const RING_DELAY_MS = 1000;
 
 export const repairModule = moduleOf<Parts>()(
   "repair",
-  ["limits", "bucket", "deletedTenants", "cluster", "rings", "rpc", "ingester"],
-  (context, { limits, bucket, deletedTenants, cluster, rings, rpc, ingester }) => {
+  ["limits", "bucket", "deletedTenants", "cluster", "rings", "rpc", "ingester", "extrasStore"],
+  (
+    context,
+    { limits, bucket, deletedTenants, cluster, rings, rpc, ingester, extrasStore: exemplars },
+  ) => {
     if (cluster.isSingleProcess) return { part: undefined };
     const { machine, registry } = context;
     const { clock } = machine;
     const options = repairOptions(context);
     const local = ingester.ingester.localData;
-    rpc.serveRepair(new RepairSource(options, { local, clock, limits }));
+    rpc.serveRepair(new RepairSource(options, { local, exemplars, clock, limits }));
     const repair = new ReplicaRepair(options, {
       local,
+      exemplars,
       clock,
       limits,
       deletedTenants,

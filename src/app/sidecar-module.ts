@@ -26,7 +26,7 @@ export const sidecarModules: readonly Module<Parts>[] = [
       oldQueriers: () => membersLacking([rings.querier], "sidecars"),
       entry: new RingEntry({
         ring: rings.sidecar,
-        newMember: (id, versions) => rings.serviceMember("sidecar", { id, versions }),
+        newMember: (id, state) => rings.serviceMember("sidecar", { id, state }),
         address: () => instanceAddress(context, "sidecar", rpc.address),
         clock: machine.clock,
       }),

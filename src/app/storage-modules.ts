@@ -57,7 +57,7 @@ export const blockModules: readonly Module<Parts>[] = [
           logger: machine.logger.child({ component: "bucket-index" }),
           registry,
           deletedTenants,
-          changes: () => bucketChangesOf(rings.ingester.view),
+          changes: () => bucketChangesOf(rings.ingester.view, machine.clock.nowMs()),
           bucket: bucket.bucketFor("querier"),
         },
       ),

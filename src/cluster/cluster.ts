@@ -20,7 +20,7 @@ import type { ValueType } from "../gossip/kv/value-type.ts";
 import type { Member } from "../gossip/membership/member.ts";
 import { newGossipMetrics } from "../gossip/metrics.ts";
 import { GOSSIP_DEFAULTS, type GossipOptions } from "../gossip/options.ts";
-import { RingMemory, type RingMemoryOptions } from "../replication/ring-snapshot.ts";
+import { RingSnapshot, type RingSnapshotOptions } from "../replication/ring-snapshot.ts";
 import { ringOf } from "../ring/descriptor.ts";
 import { type Instance, isMember } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
@@ -45,7 +45,7 @@ export class Cluster {
   readonly label: string;
   readonly #config: Config["memberlist"];
   readonly #context: Context;
-  readonly #snapshots: readonly RingMemory[];
+  readonly #snapshots: readonly RingSnapshot[];
   #bootstrap: Bootstrap | undefined;
   #rejoin: Timer | undefined;
   #backoffMs: number;
@@ -85,7 +85,7 @@ export class Cluster {
     this.reachability = this.gossip && new Reachability(this.gossip, machine.clock);
     const deps = { store: this.store, files: machine.fileSystem, clock: machine.clock, logger };
     this.#snapshots = isInCluster
-      ? snapshotOptions(context).map((ring) => new RingMemory(ring, deps))
+      ? snapshotOptions(context).map((ring) => new RingSnapshot(ring, deps))
       : [];
   }
 
@@ -275,7 +275,7 @@ export class Cluster {
 }
 
 /** Ingesters and sidecars persist their two rings, for a restart of the whole cluster. */
-function snapshotOptions(context: Context): RingMemoryOptions[] {
+function snapshotOptions(context: Context): RingSnapshotOptions[] {
   const { config } = context;
   const isIngester = ingesterId(context) !== undefined;
   if (!isIngester && !config.target.includes("sidecar")) return [];

@@ -5,14 +5,12 @@ import { minOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
-import { RETENTION_METADATA_KEY } from "../querier/sources/ingesters/complete-since.ts";
-import { CONCURRENCY_METADATA_KEY } from "../query-frontend/scheduler/querier-pool.ts";
 import { membersLacking, OWN_CAPABILITIES } from "../replication/capabilities.ts";
 import { RingCatchUp } from "../replication/ring-digest.ts";
 import { RingMember, type RingMemberOptions } from "../replication/ring-member.ts";
 import { REPLICA_RULES } from "../replication/rules.ts";
-import { DISTRIBUTOR_QUORUM_FACT } from "../replication/state.ts";
-import { type Quorum, quorumOf, quorumText, weakestQuorum } from "../replication/write-quorums.ts";
+import { type Quorum, type ReplicaState, withState } from "../replication/state.ts";
+import { quorumOf, weakestQuorum } from "../replication/write-quorums.ts";
 import { newRingMetrics, type RingMetrics } from "../ring/metrics.ts";
 import { RingWatch } from "../ring/ring-watch.ts";
 import type { Cluster } from "./cluster.ts";
@@ -31,7 +29,7 @@ const SHARDING_TOKENS = 128;
 /** Replaces the configured id, and adds to the usual metadata. */
 interface OwnEntry {
   readonly id: string;
-  readonly versions: Readonly<Record<string, string>>;
+  readonly state: ReplicaState;
 }
 
 export class Rings {
@@ -196,9 +194,7 @@ export class Rings {
     });
     if (name === "distributor") {
       const publishQuorum = (): void =>
-        void member.tellFacts({
-          [DISTRIBUTOR_QUORUM_FACT]: quorumText(quorumOf(this.ingester.view)),
-        });
+        void member.publishState({ writeQuorum: quorumOf(this.ingester.view) });
       // The first change that it sees is its own registration.
       for (const ring of [this.ingester, this.distributor]) ring.onChange(publishQuorum);
     }
@@ -248,17 +244,15 @@ export class Rings {
         ...options,
         id: options.id ?? instanceId(name, config, machine.hostName),
         zone: zoneOf(name, config),
-        versions: {
-          ...options.versions,
-          ...(name === "querier"
-            ? { [CONCURRENCY_METADATA_KEY]: String(config.querier.maxConcurrent) }
-            : {}),
-          muninn: manifest.version,
-          ...OWN_CAPABILITIES,
-          replication_factor: String(this[name].view.options.replicationFactor),
-          // Queriers plan by it.
-          [RETENTION_METADATA_KEY]: String(Math.floor(config.tsdb.retentionPeriodMs / 1000)),
-        },
+        versions: withState(
+          { muninn: manifest.version, ...OWN_CAPABILITIES },
+          {
+            ...options.state,
+            querySlots: name === "querier" ? config.querier.maxConcurrent : undefined,
+            replicationFactor: this[name].view.options.replicationFactor,
+            retentionSeconds: Math.floor(config.tsdb.retentionPeriodMs / 1000),
+          },
+        ),
         key: RING_KEYS[name],
       },
       {

@@ -4,8 +4,8 @@ import type { Logger } from "../base/logger.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { RingMember } from "../replication/ring-member.ts";
-import { UNHEARD_FACT } from "../replication/state.ts";
-import { unheardFact, unheardSinceMs } from "../replication/unheard-seeds.ts";
+import { stateOf } from "../replication/state.ts";
+import { unheardSeeds } from "../replication/unheard-seeds.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { isLiveAt, others, parseMeta } from "./members.ts";
 import { RING_KEYS } from "./ring-names.ts";
@@ -15,7 +15,7 @@ const PROBE_MS = 5_000;
 export interface SeedWatchDependencies {
   readonly gossip: Gossip;
   readonly store: KvStore;
-  readonly member: Pick<RingMember, "instance" | "tellFacts">;
+  readonly member: Pick<RingMember, "instance" | "publishState">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -49,7 +49,7 @@ export class SeedWatch {
   #update(): void {
     const { gossip, store, member } = this.#deps;
     if (member.instance === undefined || this.#isStopped) return;
-    const startMs = unheardSinceMs(member.instance.versions);
+    const startMs = stateOf(member.instance).unheardSeeds?.sinceMs ?? 0;
     if (startMs === 0) return this.stop();
     if (!this.#hasStarted) this.#start();
     for (const { meta } of others(gossip)) {
@@ -59,7 +59,7 @@ export class SeedWatch {
     for (const id of store.get(RING_KEYS.ingester, RING_VALUE).keys()) this.#entering.delete(id);
     const addresses = [...this.#unheard.values()].flat().filter((one) => !this.#isHeard(one));
     const names = [...new Set([...addresses, ...this.#entering])];
-    void member.tellFacts({ [UNHEARD_FACT]: unheardFact(startMs, names) });
+    void member.publishState({ unheardSeeds: unheardSeeds(startMs, names) });
   }
 
   #start(): void {

@@ -41,6 +41,7 @@ export interface BlockCutterDependencies {
   readonly logger: Logger;
   readonly metrics: IngesterMetrics;
   readonly writeCut: WriteCut;
+  readonly onDataLoss?: () => Promise<void>;
 }
 
 /** Bytes of the log that one slice of a head may need. */
@@ -99,6 +100,7 @@ export class BlockCutter {
         skipsCorruptChunks: this.#skipsCorruptChunks,
       });
       await tenant.blocks.sync();
+      if (metas.some(({ skippedChunks }) => skippedChunks > 0)) await this.#deps.onDataLoss?.();
       this.#logged.set(tenant, this.#log(tenant, blocks));
       await this.finish(tenant);
       const seconds = (clock.monotonicMs() - startMs) / 1000;

@@ -2,13 +2,15 @@
  * The life of an ingester in its ring: it enters before the log is replayed (so that others know that it comes), becomes
  * ACTIVE when it is, and leaves in an order in which no write fails and nothing acknowledged gets out of reach.
  */
+
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { admissionText } from "../replication/admission.ts";
 import type { RingMember } from "../replication/ring-member.ts";
-import type { Holdings } from "../replication/state-publisher.ts";
+import type { ReplicaStatePublisher } from "../replication/state-publisher.ts";
+import type { WriterRecords } from "../replication/writers.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import type { Ingester } from "./ingester.ts";
 
@@ -21,12 +23,14 @@ export interface IngesterLifeOptions {
   readonly minReadyDurationMs: number;
   /** Queriers read the bucket that this ingester uploads to. */
   readonly sharesBucket?: boolean;
+  readonly flushOnShutdown?: boolean;
 }
 
 export interface IngesterLifeDependencies {
   readonly ingester: Pick<Ingester, "flush" | "stop" | "status">;
   readonly member: RingMember;
-  readonly holdings?: Holdings;
+  readonly publisher?: ReplicaStatePublisher;
+  readonly writers?: WriterRecords;
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -39,8 +43,8 @@ export class IngesterLife {
   #unregister: boolean;
   #isShutDown = false;
   #isDraining = false;
-  /** A push came after the last flush on the way out began. */
-  #hasNewSamples = false;
+  /** False from the start of a flush on the way out until the next push. */
+  #hasNewSamples = true;
 
   constructor(options: IngesterLifeOptions, deps: IngesterLifeDependencies) {
     this.#options = options;
@@ -63,9 +67,10 @@ export class IngesterLife {
 
   /** After it. Resolves when the instance is ACTIVE and others have been told. */
   async ready(): Promise<void> {
-    const { member, holdings, clock } = this.#deps;
-    await holdings?.start();
+    const { member, publisher, writers, clock } = this.#deps;
+    await Promise.all([publisher?.start(), writers?.start()]);
     await member.ready();
+    void writers?.refresh();
     const { minReadyDurationMs } = this.#options;
     if (minReadyDurationMs === 0) return;
     await new Promise<void>((resolve) => void clock.after(minReadyDurationMs, resolve));
@@ -81,16 +86,19 @@ export class IngesterLife {
     }
     this.#hasNewSamples = true;
     this.#deps.member.noteWrite();
-    return this.#deps.holdings?.notePush(tenant);
+    return this.#deps.publisher?.notePush(tenant);
   }
 
   /** On the way out: pushes and queries are still answered while others learn of it. */
   async leave(): Promise<void> {
-    const { member, holdings, ingester, files } = this.#deps;
-    holdings?.stop();
+    const { member, publisher, writers, ingester, files } = this.#deps;
+    publisher?.stop();
     const isFlushed = this.#isPrepared && !this.#isShutDown && (await this.#flushBeforeLeaving());
-    const drain = isFlushed ? () => this.#drain() : undefined;
+    // Before the final heartbeat, which says whether the disk is still needed.
+    const drains = isFlushed || (this.#options.flushOnShutdown === true && !this.#isPrepared);
+    const drain = drains ? () => this.#drain() : undefined;
     await member.leave({ unregister: this.willUnregister, drain });
+    await writers?.stop();
     if (!this.#isPrepared) return;
     await ingester.stop({ flush: true });
     // It is done: the same machine may come back as a new instance.
@@ -112,7 +120,7 @@ export class IngesterLife {
     } catch (err) {
       this.#deps.logger.error(
         { err },
-        "failed to upload all blocks before the prepared shutdown: restart with the same data directory",
+        "failed to upload all blocks before the shutdown: restart with the same data directory",
       );
       return false;
     }
@@ -207,6 +215,7 @@ export class IngesterLife {
     this.#mustRun();
     this.#isShutDown = true;
     await member.leave({ unregister: true, drain: () => this.#drain() });
+    await this.#deps.writers?.stop();
     await ingester.stop({ flush: true });
     this.#deps.logger.warn(
       {},

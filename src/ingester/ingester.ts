@@ -62,6 +62,7 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly writeCut: WriteCut;
   /** Before a push is stored: it may throw, and the answer waits for its result. */
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
+  readonly onDataLoss?: () => Promise<void>;
   readonly deletedTenants?: DeletedTenants;
   readonly wasmInstancesMax?: number;
   readonly turns?: Turns;
@@ -92,6 +93,7 @@ export class Ingester implements LocalIngester {
   readonly #admission: PushAdmission;
   readonly #lateLog: LateLog;
   #series = 0;
+  #isWalCutShort = false;
   readonly #turns: Turns;
   readonly #seriesLimit: SeriesLimit;
   readonly #failover: FailoverReads;
@@ -128,12 +130,12 @@ export class Ingester implements LocalIngester {
     try {
       await this.#shipping?.missedDeletions.noteDowntime();
       const bare = await this.#tenants.openAll();
-      this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
       const { directory } = this.#options.wal;
-      const onProgress = (progress: ReplayProgress): void => {
-        this.#replay = progress;
-      };
-      await recoverTenants(this.#tenants, { ...this.#deps, wal: this.#wal, directory, onProgress });
+      this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
+      const onProgress = (progress: ReplayProgress): void => void (this.#replay = progress);
+      const recovery = { ...this.#deps, wal: this.#wal, directory, onProgress };
+      const { tornBytes, segments } = await recoverTenants(this.#tenants, recovery);
+      this.#isWalCutShort = tornBytes > 0 || segments === 0;
       await this.#tenants.finishRecovery(bare);
       this.#replay = undefined;
       await this.#startMaintenance(this.#wal);
@@ -256,12 +258,11 @@ export class Ingester implements LocalIngester {
   }
 
   get localData(): LocalData {
-    const mustRun = (): void => this.#mustRun();
     const parts = { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping };
-    const watchAbsence: LocalData["watchAbsence"] = (untilMs) => {
-      this.#absentUntilMs = untilMs;
-    };
-    return { ...parts, mustRun, watchAbsence, admit: this.#deps.admitPush };
+    const watchAbsence: LocalData["watchAbsence"] = (when) => void (this.#absentUntilMs = when);
+    const admit = this.#deps.admitPush;
+    const wal = () => ({ isCutShort: this.#isWalCutShort, blocked: this.#wal?.blocked?.message });
+    return { ...parts, mustRun: () => this.#mustRun(), watchAbsence, wal, admit };
   }
 
   /** What the gauges show at a scrape. */

@@ -27,6 +27,7 @@ interface Dependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
   readonly remover: DataRemover;
+  readonly onDataLoss?: (() => Promise<void>) | undefined;
 }
 
 /** Inclusive on both ends. */
@@ -85,7 +86,7 @@ export class LocalBlocks {
         await deps.remover.removeBlock(tenant, path, ulid, { reason: origin });
       } else if (suffix === UNFINISHED) blocks.#unfinished.push(ulid);
       else if (suffix === DAMAGED) blocks.#hasDamaged = true;
-      else await blocks.#adopt(ulid);
+      else await blocks.#adopt(ulid, deps);
     }
     return blocks;
   }
@@ -166,7 +167,7 @@ export class LocalBlocks {
   }
 
   /** One block that cannot be read must not keep the others, and the head, from starting. */
-  async #adopt(ulid: string): Promise<void> {
+  async #adopt(ulid: string, { onDataLoss }: Dependencies): Promise<void> {
     const directory = this.directory(ulid);
     try {
       await this.#open(ulid);
@@ -179,6 +180,7 @@ export class LocalBlocks {
         { err, movedTo },
         "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
       );
+      await onDataLoss?.();
       if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
       this.#hasDamaged = true;
     }

@@ -5,7 +5,7 @@ import { FILE_HEADER_BYTES } from "../tsdb/head-chunks/format.ts";
 import { isOwnHeadChunkFile } from "../tsdb/own-data.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
-import type { ReplayProgress, Wal } from "../tsdb/wal/wal.ts";
+import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
 import { HeadReplay } from "./head-replay.ts";
 import { RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
@@ -17,17 +17,19 @@ export interface Recovery {
   readonly logger: Logger;
   readonly walMetrics: WalMetrics;
   readonly onProgress: (progress: ReplayProgress) => void;
+  readonly onDataLoss?: () => Promise<void>;
 }
 
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
 export async function recoverTenants(
   tenants: Tenants,
-  { wal, directory, files, logger, walMetrics, onProgress }: Recovery,
-): Promise<void> {
+  { wal, directory, files, logger, walMetrics, onProgress, onDataLoss }: Recovery,
+): Promise<ReplayReport> {
   await mustHaveLog(tenants, files, directory);
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
+    beforeQuarantine: onDataLoss,
     onProgress: (progress) => {
       onProgress(progress);
       const percent = Math.floor((100 * progress.bytesDone) / Math.max(1, progress.bytesTotal));
@@ -61,6 +63,7 @@ export async function recoverTenants(
     });
     await tenants.closeEmpty(tenant.name, "start");
   }
+  return report;
 }
 
 /** Only the log says which series a head chunk belongs to. Without it every file would be removed as unreferenced. */

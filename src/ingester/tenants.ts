@@ -33,6 +33,8 @@ export interface TenantsDependencies {
   readonly instanceLimits: () => IngesterInstanceLimits;
   readonly metrics: Pick<IngesterMetrics, "instanceRejected">;
   readonly deletedTenants?: DeletedTenants;
+  /** Awaited before corrupt samples are dropped. */
+  readonly onDataLoss?: () => Promise<void>;
   readonly wasmInstancesMax?: number;
 }
 
@@ -244,6 +246,7 @@ export class Tenants {
       files,
       logger: logger.child({ user: name }),
       remover: this.#remover,
+      onDataLoss: this.#deps.onDataLoss,
     });
     const tenant = {
       name,

@@ -7,15 +7,15 @@ import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Instance } from "../ring/instance.ts";
 import type { Member, RingView } from "../ring/ring-view.ts";
-import { ADMISSION_FACT, AWAITED_FACT, namesText } from "./state.ts";
+import { namesText, stateOf } from "./state.ts";
 
 const RETRY_MS = 1000;
 /** Each exchange holds the cluster's state in memory. */
-const AT_ONCE_MAX = 8;
+const EXCHANGES_MAX = 8;
 
 /** Queriers may not know it by any name. */
-export function isUnadmitted({ versions }: Instance): boolean {
-  return versions[ADMISSION_FACT] === "new";
+export function isUnadmitted(instance: Instance): boolean {
+  return stateOf(instance).admission === "new";
 }
 
 /** The ingesters that have not acknowledged `own`, if they are too many; else none. */
@@ -27,26 +27,26 @@ export function awaitedBy(
   const holders = view.members.filter(({ instance }) => instance.hasData && instance.id !== own.id);
   // Queriers that know a renamed ingester by its old name count that one as missing.
   const old = [...holders, { instance: own }].filter(({ instance }) => !isUnadmitted(instance));
-  // No query succeeds on so small a ring (reads.ts).
+  // No query succeeds on so small a ring (completeness.ts).
   if (old.length < view.minSuccess) return [];
   // A tenant's shard may be any RF of the writable ones, and must have minSuccess that know.
   const writable = view.countUnits(old.filter(({ instance }) => !instance.readOnly));
   const spare = Math.min(view.options.replicationFactor, writable) - view.minSuccess;
   const unaware = holders.filter((member) => !hasAcknowledged(member));
-  // A silent predecessor may be running across a partition, on the original of this disk, and answer queries there.
-  const mayHaveTwin = own.serving && own.versions[ADMISSION_FACT] === "successor";
-  return view.countUnits(mayHaveTwin ? [...unaware, { instance: own }] : unaware) <= spare
+  // An unresponsive predecessor may be running across a partition, on the original of this disk, and answer queries there.
+  const mayHaveOriginal = own.serving && stateOf(own).admission === "successor";
+  return view.countUnits(mayHaveOriginal ? [...unaware, { instance: own }] : unaware) <= spare
     ? []
     : unaware;
 }
 
 /** For the log, /ready and the ring page; undefined if the instance is not waiting. */
-export function admissionText({
-  id,
-  versions,
-}: Pick<Instance, "id" | "versions">): string | undefined {
-  const awaited = versions[AWAITED_FACT];
-  if (awaited === undefined) return undefined;
+export function admissionText(instance: Pick<Instance, "id" | "versions">): string | undefined {
+  const { awaited } = stateOf(instance);
+  return awaited && waitingText(instance.id, awaited);
+}
+
+function waitingText(id: string, awaited: string): string {
   return `${id} takes no writes until more ingesters have acknowledged it: waiting for ${awaited}. If they are permanently gone, forget them on /ingester/ring`;
 }
 
@@ -84,7 +84,7 @@ export class Admission {
     );
   }
 
-  /** Asks the others, once `own` is published as one that may have data. Returns the value of AWAITED_FACT. */
+  /** Asks the others, once `own` is published as one that may have data. Returns the ingesters that hold it up, as text. */
   pursue(own: Instance): string | undefined {
     const awaited = own.serving ? this.awaited(own) : this.dead(own);
     const ids = awaited.map(({ instance }) => instance.id);
@@ -94,8 +94,7 @@ export class Admission {
     );
     const text = isStuck ? namesText(ids) : undefined;
     if (text !== undefined && text !== this.#logged) {
-      const message = admissionText({ id: own.id, versions: { [AWAITED_FACT]: text } });
-      this.#deps.logger.warn({ instance: own.id }, message ?? "");
+      this.#deps.logger.warn({ instance: own.id }, waitingText(own.id, text));
     }
     this.#logged = text;
     return text;
@@ -114,7 +113,7 @@ export class Admission {
       .map(({ instance }) => instance.id)
       .filter((id) => !this.#asking.has(id) && !(this.#timer && this.#failed.has(id)));
     for (const id of ids) this.#asking.add(id);
-    void mapConcurrently(ids, AT_ONCE_MAX, async (id) => {
+    void mapConcurrently(ids, EXCHANGES_MAX, async (id) => {
       const isReached = !this.#isStopped && (await exchangeWith(id));
       if (this.#isStopped) return;
       this.#asking.delete(id);

@@ -2,8 +2,10 @@
  * What a member can do that release 06bb0de could not. Each member lists its capabilities in its ring entry, so that a new
  * route, frame or stored format is used only with members that understand it (docs/upgrading.md).
  */
+
 import type { Instance } from "../ring/instance.ts";
 import type { RingView } from "../ring/ring-view.ts";
+import { type Metadata, stateOf, withState } from "./state.ts";
 
 /**
  * Those of this build. Add a name with the change that needs it, and never reuse one. Every heartbeat carries the list, so keep
@@ -24,6 +26,8 @@ export const CAPABILITIES = [
   "last-other",
   // Serves its samples to ingesters that catch up.
   "repair",
+  // Serves and repairs exemplars and metadata too.
+  "repair-v2",
   // Queries the sidecars of the ring.
   "sidecars",
   // Accepts push frames with start timestamps.
@@ -32,16 +36,11 @@ export const CAPABILITIES = [
 
 export type Capability = (typeof CAPABILITIES)[number];
 
-/** Key in `Instance.versions`. Ring pages, those of 06bb0de too, hide keys that have an underscore. */
-export const CAPABILITIES_FACT = "capability_list";
-
-/** The entry that this build adds to `Instance.versions`. */
-export const OWN_CAPABILITIES: Readonly<Record<string, string>> = {
-  [CAPABILITIES_FACT]: CAPABILITIES.join(","),
-};
+/** The metadata with which this build starts every entry. */
+export const OWN_CAPABILITIES: Metadata = withState({}, { capabilities: CAPABILITIES });
 
 export function hasCapability(peer: Pick<Instance, "versions">, capability: Capability): boolean {
-  return peer.versions[CAPABILITIES_FACT]?.split(",").includes(capability) ?? false;
+  return stateOf(peer).capabilities?.includes(capability) ?? false;
 }
 
 /** A RingWatch. */

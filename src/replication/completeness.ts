@@ -1,161 +1,231 @@
 /**
- * Whom a query asks: every instance of the tenant's shard that may hold samples, as many as answer.
+ * Which ingesters a query must read, and whether its result is complete. Pure.
  *
- * A sample was acknowledged by minSuccess instances of distinct units (zones where replicas span zones, else instances). So
- * nothing is missed as long as at most minSuccess − 1 units are missing, over all that may hold data, whichever of them took
- * the rows of another by spill-over.
+ * An acknowledged sample is on minSuccess units (zones if replicas span zones, else instances). A result is therefore complete
+ * if all but minSuccess − 1 units were read and vouch for the query's time range. A replica vouches for everything outside its
+ * gaps, and a gap lasts until repair has closed it or its time is past the look-back.
  *
- * **Losses.** A unit that left the ring with its samples, or lost its disk, is one of those units for good. From then on, until
- * what it held is past the look-back, a sample may be on minSuccess − 1 of the others only: so all of them are waited
- * for. If then others are missing too, the answer says that it may be incomplete. What was flushed to
- * the bucket before the unit left is no reason for that.
- *
- * **Crashes.** An ingester that is back from a crash may lack its last writes, so all are waited for until repair has run. Mostly it
- * lacks nothing, so this is no reason for a warning.
- *
- * **Thin writes.** Samples from before the replication factor or the number of zones was raised have fewer copies than the present
- * quorum gives (write-quorums.ts). While an ingester has some, all are asked, and the answer waits until those that are not
- * heard cannot have been a whole quorum of that time; if they can, it says so.
+ * Samples from before the replication factor or the number of zones was raised have fewer copies (write-quorums.ts). The result
+ * is complete only if the replicas that were not read cannot have been a whole quorum of that time.
  */
 import { maxOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";
 import {
   answersReads,
   describeMembers,
-  type Loss,
   type Member,
   type RingView,
   START_MORE,
 } from "../ring/ring-view.ts";
-import { UNVERIFIED_FACT } from "./state.ts";
-import { isWeaker, type PastQuorum, quorumOf, quorumsOf } from "./write-quorums.ts";
+import { type PastQuorum, stateOf } from "./state.ts";
+import { mayHoldTenant } from "./tenant-filter.ts";
+import { AHEAD_MS, isWeaker, quorumOf, quorumsOf } from "./write-quorums.ts";
+import { absentWritersWarning } from "./writers.ts";
 
-/** Samples on this instance that were written under a weaker quorum than the present one. */
-export interface ThinWrites extends PastQuorum {
+type Replica = Pick<Instance, "id" | "zone">;
+
+/** A replica does not vouch for the samples that it acknowledged before `untilMs`. */
+export interface Gap extends Replica {
+  readonly untilMs: number;
+  /**
+   * "lost": samples are known to be gone. "unverified": nothing proves that the disk has them all. "flushed": they are in the
+   * bucket, which vouches in its place.
+   */
+  readonly cause: "lost" | "unverified" | "flushed";
+}
+
+/** Samples on this instance that were written under a weaker quorum than the current one. */
+export interface UnderReplicated extends PastQuorum {
   readonly id: string;
 }
 
 export interface ReadPlan {
   readonly ask: readonly Member[];
-  /** Hold data and do not answer. */
+  /** They hold data and do not serve reads. */
   readonly missing: readonly Member[];
   readonly byZone: boolean;
-  /** How many units may fail besides those that are missing already. */
+  /** Units that may fail besides the missing ones. */
   readonly mayFail: number;
-  /** Too many are missing: what to tell the client. `mayFail` is 0 then. */
+  /** The error if too many are missing. */
   readonly fault: string | undefined;
-  /** A sample may be on fewer instances than a quorum, so all that are asked are waited for. */
-  readonly needsAll: boolean;
-  /** Of these instances acknowledged samples may be gone. */
-  readonly lost: readonly Loss[];
-  /** Those of `lost` that did not flush to the bucket first. */
-  readonly gone: readonly Loss[];
-  readonly thin: readonly ThinWrites[];
-  /** So many units may be lost, missing or fail in all before the answer may be incomplete. */
+  /** While there are any, a sample may be on one replica only, so the read waits for all. */
+  readonly gaps: readonly Gap[];
+  readonly underReplicated: readonly UnderReplicated[];
+  /** Units that may be absent or have a gap, in total. */
   readonly tolerated: number;
 }
 
-/**
- * `sinceMs`: samples from before then are not looked for here, so what was lost before then does not matter. `minTimeMs`: the
- * oldest time that the query asks for.
- */
+/** `sinceMs`: the start of the look-back; older samples are in the bucket. `minTimeMs`: the start of the query. */
 export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): ReadPlan {
   const holders = view.members.filter(({ instance }) => instance.hasData);
-  const ask = holders.filter(answersReads);
   const missing = holders.filter((member) => !answersReads(member));
-  const left = view.minSuccess - 1 - view.countUnits(missing);
-  const fault = faultOf(view, missing, left);
-  const lost = view.losses.filter(
-    (loss) => loss.lostDataAtMs > sinceMs && loss.isRepaired !== true,
-  );
+  const spare = view.minSuccess - 1 - view.countUnits(missing);
+  const fault = faultOf(view, missing, spare);
   return {
-    ask,
+    ask: holders.filter(answersReads),
     missing,
     byZone: view.spansZones,
-    mayFail: fault === undefined ? left : 0,
+    mayFail: fault === undefined ? spare : 0,
     fault,
-    needsAll:
-      lost.length > 0 ||
-      ask.some(({ instance }) => Number(instance.versions[UNVERIFIED_FACT]) > sinceMs),
-    lost,
-    gone: lost.filter(({ lostDataAtMs, goneBeforeMs = lostDataAtMs }) => goneBeforeMs > sinceMs),
-    thin: thinWrites(view, Math.max(sinceMs, minTimeMs)),
+    gaps: gapsOf(view, Math.max(sinceMs, minTimeMs - AHEAD_MS)),
+    underReplicated: underReplicated(view, Math.max(sinceMs, minTimeMs)),
     tolerated: view.minSuccess - 1,
   };
 }
 
-export function thinWrites(view: RingView, sinceMs: number): ThinWrites[] {
-  const present = quorumOf(view);
+function gapsOf({ members, losses }: RingView, sinceMs: number): Gap[] {
+  const gaps: Gap[] = [];
+  const open = losses.filter(({ isRepaired }) => isRepaired !== true);
+  for (const { id, zone, lostDataAtMs: untilMs, goneBeforeMs = untilMs } of open) {
+    gaps.push({ id, zone, untilMs, cause: goneBeforeMs > sinceMs ? "lost" : "flushed" });
+  }
+  // A flush uploads only what the disk has, so an unverified ingester stays one after it has left.
+  for (const entry of [...members.map(({ instance }) => instance), ...open]) {
+    const untilMs = stateOf(entry).unverifiedMs ?? 0;
+    gaps.push({ id: entry.id, zone: entry.zone, untilMs, cause: "unverified" });
+  }
+  return gaps.filter(({ untilMs }) => untilMs > Math.max(0, sinceMs));
+}
+
+function underReplicated(view: RingView, sinceMs: number): UnderReplicated[] {
+  const current = quorumOf(view);
   const holders = view.members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
   const gone = view.losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0);
-  return [...holders, ...gone].flatMap(({ id, versions = {} }) =>
-    quorumsOf(versions, present, Number.POSITIVE_INFINITY)
-      .filter((quorum) => quorum.untilMs > Math.max(0, sinceMs) && isWeaker(quorum, present))
-      .map((quorum) => ({ ...quorum, id })),
+  return [...holders, ...gone].flatMap((entry) =>
+    quorumsOf(stateOf(entry), current, Number.POSITIVE_INFINITY)
+      .filter((quorum) => quorum.untilMs > Math.max(0, sinceMs) && isWeaker(quorum, current))
+      .map((quorum) => ({ ...quorum, id: entry.id })),
   );
 }
 
-/** Those of which all copies may be on the absent instances. */
-export function exposedWrites(
-  thin: readonly ThinWrites[],
-  absent: readonly Pick<Instance, "id" | "zone">[],
-): ThinWrites[] {
-  const ids = new Set(absent.map(({ id }) => id));
-  const zones = new Set(absent.map(({ zone }) => zone));
-  return thin.filter((one) => ids.has(one.id) && ids.size >= one.copies && zones.size >= one.zones);
-}
-
-function faultOf(view: RingView, missing: readonly Member[], left: number): string | undefined {
+function faultOf(view: RingView, missing: readonly Member[], spare: number): string | undefined {
   if (view.members.length === 0) return "empty ring";
   const known = view.countUnits(view.members.filter(({ instance }) => instance.hasData));
-  // What was acknowledged is on so many: the others are not in the ring as we know it.
+  // Every acknowledged sample is on minSuccess units, so our view of the ring must be incomplete.
   if (known < view.minSuccess) {
     return `too few instances in the ring: ${known} may hold samples, and every sample is on at least ${view.minSuccess} - ${START_MORE}`;
   }
-  if (left >= 0) return undefined;
+  if (spare >= 0) return undefined;
   const unit = view.spansZones ? "zones" : "instances";
   return `too many unhealthy instances in the ring: at most ${view.minSuccess - 1} ${unit} may be missing - unhealthy instances: ${describeMembers(missing)}`;
 }
 
 /**
- * Follows the answers of one query: when there are enough, when there cannot be any more. A unit has answered when all of its
- * instances that were asked have.
+ * Why a result may lack acknowledged samples if `unread` and the plan's missing members were not read; undefined if it cannot.
+ * Queries, the restart verdict and auto-forget all decide by this.
  */
+export function incompleteness(plan: ReadPlan, unread: Iterable<Member>): string | undefined {
+  const absent = [...plan.missing, ...unread].map(({ instance }) => instance);
+  const exposed = exposedIds(plan, absent);
+  return (
+    gapWarning(plan, absent) ??
+    (exposed.length === 0
+      ? undefined
+      : `samples from before the replication factor or the zones changed may be missing: they have fewer copies, and those on ${exposed.join(", ")} cannot be read`)
+  );
+}
+
+function gapWarning(plan: ReadPlan, absent: readonly Replica[]): string | undefined {
+  const unitsOf = (replicas: readonly Replica[]): Set<string> =>
+    new Set(replicas.map((replica) => unitOf(plan, replica)));
+  const lost = plan.gaps.filter(({ cause }) => cause === "lost");
+  // With every replica read, an unverified one hides nothing that any disk still holds.
+  const unverified = plan.gaps.filter(({ cause }) => cause === "unverified" && absent.length > 0);
+  const gaps = [lost, [...lost, ...unverified]].find(
+    (some) => some.length > 0 && unitsOf([...some, ...absent]).size > plan.tolerated,
+  );
+  if (gaps === undefined) return undefined;
+  const idsOf = (some: readonly Gap[]): string => [...new Set(some.map(({ id }) => id))].join(", ");
+  const reasons = [
+    lost.length > 0 &&
+      `${idsOf(lost)} left the ring or lost the disk with what was stored there, or a part of it`,
+    gaps !== lost &&
+      `${idsOf(unverified)} restarted and has not been compared with every replica yet`,
+    absent.length > 0 && `there is no response from ${[...unitsOf(absent)].join(", ")}`,
+  ];
+  const until = new Date(maxOf(gaps.map(({ untilMs }) => untilMs))).toISOString();
+  return `samples from before ${until} may be missing: ${reasons.filter(Boolean).join(", and ")}`;
+}
+
+/** The instances with under-replicated samples of which every copy may be absent or lost. */
+export function exposedIds(plan: ReadPlan, absent: readonly Replica[]): string[] {
+  if (plan.underReplicated.length === 0) return [];
+  const lacking = [...absent, ...plan.gaps.filter(({ cause }) => cause === "lost")];
+  const ids = new Set(lacking.map(({ id }) => id));
+  const zones = new Set(lacking.map(({ zone }) => zone));
+  const exposed = plan.underReplicated.filter(
+    (one) => ids.has(one.id) && ids.size >= one.copies && zones.size >= one.zones,
+  );
+  return [...new Set(exposed.map(({ id }) => id))];
+}
+
+export function unitOf({ byZone }: Pick<ReadPlan, "byZone">, { id, zone }: Replica): string {
+  return byZone ? zone : id;
+}
+
+export interface QueryRange {
+  readonly tenant: string;
+  readonly minTimeMs: number;
+  /** The start of the ingesters' retention. */
+  readonly retainedSinceMs: number;
+}
+
+/** Warnings about samples that are neither on a ring member nor in the shared bucket. */
+export function outsideWarnings(members: readonly Member[], query: QueryRange): string[] {
+  // The entry of a dead ingester may be outdated.
+  const live = members.filter(answersReads).map(({ instance }) => stateOf(instance));
+  const seeds = live.find(({ unheardSeeds }) => unheardSeeds)?.unheardSeeds;
+  return [
+    seeds &&
+      `samples may be missing: ${seeds.names} of -memberlist.join has never joined, and may be a former single process or cut off by the network; start it, or remove it from the list and restart the ingesters`,
+    absentWritersWarning(members, query.minTimeMs),
+    localBlocksWarning(members, query),
+  ].filter((warning) => warning !== undefined);
+}
+
+/** Blocks in the default bucket of a former single process, when the cluster reads another bucket. */
+function localBlocksWarning(
+  members: readonly Member[],
+  { tenant, minTimeMs, retainedSinceMs }: QueryRange,
+): string | undefined {
+  if (minTimeMs >= retainedSinceMs) return undefined;
+  const ids = members.flatMap(({ instance }) => {
+    const blocks = stateOf(instance).localBlocks;
+    const isHit =
+      blocks && minTimeMs <= blocks.untilMs && mayHoldTenant(blocks.tenantFilter, tenant);
+    return isHit ? [instance.id] : [];
+  });
+  if (ids.length === 0) return undefined;
+  return `older samples may be missing: the folder "blocks" in the data directory of ${ids.join(", ")} is not the bucket that all members read; move its blocks there (docs/ring.md, "From one process to a cluster")`;
+}
+
+/** Tracks the responses to one read. A unit has responded when all of its instances have. */
 export class ReadQuorum {
-  readonly #byZone: boolean;
-  readonly #mayFail: number;
-  readonly #isHopeless: boolean;
-  /** How many of each unit have yet to answer. */
+  readonly #plan: ReadPlan;
+  /** Responses outstanding, by unit. Units with a missing member can neither respond nor fail. */
   readonly #waiting = new Map<string, number>();
   readonly #failed = new Set<string>();
-  /** Units that were missing from the start, and can neither answer nor fail again. */
-  readonly #missing: ReadonlySet<string>;
-  readonly #plan: ReadPlan;
   #unanswered: number;
-  /** Of `plan.ask`: those that have not answered, and those of them that still may. */
-  readonly #unheard: Set<Member>;
+  /** Members without a response, and those of them that have not failed. */
+  readonly #unread: Set<Member>;
   readonly #awaited: Set<Member>;
 
   constructor(plan: ReadPlan) {
     this.#plan = plan;
-    this.#byZone = plan.byZone;
-    this.#mayFail = plan.mayFail;
-    this.#isHopeless = plan.fault !== undefined;
-    this.#missing = new Set(plan.missing.map((member) => this.#unit(member)));
-    for (const member of plan.ask) {
-      const unit = this.#unit(member);
-      if (this.#missing.has(unit)) continue;
-      this.#waiting.set(unit, (this.#waiting.get(unit) ?? 0) + 1);
+    const missing = new Set(plan.missing.map(({ instance }) => unitOf(plan, instance)));
+    for (const { instance } of plan.ask) {
+      const unit = unitOf(plan, instance);
+      if (!missing.has(unit)) this.#waiting.set(unit, (this.#waiting.get(unit) ?? 0) + 1);
     }
     this.#unanswered = this.#waiting.size;
-    this.#unheard = new Set(plan.ask);
+    this.#unread = new Set(plan.ask);
     this.#awaited = new Set(plan.ask);
   }
 
   answered(member: Member): void {
-    this.#unheard.delete(member);
+    this.#unread.delete(member);
     this.#awaited.delete(member);
-    const unit = this.#unit(member);
+    const unit = unitOf(this.#plan, member.instance);
     const waiting = this.#waiting.get(unit);
     if (waiting === undefined) return;
     this.#waiting.set(unit, waiting - 1);
@@ -164,53 +234,27 @@ export class ReadQuorum {
 
   failed(member: Member): void {
     this.#awaited.delete(member);
-    const unit = this.#unit(member);
+    const unit = unitOf(this.#plan, member.instance);
     if (this.#waiting.has(unit)) this.#failed.add(unit);
   }
 
-  /** A quorum has answered, although the plan may wait for more. */
+  /** A quorum has responded, although the plan may wait for more. */
   get hasQuorum(): boolean {
-    return this.#unanswered <= this.#mayFail;
+    return this.#unanswered <= this.#plan.mayFail;
   }
 
   get verdict(): "pending" | "enough" | "failed" {
-    if (this.#isHopeless || this.#failed.size > this.#mayFail) return "failed";
-    // Those that failed are among the unanswered.
-    const mayLack = this.#plan.needsAll ? this.#failed.size : this.#mayFail;
-    if (this.#unanswered > mayLack) return "pending";
-    return this.#awaited.size > 0 && this.#exposed.length > 0 ? "pending" : "enough";
+    const { fault, mayFail, gaps } = this.#plan;
+    if (fault !== undefined || this.#failed.size > mayFail) return "failed";
+    // Failed units are among the unanswered.
+    if (this.#unanswered > (gaps.length > 0 ? this.#failed.size : mayFail)) return "pending";
+    const absent = [...this.#plan.missing, ...this.#unread].map(({ instance }) => instance);
+    const mayImprove = this.#awaited.size > 0 && exposedIds(this.#plan, absent).length > 0;
+    return mayImprove ? "pending" : "enough";
   }
 
-  /** Why the answer may lack acknowledged samples, for people; undefined if it cannot. For when the verdict is "enough". */
-  get doubt(): string | undefined {
-    return this.#lossDoubt ?? this.#thinDoubt;
-  }
-
-  get #exposed(): ThinWrites[] {
-    const { thin, missing, gone } = this.#plan;
-    if (thin.length === 0) return [];
-    const away = [...missing, ...this.#unheard].map(({ instance }) => instance);
-    return exposedWrites(thin, [...away, ...gone]);
-  }
-
-  get #thinDoubt(): string | undefined {
-    const ids = new Set(this.#exposed.map(({ id }) => id));
-    if (ids.size === 0) return undefined;
-    return `samples from before the replication factor or the zones changed may be missing: they have fewer copies, and those on ${[...ids].join(", ")} cannot be read`;
-  }
-
-  get #lossDoubt(): string | undefined {
-    const { gone: lost, tolerated } = this.#plan;
-    if (lost.length === 0) return undefined;
-    const gone = new Set(lost.map((instance) => (this.#byZone ? instance.zone : instance.id)));
-    const away = new Set([...this.#missing, ...this.#failed]);
-    if (gone.union(away).size <= tolerated) return undefined;
-    const atMs = maxOf(lost.map(({ lostDataAtMs }) => lostDataAtMs));
-    const absent = away.size === 0 ? "" : `, and there is no response from ${[...away].join(", ")}`;
-    return `samples from before ${new Date(atMs).toISOString()} may be missing: ${lost.map(({ id }) => id).join(", ")} left the ring or lost the disk with what was stored there${absent}`;
-  }
-
-  #unit({ instance }: Member): string {
-    return this.#byZone ? instance.zone : instance.id;
+  /** For when the verdict is "enough". */
+  get warning(): string | undefined {
+    return incompleteness(this.#plan, this.#unread);
   }
 }

@@ -1,64 +1,71 @@
-/** The entry with which an instance enters the ring: what it takes over from its disk, its earlier entry and its predecessor. */
-
+/** What a disk is to the ring, and the entry with which its instance enters. Pure; arrival.ts gathers the evidence. */
 import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
 import type { Entry } from "../ring/lifecycle.ts";
 import { isUnadmitted } from "./admission.ts";
-import { goneBeforeMs, lossesOf } from "./losses.ts";
-import { isRepaired } from "./repair/marks.ts";
-import {
-  ADMISSION_FACT,
-  AWAITED_FACT,
-  DISPLACED_FACT,
-  type Facts,
-  GONE_FACT,
-  LEFT_GONE_FACT,
-  PROGRESS_FACT,
-  QUORUMS_FACT,
-  TENANTS_FACT,
-  UNHEARD_FACT,
-  UNVERIFIED_FACT,
-  withFacts,
-} from "./state.ts";
-import { displacedFact, displacedProgressMs, hasEnded } from "./succession.ts";
+import { goneBeforeMs, isRepaired, lossesOf, statedGoneBeforeMs } from "./losses.ts";
+import { parseQuorums, type Quorum, type ReplicaState, stateOf, withState } from "./state.ts";
+import { displacedProgressMs, hasEnded, isStopped } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
-import { isOlderThan, type KeptTokens } from "./token-file.ts";
-import { seedWaitStartMs, unheardFact } from "./unheard-seeds.ts";
-import {
-  AHEAD_MS,
-  parseQuorums,
-  type Quorum,
-  quorumsOf,
-  quorumsText,
-  SINGLE_COPY,
-} from "./write-quorums.ts";
+import { isOlderThan, type PersistedTokens } from "./token-file.ts";
+import { seedWaitStartMs, unheardSeeds } from "./unheard-seeds.ts";
+import { AHEAD_MS, quorumsOf, SINGLE_COPY } from "./write-quorums.ts";
 
 export interface Arrival {
   /** host:port where others reach it. */
   readonly address: string;
-  /** What the token file tells of this life. */
-  readonly kept?: KeptTokens | undefined;
+  readonly persisted?: PersistedTokens | undefined;
   /** The entry that this disk had under another name (succession.ts). */
-  readonly predecessor?: Instance;
-  /** The disk is a copy of a running instance's, so its tokens and its life are taken. */
+  readonly predecessor?: Instance | undefined;
+  /** The disk is a copy of a running instance's, so its tokens and its epoch are taken. */
   readonly isCopy?: boolean;
-  /** The present one; absent in rings whose members hold no samples. */
+  /** No peer can know a later entry of this disk than our ring has. */
+  readonly isRingCurrent?: boolean;
+  /** The current one; absent in rings whose members hold no samples. */
   readonly quorum?: Quorum;
   /** Of an ingester in a cluster: `memberlist.join_members`. */
   readonly seeds?: readonly string[] | undefined;
 }
 
-interface Inherited {
-  readonly lostDataAtMs: number;
-  readonly goneBeforeMs?: number;
+export interface Identity {
+  /** "lost": the ring knows of samples under this name, or on this disk, that the disk does not have. */
+  readonly kind: "new" | "same" | "renamed" | "lost";
+  /** The entry of this name belongs to another disk, which may return under a new one. */
+  readonly takesName: boolean;
+  /** The disk is an older snapshot of one that had another name. */
+  readonly isRestored: boolean;
 }
 
 type Self = Pick<Instance, "id" | "zone" | "versions">;
 
+interface OwnLoss {
+  readonly lostDataAtMs: number;
+  readonly goneBeforeMs?: number | undefined;
+}
+
+export function identify(ring: RingDescriptor, id: string, arrival: Arrival): Identity {
+  const { predecessor } = arrival;
+  const persisted = ownFile(arrival);
+  const known = ring.get(id);
+  const displacedMs = displacedProgressMs(persisted, ring);
+  const takesName =
+    known !== undefined &&
+    isMember(known) &&
+    (predecessor !== undefined || displacedMs !== undefined) &&
+    !known.tokens.some((token) => persisted?.tokens.includes(token));
+  const isRestored =
+    (predecessor !== undefined && isOlderThan(persisted, predecessor)) ||
+    (persisted?.progressMs ?? 0) < (displacedMs ?? 0);
+  const isLost =
+    isRestored || (known?.hasData === true && (takesName || !isDiskOf(known, persisted)));
+  const kind = isLost ? "lost" : predecessor ? "renamed" : persisted ? "same" : "new";
+  return { kind, takesName, isRestored };
+}
+
 const ADMISSION: Entry["admission"] = {
-  requested: (own) => withFacts(own, { [ADMISSION_FACT]: "new" }),
-  granted: (own) => withFacts(own, { [ADMISSION_FACT]: undefined, [AWAITED_FACT]: undefined }),
+  requested: (own) => withState(own, { admission: "new" }),
+  granted: (own) => withState(own, { admission: undefined, awaited: undefined }),
 };
 
 export function entryOf(ring: RingDescriptor, self: Self, nowMs: number, arrival: Arrival): Entry {
@@ -69,192 +76,182 @@ export function entryOf(ring: RingDescriptor, self: Self, nowMs: number, arrival
   };
 }
 
-export function firstEntry(
-  ring: RingDescriptor,
-  self: Self,
-  nowMs: number,
-  arrival: Arrival,
-): Instance {
+function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Arrival): Instance {
   const { predecessor } = arrival;
-  const kept = arrival.isCopy === true ? undefined : arrival.kept;
+  const persisted = ownFile(arrival);
+  const identity = identify(ring, self.id, arrival);
+  const { takesName, isRestored } = identity;
+  const isLost = identity.kind === "lost";
   const known = ring.get(self.id);
   const member = known !== undefined && isMember(known) ? known : undefined;
   const before = predecessor ?? member;
-  const keptTokens = kept?.tokens ?? NO_TOKENS;
-  const displacedMs = displacedProgressMs(kept, ring);
-  // The entry of this name is that of another disk, which may come back under a new one.
-  const takesName =
-    member !== undefined &&
-    (predecessor !== undefined || displacedMs !== undefined) &&
-    !member.tokens.some((token) => keptTokens.includes(token));
+  const ownTokens = persisted?.tokens ?? NO_TOKENS;
   const inherited = (takesName ? predecessor : before)?.tokens ?? NO_TOKENS;
-  const tokens = inherited.length > 0 ? inherited : keptTokens;
+  const tokens = inherited.length > 0 ? inherited : ownTokens;
   const stamp = Math.max(nowMs, (known?.heartbeatMs ?? 0) + 1, (predecessor?.heartbeatMs ?? 0) + 1);
-  const isRestored =
-    (predecessor !== undefined && isOlderThan(kept, predecessor)) ||
-    (kept?.progressMs ?? 0) < (displacedMs ?? 0);
-  const hasLostDisk =
-    isRestored || (known?.hasData === true && (takesName || !isDiskOf(known, kept)));
-  const swapped = takesName && !isRestored ? displaced(ring, member, predecessor) : undefined;
-  const lifeMs = predecessor === undefined ? member?.registeredAtMs : undefined;
-  const loss: Inherited = hasLostDisk
-    ? { lostDataAtMs: stamp }
-    : (repairedLoss(ring, known, kept) ??
-      unlessCopied(inheritedLoss(known, predecessor, kept), arrival, stamp));
-  // Tokens in a file tell of a life in which it was ACTIVE.
-  const hasData = member?.hasData === true || keptTokens.length > 0;
-  const facts = {
-    ...joiningFacts(ring, { member, hasData }, nowMs, arrival),
-    ...inheritedFacts(self, [known, predecessor], nowMs, arrival),
-    [GONE_FACT]: loss.goneBeforeMs?.toString(),
-    [DISPLACED_FACT]: hasLostDisk ? swapped : member?.versions[DISPLACED_FACT],
-    [PROGRESS_FACT]: kept?.progressMs?.toString(),
-    [UNVERIFIED_FACT]: unverifiedFact(predecessor ?? known, arrival, stamp),
+  const epochMs = predecessor === undefined ? member?.registeredAtMs : undefined;
+  const loss = ownLoss(ring, known, { ...arrival, ...identity, persisted }, stamp);
+  // A tokens file is written only once its instance has served.
+  const hasData = member?.hasData === true || ownTokens.length > 0;
+  const swapped = member && takesName && !isRestored ? displaced(ring, member, arrival) : undefined;
+  const state: ReplicaState = {
+    ...joiningState(ring, { member, hasData }, nowMs, arrival),
+    ...inheritedState(self, [known, predecessor], nowMs, arrival),
+    goneBeforeMs: loss.goneBeforeMs,
+    displaced: isLost ? swapped : member && stateOf(member).displaced,
+    progressMs: persisted?.progressMs,
+    unverifiedMs: unverifiedMs(predecessor ?? known, arrival, stamp),
   };
   return {
     id: self.id,
     address: arrival.address,
     zone: self.zone,
-    versions: withFacts(self.versions, facts),
+    versions: withState(self.versions, state),
     state: tokens.length > 0 ? "JOINING" : "PENDING",
     heartbeatMs: stamp,
-    registeredAtMs: hasLostDisk ? stamp : (lifeMs ?? kept?.registeredAtMs ?? stamp),
+    registeredAtMs: isLost ? stamp : (epochMs ?? persisted?.registeredAtMs ?? stamp),
     readOnly: before?.readOnly ?? false,
     readOnlyUpdatedAtMs: before?.readOnlyUpdatedAtMs ?? 0,
     serving: false,
     hasData,
     lostDataAtMs: loss.lostDataAtMs,
-    firstDataAtMs: known?.firstDataAtMs ?? kept?.registeredAtMs ?? 0,
+    firstDataAtMs: known?.firstDataAtMs ?? persisted?.registeredAtMs ?? 0,
     tokens,
     tokensUpdatedAtMs: tokens === member?.tokens ? member.tokensUpdatedAtMs : stamp,
   };
 }
 
-function joiningFacts(
-  ring: RingDescriptor,
-  { member, hasData }: { readonly member: Instance | undefined; readonly hasData: boolean },
-  nowMs: number,
-  { seeds, predecessor, address }: Arrival,
-): Record<string, string | undefined> {
-  if (seeds === undefined) return {};
-  const startMs = seedWaitStartMs(ring, hasData, nowMs);
-  const wasAdmitted = predecessor?.hasData === true && !isUnadmitted(predecessor);
-  const asStranger = !wasAdmitted
-    ? "new"
-    : hasEnded(predecessor, address)
-      ? "renamed"
-      : "successor";
-  return {
-    [ADMISSION_FACT]: member?.hasData === true ? member.versions[ADMISSION_FACT] : asStranger,
-    [UNHEARD_FACT]: startMs === 0 ? undefined : unheardFact(startMs, seeds),
-  };
+function ownFile({ isCopy, persisted }: Arrival): PersistedTokens | undefined {
+  return isCopy === true ? undefined : persisted;
 }
 
-/** After a crash, the ring cannot tell the disk from a snapshot of its last seconds, or from what a power cut has left of it. */
-function unverifiedFact(
-  before: Instance | undefined,
-  { kept, seeds }: Arrival,
-  nowMs: number,
-): string | undefined {
-  if (seeds === undefined || kept === undefined || before?.hasData !== true) return undefined;
-  const isStopped = before.state === "LEAVING" && !before.serving;
-  return isStopped ? before.versions[UNVERIFIED_FACT] : String(nowMs);
-}
-
-/** The token file goes with the disk: without it, or with an older one or that of another life, samples of the entry are not here. */
-function isDiskOf(known: Instance, kept: KeptTokens | undefined): boolean {
-  if (kept === undefined || kept.tokens.length === 0 || isOlderThan(kept, known)) return false;
-  return (kept.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
-}
-
-/** If disks swap names, the only loss is that of the overwritten entry, and ends when its disk is back. */
-function displaced(
-  ring: RingDescriptor,
-  member: Instance,
-  predecessor?: Instance,
-): string | undefined {
-  const hasLostMore = lossesOf(ring).some(
-    (loss) =>
-      loss.goneBeforeMs !== 0 &&
-      (loss.id === member.id || (loss.id === predecessor?.id && isMember(predecessor))),
-  );
-  return hasLostMore ? undefined : displacedFact(member);
-}
-
-/** An empty disk under a forgotten name loses nothing more if repair has made up for the old one. */
-function repairedLoss(
-  ring: RingDescriptor,
-  known: Instance | undefined,
-  kept: KeptTokens | undefined,
-): Inherited | undefined {
-  if (known === undefined || isMember(known) || kept !== undefined) return undefined;
-  if (!isRepaired({ ...known, lostDataAtMs: lossAtMs(known) }, ring)) return undefined;
-  const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
-  return isOpen ? undefined : { lostDataAtMs: lossAtMs(known), goneBeforeMs: 0 };
+/** The tokens file identifies the disk: without it, or with an older one or that of another epoch, the entry's samples are not here. */
+function isDiskOf(known: Instance, file: PersistedTokens | undefined): boolean {
+  if (file === undefined || file.tokens.length === 0 || isOlderThan(file, known)) return false;
+  return (file.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
 }
 
 /**
- * A predecessor that has only fallen silent may have taken its last samples on another copy of this disk. Nothing is known to be
- * gone, so queries do not warn, but they wait for all ingesters until repair has compared the replicas.
+ * Only a clean stop, and a ring that is known to be current, prove that nothing is missing. Otherwise the disk may be what a
+ * power cut has left, or a snapshot whose later life only absent peers know of.
  */
-function unlessCopied(
-  loss: Inherited,
-  { predecessor, address }: Arrival,
+function unverifiedMs(
+  before: Instance | undefined,
+  { persisted, seeds, isRingCurrent }: Arrival,
   nowMs: number,
-): Inherited {
+): number | undefined {
+  if (seeds === undefined || before === undefined) return undefined;
+  const returnsWithSamples = before.hasData || persisted !== undefined;
+  const isProven = isStopped(before) && isRingCurrent === true;
+  return returnsWithSamples && !isProven ? nowMs : stateOf(before).unverifiedMs;
+}
+
+function ownLoss(
+  ring: RingDescriptor,
+  known: Instance | undefined,
+  { kind, takesName, isRestored, persisted, predecessor, address }: Arrival & Identity,
+  nowMs: number,
+): OwnLoss {
+  if (kind === "lost") {
+    // After a stop with a flush, the bucket has what the disk had.
+    const flushed = known && !takesName && !isRestored ? stateOf(known) : {};
+    return { lostDataAtMs: nowMs, goneBeforeMs: flushed.flushedGoneBeforeMs };
+  }
+  const repaired = known && persisted === undefined ? repairedLoss(ring, known) : undefined;
+  if (repaired !== undefined) return repaired;
+  let loss = inheritedLoss(known, predecessor, persisted);
+  const damagedAtMs = persisted?.damagedAtMs ?? 0;
+  if (damagedAtMs > loss.lostDataAtMs) loss = { lostDataAtMs: damagedAtMs };
   if (predecessor === undefined || hasEnded(predecessor, address)) return loss;
+  // A predecessor that has only stopped responding may have accepted its last samples on another copy of this disk.
   return { lostDataAtMs: nowMs, goneBeforeMs: loss.goneBeforeMs ?? loss.lostDataAtMs };
+}
+
+/** An empty disk under a forgotten name loses nothing more if the old one has been repaired. */
+function repairedLoss(ring: RingDescriptor, known: Instance): OwnLoss | undefined {
+  const lostDataAtMs = lossAtMs(known);
+  if (isMember(known) || !isRepaired({ ...known, lostDataAtMs }, ring)) return undefined;
+  const isOpen = lossesOf(ring).some((loss) => loss.id === known.id && loss.goneBeforeMs !== 0);
+  return isOpen ? undefined : { lostDataAtMs, goneBeforeMs: 0 };
 }
 
 function inheritedLoss(
   known: Instance | undefined,
   predecessor: Instance | undefined,
-  kept: KeptTokens | undefined,
-): Inherited {
+  persisted: PersistedTokens | undefined,
+): OwnLoss {
   const entries = [known, predecessor]
     .filter((entry) => entry !== undefined)
     .map((entry) =>
-      // Forgotten with this disk, it brings its samples back; what a member has lost stays lost.
-      !isMember(entry) && (entry === predecessor || isDiskOf(entry, kept))
+      // A forgotten instance that has its disk brings its samples back.
+      !isMember(entry) && (entry === predecessor || isDiskOf(entry, persisted))
         ? { ...entry, state: "LEAVING" as const, lostDataAtMs: 0 }
         : entry,
     );
   if (entries.length === 0) return { lostDataAtMs: 0 };
   const lostDataAtMs = maxOf(entries.map(lossAtMs));
-  const isTold = entries.some(
-    (entry) => entry.versions[isMember(entry) ? GONE_FACT : LEFT_GONE_FACT] !== undefined,
-  );
-  // A new life under a name that had data looks like a loss (`lossAtMs`) unless the entry says otherwise.
-  if (!isTold) return { lostDataAtMs };
-  return { lostDataAtMs, goneBeforeMs: maxOf(entries.map(goneBeforeMs)) };
+  // A new epoch under a name that had data looks like a loss (`lossAtMs`) unless the entry says otherwise.
+  const isStated = entries.some((entry) => statedGoneBeforeMs(entry) !== undefined);
+  return { lostDataAtMs, goneBeforeMs: isStated ? maxOf(entries.map(goneBeforeMs)) : undefined };
 }
 
-function inheritedFacts(
+/** If disks swap names, the only loss is that of the overwritten entry, and it ends when that disk is back. */
+function displaced(
+  ring: RingDescriptor,
+  member: Instance,
+  { predecessor }: Arrival,
+): ReplicaState["displaced"] {
+  const hasLostMore = lossesOf(ring).some(
+    (loss) =>
+      loss.goneBeforeMs !== 0 &&
+      (loss.id === member.id || (loss.id === predecessor?.id && isMember(predecessor))),
+  );
+  const [token] = member.tokens;
+  if (hasLostMore || token === undefined) return undefined;
+  return { token, progressMs: stateOf(member).progressMs ?? 0 };
+}
+
+function joiningState(
+  ring: RingDescriptor,
+  { member, hasData }: { readonly member: Instance | undefined; readonly hasData: boolean },
+  nowMs: number,
+  { seeds, predecessor, address }: Arrival,
+): ReplicaState {
+  if (seeds === undefined) return {};
+  const startMs = seedWaitStartMs(ring, hasData, nowMs);
+  const wasAdmitted = predecessor?.hasData === true && !isUnadmitted(predecessor);
+  const admission = !wasAdmitted ? "new" : hasEnded(predecessor, address) ? "renamed" : "successor";
+  return {
+    admission: member?.hasData === true ? stateOf(member).admission : admission,
+    unheardSeeds: startMs === 0 ? undefined : unheardSeeds(startMs, seeds),
+  };
+}
+
+function inheritedState(
   { zone }: Self,
   earlier: readonly (Instance | undefined)[],
   nowMs: number,
-  { kept, quorum, seeds }: Arrival,
-): Facts {
+  { persisted, quorum, seeds }: Arrival,
+): ReplicaState {
   if (quorum === undefined) return {};
   const entries = earlier.filter((entry) => entry !== undefined);
   const untilMs = nowMs + AHEAD_MS;
   const quorums = [
-    ...parseQuorums(kept?.quorums ?? ""),
-    ...entries.flatMap(({ versions }) => quorumsOf(versions, quorum, untilMs)),
+    ...parseQuorums(persisted?.quorums ?? ""),
+    ...entries.flatMap((entry) => quorumsOf(stateOf(entry), quorum, untilMs)),
   ];
-  // A single process of release 06bb0de leaves no record but its token file.
-  const isUnknown = kept !== undefined && kept.quorums === undefined && entries.length === 0;
+  // A single process of release 06bb0de leaves no record but its tokens file.
+  const isUnknown = persisted && persisted.quorums === undefined && entries.length === 0;
   if (isUnknown) quorums.push({ ...SINGLE_COPY, untilMs });
   // Queries ignore old quorums, but a process that has been stopped for days has not uploaded its head.
   const isJoining = seeds !== undefined && entries.length === 0;
   const hasOnlyCopies = quorums.some((one) => one.copies === 1 && one.untilMs > 0);
   if (isJoining && hasOnlyCopies) quorums.push({ ...SINGLE_COPY, untilMs });
-  // In its new zone it may be beside the other copy.
+  // Its new zone may be that of the other copy.
   const hasMoved = entries.some((entry) => entry.zone !== zone);
   return {
-    [QUORUMS_FACT]: quorumsText(hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums),
-    // Until the log is replayed.
-    [TENANTS_FACT]:
-      entries.at(-1)?.versions[TENANTS_FACT] ?? (kept === undefined ? "" : ANY_TENANT),
+    quorums: hasMoved ? quorums.map((one) => ({ ...one, zones: 1 })) : quorums,
+    // Until the WAL is replayed.
+    tenantFilter: stateOf(entries.at(-1) ?? {}).tenantFilter ?? (persisted ? ANY_TENANT : ""),
   };
 }

@@ -1,48 +1,67 @@
-/** Which acknowledged samples are no longer on the ingester that took them, and whether they are anywhere else. */
+/** Which acknowledged samples are no longer on the ingester that accepted them, and whether they are anywhere else. */
+import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
+import { hashText } from "../ring/hash-text.ts";
 import { compareText, type Instance, isMember, lossAtMs } from "../ring/instance.ts";
 import type { Loss, RingView } from "../ring/ring-view.ts";
-import { isRepaired } from "./repair/marks.ts";
-import {
-  GONE_FACT,
-  LEFT_GONE_FACT,
-  LOCAL_BLOCKS_FACT,
-  QUORUMS_FACT,
-  REPLACED_BY_FACT,
-} from "./state.ts";
+import { stateOf } from "./state.ts";
 import { isDisplacedDiskBack } from "./succession.ts";
-import { hasSingleCopies, parseQuorums } from "./write-quorums.ts";
 
-/** Longer than ingesters keep samples by default. */
+/** Longer than the ingesters' default retention, and than a bucket index is used. */
 const DAY_MS = 86_400_000;
 
-/** Repaired ones too. */
+/** Repaired or not, newest first. */
 export function allLosses(ring: RingDescriptor): Loss[] {
   return [...ring.values()]
     .map((instance) => lossOf(instance, ring))
-    .filter(({ lostDataAtMs }) => lostDataAtMs > 0);
+    .filter(({ lostDataAtMs }) => lostDataAtMs > 0)
+    .sort((left, right) => right.lostDataAtMs - left.lostDataAtMs);
 }
 
-/** In the order of ids. */
+/** Those that still matter to queries of samples, by id. */
 export function lossesOf(ring: RingDescriptor): Loss[] {
   return allLosses(ring)
     .flatMap((loss) => (isRepaired(loss, ring) ? afterRepair(loss) : [loss]))
     .sort((left, right) => compareText(left.id, right.id));
 }
 
-/** Repair copies from other ingesters. It cannot bring back an only copy, nor what all its replicas have left to the bucket. */
-function afterRepair(loss: Loss): Loss[] {
-  const { lostDataAtMs, goneBeforeMs = lostDataAtMs, versions } = loss;
-  const hadOnlyCopy = parseQuorums(versions?.[QUORUMS_FACT] ?? "").some(
-    ({ copies, untilMs }) => copies === 1 && goneBeforeMs > 0 && untilMs > goneBeforeMs - DAY_MS,
+/** Those that may have cost exemplars or metadata, which the bucket never has. */
+export function exemplarLosses(ring: RingDescriptor): Loss[] {
+  return allLosses(ring).filter(
+    (loss) => !isRepaired(loss, ring, "closedExemplars") || hadOnlyCopy(loss, loss.lostDataAtMs),
   );
-  if (hadOnlyCopy) return [loss];
+}
+
+/** Names a loss without comparing the clocks of different machines. */
+export function lossMark({ id, lostDataAtMs }: Loss): string {
+  return hashText(`${id}@${lostDataAtMs}`).toString(36);
+}
+
+/** Whether everything that the loss left with fewer copies has all of them again. */
+export function isRepaired(
+  loss: Loss,
+  ring: RingDescriptor,
+  list: "closed" | "closedExemplars" = "closed",
+): boolean {
+  const mark = lossMark(loss);
+  return ring.values().some((instance) => stateOf(instance)[list]?.includes(mark));
+}
+
+/** Repair cannot restore an only copy, nor what all replicas have left to the bucket. */
+function afterRepair(loss: Loss): Loss[] {
+  const { lostDataAtMs, goneBeforeMs = lostDataAtMs } = loss;
+  if (hadOnlyCopy(loss, goneBeforeMs)) return [loss];
   return goneBeforeMs < lostDataAtMs ? [{ ...loss, goneBeforeMs: 0, isRepaired: true }] : [];
+}
+
+function hadOnlyCopy(loss: Loss, beforeMs: number): boolean {
+  const { quorums = [] } = stateOf(loss);
+  return beforeMs > 0 && quorums.some((one) => one.copies === 1 && one.untilMs > beforeMs - DAY_MS);
 }
 
 function lossOf(instance: Instance, ring: RingDescriptor): Loss {
   const { id, zone, versions, heartbeatMs } = instance;
-  const successor = isMember(instance) ? undefined : versions[REPLACED_BY_FACT];
+  const successor = isMember(instance) ? undefined : stateOf(instance).replacedBy;
   if (successor === undefined) {
     const lostDataAtMs = lossAtMs(instance);
     const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
@@ -53,36 +72,41 @@ function lossOf(instance: Instance, ring: RingDescriptor): Loss {
   return { id, zone, versions, lostDataAtMs: isKnown ? 0 : heartbeatMs };
 }
 
+/** What the entry itself says is gone. A tombstone copies the member's metadata, so it has its own field. */
+export function statedGoneBeforeMs(instance: Instance): number | undefined {
+  return stateOf(instance)[isMember(instance) ? "goneBeforeMs" : "flushedGoneBeforeMs"];
+}
+
 /** `lossAtMs` without what is known to be elsewhere. */
 export function goneBeforeMs(instance: Instance): number {
-  const told = Number(instance.versions[isMember(instance) ? GONE_FACT : LEFT_GONE_FACT]);
-  return told >= 0 ? Math.min(told, lossAtMs(instance)) : lossAtMs(instance);
+  return Math.min(statedGoneBeforeMs(instance) ?? Infinity, lossAtMs(instance));
 }
 
-/** Those of which queries must find the samples in the bucket. */
+/** Those whose samples queries must find in the bucket. */
 export function flushedLosses(losses: readonly Loss[]): Loss[] {
   return losses.filter((loss) => (loss.goneBeforeMs ?? loss.lostDataAtMs) < loss.lostDataAtMs);
-}
-
-/** Changes whenever an ingester has left its samples to the bucket; "": none has. */
-export function departuresOf(losses: readonly Loss[]): string {
-  return flushedLosses(losses)
-    .map(({ id, lostDataAtMs }) => `${id}@${lostDataAtMs}`)
-    .join();
 }
 
 export type BucketChangesView = Pick<RingView, "members" | "losses" | "minSuccess">;
 
 /**
- * Changes whenever the bucket may have blocks that no index lists yet: an ingester has left with a flush, a former single
- * process has joined, or its local blocks have been moved.
+ * Changes whenever the bucket may have blocks that neither an index lists nor an ingester holds: an ingester has left with a
+ * flush or started on an empty disk, a former single process has joined or flushed, or its local blocks have been moved.
  */
-export function bucketChangesOf({ members, losses, minSuccess }: BucketChangesView): string {
-  let text = departuresOf(losses);
+export function bucketChangesOf(view: BucketChangesView, nowMs = 0): string {
+  const { members, losses, minSuccess } = view;
+  const parts = flushedLosses(losses).map(({ id, lostDataAtMs }) => `${id}@${lostDataAtMs}`);
+  const holders = members.map(({ instance }) => instance).filter(({ hasData }) => hasData);
+  // The ring may know nothing of the disk before it, which may have uploaded blocks just before it went.
+  const newestEpochMs = maxOf(holders.map(({ registeredAtMs }) => registeredAtMs));
+  if (newestEpochMs > nowMs - DAY_MS) parts.push(`epoch:${newestEpochMs}`);
   for (const { instance } of members) {
-    const { id, versions } = instance;
-    if (versions[LOCAL_BLOCKS_FACT] !== undefined) text += ` local:${id}`;
-    else if (minSuccess > 1 && hasSingleCopies(versions)) text += ` single:${id}`;
+    const { localBlocks, quorums, absentWriters } = stateOf(instance);
+    if (absentWriters !== undefined) parts.push(`writers:${instance.id}:${absentWriters.length}`);
+    if (localBlocks !== undefined) parts.push(`local:${instance.id}`);
+    else if (minSuccess > 1 && quorums?.some(({ copies }) => copies === 1)) {
+      parts.push(`single:${instance.id}`);
+    }
   }
-  return text;
+  return parts.join(" ");
 }

@@ -1,11 +1,11 @@
 /**
  * A read unit is a zone with zone-aware replication, otherwise an instance. Units with a missing
- * member are skipped, except while there are thin writes (ring/reads.ts), of which any member may
+ * member are skipped, except while there are under-replicated samples, of which any member may
  * hold the last copy.
  */
 import { maxOf } from "../base/arrays.ts";
 import type { Member } from "../ring/ring-view.ts";
-import type { ReadPlan } from "./completeness.ts";
+import { type ReadPlan, unitOf } from "./completeness.ts";
 
 export interface ReadUnit {
   readonly members: readonly Member[];
@@ -24,8 +24,8 @@ export function readUnits(
   plan: ReadPlan,
   { isLocal, expectedMs, slowMs }: UnitPreferences,
 ): readonly ReadUnit[] {
-  const nameOf = ({ instance }: Member): string => (plan.byZone ? instance.zone : instance.id);
-  const incomplete = new Set(plan.thin.length > 0 ? [] : plan.missing.map(nameOf));
+  const nameOf = ({ instance }: Member): string => unitOf(plan, instance);
+  const incomplete = new Set(plan.underReplicated.length > 0 ? [] : plan.missing.map(nameOf));
   const complete = plan.ask.filter((member) => !incomplete.has(nameOf(member)));
   return [...Map.groupBy(complete, nameOf).values()]
     .map((members) => {

@@ -1,8 +1,5 @@
-/**
- * Sends a request to as few units as the quorum needs (ring/reads.ts), plus one more for each
- * failure or hedging delay, and aborts the rest on quorum. Too many failures throw OpError
- * "too-many-unhealthy-instances"; a client error ends the read at once.
- */
+/** The quorum read of a query, and its retry loop. completeness.ts decides whom to read and whether the result is complete. */
+
 import { BugError } from "../base/assert.ts";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
@@ -10,6 +7,7 @@ import { describeMembers, type Member } from "../ring/ring-view.ts";
 import { isClientError } from "../rpc/request-faults.ts";
 import { type ReadPlan, ReadQuorum } from "./completeness.ts";
 import type { LatencyTracker } from "./latency-tracker.ts";
+import { type BucketChangesView, bucketChangesOf } from "./losses.ts";
 import type { ReadUnit } from "./read-units.ts";
 
 /** May stop as soon as the signal aborts. */
@@ -48,7 +46,32 @@ const NOT_WAITED_FOR = new OpError("canceled", "the read finished without this i
 const STOPPED_RESPONDING = new OpError("ingester-timeout", "it has stopped responding");
 const HEALTH_CHECK_MS = 1000;
 
-/** Single use. */
+/** As a warning, it makes `readUntilStable` retry. */
+export const RING_CHANGED =
+  "samples may be missing: the ingester ring kept changing during the query";
+const ATTEMPTS_MAX = 4;
+
+/** Retries a read of ingesters and the bucket if samples may have moved meanwhile. Only the last attempt's warnings count. */
+export async function readUntilStable<Result>(
+  ring: { readonly view: BucketChangesView },
+  read: (warn: (text: string) => void) => Promise<Result>,
+): Promise<{ readonly result: Result; readonly warnings: ReadonlySet<string> }> {
+  for (let attempt = 1; ; attempt++) {
+    const before = ring.view;
+    const warnings = new Set<string>();
+    const result = await read((text) => void warnings.add(text));
+    const { view } = ring;
+    if (view !== before && bucketChangesOf(view) !== bucketChangesOf(before)) {
+      warnings.add(RING_CHANGED);
+    }
+    if (!warnings.has(RING_CHANGED) || attempt === ATTEMPTS_MAX) return { result, warnings };
+  }
+}
+
+/**
+ * Calls as few units as the quorum needs, plus one more for each failure or hedging delay, and aborts the rest on quorum. Too
+ * many failures throw OpError "too-many-unhealthy-instances"; a client error ends the read at once. Single use.
+ */
 export class QuorumRead<Result> {
   readonly #plan: ReadPlan;
   readonly #call: MemberCall<Result>;
@@ -81,7 +104,8 @@ export class QuorumRead<Result> {
     const mayFail = Math.max(0, Math.min(plan.mayFail, units.length - 1));
     this.#quorum = new ReadQuorum({ ...plan, mayFail });
     this.#unsent = [...units];
-    const needsAll = plan.needsAll || plan.thin.length > 0 || !options.minimizeRequests;
+    const needsAll =
+      plan.gaps.length + plan.underReplicated.length > 0 || !options.minimizeRequests;
     this.#unitsWanted = needsAll ? units.length : units.length - mayFail;
   }
 
@@ -107,8 +131,8 @@ export class QuorumRead<Result> {
   }
 
   /** Why the result may be incomplete. */
-  get doubt(): string | undefined {
-    return this.#quorum.doubt;
+  get warning(): string | undefined {
+    return this.#quorum.warning;
   }
 
   /** IDs of the instances that responded. */

@@ -1,10 +1,11 @@
 /** Whether one more ingester may be restarted, or lose its disk, without putting an acknowledged sample at risk. */
-
-import type { RingDescriptor } from "../ring/descriptor.ts";
-import type { Instance } from "../ring/instance.ts";
 import { type Member, type RingView, shownState, takesWrites } from "../ring/ring-view.ts";
+import type { RingWatch } from "../ring/ring-watch.ts";
 import { hasCapability } from "./capabilities.ts";
-import { hasCopied, lossMark, openLosses, repairStateOf, WANTED_FACT } from "./repair/marks.ts";
+import { incompleteness, planReads } from "./completeness.ts";
+import { lossMark } from "./losses.ts";
+import { hasCopied, openLosses } from "./repair/marks.ts";
+import { stateOf } from "./state.ts";
 
 export interface RestartSafety {
   /** "unknown": all are ACTIVE, but some do not repair. "never": the ring is too small to do without one. */
@@ -12,34 +13,52 @@ export interface RestartSafety {
   readonly reasons: readonly string[];
 }
 
-/** `unreachable`: instances that gossip has given up before their heartbeats time out. */
-export function restartSafety(
-  view: RingView,
-  descriptor: RingDescriptor,
-  unreachable: ReadonlySet<string>,
-): RestartSafety {
-  // The view keeps instances as they were when it was made.
-  const members = view.members.map((member) => ({
-    ...member,
-    instance: descriptor.get(member.instance.id) ?? member.instance,
-  }));
-  const away = members.flatMap((member) => whyAway(member, unreachable));
-  const running = members.flatMap(({ instance }) => whileIn("running", instance));
-  if (away.length + running.length > 0) return { verdict: "wait", reasons: [...away, ...running] };
+export type SafetyRing = Pick<RingWatch, "view" | "descriptor"> & {
+  /** Older samples are in the bucket. */
+  readonly retainedSinceMs?: number;
+};
+
+/** `unreachable`: instances that gossip has given up on before their heartbeats time out. */
+export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>): RestartSafety {
+  const { view, descriptor } = ring;
+  const { members } = view;
+  const busy = [
+    ...members.flatMap((member) => whyAway(member, unreachable)),
+    ...members.flatMap((member) => whyBehind("running", member)),
+  ];
+  if (busy.length > 0) return { verdict: "wait", reasons: busy };
   const writers = members.filter(takesWrites).length;
   if (writers <= view.minSuccess || view.options.replicationFactor <= view.minSuccess) {
     const copies = Math.min(writers, view.options.replicationFactor);
     const reason = `a write needs ${view.minSuccess} of its ${copies} replicas, so none can be spared`;
     return { verdict: "never", reasons: [reason] };
   }
-  const unrepairing = members.flatMap(({ instance }) => whyNoRepair(instance));
+  const waiting = members.flatMap((member) => whyBehind("waiting", member));
+  const unrepairing = members.flatMap(whyNoRepair);
+  // Peers of a release without repair wait for it for ever.
+  const isOldRelease = members.some(({ instance }) => !hasCapability(instance, "repair"));
+  if (waiting.length > 0 && !isOldRelease) return { verdict: "wait", reasons: waiting };
   if (unrepairing.length > 0) return { verdict: "unknown", reasons: unrepairing };
-  const waiting = members.flatMap(({ instance }) => whileIn("waiting", instance));
-  const reasons =
-    waiting.length > 0
-      ? waiting
-      : [...uncopiedLosses(view, descriptor, members), ...members.flatMap(whyThin)];
+  const uncopied = [
+    ...openLosses(view, descriptor)
+      .filter((loss) => !members.every(({ instance }) => hasCopied(instance, lossMark(loss))))
+      .map(({ id }) => `the samples that ${id} held are being copied again`),
+    ...members.flatMap(whyUnderReplicated),
+  ];
+  const reasons = uncopied.length > 0 ? uncopied : whyNeeded(view, ring.retainedSinceMs);
   return { verdict: reasons.length > 0 ? "wait" : "safe", reasons };
+}
+
+/** The first member without which complete results would become incomplete. */
+function whyNeeded(view: RingView, sinceMs: number | undefined): string[] {
+  const plan = planReads(view, sinceMs);
+  // Beyond repair: waiting does not help.
+  if (incompleteness(plan, []) !== undefined) return [];
+  for (const member of plan.ask) {
+    const warning = incompleteness(plan, [member]);
+    if (warning !== undefined) return [`without ${member.instance.id}, ${warning}`];
+  }
+  return [];
 }
 
 function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
@@ -48,31 +67,23 @@ function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
   return unreachable.has(id) ? [`${id} does not respond`] : [];
 }
 
-function whileIn(phase: "running" | "waiting", instance: Instance): string[] {
-  const state = repairStateOf(instance);
-  if (state?.phase !== phase) return [];
+function whyBehind(phase: "running" | "waiting", { instance }: Member): string[] {
+  const { repair } = stateOf(instance);
+  if (repair?.phase !== phase) return [];
   return phase === "running"
-    ? [`${instance.id} is catching up (${state.percent}%)`]
-    : [`${instance.id} cannot catch up yet: ${state.detail}`];
+    ? [`${instance.id} is catching up (${repair.percent}%)`]
+    : [`${instance.id} cannot catch up yet: ${repair.detail}`];
 }
 
-function whyNoRepair(instance: Instance): string[] {
+function whyNoRepair({ instance }: Member): string[] {
   if (!hasCapability(instance, "repair")) return [`${instance.id} runs a release without repair`];
-  const phase = repairStateOf(instance)?.phase ?? "off";
+  const phase = stateOf(instance).repair?.phase ?? "off";
   return phase === "off" ? [`${instance.id} has repair turned off`] : [];
 }
 
-function whyThin({ instance: { id, versions } }: Member): string[] {
-  if (versions[WANTED_FACT] === undefined) return [];
-  return [`${id} has samples that were written with fewer copies and are not all copied yet`];
-}
-
-function uncopiedLosses(
-  view: RingView,
-  descriptor: RingDescriptor,
-  members: readonly Member[],
-): string[] {
-  return openLosses(view, descriptor)
-    .filter((loss) => !members.every(({ instance }) => hasCopied(instance, lossMark(loss))))
-    .map(({ id }) => `the samples that ${id} held are being copied again`);
+function whyUnderReplicated({ instance }: Member): string[] {
+  if (stateOf(instance).repairRequest === undefined) return [];
+  return [
+    `${instance.id} has samples that were written with fewer copies and are not all copied yet`,
+  ];
 }

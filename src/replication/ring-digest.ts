@@ -2,11 +2,11 @@
  * Notices that a query was planned by an outdated ring. Gossip cannot tell a querier that it has missed something, so ingesters
  * send a digest of their ring with each answer, and a querier with another one fetches their state before it trusts its plan.
  */
+
 import type { Clock } from "../base/clock.ts";
 import { hashText } from "../ring/hash-text.ts";
 import type { RingView } from "../ring/ring-view.ts";
-import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT, UNVERIFIED_FACT } from "./state.ts";
-import { parseQuorums, quorumText } from "./write-quorums.ts";
+import { quorumText, stateOf } from "./state.ts";
 
 const FETCH_WAIT_MS = 2_000;
 
@@ -18,13 +18,17 @@ export function ringDigest(view: RingView): string {
   if (known !== undefined) return known;
   const holders = view.members
     .filter(({ instance }) => instance.hasData)
-    .map(({ instance: { id, zone, registeredAtMs, readOnly, versions } }) => [
-      [id, zone, registeredAtMs, readOnly, versions[TENANTS_FACT], versions[LOCAL_BLOCKS_FACT]],
-      versions[UNVERIFIED_FACT],
-      parseQuorums(versions[QUORUMS_FACT] ?? "")
-        .filter(({ untilMs }) => untilMs > 0)
-        .map(quorumText),
-    ]);
+    .map(({ instance }) => {
+      const { id, zone, registeredAtMs, readOnly } = instance;
+      const { tenantFilter, localBlocks, unverifiedMs, quorums = [] } = stateOf(instance);
+      const blocks = localBlocks && `${localBlocks.untilMs} ${localBlocks.tenantFilter}`;
+      // Must give the same digest as release 2eccfe18, or mixed clusters exchange their rings at every change.
+      return [
+        [id, zone, registeredAtMs, readOnly, tenantFilter, blocks],
+        unverifiedMs?.toString(),
+        quorums.filter(({ untilMs }) => untilMs > 0).map(quorumText),
+      ];
+    });
   const losses = view.losses.map(({ id, lostDataAtMs }) => [id, lostDataAtMs]);
   const digest = hashText(JSON.stringify([holders, losses])).toString(16);
   digests.set(view, digest);

@@ -1,12 +1,7 @@
-/**
- * The membership of this process in one ring: publishes what the lifecycle (lifecycle.ts) says, keeps the tokens on disk,
- * beats, and leaves in an order in which nobody is surprised.
- */
+/** The membership of this process in one ring: drives the lifecycle (ring/lifecycle.ts), publishes its entry and persists its tokens. */
 
 import { must } from "../base/assert.ts";
-import type { Clock, Timer } from "../base/clock.ts";
-import type { FileSystem } from "../base/file-system.ts";
-import type { Logger } from "../base/logger.ts";
+import type { Timer } from "../base/clock.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { ringOf, withoutTokens } from "../ring/descriptor.ts";
@@ -14,52 +9,32 @@ import type { Instance } from "../ring/instance.ts";
 import { type Clearance, Lifecycle, type LifecycleOptions } from "../ring/lifecycle.ts";
 import type { RingMetrics } from "../ring/metrics.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import type { RingWatch } from "../ring/ring-watch.ts";
 import { Admission } from "./admission.ts";
-import { type Arrival, entryOf } from "./identity.ts";
-import { goneBeforeMs } from "./losses.ts";
-import {
-  ADMISSION_FACT,
-  AWAITED_FACT,
-  LEFT_GONE_FACT,
-  PROGRESS_FACT,
-  QUORUMS_FACT,
-  withFacts,
-} from "./state.ts";
-import { hasEnded, predecessorOf, renamed, replacedBy } from "./succession.ts";
-import { isOlderThan, type KeptTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
-import { quorumOf } from "./write-quorums.ts";
+import { type ArrivalDependencies, type ArrivalOptions, arrive } from "./arrival.ts";
+import { entryOf, identify } from "./identity.ts";
+import { lossesOf } from "./losses.ts";
+import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
+import { replacedBy } from "./succession.ts";
+import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
 
-/** So many heartbeat periods without one, and the earlier name of this disk counts as dead. */
-const SILENT_PERIODS = 3;
-/** How long `tellFacts` waits for the others to be told. Pushes wait for it. */
+/** How long `publishState` waits for the notification. Pushes wait for it. */
 const TELL_WAIT_MS = 250;
 /** Progress is published a little before a heartbeat is due, and so replaces it. */
 const PROGRESS_PERIODS = 0.8;
 
-export interface RingMemberOptions extends LifecycleOptions {
+export interface RingMemberOptions extends LifecycleOptions, ArrivalOptions {
   readonly key: string;
-  /** Where the tokens are kept; undefined for rings whose members come and go. */
-  readonly tokensFile: string | undefined;
-  /** From LEAVING, told, to the last words: for callers that still hold the old ring. */
+  /** From LEAVING to the final heartbeat, for callers that still have the old ring. */
   readonly finalSleepMs: number;
-  /** Of an ingester in a cluster: `memberlist.join_members`. Without it, the instance needs no admission. */
-  readonly seeds?: readonly string[] | undefined;
 }
 
-export interface RingMemberDependencies {
+export interface RingMemberDependencies extends ArrivalDependencies {
   readonly store: KvStore;
-  readonly watch: RingWatch;
-  readonly files: FileSystem;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly metrics: RingMetrics;
-  /** Resolves when the others have been told what was published, or there is no hope of that. */
+  /** Resolves when the other members have been notified of the entry, or that has timed out. */
   readonly announce: (published: Instance) => Promise<void>;
   /** The same without waiting for gossip; absent: `announce`. */
   readonly tell?: (published: Instance) => Promise<void>;
-  /** Exchanges the ring with that instance; false if it cannot be reached. */
-  readonly exchangeWith: (id: string) => Promise<boolean>;
 }
 
 export class RingMember {
@@ -70,14 +45,14 @@ export class RingMember {
   #admitting: Admission | undefined;
   #listening: Watch | undefined;
   #timer: Timer | undefined;
-  #onDisk: KeptTokens | undefined;
+  #onDisk: PersistedTokens | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
   #telling: Promise<void> = Promise.resolve();
   /** Begins when `#telling` ends. */
   #nextTelling: Promise<void> | undefined;
   #writing: Promise<void> = Promise.resolve();
-  /** For the token file, and what a write of it has last put on disk. */
+  /** The next value for the tokens file, and the last one that is durable. */
   #progressMs: number | undefined;
   #durableProgressMs: number | undefined;
   #progressTimer: Timer | undefined;
@@ -97,26 +72,30 @@ export class RingMember {
     return this.#lifecycle.instance;
   }
 
-  /**
-   * Registers under this address (host:port), with the tokens of an earlier life if there was one. A damaged token file is
-   * a CorruptionError.
-   */
+  get #own(): Instance {
+    return must(this.instance, "an instance enters the ring first");
+  }
+
+  /** Registers under this address (host:port). Throws a CorruptionError if the tokens file is corrupt. */
   async enter(address: string): Promise<void> {
     const { watch, logger, announce } = this.#deps;
-    const arrival = await this.#arrive(address);
-    const earlier = arrival.predecessor ?? watch.descriptor.get(this.#options.id);
-    if (earlier !== undefined && arrival.isCopy !== true && isOlderThan(arrival.kept, earlier)) {
+    const { id, tokensFile } = this.#options;
+    const arrival = await arrive(address, this.#options, this.#deps);
+    const earlier = arrival.predecessor ?? watch.descriptor.get(id);
+    if (earlier && arrival.isCopy !== true && isOlderThan(arrival.persisted, earlier)) {
       logger.warn(
-        { ring: watch.name, instance: earlier.id, file: this.#options.tokensFile },
+        { ring: watch.name, instance: earlier.id, file: tokensFile },
         "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
       );
     }
-    this.#progressMs = arrival.kept?.progressMs;
+    this.#onDisk = arrival.persisted;
+    this.#progressMs = arrival.persisted?.progressMs;
+    const disk = identify(watch.descriptor, id, arrival).kind;
     const nowMs = watch.nowMs();
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
     logger.info(
-      { ring: watch.name, instance: instance.id, tokens: instance.tokens.length },
+      { ring: watch.name, instance: instance.id, tokens: instance.tokens.length, disk },
       instance.tokens.length > 0
         ? "joining the ring with the persisted tokens"
         : "joining the ring for the first time",
@@ -131,92 +110,33 @@ export class RingMember {
     this.#step();
   }
 
-  /** Finds out whose disk this is: our own, that of an instance that had another name, or a copy of a running one's. */
-  async #arrive(address: string): Promise<Arrival> {
-    const { files, watch, logger } = this.#deps;
-    const { id, tokensFile } = this.#options;
-    if (tokensFile === undefined) return { address };
-    const kept = await readTokenFile(files, tokensFile);
-    this.#onDisk = kept;
-    if (!watch.holdsData) return { address, kept };
-    const arrival = { address, kept, quorum: quorumOf(watch.view), seeds: this.#options.seeds };
-    const found = kept && predecessorOf(watch.descriptor, id, kept);
-    if (kept === undefined || found === undefined) return arrival;
-    const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
-    const isEntered = watch.descriptor.get(id)?.registeredAtMs === kept.registeredAtMs;
-    if (!hasEnded(found, address) && (await this.#isCopyOf(found, kept))) {
-      if (isEntered) return arrival;
-      logger.warn(
-        fields,
-        "the data directory is a copy of another instance's: joining as a new one",
-      );
-      return { ...arrival, isCopy: true };
+  setState(changes: ReplicaState): void {
+    const { versions } = this.#own;
+    const next = withState(versions, changes);
+    if (this.#isGone || next === versions) return;
+    this.#publish(this.#lifecycle.update({ versions: next }, this.#deps.watch.nowMs()));
+  }
+
+  /** Samples on this disk are corrupt. Resolves when that is on disk, so call it before the evidence is removed. */
+  async reportLoss(): Promise<void> {
+    const own = this.#own;
+    if (!own.hasData) return;
+    const nowMs = this.#deps.watch.nowMs();
+    const lostDataAtMs = Math.max(nowMs, own.heartbeatMs + 1, own.lostDataAtMs + 1);
+    if (this.#onDisk !== undefined) this.#persist({ ...this.#onDisk, damagedAtMs: lostDataAtMs });
+    if (!this.#isGone) {
+      const versions = withState(own.versions, { goneBeforeMs: undefined, displaced: undefined });
+      this.#publish(this.#lifecycle.update({ lostDataAtMs, versions }, nowMs));
     }
-    logger.info(
-      fields,
-      "the data directory was registered under another instance ID: replacing that entry",
-    );
-    const predecessor = watch.descriptor.get(found.id) ?? found;
-    if (isEntered) return { ...arrival, predecessor };
-    this.#onDisk = renamed(kept, predecessor);
-    // Before the ring hears of it, or a restart would take the file for that of another disk.
-    await writeTokenFile(files, tokensFile, this.#onDisk);
-    return { ...arrival, kept: this.#onDisk, predecessor };
+    await Promise.all([this.#writing, this.#hasServed && this.#tell()]);
   }
 
-  /** An instance that has come further than this disk has another one, even if it is silent now. */
-  async #isCopyOf(found: Instance, kept: KeptTokens): Promise<boolean> {
-    if (await this.#beats(found.id)) return true;
-    const latest = this.#deps.watch.descriptor.get(found.id) ?? found;
-    return latest.state !== "LEFT" && isOlderThan(kept, latest);
-  }
-
-  /** A dead instance's last heartbeat may arrive late, after a partition for instance, so it takes two. */
-  async #beats(id: string): Promise<boolean> {
-    const { watch, logger } = this.#deps;
-    const { heartbeatPeriodMs } = this.#options;
-    logger.info(
-      { ring: watch.name, other: id },
-      "waiting for a heartbeat of the instance that had this data directory",
-    );
-    await this.#sleep(heartbeatPeriodMs);
-    return (await this.#beatsAgain(id)) && (await this.#beatsAgain(id));
-  }
-
-  async #beatsAgain(id: string): Promise<boolean> {
-    const { watch } = this.#deps;
-    const before = watch.descriptor.get(id);
-    for (let period = 1; period < SILENT_PERIODS; period++) {
-      await this.#sleep(this.#options.heartbeatPeriodMs);
-      const now = watch.descriptor.get(id);
-      if (now?.heartbeatMs !== before?.heartbeatMs && now?.state !== "LEFT") return true;
-    }
-    return false;
-  }
-
-  #sleep(forMs: number): Promise<void> {
-    return new Promise((resolve) => void this.#deps.clock.after(forMs, resolve));
-  }
-
-  /** What changes while the instance runs; others find it in its `versions`. */
-  setFacts(facts: Readonly<Record<string, string | undefined>>): void {
-    if (this.#isGone) return;
-    const versions = withFacts(
-      must(this.instance, "an instance enters the ring first").versions,
-      facts,
-    );
-    this.#publish(this.#lifecycle.setMetadata(versions, this.#deps.watch.nowMs()));
-  }
-
-  /**
-   * `setFacts` for what others must know at once. Resolves when facts that belong to the disk are on it, and the others have been
-   * told or that takes long.
-   */
-  async tellFacts(facts: Readonly<Record<string, string | undefined>>): Promise<void> {
-    const { instance } = this;
-    if (instance === undefined || this.#isGone) return;
-    if (Object.entries(facts).every(([key, value]) => instance.versions[key] === value)) return;
-    this.setFacts(facts);
+  /** `setState` for what others must know at once. Resolves when it is persisted and they are notified, or that takes long. */
+  async publishState(changes: ReplicaState): Promise<void> {
+    const before = this.instance;
+    if (before === undefined) return;
+    this.setState(changes);
+    if (this.instance === before) return;
     // `ready` announces whatever was set before.
     if (!this.#hasServed) return;
     const late = Promise.withResolvers<void>();
@@ -230,20 +150,20 @@ export class RingMember {
     const { tell = this.#deps.announce } = this.#deps;
     this.#nextTelling ??= this.#telling.then(() => {
       this.#nextTelling = undefined;
-      this.#telling = tell(withoutTokens(must(this.instance, "an instance enters the ring first")));
+      this.#telling = tell(withoutTokens(this.#own));
       return this.#telling;
     });
     return this.#nextTelling;
   }
 
-  /** What the instance is a part of runs. Resolves when it is ACTIVE and the others have been told. */
+  /** Call it when the component runs. Resolves when the instance is ACTIVE and the others are notified. */
   async ready(): Promise<void> {
     this.#lifecycle.ready();
     this.#step();
     if (!this.#lifecycle.isActive && !this.#isGone) {
       await new Promise<void>((resolve) => this.#activeWaiters.add(resolve));
     }
-    // A crash now must find them again: what is acknowledged from here on lies where they say.
+    // The tokens must survive a crash before anything is acknowledged under them.
     await this.#recordProgress();
     await Promise.all([this.#succession, this.#announce()]);
   }
@@ -275,11 +195,11 @@ export class RingMember {
         Math.floor(this.#deps.watch.nowMs()),
         (this.#progressMs ?? 0) + 1,
       );
-      this.#keepTokens(instance);
+      this.#persistTokens(instance);
     }
     await this.#writing;
     if (isRecorded && this.#durableProgressMs !== undefined) {
-      this.setFacts({ [PROGRESS_FACT]: String(this.#durableProgressMs) });
+      this.setState({ progressMs: this.#durableProgressMs });
     }
   }
 
@@ -288,8 +208,8 @@ export class RingMember {
   }
 
   /**
-   * LEAVING, told to the others, the final sleep, then the last words, told too. Beats no more. `drain` runs before the last
-   * words, and says whether all samples are in the shared bucket.
+   * Announces LEAVING, sleeps, then sends the final heartbeat. `drain` runs before that, and returns whether all samples are in
+   * the shared bucket.
    */
   async leave({
     unregister,
@@ -298,13 +218,13 @@ export class RingMember {
     readonly unregister: boolean;
     readonly drain?: (() => Promise<boolean>) | undefined;
   }): Promise<void> {
-    const { watch } = this.#deps;
+    const { watch, clock } = this.#deps;
     const { finalSleepMs } = this.#options;
     if (this.#lifecycle.instance === undefined || this.#isGone) return;
     if (this.#lifecycle.isActive) {
       this.#publish(this.#lifecycle.leave(watch.nowMs()));
       await this.#announce();
-      if (finalSleepMs > 0) await this.#sleep(finalSleepMs);
+      if (finalSleepMs > 0) await new Promise<void>((done) => void clock.after(finalSleepMs, done));
     }
     const isFlushed = drain !== undefined && (await drain());
     if (this.#progressTimer !== undefined) await this.#recordProgress();
@@ -313,9 +233,10 @@ export class RingMember {
     this.#admitting?.stop();
     this.#timer?.cancel();
     this.#listening?.cancel();
-    const own = must(this.instance, "an instance enters the ring first");
-    const facts = isFlushed && unregister ? { [LEFT_GONE_FACT]: String(goneBeforeMs(own)) } : {};
-    const metadata = withFacts(own.versions, facts);
+    const own = this.#own;
+    const loss = lossesOf(watch.descriptor).find(({ id }) => id === own.id);
+    const flushedGoneBeforeMs = isFlushed ? (loss?.goneBeforeMs ?? 0) : undefined;
+    const metadata = withState(own.versions, { flushedGoneBeforeMs });
     this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), { unregister, metadata }));
     for (const resolve of this.#activeWaiters) resolve();
     await this.#writing;
@@ -323,10 +244,10 @@ export class RingMember {
   }
 
   #announce(): Promise<void> {
-    return this.#deps.announce(must(this.instance, "an instance enters the ring first"));
+    return this.#deps.announce(this.#own);
   }
 
-  /** What we publish ourselves comes back as a change of the ring: only the timer may beat, or this could go round. */
+  /** Our own entry comes back as a ring change, so only the timer may send a heartbeat, or this would loop. */
   #onRing(): void {
     this.#step(Math.min(this.#deps.watch.nowMs(), this.#dueMs - 1));
   }
@@ -353,23 +274,23 @@ export class RingMember {
   }
 
   get #clearance(): Clearance {
-    const own = this.instance;
-    if (own?.versions[ADMISSION_FACT] === undefined) return "writes";
+    const own = this.#own;
+    if (stateOf(own).admission === undefined) return "writes";
     if (this.#admission.awaited(own).length === 0) return "writes";
     return own.hasData || this.#admission.dead(own).length === 0 ? "reads" : "none";
   }
 
   #seekAdmission(): void {
-    const own = must(this.instance, "an instance enters the ring first");
+    const own = this.#own;
     const awaited = this.#admission.pursue(own);
-    if (awaited !== own.versions[AWAITED_FACT]) this.setFacts({ [AWAITED_FACT]: awaited });
+    this.setState({ awaited });
   }
 
   #publish(instance: Instance, ...others: readonly Instance[]): void {
     const { store, metrics, watch } = this.#deps;
     metrics.heartbeats.inc({ name: watch.name });
     store.update(this.#options.key, RING_VALUE, () => ringOf([instance, ...others]));
-    this.#keepTokens(instance);
+    this.#persistTokens(instance);
   }
 
   #arm(): void {
@@ -379,23 +300,32 @@ export class RingMember {
     this.#timer = this.#deps.clock.after(delayMs, () => this.#step());
   }
 
-  /** On disk only once it serves: a file says that there may be data. One that unregisters loses its claim. */
-  #keepTokens({ tokens, state, serving, registeredAtMs, versions }: Instance): void {
-    const { tokensFile } = this.#options;
+  /** Only once it serves, because the file says that there may be data. An instance that unregisters removes it. */
+  #persistTokens(instance: Instance): void {
+    const { tokens, state, serving, registeredAtMs } = instance;
     if (serving) this.#hasServed = true;
-    const hasLeft = state === "LEFT";
-    if (tokensFile === undefined || (!hasLeft && !this.#hasServed)) return;
-    const kept = hasLeft
-      ? undefined
-      : { tokens, registeredAtMs, quorums: versions[QUORUMS_FACT], progressMs: this.#progressMs };
-    if (isSameFile(kept, this.#onDisk)) return;
-    this.#onDisk = kept;
+    if (state === "LEFT") return this.#persist(undefined);
+    if (!this.#hasServed) return;
+    const { quorums } = stateOf(instance);
+    this.#persist({
+      tokens,
+      registeredAtMs,
+      quorums: quorums && quorumsText(quorums),
+      progressMs: this.#progressMs,
+      damagedAtMs: this.#onDisk?.damagedAtMs,
+    });
+  }
+
+  #persist(file: PersistedTokens | undefined): void {
+    const { tokensFile } = this.#options;
+    if (tokensFile === undefined || isSameFile(file, this.#onDisk)) return;
+    this.#onDisk = file;
     const { files, logger } = this.#deps;
     const write = async (): Promise<void> => {
       try {
-        if (kept === undefined) await files.remove(tokensFile);
-        else await writeTokenFile(files, tokensFile, kept);
-        this.#durableProgressMs = kept?.progressMs;
+        if (file === undefined) await files.remove(tokensFile);
+        else await writeTokenFile(files, tokensFile, file);
+        this.#durableProgressMs = file?.progressMs;
       } catch (error) {
         logger.error({ err: error, file: tokensFile }, "failed to persist the tokens");
       }
@@ -404,11 +334,15 @@ export class RingMember {
   }
 }
 
-function isSameFile(left: KeptTokens | undefined, right: KeptTokens | undefined): boolean {
+function isSameFile(
+  left: PersistedTokens | undefined,
+  right: PersistedTokens | undefined,
+): boolean {
   return (
     left?.tokens === right?.tokens &&
     left?.registeredAtMs === right?.registeredAtMs &&
     left?.quorums === right?.quorums &&
-    left?.progressMs === right?.progressMs
+    left?.progressMs === right?.progressMs &&
+    left?.damagedAtMs === right?.damagedAtMs
   );
 }

@@ -1,6 +1,6 @@
 /**
- * The ring as an ingester last knew it, on its disk (docs/formats/ring.md). When all processes were down, nobody else can tell
- * those that start who belongs to the cluster, and that one which comes back empty has lost its data.
+ * A snapshot of the ring on an ingester's disk (docs/formats/ring.md). After an outage of the whole cluster it is the only record
+ * of who the members are, and that one which returns empty has lost its data.
  */
 
 import { maxOf } from "../base/arrays.ts";
@@ -13,17 +13,17 @@ import { decodeRing, encodeRing } from "../ring/codec.ts";
 import { EMPTY_RING, type RingDescriptor } from "../ring/descriptor.ts";
 import { isSameButHeartbeat } from "../ring/ring.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
-import { PROGRESS_FACT } from "./state.ts";
+import { VOLATILE_KEY } from "./state.ts";
 
-export interface RingMemoryOptions {
+export interface RingSnapshotOptions {
   readonly file: string;
   /** Of the ring in the key-value store. */
   readonly key: string;
-  /** What is older is not offered: others may have forgotten an instance since, and that they did. */
+  /** An older snapshot is ignored: it could revive instances whose tombstones have expired. */
   readonly ageMsMax: number;
 }
 
-export interface RingMemoryDependencies {
+export interface RingSnapshotDependencies {
   readonly store: KvStore;
   readonly files: FileSystem;
   readonly logger: Logger;
@@ -33,21 +33,21 @@ export interface RingMemoryDependencies {
 /** The age of the file is told by its heartbeats, so they may be only this far behind. */
 const HEARTBEATS_KEPT_MS = 3_600_000;
 
-export class RingMemory {
-  readonly #options: RingMemoryOptions;
-  readonly #deps: RingMemoryDependencies;
+export class RingSnapshot {
+  readonly #options: RingSnapshotOptions;
+  readonly #deps: RingSnapshotDependencies;
   #written: RingDescriptor = EMPTY_RING;
   /** Why the last write failed, as it was logged. */
   #failure = "";
   #writing: Promise<void> | undefined;
   #watch: Watch | undefined;
 
-  constructor(options: RingMemoryOptions, deps: RingMemoryDependencies) {
+  constructor(options: RingSnapshotOptions, deps: RingSnapshotDependencies) {
     this.#options = options;
     this.#deps = deps;
   }
 
-  /** Offers the ring to whoever asks this process, and keeps what becomes of it from now on. */
+  /** Merges the snapshot into the store, and persists changes from now on. */
   async start(): Promise<void> {
     const { store, clock } = this.#deps;
     const { key, ageMsMax } = this.#options;
@@ -64,7 +64,7 @@ export class RingMemory {
     await this.#writing;
   }
 
-  /** It only adds to what others know: a damaged file is no reason not to start. */
+  /** It only adds to what others know: a corrupt file is no reason not to start. */
   async #read(): Promise<RingDescriptor> {
     const { files, logger } = this.#deps;
     const { file } = this.#options;
@@ -105,7 +105,7 @@ export class RingMemory {
         this.#written = ring;
         this.#failure = "";
       } catch (error) {
-        // The next heartbeat of anybody tries again.
+        // The next heartbeat retries.
         const reason = errorMessage(error);
         if (reason !== this.#failure)
           logger.warn({ file, reason }, "failed to persist the ring snapshot");
@@ -120,7 +120,7 @@ function isSameRing(left: RingDescriptor, right: RingDescriptor): boolean {
   if (left.size !== right.size) return false;
   for (const instance of left.values()) {
     const other = right.get(instance.id);
-    if (other === undefined || !isSameButHeartbeat(instance, other, PROGRESS_FACT)) return false;
+    if (other === undefined || !isSameButHeartbeat(instance, other, VOLATILE_KEY)) return false;
     if (instance.heartbeatMs - other.heartbeatMs >= HEARTBEATS_KEPT_MS) return false;
   }
   return true;

@@ -1,35 +1,26 @@
 /**
- * Tells the ring what this ingester holds: of which tenants, and written under which quorums. A push that changes either is
- * answered only when the news is out, so that a query right after it finds its samples.
+ * Publishes what this ingester holds: which tenants, and under which quorums. The response to a push that changes either waits
+ * until the others are notified, so that a query right after it finds its samples.
  */
+
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Instance } from "../ring/instance.ts";
 import type { RingView } from "../ring/ring-view.ts";
 import { goneBeforeMs } from "./losses.ts";
-import { hasCopied, requestMarks, STILL_THIN, WANTED_FACT } from "./repair/marks.ts";
+import { hasCopied, requestMarks } from "./repair/marks.ts";
 import type { RingMember } from "./ring-member.ts";
-import { LOCAL_BLOCKS_FACT, QUORUMS_FACT, TENANTS_FACT } from "./state.ts";
+import { type PastQuorum, type Quorum, quorumText, type ReplicaState, stateOf } from "./state.ts";
 import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
-import {
-  AHEAD_MS,
-  isWeaker,
-  type PastQuorum,
-  parseQuorums,
-  type Quorum,
-  quorumOf,
-  quorumsText,
-  quorumText,
-  SINGLE_COPY,
-} from "./write-quorums.ts";
+import { AHEAD_MS, isWeaker, quorumOf, SINGLE_COPY } from "./write-quorums.ts";
 
 /** A quorum in use is extended to a full hour, so that the ring does not change with every push. */
 const STEP_MS = 3_600_000;
 /** How often closed tenants are dropped and local blocks are looked for. */
 const REFRESH_MS = 10 * 60_000;
-const THIN_CHECK_MS = 1000;
+const CHECK_MS = 1000;
 
-export interface HoldingsDependencies {
-  readonly member: Pick<RingMember, "instance" | "tellFacts">;
+export interface ReplicaStatePublisherDependencies {
+  readonly member: Pick<RingMember, "instance" | "publishState">;
   readonly clock: Clock;
   readonly ring: { readonly view: RingView };
   /** 0: samples are kept for ever. */
@@ -38,26 +29,26 @@ export interface HoldingsDependencies {
   readonly tenants: () => readonly string[];
   /** The weakest that a push may be acknowledged under now. */
   readonly quorum: () => Quorum;
-  /** The value of LOCAL_BLOCKS_FACT. Never rejects. */
-  readonly localBlocks: () => Promise<string | undefined>;
+  /** Never rejects. */
+  readonly localBlocks: () => Promise<ReplicaState["localBlocks"]>;
 }
 
-export class Holdings {
-  readonly #deps: HoldingsDependencies;
+export class ReplicaStatePublisher {
+  readonly #deps: ReplicaStatePublisherDependencies;
   /** Each with the announcement that its pushes wait for, while that lasts. */
   #tenants = new Map<string, Promise<void> | undefined>();
   #quorum: PastQuorum = { ...SINGLE_COPY, untilMs: 0 };
-  #quorumTold: Promise<void> | undefined;
-  /** While a request to copy thin writes is open: no push since then had a weaker quorum than this. */
+  #quorumPublished: Promise<void> | undefined;
+  /** While a request to copy under-replicated samples is open: no push since then had a weaker quorum than this. */
   #requested: Quorum | undefined;
   #timer: Timer | undefined;
-  #thinTimer: Timer | undefined;
+  #checkTimer: Timer | undefined;
 
-  constructor(deps: HoldingsDependencies) {
+  constructor(deps: ReplicaStatePublisherDependencies) {
     this.#deps = deps;
   }
 
-  /** After the log is replayed. */
+  /** After the WAL is replayed. */
   async start(): Promise<void> {
     const { clock, tenants } = this.#deps;
     // Samples without any record of how they were written: the token file is gone.
@@ -65,22 +56,24 @@ export class Holdings {
       await this.#addQuorum({ ...SINGLE_COPY, untilMs: clock.nowMs() + AHEAD_MS });
     }
     await this.#refresh();
-    await this.#checkThinWrites();
-    this.#thinTimer = every(clock, THIN_CHECK_MS, () => this.#checkThinWrites());
+    await this.#checkUnderReplicated();
+    this.#checkTimer = every(clock, CHECK_MS, () => this.#checkUnderReplicated());
     this.#timer = every(clock, REFRESH_MS, () => this.#refresh());
   }
 
   stop(): void {
     this.#timer?.cancel();
-    this.#thinTimer?.cancel();
+    this.#checkTimer?.cancel();
   }
 
-  /** What the answer to a push must wait for; undefined in the ordinary case. */
+  /** What the response to a push must wait for; undefined in the ordinary case. */
   notePush(tenant: string): Promise<unknown> | undefined {
     this.#noteQuorum();
     if (!this.#tenants.has(tenant)) this.#noteTenant(tenant);
-    const told = this.#tenants.get(tenant);
-    return told === undefined ? this.#quorumTold : Promise.all([told, this.#quorumTold]);
+    const published = this.#tenants.get(tenant);
+    return published === undefined
+      ? this.#quorumPublished
+      : Promise.all([published, this.#quorumPublished]);
   }
 
   #noteQuorum(): void {
@@ -92,66 +85,66 @@ export class Holdings {
     const isSame = last.copies === copies && last.zones === zones;
     if (isSame && last.untilMs >= neededMs) return;
     this.#quorum = { copies, zones, untilMs: Math.ceil(neededMs / STEP_MS) * STEP_MS };
-    const told = this.#addQuorum(this.#quorum).finally(() => {
-      if (this.#quorumTold === told) this.#quorumTold = undefined;
+    const published = this.#addQuorum(this.#quorum).finally(() => {
+      if (this.#quorumPublished === published) this.#quorumPublished = undefined;
     });
     // An extension comes minutes before it is needed.
-    if (!isSame || last.untilMs < neededMs - AHEAD_MS / 3) this.#quorumTold = told;
+    if (!isSame || last.untilMs < neededMs - AHEAD_MS / 3) this.#quorumPublished = published;
   }
 
   #noteTenant(tenant: string): void {
     const { member } = this.#deps;
     this.#tenants.set(tenant, undefined);
-    if (mayHoldTenant(member.instance?.versions[TENANTS_FACT], tenant)) return;
+    if (mayHoldTenant(stateOf(member.instance ?? {}).tenantFilter, tenant)) return;
     // Before `start` only the ring knows the other tenants.
     const others = this.#timer === undefined ? this.#deps.tenants() : [];
     const filter = tenantFilter(new Set([...this.#tenants.keys(), ...others]));
-    const told = member.tellFacts({ [TENANTS_FACT]: filter }).finally(() => {
-      if (this.#tenants.get(tenant) === told) this.#tenants.set(tenant, undefined);
+    const published = member.publishState({ tenantFilter: filter }).finally(() => {
+      if (this.#tenants.get(tenant) === published) this.#tenants.set(tenant, undefined);
     });
-    this.#tenants.set(tenant, told);
+    this.#tenants.set(tenant, published);
   }
 
-  get #quorums(): PastQuorum[] {
-    return parseQuorums(this.#deps.member.instance?.versions[QUORUMS_FACT] ?? "");
+  get #quorums(): readonly PastQuorum[] {
+    return stateOf(this.#deps.member.instance ?? {}).quorums ?? [];
   }
 
   #addQuorum(quorum: PastQuorum): Promise<void> {
-    return this.#deps.member.tellFacts({ [QUORUMS_FACT]: quorumsText([...this.#quorums, quorum]) });
+    return this.#deps.member.publishState({ quorums: [...this.#quorums, quorum] });
   }
 
   /** Asks the others to copy the samples of weaker quorums. When all have, these count as written under the present one. */
-  async #checkThinWrites(): Promise<void> {
+  async #checkUnderReplicated(): Promise<void> {
     const { member, ring, clock, retentionPeriodMs, quorum } = this.#deps;
     const own = member.instance;
     if (own === undefined) return;
     const present = quorumOf(ring.view);
     const keptFromMs = Math.max(0, clock.nowMs() - (retentionPeriodMs || Infinity));
-    const isThin = (one: PastQuorum): boolean => one.untilMs > keptFromMs && isWeaker(one, present);
+    const isWeak = (one: PastQuorum): boolean => one.untilMs > keptFromMs && isWeaker(one, present);
     // What went with a lost disk cannot be copied.
-    const canCopy = this.#quorums.some(isThin) && goneBeforeMs(own) <= keptFromMs;
+    const canCopy = this.#quorums.some(isWeak) && goneBeforeMs(own) <= keptFromMs;
     if (!canCopy || isWeaker(quorum(), present)) {
       this.#requested = undefined;
-      return await member.tellFacts({ [WANTED_FACT]: canCopy ? STILL_THIN : undefined });
+      return await member.publishState({ repairRequest: canCopy ? 0 : undefined });
     }
     if (this.#requested === undefined || quorumText(this.#requested) !== quorumText(present)) {
       this.#requested = present;
       // The next push publishes its quorum again.
       this.#quorum = { ...this.#quorum, untilMs: 0 };
-      return await member.tellFacts({ [WANTED_FACT]: String(own.heartbeatMs + 1) });
+      return await member.publishState({ repairRequest: own.heartbeatMs + 1 });
     }
     if (!isCopied(ring.view, own)) return;
     this.#requested = undefined;
     // The old quorum stays listed: queriers know a former single process by it.
     const quorums = this.#quorums.flatMap((one) =>
-      isThin(one)
+      isWeak(one)
         ? [
             { ...one, untilMs: 0 },
             { ...present, untilMs: one.untilMs },
           ]
         : [one],
     );
-    await member.tellFacts({ [QUORUMS_FACT]: quorumsText(quorums), [WANTED_FACT]: undefined });
+    await member.publishState({ quorums, repairRequest: undefined });
   }
 
   async #refresh(): Promise<void> {
@@ -159,7 +152,7 @@ export class Holdings {
     const blocks = await localBlocks();
     this.#tenants = new Map(tenants().map((tenant) => [tenant, this.#tenants.get(tenant)]));
     const filter = tenantFilter(new Set(this.#tenants.keys()));
-    await member.tellFacts({ [TENANTS_FACT]: filter, [LOCAL_BLOCKS_FACT]: blocks });
+    await member.publishState({ tenantFilter: filter, localBlocks: blocks });
   }
 }
 
@@ -168,7 +161,8 @@ function isCopied(view: RingView, own: Instance): boolean {
   const holders = view.members.filter(({ instance }) => instance.hasData);
   const seen = holders.find(({ instance }) => instance.id === own.id)?.instance;
   const mark = requestMarks(view).get(own.id);
-  if (mark === undefined || seen?.versions[WANTED_FACT] !== own.versions[WANTED_FACT]) return false;
+  if (mark === undefined || stateOf(seen ?? {}).repairRequest !== stateOf(own).repairRequest)
+    return false;
   const owners = holders.filter(({ instance }) => !instance.readOnly && instance.tokens.length > 0);
   return (
     view.countUnits(owners) >= view.minSuccess &&

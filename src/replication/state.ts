@@ -1,59 +1,286 @@
 /**
- * Entries of `Instance.versions` that say what an ingester holds, so that queries stay complete when the cluster changes
- * (docs/formats/ring.md). Release 06bb0de passes them on unread, and ring pages hide keys that have an underscore.
+ * What a ring member states about itself in the metadata of its entry (docs/formats/ring.md). Only this file knows the keys and
+ * their encodings. Unknown keys are forwarded unchanged, and a value that does not parse counts as absent.
  */
+import type { Instance } from "../ring/instance.ts";
 
-/** The quorums under which an ingester took samples, and until when: write-quorums.ts. */
-export const QUORUMS_FACT = "write_quorums";
-/** The quorum that a distributor waits for. */
-export const DISTRIBUTOR_QUORUM_FACT = "write_quorum";
-/** The tenants that an ingester has samples of: tenant-filter.ts. */
-export const TENANTS_FACT = "tenant_filter";
-/** Blocks in an ingester's data directory that the shared bucket may lack: the newest one's time, a space, a tenant filter. */
-export const LOCAL_BLOCKS_FACT = "local_blocks";
-/** On a tombstone: the name under which its disk went on. */
-export const REPLACED_BY_FACT = "replaced_by";
-/** On an ingester that took the name of another disk's entry: one of that entry's tokens, a space, and its PROGRESS_FACT. */
-export const DISPLACED_FACT = "displaced_disk";
-/**
- * Until when samples are really gone; the rest of what `lossAtMs` counts is in the bucket or under another name. There are two
- * keys because whoever forgets a member copies its facts to the tombstone.
- */
-export const GONE_FACT = "gone_ms";
-export const LEFT_GONE_FACT = "left_gone_ms";
-/**
- * On an ingester that takes no writes until others know it (admission.ts): "new"; "renamed" if they know its old name; or
- * "successor" if the instance of that name is only silent, not known to have ended.
- */
-export const ADMISSION_FACT = "admission_as";
-/** The ingesters that it is waiting for, for people. */
-export const AWAITED_FACT = "awaited_ingesters";
-/** When the cluster started, a space, and the seeds that have never joined it: unheard-seeds.ts. */
-export const UNHEARD_FACT = "unheard_seeds";
-/** The `progressMs` that an ingester's token file has reached. It changes as often as the heartbeat. */
-export const PROGRESS_FACT = "disk_ms";
-/** When an ingester came back from a crash. Its disk may lack the last writes, until repair has compared it with its peers. */
-export const UNVERIFIED_FACT = "unverified_ms";
+/** The least number of instances, and of zones, that have an acknowledged sample. */
+export interface Quorum {
+  readonly copies: number;
+  readonly zones: number;
+}
 
+export interface PastQuorum extends Quorum {
+  /** No sample written under it has a later timestamp. 0: repair has copied them all. */
+  readonly untilMs: number;
+}
+
+const REPAIR_PHASES = ["off", "running", "waiting", "done"] as const;
+
+export interface RepairState {
+  readonly phase: (typeof REPAIR_PHASES)[number];
+  /** From 0 to 100. */
+  readonly percent: number;
+  /** While waiting: why. */
+  readonly detail: string;
+}
+
+/** A single process whose samples may be on its disk only (writers.ts). */
+export interface Writer {
+  readonly epochMs: number;
+  readonly untilMs: number;
+  readonly id: string;
+}
+
+interface Fields {
+  capabilities: readonly string[];
+  replicationFactor: number;
+  /** 0: unlimited. */
+  retentionSeconds: number;
+  /** A querier's concurrency. */
+  querySlots: number;
+  /** The quorum that a distributor waits for. */
+  writeQuorum: Quorum;
+
+  /** The quorums under which an ingester accepted samples. */
+  quorums: readonly PastQuorum[];
+  tenantFilter: string;
+  /** Blocks in its data directory that the shared bucket may lack. */
+  localBlocks: { readonly untilMs: number; readonly tenantFilter: string };
+  /** The `progressMs` that its tokens file has reached. */
+  progressMs: number;
+  /** Its disk may lack samples from before this time, until repair has compared it with every peer. */
+  unverifiedMs: number;
+  /** Of what `lossAtMs` counts, only samples before this are gone. The rest is in the bucket or under another name. */
+  goneBeforeMs: number;
+  /** Set by a stop that flushed everything: what `goneBeforeMs` becomes if the disk does not return. */
+  flushedGoneBeforeMs: number;
+  /** On a tombstone: the new name of its disk. */
+  replacedBy: string;
+  /** The entry that it overwrote by taking its name. */
+  displaced: { readonly token: number; readonly progressMs: number };
+  /** Until it is admitted. "renamed": others know its old name. "successor": the instance of that name may still run. */
+  admission: "new" | "renamed" | "successor";
+  /** The ingesters that its admission waits for, as text. */
+  awaited: string;
+  /** Seeds that have not joined since the cluster started. */
+  unheardSeeds: { readonly sinceMs: number; readonly names: string };
+  absentWriters: readonly Writer[];
+
+  repair: RepairState;
+  /** Marks of the losses and requests since which it has compared everything with every peer. */
+  copied: readonly string[];
+  /** Marks of the losses that all ingesters have listed as copied. */
+  closed: readonly string[];
+  /** Those of them that cost no exemplars or metadata either. */
+  closedExemplars: readonly string[];
+  /** Names its request to copy under-replicated samples; 0 while more of them may arrive. */
+  repairRequest: number;
+
+  /** A sidecar's source (sidecar-state.ts). */
+  tenant: string;
+  sourceId: string;
+  labelSet: string;
+  labelsJson: string;
+  claim: number | "refused";
+  dataSinceMs: number;
+}
+
+/** As a change, undefined removes a field. */
+export type ReplicaState = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };
+
+export type Metadata = Instance["versions"];
+
+interface Codec<Value> {
+  readonly key: string;
+  readonly parse: (text: string) => Value | undefined;
+  readonly format: (value: Value) => string | undefined;
+}
+
+/** Every heartbeat carries the metadata, and a value has at most 1024 bytes. */
+export const MARKS_MAX = 64;
+const DETAIL_LENGTH_MAX = 240;
 const NAMES_MAX = 3;
 const NAME_LENGTH_MAX = 80;
 
-/** A list for people that is short enough for a heartbeat. */
+const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
+  capabilities: list("capability_list"),
+  replicationFactor: number("replication_factor"),
+  retentionSeconds: number("retention_seconds"),
+  querySlots: number("query_places"),
+  writeQuorum: { key: "write_quorum", parse: parseQuorum, format: quorumText },
+  quorums: { key: "write_quorums", parse: parseQuorums, format: quorumsText },
+  tenantFilter: text("tenant_filter"),
+  localBlocks: {
+    key: "local_blocks",
+    parse: numberAndText((untilMs, tenantFilter) => ({ untilMs, tenantFilter })),
+    format: ({ untilMs, tenantFilter }) => `${untilMs} ${tenantFilter}`,
+  },
+  progressMs: number("disk_ms"),
+  unverifiedMs: number("unverified_ms"),
+  goneBeforeMs: number("gone_ms"),
+  flushedGoneBeforeMs: number("left_gone_ms"),
+  replacedBy: text("replaced_by"),
+  displaced: {
+    key: "displaced_disk",
+    parse: numberAndText((token, rest) => ({ token, progressMs: Number(rest) || 0 })),
+    format: ({ token, progressMs }) => `${token} ${progressMs}`,
+  },
+  admission: {
+    key: "admission_as",
+    parse: (value) => (value === "renamed" || value === "successor" ? value : "new"),
+    format: String,
+  },
+  awaited: text("awaited_ingesters"),
+  unheardSeeds: {
+    key: "unheard_seeds",
+    parse: numberAndText((sinceMs, names) => ({ sinceMs, names })),
+    format: ({ sinceMs, names }) => `${sinceMs} ${names}`,
+  },
+  absentWriters: { key: "absent_writers", parse: parseWriters, format: writersText },
+  repair: { key: "repair_state", parse: parseRepair, format: repairText },
+  copied: list("repair_copied"),
+  closed: list("repair_closed"),
+  closedExemplars: list("repair_closed_exemplars"),
+  repairRequest: number("repair_wanted"),
+  tenant: text("tenant_id"),
+  sourceId: text("source_id"),
+  labelSet: text("label_set"),
+  labelsJson: text("external_labels"),
+  claim: {
+    key: "claimed_at",
+    parse: (value) => (value === "refused" ? value : Number(value) || 0),
+    format: String,
+  },
+  dataSinceMs: number("data_since"),
+};
+
+const CODEC_OF = CODECS as Readonly<Record<string, Codec<unknown>>>;
+
+/** Changes as often as the heartbeat, and no lookup depends on it. */
+export const VOLATILE_KEY = CODECS.progressMs.key;
+
+const parsed = new WeakMap<Metadata, ReplicaState>();
+
+/** Parses an entry's metadata once, so it is cheap enough for every push and query. */
+export function stateOf({ versions }: { readonly versions?: Metadata }): ReplicaState {
+  if (versions === undefined) return {};
+  let state = parsed.get(versions);
+  if (state === undefined) {
+    const fields = Object.entries(CODEC_OF).filter(([, { key }]) => versions[key] !== undefined);
+    state = Object.fromEntries(
+      fields.map(([name, { key, parse }]) => [name, parse(versions[key] as string)]),
+    );
+    parsed.set(versions, state);
+  }
+  return state;
+}
+
+/** Returns the same object if nothing changes. */
+export function withState(metadata: Metadata, changes: ReplicaState): Metadata {
+  let changed: Record<string, string> | undefined;
+  for (const [name, value] of Object.entries(changes)) {
+    const { key, format } = CODEC_OF[name] as Codec<unknown>;
+    const formatted = value === undefined ? undefined : format(value);
+    if (metadata[key] === formatted) continue;
+    changed ??= { ...metadata };
+    if (formatted === undefined) delete changed[key];
+    else changed[key] = formatted;
+  }
+  return changed ?? metadata;
+}
+
+/** Software versions by component, for display: the keys without an underscore. */
+export function softwareVersions({ versions }: Pick<Instance, "versions">): Map<string, string> {
+  return new Map(Object.entries(versions).filter(([key]) => !key.includes("_")));
+}
+
+/** A list of names that is short enough for a heartbeat. */
 export function namesText(names: readonly string[]): string {
   const shown = names.slice(0, NAMES_MAX).map((name) => name.slice(0, NAME_LENGTH_MAX));
   const more = names.length - shown.length;
   return shown.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
-export type Facts = Readonly<Record<string, string>>;
+/** "2/1" */
+export function quorumText({ copies, zones }: Quorum): string {
+  return `${copies}/${zones}`;
+}
 
-/** A change to undefined removes the key. */
-export function withFacts(
-  facts: Facts,
-  changes: Readonly<Record<string, string | undefined>>,
-): Facts {
-  const entries = Object.entries({ ...facts, ...changes });
-  return Object.fromEntries(
-    entries.filter((entry): entry is [string, string] => entry[1] !== undefined),
-  );
+function parseQuorum(value: string): Quorum | undefined {
+  const match = /^([1-8])\/([1-8])$/.exec(value);
+  return match === null ? undefined : { copies: Number(match[1]), zones: Number(match[2]) };
+}
+
+/** "1/1@1700000000000,2/1@1700003600000": each quorum once, with its latest time. */
+export function quorumsText(quorums: readonly PastQuorum[]): string {
+  const latest = new Map<string, number>();
+  for (const quorum of quorums) {
+    const name = quorumText(quorum);
+    latest.set(name, Math.max(latest.get(name) ?? 0, quorum.untilMs));
+  }
+  return Array.from(latest, ([name, untilMs]) => `${name}@${untilMs}`)
+    .sort()
+    .join();
+}
+
+export function parseQuorums(value: string): PastQuorum[] {
+  return value.split(",").flatMap((part) => {
+    const [name = "", time = ""] = part.split("@");
+    const quorum = parseQuorum(name);
+    return quorum && /^\d{1,15}$/.test(time) ? [{ ...quorum, untilMs: Number(time) }] : [];
+  });
+}
+
+function parseRepair(value: string): RepairState | undefined {
+  const [, name, percent, detail = ""] = /^(\w+) (\d+)(?: (.*))?$/s.exec(value) ?? [];
+  const phase = REPAIR_PHASES.find((known) => known === name);
+  return phase && { phase, percent: Math.min(100, Number(percent)), detail };
+}
+
+function repairText({ phase, percent, detail }: RepairState): string {
+  return `${phase} ${percent} ${detail.slice(0, DETAIL_LENGTH_MAX).toWellFormed()}`.trimEnd();
+}
+
+function parseWriters(value: string): Writer[] {
+  return Array.from(value.matchAll(/(\d+) (\d+) ([^,]*)/g), ([, epoch, until, id = ""]) => ({
+    epochMs: Number(epoch),
+    untilMs: Number(until),
+    id,
+  }));
+}
+
+function writersText(writers: readonly Writer[]): string | undefined {
+  const parts = writers.slice(0, NAMES_MAX).map(({ epochMs, untilMs, id }) => {
+    const name = id.slice(0, NAME_LENGTH_MAX).toWellFormed().replaceAll(",", "_");
+    return `${epochMs} ${untilMs} ${name}`;
+  });
+  return parts.join() || undefined;
+}
+
+function text(key: string): Codec<string> {
+  return { key, parse: String, format: String };
+}
+
+function number(key: string): Codec<number> {
+  return {
+    key,
+    parse: (value) => (Number(value) >= 0 ? Number(value) : undefined),
+    format: String,
+  };
+}
+
+function list(key: string): Codec<readonly string[]> {
+  return {
+    key,
+    parse: (value) => value.split(","),
+    format: (items) => items.slice(0, MARKS_MAX).join() || undefined,
+  };
+}
+
+function numberAndText<Value>(make: (first: number, rest: string) => Value): Codec<Value>["parse"] {
+  return (value) => {
+    const match = /^(\d+) (.*)$/s.exec(value);
+    return match === null ? undefined : make(Number(match[1]), match[2] as string);
+  };
 }

@@ -1,36 +1,37 @@
 /**
- * The tokens of an instance on its own disk, so that a restarted one takes the same place in the ring, even if the ring
- * has forgotten it. JSON as Mimir writes it, {"tokens":[1,2,3]}, and beside it when the life of the instance began:
- * whoever registers later than that without this file has lost its data.
+ * The tokens of an instance on its own disk, so that it takes the same place after a restart even if the ring has forgotten
+ * it. The file is Mimir's, plus what identifies the disk (docs/formats/ring.md).
  */
+
 import { CorruptionError, errorMessage } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { TOKENS_PER_INSTANCE_MAX } from "../ring/codec.ts";
 import type { Instance } from "../ring/instance.ts";
 import { TOKEN_SPACE } from "../ring/token-table.ts";
-import { PROGRESS_FACT } from "./state.ts";
-import { parseQuorums, quorumsText } from "./write-quorums.ts";
+import { parseQuorums, quorumsText, stateOf } from "./state.ts";
 
-export interface KeptTokens {
+export interface PersistedTokens {
   readonly tokens: Uint32Array;
-  /** When the life began that wrote it; undefined in files of other programs. */
+  /** The registration epoch; undefined in files of other programs. */
   readonly registeredAtMs: number | undefined;
   /** Under which quorums the samples on this disk were written (write-quorums.ts); absent in files of release 06bb0de. */
   readonly quorums?: string | undefined;
   /** Rises with each start in a cluster and while pushes arrive. It is written here first, so the ring never has a later one. */
   readonly progressMs?: number | undefined;
+  /** When samples on this disk were last found corrupt. */
+  readonly damagedAtMs?: number | undefined;
 }
 
-/** Whether the disk has been put back to a state from before what the entry tells of it. */
-export function isOlderThan(kept: KeptTokens | undefined, { versions }: Instance): boolean {
-  return kept !== undefined && (kept.progressMs ?? 0) < Number(versions[PROGRESS_FACT]);
+/** Whether the disk was restored to a state older than its ring entry. */
+export function isOlderThan(file: PersistedTokens | undefined, instance: Instance): boolean {
+  return file !== undefined && (file.progressMs ?? 0) < (stateOf(instance).progressMs ?? 0);
 }
 
 /** undefined: there is no file. Throws a CorruptionError if it is not what was written. */
 export async function readTokenFile(
   files: FileSystem,
   path: string,
-): Promise<KeptTokens | undefined> {
+): Promise<PersistedTokens | undefined> {
   let bytes: Uint8Array;
   try {
     bytes = await files.readFile(path);
@@ -44,18 +45,19 @@ export async function readTokenFile(
 export async function writeTokenFile(
   files: FileSystem,
   path: string,
-  { tokens, registeredAtMs, quorums, progressMs }: KeptTokens,
+  { tokens, registeredAtMs, quorums, progressMs, damagedAtMs }: PersistedTokens,
 ): Promise<void> {
   const text = JSON.stringify({
     tokens: [...tokens],
     registered_at_ms: registeredAtMs,
     write_quorums: quorums,
     progress_ms: progressMs,
+    damaged_at_ms: damagedAtMs,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
 
-function parseTokens(text: string, path: string): KeptTokens {
+function parseTokens(text: string, path: string): PersistedTokens {
   const fail = (message: string): never => {
     throw new CorruptionError(`${message}; remove the file to get new tokens`, {
       file: path,
@@ -81,6 +83,7 @@ function parseTokens(text: string, path: string): KeptTokens {
     return fail(`${key} is not a time in milliseconds`);
   };
   const [registeredAtMs, progressMs] = [timeOf("registered_at_ms"), timeOf("progress_ms")];
+  const damagedAtMs = timeOf("damaged_at_ms");
   const quorums = (content as { write_quorums?: unknown }).write_quorums;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
@@ -88,6 +91,7 @@ function parseTokens(text: string, path: string): KeptTokens {
   return {
     ...(quorums !== undefined && { quorums }),
     ...(progressMs !== undefined && { progressMs }),
+    ...(damagedAtMs !== undefined && { damagedAtMs }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),
     registeredAtMs,
   };

@@ -40,7 +40,7 @@ export interface Instance {
   readonly hasData: boolean;
   /**
    * What it had acknowledged before this may be gone: it left the ring with it, or came back with an empty disk. 0: nothing.
-   * Queries that reach back so far have one replica less to count on (reads.ts).
+   * Queries that reach back so far have one replica less to count on (replication/completeness.ts).
    */
   readonly lostDataAtMs: number;
   /**
@@ -48,7 +48,7 @@ export interface Instance {
    * whether or not it knows (`lossAtMs`). The least wins, so it is a register of its own.
    */
   readonly firstDataAtMs: number;
-  /** What runs there, by component; for people. */
+  /** Metadata, which only replication/state.ts interprets. The name is that of the wire format and the ring page. */
   readonly versions: Readonly<Record<string, string>>;
   /** 0: the tokens are not known here. */
   readonly tokensUpdatedAtMs: number;

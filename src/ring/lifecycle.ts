@@ -148,8 +148,8 @@ export class Lifecycle {
     return this.#change({ readOnly, readOnlyUpdatedAtMs: nowMs }, nowMs);
   }
 
-  setMetadata(versions: Metadata, nowMs: number): Instance {
-    return this.#change({ versions }, nowMs);
+  update(changes: Partial<Pick<Instance, "versions" | "lostDataAtMs">>, nowMs: number): Instance {
+    return this.#change(changes, nowMs);
   }
 
   get #entered(): Instance {

@@ -8,7 +8,7 @@
  *
  * **Read** from every instance that may hold an acknowledged sample of the key, while any one of the owners was replaced or
  * none: whoever is acknowledged by minSuccess of those it was written to is seen by whoever hears all but `tolerated` of
- * these. Queries ask all instances of a shard, of which these are a part (reads.ts).
+ * these. Queries ask all instances of a shard, of which these are a part (replication/completeness.ts).
  */
 import { must } from "../base/assert.ts";
 import { compareText, type Instance, isMember } from "./instance.ts";

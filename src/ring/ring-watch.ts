@@ -213,7 +213,7 @@ export class RingWatch {
     const { forget, kept } = replicas.decideForget(this.view, {
       forgetAfterMs,
       quietMs,
-      sinceMs: this.#sinceMs,
+      sinceMs: this.retainedSinceMs,
     });
     this.#logKept(kept);
     if (forget !== undefined) this.#forget(forget.instance, "auto");
@@ -252,10 +252,11 @@ export class RingWatch {
   }
 
   #reasonToKeep(member: Member): string | undefined {
-    return this.#options.replicas?.reasonToKeep(this.view, member, this.#sinceMs);
+    return this.#options.replicas?.reasonToKeep(this.view, member, this.retainedSinceMs);
   }
 
-  get #sinceMs(): number {
+  /** Older samples are in the bucket. */
+  get retainedSinceMs(): number {
     return this.nowMs() - (this.#options.keptMs || Number.POSITIVE_INFINITY);
   }
 

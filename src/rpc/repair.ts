@@ -6,6 +6,12 @@ export interface RepairPeer {
   plan(request: RepairPlanRequest, signal?: AbortSignal): Promise<RepairPlan>;
   /** The next series of a task. A series comes once for the head and once for each block that has it. */
   page(tenant: string, request: RepairPageRequest, signal?: AbortSignal): Promise<RepairPage>;
+  /** Only for tenants in the plan's `exemplarTenants`. */
+  exemplarPage(
+    tenant: string,
+    request: ExemplarPageRequest,
+    signal?: AbortSignal,
+  ): Promise<ExemplarPage>;
 }
 
 export interface RepairPlanRequest {
@@ -18,6 +24,8 @@ export interface RepairPlanRequest {
 export interface RepairPlan {
   readonly nowMs: number;
   readonly tasks: readonly RepairTask[];
+  /** Tenants with exemplars or metadata. Absent from peers without the capability "repair-v2". */
+  readonly exemplarTenants?: readonly string[] | undefined;
 }
 
 /** Times are inclusive on both ends. */
@@ -55,4 +63,27 @@ export interface RepairPage {
   readonly createdAtMs: number;
   /** Absent: this was the last page. */
   readonly next?: RepairCursor | undefined;
+}
+
+/** Exemplars come first, in order of arrival, then metadata by metric name. */
+export interface ExemplarPageRequest {
+  /** By the peer's clock: exemplars that arrived later. */
+  readonly afterMs: number;
+  /** Present: only metadata, of metrics that sort after this name. */
+  readonly afterMetric?: string | undefined;
+}
+
+export interface ExemplarPage {
+  /** A deletion of the tenant at or after this time applies to these records. */
+  readonly createdAtMs: number;
+  readonly records: readonly ExemplarRecord[];
+  /** Absent: this was the last page. */
+  readonly next?: ExemplarPageRequest | undefined;
+}
+
+/** A batch (wire/extras-batch.ts) of items that last arrived at the same time. */
+export interface ExemplarRecord {
+  readonly type: number;
+  readonly timeMs: number;
+  readonly batch: Uint8Array;
 }

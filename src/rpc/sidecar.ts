@@ -1,9 +1,7 @@
 /** A sidecar's ring entry (docs/formats/sidecar.md) and its read interface. */
 
 import { createHash } from "node:crypto";
-import { z } from "zod";
 import { compareText } from "../base/text-order.ts";
-import type { Instance } from "../ring/instance.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { Queryable } from "../storage/queryable.ts";
 
@@ -52,53 +50,7 @@ export function labelsText(labels: LabelRecord): string {
   return `{${pairs.join(", ")}}`;
 }
 
-/** Every heartbeat carries them, and should fit in a packet. */
-const LABELS_BYTES_MAX = 512;
-
-/**
- * Ring metadata. Labels that do not fit are omitted: queriers use them only to skip sidecars that
- * cannot match.
- */
-export function sidecarMetadata(source: SidecarSource): Record<string, string> {
-  const fitting: [string, string][] = [];
-  for (const label of sortedEntries(source.labels)) {
-    const sizeBytes = Buffer.byteLength(JSON.stringify([...fitting, label]));
-    if (sizeBytes <= LABELS_BYTES_MAX) fitting.push(label);
-  }
-  return {
-    tenant_id: source.tenant,
-    source_id: source.sourceId,
-    label_set: source.labelSet,
-    external_labels: JSON.stringify(Object.fromEntries(fitting)),
-    claimed_at: source.isRefused ? "refused" : String(source.claimedAtMs),
-    data_since: String(source.dataSinceMs),
-  };
-}
-
-const labelRecord = z.record(z.string(), z.string());
-
-/** Unreadable metadata gets defaults under which the sidecar is queried more often, never less. */
-export function sourceOf({ id, versions }: Pick<Instance, "id" | "versions">): SidecarSource {
-  return {
-    tenant: versions["tenant_id"] ?? "",
-    sourceId: versions["source_id"] ?? id,
-    labelSet: versions["label_set"] ?? id,
-    labels: labelsIn(versions["external_labels"] ?? "{}"),
-    claimedAtMs: Number(versions["claimed_at"]) || 0,
-    isRefused: versions["claimed_at"] === "refused",
-    dataSinceMs: Number(versions["data_since"]) || 0,
-  };
-}
-
-function labelsIn(json: string): LabelRecord {
-  try {
-    return labelRecord.parse(JSON.parse(json));
-  } catch {
-    return {};
-  }
-}
-
-function sortedEntries(labels: LabelRecord): [string, string][] {
+export function sortedEntries(labels: LabelRecord): [string, string][] {
   return Object.entries(labels).sort(([left], [right]) => compareText(left, right));
 }
 

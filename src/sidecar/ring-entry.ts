@@ -1,15 +1,18 @@
 /** A sidecar's entry in its ring. It stays when the sidecar stops, so that queriers know what they lack. */
+
 import type { Clock } from "../base/clock.ts";
 import type { RingMember } from "../replication/ring-member.ts";
+import { sidecarState, sourceOf } from "../replication/sidecar-state.ts";
+import type { ReplicaState } from "../replication/state.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
-import { type SidecarSource, sidecarId, sidecarMetadata, sourceOf } from "../rpc/sidecar.ts";
+import { type SidecarSource, sidecarId } from "../rpc/sidecar.ts";
 
 /** So long queries warn of a source that was replaced. */
 const REPLACED_KEPT_MS = 24 * 3_600_000;
 
 export interface RingEntryDependencies {
   readonly ring: Pick<RingWatch, "view" | "descriptor" | "forget">;
-  readonly newMember: (id: string, facts: Readonly<Record<string, string>>) => RingMember;
+  readonly newMember: (id: string, state: ReplicaState) => RingMember;
   readonly address: () => string;
   readonly clock: Clock;
 }
@@ -35,9 +38,9 @@ export class RingEntry {
     const id = sidecarId(source);
     if (before?.id === id) {
       this.#entered = { ...before, source };
-      await before.member.tellFacts(sidecarMetadata(source));
+      await before.member.publishState(sidecarState(source));
     } else {
-      const member = newMember(id, sidecarMetadata(source));
+      const member = newMember(id, sidecarState(source));
       await member.enter(address());
       this.#entered = { id, source, member };
       await member.ready();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CAPABILITIES_FACT, OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { encodeHistogram } from "../../src/wire/histogram.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
@@ -20,7 +20,7 @@ test("histograms are rejected while a compactor without the capability is in its
   };
   assert.equal((await send()).status, 200);
 
-  const without = context.mock.property(OWN_CAPABILITIES, CAPABILITIES_FACT, "");
+  const without = context.mock.property(OWN_CAPABILITIES, "capability_list", "");
   const old = member("10.0.0.2", ["compactor"], { ...shared, join: ["10.0.0.1"] });
   await during(clock, old.app.start());
   without.mock.restore();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { Rings } from "../../src/cluster/rings.ts";
-import { unheardSeedsWarning } from "../../src/replication/unheard-seeds.ts";
+import { outsideWarnings } from "../../src/replication/completeness.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { during } from "../app/app-fixture.ts";
 import { Processes } from "./processes.ts";
@@ -22,9 +22,14 @@ async function gossiping(all: Processes, host: number, joinMembers: string[]): P
   await all.start(cluster);
   rings.start();
   return {
-    warning: () => unheardSeedsWarning(rings.ingester.view.members),
+    warning: () =>
+      outsideWarnings(rings.ingester.view.members, {
+        tenant: "t",
+        minTimeMs: 0,
+        retainedSinceMs: 0,
+      })[0],
     async enter() {
-      await member.enter(`10.0.0.${host}:9095`);
+      await during(all.clock, member.enter(`10.0.0.${host}:9095`));
       await during(all.clock, member.ready());
     },
     async stop() {

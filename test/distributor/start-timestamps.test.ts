@@ -6,7 +6,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import { CUSTOM_BUCKETS_SCHEMA, RESET_HINT } from "../../src/model/histogram.ts";
-import { CAPABILITIES, CAPABILITIES_FACT } from "../../src/replication/capabilities.ts";
+import { CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { encodePushFrame, hasStarts } from "../../src/wire/push-frame.ts";
 import { decodeStored, mixedBatch, readChunks } from "../ingester/histogram-fixture.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
@@ -255,7 +255,7 @@ test("a standby's row does not cost it the zero when it takes over", async () =>
 test("ingesters without the capability get the samples without their starts", async (t) => {
   await using cluster = await StartCluster.of(3);
   const older = CAPABILITIES.filter((name) => name !== "starts");
-  await cluster.resize(3, { [CAPABILITIES_FACT]: older.join() });
+  await cluster.resize(3, { capability_list: older.join() });
   const spies = Array.from(cluster.ingesters.values(), ({ ingester }) =>
     t.mock.method(ingester, "pushFrame"),
   );

@@ -5,13 +5,13 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import type { Limits, LimitsSource } from "../../src/model/limits.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
-import { type RepairState, repairStateOf } from "../../src/replication/repair/marks.ts";
 import { type RepairMetrics, repairMetrics } from "../../src/replication/repair/metrics.ts";
 import type { RepairOptions } from "../../src/replication/repair/options.ts";
 import { RepairSource } from "../../src/replication/repair/repair-source.ts";
 import { ReplicaRepair } from "../../src/replication/repair/replica-repair.ts";
 import { type RestartSafety, restartSafety } from "../../src/replication/restart-safety.ts";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
+import { type RepairState, stateOf, withState } from "../../src/replication/state.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import type { RepairPageRequest } from "../../src/rpc/repair.ts";
@@ -176,11 +176,11 @@ export class RepairCluster {
   }
 
   stateOf(id: string): RepairState | undefined {
-    return repairStateOf(must(this.#instances.get(id), `${id} is in the ring`));
+    return stateOf(must(this.#instances.get(id), `${id} is in the ring`)).repair;
   }
 
   get safety(): RestartSafety {
-    return restartSafety(this.ring.view, this.ring.descriptor, new Set());
+    return restartSafety(this.ring, new Set());
   }
 
   async until(isDone: () => boolean): Promise<void> {
@@ -201,9 +201,9 @@ export class RepairCluster {
       get instance(): Instance {
         return own();
       },
-      setFacts: (facts) => {
-        const versions = JSON.parse(JSON.stringify({ ...own().versions, ...facts }));
-        this.change(id, { versions });
+      setState: (changes) => {
+        const versions = withState(own().versions, changes);
+        if (versions !== own().versions) this.change(id, { versions });
       },
     };
   }
@@ -223,6 +223,7 @@ export class RepairCluster {
         await this.onPage(from, to, tenant, request);
         return await source().page(tenant, request);
       },
+      exemplarPage: async (tenant, request) => await source().exemplarPage(tenant, request),
       close: async () => undefined,
     };
   }

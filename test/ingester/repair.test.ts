@@ -5,7 +5,6 @@ import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { planReads } from "../../src/replication/completeness.ts";
 import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
-import { UNVERIFIED_FACT } from "../../src/replication/state.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -48,9 +47,9 @@ test("after a crash, queries wait for all ingesters until it has caught up", asy
   await cluster.push("b", "t", samples("m", 1, [NOW]));
   await cluster.start("a");
   const { versions } = cluster.member("a").instance!;
-  cluster.change("a", { versions: { ...versions, [UNVERIFIED_FACT]: String(NOW) } });
-  assert.equal(planReads(cluster.ring.view).needsAll, true);
-  await cluster.until(() => !planReads(cluster.ring.view).needsAll);
+  cluster.change("a", { versions: { ...versions, unverified_ms: String(NOW) } });
+  assert.equal(planReads(cluster.ring.view).gaps[0]?.cause, "unverified");
+  await cluster.until(() => planReads(cluster.ring.view).gaps.length === 0);
   await assertSame(cluster, "a", "b");
 });
 

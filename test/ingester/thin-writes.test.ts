@@ -1,11 +1,13 @@
 /** Samples that were taken under a weaker quorum: repair ends their warning, but only once they are copied. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { requestMarks } from "../../src/replication/repair/marks.ts";
-import { Holdings } from "../../src/replication/state-publisher.ts";
-import { type Quorum, SINGLE_COPY } from "../../src/replication/write-quorums.ts";
+import type { Quorum } from "../../src/replication/state.ts";
+import { ReplicaStatePublisher } from "../../src/replication/state-publisher.ts";
+import { SINGLE_COPY } from "../../src/replication/write-quorums.ts";
 import { RingView } from "../../src/ring/ring-view.ts";
 import { HOUR_MS, RepairCluster, samples } from "./repair-fixture.ts";
 
@@ -15,19 +17,19 @@ const TWO_COPIES: Quorum = { copies: 2, zones: 1 };
 /** Ingester "a" has taken a push alone, and distributors still use that quorum. */
 class Scene {
   readonly cluster: RepairCluster;
-  readonly #holdings: Holdings;
+  readonly #holdings: ReplicaStatePublisher;
   quorum: Quorum = SINGLE_COPY;
 
   private constructor(cluster: RepairCluster) {
     this.cluster = cluster;
     const member = cluster.member("a");
-    this.#holdings = new Holdings({
+    this.#holdings = new ReplicaStatePublisher({
       ...{ clock: cluster.clock, ring: cluster.ring, retentionPeriodMs: 13 * HOUR_MS },
       member: {
         get instance() {
           return member.instance;
         },
-        tellFacts: async (facts) => member.setFacts(facts),
+        publishState: async (facts) => member.setState(facts),
       },
       tenants: () => ["t"],
       quorum: () => this.quorum,
@@ -58,7 +60,7 @@ class Scene {
       if (member.instance.id === "a") quorum.failed(member);
       else quorum.answered(member);
     }
-    return quorum.doubt !== undefined;
+    return quorum.warning !== undefined;
   }
 
   async assertCopiedWhenWarningEnds(seriesCount: number): Promise<void> {
@@ -130,7 +132,7 @@ test("the warning stays if a series deletion kept samples from being copied", as
 
 test("copies made by another replication factor or set of owners do not count", async () => {
   const cluster = await RepairCluster.start();
-  cluster.member("a").setFacts({ repair_wanted: "5" });
+  cluster.member("a").setState({ repairRequest: 5 });
   const { members, options } = cluster.ring.view;
   const marks = [
     new RingView(members, options),

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
-import { TENANTS_FACT } from "../../src/replication/state.ts";
 import { counted, storedIn, T } from "../distributor/start-fixture.ts";
 import { type MixedSeries, mixedBatch, pushMixed } from "./histogram-fixture.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -182,7 +181,7 @@ const PRESENCES: Record<string, (cluster: RepairCluster) => Promise<void>> = {
   },
   "its peers had no samples of the tenant": async (cluster) => {
     await cluster.crash("a");
-    for (const id of "bcde") cluster.member(id).setFacts({ [TENANTS_FACT]: "" });
+    for (const id of "bcde") cluster.member(id).setState({ tenantFilter: "" });
     await cluster.start("a");
   },
 };
@@ -235,7 +234,7 @@ for (const [what, from, to, sizeStoring] of [
 test("a shard size that is set before a tenant's first push costs no zero", async () => {
   const cluster = await RepairCluster.start({ count: 5 });
   await cluster.clock.advance(Math.max(0, T + 30_000 - cluster.clock.nowMs()));
-  for (const id of "abcde") cluster.member(id).setFacts({ [TENANTS_FACT]: "" });
+  for (const id of "abcde") cluster.member(id).setState({ tenantFilter: "" });
   cluster.resizeShard("t", 3);
   assert.equal((await storingZeros(cluster)).length, 3);
 });

@@ -1,7 +1,8 @@
 /** Reads during which the ring, or what gossip knows of an ingester, changes. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { UNVERIFIED_FACT } from "../../src/replication/state.ts";
+import { CompleteQueryable } from "../../src/querier/sources/complete-queryable.ts";
 import { testSeries } from "../testkit/memory-queryable.ts";
 import { ringFixture, SELECT_ALL, type TestMember } from "./ring-fixture.ts";
 
@@ -28,7 +29,7 @@ function changing(members: readonly TestMember[], catchUp?: () => void) {
 }
 
 for (const [after, changes, warnings] of [
-  ["a crash", { versions: { [UNVERIFIED_FACT]: `${NOW_MS}` } }, 0],
+  ["a crash", { versions: { unverified_ms: `${NOW_MS}` } }, 1],
   ["a lost disk", { lostDataAtMs: NOW_MS }, 1],
 ] as const) {
   test(`after ${after}, a read waits for a hung ingester until gossip suspects it`, async () => {
@@ -67,5 +68,10 @@ test("a loss that the ingesters know to be repaired gives no warning", async () 
   const { ring, current } = changing(members, () => {
     current.view = ringFixture(three()).view;
   });
-  assert.equal((await ring.queryable.select("t", SELECT_ALL)).warnings, undefined);
+  const complete = new CompleteQueryable({
+    samples: ring.queryable,
+    ring: current,
+    retainedSinceMs: () => 0,
+  });
+  assert.equal((await complete.select("t", SELECT_ALL)).warnings, undefined);
 });

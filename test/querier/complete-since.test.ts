@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  completeSinceMs,
-  RETENTION_METADATA_KEY,
-} from "../../src/querier/sources/ingesters/complete-since.ts";
+import { completeSinceMs } from "../../src/querier/sources/ingesters/complete-since.ts";
 import { alive, instance, NOW_MS } from "../ring/fixture.ts";
 
 const HOUR_MS = 3_600_000;
@@ -24,8 +21,8 @@ function completeForHours(
 
 test("ingesters are complete for the shortest retention period among them, less a margin", () => {
   assert.equal(completeForHours({}), 12);
-  assert.equal(completeForHours({ versions: { [RETENTION_METADATA_KEY]: String(6 * 3600) } }), 5);
-  assert.equal(completeForHours({ versions: { [RETENTION_METADATA_KEY]: "soon" } }), 12);
+  assert.equal(completeForHours({ versions: { retention_seconds: String(6 * 3600) } }), 5);
+  assert.equal(completeForHours({ versions: { retention_seconds: "soon" } }), 12);
 });
 
 test("one that joined lately takes nothing away, as others have what came before it", () => {

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   CAPABILITIES,
-  CAPABILITIES_FACT,
   hasCapability,
   membersLacking,
   OWN_CAPABILITIES,
@@ -22,7 +21,7 @@ test("capabilities: every one of this build survives the ring codec", () => {
 
 test("capabilities: only whole names count, and unknown ones are ignored", () => {
   const has = (list: string): boolean =>
-    hasCapability({ versions: { [CAPABILITIES_FACT]: list } }, "downsampled-v2");
+    hasCapability({ versions: { capability_list: list } }, "downsampled-v2");
   assert.equal(has("later,downsampled-v2"), true);
   assert.equal(has("downsampled-v22"), false);
   assert.equal(hasCapability({ versions: { muninn: "0.1.0" } }, "downsampled-v2"), false);

@@ -104,8 +104,11 @@ for (const state of ["ACTIVE", "LEAVING", "JOINING"] as const) {
     const ring = ringOf([{ ...before, state, serving: state !== "LEAVING", readOnly: true }]);
     const lifecycle = newLifecycle("a");
     const { tokens, registeredAtMs } = before;
-    const kept = { tokens, registeredAtMs };
-    const entered = enter(lifecycle, ring, NOW_MS + 100_000, { address: "10.0.0.2:9095", kept });
+    const persisted = { tokens, registeredAtMs };
+    const entered = enter(lifecycle, ring, NOW_MS + 100_000, {
+      address: "10.0.0.2:9095",
+      persisted,
+    });
     assert.equal(entered.state, "JOINING");
     assert.equal(entered.serving, false);
     assert.equal(entered.hasData, true);
@@ -141,7 +144,7 @@ test("an instance that the ring has forgotten comes back with the tokens of its 
   const lifecycle = newLifecycle("a");
   const entered = enter(lifecycle, ring, NOW_MS + 10_000, {
     ...ADDRESS,
-    kept: { tokens: before.tokens, registeredAtMs: before.registeredAtMs },
+    persisted: { tokens: before.tokens, registeredAtMs: before.registeredAtMs },
   });
   assert.deepEqual(entered.tokens, before.tokens);
   assert.equal(entered.hasData, true, "what it held may still be needed");

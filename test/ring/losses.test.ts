@@ -104,7 +104,7 @@ test("whatever was acknowledged is in the answer, or the answer says that it may
       }
       if (quorum.verdict === "failed") return void seen.failed++;
       assert.equal(quorum.verdict, "enough", "nobody is left to wait for");
-      if (quorum.doubt !== undefined) return void seen.doubtful++;
+      if (quorum.warning !== undefined) return void seen.doubtful++;
       seen.sure++;
       for (const holders of held) {
         const texts = [[...holders], [...heard]].map((names) => names.join(" and ") || "nobody");
@@ -148,16 +148,17 @@ test("after a loss all that answer are waited for, and one more that is missing 
   quorum.failed(third);
   assert.equal(quorum.verdict, "enough");
   assert.equal(
-    quorum.doubt,
-    "samples from before 2023-11-14T22:14:20.000Z may be missing: i-000 left the ring or lost the disk with what was stored there, and there is no response from i-002",
+    quorum.warning,
+    "samples from before 2023-11-14T22:14:20.000Z may be missing: i-000 left the ring or lost the disk with what was stored there, or a part of it, and there is no response from i-002",
   );
 });
 
 test("after a loss without anybody else missing there is no doubt", () => {
-  const quorum = new ReadQuorum(planReads(threeWithout([{ lostDataAtMs: LOSS_MS }]).view));
-  for (const member of planReads(threeWithout([]).view).ask) quorum.answered(member);
+  const { view } = threeWithout([{ lostDataAtMs: LOSS_MS }]);
+  const quorum = new ReadQuorum(planReads(view));
+  for (const member of view.members) quorum.answered(member);
   assert.equal(quorum.verdict, "enough");
-  assert.equal(quorum.doubt, undefined);
+  assert.equal(quorum.warning, undefined);
 });
 
 test("two losses are a doubt though everybody answers", () => {
@@ -165,18 +166,18 @@ test("two losses are a doubt though everybody answers", () => {
   const quorum = new ReadQuorum(planReads(view));
   for (const member of view.members) quorum.answered(member);
   assert.match(
-    quorum.doubt ?? "",
-    /i-000, i-001 left the ring or lost the disk with what was stored there$/,
+    quorum.warning ?? "",
+    /i-000, i-001 left the ring or lost the disk with what was stored there, or a part of it$/,
   );
 });
 
 test("what was lost before the look-back does not matter any more", () => {
   const view = threeWithout([{ lostDataAtMs: LOSS_MS }]).view;
   assert.deepEqual(
-    planReads(view, LOSS_MS - 1).lost.map(({ id }) => id),
+    planReads(view, LOSS_MS - 1).gaps.map(({ id }) => id),
     ["i-000"],
   );
-  assert.deepEqual(planReads(view, LOSS_MS).lost, []);
+  assert.deepEqual(planReads(view, LOSS_MS).gaps, []);
   assert.equal(planReads(view, LOSS_MS).mayFail, 1);
 });
 

@@ -4,9 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonToKeep } from "../../src/replication/auto-forget.ts";
 import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
-import { firstEntry } from "../../src/replication/identity.ts";
-import { bucketChangesOf, departuresOf, lossesOf } from "../../src/replication/losses.ts";
-import { lossMark } from "../../src/replication/repair/marks.ts";
+import { entryOf } from "../../src/replication/identity.ts";
+import {
+  bucketChangesOf,
+  flushedLosses,
+  lossesOf,
+  lossMark,
+} from "../../src/replication/losses.ts";
 import { RingCatchUp, ringDigest } from "../../src/replication/ring-digest.ts";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { replacedBy } from "../../src/replication/succession.ts";
@@ -27,7 +31,7 @@ function outcome(view: RingView, answered: number[], failed: number[] = [], sinc
   const quorum = new ReadQuorum(planReads(view, sinceMs));
   for (const at of answered) quorum.answered(view.members[at] as Member);
   for (const at of failed) quorum.failed(view.members[at] as Member);
-  return quorum.verdict === "enough" && quorum.doubt !== undefined ? "doubt" : quorum.verdict;
+  return quorum.verdict === "enough" && quorum.warning !== undefined ? "doubt" : quorum.verdict;
 }
 
 test("the only copy of a former single process is waited for, until it is old", () => {
@@ -44,9 +48,9 @@ test("the only copy of a former single process is waited for, until it is old", 
 test("a former single process that joins days late is waited for", () => {
   const [single, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
   const stoppedMs = NOW_MS - 3 * 86_400_000;
-  const kept = { tokens: single.tokens, registeredAtMs: 1, quorums: `1/1@${stoppedMs}` };
-  const arrival = { address: "a:1", kept, quorum: { copies: 2, zones: 1 }, seeds: [] };
-  const { versions } = firstEntry(ringOf(others), single, NOW_MS, arrival);
+  const persisted = { tokens: single.tokens, registeredAtMs: 1, quorums: `1/1@${stoppedMs}` };
+  const arrival = { address: "a:1", persisted, quorum: { copies: 2, zones: 1 }, seeds: [] };
+  const { versions } = entryOf(ringOf(others), single, NOW_MS, arrival).instance;
   const view = viewOf(alive(told(single, versions), ...others));
   assert.equal(outcome(view, [1, 2], [], NOW_MS - 13 * 3_600_000), "pending");
 });
@@ -54,7 +58,7 @@ test("a former single process that joins days late is waited for", () => {
 test("the bucket is listed when a former single process joins, and when its blocks are moved", () => {
   const [single, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
   const changes = (facts: Instance["versions"]): string =>
-    bucketChangesOf(viewOf(alive(told(single, facts), ...others)));
+    bucketChangesOf(viewOf(alive(told(single, facts), ...others)), NOW_MS + 2 * 86_400_000);
   const moved = { write_quorums: `1/1@${NOW_MS},2/1@${NOW_MS}` };
   assert.equal(changes({ write_quorums: `2/1@${NOW_MS}` }), "");
   assert.notEqual(changes(moved), "");
@@ -118,8 +122,11 @@ test("a replaced name is a loss only as long as its successor is unknown", () =>
 
 test("a name that comes back with another ingester's disk has lost its own", () => {
   const known = instance("a", { tokens: Uint32Array.of(1) });
-  const kept = { tokens: Uint32Array.of(2), registeredAtMs: known.registeredAtMs - 50_000 };
-  const entry = firstEntry(ringOf([known]), known, NOW_MS + 10, { address: "h:1", kept });
+  const persisted = { tokens: Uint32Array.of(2), registeredAtMs: known.registeredAtMs - 50_000 };
+  const entry = entryOf(ringOf([known]), known, NOW_MS + 10, {
+    address: "h:1",
+    persisted,
+  }).instance;
   assert.equal(entry.lostDataAtMs, NOW_MS + 10);
   assert.notEqual(entry.registeredAtMs, known.registeredAtMs);
 });
@@ -129,9 +136,12 @@ test("what was flushed is looked for in the bucket, also after repair and under 
   const left = told(tombstone(member, NOW_MS + 1), { left_gone_ms: "0" });
   const mark = lossMark({ ...left, lostDataAtMs: NOW_MS + 1 });
   const repaired = ringOf([left, instance("b", { versions: { repair_closed: mark } })]);
-  assert.equal(departuresOf(lossesOf(repaired)), `a@${NOW_MS + 1}`);
+  assert.deepEqual(
+    flushedLosses(lossesOf(repaired)).map(({ id, lostDataAtMs }) => [id, lostDataAtMs]),
+    [["a", NOW_MS + 1]],
+  );
 
-  const again = firstEntry(ringOf([left]), member, NOW_MS + 10, { address: "h:1" });
+  const again = entryOf(ringOf([left]), member, NOW_MS + 10, { address: "h:1" }).instance;
   assert.equal(lossesOf(ringOf([again]))[0]?.goneBeforeMs, 0);
   const forgotten = tombstone({ ...again, hasData: true }, NOW_MS + 20);
   assert.equal(lossesOf(ringOf([forgotten]))[0]?.goneBeforeMs, NOW_MS + 20);
@@ -162,7 +172,7 @@ test("an empty disk under a forgotten name is a new loss only if the old one was
   const forgotten = tombstone({ ...old, firstDataAtMs: old.registeredAtMs }, NOW_MS + 1);
   const goneAfter = (rest: readonly Instance[]): number[] => {
     const ring = ringOf([forgotten, ...rest]);
-    const entry = firstEntry(ring, old, NOW_MS + 60_000, { address: "new:9095" });
+    const entry = entryOf(ring, old, NOW_MS + 60_000, { address: "new:9095" }).instance;
     const losses = lossesOf(ringOf([...ring.values(), entry]));
     return losses.map(({ lostDataAtMs, goneBeforeMs = lostDataAtMs }) => goneBeforeMs);
   };

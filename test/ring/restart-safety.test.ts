@@ -14,8 +14,7 @@ function saying(id: string, state: string, changes: Partial<Instance> = {}): Ins
 function safety(others: readonly Instance[], unreachable: readonly string[] = []): string {
   const all = [saying("a", "done 100"), saying("b", "done 100"), ...others];
   const { verdict, reasons } = restartSafety(
-    viewOf(alive(...all)),
-    ringOf(all),
+    { view: viewOf(alive(...all)), descriptor: ringOf(all) },
     new Set(unreachable),
   );
   return [verdict, ...reasons].join(": ");

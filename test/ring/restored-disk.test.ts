@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { planReads } from "../../src/replication/completeness.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
-import { UNVERIFIED_FACT } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import { during } from "../app/app-fixture.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -113,16 +112,20 @@ for (const id of ["a", "renamed"]) {
     await scene.push(5);
     const digest = ringDigest(view());
     await scene.restart(id, scene.node.disk.copy());
-    assert.equal(planReads(view()).needsAll, true);
-    assert.equal(planReads(view(), scene.clock.nowMs()).needsAll, false, "past the look-back");
+    assert.equal(planReads(view()).gaps.length > 0, true);
+    assert.equal(
+      planReads(view(), scene.clock.nowMs()).gaps.length > 0,
+      false,
+      "past the look-back",
+    );
     assert.notEqual(ringDigest(view()), digest, "an outdated querier must notice");
     await scene.stop();
     await scene.restart(id, scene.node.disk.copy());
-    assert.equal(planReads(view()).needsAll, true, "a clean restart verifies nothing");
-    scene.node.member.setFacts({ [UNVERIFIED_FACT]: undefined });
+    assert.equal(planReads(view()).gaps.length > 0, true, "a clean restart verifies nothing");
+    scene.node.member.setState({ unverifiedMs: undefined });
     await scene.stop();
     await scene.restart(id, scene.node.disk.copy());
-    assert.equal(planReads(view()).needsAll, false);
+    assert.equal(planReads(view()).gaps.length > 0, false);
   });
 }
 

@@ -4,7 +4,7 @@ import { Registry } from "prom-client";
 import { KvStore } from "../../src/gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../../src/gossip/kv/metrics.ts";
 import { KV_DEFAULTS } from "../../src/gossip/kv/options.ts";
-import { RingMemory } from "../../src/replication/ring-snapshot.ts";
+import { RingSnapshot } from "../../src/replication/ring-snapshot.ts";
 import { encodeRing } from "../../src/ring/codec.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
@@ -23,7 +23,7 @@ class Process {
   readonly logger = new MemoryLogger();
   readonly disk: MemoryFileSystem;
   readonly store: KvStore;
-  readonly memory: RingMemory;
+  readonly memory: RingSnapshot;
 
   constructor(disk: MemoryFileSystem) {
     this.disk = disk;
@@ -35,7 +35,7 @@ class Process {
     });
     this.store = store;
     const options = { file: FILE, key: KEY, ageMsMax: DAY_MS };
-    this.memory = new RingMemory(options, { store, files: disk, clock, logger });
+    this.memory = new RingSnapshot(options, { store, files: disk, clock, logger });
   }
 
   get ids(): string[] {

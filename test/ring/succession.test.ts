@@ -1,7 +1,6 @@
 /** A disk that comes back under another name, and a copy of one. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PROGRESS_FACT } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -70,7 +69,7 @@ for (const [how, address, waitMs] of [
 
 test("a disk that is behind its silent entry joins as a copy, and the entry stays", async () => {
   const { witness, original, start } = await scene();
-  original.member.setFacts({ [PROGRESS_FACT]: "1" });
+  original.member.setState({ progressMs: 1 });
   await original.clock.advance(400);
   original.isCut = true;
   const [copy] = await start("b", original.disk, "10.0.0.2:9095");

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Rings } from "../../src/cluster/rings.ts";
-import { labelSetId, type SidecarSource, sourceOf } from "../../src/rpc/sidecar.ts";
+import { sourceOf } from "../../src/replication/sidecar-state.ts";
+import { labelSetId, type SidecarSource } from "../../src/rpc/sidecar.ts";
 import { RingEntry } from "../../src/sidecar/ring-entry.ts";
 import { Processes } from "../cluster/processes.ts";
 
@@ -27,7 +28,7 @@ function newFixture() {
   const newEntry = (address: string): RingEntry =>
     new RingEntry({
       ring: rings.sidecar,
-      newMember: (id, versions) => rings.serviceMember("sidecar", { id, versions }),
+      newMember: (id, state) => rings.serviceMember("sidecar", { id, state }),
       address: () => address,
       clock,
     });

@@ -8,6 +8,11 @@ import { LineLogger, type LogLine, SILENT } from "../testkit/loggers.ts";
 import { type Job, startJob } from "./jobs.ts";
 import { type RunReport, run } from "./run.ts";
 
+const WARNED_SHARE_MAX = 0.28;
+const FAILED_SHARE_MAX = 0.12;
+/** A few seeds may be mostly outages. */
+const BOUNDED_RUNS_MIN = 50;
+
 const { values } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
@@ -89,6 +94,18 @@ console.log(
   `${count} runs in ${seconds.toFixed(1)} s (${(sum.virtualMs / 3_600_000).toFixed(1)} h of virtual time), ${sum.faults} faults struck, ${sum.operations} planned changes: ` +
     `${sum.acknowledged} samples acknowledged, ${sum.failedPushes} pushes failed and were retried, ${sum.reads - sum.warnedReads} queries checked, ${sum.warnedReads} warned, ${sum.failedReads} queries refused`,
 );
+// Warning or failing every time would pass all other checks.
+for (const [what, reads, shareMax] of [
+  ["warned", sum.warnedReads, WARNED_SHARE_MAX],
+  ["failed", sum.failedReads, FAILED_SHARE_MAX],
+] as const) {
+  const share = reads / (sum.reads + sum.failedReads);
+  if (count < BOUNDED_RUNS_MIN || share <= shareMax) continue;
+  console.error(
+    `${(100 * share).toFixed(1)}% of the queries ${what}, more than ${100 * shareMax}%`,
+  );
+  process.exitCode = 1;
+}
 if (failed.length > 0) {
   console.error(
     `${failed.length} failed: replay with npm run sim -- --seed ${failed[0]} --verbose`,

@@ -14,6 +14,8 @@ export interface RunPlan extends Partial<Changes> {
   readonly walSync: "interval" | "commit";
   /** Replica repair is on. It would hide a query that counts on too few copies, so half of the runs do without. */
   readonly repairs?: boolean;
+  /** An HA pair pushes too, and its first replica stops at this time. */
+  readonly haFailoverAtMs?: number | undefined;
   readonly network: SimNetworkOptions;
   /** Wall clocks, by the number of the node. */
   readonly skewsMs: readonly number[];
@@ -31,6 +33,16 @@ export type FaultKind =
   | { readonly kind: "power-cut"; readonly node: number; readonly backAfterMs: number }
   /** SIGKILL, and it comes back with an empty disk. */
   | { readonly kind: "lost-disk"; readonly node: number; readonly backAfterMs: number }
+  /** It is stopped, a byte of its WAL is flipped, and it starts with quarantine. */
+  | { readonly kind: "wal-damage"; readonly node: number; readonly backAfterMs: number }
+  /** A snapshot is taken. After `ageMs` it is killed, and it comes back on the snapshot. */
+  | {
+      readonly kind: "restore";
+      readonly node: number;
+      readonly ageMs: number;
+      readonly backAfterMs: number;
+    }
+  | { readonly kind: "full-disk"; readonly node: number; readonly forMs: number }
   /** SIGKILL, and it never comes back. */
   | { readonly kind: "gone"; readonly node: number }
   | { readonly kind: "restart"; readonly node: number; readonly backAfterMs: number }
@@ -55,17 +67,41 @@ export type FaultKind =
 
 /** Faults and, for three seeds of four, planned changes. */
 export function planRun(seed: number): RunPlan {
-  const plan = { ...planFaults(seed), repairs: seed % 2 === 0 };
+  const plan = { ...withDiskFaults(planFaults(seed)), repairs: seed % 2 === 0 };
   const dice = new Dice(seed ^ 0x0c4a_0000);
   if (dice.chance(0.25)) return plan;
   return {
     ...plan,
     ...planChanges(dice, plan.zones),
-    // An unnoticed loss would excuse every answer, and an operator does not wait for a machine that never comes back.
-    walSync: "commit",
+    // An operator does not wait for a machine that never comes back.
     faults: plan.faults.map((fault) =>
       fault.kind === "gone" ? { ...fault, kind: "lost-disk", backAfterMs: 5_000 } : fault,
     ),
+  };
+}
+
+/** Has its own dice, so that the plans of `planFaults` stay as they are. */
+function withDiskFaults(plan: RunPlan): RunPlan {
+  const dice = new Dice(plan.seed ^ 0x0d15_0000);
+  const place = () => ({
+    atMs: dice.between(2_000, plan.chaosMs - 10_000),
+    node: dice.between(0, plan.ingesters - 1),
+  });
+  const backAfterMs = dice.between(100, 6_000);
+  const faults = [...plan.faults];
+  if (dice.chance(0.25))
+    faults.push({ ...place(), kind: "full-disk", forMs: dice.between(500, 9_000) });
+  if (dice.chance(lossCount(plan) === 0 ? 0.5 : 0.15)) {
+    faults.push(
+      dice.chance(0.5)
+        ? { ...place(), kind: "wal-damage", backAfterMs }
+        : { ...place(), kind: "restore", ageMs: dice.oneOf([400, 1_500, 8_000]), backAfterMs },
+    );
+  }
+  return {
+    ...plan,
+    haFailoverAtMs: dice.chance(0.3) ? dice.between(5_000, 20_000) : undefined,
+    faults: faults.sort((left, right) => left.atMs - right.atMs),
   };
 }
 
@@ -129,24 +165,28 @@ function blackout(dice: Dice, { nodes, ingesters, chaosMs }: Scene, mayLose: boo
 
 /** Whether what an ingester had acknowledged may be gone from its disk. */
 function losesData(fault: FaultKind, walSync: RunPlan["walSync"]): boolean {
-  return fault.kind === "lost-disk" || fault.kind === "gone" || losesUnnoticed(fault, walSync);
+  if (fault.kind === "blackout") return fault.emptyDisk !== undefined;
+  if (fault.kind === "power-cut") return walSync !== "commit";
+  return ["lost-disk", "gone", "wal-damage", "restore"].includes(fault.kind);
+}
+
+function lossCount({ faults, walSync }: RunPlan): number {
+  return faults.filter((fault) => losesData(fault, walSync)).length;
+}
+
+/** The faults may destroy every copy of a sample. Otherwise none may be lost. */
+export function mayLoseAllCopies(plan: RunPlan): boolean {
+  return lossCount(plan) >= (hasSingleCopies(plan) ? 1 : 2);
 }
 
 export function losesDisk({ faults }: RunPlan): boolean {
-  return faults.some((fault) =>
-    fault.kind === "blackout" ? fault.emptyDisk !== undefined : losesData(fault, "commit"),
-  );
+  return faults.some((fault) => losesData(fault, "commit"));
 }
 
 /** Some samples are acknowledged with one copy, which a lost disk takes along. */
-export function hasSingleCopies({ single, replicationFactor, operations = [] }: RunPlan): boolean {
+function hasSingleCopies({ single, replicationFactor, operations = [] }: RunPlan): boolean {
   const isLowered = operations.some((one) => one.kind === "replication-factor" && one.to === 1);
   return single !== undefined || replicationFactor === 1 || isLowered;
-}
-
-/** And nobody can know: the last second before a power cut. */
-export function losesUnnoticed(fault: FaultKind, walSync: RunPlan["walSync"]): boolean {
-  return fault.kind === "power-cut" && walSync !== "commit";
 }
 
 function faultOf(dice: Dice, { ingesters, nodes, walSync }: Scene, mayLose: boolean): FaultKind {

@@ -7,6 +7,8 @@ export interface Missing {
   readonly problem: string;
 }
 
+export const MISSING = "was acknowledged and is missing";
+
 export class Acknowledged {
   /** By series: the time of each acknowledged sample, and when the acknowledgement came. */
   readonly #acknowledged = new Map<string, Map<number, number>>();
@@ -33,11 +35,13 @@ export class Acknowledged {
       const found = new Map(answer[series] ?? []);
       for (const [timeMs, atMs] of times) {
         if (atMs < beforeMs && !found.has(timeMs)) {
-          faults.push({ series, timeMs, problem: "was acknowledged and is missing" });
+          faults.push({ series, timeMs, problem: MISSING });
         }
       }
     }
     for (const [series, samples] of Object.entries(answer)) {
+      if (series.includes("__replica__"))
+        faults.push({ series, timeMs: 0, problem: "has a replica label" });
       for (const [timeMs, value] of samples) {
         if (value !== String(valueOf(series, timeMs))) {
           faults.push({ series, timeMs, problem: `has the value ${value}, which nobody wrote` });

@@ -1,23 +1,20 @@
 /** One run: a cluster comes up, suffers what its plan says under load, is left in peace, and is then held to its promises. */
+
 import { OpError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
+import { restartSafety } from "../../src/replication/restart-safety.ts";
+import { stateOf } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { convergenceFaults, isConverged } from "./convergence.ts";
 import type { Operation, SingleStart } from "./operation-plan.ts";
 import { Operator } from "./operations.ts";
-import {
-  type Fault,
-  hasSingleCopies,
-  losesDisk,
-  losesUnnoticed,
-  planRun,
-  type RunPlan,
-} from "./plan.ts";
-import { Acknowledged } from "./record.ts";
+import { losesDisk, mayLoseAllCopies, planRun, type RunPlan } from "./plan.ts";
+import { Acknowledged, MISSING, type Missing } from "./record.ts";
 import { HEARTBEAT_TIMEOUT_MS, SimCluster, type SimNode, TOKENS_FILE } from "./sim-cluster.ts";
-import { type Push, pushOf, TENANT } from "./workload.ts";
+import { strike } from "./strike.ts";
+import { haPushOf, type Push, pushOf, TENANT } from "./workload.ts";
 
 export interface RunReport {
   readonly plan: RunPlan;
@@ -35,6 +32,9 @@ const PUSH_EVERY_MS = 200;
 const READ_EVERY_MS = 1_500;
 /** Attempts of a push, as a sender's queue would make them. */
 const ATTEMPTS_MAX = 8;
+const HA_EVERY_MS = 1_000;
+/** An operator forgets a machine that is gone if the ring has not done so by then. */
+const FORGET_AFTER_MS = 30_000;
 const OPERATE_MS_MAX = 600_000;
 const SETTLE_MS_MAX = 120_000;
 
@@ -61,8 +61,10 @@ class Simulation {
   #isOver = false;
   /** Faults that still run their course. */
   #striking = 0;
-  /** A replica lost samples, and nobody can know: what a query finds depends on whom it asks. */
-  #mayMiss = false;
+  /** What results without a warning lacked. At the end it shows whether any disk has it. */
+  readonly #misses: { readonly who: string; readonly missing: readonly Missing[] }[] = [];
+  /** By replica of the HA pair: its newest sample that may have been stored. */
+  readonly #haNewestMs = new Map<string, number>();
 
   constructor(plan: RunPlan, logger: Logger) {
     this.#plan = plan;
@@ -79,11 +81,17 @@ class Simulation {
     for (const fault of this.#plan.faults) {
       clock.after(fault.atMs, () => {
         this.#striking++;
-        this.#background(this.#strike(fault).finally(() => this.#striking--));
+        this.#log(`fault ${JSON.stringify(fault)}`);
+        this.#background(strike(this.#cluster, fault).finally(() => this.#striking--));
       });
     }
     this.#everyMs(PUSH_EVERY_MS, () => this.#background(this.#push()));
     this.#everyMs(READ_EVERY_MS, () => this.#background(this.#read()));
+    const { haFailoverAtMs } = this.#plan;
+    if (haFailoverAtMs !== undefined) {
+      this.#background(this.#pushAsReplica("a", "b", clock.monotonicMs() + haFailoverAtMs));
+      clock.after(1_300, () => this.#background(this.#pushAsReplica("b", "a", Infinity)));
+    }
     let isOperating = true;
     this.#background(this.#operate(operations).finally(() => (isOperating = false)));
     await clock.advance(this.#plan.chaosMs);
@@ -177,32 +185,48 @@ class Simulation {
     const push = pushOf(this.#round, clock.nowMs());
     const turn = this.#round++;
     for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.#isOver; attempt++) {
-      if (await this.#pushOnce(push, turn + attempt)) return;
+      if ((await this.#pushOnce(push, turn + attempt)) === 200) return this.#acknowledge(push);
       this.#failedPushes.count++;
       await new Promise<void>((resolve) => void clock.after(300 * (attempt + 1), resolve));
     }
   }
 
-  async #pushOnce(push: Push, turn: number): Promise<boolean> {
+  /** In order, as one shard of a remote write queue. */
+  async #pushAsReplica(replica: string, other: string, untilMs: number): Promise<void> {
+    const cluster = this.#cluster;
+    let timeMs = cluster.clock.nowMs();
+    const isNew = (): boolean => timeMs > (this.#haNewestMs.get(other) ?? 0);
+    for (let turn = 0; !this.#isOver && cluster.clock.monotonicMs() < untilMs; turn++) {
+      const push = haPushOf(replica, timeMs);
+      const before = this.#haNewestMs.get(replica) ?? 0;
+      this.#haNewestMs.set(replica, timeMs);
+      const status = await this.#pushOnce(push, turn, () => !isNew());
+      if (status === 202) this.#haNewestMs.set(replica, before);
+      if (status === 200 && isNew()) this.#acknowledge(push);
+      if (status < 500) timeMs += HA_EVERY_MS;
+      await cluster.sleep(Math.max(300, timeMs - cluster.clock.nowMs()));
+    }
+  }
+
+  #acknowledge({ samples }: Push): void {
+    const atMs = this.#cluster.clock.monotonicMs();
+    for (const { series, timeMs } of samples) this.#acknowledged.acknowledge(series, timeMs, atMs);
+  }
+
+  /** The status; 503 if no distributor responds. `isBehind`: an HA replica sends a time that the other has passed. */
+  async #pushOnce(push: Push, turn: number, isBehind = () => false): Promise<number> {
     const up = this.#cluster.live.filter(
       ({ state, process }) => state === "up" && process?.distributor !== undefined,
     );
     const node = up[turn % Math.max(1, up.length)];
     const distributor = node?.process?.distributor;
-    if (node === undefined || distributor === undefined) return false;
+    if (node === undefined || distributor === undefined) return 503;
     const outcome = await this.#orNever(node, distributor.push(TENANT, push.body));
-    if (outcome === undefined) return false;
-    if (outcome.status === 200) {
-      const atMs = this.#cluster.clock.monotonicMs();
-      for (const { series, timeMs } of push.samples) {
-        this.#acknowledged.acknowledge(series, timeMs, atMs);
-      }
-      return true;
+    if (outcome === undefined) return 503;
+    if (outcome.status >= 300 && outcome.status < 500 && !isBehind()) {
+      this.#faults.push(`a valid push was answered with ${JSON.stringify(outcome)}`);
     }
-    if (outcome.status < 500) {
-      this.#faults.push(`a valid push was answered with ${outcome.status}: ${outcome.message}`);
-    }
-    return false;
+    return outcome.status;
   }
 
   /** The answer of a process, unless it dies first. */
@@ -222,7 +246,7 @@ class Simulation {
         this.#log(`a query warned: ${answer.warnings.join("; ")}`);
       }
       // An answer that says that it may be incomplete may be.
-      if (this.#mayMiss || answer.warnings !== undefined) continue;
+      if (answer.warnings !== undefined) continue;
       this.#report(this.#acknowledged.faultsOf(readSeriesSet(answer), beganMs), "a query");
     }
   }
@@ -251,103 +275,9 @@ class Simulation {
     };
   }
 
-  #report(missing: readonly { series: string; timeMs: number; problem: string }[], who: string) {
-    const [first] = missing;
-    if (first === undefined) return;
-    const { series, timeMs, problem } = first;
-    const more = missing.length > 1 ? ` (and ${missing.length - 1} more)` : "";
-    this.#faults.push(
-      `${who} at ${Math.round(this.#cluster.clock.monotonicMs())} ms: ${series} at ${timeMs} ${problem}${more}`,
-    );
-  }
-
-  // ------------------------------------------------------------------------------------------ faults
-
-  async #strike(fault: Fault): Promise<void> {
-    const { network, rpc } = this.#cluster;
-    this.#log(`fault ${JSON.stringify(fault)}`);
-    if (losesUnnoticed(fault, this.#plan.walSync)) this.#mayMiss = true;
-    switch (fault.kind) {
-      case "kill":
-        return await this.#downAndUp(fault.node, fault.backAfterMs, (node) =>
-          this.#cluster.kill(node),
-        );
-      case "power-cut":
-        return await this.#downAndUp(fault.node, fault.backAfterMs, (node) =>
-          this.#cluster.powerCut(node),
-        );
-      case "lost-disk":
-        return await this.#downAndUp(fault.node, fault.backAfterMs, (node) =>
-          this.#cluster.loseDisk(node),
-        );
-      case "blackout":
-        await Promise.all(
-          fault.backAfterMs.map((backAfterMs, number) =>
-            this.#downAndUp(number, backAfterMs, (node) =>
-              number === fault.emptyDisk ? this.#cluster.loseDisk(node) : this.#cluster.kill(node),
-            ),
-          ),
-        );
-        return;
-      case "gone":
-        return this.#cluster.discard(this.#cluster.node(fault.node));
-      case "restart":
-        return await this.#restart(this.#cluster.node(fault.node), fault.backAfterMs);
-      case "rolling-restart":
-        for (const node of this.#cluster.ingesters) {
-          await this.#restart(node, 200);
-          await this.#cluster.sleep(fault.pauseMs);
-        }
-        return;
-      case "freeze": {
-        const process = this.#cluster.node(fault.node).process;
-        process?.clock.freeze();
-        await this.#cluster.sleep(fault.forMs);
-        process?.clock.thaw();
-        return;
-      }
-      case "slow": {
-        const { host } = this.#cluster.node(fault.node);
-        rpc.slowMs.set(host, fault.byMs);
-        await this.#cluster.sleep(fault.forMs);
-        rpc.slowMs.delete(host);
-        return;
-      }
-      case "partition": {
-        const here = fault.nodes.map((number) => this.#cluster.node(number).host);
-        const there = this.#cluster.nodes
-          .map(({ host }) => host)
-          .filter((host) => !here.includes(host));
-        if (fault.oneWay) for (const from of here) for (const to of there) network.cut(from, to);
-        else network.partition(here, there);
-        await this.#cluster.sleep(fault.forMs);
-        network.heal();
-        return;
-      }
-      case "clock-jump": {
-        const process = this.#cluster.node(fault.node).process;
-        if (process !== undefined) process.clock.skewMs += fault.byMs;
-        return;
-      }
-    }
-  }
-
-  async #downAndUp(
-    number: number,
-    backAfterMs: number,
-    down: (node: SimNode) => void,
-  ): Promise<void> {
-    const node = this.#cluster.node(number);
-    down(node);
-    await this.#cluster.sleep(backAfterMs);
-    await this.#cluster.start(node);
-  }
-
-  async #restart(node: SimNode, backAfterMs: number): Promise<void> {
-    if (node.state !== "up") return;
-    await this.#cluster.stop(node);
-    await this.#cluster.sleep(backAfterMs);
-    await this.#cluster.start(node);
+  #report(missing: readonly Missing[], who: string): void {
+    const atMs = Math.round(this.#cluster.clock.monotonicMs());
+    if (missing.length > 0) this.#misses.push({ who: `${who} at ${atMs} ms`, missing });
   }
 
   // ----------------------------------------------------------------------------------------- the end
@@ -360,8 +290,10 @@ class Simulation {
     rpc.slowMs.clear();
     for (const node of nodes) node.process?.clock.thaw();
     const untilMs = clock.monotonicMs() + SETTLE_MS_MAX;
+    const forgetAtMs = clock.monotonicMs() + FORGET_AFTER_MS;
     while (clock.monotonicMs() < untilMs) {
       await clock.advance(2_000);
+      if (clock.monotonicMs() > forgetAtMs) this.#forgetGone();
       for (const node of nodes)
         if (node.state === "down") this.#background(this.#cluster.start(node));
       if (this.#striking === 0 && isConverged(this.#cluster)) return;
@@ -369,37 +301,84 @@ class Simulation {
     this.#faults.push(...convergenceFaults(this.#cluster));
   }
 
+  /** The ring keeps a dead ingester while a crashed one has yet to be compared with it. */
+  #forgetGone(): void {
+    const { nodes, ingesters } = this.#cluster;
+    const ring = ingesters[0]?.process?.rings.ingester;
+    const crashed = ring?.view.members.some(({ instance }) => stateOf(instance).unverifiedMs);
+    if (crashed !== true) return;
+    const names = new Set(nodes.filter(({ state }) => state !== "gone").map(({ name }) => name));
+    for (const { instance } of ring?.view.members ?? []) {
+      if (!names.has(instance.id)) ring?.forget(instance.id);
+    }
+  }
+
   async #checkEnd(): Promise<void> {
     const { clock } = this.#cluster;
     this.#faults.push(...convergenceFaults(this.#cluster));
-    const nowMs = clock.monotonicMs();
-    // Nothing may be lost, but one has to ask all ingesters.
-    if (this.#mayMiss) {
-      const held = await clock.during(this.#union());
-      this.#report(this.#acknowledged.faultsOf(held, nowMs), "all ingesters");
-    } else await clock.during(this.#lastQuery(nowMs));
+    const isRepaired = this.#plan.repairs === true && (await this.#untilSafe());
+    // A loss warns until it is repaired, and for good if samples may be gone.
+    const mayWarn = losesDisk(this.#plan) && (!isRepaired || mayLoseAllCopies(this.#plan));
+    const last = await clock.during(this.#lastQuery("the last query", mayWarn));
+    const held = await clock.during(this.#union(last));
+    if (isRepaired) {
+      const { ingesters } = this.#cluster;
+      this.#cluster.kill(ingesters[this.#plan.seed % ingesters.length] as SimNode);
+      const warned = last?.warnings !== undefined;
+      await clock.during(this.#lastQuery('a query after "safe" and a kill', warned));
+    }
+    // The only excuse for a missing sample: the faults may have destroyed all its copies, and they have.
+    const isGone = ({ series, timeMs, problem }: Missing): boolean =>
+      problem === MISSING &&
+      mayLoseAllCopies(this.#plan) &&
+      !held[series]?.some(([heldMs]) => heldMs === timeMs);
+    for (const { who, missing } of this.#misses) {
+      const [first, ...more] = missing.filter((one) => !isGone(one));
+      if (first === undefined) continue;
+      const { series, timeMs, problem } = first;
+      this.#faults.push(`${who}: ${series} at ${timeMs} ${problem} (and ${more.length} more)`);
+    }
     if (this.#acknowledged.count === 0) this.#faults.push("nothing was ever acknowledged");
   }
 
-  /** In peace it has every sample, unless the only copy was on a lost disk; and it warns only if a disk was lost. */
-  async #lastQuery(nowMs: number): Promise<void> {
-    const [querier] = this.#cluster.up("querier");
-    const set = querier === undefined ? undefined : await this.#select(querier);
-    if (set === undefined)
-      return void this.#faults.push("the last query failed, with all in peace");
-    if (set.warnings !== undefined) {
-      if (!losesDisk(this.#plan))
-        this.#faults.push(`the last query warned: ${set.warnings.join()}`);
-      else if (hasSingleCopies(this.#plan)) return;
+  /** False if the ring is too small ever to be safe. */
+  async #untilSafe(): Promise<boolean> {
+    const { clock } = this.#cluster;
+    const ring = this.#cluster.up("querier")[0]?.process?.rings.ingester;
+    const untilMs = clock.monotonicMs() + SETTLE_MS_MAX;
+    while (ring !== undefined) {
+      const { verdict, reasons } = restartSafety(ring, new Set());
+      if (verdict !== "wait") return verdict === "safe";
+      if (clock.monotonicMs() > untilMs) {
+        this.#faults.push(`a restart never became safe: ${reasons.join("; ")}`);
+        break;
+      }
+      await clock.advance(1_000);
     }
-    this.#report(this.#acknowledged.faultsOf(readSeriesSet(set), nowMs), "the last query");
+    return false;
   }
 
-  /** What the ingesters hold together. */
-  async #union(): Promise<Record<string, [number, string][]>> {
+  /** Must succeed, and have every sample even if it warns. */
+  async #lastQuery(who: string, mayWarn: boolean): Promise<EncodedSeriesSet | undefined> {
+    const nowMs = this.#cluster.clock.monotonicMs();
+    const [querier] = this.#cluster.up("querier");
+    const set = querier === undefined ? undefined : await this.#select(querier);
+    if (set === undefined) return void this.#faults.push(`${who} failed`);
+    if (set.warnings !== undefined && !mayWarn) {
+      this.#faults.push(`${who} warned: ${set.warnings.join()}`);
+    }
+    this.#report(this.#acknowledged.faultsOf(readSeriesSet(set), nowMs), who);
+    return set;
+  }
+
+  /** What the ingesters hold together, and a result that includes the bucket. */
+  async #union(result: EncodedSeriesSet | undefined): Promise<Record<string, [number, string][]>> {
     const all: Record<string, Map<number, string>> = {};
+    const sets = [result];
     for (const { process } of this.#cluster.up("ingester")) {
-      const set = await process?.ingester?.select(TENANT, this.#everything);
+      sets.push(await process?.ingester?.select(TENANT, this.#everything));
+    }
+    for (const set of sets) {
       for (const [series, samples] of Object.entries(set === undefined ? {} : readSeriesSet(set))) {
         all[series] ??= new Map();
         for (const [timeMs, value] of samples) all[series].set(timeMs, value);

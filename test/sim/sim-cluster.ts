@@ -196,10 +196,19 @@ export class SimCluster {
     this.#end(node, process);
   }
 
-  loseDisk(node: SimNode): void {
+  loseDisk(node: SimNode, replacement = new MemoryFileSystem()): void {
     if (node.state === "gone") return;
     this.kill(node);
-    node.disk = new MemoryFileSystem();
+    node.disk = replacement;
+  }
+
+  async damageWal({ disk, state }: SimNode): Promise<void> {
+    const names = state === "down" ? await disk.list("data/wal").catch(() => []) : [];
+    const segments = names.filter((name) => /^\d+$/.test(name));
+    if (segments.length === 0) return;
+    const path = `data/wal/${segments[this.#chance.uint32() % segments.length]}`;
+    const { sizeBytes } = await disk.stat(path);
+    if (sizeBytes > 0) disk.corrupt(path, this.#chance.uint32() % sizeBytes, 0xff);
   }
 
   #end(node: SimNode, process: SimProcess): void {
@@ -223,6 +232,10 @@ function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boo
     storeGateway: { ...defaults.storeGateway, syncDir: "data/sync" },
     limits: {
       ...defaults.limits,
+      acceptHaSamples: plan.haFailoverAtMs !== undefined,
+      haTrackerUpdateTimeoutMs: 1_500,
+      haTrackerUpdateTimeoutJitterMaxMs: 0,
+      haTrackerFailoverTimeoutMs: 4_000,
       ingestionRate: 1e9,
       ingestionBurstSize: 1e9,
       ingestionTenantShardSize: settings.shardSize,
@@ -231,7 +244,12 @@ function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boo
     ingester: {
       ...defaults.ingester,
       repair: { ...defaults.ingester.repair, enabled: plan.repairs === true },
-      wal: { ...defaults.ingester.wal, dir: "data/wal", sync: plan.walSync },
+      wal: {
+        ...defaults.ingester.wal,
+        dir: "data/wal",
+        sync: plan.walSync,
+        onCorruption: "quarantine",
+      },
     },
     ring: {
       ...defaults.ring,

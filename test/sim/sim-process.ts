@@ -2,9 +2,9 @@
  * One process of the simulated cluster, made of the parts that the program is made of (src/cluster/cluster.ts, rings.ts): only
  * the HTTP servers are missing, and RPC is a call over the simulated network.
  */
+
 import assert from "node:assert/strict";
 import { Registry } from "prom-client";
-import { ingesterHoldings, sharesBucket } from "../../src/app/ingester-holdings.ts";
 import type { Context, Overview } from "../../src/app/module.ts";
 import {
   bucketIndexesOptions,
@@ -12,6 +12,7 @@ import {
   ingesterOptions,
   storeGatewayOptions,
 } from "../../src/app/options.ts";
+import { sharesBucket, statePublisher, writerRecords } from "../../src/app/state-publisher.ts";
 import { must } from "../../src/base/assert.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
@@ -21,6 +22,8 @@ import { Cluster } from "../../src/cluster/cluster.ts";
 import { Rings } from "../../src/cluster/rings.ts";
 import type { Config } from "../../src/config/config.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
+import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
+import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
 import { REPLICA_VALUE } from "../../src/distributor/ha-tracker/replica-value.ts";
 import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS, INSTANCE_LIMITS_DEFAULTS } from "../../src/distributor/options.ts";
@@ -102,6 +105,7 @@ export class SimProcess {
   readonly #member: RingMember | undefined;
   readonly #machine: SimMachine;
   #served: ServingEndpoint | undefined;
+  #haTracker: HaTracker | undefined;
   readonly #registry = new Registry();
 
   constructor(options: SimProcessOptions, machine: SimMachine) {
@@ -115,7 +119,7 @@ export class SimProcess {
     switch (options.role) {
       case "ingester": {
         const member = this.rings.ingesterMember();
-        this.#ingester = this.#newIngester(context);
+        this.#ingester = this.#newIngester(context, member);
         this.#life = this.#newLife(context, this.#ingester, member);
         if (options.isAlone) this.distributor = this.#newDistributor(context);
         else if (options.config.ingester.repair.enabled) {
@@ -168,6 +172,7 @@ export class SimProcess {
     await this.#member?.enter(this.address);
     await this.#member?.ready();
     await this.#gateway?.start();
+    this.#haTracker?.start();
     this.distributor?.start();
   }
 
@@ -184,6 +189,7 @@ export class SimProcess {
   /** Takes the ingester out of service for good, and stops. */
   async retire(how: Retirement): Promise<void> {
     const life = must(this.#life, "only ingesters are retired");
+    this.options.disk.capacityBytes = Infinity;
     if (how === "read-only") {
       life.setReadOnly(true);
       await new Promise<void>((resolve) => void this.clock.after(1_000, resolve));
@@ -194,7 +200,9 @@ export class SimProcess {
 
   /** As SIGTERM: in the order of src/app/modules.ts. */
   async stop(): Promise<void> {
+    this.options.disk.capacityBytes = Infinity;
     this.distributor?.stop();
+    this.#haTracker?.stop();
     await this.#gateway?.stop();
     await this.#member?.leave({ unregister: true });
     await this.#life?.leave();
@@ -249,7 +257,7 @@ export class SimProcess {
       this.rings.catchUp.heard(member.instance.id, digest),
     );
 
-  #newIngester({ config, machine }: Context): Ingester {
+  #newIngester({ config, machine }: Context, member: RingMember): Ingester {
     const ingester: Ingester = new Ingester(ingesterOptions(config), {
       files: this.options.disk,
       clock: this.clock,
@@ -262,6 +270,7 @@ export class SimProcess {
       chunkMetrics: headChunkMetrics(this.#registry),
       writeCut: machine.openCutThread().writeCut,
       admitPush: (tenant) => this.#life?.admitPush(tenant),
+      onDataLoss: () => member.reportLoss(),
       storage: {
         bucket: this.#machine.bucket,
         metrics: shippingMetrics(this.#registry, () => ingester.oldestUnshippedMs),
@@ -272,15 +281,12 @@ export class SimProcess {
 
   #newLife(context: Context, ingester: Ingester, member: RingMember): IngesterLife {
     const { rings, options } = this;
-    const holdings = ingesterHoldings(context, {
-      rings,
-      member,
-      ingester,
-      isAlone: options.isAlone,
-    });
+    const own = { rings, member, ingester, isAlone: options.isAlone };
+    const publisher = statePublisher(context, own);
+    const writers = writerRecords(context, own, this.#machine.bucket);
     return new IngesterLife(
       { ...ingesterLifeOptions(context.config), sharesBucket: sharesBucket(context) },
-      { ...context.machine, ingester, member, holdings, files: options.disk },
+      { ...context.machine, ingester, member, publisher, writers, files: options.disk },
     );
   }
 
@@ -304,7 +310,7 @@ export class SimProcess {
       ...machine,
       registry,
       bucket: this.#machine.bucket,
-      changes: () => bucketChangesOf(this.rings.ingester.view),
+      changes: () => bucketChangesOf(this.rings.ingester.view, this.clock.nowMs()),
     });
   }
 
@@ -323,6 +329,15 @@ export class SimProcess {
 
   #newDistributor({ config, machine }: Context): Distributor {
     const { remoteTimeoutMs } = config.distributor;
+    if (config.limits.acceptHaSamples) {
+      this.#haTracker = new HaTracker(HA_TRACKER_DEFAULTS, {
+        ...machine,
+        registry: this.#registry,
+        limits: this.#limits,
+        store: this.cluster.store,
+        storedSinceMs: () => this.rings.storedSinceMs,
+      });
+    }
     return new Distributor(
       { ...DISTRIBUTOR_DEFAULTS, remoteTimeoutMs },
       {
@@ -332,6 +347,7 @@ export class SimProcess {
         registry: this.#registry,
         limits: this.#limits,
         instanceLimits: () => INSTANCE_LIMITS_DEFAULTS,
+        ...(this.#haTracker && { haTracker: this.#haTracker }),
         store: new ReplicatedStore({
           ring: this.rings.ingester,
           clientFor: this.#clientFor,

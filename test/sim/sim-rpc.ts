@@ -115,6 +115,8 @@ export class SimRpc {
     return {
       plan: (request, signal) => call((peer) => peer.plan(request), signal),
       page: (tenant, request, signal) => call((peer) => peer.page(tenant, request), signal),
+      exemplarPage: (tenant, request, signal) =>
+        call((peer) => peer.exemplarPage(tenant, request), signal),
     };
   }
 

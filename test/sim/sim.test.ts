@@ -1,6 +1,8 @@
 /** A few runs, and proof that the simulator replays and that it notices. `npm run sim` does many. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RingMember } from "../../src/replication/ring-member.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { planFaults, planRun, type RunPlan } from "./plan.ts";
 import { run, runPlan } from "./run.ts";
@@ -65,23 +67,18 @@ test("a distributor that has not heard of the tokens of two zones yet puts no tw
   assert.ok(acknowledged > 0);
 });
 
-test("two lost disks of three are noticed: the simulator can fail", async () => {
-  const faults = [0, 1].map((node) => ({
-    atMs: 10_000 + node,
-    kind: "lost-disk" as const,
-    node,
-    backAfterMs: 1_000,
-  }));
-  // The third did not hear of some of the samples.
-  const cut = {
-    atMs: 1_000,
-    kind: "partition" as const,
-    nodes: [2],
-    oneWay: false,
-    forMs: 8_000,
-  };
-  const report = await runPlan({ ...PEACE, faults: [cut, ...faults] }, SILENT);
+test("a silent loss is noticed: the simulator can fail", async (t) => {
+  // The third misses some samples, and the first loses them without telling anybody.
+  t.mock.method(RingMember.prototype, "reportLoss", async () => {});
+  const faults = [
+    { atMs: 1_000, kind: "partition", nodes: [2], oneWay: false, forMs: 8_000 },
+    { atMs: 10_000, kind: "wal-damage", node: 0, backAfterMs: 100 },
+    { atMs: 14_000, kind: "restart", node: 1, backAfterMs: 5_000 },
+  ] as const;
+  const report = await runPlan({ ...PEACE, faults }, SILENT);
   assert.match(report.faults.join("\n"), /was acknowledged and is missing/);
+  t.mock.restoreAll();
+  assert.deepEqual((await runPlan({ ...PEACE, faults }, SILENT)).faults, []);
 });
 
 test("two new members warn until the former single process has joined, and no longer", async () => {

@@ -1,11 +1,13 @@
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
+import { samplesOfChunk } from "./mixed-series.ts";
 import { decodeXor } from "./xor.ts";
 
 const decoder = new TextDecoder();
 
 /**
  * What a set holds: per series (labels as text) its samples in time order, the earlier chunk winning at equal
- * times; what is outside of the times of its chunk does not count. Values as text, so that NaN and -0 compare.
+ * times; what is outside of the times of its chunk does not count. Values as text, so that NaN and -0 compare;
+ * a histogram stands for its sum.
  */
 export function readSeriesSet(set: EncodedSeriesSet): Record<string, [number, string][]> {
   const read: Record<string, [number, string][]> = {};
@@ -39,6 +41,13 @@ function readChunk(set: EncodedSeriesSet, chunk: number): [number, number][] {
   if (set.chunkEncodings[chunk] === CHUNK_ENCODING.xor) {
     const { timestampsMs, values } = decodeXor(bytes);
     return Array.from(values, (value, i) => [Number(timestampsMs[i]), value]);
+  }
+  const encoding = set.chunkEncodings[chunk] as number;
+  if (encoding === CHUNK_ENCODING.histogram || encoding === CHUNK_ENCODING.floatHistogram) {
+    return samplesOfChunk(encoding, bytes).map(([timeMs, value]) => [
+      timeMs,
+      typeof value === "number" ? value : value.sum,
+    ]);
   }
   const view = new DataView(bytes.buffer);
   return Array.from({ length: bytes.length / 16 }, (_, i) => [

@@ -2,12 +2,14 @@
  * The WAL of exemplars and metadata (docs/formats/exemplars-metadata.md). It is separate from that of the samples, so it does not
  * depend on heads, and releases that do not know it ignore it.
  */
+
 import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
+import type { ExemplarPage, ExemplarPageRequest, ExemplarRecord } from "../../rpc/repair.ts";
 import type { WalOptions } from "../../tsdb/wal/options.ts";
 import { Wal, type WalDependencies } from "../../tsdb/wal/wal.ts";
 import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
-import type { ExemplarBuffer } from "./exemplar-buffer.ts";
-import type { MetadataSet } from "./metadata-set.ts";
+import type { ExemplarBuffer, StoredExemplar } from "./exemplar-buffer.ts";
+import type { MetadataSet, StoredMetadata } from "./metadata-set.ts";
 
 export interface TenantExtras {
   readonly name: string;
@@ -28,6 +30,8 @@ export interface ExtrasRecord {
 const RECORD_BYTES_MAX = 256 * 1024;
 /** A frame's header in the WAL. */
 const FRAME_BYTES = 16;
+/** Of a repair page. */
+const PAGE_ITEMS = 2000;
 
 export class ExtrasLog {
   readonly #wal: Wal;
@@ -96,28 +100,55 @@ export class ExtrasLog {
     this.sizeBytes -= oldBytes;
   }
 
+  sync(): Promise<void> {
+    return this.#wal.sync();
+  }
+
   async close(): Promise<void> {
     await this.#wal.close();
   }
 }
 
-interface Slice {
-  readonly type: number;
-  readonly timeMs: number;
-  readonly batch: Uint8Array;
+function snapshot({ exemplars, metadata }: TenantExtras): Generator<ExemplarRecord, void> {
+  const metrics = metadata.metrics().values();
+  return recordsOf(
+    exemplars.all(),
+    metrics.flatMap((metric) => metadata.of(metric)),
+  );
 }
 
-function* snapshot({ exemplars, metadata }: TenantExtras): Generator<Slice, void> {
-  yield* slicesOf(BATCH_TYPE.exemplars, exemplars.all(), {
+export function* recordsOf(
+  exemplars: Iterable<StoredExemplar>,
+  metadata: Iterable<StoredMetadata>,
+): Generator<ExemplarRecord, void> {
+  yield* slicesOf(BATCH_TYPE.exemplars, exemplars, {
     timeOf: ({ storedAtMs }) => storedAtMs,
     write: (batch, exemplar) => batch.exemplar(exemplar),
   });
-  const metrics = metadata.metrics().values();
-  yield* slicesOf(
-    BATCH_TYPE.metadata,
-    metrics.flatMap((metric) => metadata.of(metric)),
-    { timeOf: ({ seenAtMs }) => seenAtMs, write: (batch, entry) => batch.metadata(entry) },
-  );
+  yield* slicesOf(BATCH_TYPE.metadata, metadata, {
+    timeOf: ({ seenAtMs }) => seenAtMs,
+    write: (batch, entry) => batch.metadata(entry),
+  });
+}
+
+/** A page ends between two arrival times or two metrics, so that either can be the cursor. */
+export function repairPageOf(
+  { createdAtMs, exemplars, metadata }: TenantExtras,
+  { afterMs, afterMetric }: ExemplarPageRequest,
+): ExemplarPage {
+  if (afterMetric === undefined) {
+    const later = exemplars.all().filter(({ storedAtMs }) => storedAtMs > afterMs);
+    later.sort((left, right) => left.storedAtMs - right.storedAtMs);
+    const lastMs = later[PAGE_ITEMS]?.storedAtMs;
+    const items = later.filter(({ storedAtMs }) => storedAtMs <= (lastMs ?? Infinity));
+    const next = lastMs === undefined ? { afterMs, afterMetric: "" } : { afterMs: lastMs };
+    return { createdAtMs, records: [...recordsOf(items, [])], next };
+  }
+  const later = metadata.metrics().filter((metric) => metric > afterMetric);
+  const metrics = later.sort().slice(0, PAGE_ITEMS);
+  const entries = metrics.flatMap((metric) => metadata.of(metric));
+  const next = later.length > PAGE_ITEMS ? { afterMs, afterMetric: metrics.at(-1) } : undefined;
+  return { createdAtMs, records: [...recordsOf([], entries)], next };
 }
 
 /** Consecutive items with the same time share a record. */
@@ -125,7 +156,7 @@ function* slicesOf<Item>(
   type: number,
   items: Iterable<Item>,
   how: { timeOf(item: Item): number; write(batch: BatchWriter, item: Item): void },
-): Generator<Slice, void> {
+): Generator<ExemplarRecord, void> {
   let batch = new BatchWriter();
   let timeMs = 0;
   for (const item of items) {

@@ -11,17 +11,25 @@ import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { compileMatcher, PatternCache } from "../../model/compiled-matcher.ts";
 import type { Exemplar, MetricMetadata } from "../../model/extras.ts";
 import type { LimitsSource } from "../../model/limits.ts";
+import type { ExemplarStore, Ownership } from "../../replication/repair/local-data.ts";
 import type {
   ExemplarMetadataClient,
   ExemplarsRequest,
   MetadataRequest,
   RejectedMetadata,
 } from "../../rpc/exemplars-metadata.ts";
+import type { ExemplarPage, ExemplarPageRequest } from "../../rpc/repair.ts";
 import type { WalOptions } from "../../tsdb/wal/options.ts";
 import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/extras-batch.ts";
 import { mustNotBeDeleting } from "../tenant-deletion.ts";
-import { ExemplarBuffer } from "./exemplar-buffer.ts";
-import { ExtrasLog, type ExtrasRecord, type TenantExtras } from "./extras-log.ts";
+import { ExemplarBuffer, type StoredExemplar } from "./exemplar-buffer.ts";
+import {
+  ExtrasLog,
+  type ExtrasRecord,
+  recordsOf,
+  repairPageOf,
+  type TenantExtras,
+} from "./extras-log.ts";
 import { type MetadataRoom, MetadataSet, type StoredMetadata } from "./metadata-set.ts";
 import { type ExtrasMetrics, type ExtrasTotals, extrasMetrics } from "./metrics.ts";
 
@@ -61,7 +69,7 @@ const UNLIMITED: MetadataRoom = {
 };
 
 /** The exemplars and metadata of an ingester's tenants: in memory, with a WAL. */
-export class IngesterExtras implements ExemplarMetadataClient {
+export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
   readonly #options: IngesterExtrasOptions;
   readonly #deps: IngesterExtrasDependencies;
   readonly #turns: Turns;
@@ -253,6 +261,58 @@ export class IngesterExtras implements ExemplarMetadataClient {
     if (this.#state === "running") return must(this.#log, "the WAL is open while it runs");
     if (this.#state === "stopping") throw new OpError("stopping", "the ingester is shutting down");
     throw new OpError("starting", "the ingester is starting; retry in a moment");
+  }
+
+  // ------------------------------------------------------------------------------------------ repair
+
+  tenantNames(): string[] {
+    this.#mustRun();
+    return [...this.#tenants.keys()];
+  }
+
+  repairPage(name: string, request: ExemplarPageRequest): ExemplarPage {
+    this.#mustRun();
+    const tenant = this.#live(name);
+    return tenant === undefined ? { createdAtMs: 0, records: [] } : repairPageOf(tenant, request);
+  }
+
+  /** Copies keep the peer's arrival times, so they expire with the originals. */
+  async restore(name: string, page: ExemplarPage, owner: Ownership): Promise<void> {
+    const { deletedTenants, clock } = this.#deps;
+    if (page.records.length === 0 || (await deletedTenants?.isDeleting(name))) return;
+    if (page.createdAtMs <= (deletedTenants?.deletedAtMs(name) ?? -1)) return;
+    const log = this.#mustRun();
+    log.admit(page.records.reduce((sum, { batch }) => sum + batch.length, 0));
+    const tenant = this.#live(name) ?? this.#add(name, page.createdAtMs);
+    const room = this.#metadataRoom(tenant);
+    const exemplars: StoredExemplar[] = [];
+    const metadata: StoredMetadata[] = [];
+    this.#change(tenant, () => {
+      for (const { type, timeMs, batch } of page.records) {
+        const storedAtMs = Math.min(timeMs, clock.nowMs());
+        const reader = new BatchReader(batch);
+        for (const one of type === BATCH_TYPE.exemplars ? reader.exemplars() : []) {
+          const { count } = tenant.exemplars;
+          if (owner.ownsSeries(one.series)) tenant.exemplars.add(one, storedAtMs);
+          if (tenant.exemplars.count > count) exemplars.push({ ...one, storedAtMs });
+        }
+        for (const one of type === BATCH_TYPE.metadata ? reader.metadata() : []) {
+          if (!owner.ownsMetric(one.metricFamily)) continue;
+          const entry = tenant.metadata.add(one, storedAtMs, room);
+          if (typeof entry === "string") continue;
+          if (entry.loggedAtMs <= storedAtMs - this.#metadataRetentionMs / 2) metadata.push(entry);
+        }
+      }
+    });
+    if (exemplars.length + metadata.length === 0) return;
+    tenant.exemplars.sortByArrival();
+    this.#enforceTenantLimit(tenant);
+    this.#enforceInstanceLimit();
+    const appends = recordsOf(exemplars, metadata).map(({ type, timeMs, batch }) =>
+      log.append(tenant, type, timeMs, batch),
+    );
+    await Promise.all([...appends, log.sync()]);
+    for (const entry of metadata) entry.loggedAtMs = entry.seenAtMs;
   }
 
   // ----------------------------------------------------------------------------------------- tenants

@@ -6,11 +6,11 @@ import type { BucketChangesView } from "../../replication/losses.ts";
 import type { Member } from "../../ring/ring-view.ts";
 import type { StoreGatewayClient } from "../../rpc/store-gateway.ts";
 import type { Queryable } from "../../storage/queryable.ts";
-import { AcrossDepartures } from "./across-departures.ts";
 import type { StoreGateway } from "./blocks/blocks-read.ts";
 import { BlocksReader, type BlocksReaderDependencies } from "./blocks/blocks-reader.ts";
 import { blocksReadMetrics } from "./blocks/metrics.ts";
 import { RecentUploads } from "./blocks/recent-uploads.ts";
+import { CompleteQueryable, type CompleteQueryableDependencies } from "./complete-queryable.ts";
 import { completeSinceMs, shortestRetentionMs } from "./ingesters/complete-since.ts";
 import { TieredQueryable } from "./tiered-queryable.ts";
 
@@ -18,6 +18,7 @@ export interface AllSamplesDependencies
   extends Pick<BlocksReaderDependencies, "indexes" | "gatewaysFor"> {
   readonly ingesters: Queryable;
   readonly ingesterRing: { readonly view: BucketChangesView };
+  readonly lossWarning?: CompleteQueryableDependencies["lossWarning"];
   readonly clock: Clock;
   readonly registry: Registry;
 }
@@ -33,7 +34,7 @@ export function allSamples(
   }: { readonly ingesterRetentionMs: number; readonly isAlone?: boolean },
   deps: AllSamplesDependencies,
 ): Queryable {
-  const { ingesters, ingesterRing, clock, registry } = deps;
+  const { ingesters, ingesterRing, lossWarning, clock, registry } = deps;
   const sinceMs = (): number =>
     completeSinceMs(ingesterRing.view, ingesterRetentionMs, clock.nowMs());
   const retainedSinceMs = (): number =>
@@ -49,7 +50,7 @@ export function allSamples(
     blocks,
   });
   const samples = new RecentUploads({ others, completeSinceMs: sinceMs, blocks });
-  return new AcrossDepartures({ samples, ring: ingesterRing, retainedSinceMs });
+  return new CompleteQueryable({ samples, ring: ingesterRing, retainedSinceMs, lossWarning });
 }
 
 /** The in-process store-gateway, which owns all blocks. */

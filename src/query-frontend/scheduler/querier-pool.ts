@@ -1,10 +1,12 @@
 /** Balances calls over a tenant's queriers in the ring, and retries on another after a failure. */
+
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { QueryGate, type QueryGateOptions } from "../../base/query-gate.ts";
 import type { Watch } from "../../gossip/kv/watchers.ts";
 import { answerFor } from "../../http/errors.ts";
 import type { LimitsSource } from "../../model/limits.ts";
+import { stateOf } from "../../replication/state.ts";
 import { type Member, type RingView, takesWrites } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import { shuffleShard } from "../../ring/shuffle-shard.ts";
@@ -12,8 +14,6 @@ import type { Peer } from "../../rpc/http/peer-error.ts";
 import { isUnreachable, PeerHealth } from "../../rpc/peer-health.ts";
 import type { QuerierClient } from "../../rpc/querier/client.ts";
 
-/** Entry of `Instance.versions`: the querier's maximum concurrency. */
-export const CONCURRENCY_METADATA_KEY = "query_places";
 /** For queriers that publish none. */
 const SLOTS_DEFAULT = 20;
 
@@ -206,7 +206,7 @@ function noneReached(cause: unknown): OpError {
 }
 
 function slotsOf(members: readonly Member[]): number {
-  const each = members.map(({ instance }) => Number(instance.versions[CONCURRENCY_METADATA_KEY]));
+  const each = members.map(({ instance }) => stateOf(instance).querySlots ?? 0);
   return each.reduce((sum, slots) => sum + (slots > 0 ? slots : SLOTS_DEFAULT), 0);
 }
 

@@ -4,7 +4,7 @@
  */
 import { LRUCache } from "lru-cache";
 import type { Member, RingView } from "../../ring/ring-view.ts";
-import { TENANTS_FACT } from "../state.ts";
+import { stateOf } from "../state.ts";
 import { mayHoldTenant } from "../tenant-filter.ts";
 
 const RESIZED_TENANTS_MAX = 10_000;
@@ -60,7 +60,7 @@ export class Absence {
 }
 
 function filtersOf(peers: readonly Member[]): (string | undefined)[] {
-  return peers.map(({ instance }) => instance.versions[TENANTS_FACT]);
+  return peers.map(({ instance }) => stateOf(instance).tenantFilter);
 }
 
 function mayBeHeld(filters: readonly (string | undefined)[], tenant: string): boolean {

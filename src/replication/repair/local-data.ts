@@ -1,4 +1,7 @@
 /** What repair needs of the ingester in its process. */
+
+import type { PackedLabels } from "../../model/extras.ts";
+import type { ExemplarPage, ExemplarPageRequest } from "../../rpc/repair.ts";
 import type { LateLog } from "../../storage/late-log.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -19,6 +22,19 @@ export interface Tenant {
   };
 }
 
+export interface Ownership {
+  readonly ownsSeries: (labels: PackedLabels) => boolean;
+  readonly ownsMetric: (name: string) => boolean;
+}
+
+/** The ingester's exemplars and metadata. */
+export interface ExemplarStore {
+  tenantNames(): string[];
+  repairPage(tenant: string, request: ExemplarPageRequest): ExemplarPage;
+  /** Adds what it owns of a peer's page. Resolves when that is durable. */
+  restore(tenant: string, page: ExemplarPage, ownership: Ownership): Promise<void>;
+}
+
 export interface LocalData {
   readonly tenants: {
     getLive(name: string): Tenant | undefined;
@@ -29,6 +45,12 @@ export interface LocalData {
   readonly shipping: { isShipped(tenant: string, ulid: string): boolean } | undefined;
   /** Tells the ingester until when it may lack samples of a tenant that its peers have. */
   readonly watchAbsence: (untilMs: (tenant: string) => number) => void;
+  readonly wal: () => {
+    /** It was empty at the start, or ended in a torn record. */
+    readonly isCutShort: boolean;
+    /** Why the disk rejects writes, while it does. */
+    readonly blocked: string | undefined;
+  };
   /** Throws unless the ingester is running. */
   readonly mustRun: () => void;
   /** As for a push: resolves when the ring says that this ingester holds the tenant. */

@@ -1,7 +1,9 @@
 /** One comparison with some peers: tenant by tenant and block range by block range, it copies what they have and this ingester lacks. */
+
 import type { Clock } from "../../base/clock.ts";
 import { compareText } from "../../ring/instance.ts";
 import {
+  type ExemplarPageRequest,
   PAGE_SERIES_MAX,
   type RepairCursor,
   type RepairPeer,
@@ -9,7 +11,8 @@ import {
 } from "../../rpc/repair.ts";
 import { frameSizeBytes } from "../../storage/series-set-frame.ts";
 import type { Copy, CopyStore } from "./copy-store.ts";
-import type { LocalData } from "./local-data.ts";
+import type { ExemplarOwners } from "./exemplar-owners.ts";
+import type { ExemplarStore, LocalData } from "./local-data.ts";
 import type { RepairMetrics } from "./metrics.ts";
 import type { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
@@ -24,6 +27,8 @@ const IN_FLIGHT_MS = 60_000;
 
 export interface RoundDependencies {
   readonly local: LocalData;
+  readonly exemplars?: ExemplarStore | undefined;
+  readonly exemplarOwners: ExemplarOwners;
   readonly clock: Clock;
   readonly metrics: RepairMetrics;
   readonly state: RepairStateFile;
@@ -46,6 +51,7 @@ interface Source {
   /** What `comparedUntilMs` becomes. */
   readonly untilMs: number;
   readonly isResumed: boolean;
+  readonly exemplarTenants: readonly string[];
 }
 
 /** One block range of one tenant. */
@@ -82,6 +88,9 @@ export class RepairRound {
   async run(peers: ReadonlyMap<string, RepairPeer>): Promise<RoundResult> {
     const { state, signal } = this.#deps;
     for (const step of await this.#plan(peers)) await this.#step(step);
+    for (const source of this.#sources) {
+      for (const tenant of source.exemplarTenants) await this.#copyExemplars(source, tenant);
+    }
     signal.throwIfAborted();
     const finished = this.#unfailed();
     for (const { id, untilMs } of finished) state.comparedUntilMs.set(id, untilMs);
@@ -102,7 +111,9 @@ export class RepairRound {
       if (plan === undefined) continue;
       const resumedMs = resume?.peers.get(id);
       const untilMs = resumedMs ?? plan.nowMs;
-      const source = { id, peer, sinceMs, untilMs, isResumed: resumedMs !== undefined };
+      const { exemplarTenants = [] } = plan;
+      const isResumed = resumedMs !== undefined;
+      const source = { id, peer, sinceMs, untilMs, isResumed, exemplarTenants };
       this.#sources.push(source);
       const newestMs = this.#isRoutine ? plan.nowMs - IN_FLIGHT_MS : Infinity;
       for (const task of plan.tasks.filter(({ minTimeMs }) => minTimeMs <= newestMs)) {
@@ -177,6 +188,24 @@ export class RepairRound {
     return hasCopied;
   }
 
+  async #copyExemplars({ id, peer, sinceMs }: Source, tenant: string): Promise<void> {
+    const { exemplars, exemplarOwners, metrics, signal } = this.#deps;
+    if (exemplars === undefined || this.#failures.has(id)) return;
+    const keyRanges = this.#deps.keyRanges(tenant);
+    if (keyRanges.length === 0) return await this.#pause();
+    let next: ExemplarPageRequest | undefined = { afterMs: sinceMs - 2 * IN_FLIGHT_MS };
+    while (next !== undefined) {
+      const request: ExemplarPageRequest = next;
+      const page = await this.#ask(id, () => peer.exemplarPage(tenant, request, signal));
+      if (page === undefined) return;
+      const sizeBytes = page.records.reduce((sum, { batch }) => sum + batch.length, 0);
+      metrics.receivedBytes.inc(sizeBytes);
+      await exemplars.restore(tenant, page, exemplarOwners.of(tenant, keyRanges));
+      await this.#pause(sizeBytes);
+      next = page.next;
+    }
+  }
+
   async #store(tenant: string): Promise<void> {
     const copies = this.#copies;
     if (copies.length === 0) return;
@@ -186,7 +215,7 @@ export class RepairRound {
     this.#workingSinceMs = this.#deps.clock.monotonicMs();
   }
 
-  async #ask<Answer>(id: string, call: () => Promise<Answer>): Promise<Answer | undefined> {
+  async #ask<Result>(id: string, call: () => Promise<Result>): Promise<Result | undefined> {
     try {
       return await call();
     } catch (error) {

@@ -9,6 +9,8 @@ import { ulidTimeMs } from "../../base/ulid.ts";
 import { RingKeyHasher } from "../../kernel/host/series-id.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type {
+  ExemplarPage,
+  ExemplarPageRequest,
   RepairPage,
   RepairPageRequest,
   RepairPeer,
@@ -23,7 +25,7 @@ import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { hasAllKeys, hasKey } from "./key-ranges.ts";
-import type { LocalData, Tenant } from "./local-data.ts";
+import type { ExemplarStore, LocalData, Tenant } from "./local-data.ts";
 import type { RepairOptions } from "./options.ts";
 
 /** A routine comparison leaves out the newest minute, so the next one overlaps it by more. */
@@ -43,6 +45,7 @@ type Part = Omit<RepairPage, "createdAtMs">;
 
 export interface RepairSourceDependencies {
   readonly local: LocalData;
+  readonly exemplars?: ExemplarStore | undefined;
   readonly clock: Clock;
   readonly limits: LimitsSource;
 }
@@ -72,7 +75,11 @@ export class RepairSource implements RepairPeer {
       if (index % 256 === 255) await this.#pause(signal);
       for (const task of await this.#tasksOf(tenant, request, signal)) tasks.push(task);
     }
-    return { nowMs, tasks };
+    return { nowMs, tasks, exemplarTenants: this.#deps.exemplars?.tenantNames() };
+  }
+
+  async exemplarPage(tenant: string, request: ExemplarPageRequest): Promise<ExemplarPage> {
+    return this.#deps.exemplars?.repairPage(tenant, request) ?? { createdAtMs: 0, records: [] };
   }
 
   /** One page at a time for all peers together, so that pushes wait for one page at most. */

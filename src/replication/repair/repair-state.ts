@@ -11,6 +11,7 @@ const schema = z.object({
   peers: times,
   losses: z.array(z.string()),
   closed: z.array(z.string()),
+  closed_exemplars: z.array(z.string()).default([]),
   resume: z.object({ tenant: z.string(), start_ms: z.number(), peers: times }).optional(),
 });
 
@@ -29,6 +30,7 @@ export class RepairStateFile {
   losses: readonly string[] = [];
   /** Marks of repaired losses. */
   closed: readonly string[] = [];
+  closedExemplars: readonly string[] = [];
   resume: Resume | undefined;
   readonly #directory: string;
   readonly #file: string;
@@ -46,10 +48,11 @@ export class RepairStateFile {
   async load(): Promise<void> {
     try {
       const text = new TextDecoder().decode(await this.#files.readFile(this.#file));
-      const { peers, losses, closed, resume } = schema.parse(JSON.parse(text));
+      const { peers, losses, closed, resume, ...rest } = schema.parse(JSON.parse(text));
       for (const [id, untilMs] of peers) this.comparedUntilMs.set(id, untilMs);
       this.losses = losses;
       this.closed = closed;
+      this.closedExemplars = rest.closed_exemplars;
       if (resume === undefined) return;
       const { tenant, start_ms: startMs } = resume;
       this.resume = { tenant, startMs, peers: new Map(resume.peers) };
@@ -72,7 +75,7 @@ export class RepairStateFile {
     return this.#saving;
   }
 
-  /** Resolves when no save is under way. */
+  /** Resolves when no save is in flight. */
   saved(): Promise<void> {
     return this.#saving;
   }
@@ -84,6 +87,7 @@ export class RepairStateFile {
       peers: [...this.comparedUntilMs],
       losses,
       closed,
+      closed_exemplars: this.closedExemplars.length > 0 ? this.closedExemplars : undefined,
       resume: resume && {
         tenant: resume.tenant,
         start_ms: resume.startMs,

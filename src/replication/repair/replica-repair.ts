@@ -1,27 +1,21 @@
-/** Decides when this ingester compares itself with which peers, and tells the ring how far it is (docs/replica-repair.md). */
+/** Decides when this ingester compares itself with which peers, and publishes its progress (docs/replica-repair.md). */
+
 import { every, type Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { answersReads, type Member } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
 import { hasCapability } from "../capabilities.ts";
-import { restartSafety } from "../restart-safety.ts";
+import { allLosses, isRepaired, lossMark } from "../losses.ts";
+import { restartSafety, type SafetyRing } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
-import { UNVERIFIED_FACT } from "../state.ts";
+import { MARKS_MAX, type RepairState, stateOf } from "../state.ts";
 import { Absence } from "./absence.ts";
 import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
+import { ExemplarOwners } from "./exemplar-owners.ts";
 import { hasKeysBeyond, ownedKeyRanges } from "./key-ranges.ts";
-import {
-  allLosses,
-  formatRepairFacts,
-  hasCopied,
-  isRepaired,
-  lossMark,
-  MARKS_MAX,
-  openLosses,
-  type RepairState,
-  requestMarks,
-} from "./marks.ts";
+import type { ExemplarStore } from "./local-data.ts";
+import { hasCopied, openLosses, requestMarks } from "./marks.ts";
 import { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
 import { RepairRound } from "./repair-round.ts";
@@ -36,8 +30,9 @@ const RETRY_MIN_MS = 2000;
 const RETRY_MAX_MS = 60_000;
 
 export interface ReplicaRepairDependencies extends CopyStoreDependencies {
-  readonly ring: Pick<RingWatch, "view" | "descriptor" | "shard">;
-  readonly member: Pick<RingMember, "instance" | "setFacts">;
+  readonly ring: SafetyRing & Pick<RingWatch, "shard">;
+  readonly exemplars?: ExemplarStore | undefined;
+  readonly member: Pick<RingMember, "instance" | "setState">;
   readonly connect: (member: Member) => RepairPeer & { close(): Promise<void> };
   /** Ingesters that gossip suspects or has declared dead. */
   readonly unreachable: () => ReadonlySet<string>;
@@ -58,12 +53,13 @@ export class ReplicaRepair {
   readonly #store: CopyStore;
   readonly #absence = new Absence();
   #wasActive = false;
+  readonly #exemplarOwners = new ExemplarOwners();
   #missing: MissingSamples | undefined;
   /** Peers that have no sample which this ingester is known to have missed. */
   readonly #caughtUp = new Set<string>();
-  /** Peers that fell silent without leaving. This ingester may have been the one that was cut off. */
+  /** Peers that stopped responding without leaving. This ingester may have been the one that was cut off. */
   #silent: ReadonlySet<string> = new Set();
-  /** Marks of the requests to copy thin writes that were known when everything was last compared anew. Not kept over restarts. */
+  /** Marks of the requests to copy under-replicated samples that were known when everything was last compared anew. Not kept over restarts. */
   #requests: readonly string[] = [];
   #running: Running | undefined;
   #ended: Promise<void> = Promise.resolve();
@@ -83,8 +79,17 @@ export class ReplicaRepair {
 
   /** Call before the instance becomes ACTIVE, so that it never looks complete too early. */
   async start(): Promise<void> {
-    const { clock } = this.#deps;
+    const { clock, local, member } = this.#deps;
     await this.#state.load();
+    const own = member.instance;
+    const { progressMs, quorums = [] } = stateOf(own ?? {});
+    const hadSamples = own !== undefined && progressMs !== undefined && quorums.length > 0;
+    if (hadSamples && local.wal().isCutShort) {
+      // The missing records may be of any age: a corrupt last record looks like a torn one.
+      member.setState({ unverifiedMs: own.heartbeatMs });
+      this.#compareAgain();
+      await this.#state.save();
+    }
     await this.#store.removeUnfinished();
     this.#lastTickMs = clock.monotonicMs();
     this.#tick();
@@ -154,10 +159,10 @@ export class ReplicaRepair {
   }
 
   #noticeOutages(): void {
-    const { clock, member, ring, unreachable } = this.#deps;
+    const { clock, member, local, ring, unreachable } = this.#deps;
     const { settleMs } = this.#options;
-    const hasStalled = this.#hasStalled;
-    if (hasStalled) this.#fallBehind(settleMs + BREAKER_MS);
+    const missesPushes = this.#hasStalled || local.wal().blocked !== undefined;
+    if (missesPushes) this.#fallBehind(settleMs + BREAKER_MS);
     this.#lastTickMs = clock.monotonicMs();
     if (member.instance?.state !== "ACTIVE") {
       this.#running?.abort.abort();
@@ -176,7 +181,7 @@ export class ReplicaRepair {
     const untilMs = this.#settledAtMs;
     const heard = active.filter(({ instance }) => !silent.has(instance.id));
     const unheard = active.filter(({ instance }) => silent.has(instance.id));
-    if (hasStalled) this.#absence.note(ring.view, active, untilMs);
+    if (missesPushes) this.#absence.note(ring.view, active, untilMs);
     else if (!this.#wasActive) this.#absence.note(ring.view, heard, untilMs);
     // If most peers are silent, this ingester is probably the one that is cut off.
     else if (unheard.length > heard.length) this.#absence.note(ring.view, unheard, untilMs);
@@ -205,10 +210,13 @@ export class ReplicaRepair {
       requests.some((mark) => !this.#requests.includes(mark));
     state.losses = marks;
     this.#requests = requests;
-    if (!isNew) return;
+    if (isNew) this.#compareAgain();
+  }
+
+  #compareAgain(): void {
     this.#store.mayHaveLeftOut = false;
-    state.comparedUntilMs.clear();
-    state.resume = undefined;
+    this.#state.comparedUntilMs.clear();
+    this.#state.resume = undefined;
     this.#running?.abort.abort();
     this.#fallBehind(this.#options.settleMs);
   }
@@ -237,7 +245,18 @@ export class ReplicaRepair {
     const known = allLosses(descriptor).filter((loss) => isRepaired(loss, descriptor));
     const added = [...closing, ...known].slice(0, MARKS_MAX);
     const news = added.filter((loss) => !state.closed.includes(lossMark(loss)));
-    if (news.length === 0) return;
+    // The bucket has no exemplars or metadata, so for them a flushed disk is a lost one.
+    const hasAllExemplars =
+      view.countUnits(open.map((instance) => ({ instance }))) < view.minSuccess &&
+      holders.every(({ instance }) => hasCapability(instance, "repair-v2"));
+    const exemplars = added
+      .filter((loss) =>
+        closing.includes(loss) ? hasAllExemplars : isRepaired(loss, descriptor, "closedExemplars"),
+      )
+      .map(lossMark);
+    if (news.length === 0 && exemplars.every((mark) => state.closedExemplars.includes(mark)))
+      return;
+    state.closedExemplars = exemplars;
     for (const { id } of news) logger.info({ instance: id }, "repaired the loss of a replica");
     state.closed = added.map(lossMark);
     void state.save();
@@ -254,7 +273,12 @@ export class ReplicaRepair {
     this.#missing ??= new MissingSamples();
     const abort = new AbortController();
     const parts = { state: this.#state, store: this.#store, missing: this.#missing, keyRanges };
-    const deps = { ...this.#deps, ...parts, signal: abort.signal };
+    const deps = {
+      ...this.#deps,
+      ...parts,
+      exemplarOwners: this.#exemplarOwners,
+      signal: abort.signal,
+    };
     const round = new RepairRound(this.#options, deps, isRoutine ? "routine" : "catch-up");
     this.#running = { round, abort, isRoutine, outdated: new Set() };
     this.#ended = this.#run(this.#running, isRoutine ? this.#peers.filter(canServe) : behind);
@@ -314,20 +338,22 @@ export class ReplicaRepair {
   #publish(): void {
     const { member, metrics, ring, unreachable } = this.#deps;
     const state = this.#shownState();
-    const { losses, closed } = this.#state;
+    const { losses, closed, closedExemplars } = this.#state;
     const requests = this.#store.mayHaveLeftOut ? [] : this.#requests;
     const copied = state.phase === "done" ? [...losses, ...requests] : [];
-    const facts = formatRepairFacts({ state, copied, closed });
-    if (state.phase === "done") facts[UNVERIFIED_FACT] = undefined;
-    const told = member.instance?.versions ?? {};
-    if (Object.entries(facts).some(([key, value]) => told[key] !== value)) member.setFacts(facts);
+    // What it took in place of an owner that was down has its copies only when that owner has caught up too.
+    const isVerified = state.phase === "done" && !this.#peers.some(isCatchingUp);
+    const verified = isVerified ? { unverifiedMs: undefined } : {};
+    member.setState({ repair: state, copied, closed, closedExemplars, ...verified });
     metrics.peersBehind.set(state.phase === "off" ? 0 : this.#behind.length);
     metrics.progress.set(state.percent / 100);
-    const { verdict } = restartSafety(ring.view, ring.descriptor, unreachable());
+    const { verdict } = restartSafety(ring, unreachable());
     metrics.restartSafe.set(verdict === "safe" ? 1 : 0);
   }
 
   #shownState(): RepairState {
+    const { blocked } = this.#deps.local.wal();
+    if (blocked !== undefined) return { phase: "waiting", percent: 0, detail: blocked };
     if (!this.#options.enabled) return { phase: "off", percent: 100, detail: "" };
     const behind = this.#behind;
     if (behind.length === 0) return { phase: "done", percent: 100, detail: "" };
@@ -339,6 +365,11 @@ export class ReplicaRepair {
     const percent = Math.min(99, Math.floor(100 * (running?.round.progress ?? 0)));
     return { phase: "running", percent, detail: "" };
   }
+}
+
+function isCatchingUp({ instance }: Member): boolean {
+  const phase = stateOf(instance).repair?.phase;
+  return phase === "running" || phase === "waiting";
 }
 
 function canServe(member: Member): boolean {

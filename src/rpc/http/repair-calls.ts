@@ -2,6 +2,8 @@
 import { z } from "zod";
 import type { Clock } from "../../base/clock.ts";
 import {
+  type ExemplarPage,
+  type ExemplarPageRequest,
   PAGE_SERIES_MAX,
   type RepairPage,
   type RepairPageRequest,
@@ -20,6 +22,7 @@ import type { RpcRoute } from "./rpc-route.ts";
 
 const PLAN_PATH = `/rpc/v${PROTOCOL_VERSION}/ingester/repair-plan`;
 const PAGE_PATH = `/rpc/v${PROTOCOL_VERSION}/ingester/repair-page`;
+const EXEMPLARS_PATH = `/rpc/v${PROTOCOL_VERSION}/ingester/repair-exemplars`;
 
 /** A page takes milliseconds. A hung peer delays repair from the others for this long. */
 const PAGE_TIMEOUT_MS = 30_000;
@@ -32,6 +35,7 @@ const planRequest = z.object({ sinceMs: z.number(), rangeMs: z.int().positive() 
 const plan = z.object({
   nowMs: z.number(),
   tasks: z.array(z.object({ tenant: z.string(), ...times, seriesCount: count })),
+  exemplarTenants: z.array(z.string()).optional(),
 });
 const pageRequest = z.object({
   sinceMs: z.number(),
@@ -41,6 +45,12 @@ const pageRequest = z.object({
   cursor,
 });
 const pagePreamble = z.object({ scannedSeries: count, createdAtMs: z.number(), next: cursor });
+const exemplarRequest = z.object({ afterMs: z.number(), afterMetric: z.string().optional() });
+const exemplarPage = z.object({
+  createdAtMs: count,
+  records: z.array(z.object({ type: count, timeMs: count, batch: z.string() })),
+  next: exemplarRequest.optional(),
+});
 
 export function repairRoutes(source: RepairPeer): RpcRoute[] {
   return [
@@ -63,6 +73,20 @@ export function repairRoutes(source: RepairPeer): RpcRoute[] {
         const request = parsed("request", pageRequest, body);
         const { set, ...preamble } = await source.page(tenant, request, signal);
         return { kind: "series", set, preamble: JSON.stringify(preamble) };
+      },
+    },
+    {
+      method: "POST",
+      path: EXEMPLARS_PATH,
+      operation: "/muninn.Ingester/RepairExemplars",
+      forTenant: true,
+      handle: async ({ tenant, body }) => {
+        const page = await source.exemplarPage(tenant, parsed("request", exemplarRequest, body));
+        const records = page.records.map((one) => ({
+          ...one,
+          batch: Buffer.from(one.batch).toString("base64"),
+        }));
+        return { kind: "json", text: responseJson({ ...page, records }) };
       },
     },
   ];
@@ -104,6 +128,27 @@ export class HttpRepairClient implements RepairPeer {
       set: seriesOf(response),
       ...parsed("response", pagePreamble, preambleOf(response)),
     }));
+  }
+
+  async exemplarPage(
+    tenant: string,
+    request: ExemplarPageRequest,
+    signal?: AbortSignal,
+  ): Promise<ExemplarPage> {
+    const call = {
+      path: EXEMPLARS_PATH,
+      tenant,
+      body: JSON.stringify(request),
+      timeoutMs: PAGE_TIMEOUT_MS,
+      responseMaxBytes: JSON_MAX_BYTES,
+      signal,
+    };
+    const page = await this.#call(call, (one) => parsed("response", exemplarPage, bodyOf(one)));
+    const records = page.records.map((one) => ({
+      ...one,
+      batch: Buffer.from(one.batch, "base64"),
+    }));
+    return { ...page, records };
   }
 
   close(): Promise<void> {

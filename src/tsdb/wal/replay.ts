@@ -45,6 +45,8 @@ export interface ReplayOptions {
   /** Records before this place (that a checkpoint covers) are not visited; it is corruption if the place is missing. */
   readonly from?: WalPosition;
   readonly onProgress?: (progress: ReplayProgress) => void;
+  /** Awaited before records are quarantined: the next replay no longer counts them as corruption. */
+  readonly beforeQuarantine?: (() => Promise<void>) | undefined;
 }
 
 export interface ReplayReport {
@@ -97,6 +99,7 @@ export class Replay {
   readonly #visitor: RecordVisitor;
   readonly #from: WalPosition;
   readonly #onProgress: (progress: ReplayProgress) => void;
+  readonly #beforeQuarantine: ReplayOptions["beforeQuarantine"];
   readonly #quarantine: Quarantine;
   readonly #remover: DataRemover;
   #segments: Segment[] = [];
@@ -109,13 +112,14 @@ export class Replay {
     options: WalOptions,
     deps: ReplayDependencies,
     visitor: RecordVisitor,
-    { from, onProgress }: ReplayOptions,
+    { from, onProgress, beforeQuarantine }: ReplayOptions,
   ) {
     this.#options = options;
     this.#deps = deps;
     this.#visitor = visitor;
     this.#from = from ?? { segment: 0, offsetBytes: 0 };
     this.#onProgress = onProgress ?? (() => undefined);
+    this.#beforeQuarantine = beforeQuarantine;
     this.#remover = new DataRemover(deps);
     this.#quarantine = new Quarantine(options, deps);
   }
@@ -309,6 +313,7 @@ export class Replay {
         offsetBytes: bad.offsetBytes,
       });
     }
+    await this.#beforeQuarantine?.();
     await this.#quarantine.setAside(file, bad, fromBytes, sizeBytes);
     this.#setAside.add(segment);
   }

@@ -1,17 +1,12 @@
 /** Ingesters that wait for admission, and what differs between instances and should not: clocks, versions, replication factors. */
+
 import { admissionText } from "../../replication/admission.ts";
+import { softwareVersions, stateOf } from "../../replication/state.ts";
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
 import { formatDuration, formatSome } from "../format.ts";
 
 /** News travels for a second or two; clocks that differ by more than this are wrong. */
 export const CLOCK_SKEW_MAX_MS = 5000;
-/** Key of `Instance.versions` under which an instance tells its replication factor. */
-const REPLICATION_FACTOR_KEY = "replication_factor";
-
-/** Not those entries of `Instance.versions` that are facts for other members: their names have an underscore. */
-export function isVersion(key: string): boolean {
-  return !key.includes("_");
-}
 
 export function ringNotices(status: RingStatus): string[] {
   const alive = status.instances.filter(({ isAlive }) => isAlive);
@@ -50,8 +45,8 @@ function replicationNotice(
   replicationFactor: number,
 ): string[] {
   const others = instances
-    .map(({ id, versions }) => ({ id, factor: versions[REPLICATION_FACTOR_KEY] }))
-    .filter(({ factor }) => factor !== undefined && factor !== String(replicationFactor))
+    .map((one) => ({ id: one.id, factor: stateOf(one).replicationFactor }))
+    .filter(({ factor }) => factor !== undefined && factor !== replicationFactor)
     .map(({ id, factor }) => `${id} has ${factor}`);
   if (others.length === 0) return [];
   return [
@@ -65,14 +60,12 @@ function few(ids: readonly string[]): string {
 }
 
 function versionNotices(instances: readonly InstanceStatus[]): string[] {
-  const keys = new Set(
-    instances.flatMap(({ versions }) => Object.keys(versions).filter(isVersion)),
-  );
+  const keys = new Set(instances.flatMap((instance) => [...softwareVersions(instance).keys()]));
   return [...keys].sort().flatMap((key) => {
     const idsOf = new Map<string, string[]>();
-    for (const { id, versions } of instances) {
-      const version = versions[key] ?? "none";
-      idsOf.set(version, [...(idsOf.get(version) ?? []), id]);
+    for (const instance of instances) {
+      const version = softwareVersions(instance).get(key) ?? "none";
+      idsOf.set(version, [...(idsOf.get(version) ?? []), instance.id]);
     }
     if (idsOf.size < 2) return [];
     const parts = [...idsOf].map(([version, ids]) => `${version} on ${few(ids)}`);

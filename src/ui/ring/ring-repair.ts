@@ -1,6 +1,7 @@
 /** Replica repair on the ring page: how far each ingester is, and whether the next restart is safe. */
-import { repairStateOf } from "../../replication/repair/marks.ts";
+
 import type { RestartSafety } from "../../replication/restart-safety.ts";
+import { stateOf } from "../../replication/state.ts";
 import type { InstanceStatus } from "../../ring/status.ts";
 import { type Html, html } from "../html.ts";
 import { TONE_MARK, type Tone } from "../verdict.ts";
@@ -49,7 +50,7 @@ ${reasons.length === 0 ? undefined : html`<ul>${reasons.slice(0, REASONS_SHOWN).
 export function repairJson(
   instance: InstanceStatus,
 ): { state: string; progress: number; waiting_for: string | null } | null {
-  const state = repairStateOf(instance);
+  const state = stateOf(instance).repair;
   if (state === undefined || !instance.isAlive || !instance.serving) return null;
   return { state: state.phase, progress: state.percent / 100, waiting_for: state.detail || null };
 }

@@ -1,9 +1,9 @@
 import { maxOf } from "../../base/arrays.ts";
+import { softwareVersions } from "../../replication/state.ts";
 import type { RingStatus } from "../../ring/status.ts";
 import { formatCount, formatDuration, formatShare, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
-import { isVersion } from "./ring-notices.ts";
 import { type NumberedInstance, numbered } from "./ring-parts.ts";
 import { repairCell, repairJson } from "./ring-repair.ts";
 import { stateBadge } from "./ring-state.ts";
@@ -153,7 +153,7 @@ function agoCell(timeMs: number, nowMs: number): Html {
 
 /** "0.1.0" if that is all, else "muninn 0.1.0, querier 2". */
 export function versionText(versions: Readonly<Record<string, string>>): string {
-  const shown = Object.entries(versions).filter(([key]) => isVersion(key));
+  const shown = [...softwareVersions({ versions })];
   if (shown.length === 1) return shown[0]?.[1] ?? "";
   return shown.map(([key, version]) => `${key} ${version}`).join(", ");
 }

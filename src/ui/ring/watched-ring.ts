@@ -29,7 +29,7 @@ export function watchedRing(ring: RingWatch, gossip: GossipNews | undefined): Ri
     last = { key, quorum: whatIf(new RingView(members, ring.view.options)) };
     return last.quorum;
   };
-  const restart = () => restartSafety(ring.view, ring.descriptor, notHeardFrom(ring, gossip));
+  const restart = () => restartSafety(ring, notHeardFrom(ring, gossip));
   return {
     name: ring.name,
     tokensOf: (id) => ring.tokensOf(id),

@@ -6,13 +6,9 @@ import type { IndexedBlock } from "../../../src/blocks/bucket-index.ts";
 import { WithSidecars } from "../../../src/querier/sources/sidecars/with-sidecars.ts";
 import { isSameOrLater } from "../../../src/query-frontend/cache/invalidation-state.ts";
 import { withSidecarInvalidation } from "../../../src/query-frontend/cache/sidecar-invalidation.ts";
-import {
-  type KnownSidecar,
-  labelSetId,
-  type SidecarSource,
-  sidecarMetadata,
-  sourceOf,
-} from "../../../src/rpc/sidecar.ts";
+import { sidecarState, sourceOf } from "../../../src/replication/sidecar-state.ts";
+import { withState } from "../../../src/replication/state.ts";
+import { type KnownSidecar, labelSetId, type SidecarSource } from "../../../src/rpc/sidecar.ts";
 import type { Queryable, SelectRequest } from "../../../src/storage/queryable.ts";
 import { grow } from "../../ring/fixture.ts";
 import { decodeSeries, MemoryQueryable, testSeries } from "../../testkit/memory-queryable.ts";
@@ -198,7 +194,7 @@ test("labels too long for a ring entry are left out of it, and still tell source
   const labels = { cluster: "eu", note: "é".repeat(2_000) };
   const own = { tenant: "t", sourceId: "s", claimedAtMs: 5, isRefused: false, dataSinceMs: 7 };
   const source = { ...own, labels, labelSet: labelSetId(labels) };
-  const read = sourceOf({ id: "x", versions: sidecarMetadata(source) });
+  const read = sourceOf({ id: "x", versions: withState({}, sidecarState(source)) });
   assert.deepEqual(read, { ...source, labels: { cluster: "eu" } });
   assert.notEqual(read.labelSet, labelSetId(read.labels));
 });

@@ -3,10 +3,7 @@ import { defaultConfig } from "../../../src/config/defaults.ts";
 import type { Watch } from "../../../src/gossip/kv/watchers.ts";
 import type { Limits } from "../../../src/model/limits.ts";
 import type { QueryRequest, QueryResult } from "../../../src/query/service.ts";
-import {
-  CONCURRENCY_METADATA_KEY,
-  QuerierPool,
-} from "../../../src/query-frontend/scheduler/querier-pool.ts";
+import { QuerierPool } from "../../../src/query-frontend/scheduler/querier-pool.ts";
 import type { Member, RingView } from "../../../src/ring/ring-view.ts";
 import type { QuerierClient } from "../../../src/rpc/querier/client.ts";
 import { instance, viewOf } from "../../ring/fixture.ts";
@@ -90,7 +87,7 @@ export function querier(
   id: string,
   { places = 2, isAlive = true, ...changes }: Partial<Member["instance"]> & QuerierFacts = {},
 ): Member {
-  const versions = { [CONCURRENCY_METADATA_KEY]: String(places) };
+  const versions = { query_places: String(places) };
   const tokens = Uint32Array.of(id.charCodeAt(id.length - 1));
   return { instance: instance(id, { versions, tokens, ...changes }), isAlive };
 }

@@ -1,5 +1,5 @@
 /**
- * Exemplars and metadata are neither repaired nor flushed, and may have a single copy, from a single process or a time of mixed
+ * Exemplars and metadata are not flushed to the bucket, and may have a single copy, from a single process or a time of mixed
  * versions. So every ingester of the tenant's shard is read, and each one that is absent or has lost its data is named in a warning.
  */
 import { BugError } from "../../../base/assert.ts";
@@ -20,7 +20,7 @@ const NOT_WAITED_FOR = new OpError("canceled", "no response in time");
 export interface FromIngestersDependencies {
   /** The ingesters that the tenant was written to since `sinceMs`. */
   readonly shardOf: (tenant: string) => { readonly view: RingView; readonly sinceMs: number };
-  /** Departures and lost disks, whether or not the samples were saved. */
+  /** Departures and lost disks whose exemplars and metadata have not been repaired. */
   readonly losses: () => readonly Loss[];
   readonly clientFor: (member: Member) => ExemplarMetadataReads;
   readonly clock: Clock;
@@ -37,7 +37,7 @@ export function fromIngesters({
     const plan = planReads(view, sinceMs);
     if (plan.fault !== undefined) throw incomplete(plan.fault);
     // All are asked anyway, and one that is much slower than the quorum gets a warning.
-    const quorum = new ReadQuorum({ ...plan, needsAll: false, thin: [] });
+    const quorum = new ReadQuorum({ ...plan, gaps: [], underReplicated: [] });
     const capable = plan.ask.filter(isCapable);
     for (const member of plan.ask) if (!isCapable(member)) quorum.answered(member);
     const faults = new Map(plan.missing.filter(isCapable).map((member) => [member, "unhealthy"]));

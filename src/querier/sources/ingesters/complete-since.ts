@@ -1,13 +1,12 @@
 /** The time from which ingesters hold every acknowledged sample. */
+
 import { maxOf, minOf } from "../../../base/arrays.ts";
+import { stateOf } from "../../../replication/state.ts";
 import type { RingView } from "../../../ring/ring-view.ts";
 import { RESOLUTIONS_MS } from "../../../tsdb/block/block-meta.ts";
 
 /** Covers future timestamps (creation_grace_period), clock skew and retention during the read. */
 const MARGIN_MS = 15 * 60_000;
-
-/** Entry of `Instance.versions`: the retention period of the ingester, in seconds. */
-export const RETENTION_METADATA_KEY = "retention_seconds";
 
 /**
  * `retentionMs`: the default for ingesters that publish none; 0 is unlimited. Samples from before
@@ -30,9 +29,9 @@ export function completeSinceMs(
 
 export function shortestRetentionMs(members: RingView["members"], retentionMs: number): number {
   const holders = members.filter(({ instance }) => instance.hasData);
-  const each = holders.map(({ instance: { versions } }) => {
-    const seconds = Number(versions[RETENTION_METADATA_KEY] ?? Number.NaN);
-    return (Number.isFinite(seconds) ? seconds * 1000 : retentionMs) || Number.POSITIVE_INFINITY;
+  const each = holders.map(({ instance }) => {
+    const seconds = stateOf(instance).retentionSeconds;
+    return (seconds === undefined ? retentionMs : seconds * 1000) || Number.POSITIVE_INFINITY;
   });
   return minOf(each);
 }

@@ -6,7 +6,7 @@ import type { LimitsSource } from "../../../model/limits.ts";
 import { planReads, type ReadPlan } from "../../../replication/completeness.ts";
 import { LatencyTracker } from "../../../replication/latency-tracker.ts";
 import { flushedLosses } from "../../../replication/losses.ts";
-import { QuorumRead, type QuorumReadOptions } from "../../../replication/read.ts";
+import { QuorumRead, type QuorumReadOptions, RING_CHANGED } from "../../../replication/read.ts";
 import { readUnits } from "../../../replication/read-units.ts";
 import type { Member, RingView } from "../../../ring/ring-view.ts";
 import type { ShardRequest } from "../../../ring/shuffle-shard.ts";
@@ -56,12 +56,10 @@ export interface IngesterQueryableDependencies {
   readonly metrics: IngesterReadMetrics;
 }
 
-export const RING_KEEPS_CHANGING =
-  "samples may be missing: the ingester ring kept changing during the query";
 const RING_OUTDATED =
   "samples may be missing: this querier's view of the ring is older than an ingester's; check that gossip works between them";
-/** A read is retried if the ring changes during it. */
-const ATTEMPTS_MAX = 3;
+/** The default creation_grace_period, which completeness.ts allows for. */
+const GRACE_MS = 10 * 60_000;
 
 interface Read {
   readonly tenant: string;
@@ -76,7 +74,7 @@ interface Results<Result> {
   /** Only one ingester was read, so there is nothing to merge. */
   readonly isAlone: boolean;
   /** Why the result may be incomplete. */
-  readonly doubt: string | undefined;
+  readonly warning: string | undefined;
 }
 
 /** `isAlone`: no other ingester gets the same request. */
@@ -103,49 +101,49 @@ export class IngesterQueryable implements IngesterReads {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const everyLabel = withEveryLabel(request);
     const read = { tenant, method: "Distributor.QueryStream", ...boundsOf(request) };
-    const { results, isAlone, doubt } = await this.#read(read, (source, signal, alone) =>
+    const { results, isAlone, warning } = await this.#read(read, (source, signal, alone) =>
       source.select(tenant, { ...(alone ? request : everyLabel), signal }),
     );
     const [only] = results;
     const set = isAlone && only !== undefined ? only : await mergeSelected(results, request);
-    return doubt === undefined ? set : { ...set, warnings: [doubt] };
+    return warning === undefined ? set : { ...set, warnings: [warning] };
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
     const read = { tenant, method: "Distributor.LabelNames", ...boundsOf(request) };
-    const { results, doubt } = await this.#read(read, (source, signal) =>
+    const { results, warning } = await this.#read(read, (source, signal) =>
       source.labelNames(tenant, { ...request, signal }),
     );
-    if (doubt !== undefined) request.warn?.(doubt);
+    if (warning !== undefined) request.warn?.(warning);
     return mergeTexts(results, request);
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
     const read = { tenant, method: "Distributor.LabelValues", ...boundsOf(request) };
-    const { results, doubt } = await this.#read(read, (source, signal) =>
+    const { results, warning } = await this.#read(read, (source, signal) =>
       source.labelValues(tenant, name, { ...request, signal }),
     );
-    if (doubt !== undefined) request.warn?.(doubt);
+    if (warning !== undefined) request.warn?.(warning);
     return mergeTexts(results, request);
   }
 
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
     const read = { tenant, method: "Distributor.MetricsForLabelMatchers", ...boundsOf(request) };
-    const { results, doubt } = await this.#read(read, (source, signal) =>
+    const { results, warning } = await this.#read(read, (source, signal) =>
       source.series(tenant, { ...request, signal }),
     );
-    if (doubt !== undefined) request.warn?.(doubt);
+    if (warning !== undefined) request.warn?.(warning);
     return mergeSeries(results, request);
   }
 
   async lateSamples(tenant: string, signal?: AbortSignal): Promise<LateSamples> {
     const read = { tenant, method: "Distributor.LateSamples", signal };
-    const { results, doubt } = await this.#read(read, (source, ending) =>
+    const { results, warning } = await this.#read(read, (source, ending) =>
       source.lateSamples(tenant, ending),
     );
     const merged = mergeLateSamples(results);
     // An ingester that did not respond, or has left, may know of more late samples.
-    if (doubt !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
+    if (warning !== undefined) return { ...merged, knownSinceMs: this.#deps.clock.nowMs() };
     const { losses } = this.#deps.ring.shard({ tenant, size: 0 });
     const leftMs = flushedLosses(losses).map(({ lostDataAtMs }) => lostDataAtMs);
     return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, ...leftMs]) };
@@ -157,21 +155,15 @@ export class IngesterQueryable implements IngesterReads {
     const startMs = clock.monotonicMs();
     let status = 200;
     try {
-      for (let attempt = 1; ; attempt++) {
-        const plan = this.#planOf(read);
-        const { responders, ...results } = await this.#fetch(plan, read, call);
-        if (catchUpWith === undefined) return results;
-        const isCurrent = (await Promise.all(responders.map((id) => catchUpWith(id)))).every(
-          Boolean,
-        );
-        const [before, now] = [premisesOf(plan), premisesOf(this.#planOf(read))];
-        const holds = now.isSubsetOf(before);
-        // A loss may have been repaired already.
-        const mayClear = results.doubt !== undefined && now.size < before.size;
-        if ((!holds || mayClear) && attempt < ATTEMPTS_MAX) continue;
-        if (holds && isCurrent) return results;
-        return { ...results, doubt: holds ? RING_OUTDATED : RING_KEEPS_CHANGING };
-      }
+      const plan = this.#planOf(read);
+      const { responders, ...results } = await this.#fetch(plan, read, call);
+      if (catchUpWith === undefined) return results;
+      const areCurrent = await Promise.all(responders.map((id) => catchUpWith(id)));
+      const [before, now] = [premisesOf(plan), premisesOf(this.#planOf(read))];
+      // A gap may have been repaired already.
+      const mayClear = results.warning !== undefined && now.size < before.size;
+      if (mayClear || !now.isSubsetOf(before)) return { ...results, warning: RING_CHANGED };
+      return areCurrent.every(Boolean) ? results : { ...results, warning: RING_OUTDATED };
     } catch (error) {
       ({ status } = answerFor(error));
       throw error;
@@ -207,12 +199,12 @@ export class IngesterQueryable implements IngesterReads {
       },
     });
     const results = await read.run(signal);
-    return { results, isAlone, doubt: read.doubt, responders: read.responders };
+    return { results, isAlone, warning: read.warning, responders: read.responders };
   }
 
   #planOf({ tenant, minTimeMs }: Read): ReadPlan {
     const { shuffleShardingEnabled, lookBackMs: keptMs } = this.#options;
-    const { ingestionTenantShardSize, queryIngestersWithinMs } =
+    const { ingestionTenantShardSize, queryIngestersWithinMs, creationGracePeriodMs } =
       this.#deps.limits.forTenant(tenant);
     const nowMs = this.#deps.clock.nowMs();
     const lookBackMs = Math.max(keptMs, queryIngestersWithinMs);
@@ -221,7 +213,8 @@ export class IngesterQueryable implements IngesterReads {
       size: shuffleShardingEnabled ? ingestionTenantShardSize : 0,
       lookBack: { nowMs, lookBackMs },
     });
-    return planReads(view, nowMs - lookBackMs, minTimeMs);
+    const extraGraceMs = Math.max(0, creationGracePeriodMs - GRACE_MS);
+    return planReads(view, nowMs - lookBackMs, (minTimeMs ?? 0) - extraGraceMs);
   }
 
   #isLocal({ instance }: Member): boolean {
@@ -241,11 +234,10 @@ function boundsOf({ signal, minTimeMs }: Pick<SelectRequest, "signal" | "minTime
 }
 
 /** A plan's assumptions about where samples are. */
-function premisesOf({ ask, missing, lost, thin, needsAll }: ReadPlan): Set<string> {
+function premisesOf({ ask, missing, gaps, underReplicated }: ReadPlan): Set<string> {
   return new Set([
     ...[...ask, ...missing].map(({ instance }) => `${instance.id} ${instance.registeredAtMs}`),
-    ...lost.map(({ id, lostDataAtMs }) => `lost ${id} ${lostDataAtMs}`),
-    ...thin.map(({ id, copies, zones }) => `thin ${id} ${copies} ${zones}`),
-    ...(needsAll ? ["all"] : []),
+    ...gaps.map(({ id, cause, untilMs }) => `${cause} ${id} ${untilMs}`),
+    ...underReplicated.map(({ id, copies, zones }) => `copies ${id} ${copies} ${zones}`),
   ]);
 }

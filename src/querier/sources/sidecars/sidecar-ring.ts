@@ -1,6 +1,7 @@
 /** Indexes the sidecar ring by tenant. */
+import { sourceOf } from "../../../replication/sidecar-state.ts";
 import type { RingWatch } from "../../../ring/ring-watch.ts";
-import { type KnownSidecar, sourceOf } from "../../../rpc/sidecar.ts";
+import type { KnownSidecar } from "../../../rpc/sidecar.ts";
 
 type Entry = Omit<KnownSidecar, "heardAtMs">;
 type Ring = Pick<RingWatch, "view" | "descriptor">;

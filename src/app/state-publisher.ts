@@ -1,4 +1,5 @@
 /** What an ingester tells the ring about its samples, from the parts of the process that know. */
+
 import { resolve } from "node:path";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { blockFolders, isUlid } from "../blocks/layout.ts";
@@ -9,22 +10,27 @@ import type { Ingester } from "../ingester/ingester.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
-import { localBlocksFact } from "../replication/local-blocks.ts";
 import type { RingMember } from "../replication/ring-member.ts";
-import { Holdings } from "../replication/state-publisher.ts";
+import type { ReplicaState } from "../replication/state.ts";
+import { ReplicaStatePublisher } from "../replication/state-publisher.ts";
+import { tenantFilter } from "../replication/tenant-filter.ts";
 import { AHEAD_MS } from "../replication/write-quorums.ts";
+import { WriterRecords } from "../replication/writers.ts";
 import type { Context } from "./module.ts";
 
-export interface HoldingsParts {
+/** So that both filters of an entry fit into one packet. */
+const FILTER_BYTES_MAX = 64;
+
+export interface PublisherParts {
   readonly rings: Rings;
   readonly member: RingMember;
-  readonly ingester: Pick<Ingester, "status">;
+  readonly ingester: Pick<Ingester, "status" | "oldestUnshippedMs">;
   readonly isAlone: boolean;
 }
 
-export function ingesterHoldings(context: Context, parts: HoldingsParts): Holdings {
+export function statePublisher(context: Context, parts: PublisherParts): ReplicaStatePublisher {
   const { rings, member, ingester, isAlone } = parts;
-  return new Holdings({
+  return new ReplicaStatePublisher({
     member,
     clock: context.machine.clock,
     ring: rings.ingester,
@@ -34,6 +40,17 @@ export function ingesterHoldings(context: Context, parts: HoldingsParts): Holdin
     localBlocks: async () =>
       readsDefaultBucket(context, isAlone) ? undefined : await localBlocks(context),
   });
+}
+
+export function writerRecords(
+  { machine: { clock, logger } }: Context,
+  { member, ingester, isAlone }: PublisherParts,
+  bucket: Bucket,
+): WriterRecords {
+  const isFlushed = (): boolean =>
+    ingester.oldestUnshippedMs === undefined &&
+    ingester.status.tenants.every(({ minTimeMs }) => minTimeMs === undefined);
+  return new WriterRecords({ isAlone, bucket, member, isFlushed, clock, logger });
 }
 
 /** False for the default folder, which each member has for itself. */
@@ -54,7 +71,7 @@ function readsDefaultBucket(context: Context, isAlone: boolean): boolean {
   return isInUse && (isAlone || sharesBucket(context));
 }
 
-async function localBlocks(context: Context): Promise<string | undefined> {
+async function localBlocks(context: Context): Promise<ReplicaState["localBlocks"]> {
   const { config, machine } = context;
   const directory = defaultBucket(context);
   const root = new FileBucket(directory, { ...machine, files: machine.fileSystem });
@@ -78,7 +95,8 @@ async function localBlocks(context: Context): Promise<string | undefined> {
       'queries do not read the blocks in this directory: move them to the shared bucket (docs/ring.md, "From one process to a cluster")',
     );
   }
-  return localBlocksFact(tenants, newestMs + AHEAD_MS);
+  if (tenants.size === 0) return undefined;
+  return { untilMs: newestMs + AHEAD_MS, tenantFilter: tenantFilter(tenants, FILTER_BYTES_MAX) };
 }
 
 /** When it was made; 0: the tenant has none. */

@@ -1,0 +1,82 @@
+/** Reads ingesters and the bucket under one state of the ring, and warns about samples that neither has. */
+import { outsideWarnings } from "../../replication/completeness.ts";
+import type { BucketChangesView } from "../../replication/losses.ts";
+import { readUntilStable } from "../../replication/read.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type {
+  LabelsRequest,
+  MatchRequest,
+  Queryable,
+  SelectRequest,
+  SeriesRequest,
+} from "../../storage/queryable.ts";
+
+export interface CompleteQueryableDependencies {
+  readonly samples: Queryable;
+  readonly ring: { readonly view: BucketChangesView };
+  /** Start of the ingesters' retention. */
+  readonly retainedSinceMs: () => number;
+  /** For a single process, which reads its ingester without a quorum. */
+  readonly lossWarning?: ((minTimeMs: number) => string | undefined) | undefined;
+}
+
+type Warn = (text: string) => void;
+
+export class CompleteQueryable implements Queryable {
+  readonly #deps: CompleteQueryableDependencies;
+
+  constructor(deps: CompleteQueryableDependencies) {
+    this.#deps = deps;
+  }
+
+  async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
+    const warnings: string[] = [];
+    const range = { minTimeMs: request.minTimeMs, warn: (text: string) => warnings.push(text) };
+    const set = await this.#read(tenant, range, async (samples, warn) => {
+      const found = await samples.select(tenant, request);
+      for (const warning of found.warnings ?? []) warn(warning);
+      return found;
+    });
+    return warnings.length === 0 ? set : { ...set, warnings };
+  }
+
+  labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
+    return this.#read(tenant, request, (samples, warn) =>
+      samples.labelNames(tenant, { ...request, warn }),
+    );
+  }
+
+  labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
+    return this.#read(tenant, request, (samples, warn) =>
+      samples.labelValues(tenant, name, { ...request, warn }),
+    );
+  }
+
+  series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
+    return this.#read(tenant, request, (samples, warn) =>
+      samples.series(tenant, { ...request, warn }),
+    );
+  }
+
+  async #read<Result>(
+    tenant: string,
+    request: Pick<MatchRequest, "minTimeMs" | "warn">,
+    read: (samples: Queryable, warn: Warn) => Promise<Result>,
+  ): Promise<Result> {
+    const { samples, ring, retainedSinceMs, lossWarning } = this.#deps;
+    const { minTimeMs } = request;
+    const query = { tenant, minTimeMs, retainedSinceMs: retainedSinceMs() };
+    const { result, warnings } = await readUntilStable(ring, async (warn) => {
+      const before = ring.view.members;
+      const found = await read(samples, warn);
+      for (const members of new Set([before, ring.view.members])) {
+        for (const warning of outsideWarnings(members, query)) warn(warning);
+      }
+      return found;
+    });
+    for (const warning of warnings) request.warn?.(warning);
+    const loss = lossWarning?.(minTimeMs);
+    if (loss !== undefined) request.warn?.(loss);
+    return result;
+  }
+}

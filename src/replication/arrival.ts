@@ -1,0 +1,137 @@
+/** Gathers the evidence of whose disk this is: our own, that of an instance with another name, or a copy of a running one's. */
+import type { Clock } from "../base/clock.ts";
+import type { FileSystem } from "../base/file-system.ts";
+import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { Instance } from "../ring/instance.ts";
+import type { RingWatch } from "../ring/ring-watch.ts";
+import type { Arrival } from "./identity.ts";
+import { stateOf } from "./state.ts";
+import { hasEnded, isStopped, predecessorOf, renamed } from "./succession.ts";
+import { isOlderThan, type PersistedTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
+import { quorumOf } from "./write-quorums.ts";
+
+/** After so many heartbeat periods without one, the earlier name of this disk counts as dead. */
+const SILENT_PERIODS = 3;
+/** Each exchange holds the cluster's state in memory. */
+const EXCHANGES_MAX = 3;
+const EXCHANGE_WAIT_MS = 5_000;
+
+export interface ArrivalOptions {
+  readonly id: string;
+  readonly heartbeatPeriodMs: number;
+  /** Undefined for rings whose members come and go. */
+  readonly tokensFile: string | undefined;
+  /** Of an ingester in a cluster: `memberlist.join_members`. Without it, the instance needs no admission. */
+  readonly seeds?: readonly string[] | undefined;
+}
+
+export interface ArrivalDependencies {
+  readonly watch: RingWatch;
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Exchanges the ring with that instance; false if it is unreachable. */
+  readonly exchangeWith: (id: string) => Promise<boolean>;
+}
+
+/** Throws a CorruptionError if the tokens file is corrupt. */
+export async function arrive(
+  address: string,
+  options: ArrivalOptions,
+  deps: ArrivalDependencies,
+): Promise<Arrival> {
+  const { files, watch, logger } = deps;
+  const { id, tokensFile, seeds } = options;
+  if (tokensFile === undefined) return { address };
+  const persisted = await readTokenFile(files, tokensFile);
+  if (!watch.holdsData) return { address, persisted };
+  const oldName = (): Instance | undefined =>
+    persisted && predecessorOf(watch.descriptor, id, persisted);
+  const last = oldName() ?? watch.descriptor.get(id);
+  const isRingCurrent =
+    seeds !== undefined && last !== undefined && isStopped(last) && (await confirmRing(last, deps));
+  const arrival = { address, persisted, quorum: quorumOf(watch.view), seeds, isRingCurrent };
+  const found = oldName();
+  if (persisted === undefined || found === undefined) return arrival;
+  const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
+  const isEntered = watch.descriptor.get(id)?.registeredAtMs === persisted.registeredAtMs;
+  if (!hasEnded(found, address) && (await isCopyOf(found, persisted, options, deps))) {
+    if (isEntered) return arrival;
+    logger.warn(fields, "the data directory is a copy of another instance's: joining as a new one");
+    return { ...arrival, isCopy: true };
+  }
+  logger.info(
+    fields,
+    "the data directory was registered under another instance ID: replacing that entry",
+  );
+  const predecessor = watch.descriptor.get(found.id) ?? found;
+  if (isEntered) return { ...arrival, predecessor };
+  const next = renamed(persisted, predecessor);
+  // Before the ring learns of it, or a restart would take the file for that of another disk.
+  await writeTokenFile(files, tokensFile, next);
+  return { ...arrival, persisted: next, predecessor };
+}
+
+/**
+ * Whether our ring has the latest entry of a stopped instance. It does after an exchange with one peer that has kept up, or
+ * with all peers that could share a sample with it.
+ */
+async function confirmRing(
+  own: Instance,
+  { watch, clock, exchangeWith }: ArrivalDependencies,
+): Promise<boolean> {
+  const { members, spansZones } = watch.view;
+  const peers = members
+    .map(({ instance }) => instance)
+    .filter(({ id, hasData }) => hasData && id !== own.id)
+    .sort((left, right) => Number(hasKeptUp(right)) - Number(hasKeptUp(left)));
+  const unreached = new Set(peers.filter(({ zone }) => !spansZones || zone !== own.zone));
+  if (unreached.size === 0) return true;
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const timer = clock.after(EXCHANGE_WAIT_MS, () => resolve(false));
+  let isOver = false;
+  void mapConcurrently(peers, EXCHANGES_MAX, async (peer) => {
+    if (isOver || !(await exchangeWith(peer.id))) return;
+    unreached.delete(peer);
+    if (unreached.size === 0 || hasKeptUp(watch.descriptor.get(peer.id))) resolve(true);
+  }).then(() => resolve(false));
+  const isCurrent = await promise;
+  isOver = true;
+  timer.cancel();
+  return isCurrent;
+}
+
+function hasKeptUp(peer: Instance | undefined): boolean {
+  if (peer?.state !== "ACTIVE") return false;
+  const { unverifiedMs, repair } = stateOf(peer);
+  return unverifiedMs === undefined && repair?.phase !== "running" && repair?.phase !== "waiting";
+}
+
+/** An instance that still sends heartbeats, or has come further than this disk, has another disk. */
+async function isCopyOf(
+  found: Instance,
+  persisted: PersistedTokens,
+  { heartbeatPeriodMs }: ArrivalOptions,
+  { watch, clock, logger }: ArrivalDependencies,
+): Promise<boolean> {
+  const latest = (): Instance => watch.descriptor.get(found.id) ?? found;
+  const sleep = (): Promise<void> =>
+    new Promise((resolve) => void clock.after(heartbeatPeriodMs, resolve));
+  const beatsAgain = async (): Promise<boolean> => {
+    const { heartbeatMs } = latest();
+    for (let period = 1; period < SILENT_PERIODS; period++) {
+      await sleep();
+      if (latest().heartbeatMs !== heartbeatMs && latest().state !== "LEFT") return true;
+    }
+    return false;
+  };
+  logger.info(
+    { ring: watch.name, other: found.id },
+    "waiting for a heartbeat of the instance that had this data directory",
+  );
+  await sleep();
+  // A dead instance's last heartbeat may arrive late, after a partition for example, so it takes two.
+  if ((await beatsAgain()) && (await beatsAgain())) return true;
+  return latest().state !== "LEFT" && isOlderThan(persisted, latest());
+}

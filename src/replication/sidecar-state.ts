@@ -1,0 +1,49 @@
+/** A sidecar's source as ring state (docs/formats/sidecar.md). */
+import { z } from "zod";
+import type { Instance } from "../ring/instance.ts";
+import { type LabelRecord, type SidecarSource, sortedEntries } from "../rpc/sidecar.ts";
+import { type ReplicaState, stateOf } from "./state.ts";
+
+/** Every heartbeat carries them, and should fit in a packet. */
+const LABELS_BYTES_MAX = 512;
+
+const labelRecord = z.record(z.string(), z.string());
+
+/** Labels that do not fit are omitted: queriers use them only to skip sidecars that cannot match. */
+export function sidecarState(source: SidecarSource): ReplicaState {
+  const fitting: [string, string][] = [];
+  for (const label of sortedEntries(source.labels)) {
+    const sizeBytes = Buffer.byteLength(JSON.stringify([...fitting, label]));
+    if (sizeBytes <= LABELS_BYTES_MAX) fitting.push(label);
+  }
+  return {
+    tenant: source.tenant,
+    sourceId: source.sourceId,
+    labelSet: source.labelSet,
+    labelsJson: JSON.stringify(Object.fromEntries(fitting)),
+    claim: source.isRefused ? "refused" : source.claimedAtMs,
+    dataSinceMs: source.dataSinceMs,
+  };
+}
+
+/** Unreadable state gets defaults under which the sidecar is queried more often, never less. */
+export function sourceOf(instance: Pick<Instance, "id" | "versions">): SidecarSource {
+  const { tenant, sourceId, labelSet, labelsJson, claim, dataSinceMs } = stateOf(instance);
+  return {
+    tenant: tenant ?? "",
+    sourceId: sourceId ?? instance.id,
+    labelSet: labelSet ?? instance.id,
+    labels: labelsIn(labelsJson ?? "{}"),
+    claimedAtMs: typeof claim === "number" ? claim : 0,
+    isRefused: claim === "refused",
+    dataSinceMs: dataSinceMs ?? 0,
+  };
+}
+
+function labelsIn(json: string): LabelRecord {
+  try {
+    return labelRecord.parse(JSON.parse(json));
+  } catch {
+    return {};
+  }
+}

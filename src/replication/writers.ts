@@ -1,0 +1,159 @@
+/**
+ * A single process is in no cluster's ring, so it leaves a record in the bucket while its disk may hold samples that the bucket
+ * lacks (docs/formats/bucket-layout.md). Ingesters of a cluster publish the records that they find, and queries warn.
+ */
+import { z } from "zod";
+import type { Clock, Timer } from "../base/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import type { Instance } from "../ring/instance.ts";
+import { answersReads, type Member } from "../ring/ring-view.ts";
+import { type ReplicaState, stateOf, type Writer } from "./state.ts";
+import { AHEAD_MS } from "./write-quorums.ts";
+
+const PREFIX = "__mimir_cluster/muninn-writers/";
+const RECORD_BYTES_MAX = 4096;
+/** Only the newest records are read. They cover the time of all older ones. */
+const RECORDS_MAX = 16;
+const REFRESH_MS = 10 * 60_000;
+/** After a failure, and while queries warn. */
+const RETRY_MS = 15_000;
+/** A start or a stop does not wait longer for the bucket. */
+const WAIT_MS = 2_000;
+
+const schema = z.object({ id: z.string(), until_ms: z.int().nonnegative() });
+
+export function absentWritersWarning(
+  members: readonly Member[],
+  minTimeMs: number,
+): string | undefined {
+  const writer = members
+    .filter(answersReads)
+    .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
+    .find((one) => minTimeMs <= one.untilMs && !members.some((m) => isDiskOf(m.instance, one)));
+  if (writer === undefined) return undefined;
+  return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; start it as a member of this cluster, or, if its disk is gone, delete ${PREFIX}${writer.epochMs}.json from the bucket`;
+}
+
+function isDiskOf({ registeredAtMs, firstDataAtMs }: Instance, { epochMs }: Writer): boolean {
+  return registeredAtMs === epochMs || firstDataAtMs === epochMs;
+}
+
+export interface WriterRecordsDependencies {
+  readonly isAlone: boolean;
+  readonly bucket: Bucket;
+  readonly member: {
+    readonly instance: Instance | undefined;
+    publishState(changes: ReplicaState): Promise<void>;
+  };
+  /** Whether the bucket has every sample of this ingester. */
+  readonly isFlushed: () => boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class WriterRecords {
+  readonly #deps: WriterRecordsDependencies;
+  readonly #stopped = new AbortController();
+  #timer: Timer | undefined;
+  #last: Promise<void> = Promise.resolve();
+  #isStopping = false;
+  #inFlight = 0;
+
+  constructor(deps: WriterRecordsDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Before the ingester serves queries. */
+  async start(): Promise<void> {
+    if (!this.#deps.isAlone) await this.refresh();
+  }
+
+  /** Call it when the ingester has become ACTIVE. Never rejects. */
+  async refresh(): Promise<void> {
+    const late = Promise.withResolvers<void>();
+    const timer = this.#deps.clock.after(WAIT_MS, late.resolve);
+    this.#inFlight++;
+    this.#last = this.#last.then(() => this.#refresh()).finally(() => this.#inFlight--);
+    await Promise.race([this.#last, late.promise]);
+    timer.cancel();
+  }
+
+  /** After the last push and flush. */
+  async stop(): Promise<void> {
+    if (this.#isStopping) return;
+    this.#isStopping = true;
+    this.#timer?.cancel();
+    // A bucket that hangs must not delay the stop. The earlier record stays then, which errs towards a warning.
+    if (this.#deps.isAlone && this.#inFlight === 0) await this.refresh();
+    this.#stopped.abort();
+  }
+
+  async #refresh(): Promise<void> {
+    const { isAlone, member, clock, logger } = this.#deps;
+    const own = member.instance;
+    if (own === undefined || this.#stopped.signal.aborted) return;
+    let delayMs = REFRESH_MS;
+    try {
+      if (isAlone) await this.#record(own);
+      else if ((await this.#publishAbsent(own)) > 0) delayMs = RETRY_MS;
+    } catch (err) {
+      if (this.#stopped.signal.aborted) return;
+      logger.warn({ err, prefix: PREFIX }, "failed to sync the records of writers in the bucket");
+      delayMs = RETRY_MS;
+    }
+    this.#timer?.cancel();
+    if (!this.#isStopping) this.#timer = clock.after(delayMs, () => void this.refresh());
+  }
+
+  async #record({ id, hasData, registeredAtMs }: Instance): Promise<void> {
+    const { isFlushed, clock } = this.#deps;
+    // A new ingester's epoch is final only when it has become ACTIVE.
+    if (!hasData) return;
+    if (this.#isStopping && isFlushed()) return await this.#put(registeredAtMs, "");
+    const untilMs = Math.ceil(clock.nowMs()) + AHEAD_MS + (this.#isStopping ? 0 : REFRESH_MS);
+    await this.#put(registeredAtMs, JSON.stringify({ id, until_ms: untilMs }));
+  }
+
+  /** Returns how many there are. */
+  async #publishAbsent(own: Instance): Promise<number> {
+    const absent: Writer[] = [];
+    for (const writer of await this.#read()) {
+      if (!isDiskOf(own, writer)) absent.push(writer);
+      // From now on the ring accounts for its samples.
+      else if (own.state === "ACTIVE") await this.#put(writer.epochMs, "");
+    }
+    absent.sort((left, right) => right.untilMs - left.untilMs);
+    await this.#deps.member.publishState({ absentWriters: absent });
+    return absent.length;
+  }
+
+  async #read(): Promise<Writer[]> {
+    const { bucket, clock } = this.#deps;
+    const { signal } = this.#stopped;
+    const epochsMs: number[] = [];
+    for await (const { key, attributes } of bucket.list(PREFIX, { signal })) {
+      const epoch = /^(\d{1,15})\.json$/.exec(key.slice(PREFIX.length))?.[1];
+      if (epoch !== undefined && attributes?.sizeBytes !== 0) epochsMs.push(Number(epoch));
+    }
+    const writers: Writer[] = [];
+    for (const epochMs of epochsMs.sort((left, right) => right - left).slice(0, RECORDS_MAX)) {
+      const bytes = await bucket.get(`${PREFIX}${epochMs}.json`, RECORD_BYTES_MAX, signal);
+      if (bytes === undefined || bytes.length === 0) continue;
+      try {
+        const { id, until_ms: untilMs } = schema.parse(JSON.parse(Buffer.from(bytes).toString()));
+        writers.push({ epochMs, untilMs, id });
+      } catch {
+        // A corrupt record proves no flush.
+        writers.push({ epochMs, untilMs: Math.ceil(clock.nowMs()) + AHEAD_MS, id: "(unknown)" });
+      }
+    }
+    return writers;
+  }
+
+  /** An empty record stands for none: only compactors delete from the bucket. */
+  #put(epochMs: number, text: string): Promise<void> {
+    const body = new TextEncoder().encode(text);
+    return this.#deps.bucket.put(`${PREFIX}${epochMs}.json`, body, this.#stopped.signal);
+  }
+}

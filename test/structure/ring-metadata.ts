@@ -1,0 +1,28 @@
+/** The keys of ring metadata are read and written in one module. Others may only pass an entry's metadata on whole. */
+import { codeOnly, findAll, type SourceFile } from "./source-text.ts";
+
+const STATE = "src/replication/state.ts";
+/** They encode, compare and merge entries without knowing any key. */
+const OPAQUE = new Set(["src/ring/codec.ts", "src/ring/descriptor.ts"]);
+/** The tool reads the JSON of a ring page, not ring entries. */
+const TOOL = "src/cli/tool/";
+
+const ACCESS =
+  /\b(versions(?:\?\.)?\[|Object\.(?:keys|values|entries|hasOwn)\([\w.?]*versions\b|in [\w.?]*versions\b)/g;
+const KEY = /(?:key: |\b(?:text|number|list)\()"([a-z]+(?:_[a-z]+)+)"/g;
+
+export function ringMetadataFaults(files: readonly SourceFile[]): string[] {
+  const state = files.find(({ path }) => path === STATE)?.text ?? "";
+  const keys = Array.from(state.matchAll(KEY), ([, key]) => key);
+  // In an object literal that is given as `versions`.
+  const write = new RegExp(`\\b(versions: (?:\\w+\\()?\\{[^}]*\\b(?:${keys.join("|")})\\b)`, "g");
+  return files
+    .filter(({ path }) => path.startsWith("src/") && path !== STATE && !OPAQUE.has(path))
+    .filter(({ path, text }) => !path.startsWith(TOOL) && /ring\/|\.\/instance\.ts/.test(text))
+    .flatMap(({ path, text }) =>
+      [...findAll(codeOnly(text), ACCESS), ...findAll(text, write)].map(
+        ({ line }) =>
+          `${path}:${line}: touches ring metadata: use stateOf and withState of ${STATE}`,
+      ),
+    );
+}
