@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { reasonToKeep } from "../../src/replication/auto-forget.ts";
+import { incompleteness, outsideWarnings, planReads } from "../../src/replication/completeness.ts";
+import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import type { Member, RingView } from "../../src/ring/ring-view.ts";
+import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
+
+const HOUR_MS = 3_600_000;
+
+function ringOf(...states: ReplicaState[]): RingView {
+  const instances = grow({ count: 4, tokenCount: 4 }).map((one, at) => ({
+    ...one,
+    versions: withState({}, states[at] ?? {}),
+  }));
+  return viewOf(alive(...instances));
+}
+
+test("an unverified replica matters only while another is not read, and only for its time", () => {
+  const view = ringOf({ unverifiedMs: NOW_MS });
+  const [first, second] = view.members as [Member, Member];
+  assert.equal(incompleteness(planReads(view), []), undefined);
+  assert.equal(incompleteness(planReads(view), [first]), undefined);
+  assert.match(incompleteness(planReads(view), [second]) ?? "", /i-000 restarted.*from i-001/);
+  assert.equal(incompleteness(planReads(view, 0, NOW_MS + HOUR_MS), [second]), undefined);
+});
+
+test("an ingester is not forgotten while another is unverified", () => {
+  const reason = (view: RingView) => reasonToKeep(view, view.members[1] as Member);
+  assert.equal(reason(ringOf()), undefined);
+  assert.match(reason(ringOf({ unverifiedMs: NOW_MS })) ?? "", /also missing: i-000/);
+});
+
+test("an absent writer warns for its time, until its disk is in the ring", () => {
+  const count = (epochMs: number, minTimeMs: number): number => {
+    const { members } = ringOf({ absentWriters: [{ epochMs, untilMs: NOW_MS, id: "single" }] });
+    return outsideWarnings(members, { tenant: "t", minTimeMs, retainedSinceMs: 0 }).length;
+  };
+  assert.equal(count(7, NOW_MS), 1);
+  assert.equal(count(7, NOW_MS + 1), 0);
+  assert.equal(count((ringOf().members[2] as Member).instance.registeredAtMs, NOW_MS), 0);
+});
+
+test("state keeps the encodings of released versions, and unknown keys", () => {
+  const versions = {
+    write_quorums: "1/1@5,2/1@9",
+    local_blocks: "12 AAA",
+    displaced_disk: "7 99",
+    unheard_seeds: "3 a:1, b:2",
+    repair_state: "waiting 0 b does not respond",
+    repair_wanted: "0",
+    left_gone_ms: "0",
+    tenant_filter: "",
+  };
+  assert.deepEqual(withState({ later_key: "x" }, stateOf({ versions })), {
+    ...versions,
+    later_key: "x",
+  });
+});
