@@ -1,8 +1,9 @@
 /** What a push after an HA failover needs to know of its series' earlier samples (docs/formats/ha-replica.md). */
-import { lowerBound, maxOf, minOf } from "../../base/arrays.ts";
+import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Turns } from "../../base/turns.ts";
 import type { Refusal } from "../../kernel/host/head-kernel.ts";
+import { OverlapRule } from "../../kernel/host/overlap.ts";
 import type { UncheckedSample } from "../../kernel/host/unchecked-samples.ts";
 import type { SeriesBatch } from "../../rpc/ingester.ts";
 import {
@@ -15,18 +16,20 @@ import { histogramAt, type Samples } from "../../tsdb/block/sample-codec.ts";
 import type { Tenant } from "../tenants.ts";
 import { type Lookup, SamplesById } from "./samples-by-id.ts";
 
-/** The same three as in the kernel, which checks open chunks (assembly/head/failover.ts). */
-const SKEW_MAX_MS = 10_000;
-const SKEW_DEFAULT_MS = 1000;
-const SPACING_MAX_MS = 150_000;
 /** Read around the samples in question: enough to tell a series' interval. */
 const CONTEXT_MS = 10 * 60_000;
 
 export class FailoverReads {
   readonly #samples: SamplesById;
+  #madeRule: OverlapRule | undefined;
 
   constructor(clock: Clock, turns: Turns) {
     this.#samples = new SamplesById(clock, turns);
+  }
+
+  /** Made at first use, since it holds a WebAssembly instance. */
+  get #rule(): OverlapRule {
+    return (this.#madeRule ??= new OverlapRule());
   }
 
   dropIdle(): void {
@@ -43,10 +46,9 @@ export class FailoverReads {
       const [minTimeMs, maxTimeMs] = [minOf(timesMs) - CONTEXT_MS, maxOf(timesMs) + CONTEXT_MS];
       return { id: (own[0] as UncheckedSample).id, minTimeMs, maxTimeMs, own };
     });
-    const found = await this.#samples.read(tenant, lookups, ({ own }, { times }) => {
-      const intervalMs = medianInterval(times);
-      return own.filter(({ timestampMs }) => !isCovered(times, timestampMs, intervalMs));
-    });
+    const found = await this.#samples.read(tenant, lookups, ({ own }, { times }) =>
+      this.#rule.uncovered(times, own),
+    );
     const gaps = found.flat();
     if (gaps[0] === undefined) return undefined;
     const { seriesIndex, timestampMs } = gaps[0];
@@ -60,7 +62,7 @@ export class FailoverReads {
     if (tenant === undefined) return encodeLastSamples(Array.from({ length: batch.seriesCount }));
     const last = decodeLastSamples(tenant.head.lastSamples(batch.ids), batch.seriesCount) ?? [];
     const bits = bitsOf(batch.values);
-    const mayBeFlushed = overlapsBlocks(tenant, batch);
+    const mayBeFlushed = overlapsBlocks(tenant, batch, this.#rule);
     const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
     const series = seriesAmong(batch, (row) => {
       const one = last[row];
@@ -85,7 +87,7 @@ export class FailoverReads {
   flushedSamples(tenant: Tenant, rows: () => SeriesBatch): Promise<SeriesBatch> | undefined {
     if (tenant.blocks.isEmpty) return undefined;
     const batch = rows();
-    if (!overlapsBlocks(tenant, batch)) return undefined;
+    if (!overlapsBlocks(tenant, batch, this.#rule)) return undefined;
     const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
     // The others are sent again, with their labels.
     const hasLabels = (row: number): boolean =>
@@ -102,7 +104,7 @@ export class FailoverReads {
     const byRow = Array.from({ length: batch.seriesCount }, (): LastSample[] => []);
     await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
       const { times } = samples;
-      if ((times.at(-1) ?? -Infinity) + SKEW_MAX_MS < minOf([...pushed.keys()])) return;
+      if ((times.at(-1) ?? -Infinity) + this.#rule.skewMaxMs < minOf([...pushed.keys()])) return;
       const indices = [times.length - 2, times.length - 1].filter((at) => at >= 0);
       // In every row, since only some may have the labels.
       for (const row of rows) byRow[row] = indices.map((at) => sampleAt(samples, at));
@@ -119,25 +121,12 @@ export class FailoverReads {
   }
 }
 
-function medianInterval(times: Float64Array): number {
-  const intervals = times.subarray(1).map((timeMs, at) => timeMs - (times[at] as number));
-  return intervals.sort()[(intervals.length - 1) >> 1] ?? Infinity;
-}
-
-function isCovered(times: Float64Array, timeMs: number, intervalMs: number): boolean {
-  const next = lowerBound(times, (storedMs) => storedMs < timeMs);
-  const beforeMs = times[next - 1] ?? -Infinity;
-  const afterMs = times[next] ?? Infinity;
-  const distanceMs = Math.min(timeMs - beforeMs, afterMs - timeMs);
-  if (times.length < 2) return distanceMs <= SKEW_DEFAULT_MS;
-  if (distanceMs <= Math.min(SKEW_MAX_MS, intervalMs / 2)) return true;
-  // The series may have appeared between two scrapes of the old replica.
-  if (next === 0) return distanceMs < Math.min(SPACING_MAX_MS, intervalMs);
-  return afterMs - beforeMs <= Math.min(SPACING_MAX_MS, 1.5 * intervalMs);
-}
-
-function overlapsBlocks({ blocks }: Tenant, { timestampsMs }: SeriesBatch): boolean {
-  const untilMs = maxOf(blocks.metas.map(({ maxTimeMs }) => maxTimeMs)) + SKEW_MAX_MS;
+function overlapsBlocks(
+  { blocks }: Tenant,
+  { timestampsMs }: SeriesBatch,
+  rule: OverlapRule,
+): boolean {
+  const untilMs = maxOf(blocks.metas.map(({ maxTimeMs }) => maxTimeMs)) + rule.skewMaxMs;
   return !blocks.isEmpty && timestampsMs.some((timeMs) => timeMs < untilMs);
 }
 

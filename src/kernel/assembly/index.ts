@@ -99,6 +99,7 @@ export { census } from "./head/census";
 export { headsArea, pointsArea, writePoints } from "./query/points-json";
 export { appendFrame, appendFrameGuardsIntact } from "./head/push-frame-decode";
 export { uncheckedAddress, uncheckedLength } from "./head/failover";
+export { isCoveredAmong, overlapSkewMaxMs } from "./head/overlap";
 export { refusalListAddress, refusalListLength } from "./head/refusal-list";
 export {
   encodeAllRows,

@@ -1,7 +1,7 @@
 import type { HeadExports } from "./head-exports.ts";
 import type { HeadMemory } from "./head-memory.ts";
 
-/** A sample of a push after an HA failover whose neighbours are on disk. It was not stored. */
+/** A sample of a push after an HA failover that the open chunk does not cover. It was not stored. */
 export interface UncheckedSample {
   /** The SeriesId, as four words. */
   readonly id: readonly number[];

@@ -185,8 +185,9 @@ export function releaseOpenChunk(record: usize): void {
   store<u8>(record, 0, S.OPEN_SAMPLES);
 }
 
-/** Two i64 that a search in an open chunk leaves: the times of the last sample before its time, and of the next one. */
-export const NEIGHBOURS = memory.data(16, 8);
+export const OPEN_TIMES_MAX: u32 = 256;
+/** f64: the times that a search in an open chunk has passed. */
+export const OPEN_TIMES = memory.data(<i32>OPEN_TIMES_MAX * 8, 8);
 
 /** Whether the open chunk holds `time`: 0 no, 1 with this value, 2 with another one. Reads our own bytes: no checks. */
 export function findInOpenChunk(record: usize, time: i64, value: u64): u32 {
@@ -201,7 +202,7 @@ export function findInOpenChunk(record: usize, time: i64, value: u64): u32 {
   let leading: u32 = 0;
   let trailing: u32 = 0;
   for (let i: u32 = 1; i <= samples; i++) {
-    store<i64>(NEIGHBOURS + (t < time ? 0 : 8), t);
+    store<f64>(OPEN_TIMES + <usize>(i - 1) * 8, <f64>t);
     if (t >= time) return t > time ? 0 : v == value ? 1 : 2;
     if (i == samples) break;
     delta = i == 1 ? <i64>readUvarint() : delta + readDeltaOfDelta();

@@ -4,28 +4,18 @@
  * replica may have sent some series further than others.
  */
 import { bufferAddress, bufferLength, newBuffer, putBytes, putF64, putU32, resetBuffer } from "../base/buffer";
-import { CHUNK_FLAGS, CLOSED_BYTES, MAX_TIME, maxClosedTime, OUT_OF_ORDER_CHUNK } from "./closed-chunks";
+import { maxClosedTime } from "./closed-chunks";
 import { lastRecord, sampleCount } from "../chunk/histogram-state";
 import * as H from "../histogram/record";
 import { lateHistogram } from "./out-of-order-histograms";
 import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
 import { hasLateHistograms, lateCount, lateSamples, newestLate, OOO_SAMPLE } from "./out-of-order";
+import { intervalNear, isCoveredAmong, SKEW_DEFAULT_MS, SKEW_MAX_MS, skewMs } from "./overlap";
 import * as S from "./series";
-import { findInOpenChunk, NEIGHBOURS } from "../chunk/xor-append";
+import { findInOpenChunk, OPEN_TIMES, OPEN_TIMES_MAX } from "../chunk/xor-append";
 
-/** Replicas can read a counter in the opposite order of their timestamps only within the duration of a scrape. */
-const SKEW_MAX_MS: i64 = 10_000;
-/** For a series whose interval is not known. */
-const SKEW_DEFAULT_MS: i64 = 1000;
-/** Samples that are further apart have a gap between them, whatever the series' interval seems to be. */
-const SPACING_MAX_MS: i64 = 150_000;
 /** With fewer in the open chunk, a gap could pass for the interval. */
-const INTERVAL_SAMPLES_MIN: i64 = 8;
-
-export const IN_GAP: u32 = 0;
-export const COVERED: u32 = 1;
-/** Not next to the open chunk: its neighbours may be on disk, so the host looks (src/ingester/failover). */
-const UNCHECKED: u32 = 2;
+const INTERVAL_SAMPLES_MIN: u32 = 8;
 
 /** SeriesId · f64 time · u32 series index · u32 1 for a histogram */
 let unchecked: usize = 0;
@@ -42,13 +32,12 @@ export function uncheckedLength(): usize {
   return unchecked == 0 ? 0 : bufferLength(unchecked);
 }
 
-function listUnchecked(record: usize, seriesIndex: u32, time: i64, histograms: u32): u32 {
+function listUnchecked(record: usize, seriesIndex: u32, time: i64, histograms: u32): void {
   if (unchecked == 0) unchecked = newBuffer();
   putBytes(unchecked, record, 16);
   putF64(unchecked, <f64>time);
   putU32(unchecked, seriesIndex);
   putU32(unchecked, histograms);
-  return UNCHECKED;
 }
 
 /** Whether the sample cannot continue the series: it is not after the last one, or just after it with a lower value or count. */
@@ -63,7 +52,10 @@ export function isBehind(record: usize, time: i64, value: u64, histogram: usize)
     histogram != 0
       ? state != 0 && hasLowerCount(histogram, lastRecord(state))
       : !endsInHistogram(record) && reinterpret<f64>(value) < load<f64>(record, S.LAST_VALUE);
-  return isLower && <u64>(time - last) < <u64>skewMs(intervalMs(record));
+  const distance = <f64>(<u64>(time - last));
+  if (!isLower || distance >= SKEW_MAX_MS) return false;
+  const count = listOpenTimes(record);
+  return distance < skewMs(intervalNear(OPEN_TIMES, count, count));
 }
 
 function isBehindLate(record: usize, late: usize, time: i64, value: u64, histogram: usize): bool {
@@ -73,43 +65,21 @@ function isBehindLate(record: usize, late: usize, time: i64, value: u64, histogr
   return hasLowerCount(histogram, lateHistogram(lateSamples(record), lateCount(record) - 1));
 }
 
-/** Of a sample that is behind: whether the series has samples around its time. If not, dropping it would lose data. */
-export function coverage(record: usize, seriesIndex: u32, time: i64, histograms: u32): u32 {
+/**
+ * Of a sample that is behind: whether the series has samples around its time. What the open chunk cannot confirm is listed for the
+ * host, which reads the series' other samples too (src/ingester/failover) and reports a gap.
+ */
+export function checkCovered(record: usize, seriesIndex: u32, time: i64, histograms: u32): bool {
   const last = load<i64>(record, S.LAST_TIME);
   const late = newestLate(record);
   const newest = late != 0 ? load<i64>(late) : maxClosedTime(record, last);
-  if (time >= newest || time == last || hasLateSample(record, time)) return COVERED;
-  if (time > last || openSamples(record) < INTERVAL_SAMPLES_MIN) return listUnchecked(record, seriesIndex, time, histograms);
-  const interval = intervalMs(record);
-  let before = i64.MIN_VALUE;
-  let after = last;
-  if (load<u32>(record, S.OPEN_CHUNK) != 0) after = load<i64>(record, S.OPEN_MIN_TIME);
-  if (time > after) {
-    if (endsInHistogram(record)) findOpenHistogram(record, time);
-    else findInOpenChunk(record, time, 0);
-    return isBetween(load<i64>(NEIGHBOURS), time, load<i64>(NEIGHBOURS, 8), interval) ? COVERED : IN_GAP;
+  if (time >= newest || time == last || hasLateSample(record, time)) return true;
+  const count = time < last ? listOpenTimes(record) : 0;
+  if (count >= INTERVAL_SAMPLES_MIN && isCoveredAmong(OPEN_TIMES, count, <f64>time)) {
+    if (time >= load<i64>(record, S.OPEN_MIN_TIME) || load<u32>(record, S.CLOSED_COUNT) == 0) return true;
   }
-  for (let i: u32 = 0; i < load<u32>(record, S.CLOSED_COUNT); i++) {
-    const closed = <usize>load<u32>(record, S.CLOSED) + <usize>i * CLOSED_BYTES;
-    if (load<u8>(closed, CHUNK_FLAGS) & OUT_OF_ORDER_CHUNK) continue;
-    const from = load<i64>(closed);
-    const to = load<i64>(closed, MAX_TIME);
-    if (to < time) before = max<i64>(before, to);
-    else if (from >= time) after = min<i64>(after, from);
-    else return listUnchecked(record, seriesIndex, time, histograms);
-  }
-  if (isBetween(before, time, after, interval)) return COVERED;
-  return before == i64.MIN_VALUE ? listUnchecked(record, seriesIndex, time, histograms) : IN_GAP;
-}
-
-/** `before` and `after` are consecutive samples; the first may be i64.MIN. */
-function isBetween(before: i64, time: i64, after: i64, interval: i64): bool {
-  const skew = <u64>skewMs(interval);
-  if (<u64>(after - time) <= skew || <u64>(time - before) <= skew) return true;
-  const spacing = interval == 0 ? SPACING_MAX_MS : min<i64>(SPACING_MAX_MS, interval + interval / 2);
-  // The series may have appeared between two scrapes of the old replica.
-  if (before == i64.MIN_VALUE) return <u64>(after - time) < <u64>min<i64>(interval, spacing);
-  return <u64>(after - before) <= <u64>spacing;
+  listUnchecked(record, seriesIndex, time, histograms);
+  return false;
 }
 
 function hasLateSample(record: usize, time: i64): bool {
@@ -128,20 +98,11 @@ function countOf(histogram: usize): f64 {
   return H.isFloat(histogram) ? load<f64>(histogram, H.COUNT) : <f64>load<u64>(histogram, H.COUNT);
 }
 
-function openSamples(record: usize): i64 {
+/** Fills OPEN_TIMES with the first times of the open chunk, and returns their number. */
+function listOpenTimes(record: usize): u32 {
   if (load<u32>(record, S.OPEN_CHUNK) == 0) return 0;
   const state = openHistograms(record);
-  return <i64>(state != 0 ? sampleCount(state) : <u32>load<u8>(record, S.OPEN_SAMPLES));
-}
-
-/** The mean interval of the open chunk; 0 if it is not known. */
-function intervalMs(record: usize): i64 {
-  const samples = openSamples(record);
-  if (samples < 2) return 0;
-  return (load<i64>(record, S.LAST_TIME) - load<i64>(record, S.OPEN_MIN_TIME)) / (samples - 1);
-}
-
-/** Half the interval, so that the next regular sample is never dropped. */
-function skewMs(interval: i64): i64 {
-  return interval == 0 ? SKEW_DEFAULT_MS : min<i64>(SKEW_MAX_MS, interval / 2);
+  if (state != 0) findOpenHistogram(record, i64.MAX_VALUE);
+  else findInOpenChunk(record, i64.MAX_VALUE, 0);
+  return min<u32>(OPEN_TIMES_MAX, state != 0 ? sampleCount(state) : <u32>load<u8>(record, S.OPEN_SAMPLES));
 }

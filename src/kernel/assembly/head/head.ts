@@ -23,7 +23,7 @@
 import { bufferAddress, bufferLength, newBuffer, putU32, resetBuffer } from "../base/buffer";
 import { chunkRangeMs, earlier, leavesRange, setChunkRange } from "./chunk-range";
 import { closeChunk, framesLength } from "./closed-chunks";
-import { COVERED, coverage, IN_GAP, isBehind, resetUnchecked } from "./failover";
+import { checkCovered, isBehind, resetUnchecked } from "./failover";
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./histograms";
 import { createFromLabels, labelsAreWhole } from "./series-lifecycle";
 import { STALE_SUM, SUM } from "../histogram/record";
@@ -300,9 +300,7 @@ function appendOne(record: usize, seriesIndex: u32, time: i64, value: u64, start
 
 /** A gap is not filled after a failover: other ingesters may have the old replica's samples there. */
 function leaveOut(record: usize, seriesIndex: u32, time: i64, histograms: u32): bool {
-  const found = coverage(record, seriesIndex, time, histograms);
-  if (found == COVERED) count(DUPLICATES, 1);
-  else if (found == IN_GAP) refuse(REASON_OUT_OF_ORDER, seriesIndex, time, 1, histograms);
+  if (checkCovered(record, seriesIndex, time, histograms)) count(DUPLICATES, 1);
   return false;
 }
 

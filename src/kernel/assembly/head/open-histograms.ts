@@ -12,7 +12,7 @@ import { chunkAddress, chunkLength, releaseChunk, SLACK_BYTES } from "../chunk/h
 import * as H from "../histogram/record";
 import { allocArea, releaseArea } from "../base/memory";
 import * as S from "./series";
-import { NEIGHBOURS, releaseOpenChunk } from "../chunk/xor-append";
+import { OPEN_TIMES, OPEN_TIMES_MAX, releaseOpenChunk } from "../chunk/xor-append";
 import { ENCODING_FLOAT_HISTOGRAM, ENCODING_HISTOGRAM } from "../../layout/chunks";
 
 let iterator: usize = 0;
@@ -64,8 +64,8 @@ export function findOpenHistogram(record: usize, time: i64): usize {
   if (state == 0 || time < load<i64>(record, S.OPEN_MIN_TIME)) return 0;
   if (iterator == 0) iterator = newHistogramIterator();
   openHistogramChunk(iterator, H.encodingOf(C.lastRecord(state)), chunkAddress(state), chunkLength(state));
-  while (nextHistogram(iterator) > 0) {
-    store<i64>(NEIGHBOURS + (histogramTime(iterator) < time ? 0 : 8), histogramTime(iterator));
+  for (let i: u32 = 0; nextHistogram(iterator) > 0; i++) {
+    if (i < OPEN_TIMES_MAX) store<f64>(OPEN_TIMES + <usize>i * 8, <f64>histogramTime(iterator));
     if (histogramTime(iterator) >= time) return histogramTime(iterator) == time ? histogramRecord(iterator) : 0;
   }
   return 0;
