@@ -78,12 +78,12 @@ export class Cleaner {
     // First: deleting may take hours, and nobody should look for what is about to go.
     await writeBucketIndex(bucket, tenant, index);
     await this.#delete(tenant, review, signal);
-    if (plan.finished.length > 0) await this.#finishDeletions(tenant, signal);
+    if (plan.finished.length > 0) await this.#finishRequests(tenant, signal);
     this.#measure(tenant, index, review);
   }
 
   /** Deleting may have taken hours, in which a block with deleted series may have arrived. */
-  async #finishDeletions(tenant: string, signal: AbortSignal): Promise<void> {
+  async #finishRequests(tenant: string, signal: AbortSignal): Promise<void> {
     const review = await reviewTenant(tenant, this.#options, this.#deps, signal);
     const deletions = review.kind === "tenant" ? review.plan.finished : [];
     if (deletions.length > 0) {
