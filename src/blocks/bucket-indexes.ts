@@ -153,14 +153,15 @@ export class BucketIndexes {
   }
 
   /**
-   * What is known, however old, or can be known within a moment: for whoever must not depend on the bucket. Undefined: it does not
-   * answer.
+   * Like `get`, but waits only a moment: for whoever must not depend on the bucket. If it does not answer, gives what is known,
+   * however old unless `mayBeStale` is false, or undefined.
    */
-  async getSoon(tenant: string): Promise<BucketIndex | undefined> {
+  async getSoon(tenant: string, { mayBeStale = true } = {}): Promise<BucketIndex | undefined> {
     const { clock } = this.#deps;
     const entry = this.#known(tenant);
-    const known = entry?.index && this.#queryable(entry.index);
-    const mustLoad = entry?.index === undefined || this.#lacksChanges(entry);
+    const isStale = clock.nowMs() - (entry?.loadedAtMs ?? 0) >= this.#options.stalePeriodMaxMs;
+    const known = isStale && !mayBeStale ? undefined : entry?.index && this.#queryable(entry.index);
+    const mustLoad = entry?.index === undefined || this.#lacksChanges(entry) || isStale;
     if (mustLoad && clock.monotonicMs() < this.#silentUntilMs) return known;
     const loaded = this.get(tenant).catch(() => undefined);
     if (!mustLoad) return known;

@@ -125,3 +125,18 @@ test("after an ingester has left with a flush, its blocks are found at once and 
   changes = "";
   assert.equal((await indexes.getSoon("t"))?.blocks.length, 3, "a member's blocks were moved here");
 });
+
+test("after an idle night, getSoon gives the index that queries will read", async () => {
+  const { bucket, indexes, blocks, clock } = fixture();
+  assert.deepEqual(await blocks(), []);
+  await putMeta(bucket, "t", ulid(1));
+  await clock.advance(600 * MINUTE_MS);
+  assert.equal((await indexes.getSoon("t"))?.blocks.length, 1);
+
+  await clock.advance(600 * MINUTE_MS);
+  bucket.before = () => {
+    throw new Error("the bucket is down");
+  };
+  assert.equal((await indexes.getSoon("t"))?.blocks.length, 1);
+  assert.equal(await indexes.getSoon("t", { mayBeStale: false }), undefined);
+});

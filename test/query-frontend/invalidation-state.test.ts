@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import test from "node:test";
+import { Registry } from "prom-client";
 import type { BucketIndex, IndexedBlock } from "../../src/blocks/bucket-index.ts";
+import { BUCKET_INDEXES_DEFAULTS, BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import {
   InvalidationSource,
   isSameOrLater,
 } from "../../src/query-frontend/cache/invalidation-state.ts";
 import type { Propagation } from "../../src/query-frontend/cache/recent-changes.ts";
-import { ulid } from "../blocks/bucket-fixture.ts";
+import { putMeta, ulid } from "../blocks/bucket-fixture.ts";
 import { indexed } from "../querier/blocks/fixture.ts";
+import { SILENT } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
 const MINUTE_MS = 60_000;
@@ -158,4 +162,30 @@ test("answers cached beside old queriers hold until the last of those is gone", 
   const frontend = Object.assign(new Frontend(5), { isMixed: true });
   assert.ok(await frontend.survivesFor(60));
   assert.equal(await frontend.survives(() => (frontend.isMixed = false)), false);
+});
+
+test("an idle frontend neither serves nor stores results by an index that no querier uses", async () => {
+  const clock = new TestClock(START_MS);
+  const bucket = new MemoryBucket(clock);
+  const deps = { bucket, clock, logger: SILENT, registry: new Registry() };
+  const source = new InvalidationSource({
+    ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
+    indexes: new BucketIndexes(BUCKET_INDEXES_DEFAULTS, deps),
+    deletions: { of: async () => ({ version: "" }) },
+    propagation: CLUSTER,
+    clock,
+  });
+  const markAfterNight = async (): Promise<string | undefined> => {
+    await clock.advance(10 * HOUR_MS);
+    const state = await source.of("t", new AbortController().signal);
+    return state?.blocksMark({ minTimeMs: -Infinity, maxTimeMs: Infinity });
+  };
+  await markAfterNight();
+  const stored = await markAfterNight();
+  await putMeta(bucket, "t", ulid(1));
+  assert.equal(isSameOrLater(stored!, (await markAfterNight())!), false);
+  bucket.before = () => {
+    throw new Error("the bucket is down");
+  };
+  assert.equal(await markAfterNight(), undefined);
 });

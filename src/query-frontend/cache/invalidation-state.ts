@@ -24,7 +24,9 @@ export interface InvalidationState {
 
 export interface InvalidationSourceDependencies {
   readonly ingesters: { lateSamples(tenant: string, signal: AbortSignal): Promise<LateSamples> };
-  readonly indexes: { getSoon(tenant: string): Promise<BucketIndex | undefined> };
+  readonly indexes: {
+    getSoon(tenant: string, options: { mayBeStale: boolean }): Promise<BucketIndex | undefined>;
+  };
   readonly deletions: { of(tenant: string): Promise<Pick<KnownState, "version" | "warning">> };
   readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
   /** Whether an older release serves reads. Their results must not outlive the upgrade. */
@@ -84,7 +86,8 @@ export class InvalidationSource {
   async #stateOf(tenant: string): Promise<TenantState | undefined> {
     const { indexes, deletions, deletedTenants, limits, propagation, clock } = this.#deps;
     const [index, { version, warning }] = await Promise.all([
-      indexes.getSoon(tenant),
+      // Queriers would read a newer one, so a result would be stored under the wrong blocks.
+      indexes.getSoon(tenant, { mayBeStale: false }),
       deletions.of(tenant),
     ]);
     if (index === undefined || warning !== undefined) return undefined;
