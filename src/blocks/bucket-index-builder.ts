@@ -119,7 +119,7 @@ export async function buildBucketIndex(
   });
   return {
     index: {
-      blocks,
+      blocks: withRemovedMarks(blocks, marks, earlier),
       deletionMarks: withLiveSuccessors(marks, blocks, earlier),
       ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),
       ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
@@ -130,6 +130,23 @@ export async function buildBucketIndex(
     partial: [...listed.keys()].filter((_, i) => found[i] === undefined),
     damaged,
   };
+}
+
+/** Records on each block the mark that it had in `earlier` and has lost, so that a restore never gives back an earlier index. */
+export function withRemovedMarks(
+  blocks: readonly IndexedBlock[],
+  marks: readonly IndexedDeletionMark[],
+  earlier: Pick<BucketIndex, "blocks" | "deletionMarks"> | undefined,
+): IndexedBlock[] {
+  const marked = new Set(marks.map(({ ulid }) => ulid));
+  const removed = new Map(earlier?.blocks.map(({ ulid, removedMarkMs }) => [ulid, removedMarkMs]));
+  for (const { ulid, deletionTimeMs } of earlier?.deletionMarks ?? []) {
+    if (!marked.has(ulid)) removed.set(ulid, deletionTimeMs);
+  }
+  return blocks.map((block) => {
+    const removedMarkMs = removed.get(block.ulid);
+    return removedMarkMs === undefined ? block : { ...block, removedMarkMs };
+  });
 }
 
 /** Undefined if the block is gone or its meta.json is corrupt. */

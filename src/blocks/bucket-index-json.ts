@@ -42,6 +42,7 @@ const blockSchema = z.object({
   lacks: z.array(z.string()).optional(),
   ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
+  removed_mark_time: time.optional(),
 });
 
 const markSchema = z.object({
@@ -196,7 +197,7 @@ function damaged(name: string, why: string): CorruptionError {
 }
 
 function blockToJson(block: IndexedBlock): BlockJson {
-  const { compactorShardId, labels, tombstones } = block;
+  const { compactorShardId, labels, tombstones, removedMarkMs } = block;
   return {
     block_id: block.ulid,
     min_time: block.minTimeMs,
@@ -216,6 +217,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(block.lacks && { lacks: [...block.lacks] }),
     ...(block.isIngested && { ingested: true }),
+    ...(removedMarkMs !== undefined && { removed_mark_time: toSeconds(removedMarkMs) }),
     ...(tombstones && {
       tombstones: { size_bytes: tombstones.sizeBytes, modified_ms: tombstones.modifiedMs },
     }),
@@ -239,6 +241,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.lacks && { lacks: json.lacks }),
     ...(json.ingested && { isIngested: true }),
+    ...(json.removed_mark_time !== undefined && { removedMarkMs: json.removed_mark_time * 1000 }),
     ...(json.tombstones && {
       tombstones: {
         sizeBytes: json.tombstones.size_bytes,

@@ -47,6 +47,8 @@ export interface IndexedBlock {
   readonly lacks?: readonly string[];
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
+  /** The time of the last deletion mark that was removed from it. Tells cached results of a restore. */
+  readonly removedMarkMs?: number;
 }
 
 export interface TombstonesVersion {

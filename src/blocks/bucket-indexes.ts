@@ -315,7 +315,7 @@ export class BucketIndexes {
   }
 }
 
-/** What either index knows, whichever is newer. `right` wins where both have an entry. */
+/** What either index knows, whichever is newer. Where both have an entry, the block is `left`'s and the rest `right`'s. */
 function union(
   left: BucketIndex | undefined,
   right: BucketIndex | undefined,
@@ -326,7 +326,8 @@ function union(
     second: readonly Item[] = [],
   ): Item[] => [...new Map([...first, ...second].map((item) => [item.ulid, item])).values()];
   return {
-    blocks: both(left.blocks, right.blocks),
+    // Only the compactor's index has every removed mark.
+    blocks: both(right.blocks, left.blocks),
     deletionMarks: both(left.deletionMarks, right.deletionMarks),
     damagedBlocks: both(left.damagedBlocks, right.damagedBlocks),
     updatedAtMs: right.updatedAtMs,

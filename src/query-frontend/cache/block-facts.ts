@@ -14,6 +14,8 @@ export interface BlockFacts {
   readonly facts: readonly Fact[];
   /** The ranges of blocks that are hidden without a replacement. */
   readonly removed: readonly TimeRange[];
+  /** Of all blocks, hidden and replaced ones too. */
+  readonly ulids: ReadonlySet<string>;
 }
 
 export const ALL_TIME: TimeRange = { minTimeMs: -Infinity, maxTimeMs: Infinity };
@@ -31,7 +33,8 @@ export function blockFacts(index: BucketIndex): BlockFacts {
     ...blocks.filter(isKept).map((block) => factOf(block, marked.has(block.ulid))),
     ...damagedBlocks.map(({ ulid, range }) => ({ ...rangeOf(range), text: `${ulid} damaged` })),
   ].sort((left, right) => (left.text < right.text ? -1 : 1));
-  const found = { facts, removed: hiddenBlocks.filter(isKept).map(rangeOf) };
+  const ulids = new Set([...blocks, ...hiddenBlocks].map(({ ulid }) => ulid));
+  const found = { facts, removed: hiddenBlocks.filter(isKept).map(rangeOf), ulids };
   KNOWN.set(index, found);
   return found;
 }
@@ -41,9 +44,11 @@ export function overlaps(left: TimeRange, right: TimeRange): boolean {
 }
 
 function factOf(block: IndexedBlock, isMarked: boolean): Fact {
-  const { ulid, minTimeMs, maxTimeMs, uploadedAtMs, tombstones } = block;
+  const { ulid, minTimeMs, maxTimeMs, uploadedAtMs, tombstones, removedMarkMs } = block;
   const uploaded = Math.floor(uploadedAtMs / 1000);
   const parts = [ulid, minTimeMs, maxTimeMs, uploaded, groupOf(block), tombstonesId(tombstones)];
+  // A querier may have hidden the block while the frontend still stored results under it.
+  if (removedMarkMs !== undefined) parts.push(Math.floor(removedMarkMs / 1000));
   return { ...rangeOf(block), text: `${parts.join(" ")} ${isMarked}` };
 }
 

@@ -3,6 +3,7 @@
 import { must } from "../../base/assert.ts";
 import type { Share } from "../../base/work.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
+import type { QueryStats } from "../../query/stats.ts";
 import type { QueryWindow } from "../../query/window.ts";
 import type { Split } from "../split/intervals.ts";
 import { cacheableWindow, readRange, type TimeRange } from "./cacheable.ts";
@@ -16,6 +17,7 @@ export interface CachedQuery {
   readonly tenant: string;
   readonly planned: PlannedQuery;
   readonly nowMs: number;
+  readonly stats: Pick<QueryStats, "blocks">;
   readonly signal: AbortSignal;
   readonly share?: Share | undefined;
 }
@@ -71,7 +73,9 @@ export class CachedExtents {
   async store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): Promise<void> {
     const state = this.#state;
     if (state === undefined) return;
-    const { planned, nowMs, share } = this.#query;
+    const { planned, nowMs, share, stats } = this.#query;
+    // A querier's index was newer. The entry would be valid again if that block were deleted.
+    if (!stats.blocks.values().every((ulid) => state.hasBlock(ulid))) return;
     const options = {
       share,
       stepMs: planned.window.stepMs,

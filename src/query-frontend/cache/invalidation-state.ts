@@ -20,6 +20,7 @@ export interface InvalidationState {
   readonly late: LateSamples;
   /** A digest of the deletions and of the blocks in the range, for `isSameOrLater`. */
   blocksMark(range: TimeRange): string;
+  hasBlock(ulid: string): boolean;
 }
 
 export interface InvalidationSourceDependencies {
@@ -44,6 +45,7 @@ const TENANTS_MAX = 10_000;
 const INGESTED_MS = 2 * 86_400_000;
 
 interface TenantState {
+  readonly ulids: ReadonlySet<string>;
   readonly textOf: (range: TimeRange) => string;
   readonly stageOf: (range: TimeRange) => number;
 }
@@ -75,6 +77,7 @@ export class InvalidationSource {
     const isMixed = this.#deps.hasOldReaders?.() === true;
     return {
       late: mergeLateSamples(late),
+      hasBlock: (ulid) => all.some(({ ulids }) => ulids.has(ulid)),
       blocksMark: (range) => {
         const text = JSON.stringify([isMixed, all.map(({ textOf }) => textOf(range))]);
         const stage = minOf(all.map(({ stageOf }) => stageOf(range)));
@@ -92,7 +95,7 @@ export class InvalidationSource {
     ]);
     if (index === undefined || warning !== undefined) return undefined;
     const deleted = [version, deletedTenants?.deletedAtMs(tenant)].filter(Boolean).join("@");
-    const { facts, removed } = blockFacts(index);
+    const { facts, removed, ulids } = blockFacts(index);
     const changes = propagation && (this.#changes.get(tenant) ?? new RecentChanges(propagation));
     this.#changes.set(tenant, changes);
     const stageOf = changes?.observe(facts, deleted, clock.monotonicMs());
@@ -110,6 +113,7 @@ export class InvalidationSource {
     const isBare = (range: TimeRange): boolean =>
       range.minTimeMs < nowMs - periodMs && !facts.some((fact) => overlaps(fact, range));
     return {
+      ulids,
       textOf: (range) =>
         [
           deleted,

@@ -170,7 +170,11 @@ test("of sidecars with one label set the latest owner is read, and the others ar
 
 test("cached answers are used for old times only, and not after a sidecar has come", async () => {
   const fixture = new Fixture();
-  const stored = { late: { knownSinceMs: 0, hours: [] }, blocksMark: () => "3b" };
+  const stored = {
+    late: { knownSinceMs: 0, hours: [] },
+    blocksMark: () => "3b",
+    hasBlock: () => true,
+  };
   const histories = withSidecarInvalidation(
     { of: async () => stored },
     fixture.ring,
