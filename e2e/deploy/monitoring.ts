@@ -11,6 +11,7 @@ const WAIT_MS = 120_000;
 const HOUR_MS = 3_600_000;
 /** Without a failure, credentials or a sidecar, these have no series. */
 const EMPTY_HERE = [
+  "muninn_compactor_deletion_paused",
   "cortex_compactor_runs_failed_total",
   "muninn_file_last_reload_successful",
   "muninn_sidecar_refused",
