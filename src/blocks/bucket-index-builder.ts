@@ -2,6 +2,7 @@
  * A bucket index made from what lies in the bucket: two listings, and one meta.json for each block that was not known before.
  */
 
+import { maxOf } from "../base/arrays.ts";
 import { CorruptionError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -117,8 +118,14 @@ export async function buildBucketIndex(
     const block = listed.get(ulid);
     return resolutionMs > 0 && (block?.folder === tenant || block?.oldCopy !== undefined);
   });
+  const removals = marks.filter(({ successors = [] }) => successors.length === 0);
+  const lastRemovalMs = maxOf([
+    earlier?.lastRemovalMs ?? 0,
+    ...removals.map((mark) => mark.deletionTimeMs),
+  ]);
   return {
     index: {
+      ...(lastRemovalMs > 0 && { lastRemovalMs }),
       blocks: withRemovedMarks(blocks, marks, earlier),
       deletionMarks: withLiveSuccessors(marks, blocks, earlier),
       ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),

@@ -65,6 +65,7 @@ const indexSchema = z.object({
     .optional(),
   partial_blocks: z.array(z.object({ ulid, files: z.string(), since_ms: z.number() })).optional(),
   updated_at: time,
+  last_removal_time: time.optional(),
   written_by: z.string().nullish(),
 });
 
@@ -120,6 +121,7 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
       })),
     }),
     updated_at: toSeconds(index.updatedAtMs),
+    ...(index.lastRemovalMs && { last_removal_time: toSeconds(index.lastRemovalMs) }),
     // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
     written_by: index.hasDownsampledInRoot ? null : WRITER,
   };
@@ -153,6 +155,7 @@ export async function decodeBucketIndex(
       })),
     }),
     updatedAtMs: json.updated_at * 1000,
+    ...(json.last_removal_time && { lastRemovalMs: json.last_removal_time * 1000 }),
     ...writerFlags(json),
   };
 }

@@ -10,6 +10,8 @@ export interface BucketIndex {
   /** Folders that never had a meta.json, as the compactor has watched them. Absent: none. */
   readonly partialBlocks?: readonly PartialBlock[];
   readonly updatedAtMs: number;
+  /** The time of the latest mark without successors, even if its block is gone. Absent: there was none. */
+  readonly lastRemovalMs?: number;
   /** Written by Mimir, which does not know resolutions: those of its blocks have to be read from their meta.json. */
   readonly lacksResolutions?: true;
   /** Written by a version of Muninn that does not see `downsampled/`, tombstones or Thanos' marks. */

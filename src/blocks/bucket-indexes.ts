@@ -331,5 +331,6 @@ function union(
     deletionMarks: both(left.deletionMarks, right.deletionMarks),
     damagedBlocks: both(left.damagedBlocks, right.damagedBlocks),
     updatedAtMs: right.updatedAtMs,
+    lastRemovalMs: Math.max(left.lastRemovalMs ?? 0, right.lastRemovalMs ?? 0),
   };
 }

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { Registry } from "prom-client";
+import { readBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { BUCKET_INDEXES_DEFAULTS, BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import type { QueryService } from "../../src/query/service.ts";
@@ -10,8 +11,10 @@ import { blockFacts } from "../../src/query-frontend/cache/block-facts.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { DAY_MS, HOUR_MS, TENANT, TestTenant } from "../compactor/fixture.ts";
 import { compactAndClean, uploadHours } from "../compactor/small-day.ts";
+import { settle } from "../compactor/stored-data.ts";
 import { indexed } from "../querier/blocks/fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
+import { applyAction } from "../testkit/marks.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { ask, frontendFixture } from "./frontend-fixture.ts";
@@ -75,4 +78,15 @@ test("a result from a block that the frontend does not know yet is not cached", 
   const blocks = [indexed(ulid(1), 0, DAY_MS)];
   fixture.bucket.index = { blocks, deletionMarks: [], updatedAtMs: 0 };
   assert.deepEqual([await cachedSteps(), await cachedSteps()], [0, 61]);
+});
+
+test("the index remembers a block that came and went", async () => {
+  const tenant = new TestTenant();
+  const ulid = await uploadHours(tenant);
+  const markedMs = tenant.clock.nowMs();
+  const mark = { kind: "mark", ulid, cause: { reason: "request" }, evidence: "" } as const;
+  await applyAction(tenant.bucket, TENANT, markedMs, mark);
+  await settle(tenant);
+  const index = await readBucketIndex(tenant.bucket, TENANT);
+  assert.deepEqual([index?.blocks, index?.lastRemovalMs], [[], markedMs]);
 });

@@ -21,6 +21,8 @@ export interface InvalidationState {
   /** A digest of the deletions and of the blocks in the range, for `isSameOrLater`. */
   blocksMark(range: TimeRange): string;
   hasBlock(ulid: string): boolean;
+  /** Changes for good when any block is removed without a replacement. */
+  readonly lastRemovals?: string;
 }
 
 export interface InvalidationSourceDependencies {
@@ -45,6 +47,7 @@ const TENANTS_MAX = 10_000;
 const INGESTED_MS = 2 * 86_400_000;
 
 interface TenantState {
+  readonly lastRemovalMs: number;
   readonly ulids: ReadonlySet<string>;
   readonly textOf: (range: TimeRange) => string;
   readonly stageOf: (range: TimeRange) => number;
@@ -77,6 +80,7 @@ export class InvalidationSource {
     const isMixed = this.#deps.hasOldReaders?.() === true;
     return {
       late: mergeLateSamples(late),
+      lastRemovals: all.map(({ lastRemovalMs }) => lastRemovalMs || "").join(),
       hasBlock: (ulid) => all.some(({ ulids }) => ulids.has(ulid)),
       blocksMark: (range) => {
         const text = JSON.stringify([isMixed, all.map(({ textOf }) => textOf(range))]);
@@ -114,6 +118,7 @@ export class InvalidationSource {
       range.minTimeMs < nowMs - periodMs && !facts.some((fact) => overlaps(fact, range));
     return {
       ulids,
+      lastRemovalMs: index.lastRemovalMs ?? 0,
       textOf: (range) =>
         [
           deleted,

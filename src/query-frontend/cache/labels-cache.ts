@@ -96,7 +96,11 @@ export class LabelsCache {
     if (cache === undefined || days === undefined) return undefined;
     if (limits.resultsCacheTtlForLabelsQueryMs <= 0) return undefined;
     const state = await invalidationStateOf(cache, tenant, signal);
-    return state && { days, cache, state };
+    if (state === undefined) return undefined;
+    // A list does not say which blocks it was read from, and may have one that came and went unseen here.
+    const blocksMark = (range: TimeRange): string =>
+      state.blocksMark(range) + (state.lastRemovals ?? "");
+    return { days, cache, state: { ...state, blocksMark } };
   }
 
   async #ofDays(
