@@ -117,6 +117,8 @@ test("rates come from 1 h data where that is accurate, and from finer data where
 });
 
 test("split, sharded and cached queries are as accurate, also after an explicit resolution was cached", async () => {
+  // Results from blocks that the frontend does not know are not cached.
+  fixture.bucket.index = await index();
   const frontend = fixture.frontendWith({ splitIntervalMs: DAY_MS, seriesPerShard: 0 });
   for (const [query, resolution] of [
     [`sum(${STEADY})`, /^1h$/],
