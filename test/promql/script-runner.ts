@@ -10,7 +10,14 @@ import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { type AnySample, mixedChunks } from "../testkit/encoded-series.ts";
 import { type SeriesFixture, seriesSet } from "../testkit/series-set.ts";
-import type { Command, EvalCommand, LabelMap, ScriptSeries, ScriptValue } from "./script.ts";
+import type {
+  Command,
+  EvalCommand,
+  Expectation,
+  LabelMap,
+  ScriptSeries,
+  ScriptValue,
+} from "./script.ts";
 import { expectedNumbers, type ShownHistogram, shownNumbers } from "./script-histograms.ts";
 
 export interface EngineSettings {
@@ -205,6 +212,8 @@ export function inRange(command: EvalCommand, result: Answer | Error): Question 
   if (command.stepMs !== 0 || result instanceof Error) return undefined;
   if (result.data.resultType === "matrix" || result.data.resultType === "string") return undefined;
   const { expr, startMs } = command;
+  // These depend on the range of the query.
+  if (/\b(start|end|range|step)\(\)/.test(expr)) return undefined;
   return { expr, startMs: startMs - 60_000, endMs: startMs + 60_000, stepMs: 60_000 };
 }
 
@@ -227,31 +236,31 @@ export function rangeProblem(command: EvalCommand, result: Answer | Error): stri
   return problem === undefined ? undefined : `as a range query: ${problem}`;
 }
 
-function messageProblem(
-  found: readonly string[],
-  wanted: { message?: string; regex?: string },
-): string | undefined {
-  const plain = found.map((text) => text.replace(/ \(\d+:\d+\)$/, "").trim());
-  const { message, regex } = wanted;
-  if (message !== undefined && ![...found, ...plain].includes(message)) {
-    return `message ${JSON.stringify(message)} wanted, got ${JSON.stringify(found)}`;
-  }
-  if (regex !== undefined && !found.some((text) => new RegExp(regex).test(text))) {
-    return `message like ${regex} wanted, got ${JSON.stringify(found)}`;
-  }
-  return undefined;
+/** A script may leave out an annotation's position, and the figures of the monotonicity info. */
+function isMatch(text: string, { message, regex }: Expectation): boolean {
+  const bare = text.replace(/(, from buckets .*)? \(\d+:\d+\)$/, "").trim();
+  if (message !== undefined) return message === text || message === bare;
+  return regex === undefined || [text, bare].some((form) => new RegExp(regex).test(form));
 }
 
-function annotationProblem(command: EvalCommand, result: Answer): string | undefined {
-  for (const expectation of command.expectations) {
-    const list = /warn/.test(expectation.type) ? result.warnings : result.infos;
-    if (expectation.type === "warn" || expectation.type === "info") {
-      if (list.length === 0) return `no ${expectation.type} annotation`;
-      const problem = messageProblem(list, expectation);
-      if (problem !== undefined) return problem;
-    } else if (expectation.type.startsWith("no_") && list.length > 0) {
-      return `unexpected annotations ${JSON.stringify(list)}`;
-    }
+function messageProblem(found: readonly string[], wanted: Expectation): string | undefined {
+  if (found.some((text) => isMatch(text, wanted))) return undefined;
+  const text = wanted.message ?? wanted.regex ?? "of any text";
+  return `${wanted.type} ${text} wanted, got ${JSON.stringify(found)}`;
+}
+
+/** Every expectation needs its annotation. If a kind is expected at all, every annotation of it needs its expectation. */
+function annotationProblem({ expectations }: EvalCommand, result: Answer): string | undefined {
+  for (const [kind, found] of [
+    ["warn", result.warnings],
+    ["info", result.infos],
+  ] as const) {
+    const wanted = expectations.filter(({ type }) => type === kind);
+    const missing = wanted.map((one) => messageProblem(found, one)).find(Boolean);
+    if (missing !== undefined) return missing;
+    if (!expectations.some(({ type }) => type === kind || type === `no_${kind}`)) continue;
+    const others = found.filter((text) => !wanted.some((one) => isMatch(text, one)));
+    if (others.length > 0) return `unexpected annotations ${JSON.stringify(others)}`;
   }
   return undefined;
 }

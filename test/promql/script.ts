@@ -78,7 +78,8 @@ function parseCommand(line: string, number: number, body: string[]): Command {
   if (line === "clear") return { kind: "clear", line: number };
   const load = /^load(_with_nhcb)?\s+(\S+)$/.exec(line);
   if (load !== null) {
-    const series = body.map(parseSeries);
+    // Start timestamps are not stored.
+    const series = body.filter((text) => !/^\S+@st\s/.test(text)).map(parseSeries);
     if (load[1] !== undefined) series.push(...asCustomBuckets(series));
     return { kind: "load", line: number, gapMs: durationMs(load[2]!), series };
   }
