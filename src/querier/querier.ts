@@ -11,12 +11,13 @@ import { maxOf } from "../base/arrays.ts";
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Turns } from "../base/turns.ts";
-import { perform, type Share } from "../base/work.ts";
+import type { Share } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
 import type { QueryAnswer as WorkerResult } from "../promql/engine/worker.ts";
+import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { QueryDeadline } from "../query/deadline.ts";
-import { checkFetched, countFetched, selectLimits } from "../query/fetched.ts";
+import { fetchAll, selectLimits } from "../query/fetched.ts";
 import type { QuerierOptions } from "../query/options.ts";
 import {
   emptyResult,
@@ -188,19 +189,16 @@ export class Querier implements QueryService {
     const failure = new AbortController();
     const signal = AbortSignal.any([deadline.signal, failure.signal]);
     const selectors = request.given === undefined ? plan.selectors : [];
-    const results = selectors.map(async (plain) => {
+    const select = async (plain: SelectorPlan): Promise<EncodedSeriesSet> => {
       const selector = options.replicaLabels.length === 0 ? plain : withReplicas(plain);
       const minTimeMs = Math.max(selector.minTimeMs, earliestMs);
       if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
       const bounded = { ...selector, minTimeMs, limits: selectLimits(limits), signal, share };
       const { shard } = request;
-      const set = await queryable.select(tenant, { ...bounded, shard, partial, observe });
-      await perform(countFetched([set], stats), share);
-      checkFetched(stats, limits);
-      return set;
-    });
+      return await queryable.select(tenant, { ...bounded, shard, partial, observe });
+    };
     try {
-      const sets = await deadline.race(Promise.all(results));
+      const sets = await deadline.race(fetchAll(selectors, select, { limits, stats, share }));
       return { sets, lacksRaw };
     } catch (error) {
       // Cancel the other selects.

@@ -1,11 +1,14 @@
 /** Counts fetched series and chunks, and enforces their limits. */
-import type { Work } from "../base/work.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { Share } from "../base/work.ts";
 import type { Limits } from "../model/limits.ts";
 import { chunkBytesOf } from "../storage/chunk-bytes.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { SelectLimits } from "../storage/queryable.ts";
 import { checkSelectLimits } from "../storage/select-limits.ts";
 import type { QueryStats } from "./stats.ts";
+
+export const SELECTS_IN_FLIGHT_MAX = 8;
 
 export function selectLimits(limits: Limits): SelectLimits {
   return {
@@ -27,12 +30,22 @@ export function checkFetched(
   checkSelectLimits({ series, chunks, bytes }, selectLimits(limits));
 }
 
-/** Call before the sets are transferred to a worker. */
-export function* countFetched(sets: readonly EncodedSeriesSet[], stats: QueryStats): Work<void> {
-  for (const set of sets) {
-    const sizeBytes = yield* chunkBytesOf(set);
+/**
+ * Runs the selects of one query and returns their results in order. Only a few are in flight, so a query
+ * with hundreds of selectors fails at its limit before it has loaded many times that much.
+ */
+export function fetchAll<Selector>(
+  selectors: readonly Selector[],
+  select: (selector: Selector) => Promise<EncodedSeriesSet>,
+  { limits, stats, share }: { readonly limits: Limits; stats: QueryStats; readonly share: Share },
+): Promise<EncodedSeriesSet[]> {
+  return mapConcurrently(selectors, SELECTS_IN_FLIGHT_MAX, async (selector) => {
+    const set = await select(selector);
+    const sizeBytes = await share.run(chunkBytesOf(set));
     stats.fetchedSeries += set.seriesCount;
     stats.fetchedChunks += set.chunkByteLengths.length;
     stats.fetchedChunkBytes += sizeBytes;
-  }
+    checkFetched(stats, limits);
+    return set;
+  });
 }

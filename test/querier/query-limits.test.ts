@@ -1,6 +1,7 @@
 /** What a bad query may cost: it is refused before it does any work where that can be known, and while it works otherwise. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { SELECTS_IN_FLIGHT_MAX } from "../../src/query/fetched.ts";
 import { MemoryQueryable } from "../testkit/memory-queryable.ts";
 import { queryFixture } from "./query-fixture.ts";
 
@@ -46,4 +47,25 @@ test("chunks and held samples count against the memory of a query", async () => 
   assert.equal((await ask("sum(m)")).status, 200);
   api.setLimits({ maxEstimatedMemoryConsumptionPerQueryBytes: 33_000 });
   assert.equal((await ask("sum(m)")).status, 422);
+});
+
+test("a query of many selectors stops reading soon after it has passed a limit", async () => {
+  const series = Array.from({ length: 10 }, (_, i) => ({
+    labels: [
+      { name: "__name__", value: "m" },
+      { name: "i", value: `${i}` },
+    ],
+    chunks: [[[0, 1] as const]],
+  }));
+  const source = new MemoryQueryable({ t: series });
+  await using api = queryFixture([source]);
+  const selectors = Array.from({ length: 200 }, (_, i) => `m{i!="x${i}"}`);
+  const form = new URLSearchParams({ query: `count(${selectors.join(" or ")})`, time: "0" });
+  api.setLimits({ maxFetchedSeriesPerQuery: 50 });
+  const { status, body } = await api.post("query", form.toString());
+  assert.equal(status, 422);
+  assert.match(body.error ?? "", /err-mimir-max-series-per-query/);
+  assert.ok(source.selects.length <= 6 + SELECTS_IN_FLIGHT_MAX, `${source.selects.length} selects`);
+  api.setLimits({ maxFetchedSeriesPerQuery: 2000 });
+  assert.deepEqual((await api.post("query", form.toString())).body.data.result[0].value, [0, "10"]);
 });

@@ -1,16 +1,21 @@
 /** Serves remote read with the queue, limits, timeout and threads of queries. */
 
+import { must } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
-import { perform, type Share } from "../../base/work.ts";
+import type { Share } from "../../base/work.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { QueryDeadline } from "../../query/deadline.ts";
 import { badData } from "../../query/errors.ts";
-import { checkFetched, countFetched, selectLimits } from "../../query/fetched.ts";
+import { fetchAll, selectLimits } from "../../query/fetched.ts";
 import type { QuerierOptions } from "../../query/options.ts";
 import type { ReadResult } from "../../query/service.ts";
 import { addSourceRead, type QueryStats } from "../../query/stats.ts";
 import { checkQueryLength, earliestMs } from "../../query/window.ts";
-import { emptySeriesSet, transferList } from "../../storage/encoded-series.ts";
+import {
+  type EncodedSeriesSet,
+  emptySeriesSet,
+  transferList,
+} from "../../storage/encoded-series.ts";
 import { isMergedWarning } from "../../storage/external-labels.ts";
 import { RESPONSE_TYPES, type ReadQuestion, type ReadRequest } from "../../wire/remote-read.ts";
 import type { QuerierDependencies } from "../querier.ts";
@@ -60,9 +65,12 @@ export class RemoteReader {
     const { clock, queryable } = this.#deps;
     const startMs = clock.monotonicMs();
     const earliest = earliestMs(limits, clock.nowMs());
-    const results = questions.map(async ({ matchers, ...requested }) => {
-      const range = { ...requested, minTimeMs: Math.max(requested.minTimeMs, earliest) };
-      if (range.minTimeMs > range.maxTimeMs) return { ...range, set: emptySeriesSet() };
+    const ranges = questions.map((asked) => ({
+      ...asked,
+      minTimeMs: Math.max(asked.minTimeMs, earliest),
+    }));
+    const select = async ({ matchers, ...range }: ReadQuestion): Promise<EncodedSeriesSet> => {
+      if (range.minTimeMs > range.maxTimeMs) return emptySeriesSet();
       const set = await queryable.select(tenant, {
         ...range,
         matchers,
@@ -74,18 +82,19 @@ export class RemoteReader {
         share,
       });
       const warning = set.warnings?.find((text) => !isMergedWarning(text));
-      if (warning === undefined) return { ...range, set };
+      if (warning === undefined) return set;
       throw new OpError(
         "unavailable",
         `remote read cannot return a result with a warning: ${warning}`,
       );
-    });
-    const parts = await deadline.race(Promise.all(results));
-    const sets = parts.map(({ set }) => set);
-    await perform(countFetched(sets, stats), share);
-    checkFetched(stats, limits);
+    };
+    const sets = await deadline.race(fetchAll(ranges, select, { limits, stats, share }));
     stats.fetchMs = clock.monotonicMs() - startMs;
-    return parts;
+    return ranges.map(({ minTimeMs, maxTimeMs }, i) => ({
+      minTimeMs,
+      maxTimeMs,
+      set: must(sets[i], "each query has a result"),
+    }));
   }
 
   async #encode(
