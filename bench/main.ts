@@ -30,6 +30,7 @@ import { gossipConvergence } from "./programs/gossip-convergence.ts";
 import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
 import { ingest } from "./programs/ingest.ts";
 import { BASELINE, isolation, tenantIsolation } from "./programs/isolation.ts";
+import { manySeries, manySeriesMillion, manySeriesReplicas } from "./programs/many-series.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { paced } from "./programs/paced.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
@@ -62,6 +63,9 @@ const PROGRAMS = [
   restart,
   query24h,
   queries,
+  manySeries,
+  manySeriesMillion,
+  manySeriesReplicas,
   writeLatencyUnderQuery,
   isolation,
   tenantIsolation,

@@ -1,17 +1,17 @@
 /**
  * Ten queries as dashboards ask them, on the same samples in every server. A figure counts only where the answers are the same.
  */
-import assert from "node:assert/strict";
-import { request } from "undici";
-import { seconds } from "../../e2e/harness/query.ts";
 import { type Row, timesPeers } from "../figure.ts";
 import { buildLoad, type Load } from "../loadgen/load.ts";
-import { quantile, send } from "../loadgen/sender.ts";
+import { send } from "../loadgen/sender.ts";
 import { Server } from "../servers/server.ts";
-import { type Answer, assertSame, type Summary, summaryOf } from "./answers.ts";
+import { assertSame, type Summary } from "./answers.ts";
 import { expectSeries } from "./checks.ts";
+import { measureQuery } from "./measure-query.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 import { DAY_QUESTIONS, MINUTE_MS, MONTH_QUESTIONS, type Question } from "./questions.ts";
+
+const BATCHES = 5;
 
 const PEAK_MEMORY: Row = {
   id: "query-peak-memory",
@@ -42,13 +42,15 @@ export const queries: BenchProgram = {
         const seriesCount = loads.reduce((sum, each) => sum + each.seriesCount, 0);
         await expectSeries(server, { ...load, seriesCount });
         for (const question of questions) {
-          const measured = await measure(server, question, load, scaled(BATCHES, scale, 1));
+          server.resetPeakMemory();
+          const measured = await measureQuery(server, question, load, { batches: BATCHES, scale });
+          const peakMib = server.peakResidentBytes() / 2 ** 20;
           const { id, what } = question;
           const [cpu, latency, memory] = rowsOf(id, what);
           table.add(kind.name, cpu, measured.cpuMs);
           table.add(kind.name, latency, measured.latencyMs);
-          table.add(kind.name, memory, measured.peakMib);
-          peaksMib.set(kind.name, Math.max(peaksMib.get(kind.name) ?? 0, measured.peakMib));
+          table.add(kind.name, memory, peakMib);
+          peaksMib.set(kind.name, Math.max(peaksMib.get(kind.name) ?? 0, peakMib));
           const known = expected.get(id);
           if (known === undefined) expected.set(id, measured.summary);
           else assertSame(kind, id, measured.summary, known);
@@ -105,83 +107,4 @@ function month(scale: number): DataSet {
     endMs: Date.now(),
   });
   return { loads: [load], questions: MONTH_QUESTIONS };
-}
-
-const WARM_UPS = 5;
-const BATCHES = 5;
-/** CPU is counted in ticks of 10 ms. */
-const BATCH_MS = 300;
-
-interface Measured {
-  readonly cpuMs: number;
-  readonly latencyMs: number;
-  readonly peakMib: number;
-  readonly summary: Summary;
-}
-
-/** Warm; the median of some batches. */
-async function measure(
-  server: Server,
-  question: Question,
-  load: Load,
-  batches: number,
-): Promise<Measured> {
-  const url = urlOf(server, question, load);
-  let answer = "";
-  for (let i = 0; i < WARM_UPS; i++) answer = await ask(server, url);
-  const began = performance.now();
-  await ask(server, url);
-  const runs = Math.max(2, Math.ceil(BATCH_MS / (performance.now() - began)));
-  server.resetPeakMemory();
-  const cpuMs: number[] = [];
-  const latenciesMs: number[] = [];
-  for (let batch = 0; batch < batches; batch++) {
-    const before = server.cpuSeconds();
-    for (let i = 0; i < runs; i++) {
-      const askedMs = performance.now();
-      await ask(server, url);
-      latenciesMs.push(performance.now() - askedMs);
-    }
-    cpuMs.push(((server.cpuSeconds() - before) * 1000) / runs);
-  }
-  return {
-    cpuMs: median(cpuMs),
-    latencyMs: median(latenciesMs),
-    peakMib: server.peakResidentBytes() / 2 ** 20,
-    summary: summaryOf((JSON.parse(answer) as { data: Answer }).data),
-  };
-}
-
-function median(values: readonly number[]): number {
-  return quantile(Float64Array.from(values).sort(), 0.5);
-}
-
-/**
- * Steps lie half a second before a scrape round begins, where no target has a sample: a range that is open on the left
- * (Prometheus 3, Muninn) and one that is not (Prometheus 2) then hold the same samples.
- */
-function urlOf({ url, kind }: Server, question: Question, load: Load): string {
-  const endMs = load.endMs - 500;
-  const { lengthMs = 0, stepMs = 0 } = question.range ?? {};
-  // A window that begins where the samples do is filled differently by each server.
-  const startMs = Math.max(endMs - lengthMs, load.timing.startMs - 500 + 10 * MINUTE_MS);
-  const time: Record<string, string> =
-    question.range === undefined
-      ? { time: seconds(endMs) }
-      : { start: seconds(startMs), end: seconds(endMs) };
-  if (stepMs > 0) time["step"] = seconds(stepMs);
-  const parameters = new URLSearchParams({
-    ...question.parameters,
-    ...time,
-    ...kind.queryParameters,
-  });
-  return `${url}${kind.queryPrefix}/api/v1/${question.path}?${parameters.toString()}`;
-}
-
-async function ask({ kind }: Server, url: string): Promise<string> {
-  const headers = kind.tenant === undefined ? {} : { "x-scope-orgid": kind.tenant };
-  const { statusCode, body } = await request(url, { headers });
-  const text = await body.text();
-  assert.equal(statusCode, 200, `${url} answered ${statusCode}: ${text.slice(0, 500)}`);
-  return text;
 }

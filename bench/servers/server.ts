@@ -114,6 +114,10 @@ export class Server implements AsyncDisposable {
     resetPeakResident(this.#program.pid);
   }
 
+  async stop(): Promise<void> {
+    await this.#program.stop("SIGTERM");
+  }
+
   async kill(): Promise<void> {
     await this.#program.stop("SIGKILL");
   }

@@ -1,0 +1,93 @@
+/** CPU and latency of one warm query. */
+import assert from "node:assert/strict";
+import { request } from "undici";
+import { seconds } from "../../e2e/harness/query.ts";
+import type { Load } from "../loadgen/load.ts";
+import { quantile } from "../loadgen/sender.ts";
+import type { Server } from "../servers/server.ts";
+import { type Answer, type Summary, summaryOf } from "./answers.ts";
+import { scaled } from "./program.ts";
+import { MINUTE_MS, type Question } from "./questions.ts";
+
+const WARM_UPS = 5;
+/** Slow queries are warm after fewer runs. */
+const WARM_UP_MS = 1500;
+/** CPU is counted in ticks of 10 ms. */
+const BATCH_MS = 300;
+
+/** A server, or a cluster behind one URL. */
+export type Queried = Pick<Server, "url" | "kind" | "cpuSeconds">;
+
+export interface Measured {
+  readonly cpuMs: number;
+  readonly latencyMs: number;
+  readonly summary: Summary;
+}
+
+/** Warm; the median of some batches. */
+export async function measureQuery(
+  server: Queried,
+  question: Question,
+  load: Load,
+  { batches, scale }: { readonly batches: number; readonly scale: number },
+): Promise<Measured> {
+  const url = urlOf(server, question, load);
+  const warmUntilMs = performance.now() + WARM_UP_MS;
+  let [answer, tookMs] = ["", 0];
+  for (let i = 0; i <= WARM_UPS && performance.now() < warmUntilMs; i++) {
+    const began = performance.now();
+    answer = await ask(server, url);
+    tookMs = performance.now() - began;
+  }
+  const runs = Math.ceil(scaled(BATCH_MS, scale, 1) / tookMs);
+  const cpuMs: number[] = [];
+  const latenciesMs: number[] = [];
+  for (let batch = 0; batch < scaled(batches, scale, 1); batch++) {
+    const before = server.cpuSeconds();
+    for (let i = 0; i < runs; i++) {
+      const askedMs = performance.now();
+      await ask(server, url);
+      latenciesMs.push(performance.now() - askedMs);
+    }
+    cpuMs.push(((server.cpuSeconds() - before) * 1000) / runs);
+  }
+  return {
+    cpuMs: median(cpuMs),
+    latencyMs: median(latenciesMs),
+    summary: summaryOf((JSON.parse(answer) as { data: Answer }).data),
+  };
+}
+
+function median(values: readonly number[]): number {
+  return quantile(Float64Array.from(values).sort(), 0.5);
+}
+
+/**
+ * Steps lie half a second before a scrape round begins, where no target has a sample: a range that is open on the left
+ * (Prometheus 3, Muninn) and one that is not (Prometheus 2) then hold the same samples.
+ */
+function urlOf({ url, kind }: Queried, question: Question, load: Load): string {
+  const endMs = load.endMs - 500;
+  const { lengthMs = 0, stepMs = 0 } = question.range ?? {};
+  // A window that begins where the samples do is filled differently by each server.
+  const startMs = Math.max(endMs - lengthMs, load.timing.startMs - 500 + 10 * MINUTE_MS);
+  const time: Record<string, string> =
+    question.range === undefined
+      ? { time: seconds(endMs) }
+      : { start: seconds(startMs), end: seconds(endMs) };
+  if (stepMs > 0) time["step"] = seconds(stepMs);
+  const parameters = new URLSearchParams({
+    ...question.parameters,
+    ...time,
+    ...kind.queryParameters,
+  });
+  return `${url}${kind.queryPrefix}/api/v1/${question.path}?${parameters.toString()}`;
+}
+
+async function ask({ kind }: Queried, url: string): Promise<string> {
+  const headers = { "x-scope-orgid": kind.tenant, "cache-control": "no-store" };
+  const { statusCode, body } = await request(url, { headers });
+  const text = await body.text();
+  assert.equal(statusCode, 200, `${url} answered ${statusCode}: ${text.slice(0, 500)}`);
+  return text;
+}
