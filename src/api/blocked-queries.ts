@@ -66,7 +66,7 @@ function tooLong(characters: number, charactersMax: number): OpError {
   );
 }
 
-const EVERYTHING: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
+const EVERYTHING: ParseOptions = { experimentalFunctions: ["all"] };
 
 /** Canonical form, so whitespace does not matter. Unparsable text is only trimmed. */
 function normalised(query: string, syntax = EVERYTHING): string {

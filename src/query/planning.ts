@@ -99,16 +99,8 @@ export function evaluateLimits(limits: Limits, { samplesMax }: EvaluationOptions
   return { samplesMax, memoryBytesMax: limits.maxEstimatedMemoryConsumptionPerQueryBytes };
 }
 
-/** Prometheus' feature name for duration arithmetic, listed with the experimental functions. */
-const DURATION_EXPRESSIONS = "promql-duration-expr";
-
-export function parseOptions({
-  enabledPromqlExperimentalFunctions: enabled,
-}: Limits): ParseOptions {
-  return {
-    experimentalFunctions: enabled,
-    durationExpressions: enabled.includes("all") || enabled.includes(DURATION_EXPRESSIONS),
-  };
+export function parseOptions(limits: Limits): ParseOptions {
+  return { experimentalFunctions: limits.enabledPromqlExperimentalFunctions };
 }
 
 export function engineOptions(

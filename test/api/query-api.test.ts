@@ -266,11 +266,13 @@ test("experimental parts of PromQL are a tenant's to allow", async () => {
     return body.error;
   };
   const wrong = 'invalid parameter "query": ';
-  const functionOff = `${wrong}1:1: parse error: function "mad_over_time" is not enabled`;
-  const durationsOff = `${wrong}1:4: parse error: experimental duration expression is not enabled`;
+  const setting =
+    "the tenant's enabled_promql_experimental_functions (-query-frontend.enabled-promql-experimental-functions)";
+  const functionOff = `${wrong}1:1: parse error: function "mad_over_time" is not enabled: add mad_over_time to ${setting}`;
+  // Duration arithmetic needs no setting, and its old name is harmless.
   const allowed: Record<string, [string | undefined, string | undefined]> = {
-    "": [functionOff, durationsOff],
-    mad_over_time: [undefined, durationsOff],
+    "": [functionOff, undefined],
+    mad_over_time: [undefined, undefined],
     "promql-duration-expr": [functionOff, undefined],
     all: [undefined, undefined],
   };

@@ -9,7 +9,7 @@ import { position } from "../../src/promql/syntax/syntax-error.ts";
 import { GENERATED } from "./generator/grammar.ts";
 import { print } from "./generator/query-node.ts";
 
-const ALL = { experimentalFunctions: ["all"], durationExpressions: true };
+const ALL = { experimentalFunctions: ["all"] };
 
 function placesOf(query: string): {
   readonly notes: readonly string[];

@@ -30,7 +30,7 @@ test("candidates of shards", () => {
       fc.constantFrom("topk", "bottomk"),
       fc.boolean(),
       (all, k, op, isInstant) => {
-        const options = { experimentalFunctions: [], durationExpressions: false };
+        const options = { experimentalFunctions: [] };
         const expr = parseExpr(`${op}(${k}, m)`, options) as Aggregate;
         const budget = new QueryBudget({ samplesMax: 0 }, 0);
         const series = all.map((one, i) => seriesOf(one.value, i));

@@ -57,7 +57,7 @@ async function refined(
 }
 
 function planOf(query: string, options: QueryOptions): QueryPlan {
-  const parsing = { experimentalFunctions: ["all"], durationExpressions: false };
+  const parsing = { experimentalFunctions: ["all"] };
   return planQuery(parseExpr(query, parsing), options);
 }
 

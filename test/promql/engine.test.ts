@@ -45,10 +45,7 @@ function ask(
   options = OPTIONS,
   samplesMax = 0,
 ): QueryResult {
-  const plan = planQuery(
-    parseExpr(query, { experimentalFunctions: ["all"], durationExpressions: true }),
-    options,
-  );
+  const plan = planQuery(parseExpr(query, { experimentalFunctions: ["all"] }), options);
   const set = seriesSet(series);
   const sets = plan.selectors.map(() => set);
   return evaluate(query, plan, sets, new QueryKernel(), { samplesMax });

@@ -13,7 +13,7 @@ export type Question = Pick<QueryJob, "query" | "startMs" | "endMs" | "stepMs"> 
 function withDefaults(question: Question): Omit<QueryJob, "sets"> {
   return {
     ...{ lookbackMs: 300_000, subqueryStepMs: 60_000, delayedNameRemoval: false },
-    ...{ experimentalFunctions: ["all"], durationExpressions: false, limits: { samplesMax: 0 } },
+    ...{ experimentalFunctions: ["all"], limits: { samplesMax: 0 } },
     ...question,
   };
 }

@@ -14,7 +14,6 @@ const OPTIONS = {
   lookbackMs: 300_000,
   subqueryStepMs: 60_000,
   delayedNameRemoval: false,
-  durationExpressions: false,
   experimentalFunctions: [],
 };
 const SAMPLES = 9;

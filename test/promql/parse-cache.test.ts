@@ -10,8 +10,8 @@ test("a query is parsed once, however long it is", () => {
 });
 
 test("a cached tree gives no tenant the syntax of another", () => {
-  for (const query of ["limitk(1, m)", "m[5m * 2]"]) {
-    parseExpr(query, { experimentalFunctions: ["all"], durationExpressions: true });
+  for (const query of ["limitk(1, m)", "m + fill(0) n"]) {
+    parseExpr(query, { experimentalFunctions: ["all"] });
     assert.throws(() => parseExpr(query), { code: "bad-data" });
   }
 });

@@ -9,7 +9,7 @@ import {
   parseExpr,
 } from "../../src/promql/syntax/parser.ts";
 
-const ALL: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
+const ALL: ParseOptions = { experimentalFunctions: ["all"] };
 
 function refused(input: string, message: string, options = DEFAULT_PARSE_OPTIONS): void {
   assert.throws(
@@ -109,13 +109,23 @@ test("selectors, aggregations, comments", () => {
   parsed("job:rate:sum", "job:rate:sum");
 });
 
-test("experimental functions and durations are refused unless enabled", () => {
-  refused("mad_over_time(a[5m])", '1:1: parse error: function "mad_over_time" is not enabled');
-  refused(
-    "limitk(1, a)",
-    "1:1: parse error: limitk() is experimental and must be enabled with --enable-feature=promql-experimental-functions",
-  );
-  refused("a[5m*2]", "1:3: parse error: experimental duration expression is not enabled");
+test("experimental features are refused unless enabled, and the error names the setting", () => {
+  const cases = [
+    ["mad_over_time(a[5m])", "mad_over_time", '1:1: parse error: function "mad_over_time" is'],
+    ["step()", "step", '1:1: parse error: function "step" is'],
+    ["limitk(1, a)", "limitk", "1:1: parse error: limitk() is experimental and"],
+    ["a smoothed", "smoothed", "1:1: parse error: smoothed modifier is experimental and"],
+    ["a[5m] anchored", "anchored", "1:1: parse error: anchored modifier is experimental and"],
+    ["a + fill(0) b", "fill", "1:5: parse error: binop fill modifiers are experimental and"],
+  ] as const;
+  for (const [query, name, start] of cases) {
+    refused(
+      query,
+      `${start} not enabled: add ${name} to the tenant's enabled_promql_experimental_functions (-query-frontend.enabled-promql-experimental-functions)`,
+    );
+    parseExpr(query, { experimentalFunctions: [name] });
+  }
+  parseExpr("first_over_time(a[max_of(step(), 5m * 2)]) </ 1");
   parsed("mad_over_time(a[5m])", "mad_over_time(a[300000])");
   parsed("a[5m * 2 - 1m]", "a[540000]");
   parsed("a offset (1m + 1s)", "a~61000");
@@ -125,9 +135,12 @@ test("experimental functions and durations are refused unless enabled", () => {
   parsed("a offset (5m) + 3", "a~303000");
   refused("a[1m - 1m]", "2:9: duration must be greater than 0", ALL);
   refused("a[1m:5m / (1 - 1)]", "5:16: division by zero", ALL);
-  const one: ParseOptions = { experimentalFunctions: ["limitk"], durationExpressions: false };
+  const one: ParseOptions = { experimentalFunctions: ["limitk"] };
   assert.equal(parseExpr("limitk(1, a)", one).kind, "aggregate");
-  refused("mad_over_time(a[5m])", '1:1: parse error: function "mad_over_time" is not enabled', one);
+  assert.throws(
+    () => parseExpr("mad_over_time(a[5m])", one),
+    /"mad_over_time" is not enabled: add/,
+  );
 });
 
 test("deep nesting is refused, not fatal", () => {

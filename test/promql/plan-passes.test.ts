@@ -58,7 +58,7 @@ interface Outcome {
 }
 
 function outcome(query: string, options: QueryOptions, passes: PlanPasses): Outcome {
-  const parsed = parseExpr(query, { experimentalFunctions: ["all"], durationExpressions: false });
+  const parsed = parseExpr(query, { experimentalFunctions: ["all"] });
   const plan = planQuery(parsed, options, passes);
   const sets = plan.selectors.map((selector) => STORE.select(selector));
   try {

@@ -6,7 +6,7 @@ import { AGGREGATE_OPS, type Expr } from "../../src/promql/syntax/ast.ts";
 import { type ParseOptions, parseExpr } from "../../src/promql/syntax/parser.ts";
 import { printLine, printPretty, signedNumber } from "../../src/promql/syntax/printer.ts";
 
-const ALL: ParseOptions = { experimentalFunctions: ["all"], durationExpressions: true };
+const ALL: ParseOptions = { experimentalFunctions: ["all"] };
 
 test("one line", () => {
   for (const [query, wanted = query] of [

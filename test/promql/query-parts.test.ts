@@ -8,7 +8,7 @@ import { parseExpr } from "../../src/promql/syntax/parser.ts";
 const HOUR_MS = 3_600_000;
 
 function planOf(query: string, slice?: TimeSlice): QueryPlan {
-  const expr = parseExpr(query, { experimentalFunctions: ["all"], durationExpressions: false });
+  const expr = parseExpr(query, { experimentalFunctions: ["all"] });
   return planQuery(expr, {
     ...{ startMs: 100 * HOUR_MS, endMs: 100 * HOUR_MS, stepMs: 0 },
     ...{ lookbackMs: 300_000, subqueryStepMs: 60_000, delayedNameRemoval: false, slice },

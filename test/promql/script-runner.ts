@@ -112,7 +112,6 @@ function planned(command: Question, settings: EngineSettings): QueryPlan | Error
   return failuresAsValues(() => {
     const expr = parseExpr(command.expr, {
       experimentalFunctions: ["all"],
-      durationExpressions: true,
     });
     const { startMs, endMs, stepMs } = command;
     const options = {

@@ -6,7 +6,7 @@ export interface SyntaxErrorCase {
   readonly message: string;
 }
 
-/** Wrong queries with what Prometheus 3.5.3 says about them: its parser wrote syntax-errors.tsv. */
+/** Wrong queries with what Prometheus 3.5.3 says about them: its parser wrote syntax-errors.tsv. Messages about experimental features name our setting. */
 export function syntaxErrors(): SyntaxErrorCase[] {
   const text = readFileSync(new URL("./syntax-errors.tsv", import.meta.url), "utf8");
   return text

@@ -22,7 +22,6 @@ function job(query: string): QueryJob {
     lookbackMs: 300_000,
     subqueryStepMs: 60_000,
     delayedNameRemoval: false,
-    durationExpressions: false,
     experimentalFunctions: [],
     limits: { samplesMax: 1000 },
     sets: [set],

@@ -16,7 +16,7 @@ function planned(query: string) {
     subqueryStepMs: MINUTE_MS,
     delayedNameRemoval: false,
   };
-  const expr = parseExpr(query, { experimentalFunctions: [], durationExpressions: false });
+  const expr = parseExpr(query, { experimentalFunctions: [] });
   return planQuery(expr, { ...WINDOW, ...options });
 }
 

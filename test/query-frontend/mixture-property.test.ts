@@ -17,7 +17,7 @@ import { ask, frontendFixture, hasInexactSums, type Outcome, rounded } from "./f
 
 const MINUTE_MS = 60_000;
 const WEEK_MS = 7 * 1440 * MINUTE_MS;
-const ALL = { experimentalFunctions: ["all"], durationExpressions: true };
+const ALL = { experimentalFunctions: ["all"] };
 
 const clock = new TestClock(DATA_END_MS);
 const store = await IngesterFixture.start({

@@ -7,8 +7,9 @@ import { overColumns } from "../functions/range-functions.ts";
 import { MergedGroups, PartialGroups } from "../partial/partial-groups.ts";
 import { type Grid, windowEnds } from "../plan/grid.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
-import type { Call, Expr, MatrixSelector, Subquery } from "../syntax/ast.ts";
+import type { Expr, MatrixSelector, Subquery } from "../syntax/ast.ts";
 import { unwrapParens } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import type { EvaluateLimits, QueryBudget } from "./budget.ts";
 import { Evaluator } from "./evaluator.ts";
@@ -222,7 +223,7 @@ function packed(series: Series, points: number): { steps: Uint32Array; values: F
 function isOrdered(expr: Expr): boolean {
   const inner = unwrapParens(expr);
   if (inner.kind === "aggregate") return inner.op === "topk" || inner.op === "bottomk";
-  if (inner.kind === "call") return (inner satisfies Call).name.startsWith("sort");
+  if (inner.kind === "call") return functionInfo(inner.name).sorts;
   return false;
 }
 

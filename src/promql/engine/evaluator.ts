@@ -11,7 +11,7 @@ import { evaluateVectorFunction } from "../functions/vector-functions.ts";
 import { type GroupSource, LOCAL_GROUPS } from "../partial/partial-groups.ts";
 import { selectorUse, selectorView } from "../plan/downsampled.ts";
 import { type Grid, windowEnds } from "../plan/grid.ts";
-import { scalarBinary } from "../plan/operators.ts";
+import { scalarBinary, scalarExtreme } from "../plan/operators.ts";
 import type { QueryPlan } from "../plan/plan.ts";
 import type { ReadPart } from "../plan/reads.ts";
 import { isStepInvariant } from "../plan/step-invariant.ts";
@@ -198,6 +198,10 @@ export class Evaluator implements EvalContext {
       case "call":
         if (expr.name === "pi") return new Float64Array(grid.count).fill(Math.PI);
         if (expr.name === "time") return stepTimesMs(grid).map((timeMs) => timeMs / 1000);
+        if (expr.name === "min_of" || expr.name === "max_of") {
+          const [left, right] = expr.args.map((arg) => this.scalar(arg, grid));
+          return scalarExtreme(expr.name, must(left, "two scalars"), must(right, "two scalars"));
+        }
         if (expr.name === "scalar")
           return this.#scalarOf(must(expr.args[0], "scalar has a vector"), grid);
         break;

@@ -34,15 +34,13 @@ import {
   type Subquery,
   unwrapParens,
 } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { formatShort, quoteGo } from "../syntax/go-text.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { histogramAverage, loadPoints, runOverHistograms } from "./range-histograms.ts";
 import { checkWholeWindows, ErrorBudget } from "./spans/accuracy.ts";
 import { SpanRate } from "./spans/span-rate.ts";
 import { absentLabels } from "./vector-functions.ts";
-
-/** They look at growth and resets, not at values. */
-const COUNTER_FUNCTIONS = new Set(["rate", "increase", "irate", "resets"]);
 
 /** Functions of range vectors: the kernel slides their windows over the columns of one series after the other. */
 export function evaluateRangeFunction(
@@ -66,11 +64,12 @@ export function evaluateRangeFunction(
   const isDownsampled =
     input.kind === "matrix-selector" && evaluator.readerOf(input.selector).resolutionMs > 0;
   const run = runnerFor(evaluator, call, input, grid, isDownsampled ? use.run : undefined);
-  const keepsName = call.name === "last_over_time" || call.name === "first_over_time";
+  const info = functionInfo(call.name);
+  const keepsName = info.name === "keeps";
   const delayed = evaluator.plan.options.delayedNameRemoval;
   const guard =
     delayed || keepsName || isDistinctWithoutNames(input) ? undefined : new DuplicateGuard();
-  const isCounterFunction = call.name === "rate" || call.name === "increase";
+  const isCounterFunction = info.range?.counter === "named";
   const informOfGauge = isCounterFunction ? gaugeNotice(evaluator, input) : undefined;
   const isWeighted = isDownsampled && call.name === "avg_over_time";
   const { kernel } = evaluator;
@@ -103,7 +102,7 @@ export function evaluateRangeFunction(
     if (isWeighted) divideByCounts(evaluator, run, reload);
     emitResult(full);
   };
-  const isCounter = COUNTER_FUNCTIONS.has(call.name);
+  const isCounter = info.range?.counter !== undefined;
   overColumns(evaluator, input, grid, each, { isCounter, windowUse: use });
 }
 

@@ -1,11 +1,12 @@
 import {
   type Expr,
   hasFixedName,
-  isComparison,
   isSetOp,
+  keepsMetricName,
   stringValue,
   unwrapParens,
 } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 
 /** False where series of the expression may differ in their metric names alone. */
@@ -27,22 +28,16 @@ export function isDistinctWithoutNames(expr: Expr): boolean {
     case "binary": {
       if (isSetOp(inner.op)) return inner.op !== "or" && isDistinctWithoutNames(inner.left);
       if (inner.matching?.include.includes("__name__") === true) return false;
-      if (!isComparison(inner.op) || inner.returnBool) return true;
+      if (!keepsMetricName(inner)) return true;
       return [inner.left, inner.right].every(
         (side) => valueType(side) === "scalar" || isDistinctWithoutNames(side),
       );
     }
-    case "call":
-      if (inner.name === "label_replace" || inner.name === "label_join") return false;
-      if (
-        inner.name.startsWith("sort") ||
-        inner.name === "info" ||
-        inner.name === "last_over_time" ||
-        inner.name === "first_over_time"
-      ) {
-        return inner.args[0] === undefined || isDistinctWithoutNames(inner.args[0]);
-      }
-      return true;
+    case "call": {
+      const { name } = functionInfo(inner.name);
+      if (name !== "keeps") return name !== "rewrites";
+      return inner.args[0] === undefined || isDistinctWithoutNames(inner.args[0]);
+    }
     default:
       return true;
   }

@@ -4,6 +4,7 @@
  * The kernel shows windows as samples (src/kernel/assembly/query/aggregates.ts), so a function needs no second form. It needs the right aggregate;
  * two functions are calculated from others. `rate` and `increase` are calculated from spans (spans/span-rate.ts).
  */
+
 import type {
   ShownAggregate,
   WindowFunction,
@@ -11,6 +12,7 @@ import type {
   WindowView,
 } from "../../kernel/host/query-kernel.ts";
 import type { Aggregate, SelectHints } from "../../storage/queryable.ts";
+import { type FunctionName, functionInfo, type RangeInfo } from "../syntax/functions.ts";
 
 export interface WindowUse {
   /** What has to be selected. */
@@ -28,32 +30,25 @@ const MEAN: WindowUse = { aggregates: ["count", "sum"], shown: "mean" };
 const COUNTER: WindowUse = { aggregates: ["counter"], shown: "counter" };
 const RATE: WindowUse = { ...COUNTER, check: "rate" };
 const WHOLE = { check: "whole-windows" } as const;
-const PRESENCE: WindowUse = { ...WHOLE, aggregates: ["count"], shown: "count" };
-
-const WINDOW_USES: ReadonlyMap<string, WindowUse> = new Map([
-  ["count_over_time", { ...WHOLE, aggregates: ["count"], shown: "count", run: "sum_over_time" }],
-  ["sum_over_time", { ...WHOLE, aggregates: ["sum"], shown: "sum" }],
-  // Divided by the same of the counts.
-  ["avg_over_time", { ...WHOLE, aggregates: ["count", "sum"], shown: "sum", run: "sum_over_time" }],
-  ["min_over_time", { ...WHOLE, aggregates: ["min"], shown: "min" }],
-  ["max_over_time", { ...WHOLE, aggregates: ["max"], shown: "max" }],
-  ["present_over_time", PRESENCE],
-  ["absent_over_time", PRESENCE],
-  ["rate", RATE],
-  ["increase", RATE],
-  ["irate", COUNTER],
-  ["first_over_time", MEAN],
-  ["last_over_time", MEAN],
-  ["delta", MEAN],
-  ["deriv", MEAN],
-  ["predict_linear", MEAN],
-]);
-
 const APPROXIMATE: WindowUse = { ...MEAN, needsRaw: true };
 
+const WINDOW_USES: Readonly<Record<RangeInfo["downsampled"], WindowUse>> = {
+  raw: APPROXIMATE,
+  mean: MEAN,
+  counter: COUNTER,
+  rate: RATE,
+  presence: { ...WHOLE, aggregates: ["count"], shown: "count" },
+  count: { ...WHOLE, aggregates: ["count"], shown: "count", run: "sum_over_time" },
+  sum: { ...WHOLE, aggregates: ["sum"], shown: "sum" },
+  // Divided by the same of the counts.
+  avg: { ...WHOLE, aggregates: ["count", "sum"], shown: "sum", run: "sum_over_time" },
+  min: { ...WHOLE, aggregates: ["min"], shown: "min" },
+  max: { ...WHOLE, aggregates: ["max"], shown: "max" },
+};
+
 /** Of a function of range vectors. */
-export function windowUse(name: string): WindowUse {
-  return WINDOW_USES.get(name) ?? APPROXIMATE;
+export function windowUse(name: FunctionName): WindowUse {
+  return WINDOW_USES[functionInfo(name).range?.downsampled ?? "raw"];
 }
 
 /** Of an instant vector selector. `needsRaw`: a mean that is near the value is not good enough. */

@@ -2,8 +2,10 @@
  * A plan as people read it: what is evaluated on which steps, what is held in memory for it, and what is read from the storage.
  * `explainPlan` gives it as a tree for programs, `explainText` (explain-text.ts) makes lines of that.
  */
+
 import type { Binary, Call, Expr, Subquery, VectorSelector } from "../syntax/ast.ts";
 import { isSetOp, unwrapParens } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import {
   aggregateText,
   durationText,
@@ -161,10 +163,6 @@ class Explainer {
 /** Aggregations that need one number for each group and step. */
 const FOLDING = new Set("sum avg min max count group stddev stdvar".split(" "));
 
-const HOLDING_FUNCTIONS = new Set(
-  "histogram_quantile histogram_fraction info sort_by_label sort_by_label_desc".split(" "),
-);
-
 function binaryNode(expr: Binary): Pick<ExplainedNode, "operator" | "holds"> {
   const { left, right, op } = expr;
   const text = operatorText(expr);
@@ -179,7 +177,7 @@ function binaryNode(expr: Binary): Pick<ExplainedNode, "operator" | "holds"> {
 function callNode({ name, args }: Call): Pick<ExplainedNode, "operator" | "holds"> {
   const isPlain = args.length === 1 && !args.some(isConstant);
   const operator = isPlain ? name : `${name}(${listText(args)})`;
-  return HOLDING_FUNCTIONS.has(name) ? { operator, holds: "series" } : { operator };
+  return functionInfo(name).holdsSeries ? { operator, holds: "series" } : { operator };
 }
 
 function listText(args: readonly Expr[]): string {

@@ -1,5 +1,5 @@
 import type { Expr } from "../syntax/ast.ts";
-import { scalarBinary } from "./operators.ts";
+import { scalarBinary, scalarExtreme } from "./operators.ts";
 import { rewrite } from "./tree.ts";
 
 /** Scalars that are known before the query runs become numbers: `-(2 * 50)`, but not `2 * time()`. */
@@ -28,8 +28,13 @@ function constantOf(node: Expr): number | undefined {
       if (left === undefined || right === undefined) return undefined;
       return scalarBinary(node.op, Float64Array.of(left), Float64Array.of(right))[0];
     }
-    case "call":
-      return node.name === "pi" ? Math.PI : undefined;
+    case "call": {
+      if (node.name === "pi") return Math.PI;
+      if (node.name !== "min_of" && node.name !== "max_of") return undefined;
+      const [left, right] = node.args.map(numberOf);
+      if (left === undefined || right === undefined) return undefined;
+      return scalarExtreme(node.name, Float64Array.of(left), Float64Array.of(right))[0];
+    }
     default:
       return undefined;
   }

@@ -1,6 +1,7 @@
 /** Binary operators on numbers, for the planner and the engine. */
 
-import { powGo } from "../functions/go-math.ts";
+import { OpError } from "../../base/errors.ts";
+import { maxGo, minGo, powGo } from "../functions/go-math.ts";
 import { type BinaryOp, isComparison } from "../syntax/ast.ts";
 
 export function scalarBinary(op: BinaryOp, left: Float64Array, right: Float64Array): Float64Array {
@@ -11,6 +12,16 @@ export function scalarBinary(op: BinaryOp, left: Float64Array, right: Float64Arr
   const result = new Float64Array(left.length);
   calculateRow(op, left, right, result);
   return result;
+}
+
+/** `min_of` and `max_of`. */
+export function scalarExtreme(
+  name: "min_of" | "max_of",
+  left: Float64Array,
+  right: Float64Array,
+): Float64Array {
+  const pick = name === "min_of" ? minGo : maxGo;
+  return left.map((value, step) => pick(value, right[step]!));
 }
 
 /** The common operators have their own loops: a call for each step would allocate its numbers. */
@@ -45,8 +56,10 @@ export function arithmetic(op: BinaryOp): (a: number, b: number) => number {
       return (a, b) => a % b;
     case "^":
       return powGo;
-    default:
+    case "atan2":
       return Math.atan2;
+    default:
+      throw new OpError("not-implemented", `operator ${op} is not supported on numbers`);
   }
 }
 

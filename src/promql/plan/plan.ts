@@ -48,7 +48,7 @@ export interface QueryOptions {
   readonly slice?: TimeSlice | undefined;
 }
 
-/** The range query that a piece belongs to: `start()`, `end()` and the choice of downsampled data are that one's. */
+/** The range query that a piece belongs to: `start()`, `end()`, `range()` and the choice of downsampled data are that one's. */
 export interface WholeRange {
   readonly startMs: number;
   readonly endMs: number;
@@ -58,7 +58,7 @@ export interface QueryPlan {
   readonly expr: Expr;
   readonly options: QueryOptions;
   readonly isInstant: boolean;
-  /** `start()` or `end()` stands in it: the same steps of a query with other bounds answer something else. */
+  /** `@ start()` or `@ end()` stands in it: the same steps of a query with other bounds answer something else. */
   readonly usesBounds: boolean;
   readonly grid: Grid;
   /** What has to be read from the storage before the evaluation. */

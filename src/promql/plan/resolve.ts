@@ -1,34 +1,91 @@
 import { assert } from "../../base/assert.ts";
+import { OpError } from "../../base/errors.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
-import { type AtModifier, type Call, type Expr, inputsOf, unwrapParens } from "../syntax/ast.ts";
+import {
+  type AtModifier,
+  type Call,
+  type DurationExpr,
+  type Expr,
+  inputsOf,
+  unwrapParens,
+  type VectorSelector,
+} from "../syntax/ast.ts";
+import { durationMs } from "../syntax/duration-expr.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { rewrite } from "./tree.ts";
 
+/** Of the whole query, also where only a piece of it is planned. */
 export interface ResolveOptions {
   readonly startMs: number;
   readonly endMs: number;
+  readonly stepMs: number;
   readonly subqueryStepMs: number;
 }
 
-/** Everything that the text leaves to the request becomes a number: `@ start()`, `@ end()`, and the step of `[1h:]`. */
+/**
+ * Everything that the text leaves to the request becomes a number: `start()`, `end()`, `range()`, `step()`, durations made of them, and
+ * the step of `[1h:]`. The printed result therefore identifies what is calculated, which the results cache relies on.
+ * Throws OpError "bad-data" for a duration that is invalid in this request.
+ */
 export function resolved(expr: Expr, options: ResolveOptions): Expr {
   return rewrite(expr, (node) => {
     switch (node.kind) {
       case "vector-selector":
-        return { ...node, at: resolvedAt(node.at, options) };
+        return resolvedSelector(node, options);
       case "matrix-selector": {
-        const { selector } = node;
-        return { ...node, selector: { ...selector, at: resolvedAt(selector.at, options) } };
+        const { rangeExpr, ...rest } = node;
+        const rangeMs = resolvedMs(rangeExpr, false, options) ?? node.rangeMs;
+        return { ...rest, rangeMs, selector: resolvedSelector(node.selector, options) };
       }
       case "subquery": {
-        const stepMs = node.stepMs === 0 ? options.subqueryStepMs : node.stepMs;
-        return { ...node, stepMs, at: resolvedAt(node.at, options) };
+        const { offsetExpr, stepExpr, rangeExpr, ...rest } = node;
+        const offsetMs = resolvedMs(offsetExpr, true, options) ?? node.offsetMs;
+        const ownStepMs = resolvedMs(stepExpr, false, options) ?? node.stepMs;
+        const rangeMs = resolvedMs(rangeExpr, false, options) ?? node.rangeMs;
+        const stepMs = ownStepMs === 0 ? options.subqueryStepMs : ownStepMs;
+        return { ...rest, offsetMs, stepMs, rangeMs, at: resolvedAt(node.at, options) };
       }
-      case "call":
-        return node.name === "info" ? withInfoSelector(node) : node;
+      case "binary":
+        if (node.matching?.fill !== undefined) throw new OpError("not-implemented", "fill");
+        return node;
+      case "call": {
+        if (node.name === "info") return withInfoSelector(node);
+        if (functionInfo(node.name).dependsOn !== "request") return node;
+        const { from, to } = node;
+        const value = requestMs(node, options) / 1000;
+        return { kind: "number", value, isDuration: false, from, to };
+      }
       default:
         return node;
     }
   });
+}
+
+function resolvedSelector(selector: VectorSelector, options: ResolveOptions): VectorSelector {
+  if (selector.modifier !== undefined) throw new OpError("not-implemented", selector.modifier);
+  const { offsetExpr, ...rest } = selector;
+  const offsetMs = resolvedMs(offsetExpr, true, options) ?? selector.offsetMs;
+  return { ...rest, offsetMs, at: resolvedAt(selector.at, options) };
+}
+
+function resolvedMs(
+  expr: DurationExpr | undefined,
+  isOffset: boolean,
+  { startMs, endMs, stepMs }: ResolveOptions,
+): number | undefined {
+  if (expr === undefined) return undefined;
+  const result = durationMs(expr, isOffset, { stepMs, rangeMs: endMs - startMs });
+  if (typeof result === "number") return result;
+  throw new OpError("bad-data", `${result.at.from}:${result.at.to}: ${result.problem}`);
+}
+
+function requestMs({ name }: Call, { startMs, endMs, stepMs }: ResolveOptions): number {
+  if (name === "start") return startMs;
+  if (name === "end") return endMs;
+  if (name === "range") return endMs - startMs;
+  assert(name === "step", "a function of the request");
+  // As in Prometheus; within a duration, step() is the step of such a query too.
+  return startMs === endMs ? 0 : stepMs;
 }
 
 /** Whether `@ start()` or `@ end()` stands in it. */

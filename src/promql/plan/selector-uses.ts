@@ -10,10 +10,11 @@ import {
   type Call,
   type Expr,
   hasFixedName,
-  isComparison,
+  keepsMetricName,
   unwrapParens,
   type VectorSelector,
 } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { isDistinctWithoutNames } from "./distinct.ts";
 import { askedHints, autoHints, selectorUse, type WindowUse, windowUse } from "./downsampled.ts";
@@ -31,21 +32,6 @@ export interface SelectOptions {
 const LABEL_BLIND_AGGREGATIONS = new Set(
   "sum avg min max count group stddev stdvar quantile".split(" "),
 );
-
-/** Functions that look at no label of their vector argument and give at most one series. */
-const ABSENCE_FUNCTIONS = new Set("absent absent_over_time scalar".split(" "));
-
-const LABEL_READING_FUNCTIONS = new Set(
-  "histogram_quantile histogram_fraction label_replace label_join sort_by_label sort_by_label_desc info".split(
-    " ",
-  ),
-);
-
-const NAME_KEEPING_FUNCTIONS = new Set(
-  "sort sort_desc last_over_time first_over_time absent absent_over_time scalar".split(" "),
-);
-
-const COUNTER_FUNCTIONS = new Set(["rate", "increase"]);
 
 function withName(labels: readonly string[]): string[] {
   return [...new Set([METRIC_NAME, ...labels])].sort(compareText);
@@ -111,7 +97,7 @@ class UsePlanner {
         return;
       case "binary": {
         const bothVectors = valueType(expr.left) === "vector" && valueType(expr.right) === "vector";
-        const keepsNames = isComparison(expr.op) && !expr.returnBool;
+        const keepsNames = keepsMetricName(expr);
         const labels = bothVectors
           ? ALL_LABELS
           : { labels: needs.labels, namesDropped: needs.namesDropped || !keepsNames };
@@ -145,15 +131,16 @@ class UsePlanner {
   }
 
   #call(expr: Call, grid: Grid, needs: Needs): void {
+    const info = functionInfo(expr.name);
     const rawValues = needs.rawValues || expr.name === "timestamp";
     for (const arg of expr.args) {
       if (valueType(arg) === "string") continue;
       let labels: Pick<Needs, "labels" | "namesDropped"> = needs;
-      if (ABSENCE_FUNCTIONS.has(expr.name)) labels = { labels: [], namesDropped: false };
-      else if (LABEL_READING_FUNCTIONS.has(expr.name)) labels = ALL_LABELS;
-      else if (!NAME_KEEPING_FUNCTIONS.has(expr.name)) labels = { ...needs, namesDropped: true };
+      if (info.labels === "ignores") labels = { labels: [], namesDropped: false };
+      else if (info.labels === "reads") labels = ALL_LABELS;
+      else if (info.name !== "keeps") labels = { ...needs, namesDropped: true };
       // Metrics that are no counters are told of by name; a selector knows its own, a subquery passes on that of its series.
-      if (COUNTER_FUNCTIONS.has(expr.name) && labels.labels !== undefined && isSubquery(arg)) {
+      if (info.range?.counter === "named" && labels.labels !== undefined && isSubquery(arg)) {
         labels = { ...labels, labels: withName(labels.labels) };
       }
       const range = valueType(arg) === "matrix" ? { range: windowUse(expr.name) } : {};

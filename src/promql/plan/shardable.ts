@@ -5,10 +5,12 @@
  *     histogram_quantile(0.9, sum by (le) (rate(latency_bucket[5m])))
  *                             ╰─ gathered for each shard ─────────╯
  */
+
 import { pushAll } from "../../base/arrays.ts";
 import type { GroupOp } from "../engine/group.ts";
 import { candidateCount } from "../partial/candidates.ts";
 import { type Aggregate, type AggregateOp, type Call, type Expr, inputsOf } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { isDistinctWithoutNames } from "./distinct.ts";
 import { type Grid, subqueryGrid } from "./grid.ts";
@@ -30,17 +32,6 @@ const SHARDABLE_OPS: ReadonlySet<AggregateOp> = new Set<AggregateOp>([
   "max",
   "count",
   "group",
-]);
-
-/** They look at several series at once, or make labels by which series can become equal. */
-const JOINING_FUNCTIONS = new Set([
-  "absent",
-  "absent_over_time",
-  "histogram_quantile",
-  "histogram_fraction",
-  "info",
-  "label_replace",
-  "label_join",
 ]);
 
 /** In the order of the text. None, if some series are needed outside of such aggregations: then the query has to stay whole. */
@@ -82,7 +73,7 @@ function isOfSingleSeries(expr: Expr): boolean {
     case "binary":
       return isOneSeriesOf([expr.left, expr.right]);
     case "call":
-      return !JOINING_FUNCTIONS.has((expr satisfies Call).name) && isOneSeriesOf(expr.args);
+      return functionInfo(expr.name).shardable && isOneSeriesOf(expr.args);
     default:
       return false;
   }

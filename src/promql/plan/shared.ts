@@ -2,7 +2,9 @@
  * Common sub-expressions: what stands in a query more than once is evaluated once (src/promql/engine/memoized-results.ts). Two are the same if
  * they are written the same, read the same samples and are evaluated at the same times.
  */
+
 import { type Expr, inputsOf, unwrapParens, type VectorSelector } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { type Grid, subqueryGrid } from "./grid.ts";
 import type { ReadPart } from "./reads.ts";
@@ -73,6 +75,7 @@ class Finder {
     const text = JSON.stringify(expr, (key, value: unknown) => {
       if (UNIMPORTANT.has(key)) return undefined;
       if (value !== expr && isExpr(value)) return this.#number(value);
+      if (Object.is(value, -0)) return "-0";
       return typeof value === "number" && !Number.isInteger(value) ? String(value) : value;
     });
     const part = expr.kind === "vector-selector" ? this.#parts.get(expr) : undefined;
@@ -89,15 +92,13 @@ function isExpr(value: unknown): value is Expr {
   return typeof value === "object" && value !== null && "kind" in value && "from" in value;
 }
 
-/** The argument of which a function asks for the times of its samples: they are no part of a result that could be kept. */
-const SAMPLED_ARGUMENTS: Readonly<Record<string, number>> = { timestamp: 0, info: 1 };
-
 /** In the order of evaluation. */
 function evaluatedInputs(expr: Expr): readonly Expr[] {
   const inputs = inputsOf(expr);
   if (expr.kind === "binary") {
     return expr.op === "and" || expr.op === "unless" ? inputs.toReversed() : inputs;
   }
-  const sampled = expr.kind === "call" ? SAMPLED_ARGUMENTS[expr.name] : undefined;
+  // The times of samples are no part of a result that could be kept.
+  const sampled = expr.kind === "call" ? functionInfo(expr.name).sampledArg : undefined;
   return inputs.filter((one, i) => i !== sampled || unwrapParens(one).kind !== "vector-selector");
 }

@@ -3,6 +3,7 @@
  *
  *     sum_over_time(m[30d])  ──►  sum_over_time(m[1d] offset 29d) … sum_over_time(m[1d])
  */
+
 import { maxOf } from "../../base/arrays.ts";
 import type { GroupOp } from "../engine/group.ts";
 import {
@@ -13,6 +14,7 @@ import {
   type MatrixSelector,
   unwrapParens,
 } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import type { Grid } from "./grid.ts";
 import type { QueryPart } from "./shardable.ts";
 import { rewrite } from "./tree.ts";
@@ -22,17 +24,6 @@ export interface TimeSlice {
   readonly index: number;
   readonly count: number;
 }
-
-/** What puts slices together. Rates are not among them: what happens between two slices belongs to neither. */
-const SLICEABLE_FUNCTIONS: ReadonlyMap<string, GroupOp> = new Map<string, GroupOp>([
-  ["sum_over_time", "sum"],
-  ["avg_over_time", "avg"],
-  ["count_over_time", "count"],
-  ["min_over_time", "min"],
-  ["max_over_time", "max"],
-  ["last_over_time", "last"],
-  ["present_over_time", "group"],
-]);
 
 /** In the order of the text. None, if samples are needed outside of such functions: then the query has to stay whole. */
 export function sliceableParts(expr: Expr, grid: Grid): readonly QueryPart[] {
@@ -56,13 +47,14 @@ interface SliceableCall {
 
 function sliceableCall(expr: Expr): SliceableCall | undefined {
   if (expr.kind !== "call") return undefined;
-  const op = SLICEABLE_FUNCTIONS.get(expr.name);
+  const op = functionInfo(expr.name).range?.slices;
   const range = expr.args[0] && unwrapParens(expr.args[0]);
   // Without a fixed name two series may become equal, which would be an error.
   if (op === undefined || range?.kind !== "matrix-selector" || !hasFixedName(range.selector)) {
     return undefined;
   }
-  return { call: expr, op, range };
+  // No function that can be sliced takes a modifier: the whole query reports that.
+  return range.selector.modifier === undefined ? { call: expr, op, range } : undefined;
 }
 
 /** The longest range that is cut. */

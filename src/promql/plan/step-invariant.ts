@@ -1,5 +1,6 @@
 import type { Expr } from "../syntax/ast.ts";
-import { TIME_DEPENDENT_FUNCTIONS, valueType } from "../syntax/signatures.ts";
+import { functionInfo } from "../syntax/functions.ts";
+import { valueType } from "../syntax/signatures.ts";
 import type { Grid } from "./grid.ts";
 
 /** The same value at every evaluation time: evaluated once. */
@@ -24,7 +25,7 @@ export function isStepInvariant(expr: Expr): boolean {
     case "binary":
       return isStepInvariant(expr.left) && isStepInvariant(expr.right);
     case "call":
-      return !TIME_DEPENDENT_FUNCTIONS.has(expr.name) && expr.args.every(isStepInvariant);
+      return functionInfo(expr.name).dependsOn !== "step-time" && expr.args.every(isStepInvariant);
   }
 }
 

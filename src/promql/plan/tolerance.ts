@@ -3,8 +3,10 @@
  * small, and cannot add or remove a point. That holds for sums, products and quotients of non-negative values. It does not hold for
  * differences, comparisons, rankings or quantiles of histograms.
  */
+
 import { maxOf } from "../../base/arrays.ts";
 import { type Aggregate, type Call, type Expr, inputsOf, unwrapParens } from "../syntax/ast.ts";
+import { functionInfo } from "../syntax/functions.ts";
 import { windowUse } from "./downsampled.ts";
 
 export interface Tolerance {
@@ -19,16 +21,6 @@ const ERROR_MAX = 0.0098;
 
 const STABLE_AGGREGATIONS = new Set(["sum", "avg", "min", "max", "count", "group"]);
 const STABLE_OPERATORS = new Set(["+", "and", "or", "unless"]);
-const STABLE_FUNCTIONS = new Set([
-  "abs",
-  "sqrt",
-  "clamp_min",
-  "clamp_max",
-  "label_replace",
-  "label_join",
-  "scalar",
-  "vector",
-]);
 
 /** Undefined: the query needs raw data. */
 export function toleranceOf(expr: Expr): Tolerance | undefined {
@@ -54,7 +46,7 @@ function factorsOf(expr: Expr, sums: Map<Expr, Aggregate>): number {
       if (expr.op === "*" || expr.op === "/") return inputs().reduce((left, right) => left + right);
       return STABLE_OPERATORS.has(expr.op) ? maxOf(inputs()) : Infinity;
     case "call":
-      if (STABLE_FUNCTIONS.has(expr.name)) return maxOf(inputs());
+      if (functionInfo(expr.name).boundsError) return maxOf(inputs());
       return isChecked(expr) ? 1 : Infinity;
     default:
       return Infinity;

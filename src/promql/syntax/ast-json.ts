@@ -1,15 +1,17 @@
-/** An expression as `parse_query` answers it: Prometheus 3.5's JSON of its tree, which its page draws. Members are in Go's order, the alphabet's. */
+/** An expression as `parse_query` answers it: Prometheus' JSON of its tree, which its page draws. Members are in Go's order, the alphabet's. */
 import type {
   AtModifier,
   Binary,
   DurationExpr,
   Expr,
+  NumberLiteral,
   SelectorMatcher,
   VectorSelector,
 } from "./ast.ts";
+import { type FunctionName, functionInfo } from "./functions.ts";
 import { formatFloat } from "./go-text.ts";
 import { signedNumber } from "./printer.ts";
-import { functionSignature, valueType } from "./signatures.ts";
+import { valueType } from "./signatures.ts";
 
 export function astJson(expr: Expr): object {
   const literal = signedNumber(expr);
@@ -23,15 +25,19 @@ export function astJson(expr: Expr): object {
       return {
         ...selectorJson(expr.selector),
         range: literalMs(expr.rangeMs, expr.rangeExpr),
+        rangeExpr: durationJson(expr.rangeExpr),
         type: "matrixSelector",
       };
     case "subquery":
       return {
         expr: astJson(expr.expr),
         offset: literalMs(expr.offsetMs, expr.offsetExpr),
+        offsetExpr: durationJson(expr.offsetExpr),
         range: literalMs(expr.rangeMs, expr.rangeExpr),
+        rangeExpr: durationJson(expr.rangeExpr),
         ...atJson(expr.at),
         step: literalMs(expr.stepMs, expr.stepExpr),
+        stepExpr: durationJson(expr.stepExpr),
         type: "subquery",
       };
     case "paren":
@@ -63,9 +69,28 @@ export function astJson(expr: Expr): object {
   }
 }
 
-function selectorJson({ at, matchers, metric, offsetMs, offsetExpr }: VectorSelector): object {
-  const offset = literalMs(offsetMs, offsetExpr);
-  return { matchers: matchers.map(matcherJson), name: metric, offset, ...atJson(at) };
+function selectorJson(selector: VectorSelector): object {
+  const { at, matchers, metric, modifier, offsetMs, offsetExpr } = selector;
+  return {
+    anchored: modifier === "anchored",
+    matchers: matchers.map(matcherJson),
+    name: metric,
+    offset: literalMs(offsetMs, offsetExpr),
+    offsetExpr: durationJson(offsetExpr),
+    smoothed: modifier === "smoothed",
+    ...atJson(at),
+  };
+}
+
+function durationJson(node: DurationExpr | NumberLiteral | undefined): object | null {
+  if (node === undefined) return null;
+  const type = "durationExpr";
+  if (node.kind === "duration") {
+    const { left, op, right, inParens } = node;
+    return { lhs: durationJson(left), op, rhs: durationJson(right), type, wrapped: inParens };
+  }
+  const number = { duration: node.isDuration, type: "numberLiteral", val: formatFloat(node.value) };
+  return node.inParens === true ? { lhs: null, op: "+", rhs: number, type, wrapped: true } : number;
 }
 
 /** Prometheus evaluates duration arithmetic after parsing, so its tree has 0 there. */
@@ -89,16 +114,18 @@ function matchingJson({ left, right, matching }: Binary): object | null {
   if (matching === undefined || valueType(left) !== "vector" || valueType(right) !== "vector") {
     return null;
   }
-  const { card, include, labels, on } = matching;
-  return { card, include, labels, on };
+  const { card, fill, include, labels, on } = matching;
+  const fillValues = { lhs: fillJson(fill?.left), rhs: fillJson(fill?.right) };
+  return { card, fillValues, include, labels, on };
 }
 
-function functionJson(name: string): object {
-  const signature = functionSignature(name);
-  return {
-    argTypes: signature?.args,
-    name,
-    returnType: signature?.returns,
-    variadic: signature?.variadic,
-  };
+/** JSON has no number for NaN and the infinities, and null would mean no fill. */
+function fillJson(value: number | undefined): number | string | null {
+  if (value === undefined) return null;
+  return Number.isFinite(value) ? value : formatFloat(value);
+}
+
+function functionJson(name: FunctionName): object {
+  const { args, returns, variadic } = functionInfo(name);
+  return { argTypes: args, name, returnType: returns, variadic };
 }

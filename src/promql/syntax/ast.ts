@@ -1,5 +1,6 @@
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { MatchType } from "../../model/matchers.ts";
+import type { FunctionName, RangeModifier, ValueType } from "./functions.ts";
 
 /**
  * PromQL expressions as a typed tree. `from` and `to` are offsets into the query text (UTF-16 units), for messages.
@@ -27,6 +28,8 @@ export interface NumberLiteral extends Spanned {
   readonly value: number;
   /** Written as a duration ("5m"), which is its value in seconds. */
   readonly isDuration: boolean;
+  /** Only within a duration expression. */
+  readonly inParens?: boolean;
 }
 
 export interface StringLiteral extends Spanned {
@@ -44,15 +47,20 @@ export interface VectorSelector extends Spanned {
   /** What `offsetMs` was calculated from. */
   readonly offsetExpr?: DurationExpr;
   readonly at: AtModifier | undefined;
+  readonly modifier?: RangeModifier;
 }
 
-/** Arithmetic in place of a duration: `[5m * 2]`. */
+/**
+ * An expression in place of a duration: `[5m * 2]`, `[max_of(step(), 1m)]`. If it has `step()` or `range()`, the milliseconds beside it
+ * are unknown (NaN) until the query is planned.
+ */
 export interface DurationExpr extends Spanned {
   readonly kind: "duration";
-  readonly op: "+" | "-" | "*" | "/" | "%" | "^";
-  /** Absent: a sign. */
+  readonly op: "+" | "-" | "*" | "/" | "%" | "^" | "min_of" | "max_of" | "step" | "range";
+  /** Absent in a sign, `step()` and `range()`. */
   readonly left: DurationExpr | NumberLiteral | undefined;
-  readonly right: DurationExpr | NumberLiteral;
+  /** Absent in `step()` and `range()`. */
+  readonly right: DurationExpr | NumberLiteral | undefined;
   readonly inParens: boolean;
 }
 
@@ -67,7 +75,7 @@ export type AtModifier =
   | { readonly kind: "start" }
   | { readonly kind: "end" };
 
-/** The range vector of a selector: its offset and @ stand in the selector. */
+/** The range vector of a selector: its offset, @ and modifier stand in the selector. */
 export interface MatrixSelector extends Spanned {
   readonly kind: "matrix-selector";
   readonly selector: VectorSelector;
@@ -103,7 +111,9 @@ export interface Unary extends Spanned {
 export type ArithmeticOp = "+" | "-" | "*" | "/" | "%" | "^" | "atan2";
 export type ComparisonOp = "==" | "!=" | ">" | "<" | ">=" | "<=";
 export type SetOp = "and" | "or" | "unless";
-export type BinaryOp = ArithmeticOp | ComparisonOp | SetOp;
+/** Keep the observations of a histogram below (`</`) or above (`>/`) a value. */
+export type TrimOp = "</" | ">/";
+export type BinaryOp = ArithmeticOp | ComparisonOp | SetOp | TrimOp;
 
 export interface Binary extends Spanned {
   readonly kind: "binary";
@@ -122,6 +132,8 @@ export interface VectorMatching {
   readonly labels: readonly string[];
   /** Labels that group_left and group_right copy from the "one" side. */
   readonly include: readonly string[];
+  /** Values of `fill`, `fill_left` and `fill_right`, for operands that are missing. Absent: there is none. */
+  readonly fill?: { readonly left?: number; readonly right?: number };
 }
 
 export const AGGREGATE_OPS = [
@@ -143,6 +155,10 @@ export const AGGREGATE_OPS = [
 
 export type AggregateOp = (typeof AGGREGATE_OPS)[number];
 
+export function isExperimentalAggregate(op: AggregateOp): boolean {
+  return op === "limitk" || op === "limit_ratio";
+}
+
 export interface Aggregate extends Spanned {
   readonly kind: "aggregate";
   readonly op: AggregateOp;
@@ -157,11 +173,11 @@ export interface Aggregate extends Spanned {
 
 export interface Call extends Spanned {
   readonly kind: "call";
-  readonly name: string;
+  readonly name: FunctionName;
   readonly args: readonly Expr[];
 }
 
-export type ValueType = "scalar" | "vector" | "matrix" | "string";
+export type { RangeModifier, ValueType };
 
 const COMPARISONS: ReadonlySet<BinaryOp> = new Set<BinaryOp>(["==", "!=", ">", "<", ">=", "<="]);
 const SET_OPS: ReadonlySet<BinaryOp> = new Set<BinaryOp>(["and", "or", "unless"]);
@@ -172,6 +188,15 @@ export function isComparison(op: BinaryOp): op is ComparisonOp {
 
 export function isSetOp(op: BinaryOp): op is SetOp {
   return SET_OPS.has(op);
+}
+
+export function isTrim(op: BinaryOp): op is TrimOp {
+  return op === "</" || op === ">/";
+}
+
+/** Whether an operator other than a set operator leaves its result the metric name. */
+export function keepsMetricName({ op, returnBool }: Binary): boolean {
+  return isTrim(op) || (isComparison(op) && !returnBool);
 }
 
 export function unwrapParens(expr: Expr): Expr {

@@ -1,9 +1,16 @@
 import { OpError } from "../../base/errors.ts";
 import type { DurationExpr, NumberLiteral } from "./ast.ts";
-import { DURATION_SECONDS_MAX, type DurationNode, durationSeconds } from "./duration-expr.ts";
+import {
+  callsFunction,
+  DURATION_SECONDS_MAX,
+  type DurationNode,
+  durationMs,
+} from "./duration-expr.ts";
 import { readDuration, readNumber } from "./number-literal.ts";
 import { levelOf, POWER_LEVEL, SIGN_LEVEL } from "./precedence.ts";
 import type { TokenStream } from "./token-stream.ts";
+
+const DURATION_FUNCTIONS = ["step", "range", "min_of", "max_of"] as const;
 
 /** A number or a duration; the value of the latter is its seconds. */
 export function readLiteral(tokens: TokenStream): NumberLiteral {
@@ -14,15 +21,18 @@ export function readLiteral(tokens: TokenStream): NumberLiteral {
   return { kind: "number", value, isDuration, from, to };
 }
 
-/** Durations in brackets and of offsets: literals, and arithmetic where that is allowed. */
+/** Durations in brackets and of offsets: literals and expressions. */
 export class DurationParser {
   readonly #tokens: TokenStream;
-  readonly #allowsExpressions: boolean;
+  readonly #isGreedy: boolean;
   #problem: string | undefined;
+  /** An operator followed `offset -(…)`. */
+  isAmbiguous = false;
 
-  constructor(tokens: TokenStream, allowsExpressions: boolean) {
+  /** `isGreedy`: the `* 2` of `offset -(1m) * 2` is part of the offset, as in Prometheus 3.5. */
+  constructor(tokens: TokenStream, isGreedy: boolean) {
+    this.#isGreedy = isGreedy;
     this.#tokens = tokens;
-    this.#allowsExpressions = allowsExpressions;
   }
 
   /** Prometheus calculates durations when all else is right: what is wrong with a result is said last. */
@@ -40,15 +50,22 @@ export class DurationParser {
     return duration;
   }
 
-  /** `offset 5m * 2` is `(x offset 5m) * 2`: only parentheses make arithmetic part of the offset. */
+  /** `offset 5m * 2` is `(x offset 5m) * 2`: arithmetic is part of an offset only if a parenthesis begins it. */
   offset(): DurationNode {
     const { type, from } = this.#tokens.peek();
     if (type === "number" || type === "duration") return this.#inRange(readLiteral(this.#tokens));
+    if (type === "identifier") return this.#call();
     if (type !== "+" && type !== "-") return this.#duration(0);
     this.#tokens.take();
     const next = this.#tokens.peek().type;
     if (next === "number" || next === "duration") {
       return this.#inRange(signedNumber(type, readLiteral(this.#tokens), from));
+    }
+    if (next === "identifier") return signed(type, this.#call(), from);
+    if (next === "(" && !this.#isGreedy) {
+      const offset = signed(type, this.#operand(), from);
+      this.isAmbiguous ||= isDurationOperator(this.#tokens.peek().type);
+      return offset;
     }
     return this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1), from));
   }
@@ -73,7 +90,6 @@ export class DurationParser {
       this.#tokens.deeper();
       this.#tokens.take();
       const right = this.#duration(own === POWER_LEVEL ? own : own + 1);
-      this.#refuseExpression(left);
       if ((type === "/" || type === "%") && right.kind === "number" && right.value === 0) {
         this.#tokens.fail(from, type === "/" ? "division by zero" : "modulo by zero");
       }
@@ -91,30 +107,38 @@ export class DurationParser {
       this.#tokens.take();
       return signed(type, this.#duration(SIGN_LEVEL + 1), from);
     }
+    if (type === "identifier") return this.#call();
     this.#tokens.expect("(");
     const inner = this.#duration(0);
     this.#tokens.expect(")");
-    this.#refuseExpression(inner);
-    return inner.kind === "duration" ? { ...inner, inParens: true } : inner;
+    return { ...inner, inParens: true };
   }
 
-  #refuseExpression({ from }: DurationNode): void {
-    if (this.#allowsExpressions) return;
-    this.#tokens.fail(from, "experimental duration expression is not enabled");
+  /** `step()`, `range()`, `min_of(a, b)` or `max_of(a, b)`, in any case. */
+  #call(): DurationExpr {
+    const { text, from } = this.#tokens.peek();
+    const op = DURATION_FUNCTIONS.find((name) => name === text.toLowerCase());
+    if (op === undefined) this.#tokens.unexpected();
+    this.#tokens.take();
+    this.#tokens.expect("(");
+    let left: DurationNode | undefined;
+    let right: DurationNode | undefined;
+    if (op === "min_of" || op === "max_of") {
+      left = this.#duration(0);
+      this.#tokens.expect(",");
+      right = this.#duration(0);
+    }
+    this.#tokens.expect(")");
+    return { kind: "duration", op, left, right, inParens: false, from, to: this.#tokens.end };
   }
 
-  milliseconds(duration: DurationNode, mayBeNegative: boolean): number {
+  /** NaN if it depends on the request. */
+  milliseconds(duration: DurationNode, isOffset: boolean): number {
     // A literal is rounded to nanoseconds, and cut to milliseconds; a result is cut at once.
     if (duration.kind === "number") return Math.trunc(Math.round(duration.value * 1e9) / 1e6);
-    const seconds = durationSeconds(duration);
-    if (typeof seconds === "object") return this.#isWrong(seconds.at, seconds.problem);
-    if (!(seconds > 0) && !mayBeNegative) {
-      return this.#isWrong(duration, "duration must be greater than 0");
-    }
-    if (!(Math.abs(seconds) <= DURATION_SECONDS_MAX)) {
-      return this.#isWrong(duration, "duration is out of range");
-    }
-    return Math.trunc(seconds * 1000);
+    if (callsFunction(duration, "step") || callsFunction(duration, "range")) return Number.NaN;
+    const result = durationMs(duration, isOffset, { stepMs: 0, rangeMs: 0 });
+    return typeof result === "object" ? this.#isWrong(result.at, result.problem) : result;
   }
 
   /** Prometheus gives these errors the bytes where they begin and end. */

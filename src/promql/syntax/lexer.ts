@@ -16,7 +16,15 @@ export interface Token {
 const WORD_OPERATORS = new Set(["and", "or", "unless", "atan2"]);
 const AGGREGATES: ReadonlySet<string> = new Set(AGGREGATE_OPS);
 const KEYWORDS = new Set("offset by without on ignoring group_left group_right bool".split(" "));
-const SIGNS = new Set("+ - * / % ^ == != =~ !~ <= < >= > @".split(" "));
+const SIGNS = new Set("+ - * / % ^ == != =~ !~ <= < >= > </ >/ @".split(" "));
+
+const FILLS = new Set(["fill", "fill_left", "fill_right"]);
+const BEFORE_PARENTHESIS = /[ \t\n\r]*\(/y;
+const DURATION_FUNCTION = /(?:step|range|min_of|max_of)(?![a-z_])/iy;
+
+export function isFill(type: string): boolean {
+  return FILLS.has(type);
+}
 
 export function isAggregate(type: string): boolean {
   return AGGREGATES.has(type);
@@ -27,7 +35,7 @@ export function describe({ type, text }: Token): string {
   if (type === "eof") return "end of input";
   if (type === "identifier") return `identifier ${quoteGo(text)}`;
   if (type === "metric") return `metric identifier ${quoteGo(text)}`;
-  if (KEYWORDS.has(type)) return `<${text}>`;
+  if (KEYWORDS.has(type) || FILLS.has(type)) return `<${text}>`;
   if (AGGREGATES.has(type)) return `<aggr:${text}>`;
   if (WORD_OPERATORS.has(type) || SIGNS.has(type)) return `<op:${text}>`;
   const chars = Array.from(text);
@@ -76,6 +84,11 @@ export class Lexer {
       end.lastIndex = this.#at;
       this.#at = end.exec(this.#input)?.index ?? this.#input.length;
     }
+    if (this.#bracket !== "none" && !this.#inBraces && this.#sees(DURATION_FUNCTION)) {
+      this.#at = DURATION_FUNCTION.lastIndex;
+      this.#bracket = "number";
+      return this.#token("identifier");
+    }
     const char = this.#take();
     if (this.#bracket === "start") return this.#duration(char);
     if (char === '"' || char === "'") return this.#string(char);
@@ -101,6 +114,11 @@ export class Lexer {
     const accepted = char !== "" && chars.includes(char);
     if (accepted) this.#at++;
     return accepted;
+  }
+
+  #sees(sticky: RegExp): boolean {
+    sticky.lastIndex = this.#at;
+    return sticky.test(this.#input);
   }
 
   #token(type: string): Token {
@@ -137,6 +155,7 @@ export class Lexer {
         return this.#token("!=");
       case "<":
       case ">":
+        if (this.#accept("/")) return this.#token(`${char}/`);
         return this.#token(this.#accept("=") ? `${char}=` : char);
       case "(":
       case ")":
@@ -226,6 +245,8 @@ export class Lexer {
     while (isWord(this.#peek()) || this.#peek() === ":") this.#at++;
     const word = this.#input.slice(this.#start, this.#at).toLowerCase();
     if (word === "inf" || word === "nan") return this.#token("number");
+    // Anywhere else these are names of metrics and labels.
+    if (FILLS.has(word) && this.#sees(BEFORE_PARENTHESIS)) return this.#token(word);
     const isKnown = KEYWORDS.has(word) || WORD_OPERATORS.has(word) || AGGREGATES.has(word);
     if (isKnown || word === "start" || word === "end") return this.#token(word);
     return this.#token(word.includes(":") ? "metric" : "identifier");

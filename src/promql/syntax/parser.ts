@@ -7,32 +7,26 @@ import type {
   BinaryOp,
   Call,
   Expr,
+  RangeModifier,
   Subquery,
   VectorMatching,
   VectorSelector,
 } from "./ast.ts";
-import { isSetOp } from "./ast.ts";
+import { isExperimentalAggregate, isSetOp } from "./ast.ts";
 import { DurationParser, readLiteral } from "./duration-parser.ts";
+import { howToEnable, isEnabled, type ParseOptions } from "./experimental.ts";
+import { functionInfo, isFunctionName } from "./functions.ts";
 import { formatFloat, quoteGo, quoteRune } from "./go-text.ts";
 import { readLabelList, readMatchers, stringValueOf } from "./label-parser.ts";
-import { isAggregate, type Token } from "./lexer.ts";
+import { isAggregate, isFill, type Token } from "./lexer.ts";
 import { refuseDeepTree } from "./nesting.ts";
 import { levelOf, POWER_LEVEL, SIGN_LEVEL } from "./precedence.ts";
-import { functionSignature } from "./signatures.ts";
 import { TokenStream } from "./token-stream.ts";
 import { checkTypes } from "./type-check.ts";
 
-export interface ParseOptions {
-  /** Names of experimental functions and aggregations that are allowed; "all" allows every one. */
-  readonly experimentalFunctions: readonly string[];
-  /** Arithmetic in durations (`[5m * 2]`), experimental in Prometheus. */
-  readonly durationExpressions: boolean;
-}
+export type { ParseOptions };
 
-export const DEFAULT_PARSE_OPTIONS: ParseOptions = {
-  experimentalFunctions: [],
-  durationExpressions: false,
-};
+export const DEFAULT_PARSE_OPTIONS: ParseOptions = { experimentalFunctions: [] };
 
 const CACHED_CHARACTERS_MAX = 2 ** 17;
 
@@ -48,9 +42,8 @@ const trees = new LRUCache<string, Expr>({
  * (test/promql/syntax-errors.test.ts).
  */
 export function parseExpr(input: string, options: ParseOptions = DEFAULT_PARSE_OPTIONS): Expr {
-  const { experimentalFunctions, durationExpressions } = options;
   // Joining copies the text: a slice of a request would keep the whole request in memory.
-  const key = [JSON.stringify(experimentalFunctions), durationExpressions, input].join("\n");
+  const key = [JSON.stringify(options.experimentalFunctions), input].join("\n");
   let tree = trees.get(key);
   if (tree === undefined) {
     tree = parse(key.slice(key.length - input.length), options);
@@ -61,6 +54,20 @@ export function parseExpr(input: string, options: ParseOptions = DEFAULT_PARSE_O
 
 function parse(input: string, options: ParseOptions): Expr {
   const parser = new Parser(input, options);
+  try {
+    return checked(parser, input);
+  } catch (error) {
+    if (!parser.hasAmbiguousOffset) throw error;
+    // `rate(m[5m] offset -(1m) * 2)` is a type error since Prometheus 3.6, and was valid before.
+    try {
+      return checked(new Parser(input, options, true), input);
+    } catch {
+      throw error;
+    }
+  }
+}
+
+function checked(parser: Parser, input: string): Expr {
   const expr = parser.query();
   refuseDeepTree(expr, input);
   checkTypes(expr, input);
@@ -98,10 +105,14 @@ class Parser {
   readonly #tokens: TokenStream;
   readonly #durations: DurationParser;
 
-  constructor(input: string, options: ParseOptions) {
+  constructor(input: string, options: ParseOptions, hasGreedyOffsets = false) {
     this.#options = options;
     this.#tokens = new TokenStream(input);
-    this.#durations = new DurationParser(this.#tokens, options.durationExpressions);
+    this.#durations = new DurationParser(this.#tokens, hasGreedyOffsets);
+  }
+
+  get hasAmbiguousOffset(): boolean {
+    return this.#durations.isAmbiguous;
   }
 
   query(): Expr {
@@ -142,7 +153,7 @@ class Parser {
   #binary(left: Expr, level: number): Binary {
     const op = this.#tokens.take().type as BinaryOp;
     const returnBool = this.#tokens.accept("bool");
-    const matching = this.#matching(op);
+    const matching = { ...this.#matching(op), ...this.#fill() };
     const right = this.#expr(level === POWER_LEVEL ? level : level + 1);
     return { kind: "binary", op, left, right, returnBool, matching, from: left.from, to: right.to };
   }
@@ -163,9 +174,33 @@ class Parser {
     if (side !== "group_left" && side !== "group_right") return matching;
     this.#tokens.take();
     matching.card = side === "group_left" ? "many-to-one" : "one-to-many";
-    if (this.#tokens.peek().type === "(" || !this.#beginsExpr())
+    const next = this.#tokens.peek().type;
+    if (next === "(" || !(this.#beginsExpr() || isFill(next))) {
       matching.include = readLabelList(this.#tokens);
+    }
     return matching;
+  }
+
+  /** `fill(x)`, or `fill_left(x)` and `fill_right(x)` in any order. */
+  #fill(): Pick<VectorMatching, "fill"> {
+    const { type } = this.#tokens.peek();
+    if (!isFill(type)) return {};
+    const value = this.#fillValue();
+    if (type === "fill") return { fill: { left: value, right: value } };
+    const [side, other] = type === "fill_left" ? ["left", "right"] : ["right", "left"];
+    const hasOther = this.#tokens.peek().type === `fill_${other}`;
+    return { fill: { [side]: value, ...(hasOther ? { [other]: this.#fillValue() } : {}) } };
+  }
+
+  #fillValue(): number {
+    const { type, from } = this.#tokens.take();
+    this.#require(type, from, "binop fill modifiers are experimental and not enabled");
+    return this.#tokens.within("fill modifier", "a number in parentheses", () => {
+      this.#tokens.expect("(");
+      const value = this.#signedNumber();
+      this.#tokens.expect(")");
+      return value;
+    });
   }
 
   /** With its signs before and its modifiers behind. */
@@ -180,8 +215,11 @@ class Parser {
     }
     let expr = this.#primary(token);
     for (;;) {
-      const next = this.#tokens.peek().type;
-      if (next === "[") expr = this.#range(expr);
+      const { type: next, text } = this.#tokens.peek();
+      // No name can follow an operand, so these two need not be reserved words.
+      const word = next === "identifier" ? text.toLowerCase() : "";
+      if (word === "anchored" || word === "smoothed") expr = this.#rangeModifier(expr, word);
+      else if (next === "[") expr = this.#range(expr);
       else if (next === "offset") expr = this.#offset(expr);
       else if (next === "@") expr = this.#at(expr);
       else return expr;
@@ -203,7 +241,8 @@ class Parser {
       return { kind: "paren", expr, from, to: this.#tokens.end };
     }
     const next = this.#tokens.peek().type;
-    if (type === "identifier" && next === "(") return this.#call(token);
+    const isName = type === "identifier" || type === "start" || type === "end";
+    if (isName && next === "(") return this.#call(token);
     if (isAggregate(type) && (next === "(" || next === "by" || next === "without")) {
       return this.#tokens.within("aggregation", "", () => this.#aggregate(token));
     }
@@ -212,18 +251,18 @@ class Parser {
 
   #call({ text: name, from }: Token): Call {
     const args = this.#arguments();
-    const signature = functionSignature(name);
-    if (signature === undefined)
+    if (!isFunctionName(name)) {
       this.#tokens.fail(from, `unknown function with name ${quoteGo(name)}`);
-    if (signature.experimental && !this.#isEnabled(name)) {
-      this.#tokens.fail(from, `function ${quoteGo(name)} is not enabled`);
+    }
+    if (functionInfo(name).experimental) {
+      this.#require(name, from, `function ${quoteGo(name)} is not enabled`);
     }
     return { kind: "call", name, args, from, to: this.#tokens.end };
   }
 
-  #isEnabled(name: string): boolean {
-    const allowed = this.#options.experimentalFunctions;
-    return allowed.includes("all") || allowed.includes(name);
+  #require(feature: string, from: number, problem: string): void {
+    if (isEnabled(feature, this.#options)) return;
+    this.#tokens.fail(from, `${problem}: ${howToEnable(feature)}`);
   }
 
   #arguments(): Expr[] {
@@ -254,9 +293,8 @@ class Parser {
     const { labels, without } = before ?? this.#grouping() ?? { labels: [], without: false };
     if (args.length === 0)
       this.#tokens.fail(from, "no arguments for aggregate expression provided");
-    if ((op === "limitk" || op === "limit_ratio") && !this.#isEnabled(op)) {
-      const flag = "--enable-feature=promql-experimental-functions";
-      this.#tokens.fail(from, `${op}() is experimental and must be enabled with ${flag}`);
+    if (isExperimentalAggregate(op)) {
+      this.#require(op, from, `${op}() is experimental and not enabled`);
     }
     const wanted = PARAMETERISED.has(op) ? 2 : 1;
     const expr = args[wanted - 1];
@@ -360,6 +398,23 @@ class Parser {
     return this.#withEnd(expr);
   }
 
+  #rangeModifier(expr: Expr, modifier: RangeModifier): Expr {
+    this.#tokens.take();
+    const what = `${modifier} modifier`;
+    this.#require(modifier, expr.from, `${what} is experimental and not enabled`);
+    const selector = expr.kind === "matrix-selector" ? expr.selector : expr;
+    if (selector.kind !== "vector-selector") {
+      const why =
+        selector.kind === "subquery" ? "is not supported for subqueries" : "not implemented";
+      this.#tokens.fail(expr.from, `${what} ${why}`);
+    }
+    if ((selector.modifier ?? modifier) !== modifier) {
+      this.#tokens.fail(expr.from, "anchored and smoothed modifiers cannot be used together");
+    }
+    (selector as Mutable<VectorSelector>).modifier = modifier;
+    return this.#withEnd(expr);
+  }
+
   #at(expr: Expr): Expr {
     this.#tokens.take();
     const at = this.#tokens.within("@", "timestamp", () => this.#time());
@@ -387,6 +442,11 @@ class Parser {
       this.#tokens.expect(")");
       return { kind: type };
     }
+    return this.#signedNumber();
+  }
+
+  #signedNumber(): number {
+    const { type } = this.#tokens.peek();
     if (type === "+" || type === "-") this.#tokens.take();
     const next = this.#tokens.peek().type;
     if (next !== "number" && next !== "duration") this.#tokens.unexpected();

@@ -20,7 +20,7 @@ import type {
   Subquery,
   VectorSelector,
 } from "./ast.ts";
-import { formatFloat, quoteGo } from "./go-text.ts";
+import { formatFloat, formatShort, quoteGo } from "./go-text.ts";
 
 const LINE_MAX_BYTES = 100;
 const INDENT = "  ";
@@ -67,9 +67,9 @@ class Printer {
       case "string":
         return quoted(expr.value);
       case "vector-selector":
-        return selectorText(expr) + timeText(expr);
+        return selectorText(expr) + atText(expr.at) + modifierText(expr) + offsetText(expr);
       case "matrix-selector":
-        return `${selectorText(expr.selector)}[${rangeText(expr)}]${timeText(expr.selector)}`;
+        return `${selectorText(expr.selector)}[${rangeText(expr)}]${modifierText(expr.selector)}${timeText(expr.selector)}`;
       case "subquery":
         return this.line(expr.expr) + subqueryText(expr);
       case "paren":
@@ -87,8 +87,9 @@ class Printer {
     }
   }
 
-  #leftOf({ left, op }: Binary): string {
-    const text = this.line(left);
+  #leftOf(expr: Binary): string {
+    const { left, op } = expr;
+    const text = this.line(leftOperand(expr));
     // A plan has numbers in place of what was in parentheses, and `-2 ^ m` is `-(2 ^ m)`.
     return op === "^" && left.kind === "number" && text.startsWith("-") ? `(${text})` : text;
   }
@@ -123,7 +124,7 @@ class Printer {
         return `${indent}(\n${this.pretty(expr.expr, depth + 1)}\n${indent})`;
       case "binary": {
         const [left, right] = [
-          this.pretty(expr.left, depth + 1),
+          this.pretty(leftOperand(expr), depth + 1),
           this.pretty(expr.right, depth + 1),
         ];
         return `${left}\n${indent}${operatorText(expr)}\n${right}`;
@@ -171,6 +172,10 @@ export function operatorText({ op, returnBool, matching }: Binary): string {
   if (isGrouped) {
     text += ` group_${card === "many-to-one" ? "left" : "right"} (${namesText(include)})`;
   }
+  const { left, right } = matching.fill ?? {};
+  if (left !== undefined && Object.is(left, right)) return `${text} fill (${formatShort(left)})`;
+  if (left !== undefined) text += ` fill_left (${formatShort(left)})`;
+  if (right !== undefined) text += ` fill_right (${formatShort(right)})`;
   return text;
 }
 
@@ -206,23 +211,56 @@ function rangeText({ rangeExpr, rangeMs }: MatrixSelector | Subquery): string {
   return rangeExpr === undefined ? durationText(rangeMs) : durationExprText(rangeExpr);
 }
 
-function timeText({ at, offsetExpr, offsetMs }: VectorSelector | Subquery): string {
-  if (offsetExpr !== undefined) {
-    // Without parentheses only its first number would be the offset.
-    const text = durationExprText({ ...offsetExpr, inParens: true });
-    return `${atText(at)} offset ${text}`;
+function modifierText({ modifier }: VectorSelector): string {
+  return modifier === undefined ? "" : ` ${modifier}`;
+}
+
+function timeText(node: VectorSelector | Subquery): string {
+  return atText(node.at) + offsetText(node);
+}
+
+function offsetText({ offsetExpr, offsetMs }: VectorSelector | Subquery): string {
+  if (offsetExpr === undefined) return offsetMs === 0 ? "" : ` offset ${durationText(offsetMs)}`;
+  // Without parentheses only its first number would be the offset.
+  const whole = isOneTerm(offsetExpr) ? offsetExpr : { ...offsetExpr, inParens: true };
+  return ` offset ${durationExprText(whole)}`;
+}
+
+/** `step()`, `-step()` or `-(…)`: an operator after it is no part of the offset. */
+function isOneTerm(offset: DurationExpr): boolean {
+  if (offset.inParens) return false;
+  if (isDurationCall(offset)) return true;
+  const { left, right } = offset;
+  return (
+    left === undefined && right?.kind === "duration" && (right.inParens || isDurationCall(right))
+  );
+}
+
+/** In parentheses where needed: in `m offset (1m * 2) + 3` the sum would be read as the offset. */
+function leftOperand({ left, op }: Binary): Expr {
+  let last = left;
+  while (last.kind === "binary" || last.kind === "unary") {
+    last = last.kind === "binary" ? last.right : last.expr;
   }
-  return atText(at) + (offsetMs === 0 ? "" : ` offset ${durationText(offsetMs)}`);
+  const offset = last.kind === "vector-selector" ? last.offsetExpr : undefined;
+  const isOpen = offset !== undefined && !isOneTerm(offset) && "+-*/%^".includes(op);
+  return isOpen ? { kind: "paren", expr: left, from: left.from, to: left.to } : left;
+}
+
+function isDurationCall({ op }: DurationExpr): boolean {
+  return op.length > 1;
 }
 
 function durationExprText(expr: DurationExpr | NumberLiteral): string {
-  if (expr.kind === "number") return numberText(expr);
+  const text = expr.kind === "number" ? numberText(expr) : durationOperationText(expr);
+  return expr.inParens === true ? `(${text})` : text;
+}
+
+function durationOperationText(expr: DurationExpr): string {
   const { left, op, right } = expr;
-  const text =
-    left === undefined
-      ? op + durationExprText(right)
-      : `${durationExprText(left)} ${op} ${durationExprText(right)}`;
-  return expr.inParens ? `(${text})` : text;
+  const operands = [left, right].filter((node) => node !== undefined).map(durationExprText);
+  if (isDurationCall(expr)) return `${op}(${operands.join(", ")})`;
+  return left === undefined ? op + operands.join("") : operands.join(` ${op} `);
 }
 
 function atText(at: AtModifier | undefined): string {

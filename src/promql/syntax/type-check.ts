@@ -1,10 +1,10 @@
-import { must } from "../../base/assert.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Binary, Call, Expr, ValueType, VectorSelector } from "./ast.ts";
-import { isComparison, isSetOp } from "./ast.ts";
+import { isComparison, isSetOp, isTrim } from "./ast.ts";
+import { functionInfo } from "./functions.ts";
 import { quoteGo } from "./go-text.ts";
-import { functionSignature, valueType } from "./signatures.ts";
+import { valueType } from "./signatures.ts";
 import { parseError } from "./syntax-error.ts";
 
 /** Checks a tree as Prometheus' parser does: types of operands and arguments, arities, modifiers. Throws the first error. */
@@ -131,11 +131,19 @@ class Checker {
       if (matching !== undefined && matching.labels.length > 0) {
         this.#fail(expr, "vector matching only allowed between instant vectors");
       }
+      if (matching?.fill !== undefined) {
+        this.#fail(expr, "filling in missing series only allowed between instant vectors");
+      }
+      if (isTrim(op) && left === right) {
+        this.#fail(operator, `operator ${quoteGo(op)} not allowed for Scalar operations`);
+      }
       if (isSetOp(op)) {
         this.#fail(expr, `set operator ${quoteGo(op)} not allowed in binary scalar expression`);
       }
     } else if (isSetOp(op) && matching?.card !== "many-to-many") {
       this.#fail(expr, `no grouping allowed for ${quoteGo(op)} operation`);
+    } else if (isSetOp(op) && matching?.fill !== undefined) {
+      this.#fail(expr, "filling in missing series not allowed for set operators");
     }
   }
 
@@ -146,8 +154,7 @@ class Checker {
   }
 
   #call(expr: Call): void {
-    const signature = must(functionSignature(expr.name), "the parser knows the function");
-    const { args: wanted, variadic } = signature;
+    const { args: wanted, variadic } = functionInfo(expr.name);
     const given = expr.args.length;
     const call = `in call to ${quoteGo(expr.name)}, got ${given}`;
     const least = variadic === 0 ? wanted.length : wanted.length - 1;

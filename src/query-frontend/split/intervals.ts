@@ -1,5 +1,7 @@
 /** Splits range queries at multiples of an interval, so overlapping ones share cache entries. */
+
 import { type Expr, inputsOf } from "../../promql/syntax/ast.ts";
+import { functionInfo } from "../../promql/syntax/functions.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryRequest } from "../../query/service.ts";
 import type { QueryWindow } from "../../query/window.ts";
@@ -14,11 +16,12 @@ const QUERY_MAX_LENGTH = 16_384;
  */
 export function isSplittable({ request, plan, isWithinLookback }: PlannedQuery): boolean {
   if (request.stepMs === 0 || request.query.length > QUERY_MAX_LENGTH) return false;
-  return isWithinLookback && !plan.options.delayedNameRemoval && !callsInfo(plan.expr);
+  return isWithinLookback && !plan.options.delayedNameRemoval && hasIndependentSteps(plan.expr);
 }
 
-function callsInfo(expr: Expr): boolean {
-  return (expr.kind === "call" && expr.name === "info") || inputsOf(expr).some(callsInfo);
+function hasIndependentSteps(expr: Expr): boolean {
+  if (expr.kind === "call" && !functionInfo(expr.name).splittable) return false;
+  return inputsOf(expr).every(hasIndependentSteps);
 }
 
 /**
