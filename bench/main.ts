@@ -33,6 +33,7 @@ import { BASELINE, isolation, tenantIsolation } from "./programs/isolation.ts";
 import { manySeries, manySeriesMillion, manySeriesReplicas } from "./programs/many-series.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { paced } from "./programs/paced.ts";
+import { ordinaryLoad } from "./programs/ordinary-load.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
 import { queries } from "./programs/queries.ts";
 import { query24h } from "./programs/query-24h.ts";
@@ -72,6 +73,7 @@ const PROGRAMS = [
   ringLookup,
   replication,
   clusterSize,
+  ordinaryLoad,
   repair,
   recovery,
   gossipConvergence,

@@ -16,7 +16,8 @@ const HEADERS = {
 };
 
 export interface SendOptions {
-  readonly url: string;
+  /** Of several, each connection takes one, as behind a load balancer. They share a path. */
+  readonly url: string | readonly string[];
   readonly tenant: string | undefined;
   /** Sent as a bearer token. */
   readonly token?: string;
@@ -41,7 +42,8 @@ export interface SendResult {
 
 /** Any answer but 2xx ends it with an error: a benchmark of refusals means nothing. */
 export async function send(load: Load, options: SendOptions): Promise<SendResult> {
-  const url = new URL(options.url);
+  const urls = [options.url].flat().map((one) => new URL(one));
+  const urlOf = (connection: number): URL => urls[connection % urls.length] as URL;
   const steps = load.steps.slice(options.from ?? 0, options.to ?? load.steps.length);
   const { connections = CONNECTIONS } = load;
   const { tenant, token } = options;
@@ -57,7 +59,7 @@ export async function send(load: Load, options: SendOptions): Promise<SendResult
 
   const clients = Array.from(
     { length: connections },
-    () => new Client(url.origin, { pipelining: 1, headersTimeout: 120_000 }),
+    (_, at) => new Client(urlOf(at).origin, { pipelining: 1, headersTimeout: 120_000 }),
   );
   /** All requests of these steps, each connection at its own pace. */
   const sendSteps = async (some: Load["steps"]): Promise<void> => {
@@ -70,7 +72,7 @@ export async function send(load: Load, options: SendOptions): Promise<SendResult
     const sendAll = async (client: Client, connection: number): Promise<void> => {
       for (const request of queues[connection] ?? []) {
         await pace.wait(request.sampleCount);
-        latenciesMs.push(await post(client, url.pathname, request, headers));
+        latenciesMs.push(await post(client, urlOf(connection).pathname, request, headers));
         sampleCount += request.sampleCount;
       }
     };

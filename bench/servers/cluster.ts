@@ -11,7 +11,7 @@ import { cpuSeconds } from "../process-usage.ts";
 import { LIFTED_LIMITS, MUNINN, MUNINN_LAUNCHER } from "./kinds.ts";
 import type { ServerKind } from "./server.ts";
 
-type Target = "distributor" | "ingester" | "querier" | "query-frontend";
+type Target = "all" | "distributor" | "ingester" | "querier" | "query-frontend";
 
 const READY_TIMEOUT_MS = 120_000;
 const REPLICAS = 3;
@@ -40,8 +40,12 @@ export class ClusterProcess {
     return `http://127.0.0.1:${this.#port}`;
   }
 
+  get pid(): number {
+    return this.#program.pid;
+  }
+
   cpuSeconds(): number {
-    return cpuSeconds(this.#program.pid);
+    return cpuSeconds(this.pid);
   }
 
   /** Sum of the series of a metric. */
@@ -89,6 +93,8 @@ export class ClusterProcess {
 }
 
 export interface ClusterOptions {
+  /** Processes with `-target=all`, in place of all the others. */
+  readonly members?: number;
   readonly ingesters?: number;
   readonly queriers?: number;
   /** 0 or 1. */
@@ -109,6 +115,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   static async start({
+    members = 0,
     ingesters = REPLICAS,
     queriers = 1,
     frontends = 0,
@@ -118,7 +125,7 @@ export class Cluster implements AsyncDisposable {
     const gossipPort = await freePort();
     const start = async (target: Target, number: number): Promise<ClusterProcess> => {
       const name = `${target}-${number}`;
-      const isFirst = target === "distributor";
+      const isFirst = target === "distributor" || name === "all-1";
       const httpPort = await freePort();
       return new ClusterProcess({ name, target }, httpPort, [
         MUNINN_LAUNCHER,
@@ -134,17 +141,22 @@ export class Cluster implements AsyncDisposable {
         "-memberlist.cluster-label=bench",
         ...(isFirst ? [] : [`-memberlist.join=127.0.0.1:${gossipPort}`]),
         "-ingester.ring.instance-addr=127.0.0.1",
-        ...(target === "ingester" ? [`-ingester.ring.instance-id=${name}`] : []),
+        `-ingester.ring.instance-id=${name}`,
+        `-distributor.ring.instance-id=${name}`,
         "-distributor.ring.instance-addr=127.0.0.1",
         "-querier.ring.instance-addr=127.0.0.1",
-        ...(target === "querier" ? [`-querier.ring.instance-id=${name}`] : []),
+        `-querier.ring.instance-id=${name}`,
+        ...(target === "all" ? sharedBucketFlags(name, folder.path) : []),
         ...LIFTED_LIMITS,
         ...flags,
       ]);
     };
-    const counts = { distributor: 1, querier: queriers, "query-frontend": frontends };
+    const counts =
+      members > 0
+        ? { all: members }
+        : { distributor: 1, querier: queriers, "query-frontend": frontends, ingester: ingesters };
     const processes: ClusterProcess[] = [];
-    for (const [target, count] of Object.entries({ ...counts, ingester: ingesters })) {
+    for (const [target, count] of Object.entries(counts)) {
       for (let number = 1; number <= count; number++) {
         processes.push(await start(target as Target, number));
       }
@@ -155,7 +167,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   targets(target: Target): readonly ClusterProcess[] {
-    return this.#processes.filter((process) => process.target === target);
+    return this.#processes.filter((process) => process.target === target || process.target === "all");
   }
 
   get distributor(): ClusterProcess {
@@ -170,6 +182,10 @@ export class Cluster implements AsyncDisposable {
     return this.distributor.url + this.kind.writePath;
   }
 
+  get writeUrls(): readonly string[] {
+    return this.targets("distributor").map(({ url }) => url + this.kind.writePath);
+  }
+
   get api(): Api {
     return this.apiOf(must(this.targets("querier")[0], "a querier"));
   }
@@ -180,15 +196,18 @@ export class Cluster implements AsyncDisposable {
 
   /** Distributor and ingesters: what a push costs. */
   cpuSeconds(): number {
-    return [this.distributor, ...this.ingesters].reduce((sum, one) => sum + one.cpuSeconds(), 0);
+    const processes = new Set([this.distributor, ...this.ingesters]);
+    return [...processes].reduce((sum, one) => sum + one.cpuSeconds(), 0);
   }
 
-  /** Each process is, and the distributor knows all ingesters. */
+  /** Each process is, and every distributor knows all ingesters. */
   async ready(): Promise<void> {
     for (const one of this.#processes) await one.ready();
     await pollUntil("all ingesters to be in the ring", READY_TIMEOUT_MS, async () => {
-      const active = await this.distributor.metric(ACTIVE_INGESTERS);
-      return active === this.ingesters.length ? true : undefined;
+      const active = await Promise.all(
+        this.targets("distributor").map((one) => one.metric(ACTIVE_INGESTERS)),
+      );
+      return active.every((count) => count === this.ingesters.length) ? true : undefined;
     });
   }
 
@@ -196,4 +215,13 @@ export class Cluster implements AsyncDisposable {
     await Promise.all(this.#processes.map((one) => one.kill()));
     await this.#removeFolder();
   }
+}
+
+function sharedBucketFlags(name: string, folder: string): string[] {
+  return [
+    `-blocks-storage.filesystem.dir=${folder}/bucket`,
+    "-ingester.ring.replication-factor=3",
+    `-store-gateway.sharding-ring.instance-id=${name}`,
+    `-compactor.ring.instance-id=${name}`,
+  ];
 }
