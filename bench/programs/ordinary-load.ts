@@ -84,7 +84,11 @@ interface Cost {
   readonly latenciesMs: Float64Array;
 }
 
-async function costOf(load: Load, server: Server | Cluster, url: SendOptions["url"]): Promise<Cost> {
+async function costOf(
+  load: Load,
+  server: Server | Cluster,
+  url: SendOptions["url"],
+): Promise<Cost> {
   const target = { url, tenant: server.kind.tenant, inStep: true };
   const paced = { ...target, samplesPerSecond: SAMPLES_PER_SECOND };
   const saturatedEnd = Math.floor(load.steps.length * SATURATED_END);

@@ -167,7 +167,9 @@ export class Cluster implements AsyncDisposable {
   }
 
   targets(target: Target): readonly ClusterProcess[] {
-    return this.#processes.filter((process) => process.target === target || process.target === "all");
+    return this.#processes.filter(
+      (process) => process.target === target || process.target === "all",
+    );
   }
 
   get distributor(): ClusterProcess {

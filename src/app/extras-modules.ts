@@ -1,7 +1,6 @@
 /** Exemplars and metadata: their store in an ingester, and the clients that write and read them. */
 
 import { instanceId } from "../cluster/ring-names.ts";
-import { sendToLocal, sendToReplicas } from "../distributor/extras-replicas.ts";
 import { ExtrasWriter } from "../distributor/extras-writer.ts";
 import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
 import { DeletedExemplars } from "../querier/sources/extras/deleted-exemplars.ts";
@@ -10,6 +9,7 @@ import type { ExtrasSource } from "../querier/sources/extras/extras-source.ts";
 import { fromIngesters } from "../querier/sources/extras/from-ingesters.ts";
 import { fromSidecars } from "../querier/sources/extras/from-sidecars.ts";
 import { exemplarLosses } from "../replication/losses.ts";
+import { sendToLocal, sendToReplicas } from "../replication/push/extras.ts";
 import type { RingWatch } from "../ring/ring-watch.ts";
 import {
   ExemplarMetadataPool,

@@ -13,26 +13,26 @@ import { instanceAddress, Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
 import { flagTexts, printConfig, userLimits } from "../config/print.ts";
-import { DirectStore } from "../distributor/direct-store.ts";
 import { Distributor } from "../distributor/distributor.ts";
 import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
-import { newReplicationMetrics } from "../distributor/metrics.ts";
 import { registerOtlpRoutes } from "../distributor/otlp/routes.ts";
-import { ReplicatedStore } from "../distributor/replicated-store.ts";
 import { registerDistributorRoutes } from "../distributor/routes.ts";
 import { HttpServer } from "../http/server.ts";
 import { Ingester } from "../ingester/ingester.ts";
 import { IngesterLife } from "../ingester/ingester-life.ts";
 import { registerIngesterLifeRoutes } from "../ingester/life-routes.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
+import { ReplicatedAppender } from "../replication/push/replicated-appender.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";
 import { registerPages } from "../ui/pages.ts";
+import { LocalAppender } from "../write/local-appender.ts";
+import { newAppenderMetrics } from "../write/metrics.ts";
 import { blocksSources } from "./blocks-pages.ts";
 import { BUILD } from "./build.ts";
 import { clusterSources, formKey } from "./cluster-pages.ts";
@@ -249,11 +249,11 @@ export const modules: readonly Module<Parts>[] = [
       const { clock } = machine;
       const options = distributorOptions(config, rings.ingester.view.options.replicationFactor);
       const { remoteTimeoutMs } = options;
-      const metrics = newReplicationMetrics(registry);
-      const store =
+      const metrics = newAppenderMetrics(registry);
+      const appender =
         cluster.isSingleProcess && ingester !== undefined
-          ? new DirectStore({ ingester: ingester.ingester, clock, metrics, remoteTimeoutMs })
-          : new ReplicatedStore({
+          ? new LocalAppender({ ingester: ingester.ingester, clock, metrics, remoteTimeoutMs })
+          : new ReplicatedAppender({
               ring: rings.ingester,
               clientFor: rpc.ingesterFor,
               clock,
@@ -266,7 +266,7 @@ export const modules: readonly Module<Parts>[] = [
         registry,
         limits,
         instanceLimits: () => limits.instanceLimits.distributor,
-        store,
+        appender,
         oldMembers: () => rings.lackingHistograms,
         extras: parts.extrasWriter,
         healthyDistributors: () => healthyMembers(rings.distributor),
@@ -284,7 +284,7 @@ export const modules: readonly Module<Parts>[] = [
       });
       const stop = async (): Promise<void> => {
         part.stop();
-        if (store instanceof ReplicatedStore) store.flush();
+        if (appender instanceof ReplicatedAppender) appender.flush();
       };
       return { part, start: async () => part.start(), stop };
     },

@@ -1,9 +1,9 @@
 /** A tenant's counters of what came in and what was not stored, with Mimir's reasons. */
-import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { RejectCode } from "../kernel/host/intake-layout.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import type { ExtrasOutcome } from "./extras-store.ts";
 import { addTo, type TenantCounts } from "./metrics.ts";
+import type { IntakeReport } from "./push-result.ts";
 
 const INGESTER_REASONS: Readonly<Record<RejectReason, string>> = {
   "sample-out-of-order": "sample-out-of-order",
@@ -22,21 +22,21 @@ function reasonOf(code: RejectCode): string {
 }
 
 /** What came in, and what fell out in the kernel. */
-export function countIntake(counts: TenantCounts, rows: IntakeRows): void {
-  const { samples, exemplars, histograms, metadata, ignoredHistograms } = rows.counts;
+export function countIntake(counts: TenantCounts, report: IntakeReport): void {
+  const { samples, exemplars, histograms, metadata, ignoredHistograms } = report.counts;
   counts.samplesIn += samples + histograms;
   counts.exemplarsIn += exemplars;
   counts.metadataIn += metadata;
-  counts.relabelDroppedSamples += rows.counts.droppedSamples;
-  counts.reducedHistograms += rows.counts.reducedHistograms;
+  counts.relabelDroppedSamples += report.counts.droppedSamples;
+  counts.reducedHistograms += report.counts.reducedHistograms;
   if (ignoredHistograms > 0) {
     addTo(counts.discardedSamples, reasonOf("native-histograms-disabled"), ignoredHistograms);
   }
-  for (const { code, samples: count } of rows.rejections) {
+  for (const { code, samples: count } of report.rejections) {
     addTo(counts.discardedSamples, reasonOf(code), count);
   }
-  if (rows.latestTimeMs !== undefined) {
-    counts.latestSampleSeconds = Math.max(counts.latestSampleSeconds, rows.latestTimeMs / 1000);
+  if (report.latestTimeMs !== undefined) {
+    counts.latestSampleSeconds = Math.max(counts.latestSampleSeconds, report.latestTimeMs / 1000);
   }
 }
 

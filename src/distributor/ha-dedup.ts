@@ -1,31 +1,14 @@
 /** The step of a push that leaves out what replicas send that are not elected, with its counts and its housekeeping. */
 import { HA_PAIR_REFUSED, type HaPair } from "../kernel/host/ha-pairs.ts";
-import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
-import type { IntakeExtras } from "../kernel/host/intake-extras.ts";
-import type { Limits } from "../model/limits.ts";
+import type { IntakeKernel } from "../kernel/host/intake.ts";
+import type { WriteBatch } from "../write/batch.ts";
 import { electedRows } from "./ha-tracker/elected-rows.ts";
 import { type RowGroup, rowGroups } from "./ha-tracker/failover-rows.ts";
 import type { HaTracker, HaVerdict } from "./ha-tracker/ha-tracker.ts";
 import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
+import type { DecodedPush, KeptRows } from "./push-result.ts";
 import type { TenantState, Tenants } from "./tenants.ts";
-
-export interface KeptRows {
-  /** Rising row numbers, no view of kernel memory; undefined: all rows. */
-  readonly kept: Uint32Array | undefined;
-  /** The same rows, in groups that are stored one after the other. */
-  readonly groups: readonly RowGroup[];
-  /** Samples in them. */
-  readonly samples: number;
-  /** Samples of HA clusters that are too many. */
-  readonly refusedSamples: number;
-  /** The histograms among those. */
-  readonly refusedHistograms: number;
-  /** Without the exemplars of rows that are not kept. */
-  readonly extras: IntakeExtras | undefined;
-  readonly dedupedExemplars: number;
-  readonly refusedExemplars: number;
-}
 
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
 const CLEANUPS_PER_NEW_PAIRS = 30;
@@ -43,22 +26,23 @@ export class HaDedup {
     this.#kernel = kernel;
   }
 
-  elect(tenant: string, state: TenantState, limits: Limits, rows: IntakeRows): KeptRows {
+  elect(state: TenantState, { tenant, limits, batch: rows, report }: DecodedPush): KeptRows {
+    const { ha, extras } = report;
     const tracker = this.#tracker;
-    if (rows.ha === undefined || tracker === undefined) {
+    if (ha === undefined || tracker === undefined) {
       return {
         kept: undefined,
         groups: ALL_ROWS,
         samples: rows.timestampsMs.length,
         refusedSamples: 0,
         refusedHistograms: 0,
-        extras: rows.extras,
+        extras,
         dedupedExemplars: 0,
         refusedExemplars: 0,
       };
     }
     const overlapEndsMs = new Map<HaPair, number>();
-    const { pairs } = rows.ha;
+    const { pairs } = ha;
     const verdicts = new Map<HaPair, HaVerdict>();
     const decide = (pair: HaPair): HaVerdict => {
       const verdict = verdicts.get(pair) ?? tracker.decide(tenant, pair, limits);
@@ -70,10 +54,10 @@ export class HaDedup {
       if (pair !== undefined) return decide(pair);
       return number === HA_PAIR_REFUSED ? "too-many-clusters" : "accept";
     };
-    const elected = electedRows(rows, rows.ha, (pair) => {
+    const elected = electedRows(rows, ha, (pair) => {
       const verdict = decide(pair);
       if (verdict !== "accept") return verdict;
-      const endMs = tracker.accepted(tenant, pair.cluster, rows.latestTimeMs ?? 0);
+      const endMs = tracker.accepted(tenant, pair.cluster, report.latestTimeMs ?? 0);
       if (endMs !== undefined) overlapEndsMs.set(pair, endMs);
       return verdict;
     });
@@ -82,15 +66,13 @@ export class HaDedup {
     counts.nonHaSamples += nonHaSamples;
     for (const [cluster, samples] of deduped) addTo(counts.dedupedSamples, cluster, samples);
     // Replica names change with each rollout: old ones must go before a new one is refused.
-    if (2 * rows.ha.pairs.length > haPairsMax(limits)) state.hasTooManyPairs = true;
+    if (2 * ha.pairs.length > haPairsMax(limits)) state.hasTooManyPairs = true;
     if (refusedSamples > 0) {
       state.hasTooManyPairs = true;
       addTo(counts.discardedSamples, "too_many_ha_clusters", refusedSamples);
     }
-    const groups = rowGroups(rows, rows.ha, kept, overlapEndsMs);
-    const exemplars = Object.groupBy(rows.extras?.exemplars ?? [], (one) =>
-      verdictOf(one.haNumber),
-    );
+    const groups = rowGroups(rows, ha, kept, overlapEndsMs);
+    const exemplars = Object.groupBy(extras?.exemplars ?? [], (one) => verdictOf(one.haNumber));
     const refusedExemplars = exemplars["too-many-clusters"]?.length ?? 0;
     if (refusedExemplars > 0) {
       addTo(counts.discardedExemplars, "too_many_ha_clusters", refusedExemplars);
@@ -100,8 +82,9 @@ export class HaDedup {
       groups,
       samples: keptSamples,
       refusedSamples,
-      refusedHistograms: refusedSamples === 0 ? 0 : refusedHistogramsOf(rows, verdictOf),
-      extras: rows.extras && { ...rows.extras, exemplars: exemplars.accept ?? [] },
+      refusedHistograms:
+        refusedSamples === 0 ? 0 : refusedHistogramsOf(rows, ha.numbers, verdictOf),
+      extras: extras && { ...extras, exemplars: exemplars.accept ?? [] },
       refusedExemplars,
       dedupedExemplars: exemplars.drop?.length ?? 0,
     };
@@ -123,11 +106,12 @@ export class HaDedup {
 }
 
 function refusedHistogramsOf(
-  { ha, histograms, sampleOffsets }: IntakeRows,
+  { histograms, sampleOffsets }: WriteBatch,
+  numbers: Uint32Array,
   verdictOf: (number: number) => HaVerdict,
 ): number {
   let count = 0;
-  ha?.numbers.forEach((number, row) => {
+  numbers.forEach((number, row) => {
     if (histograms === undefined || verdictOf(number) !== "too-many-clusters") return;
     for (let at = sampleOffsets[row] ?? 0; at < (sampleOffsets[row + 1] ?? 0); at++) {
       if (histograms.offsets[at] !== histograms.offsets[at + 1]) count++;

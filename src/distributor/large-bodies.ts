@@ -7,7 +7,7 @@ import type { Turns } from "../base/turns.ts";
 import type { Share } from "../base/work.ts";
 import { type IntakeAnswer, IntakeKernel, type IntakeLimits } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
-import { wholeBytesMax } from "./large-push.ts";
+import { wholeBytesMax } from "../write/pieces.ts";
 import type { DistributorOptions } from "./options.ts";
 
 /** Each takes several times its decoded size. Those that wait are bounded by the limits on in-flight pushes. */

@@ -42,6 +42,14 @@ export type PushOutcomeKind =
   /** Storing failed: nothing may be taken as stored. */
   | "failed";
 
+/** Makes the outcome of a push that the sender should retry. */
+export type Refuse = (
+  kind: PushOutcomeKind,
+  status: number,
+  message: string,
+  retryAttempt: string | undefined,
+) => PushOutcome;
+
 export const STORED: PushOutcome = {
   kind: "stored",
   status: 200,

@@ -1,12 +1,21 @@
 /** What a sender is told about a push that was decoded, or could not be. */
 import type { Share } from "../base/work.ts";
-import type { IntakeLimits, IntakeRows } from "../kernel/host/intake.ts";
+import type { IntakeRows } from "../kernel/host/intake.ts";
+import type { IntakeExtras } from "../kernel/host/intake-extras.ts";
 import type { IntakeFailure, IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
+import { decodeCanonicalLabels } from "../wire/remote-write.ts";
+import type { WriteBatch } from "../write/batch.ts";
 import type { ExtrasOutcome } from "./extras-store.ts";
-import type { KeptRows } from "./ha-dedup.ts";
-import { expandedSizeText, problemText, summaryText, writeMessageSizeText } from "./messages.ts";
+import type { RowGroup } from "./ha-tracker/failover-rows.ts";
+import {
+  expandedSizeText,
+  problemText,
+  seriesText,
+  summaryText,
+  writeMessageSizeText,
+} from "./messages.ts";
 import {
   DEDUPLICATED,
   invalid,
@@ -16,25 +25,48 @@ import {
 } from "./push-outcome.ts";
 import { refusalsOf } from "./refusals.ts";
 
-export interface IntakeRequest {
+export interface DecodedPush {
   readonly tenant: string;
-  readonly body: Uint8Array;
+  readonly format: IntakeFormat;
   readonly limits: Limits;
-  readonly limitsVersion: number;
-  readonly intakeLimits: IntakeLimits;
-  /** Of a large body: its rows, which have all their labels and stay valid, and the share that decoded them. */
-  readonly large?: { readonly rows: IntakeRows; readonly share: Share } | undefined;
   /** Members of the cluster that cannot handle native histograms. */
   readonly oldMembers: readonly string[];
+  /** The valid series. */
+  readonly batch: WriteBatch;
+  readonly report: IntakeReport;
+  /** Set for a large body, whose batch has all its labels: long work on it runs in time slices. */
+  readonly share: Share | undefined;
 }
 
-/** What is known of a request after decoding; holds no view of the shared kernel's memory. */
-export interface Intake
-  extends IntakeRequest,
-    KeptRows,
-    Pick<IntakeRows, "problems" | "rejections" | "counts"> {
-  /** Samples in all rows, kept or not. */
-  readonly rowSamples: number;
+/** What decoding found besides the rows. */
+export interface IntakeReport
+  extends Pick<IntakeRows, "counts" | "problems" | "rejections" | "extras" | "latestTimeMs"> {
+  readonly ha: IntakeRows["ha"];
+}
+
+export interface KeptRows {
+  /** Ascending row numbers; undefined: all rows. */
+  readonly kept: Uint32Array | undefined;
+  /** The same rows, in groups that are stored one after the other. */
+  readonly groups: readonly RowGroup[];
+  /** Samples in them. */
+  readonly samples: number;
+  /** Samples of HA clusters that are too many. */
+  readonly refusedSamples: number;
+  /** The histograms among those. */
+  readonly refusedHistograms: number;
+  /** Without the exemplars of rows that are not kept. */
+  readonly extras: IntakeExtras | undefined;
+  readonly dedupedExemplars: number;
+  readonly refusedExemplars: number;
+}
+
+/** A push after HA deduplication. */
+export interface Intake extends DecodedPush, KeptRows {}
+
+/** The labels of a row, for a message. */
+export function rowText({ batch }: DecodedPush, row: number): string {
+  return seriesText(decodeCanonicalLabels(batch.labelsOf(Uint32Array.of(row)).bytes));
 }
 
 export interface Stored {
@@ -43,12 +75,8 @@ export interface Stored {
 }
 
 /** Stored, deduplicated or invalid. */
-export function outcomeOf(
-  intake: Intake,
-  { rejected, extras }: Stored,
-  rowText: (row: number) => string,
-): PushOutcome {
-  const [problem] = intake.problems;
+export function outcomeOf(intake: Intake, { rejected, extras }: Stored): PushOutcome {
+  const [problem] = intake.report.problems;
   const lostSamples =
     rejected.length > 0 ||
     problem !== undefined ||
@@ -57,7 +85,9 @@ export function outcomeOf(
     return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
   }
   const storedSamples = Math.max(0, intake.samples - sum(rejected, ({ count }) => count));
-  const ofSamples = refusalsOf(intake, rejected, rowText);
+  const ofSamples = refusalsOf({ ...intake, ...intake.report }, rejected, (row) =>
+    rowText(intake, row),
+  );
   const full = ofSamples.find(({ id }) => id === "ingester-max-series");
   const text =
     rejected.length === 0 && problem !== undefined
@@ -71,10 +101,10 @@ export function outcomeOf(
 }
 
 export function countsOf(intake: Intake, { rejected, extras }: Stored): PushCounts {
-  const { counts } = intake;
+  const { counts } = intake.report;
   const rejectedSamples = sum(rejected, ({ count }) => count);
   const accepted =
-    intake.rowSamples + counts.droppedSamples - intake.refusedSamples - rejectedSamples;
+    intake.batch.values.length + counts.droppedSamples - intake.refusedSamples - rejectedSamples;
   const rowHistograms = counts.rowHistograms - intake.refusedHistograms;
   const rejectedHistograms = sum(rejected, ({ histograms }) => histograms ?? 0);
   const histograms = Math.max(0, rowHistograms - rejectedHistograms) + counts.droppedHistograms;

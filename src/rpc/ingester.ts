@@ -65,7 +65,7 @@ export interface SeriesBatch {
   readonly startAgesMs?: Uint32Array | undefined;
   /** Absent: all samples are floats. */
   readonly histograms?: HistogramColumn | undefined;
-  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
+  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
   /** From an HA replica that has just taken over: samples that the other replica has covered are duplicates, other late ones out of order. */
   readonly isFailover?: boolean | undefined;
 }

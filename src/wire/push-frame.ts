@@ -16,9 +16,8 @@ import {
 import type { HistogramColumn } from "../model/histogram.ts";
 
 /**
- * Push frames (docs/formats/push-frame.md), which carry samples from distributors to ingesters, in plain TypeScript: for
- * admission, error messages, pieces of large pushes and tests. On the hot path the kernel writes and reads them
- * (push-frame-encode.ts and push-frame-decode.ts), with the same bytes and the same rules.
+ * Push frames (docs/formats/push-frame.md), which carry samples from distributors to ingesters. On the hot path the kernel of a
+ * head decodes them, by the same rules; `decodePushFrame` is for error messages, HA failovers and tests.
  */
 
 /** The shape of rpc/ingester.ts' SeriesBatch. */
@@ -30,7 +29,7 @@ export interface PushFrameBatch {
   readonly values: Float64Array;
   readonly startAgesMs?: Uint32Array | undefined;
   readonly histograms?: HistogramColumn | undefined;
-  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
+  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
 }
 
 export interface PushFrameHeader {
@@ -51,54 +50,82 @@ const LABELS_MAX = 65_535;
 
 // --------------------------------------------------------------------------------------------- encode
 
-export function encodePushFrame(batch: PushFrameBatch): Uint8Array {
-  const { seriesCount, ids, sampleOffsets, labels } = batch;
-  const sampleCount = sampleOffsets[seriesCount] ?? 0;
-  const labelBytes = labels?.bytes.subarray(0, labels.offsets[seriesCount]) ?? new Uint8Array(0);
-  const counts = differences(sampleOffsets, seriesCount);
-  const oneSampleEach = counts.every((count) => count === 1);
-  const histograms = batch.histograms?.offsets[sampleCount] ? batch.histograms : undefined;
-  const ages = batch.startAgesMs?.subarray(0, sampleCount);
-  const startAges = ages?.some((age) => age !== 0) ? ages : undefined;
-
-  const header = Buffer.alloc(HEADER_BYTES);
-  header.writeUInt32LE(MAGIC, 0);
-  header.writeUInt16LE(histograms ? VERSION_HISTOGRAMS : VERSION, 4);
-  header.writeUInt16LE((oneSampleEach ? FLAG_ONE_SAMPLE : 0) | (startAges ? FLAG_STARTS : 0), 6);
-  header.writeUInt32LE(seriesCount, 8);
-  header.writeUInt32LE(sampleCount, 12);
-  header.writeUInt32LE(labelBytes.length, 16);
-
-  const varints: number[] = [];
-  if (!oneSampleEach) for (const count of counts) putVarint(varints, BigInt(count));
-  putTimes(varints, batch.timestampsMs.subarray(0, sampleCount));
-  if (labels && labelBytes.length > 0) {
-    for (const length of differences(labels.offsets, seriesCount)) {
-      putVarint(varints, BigInt(length));
-    }
+/** The frame of these rows, in this order; of all if `rows` is absent. On the hot path, so it uses no BigInt. */
+export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint8Array {
+  const { sampleOffsets, labels, histograms, startAgesMs } = batch;
+  const seriesCount = rows?.length ?? batch.seriesCount;
+  let sampleCount = 0;
+  let labelBytes = 0;
+  let messageBytes = 0;
+  let flags = FLAG_ONE_SAMPLE;
+  for (let index = 0; index < seriesCount; index++) {
+    const row = rows === undefined ? index : rows[index]!;
+    const from = sampleOffsets[row]!;
+    const to = sampleOffsets[row + 1]!;
+    sampleCount += to - from;
+    if (to - from !== 1) flags &= ~FLAG_ONE_SAMPLE;
+    if (labels) labelBytes += labels.offsets[row + 1]! - labels.offsets[row]!;
+    if (histograms) messageBytes += histograms.offsets[to]! - histograms.offsets[from]!;
+    for (let at = from; startAgesMs && at < to; at++) if (startAgesMs[at]) flags |= FLAG_STARTS;
   }
-  const values = new Uint8Array(batch.values.buffer, batch.values.byteOffset, 8 * sampleCount);
+  const hasCounts = (flags & FLAG_ONE_SAMPLE) === 0;
+  const ages = flags & FLAG_STARTS ? startAgesMs : undefined;
+  const lengths =
+    (hasCounts ? seriesCount : 0) + (labelBytes && seriesCount) + (messageBytes && sampleCount);
+  let valuesAt = HEADER_BYTES + 16 * seriesCount;
+  let agesAt = valuesAt + 8 * sampleCount;
+  let end = agesAt + (ages ? 4 * sampleCount : 0);
+  const { buffer, byteOffset, length } = Buffer.allocUnsafe(
+    end + 5 * lengths + 10 * sampleCount + labelBytes + messageBytes + CRC_BYTES,
+  );
+  const frame = new DataView(buffer, byteOffset, length);
+  frame.setUint32(0, MAGIC, true);
+  frame.setUint16(4, messageBytes > 0 ? VERSION_HISTOGRAMS : VERSION, true);
+  frame.setUint16(6, flags, true);
+  frame.setUint32(8, seriesCount, true);
+  frame.setUint32(12, sampleCount, true);
+  frame.setUint32(16, labelBytes, true);
+  for (let index = 0; hasCounts && index < seriesCount; index++) {
+    const row = rows?.[index] ?? index;
+    end = putVarint(frame, end, sampleOffsets[row + 1]! - sampleOffsets[row]!, 0);
+  }
 
-  const parts = [
-    header,
-    ids.subarray(0, 16 * seriesCount),
-    values,
-    startAges
-      ? new Uint8Array(startAges.buffer, startAges.byteOffset, startAges.byteLength)
-      : new Uint8Array(0),
-    Buffer.from(varints),
-    labelBytes,
+  // 64-bit fields are copied as two words, since a number need not keep the bits of a NaN.
+  const [ids, values, times] = [
+    viewOf(batch.ids),
+    viewOf(batch.values),
+    viewOf(batch.timestampsMs),
   ];
-  if (histograms) {
-    const lengths: number[] = [];
-    for (const length of differences(histograms.offsets, sampleCount)) {
-      putVarint(lengths, BigInt(length));
+  let lastLow = 0;
+  let lastHigh = 0;
+  for (let index = 0; index < seriesCount; index++) {
+    const row = rows === undefined ? index : rows[index]!;
+    for (let at = 0; at < 16; at += 4) {
+      frame.setInt32(HEADER_BYTES + 16 * index + at, ids.getInt32(16 * row + at, true), true);
     }
-    parts.push(Buffer.from(lengths), histograms.bytes.subarray(0, histograms.offsets[sampleCount]));
+    for (let at = sampleOffsets[row]!; at < sampleOffsets[row + 1]!; at++, valuesAt += 8) {
+      frame.setInt32(valuesAt, values.getInt32(8 * at, true), true);
+      frame.setInt32(valuesAt + 4, values.getInt32(8 * at + 4, true), true);
+      if (ages) frame.setUint32((agesAt += 4) - 4, ages[at]!, true);
+      // The zigzag of the difference to the previous time, modulo 2^64.
+      const timeLow = times.getInt32(8 * at, true);
+      const timeHigh = times.getInt32(8 * at + 4, true);
+      const low = (timeLow - lastLow) | 0;
+      const high = (timeHigh - lastHigh - (timeLow >>> 0 < lastLow >>> 0 ? 1 : 0)) | 0;
+      const sign = high >> 31;
+      end = putVarint(frame, end, (low << 1) ^ sign, ((high << 1) | (low >>> 31)) ^ sign);
+      lastLow = timeLow;
+      lastHigh = timeHigh;
+    }
   }
-  const crc = Buffer.alloc(CRC_BYTES);
-  crc.writeUInt32LE(crc32c(Buffer.concat(parts)));
-  return new Uint8Array(Buffer.concat([...parts, crc]));
+
+  const count = seriesCount;
+  if (labels && labelBytes > 0) end = putColumn(frame, end, labels, { rows, count });
+  if (histograms && messageBytes > 0) {
+    end = putColumn(frame, end, histograms, { rows, count, entriesOfRow: sampleOffsets });
+  }
+  frame.setUint32(end, crc32c(new Uint8Array(buffer, byteOffset, end)), true);
+  return new Uint8Array(buffer, byteOffset, end + CRC_BYTES);
 }
 
 /** A copy with the failover flag, which only ingesters with the capability "ha-failover" accept. */
@@ -142,29 +169,49 @@ export function hasHistograms(frame: Uint8Array): boolean {
   return frame[4] === VERSION_HISTOGRAMS;
 }
 
-function differences(offsets: Uint32Array, count: number): number[] {
-  return Array.from({ length: count }, (_, i) => (offsets[i + 1] ?? 0) - (offsets[i] ?? 0));
+interface ChosenRows {
+  readonly rows: Uint32Array | undefined;
+  readonly count: number;
+  /** Offsets of each row's entries in the column. Absent: one entry per row. */
+  readonly entriesOfRow?: Uint32Array;
 }
 
-/** Distances from time to time, starting at 0, modulo 2^64. */
-function putTimes(out: number[], timestampsMs: BigInt64Array): void {
-  let previous = 0n;
-  for (const time of timestampsMs) {
-    const distance = BigInt.asIntN(64, time - previous);
-    putVarint(out, BigInt.asUintN(64, (distance << 1n) ^ (distance >> 63n)));
-    previous = time;
+/** Writes the lengths of the rows' entries, then their bytes. Returns the end. */
+function putColumn(
+  frame: DataView,
+  start: number,
+  { bytes, offsets }: HistogramColumn,
+  { rows, count, entriesOfRow }: ChosenRows,
+): number {
+  const firstEntry = (row: number): number => entriesOfRow?.[row] ?? row;
+  let end = start;
+  for (let index = 0; index < count; index++) {
+    const row = rows?.[index] ?? index;
+    for (let at = firstEntry(row); at < firstEntry(row + 1); at++) {
+      end = putVarint(frame, end, offsets[at + 1]! - offsets[at]!, 0);
+    }
   }
+  const out = new Uint8Array(frame.buffer, frame.byteOffset, frame.byteLength);
+  const copy = (fromRow: number, toRow: number): void => {
+    const part = bytes.subarray(offsets[firstEntry(fromRow)], offsets[firstEntry(toRow)]);
+    out.set(part, end);
+    end += part.length;
+  };
+  if (rows === undefined) copy(0, count);
+  else for (const row of rows) copy(row, row + 1);
+  return end;
 }
 
-function putVarint(out: number[], value: bigint): void {
-  let rest = value;
-  for (; rest >= 0x80n; rest >>= 7n) out.push(Number(rest & 0x7fn) | 0x80);
-  out.push(Number(rest));
-}
-
-/** Bits, because a number need not keep those of a NaN. */
-function bitsOf(values: Float64Array): DataView {
-  return new DataView(values.buffer, values.byteOffset, values.byteLength);
+/** Writes a 64-bit number, given as two words. Returns the end. */
+function putVarint(frame: DataView, start: number, lowWord: number, highWord: number): number {
+  let at = start;
+  let low = lowWord | 0;
+  for (let high = highWord | 0; high !== 0 || (low & ~0x7f) !== 0; high >>>= 7) {
+    frame.setUint8(at++, (low & 0x7f) | 0x80);
+    low = (low >>> 7) | (high << 25);
+  }
+  frame.setUint8(at, low);
+  return at + 1;
 }
 
 // --------------------------------------------------------------------------------------------- decode
@@ -216,7 +263,7 @@ export function decodePushFrame(bytes: Uint8Array): PushFrameBatch | PushFrameMa
   const valuesAt = HEADER_BYTES + 16 * seriesCount;
   const ids = bytes.slice(HEADER_BYTES, valuesAt);
   const values = new Float64Array(sampleCount);
-  const bits = bitsOf(values);
+  const bits = viewOf(values);
   for (let at = 0; at < 8 * sampleCount; at += 8) {
     bits.setBigUint64(at, view.getBigUint64(valuesAt + at, true), true);
   }
@@ -354,6 +401,6 @@ function fault(malformed: string, offsetBytes: number): PushFrameMalformed {
   return { malformed, offsetBytes };
 }
 
-function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+function viewOf({ buffer, byteOffset, byteLength }: ArrayBufferView): DataView {
+  return new DataView(buffer, byteOffset, byteLength);
 }

@@ -1,11 +1,9 @@
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { DirectStore } from "../../src/distributor/direct-store.ts";
 import { Distributor, type DistributorDependencies } from "../../src/distributor/distributor.ts";
 import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
-import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import {
   DISTRIBUTOR_DEFAULTS,
   type DistributorOptions,
@@ -13,6 +11,8 @@ import {
   type InstanceLimits,
 } from "../../src/distributor/options.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import { LocalAppender } from "../../src/write/local-appender.ts";
+import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { FakeIngester } from "../testkit/fake-ingester.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -59,10 +59,10 @@ export function newFixture(
     limits,
     ...(ha ? { haTracker } : {}),
     instanceLimits: () => instanceLimits,
-    store: new DirectStore({
+    appender: new LocalAppender({
       ingester,
       clock,
-      metrics: newReplicationMetrics(registry),
+      metrics: newAppenderMetrics(registry),
       remoteTimeoutMs: { ...DISTRIBUTOR_DEFAULTS, ...options }.remoteTimeoutMs,
     }),
   };

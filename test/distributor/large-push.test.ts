@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { OpError } from "../../src/base/errors.ts";
-import { DirectStore } from "../../src/distributor/direct-store.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
-import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import type { SeriesBatch } from "../../src/rpc/ingester.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
+import { LocalAppender } from "../../src/write/local-appender.ts";
+import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { newFixture } from "./fixture.ts";
@@ -25,10 +25,10 @@ async function start(frameBytesMax: number) {
     return fixture.ingester.pushFrame(tenant, frame);
   };
   const registry = new Registry();
-  const metrics = newReplicationMetrics(registry);
-  const store = new DirectStore({ ingester: { push }, clock, metrics, remoteTimeoutMs: 1 });
+  const metrics = newAppenderMetrics(registry);
+  const appender = new LocalAppender({ ingester: { push }, clock, metrics, remoteTimeoutMs: 1 });
   const options = { ...DISTRIBUTOR_DEFAULTS, frameBytesMax };
-  const distributor = new Distributor(options, { ...dependencies, registry, store });
+  const distributor = new Distributor(options, { ...dependencies, registry, appender });
   return { fixture, distributor, frameSizes, setLimits };
 }
 

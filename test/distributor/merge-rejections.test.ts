@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mergeRejections } from "../../src/distributor/merge-rejections.ts";
+import { mergeRejections } from "../../src/replication/push/merge-rejections.ts";
 
 function answer(group: number, count: number) {
   const rejected = {

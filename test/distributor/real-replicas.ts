@@ -6,14 +6,14 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
-import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../src/distributor/options.ts";
 import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
-import { ReplicatedStore } from "../../src/distributor/replicated-store.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import type { RingView } from "../../src/ring/ring-view.ts";
 import type { RingWatch } from "../../src/ring/ring-watch.ts";
 import type { TimeSeries } from "../../src/wire/remote-write.ts";
+import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { NOW_MS } from "../ring/fixture.ts";
 import { writeBody } from "../testkit/remote-write.ts";
@@ -49,11 +49,11 @@ export class RealReplicas implements AsyncDisposable {
 
   #newDistributor(storedSinceMs = this.clock.nowMs()): Distributor {
     const registry = new Registry();
-    const store = new ReplicatedStore({
+    const appender = new ReplicatedAppender({
       ring: this.#ring,
       clientFor: ({ instance }) => this.ingester(instance.id).ingester,
       clock: this.clock,
-      metrics: newReplicationMetrics(registry),
+      metrics: newAppenderMetrics(registry),
       remoteTimeoutMs: 2000,
     });
     const deps = { ...this.#base.dependencies, registry };
@@ -62,7 +62,7 @@ export class RealReplicas implements AsyncDisposable {
       store: newKv(this.clock),
       storedSinceMs: () => storedSinceMs,
     });
-    return new Distributor(this.#options, { ...deps, store, haTracker });
+    return new Distributor(this.#options, { ...deps, appender, haTracker });
   }
 
   ingester(id: string): IngesterFixture {

@@ -1,9 +1,7 @@
 /** A distributor behind its routes, whose frames and extras are recorded. */
 import { Registry } from "prom-client";
-import { DirectStore } from "../../src/distributor/direct-store.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import type { ExtrasOutcome, PushedExtras } from "../../src/distributor/extras-store.ts";
-import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../src/distributor/options.ts";
 import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
 import { registerDistributorRoutes } from "../../src/distributor/routes.ts";
@@ -11,6 +9,8 @@ import { formatLabels } from "../../src/model/labels.ts";
 import type { PushResponse, RejectedSamples, SeriesBatch } from "../../src/rpc/ingester.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
 import { decodeCanonicalLabels } from "../../src/wire/remote-write.ts";
+import { LocalAppender } from "../../src/write/local-appender.ts";
+import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { type MixedSample, samplesOf } from "../testkit/histograms.ts";
 import { newFixture } from "./fixture.ts";
@@ -46,10 +46,10 @@ export class Recording {
       ...this.base.dependencies,
       registry,
       oldMembers: () => this.oldMembers,
-      store: new DirectStore({
+      appender: new LocalAppender({
         ingester: { push: async (_, batch) => this.#push(batch) },
         clock: this.base.clock,
-        metrics: newReplicationMetrics(registry),
+        metrics: newAppenderMetrics(registry),
         remoteTimeoutMs: 1000,
       }),
       extras: {

@@ -230,8 +230,8 @@ test("a small body with many exemplars is read in steps, and loses none", async 
     ...dependencies,
     registry: new Registry(),
     turns,
-    store: {
-      store: async ({ rows }) => {
+    appender: {
+      append: async (rows) => {
         stored += rows.timestampsMs.length;
         return [];
       },

@@ -3,12 +3,12 @@ import { Registry } from "prom-client";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
-import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
 import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
-import { ReplicatedStore } from "../../src/distributor/replicated-store.ts";
+import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import type { RingView } from "../../src/ring/ring-view.ts";
 import type { PushResponse } from "../../src/rpc/ingester.ts";
+import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { FakeIngester } from "../testkit/fake-ingester.ts";
 import type { TestClock } from "../testkit/test-clock.ts";
@@ -77,17 +77,17 @@ export class ReplicaFixture {
     this.replicas = new Map(
       this.view.members.map(({ instance }) => [instance.id, new Replica(clock)]),
     );
-    const store = new ReplicatedStore({
+    const appender = new ReplicatedAppender({
       ring: { shard: () => this.view, changed: (timeoutMs) => this.#changed(timeoutMs) },
       clientFor: ({ instance }) => this.replica(instance.id),
       clock,
-      metrics: newReplicationMetrics(this.registry),
+      metrics: newAppenderMetrics(this.registry),
       remoteTimeoutMs: TIMEOUT_MS,
     });
     this.distributor = new Distributor(DISTRIBUTOR_DEFAULTS, {
       ...this.base.dependencies,
       registry: this.registry,
-      store,
+      appender,
     });
   }
 

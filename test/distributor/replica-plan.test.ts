@@ -2,22 +2,19 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { SeededRandom } from "../../src/base/random.ts";
-import { planReplicas, type Target } from "../../src/distributor/replica-plan.ts";
+import { planReplicas, type Target } from "../../src/replication/push/plan.ts";
 import { alive, anyView, grow, ids, instance, viewOf } from "../ring/fixture.ts";
 
 const anyRows = fc.record({
   tokens: fc.array(fc.oneof(fc.nat(30), fc.nat(2 ** 32 - 1)), { minLength: 1, maxLength: 60 }),
-  /** Of each row by turns: whether it is to be sent. */
-  isKept: fc.option(fc.array(fc.boolean(), { minLength: 1, maxLength: 7 }), { nil: undefined }),
 });
 
 test("every row goes to its write set and to nobody else, or nothing is sent", () => {
   const seen = { plans: 0, faults: 0, groups: 0, oneSet: 0 };
   fc.assert(
-    fc.property(anyView, anyRows, (view, { tokens, isKept }) => {
-      const rows = [...tokens.keys()].filter((row) => isKept?.[row % isKept.length] ?? true);
-      const kept = isKept === undefined ? undefined : Uint32Array.from(rows);
-      const plan = planReplicas(view, Uint32Array.from(tokens), kept);
+    fc.property(anyView, anyRows, (view, { tokens }) => {
+      const rows = [...tokens.keys()];
+      const plan = planReplicas(view, Uint32Array.from(tokens));
       const wanted = rows.map((row) => view.writeSet(tokens[row] ?? 0));
       if ("fault" in plan) {
         seen.faults++;
@@ -37,7 +34,7 @@ test("every row goes to its write set and to nobody else, or nothing is sent", (
         assert.deepEqual(sent, sent.toSorted(), "rows rise");
         for (const row of sent) {
           const names = receivers.get(row);
-          assert.ok(names !== undefined, "a row that is not kept is not sent");
+          assert.ok(names !== undefined, "only rows of the batch are sent");
           names.push(target.member.instance.id);
         }
       }
@@ -69,17 +66,13 @@ test("every row goes to its write set and to nobody else, or nothing is sent", (
 test("where everybody gets everything the rows are not listed", () => {
   const view = viewOf(alive(...grow({ count: 3, tokenCount: 8 })));
   const tokens = Uint32Array.of(1, 2 ** 31, 2 ** 32 - 1);
-  const plan = planReplicas(view, tokens, undefined);
+  const plan = planReplicas(view, tokens);
   assert.ok("targets" in plan);
   assert.equal(plan.groups.length, 1);
   assert.deepEqual(
     plan.targets.map(({ rows }) => rows),
     [undefined, undefined, undefined],
   );
-  const kept = Uint32Array.of(0, 2);
-  const some = planReplicas(view, tokens, kept);
-  assert.ok("targets" in some);
-  assert.ok(some.targets.every(({ rows }) => rows === kept));
 });
 
 test("more groups than 16 bits can number", () => {
@@ -90,7 +83,7 @@ test("more groups than 16 bits can number", () => {
   });
   const view = viewOf(alive(...instances), { replicationFactor: 7 });
   const tokens = view.table.tokens;
-  const plan = planReplicas(view, tokens, undefined);
+  const plan = planReplicas(view, tokens);
   assert.ok("targets" in plan);
   assert.ok(plan.groups.length > 65_536, `${plan.groups.length} groups`);
   const last = tokens.length - 1;
@@ -102,7 +95,7 @@ test("more groups than 16 bits can number", () => {
 });
 
 test("an empty ring is a fault", () => {
-  const plan = planReplicas(viewOf([]), Uint32Array.of(1), undefined);
+  const plan = planReplicas(viewOf([]), Uint32Array.of(1));
   assert.ok("fault" in plan);
   assert.match(plan.fault, /^at least 2 live replicas required, could only find 0/);
 });

@@ -242,9 +242,24 @@ test("never a success without enough copies of every row, whatever replicas do a
   assert.ok(successes > 10, `only ${successes} successes`);
 });
 
-test("a limit that changes between two attempts sends the push back to the sender", async () => {
+test("a retry sends the rows as they were decoded, whatever was decoded or configured since", async () => {
   const fixture = new ReplicaFixture();
   fixture.behave("stores", "fails", "fails");
+  fixture.clock.after(50, () => {
+    void fixture.distributor.push("other", body(40));
+    fixture.base.setLimits({ maxLabelNamesPerSeries: 1 });
+    fixture.behave("stores", "stores", "stores");
+  });
+  assert.equal((await fixture.push(body(3))).status, 200);
+  assert.deepEqual(copies(fixture, 3), [3, 3, 3]);
+});
+
+test("a limit that changes before labels are resent sends the push back to the sender", async () => {
+  const fixture = new ReplicaFixture();
+  fixture.behave("fails", "fails", "fails");
+  await fixture.push(body(1));
+  const slow = { does: "stores", afterMs: 60 } as const;
+  fixture.behave(slow, slow, slow);
   fixture.clock.after(50, () => fixture.base.setLimits({ maxLabelNamesPerSeries: 1 }));
   const { status, message } = await fixture.push(body(1));
   assert.equal(status, 503);

@@ -7,7 +7,6 @@ import {
   KnownDeletions,
 } from "../../src/blocks/deletions/known-deletions.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { sendToReplicas } from "../../src/distributor/extras-replicas.ts";
 import type { ExtrasOutcome, PushedExemplar } from "../../src/distributor/extras-store.ts";
 import { ExtrasWriter } from "../../src/distributor/extras-writer.ts";
 import {
@@ -25,6 +24,7 @@ import { QueryDeadline } from "../../src/query/deadline.ts";
 import type { ExemplarsQuery } from "../../src/query/extras-service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { sendToReplicas } from "../../src/replication/push/extras.ts";
 import { hashText } from "../../src/ring/hash-text.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import type { Loss, Member, RingView } from "../../src/ring/ring-view.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { subset } from "../../src/distributor/subset.ts";
 import type { IntakeLimits, IntakeRows } from "../../src/kernel/host/intake.ts";
 import type { Histogram } from "../../src/model/histogram.ts";
 import { decodeHistogram, encodeHistogram } from "../../src/wire/histogram.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
+import { subset } from "../../src/write/rows.ts";
 import { anyHistogram, histogram, meaningOf, samplesOf } from "../testkit/histograms.ts";
 import { murmur3Bytes } from "../testkit/murmur3.ts";
 import { compress } from "../testkit/remote-write.ts";

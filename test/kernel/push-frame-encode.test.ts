@@ -67,6 +67,7 @@ test("frames of all rows and of any of them are those of the twin, time after ti
             const numbers = Uint32Array.from(choice, (part) => Math.floor(part * rows.length));
             const chosen = [...numbers].map((row) => rows[row] as FrameRow);
             assert.equal(hex(kernel.encodeFrame(numbers)), twin(frameBatch(chosen)));
+            assert.equal(hex(encodePushFrame(frameBatch(rows), numbers)), twin(frameBatch(chosen)));
           }
           assert.equal(hex(kernel.encodeFrame()), twin(frameBatch(rows)));
           assert.ok(kernel.guardsIntact);

@@ -25,9 +25,7 @@ import { Distributor } from "../../src/distributor/distributor.ts";
 import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
 import { REPLICA_VALUE } from "../../src/distributor/ha-tracker/replica-value.ts";
-import { newReplicationMetrics } from "../../src/distributor/metrics.ts";
 import { DISTRIBUTOR_DEFAULTS, INSTANCE_LIMITS_DEFAULTS } from "../../src/distributor/options.ts";
-import { ReplicatedStore } from "../../src/distributor/replicated-store.ts";
 import { Ingester } from "../../src/ingester/ingester.ts";
 import { IngesterLife } from "../../src/ingester/ingester-life.ts";
 import { ingesterMetrics, shippingMetrics } from "../../src/ingester/metrics.ts";
@@ -37,6 +35,7 @@ import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
 import { allSamples, gatewaysOfRing } from "../../src/querier/sources/all-samples.ts";
 import { IngesterQueryable } from "../../src/querier/sources/ingesters/ingester-queryable.ts";
 import { bucketChangesOf } from "../../src/replication/losses.ts";
+import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
@@ -47,6 +46,7 @@ import { StoreGatewayComponent } from "../../src/store-gateway/component.ts";
 import { UndiciClient } from "../../src/sys/http-client.ts";
 import { headChunkMetrics } from "../../src/tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../../src/tsdb/wal/metrics.ts";
+import { newAppenderMetrics } from "../../src/write/metrics.ts";
 import { workshopOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
 import type { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -348,11 +348,11 @@ export class SimProcess {
         limits: this.#limits,
         instanceLimits: () => INSTANCE_LIMITS_DEFAULTS,
         ...(this.#haTracker && { haTracker: this.#haTracker }),
-        store: new ReplicatedStore({
+        appender: new ReplicatedAppender({
           ring: this.rings.ingester,
           clientFor: this.#clientFor,
           clock: this.clock,
-          metrics: newReplicationMetrics(this.#registry),
+          metrics: newAppenderMetrics(this.#registry),
           remoteTimeoutMs,
         }),
       },

@@ -13,8 +13,7 @@ export const PASSED_ON_CODES: Readonly<Record<string, string>> = {
   "src/ingester/cut-thread.ts": "gives an error of its thread the code that it has there",
   "src/rpc/http/peer-error.ts": "gives an error of another member the code that it has there",
   "src/rpc/querier/server.ts": "adds what the query cost to its error",
-  "src/distributor/replicated-store.ts":
-    "gives the error of a replica its name, under the same code",
+  "src/replication/write.ts": "gives the error of a replica its name, under the same code",
   "src/storage/select-limits.ts": "the literals stand at the calls of its `refused`",
 };
 

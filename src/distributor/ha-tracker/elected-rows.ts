@@ -1,6 +1,7 @@
 /** Which rows of a request are stored, by what the tracker says of the pairs that they come from. */
 import { HA_PAIR_REFUSED, type HaPair } from "../../kernel/host/ha-pairs.ts";
 import type { IntakeRows } from "../../kernel/host/intake.ts";
+import type { SeriesBatch } from "../../rpc/ingester.ts";
 import { addTo } from "../metrics.ts";
 import type { HaVerdict } from "./ha-tracker.ts";
 
@@ -18,7 +19,7 @@ export interface ElectedRows {
 
 /** `decide` is asked once for each pair in the request. */
 export function electedRows(
-  { seriesCount, sampleOffsets, timestampsMs }: IntakeRows,
+  { seriesCount, sampleOffsets, timestampsMs }: SeriesBatch,
   { numbers, pairs }: NonNullable<IntakeRows["ha"]>,
   decide: (pair: HaPair) => HaVerdict,
 ): ElectedRows {

@@ -1,6 +1,7 @@
 /** Which rows of a request may overlap what another replica of their HA pair sent before a failover. */
 import type { HaPair } from "../../kernel/host/ha-pairs.ts";
 import type { IntakeRows } from "../../kernel/host/intake.ts";
+import type { SeriesBatch } from "../../rpc/ingester.ts";
 
 export interface RowGroup {
   /** Ascending; undefined: all rows. */
@@ -10,7 +11,7 @@ export interface RowGroup {
 
 /** Splits `kept` in two if need be. Rows that overlap come first, because a series' later samples may be in another row. */
 export function rowGroups(
-  { seriesCount, sampleOffsets, timestampsMs }: IntakeRows,
+  { seriesCount, sampleOffsets, timestampsMs }: SeriesBatch,
   { numbers, pairs }: NonNullable<IntakeRows["ha"]>,
   kept: Uint32Array | undefined,
   overlapEndsMs: ReadonlyMap<HaPair, number>,

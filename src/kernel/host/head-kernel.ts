@@ -25,7 +25,7 @@ export interface HeadBatch {
   readonly values: Float64Array;
   readonly startAgesMs?: Uint32Array | undefined;
   readonly histograms?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
-  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
+  readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
 }
 
 /** Where the next head-chunk frame will lie. */

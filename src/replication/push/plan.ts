@@ -1,15 +1,17 @@
 /**
  * Which replica gets which rows of a push.
  *
- * Rows with the same replica set are a group: they fare alike, so quorum is counted by group (ring/quorum.ts). A replica gets
+ * Rows with the same replica set form a group and have the same outcome, so quorum is counted by group (ring/quorum.ts). A replica gets
  * the rows of all groups that it is in, in one frame; replicas that are in the same groups get the same frame.
  */
-import type { QuorumGroup } from "../ring/quorum.ts";
-import type { Member, RingView, WriteSet } from "../ring/ring-view.ts";
+import type { QuorumGroup } from "../../ring/quorum.ts";
+import type { Member, RingView, WriteSet } from "../../ring/ring-view.ts";
 
 export interface ReplicaPlan {
   readonly groups: readonly QuorumGroup[];
   readonly targets: readonly Target[];
+  /** The quorum of the ring's replication factor. */
+  readonly minSuccess: number;
 }
 
 export interface Target {
@@ -25,21 +27,15 @@ export interface ReplicaFault {
   readonly fault: string;
 }
 
-/** `tokens`: of every row; `kept`: the rows to send, undefined for all. */
-export function planReplicas(
-  view: RingView,
-  tokens: Uint32Array,
-  kept: Uint32Array | undefined,
-): ReplicaPlan | ReplicaFault {
+export function planReplicas(view: RingView, tokens: Uint32Array): ReplicaPlan | ReplicaFault {
   const only = view.onlyWriteSet;
-  if (only?.isEnough === true) return planOneGroup(only, kept);
+  if (only?.isEnough === true) return planOneGroup(only, view);
   const sets = setsOf(view);
-  const count = kept?.length ?? tokens.length;
   const used: KnownSet[] = [];
   const setOfRow: KnownSet[] = [];
   const plan = ++sets.plans;
-  for (let at = 0; at < count; at++) {
-    const token = tokens[kept === undefined ? at : (kept[at] ?? 0)] ?? 0;
+  for (let at = 0; at < tokens.length; at++) {
+    const token = tokens[at] ?? 0;
     const index = view.writeSetIndex(token);
     const set = sets.known[index] ?? learn(sets, view.writeSetAt(index));
     if (set.plan !== plan) {
@@ -53,7 +49,20 @@ export function planReplicas(
   }
   return {
     groups: used.map(({ group }) => group),
-    targets: targetsOf(used, setOfRow, kept),
+    targets: targetsOf(used, setOfRow),
+    minSuccess: view.minSuccess,
+  };
+}
+
+/** Encodes a message once for all targets that get the same rows. */
+export function memoizeByRows(
+  encode: (rows: Target["rows"]) => Uint8Array,
+): (rows: Target["rows"]) => Uint8Array {
+  const messages = new Map<Target["rows"], Uint8Array>();
+  return (rows) => {
+    const message = messages.get(rows) ?? encode(rows);
+    messages.set(rows, message);
+    return message;
   };
 }
 
@@ -109,21 +118,15 @@ function learn(sets: KnownSets, { index, members, minSuccess, isEnough }: WriteS
 }
 
 /** All rows have the same replicas: none need be looked up. */
-function planOneGroup(
-  { members, minSuccess }: WriteSet,
-  kept: Uint32Array | undefined,
-): ReplicaPlan {
+function planOneGroup({ members, minSuccess }: WriteSet, view: RingView): ReplicaPlan {
   return {
     groups: [{ replicas: members.length, minSuccess }],
-    targets: members.map((member) => ({ member, groups: [0], rows: kept })),
+    targets: members.map((member) => ({ member, groups: [0], rows: undefined })),
+    minSuccess: view.minSuccess,
   };
 }
 
-function targetsOf(
-  used: readonly KnownSet[],
-  setOfRow: readonly KnownSet[],
-  kept: Uint32Array | undefined,
-): Target[] {
+function targetsOf(used: readonly KnownSet[], setOfRow: readonly KnownSet[]): Target[] {
   const replicas = replicasOf(used);
   let total = 0;
   for (const replica of replicas) {
@@ -132,15 +135,14 @@ function targetsOf(
   }
   const allRows = new Uint32Array(total);
   for (let at = 0; at < setOfRow.length; at++) {
-    const row = kept === undefined ? at : (kept[at] ?? 0);
-    for (const replica of (setOfRow[at] as KnownSet).replicas) allRows[replica.next++] = row;
+    for (const replica of (setOfRow[at] as KnownSet).replicas) allRows[replica.next++] = at;
   }
   const byHash = new Map<number, Target>();
   return replicas.map(({ member, groups, groupsHash, rowCount, next }) => {
-    if (groups.length === used.length) return { member, groups, rows: kept };
-    const twin = byHash.get(groupsHash);
-    if (twin?.groups.length === groups.length && groups.every((g, at) => g === twin.groups[at])) {
-      return { member, groups, rows: twin.rows };
+    if (groups.length === used.length) return { member, groups, rows: undefined };
+    const same = byHash.get(groupsHash);
+    if (same?.groups.length === groups.length && groups.every((g, at) => g === same.groups[at])) {
+      return { member, groups, rows: same.rows };
     }
     const target = { member, groups, rows: allRows.subarray(next - rowCount, next) };
     byHash.set(groupsHash, target);

@@ -5,13 +5,13 @@
  * A frame goes at once if no call is in flight. Otherwise it waits for the response, and goes with those that arrived meanwhile.
  * Each gets the answer that it would have got alone, and frames leave in the order in which they came.
  */
-import { afterIo, type Clock, type Timer } from "../base/clock.ts";
-import { OpError } from "../base/errors.ts";
-import { JOINED_SERIES_MAX } from "../kernel/layout/push-frame.ts";
-import { hasCapability } from "../replication/capabilities.ts";
-import type { Member } from "../ring/ring-view.ts";
-import type { IngesterClient, PushResponse, RejectedSamples } from "../rpc/ingester.ts";
-import { asJoinable, type JoinableFrame, joinFrames } from "../wire/joined-frame.ts";
+import { afterIo, type Clock, type Timer } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
+import { JOINED_SERIES_MAX } from "../../kernel/layout/push-frame.ts";
+import type { Member } from "../../ring/ring-view.ts";
+import type { IngesterClient, PushResponse, RejectedSamples } from "../../rpc/ingester.ts";
+import { asJoinable, type JoinableFrame, joinFrames } from "../../wire/joined-frame.ts";
+import { hasCapability } from "../capabilities.ts";
 
 /** A slow ingester gets the next call after this, without having responded. */
 const WAIT_MS_MAX = 20;

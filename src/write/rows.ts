@@ -1,7 +1,11 @@
+/** Copies chosen rows or samples out of the columns of a batch. */
 import type { HistogramColumn } from "../model/histogram.ts";
 import type { SeriesBatch } from "../rpc/ingester.ts";
 
-/** These rows of the batch, copied; `rows` rise. */
+/** Entry i is `bytes[offsets[i] .. offsets[i + 1]]`. */
+export type ByteColumn = NonNullable<SeriesBatch["labels"]>;
+
+/** `rows` ascend. */
 export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
   const samples = spansOf(batch.sampleOffsets, rows);
   const timestampsMs = new BigInt64Array(samples.total);
@@ -13,7 +17,7 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
     values.set(batch.values.subarray(from, to), samples.offsets[index]);
   });
   const kept = { seriesCount: rows.length, ids, sampleOffsets: samples.offsets };
-  const labels = batch.labels === undefined ? {} : { labels: labelsOf(batch.labels, rows) };
+  const labels = batch.labels === undefined ? {} : { labels: selectBytes(batch.labels, rows) };
   const histograms = batch.histograms && histogramsOf(batch.histograms, samplesOf(batch, rows));
   const startAgesMs = batch.startAgesMs && startAgesOf(batch.startAgesMs, samplesOf(batch, rows));
   return {
@@ -41,7 +45,7 @@ export function histogramsOf(
   column: HistogramColumn,
   samples: Uint32Array,
 ): HistogramColumn | undefined {
-  const kept = labelsOf(column, samples);
+  const kept = selectBytes(column, samples);
   return kept.bytes.length === 0 ? undefined : kept;
 }
 
@@ -57,10 +61,7 @@ export function idsOf(ids: Uint8Array, rows: Uint32Array): Uint8Array {
   return kept;
 }
 
-export function labelsOf(
-  { bytes, offsets }: NonNullable<SeriesBatch["labels"]>,
-  rows: Uint32Array,
-): NonNullable<SeriesBatch["labels"]> {
+export function selectBytes({ bytes, offsets }: ByteColumn, rows: Uint32Array): ByteColumn {
   const spans = spansOf(offsets, rows);
   const kept = new Uint8Array(spans.total);
   rows.forEach((row, index) => {

@@ -1,20 +1,19 @@
 /**
- * Stores a large push as a sequence of small ones, so that each fits the RPC limit, the log's buffer and the remote timeout.
+ * Appends a large batch as a sequence of small ones, so that each fits the RPC limit, the WAL's buffer and the remote timeout.
  *
  * A head refuses samples more than half a block range behind its newest one, as of the start of a push. Pieces therefore go in
  * time order: split by series, the first piece of a backfill would make the rest too old.
  */
 
-import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import { inSteps, perform, type Work } from "../base/work.ts";
+import { inSteps, perform, type Share, type Work } from "../base/work.ts";
 import type { IntakeRows } from "../kernel/host/intake.ts";
+import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
-import { copiedPush } from "./copied-push.ts";
-import type { DistributorOptions } from "./options.ts";
-import type { DecodedPush, PlacedRows, RowStore } from "./row-store.ts";
-import { histogramsOf, idsOf, labelsOf, startAgesOf } from "./subset.ts";
+import type { Appender } from "./appender.ts";
+import type { WriteBatch } from "./batch.ts";
+import { type ByteColumn, histogramsOf, idsOf, selectBytes, startAgesOf } from "./rows.ts";
 
 /** Upper bounds in a push frame, without labels. */
 const FRAME_BYTES = 24;
@@ -39,41 +38,54 @@ const BACKPRESSURE = new Set([
 const BACKPRESSURE_PAUSE_MS = 100;
 const BACKPRESSURE_WAIT_MS = 10_000;
 
-type Options = Pick<DistributorOptions, "frameBytesMax" | "blockRangeMs">;
+/** The ingesters' RPC size limit and block range. */
+interface Options {
+  readonly frameBytesMax: number;
+  readonly blockRangeMs: number;
+}
+
+export interface LargeWrite {
+  readonly batch: WriteBatch;
+  readonly limits: Limits;
+  /** The labels of all its rows. */
+  readonly labels: ByteColumn;
+  /** The rows to append, ascending; undefined: all. */
+  readonly kept: Uint32Array | undefined;
+  /** Runs the splitting in time slices. */
+  readonly share: Share | undefined;
+}
+
+interface Dependencies {
+  readonly appender: Appender;
+  readonly clock: Clock;
+}
 
 export function wholeBytesMax({ frameBytesMax }: Options): number {
   return Math.min(WHOLE_BYTES_MAX, frameBytesMax);
 }
 
-export function isLarge(rows: IntakeRows, options: Options): boolean {
-  const { decodedBytes, series, samples, histograms } = rows.counts;
+export function isLarge(rows: WriteBatch, counts: IntakeRows["counts"], options: Options): boolean {
+  const { decodedBytes, series, samples, histograms } = counts;
   // In remote write 2.0 the labels may be far larger than the body.
-  const content = Math.max(
-    decodedBytes,
-    rows.counts.labelBytes + (rows.histograms?.bytes.length ?? 0),
-  );
+  const content = Math.max(decodedBytes, counts.labelBytes + (rows.histograms?.bytes.length ?? 0));
   const sampleBytes = sampleBytesOf(rows) + (histograms === 0 ? 0 : LENGTH_BYTES);
   const bytes =
     FRAME_BYTES + content + SERIES_BYTES * series + sampleBytes * (samples + histograms);
   return bytes > wholeBytesMax(options);
 }
 
-function sampleBytesOf({ startAgesMs }: PlacedRows): number {
+function sampleBytesOf({ startAgesMs }: WriteBatch): number {
   return SAMPLE_BYTES + (startAgesMs === undefined ? 0 : START_BYTES);
 }
 
-/** As `store.store(push)`. */
-export async function storeInPieces(
-  push: DecodedPush,
+/** As `Appender.append`. */
+export async function appendInPieces(
+  { batch, limits, labels, kept, share }: LargeWrite,
   options: Options,
-  deps: { readonly store: RowStore; readonly clock: Clock },
+  deps: Dependencies,
 ): Promise<RejectedSamples[]> {
-  const { share } = push;
-  const kept = share
-    ? undefined
-    : (push.kept ?? new Uint32Array(push.rows.seriesCount).map((_, row) => row));
-  const splitter = new Splitter(kept === undefined ? push.rows : copyOf(push.withLabels(kept)));
-  const order = await perform(splitter.order(share && push.kept, options), share);
+  const splitter = new Splitter(batch, labels);
+  const order = await perform(splitter.order(kept, options), share);
   const rejected = new Map<RejectReason, RejectedSamples>();
   let tooLarge: OpError | undefined;
   const tooLargeRows = new Set<number | undefined>();
@@ -83,10 +95,9 @@ export async function storeInPieces(
   for (let piece = await next(); piece !== undefined; piece = await next()) {
     if (piece.numbers.length === 1 && tooLargeRows.has(piece.numbers[0])) continue;
     try {
-      for (const one of await storePatiently(copiedPush(push, piece.rows, piece.labelled), deps)) {
+      for (const one of await appendWithBackoff(piece.batch, limits, deps)) {
         const first = rejected.get(one.reason);
-        const row = piece.numbers[one.seriesIndex] ?? 0;
-        const seriesIndex = kept?.[row] ?? row;
+        const seriesIndex = piece.numbers[one.seriesIndex] ?? 0;
         const count = (first?.count ?? 0) + one.count;
         const histograms = (first?.histograms ?? 0) + (one.histograms ?? 0);
         const example = first && first.seriesIndex <= seriesIndex ? first : { ...one, seriesIndex };
@@ -109,19 +120,19 @@ function* nextOf(pieces: Iterator<Piece, undefined>): Work<Piece | undefined> {
   return value;
 }
 
-async function storePatiently(
-  push: DecodedPush,
-  { store, clock }: { readonly store: RowStore; readonly clock: Clock },
+async function appendWithBackoff(
+  batch: WriteBatch,
+  limits: Limits,
+  { appender, clock }: Dependencies,
 ): Promise<readonly RejectedSamples[]> {
   const untilMs = clock.monotonicMs() + BACKPRESSURE_WAIT_MS;
   for (;;) {
     try {
-      return await store.store(push);
+      return await appender.append(batch, limits);
     } catch (error) {
       const isBackpressure = error instanceof OpError && BACKPRESSURE.has(error.code);
       if (!isBackpressure || clock.monotonicMs() >= untilMs) throw error;
       await new Promise<void>((resolve) => void clock.after(BACKPRESSURE_PAUSE_MS, resolve));
-      push.again();
     }
   }
 }
@@ -130,38 +141,17 @@ interface Piece {
   /** Of its rows in the whole. */
   readonly numbers: Uint32Array;
   /** Without labels if earlier pieces had all of its series. */
-  readonly rows: PlacedRows;
-  readonly labelled: () => PlacedRows;
-}
-
-/** Of rows that are views of the shared kernel's memory. */
-function copyOf(rows: PlacedRows): PlacedRows {
-  type Column = NonNullable<PlacedRows["labels"]>;
-  const copy = ({ bytes, offsets }: Column): Column => ({
-    bytes: bytes.slice(),
-    offsets: offsets.slice(),
-  });
-  return {
-    seriesCount: rows.seriesCount,
-    ids: rows.ids.slice(),
-    tokens: rows.tokens.slice(),
-    sampleOffsets: rows.sampleOffsets.slice(),
-    timestampsMs: rows.timestampsMs.slice(),
-    values: rows.values.slice(),
-    startAgesMs: rows.startAgesMs?.slice(),
-    histograms: rows.histograms && copy(rows.histograms),
-    ...(rows.labels && { labels: copy(rows.labels) }),
-  };
+  readonly batch: WriteBatch;
 }
 
 class Splitter {
-  readonly #rows: PlacedRows;
-  readonly #labels: NonNullable<PlacedRows["labels"]>;
+  readonly #rows: WriteBatch;
+  readonly #labels: ByteColumn;
   readonly #rowOfSample: Uint32Array;
 
-  constructor(rows: PlacedRows) {
+  constructor(rows: WriteBatch, labels: ByteColumn) {
     this.#rows = rows;
-    this.#labels = must(rows.labels, "rows that were decoded with labels have them");
+    this.#labels = labels;
     this.#rowOfSample = new Uint32Array(rows.values.length);
   }
 
@@ -227,7 +217,9 @@ class Splitter {
       starts.push(at);
     });
     const numbers = Uint32Array.from(found);
-    const rows: PlacedRows = {
+    const batch: WriteBatch = {
+      tenant: whole.tenant,
+      isFailover: whole.isFailover,
       seriesCount: numbers.length,
       ids: idsOf(whole.ids, numbers),
       tokens: numbers.map((row) => whole.tokens[row] ?? 0),
@@ -236,9 +228,14 @@ class Splitter {
       values: new Float64Array(bits.buffer),
       startAgesMs: whole.startAgesMs && startAgesOf(whole.startAgesMs, samples),
       histograms: whole.histograms && histogramsOf(whole.histograms, samples),
+      labels: hasNewSeries ? selectBytes(this.#labels, numbers) : undefined,
+      labelsOf: (rows) =>
+        selectBytes(
+          this.#labels,
+          rows.map((row) => numbers[row] ?? 0),
+        ),
     };
-    const labelled = (): PlacedRows => ({ ...rows, labels: labelsOf(this.#labels, numbers) });
-    return { numbers, rows: hasNewSeries ? labelled() : rows, labelled };
+    return { numbers, batch };
   }
 }
 

@@ -2,22 +2,20 @@
  * After an HA failover, an ingester drops the overlap by each series' last sample. One that missed the old replica's last
  * samples would keep it, so it is sent the newest sample that its peers have before it gets the push.
  */
-import type { Clock } from "../base/clock.ts";
-import { errorMessage, OpError } from "../base/errors.ts";
-import { untilAborted } from "../base/until-aborted.ts";
-import { hasCapability } from "../replication/capabilities.ts";
-import { WriteQuorum } from "../ring/quorum.ts";
-import type { Member } from "../ring/ring-view.ts";
-import type { IngesterClient } from "../rpc/ingester.ts";
-import { decodeLastSamples, type LastSample, sampleColumns } from "../rpc/last-samples.ts";
-import { asFailoverFrame, encodePushFrame, withoutStarts } from "../wire/push-frame.ts";
-import type { ReplicaPlan, Target } from "./replica-plan.ts";
-import { type DecodedPush, FINAL_REFUSALS } from "./row-store.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
+import { untilAborted } from "../../base/until-aborted.ts";
+import type { Member } from "../../ring/ring-view.ts";
+import type { IngesterClient } from "../../rpc/ingester.ts";
+import { decodeLastSamples, type LastSample, sampleColumns } from "../../rpc/last-samples.ts";
+import { asFailoverFrame, encodePushFrame, withoutStarts } from "../../wire/push-frame.ts";
+import { FINAL_REFUSALS, type RemoteTimeout } from "../../write/appender.ts";
+import { type WriteBatch, withLabels } from "../../write/batch.ts";
+import { hasCapability } from "../capabilities.ts";
+import { awaitQuorum } from "../write.ts";
+import type { ReplicaPlan, Target } from "./plan.ts";
 
-export interface LastSamplesDependencies {
+export interface LastSamplesDependencies extends RemoteTimeout {
   readonly clientFor: (member: Member) => Pick<IngesterClient, "pushFrame" | "lastSamples">;
-  readonly clock: Clock;
-  readonly remoteTimeoutMs: number;
 }
 
 /** Added to the remote timeout of a push after a failover. */
@@ -29,37 +27,37 @@ interface ForwardedSample extends LastSample {
 
 /**
  * Resolves for each target when it may get the push, and rejects if it would keep the overlap. A target waits for a quorum and
- * for itself, so a dead one delays no other. `frames` are the push's, by the targets' rows.
+ * for itself, so a dead one delays no other.
  */
 export function shareLastSamples(
-  push: DecodedPush,
-  frames: ReadonlyMap<Target["rows"], Uint8Array>,
+  batch: WriteBatch,
+  frameOf: (rows: Target["rows"]) => Uint8Array,
   plan: ReplicaPlan,
   deps: LastSamplesDependencies,
 ): Map<Target, Promise<void>> {
   const { clientFor } = deps;
-  const rowCount = push.rows.seriesCount;
+  const rowCount = batch.seriesCount;
   const targets = plan.targets.filter(({ member }) => hasCapability(member.instance, "last-other"));
   if (targets.length < 2) return new Map();
   // By row of the push.
   const newest = new Map<number, LastSample>();
   // By the target's own rows.
-  const answers = new Map<Target, readonly (LastSample | undefined)[]>();
+  const lastOf = new Map<Target, readonly (LastSample | undefined)[]>();
 
   const lookUp = async (target: Target): Promise<void> => {
-    const frame = withoutStarts(frames.get(target.rows) as Uint8Array);
-    const answer = await step(deps, (signal) =>
-      clientFor(target.member).lastSamples(push.tenant, frame, signal),
+    const frame = withoutStarts(frameOf(target.rows));
+    const response = await step(deps, (signal) =>
+      clientFor(target.member).lastSamples(batch.tenant, frame, signal),
     );
-    const last = decodeLastSamples(answer, target.rows?.length ?? rowCount) ?? [];
-    answers.set(target, last);
+    const last = decodeLastSamples(response, target.rows?.length ?? rowCount) ?? [];
+    lastOf.set(target, last);
     last.forEach((sample, at) => {
       const row = target.rows?.[at] ?? at;
       if (sample !== undefined && isNewer(sample, newest.get(row))) newest.set(row, sample);
     });
   };
   const lookups = new Map(targets.map((target) => [target, lookUp(target)]));
-  const looked = quorumOf(plan, lookups);
+  const looked = quorumOf(plan, lookups, deps);
 
   const forward = async (target: Target): Promise<void> => {
     await Promise.all([lookups.get(target)?.catch(() => undefined), looked]);
@@ -67,16 +65,16 @@ export function shareLastSamples(
     for (let at = 0; at < (target.rows?.length ?? rowCount); at++) {
       const row = target.rows?.[at] ?? at;
       const sample = newest.get(row);
-      // One that did not answer may be behind in any row.
-      if (sample && isNewer(sample, answers.get(target)?.[at])) ahead.push({ row, ...sample });
+      // One that did not respond may be behind in any row.
+      if (sample && isNewer(sample, lastOf.get(target)?.[at])) ahead.push({ row, ...sample });
     }
     if (ahead.length === 0) return;
-    const frame = frameOf(push, ahead);
-    await step(deps, () => clientFor(target.member).pushFrame(push.tenant, frame));
+    const frame = forwardedFrame(batch, ahead);
+    await step(deps, () => clientFor(target.member).pushFrame(batch.tenant, frame));
   };
   const forwards = new Map(targets.map((target) => [target, forward(target)]));
   // A sample that only one ingester had must be on a quorum before the push's samples are dropped in its favour.
-  const forwarded = quorumOf(plan, forwards);
+  const forwarded = quorumOf(plan, forwards, deps);
   return new Map(
     Array.from(forwards, ([target, done]) => [
       target,
@@ -86,26 +84,13 @@ export function shareLastSamples(
 }
 
 /** Resolves when the steps of a quorum have succeeded. Ingesters that have no step count only after all steps have ended. */
-async function quorumOf(
+function quorumOf(
   plan: ReplicaPlan,
   steps: ReadonlyMap<Target, Promise<void>>,
-): Promise<void> {
-  const quorum = new WriteQuorum(plan.groups);
-  const isReached = (): boolean => quorum.verdict.outcome === "stored";
-  const reached = Promise.withResolvers<void>();
-  let failure: unknown;
-  const ends = Array.from(steps, async ([{ groups }, done]) => {
-    try {
-      await done;
-      quorum.succeeded(groups);
-      if (isReached()) reached.resolve();
-    } catch (error) {
-      failure ??= error;
-    }
-  });
-  await Promise.race([reached.promise, Promise.all(ends)]);
-  for (const target of plan.targets) if (!steps.has(target)) quorum.succeeded(target.groups);
-  if (!isReached()) throw failure;
+  { clock }: RemoteTimeout,
+): Promise<unknown> {
+  const ended = Promise.allSettled(steps.values());
+  return awaitQuorum<unknown>({ plan, send: (target) => steps.get(target) ?? ended }, clock);
 }
 
 function isNewer(sample: LastSample, other: LastSample | undefined): boolean {
@@ -132,10 +117,13 @@ async function step<Result>(
   }
 }
 
-function frameOf(push: DecodedPush, chosen: readonly ForwardedSample[]): Uint8Array {
+function forwardedFrame(batch: WriteBatch, chosen: readonly ForwardedSample[]): Uint8Array {
   // With labels, since the ingester may have missed the whole series.
   const frame = encodePushFrame({
-    ...push.withLabels(Uint32Array.from(chosen, ({ row }) => row)),
+    ...withLabels(
+      batch,
+      Uint32Array.from(chosen, ({ row }) => row),
+    ),
     sampleOffsets: new Uint32Array(chosen.length + 1).map((_, at) => at),
     ...sampleColumns(chosen),
     startAgesMs: undefined,

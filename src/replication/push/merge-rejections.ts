@@ -1,26 +1,26 @@
-import { minOf } from "../base/arrays.ts";
-import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
+import { minOf } from "../../base/arrays.ts";
+import type { RejectedSamples, RejectReason } from "../../rpc/ingester.ts";
 
-export interface ReplicaAnswer {
+export interface ReplicaRejections {
   /** The push's replica sets that it belongs to. */
   readonly groups: readonly number[];
   readonly rejected: readonly RejectedSamples[];
 }
 
 /**
- * What a push lost, where no replica got all rows and each counts only its own. Exact if every row's replicas have answered and
- * agree; otherwise it errs towards too many, and is never less than `decisive`, the answer that decided the quorum.
+ * What a push lost, where no replica got all rows and each counts only its own. Exact if every row's replicas have responded and
+ * agree; otherwise it errs towards too many, and is never less than `decisive`, the response that decided the quorum.
  */
 export function mergeRejections(
   decisive: readonly RejectedSamples[],
-  answers: readonly ReplicaAnswer[],
+  responses: readonly ReplicaRejections[],
 ): RejectedSamples[] {
   const byGroup = Map.groupBy(
-    answers.flatMap(({ groups }) => groups),
+    responses.flatMap(({ groups }) => groups),
     (group) => group,
   );
   const copies = minOf(Array.from(byGroup.values(), ({ length }) => length));
-  const all = answers.flatMap(({ rejected }) => rejected);
+  const all = responses.flatMap(({ rejected }) => rejected);
   const total = (
     list: readonly RejectedSamples[],
     reason: RejectReason,

@@ -1,0 +1,157 @@
+/**
+ * Decodes, relabels and validates a remote write body in the kernel (kernel/host/intake.ts). The kernel holds one request at a
+ * time, so its rows are copied out here: no later stage sees a view of shared memory.
+ */
+import { assert, must } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import type { Random } from "../base/random.ts";
+import { Turns } from "../base/turns.ts";
+import type { Share } from "../base/work.ts";
+import { IntakeKernel, type IntakeLimits, type IntakeRows } from "../kernel/host/intake.ts";
+import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
+import type { Limits, LimitsSource } from "../model/limits.ts";
+import { copyRows, type WriteBatch } from "../write/batch.ts";
+import { type ByteColumn, selectBytes } from "../write/rows.ts";
+import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
+import { intakeLimits, seriesRules } from "./intake-limits.ts";
+import { LargeBodies } from "./large-bodies.ts";
+import type { DistributorOptions } from "./options.ts";
+import type { PushOutcome } from "./push-outcome.ts";
+import { type DecodedPush, unreadable } from "./push-result.ts";
+import { Relabelling } from "./relabelling.ts";
+import type { TenantState } from "./tenants.ts";
+
+export interface DecoderDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly limits: LimitsSource;
+  /** Members of the cluster that cannot handle native histograms. Read on every push. */
+  readonly oldMembers?: () => readonly string[];
+  /** Absent: HA pairs are not deduplicated, whatever the tenants' limits say. */
+  readonly haTracker?: HaTracker;
+  readonly turns?: Turns;
+}
+
+interface Request {
+  readonly tenant: string;
+  readonly body: Uint8Array;
+  readonly format: IntakeFormat;
+}
+
+export class Decoder {
+  readonly kernel: IntakeKernel;
+  readonly #options: DistributorOptions;
+  readonly #deps: DecoderDependencies;
+  readonly #largeBodies: LargeBodies;
+  readonly #relabelling: Relabelling;
+  /** Since the last `trim`. */
+  #largestRequestBytes = 0;
+
+  constructor(options: DistributorOptions, deps: DecoderDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.kernel = new IntakeKernel({
+      knownSeriesMax: options.knownSeriesMax,
+      hashSeedLow: deps.random.uint32(),
+      hashSeedHigh: deps.random.uint32(),
+    });
+    this.#largeBodies = new LargeBodies(options, deps.turns ?? new Turns(deps.clock));
+    this.#relabelling = new Relabelling(deps.logger);
+  }
+
+  /** Calls `next` if the body can be read. A large body holds one of a few slots until `next` has ended. */
+  decode(
+    request: Request,
+    state: TenantState,
+    next: (push: DecodedPush) => Promise<PushOutcome>,
+  ): PushOutcome | Promise<PushOutcome> {
+    const { tenant, body, format } = request;
+    const limits = this.#deps.limits.forTenant(tenant);
+    this.#forgetSeriesOnNewRules(tenant, state, limits);
+    const oldMembers = this.#deps.oldMembers?.() ?? [];
+    const decodedBytesMax = this.#options.maxRecvMsgSizeBytes;
+    const forKernel = intakeLimits(limits, {
+      nowMs: this.#deps.clock.nowMs(),
+      decodedBytesMax,
+      hasHaTracker: this.#deps.haTracker !== undefined,
+      relabel: this.#relabelling.of(tenant, limits),
+      format,
+      hasOldMembers: oldMembers.length > 0,
+    });
+    const decoded = (rows: IntakeRows, batch: WriteBatch, share?: Share): Promise<PushOutcome> => {
+      const { counts, problems, rejections, extras, latestTimeMs } = rows;
+      const ha = rows.ha && { numbers: rows.ha.numbers.slice(), pairs: rows.ha.pairs };
+      const report = { counts, problems, rejections, extras, latestTimeMs, ha };
+      return next({ tenant, format, limits, oldMembers, batch, report, share });
+    };
+    const isLarge = this.#largeBodies.includes(body, format);
+    let rows = isLarge ? undefined : this.kernel.decodeIfQuick(tenant, body, forKernel);
+    // The kernel has restarted with an empty memory: what does not fit now never will.
+    if (rows?.kind === "out-of-memory") rows = this.kernel.decodeIfQuick(tenant, body, forKernel);
+    if (rows === undefined) {
+      const large = { tenant, body, seed: this.#deps.random.uint32() };
+      return this.#largeBodies.decode(large, forKernel, async (own, share) => {
+        if (own.kind !== "rows") return unreadable(own, format, decodedBytesMax);
+        // Its kernel is not used again, so the rows need no copy. They have all their labels.
+        const labelsOf = (wanted: Uint32Array): ByteColumn => selectBytes(labelsIn(own), wanted);
+        return await decoded(own, { ...own, tenant, labelsOf }, share);
+      });
+    }
+    if (rows.kind === "out-of-memory") {
+      const text = "the distributor's Wasm kernel ran out of memory and was restarted";
+      this.#deps.logger.error({}, text);
+    }
+    if (rows.kind !== "rows") return unreadable(rows, format, decodedBytesMax);
+    this.#largestRequestBytes = Math.max(this.#largestRequestBytes, rows.counts.decodedBytes);
+    const { version } = this.#deps.limits;
+    const labelsOf = (wanted: Uint32Array): ByteColumn =>
+      this.#decodeLabels(request, forKernel, version, wanted);
+    return decoded(rows, copyRows(rows, tenant, labelsOf));
+  }
+
+  /** Frees buffers that a large request has grown, unless such requests keep coming. */
+  trim(): void {
+    const { retainedBufferBytesMax } = this.#options;
+    if (this.#largestRequestBytes <= retainedBufferBytesMax) {
+      this.kernel.trim(retainedBufferBytesMax);
+    }
+    this.#largestRequestBytes = 0;
+  }
+
+  /** The labels of known series were never decoded, so they come from the body. */
+  #decodeLabels(
+    { tenant, body }: Request,
+    limits: IntakeLimits,
+    limitsVersion: number,
+    wanted: Uint32Array,
+  ): ByteColumn {
+    // Under other limits the body may give other rows.
+    if (this.#deps.limits.version !== limitsVersion) {
+      throw new OpError("unavailable", "the tenant's limits changed while the request was stored");
+    }
+    const rows = this.kernel.decodeWithLabels(tenant, body, limits, wanted);
+    if (rows.kind === "out-of-memory") {
+      throw new OpError("unavailable", "no memory left to decode the request a second time");
+    }
+    assert(rows.kind === "rows", "a body that was decoded once cannot be decoded again");
+    assert(rows.seriesCount === wanted.length, "decoding a body again gave other rows");
+    const { bytes, offsets } = labelsIn(rows);
+    return { bytes: bytes.slice(), offsets: offsets.slice() };
+  }
+
+  /** One tenant at a time, and only if need be: relabelling every series again can take many seconds. */
+  #forgetSeriesOnNewRules(tenant: string, state: TenantState, limits: Limits): void {
+    const before = state.limits ?? limits;
+    state.limits = limits;
+    if (before !== limits && seriesRules(before) !== seriesRules(limits)) {
+      this.kernel.forgetTenant(tenant);
+    }
+  }
+}
+
+function labelsIn({ labels }: IntakeRows): ByteColumn {
+  return must(labels, "rows that were decoded with labels have them");
+}

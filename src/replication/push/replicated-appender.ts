@@ -1,0 +1,126 @@
+/** Appends in a cluster: each ingester gets its rows of a batch in one push frame, through the quorum writer. */
+import { OpError } from "../../base/errors.ts";
+import type { Limits } from "../../model/limits.ts";
+import type { Member } from "../../ring/ring-view.ts";
+import type { PushResponse, RejectedSamples } from "../../rpc/ingester.ts";
+import {
+  asFailoverFrame,
+  encodePushFrame,
+  hasHistograms,
+  hasStarts,
+  withoutStarts,
+} from "../../wire/push-frame.ts";
+import type { Appender } from "../../write/appender.ts";
+import { renumbered, resendUnknown, type WriteBatch } from "../../write/batch.ts";
+import type { AppenderMetrics } from "../../write/metrics.ts";
+import { hasCapability } from "../capabilities.ts";
+import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";
+import { PushJoiner } from "./joiner.ts";
+import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
+import { mergeRejections, type ReplicaRejections } from "./merge-rejections.ts";
+import { memoizeByRows, type ReplicaPlan, type Target } from "./plan.ts";
+
+export interface ReplicatedAppenderDependencies
+  extends QuorumWriterDependencies,
+    LastSamplesDependencies {
+  readonly metrics: AppenderMetrics;
+}
+
+type Rejections = readonly RejectedSamples[];
+
+/** Where replicas get different rows, rejected samples can be counted exactly only from all their responses. */
+const REFUSAL_WAIT_MS = 100;
+
+export class ReplicatedAppender implements Appender {
+  readonly #deps: ReplicatedAppenderDependencies;
+  readonly #joiner: PushJoiner;
+
+  constructor(deps: ReplicatedAppenderDependencies) {
+    this.#deps = deps;
+    this.#joiner = new PushJoiner(deps);
+  }
+
+  /** Call before the clients close: frames for the last replica of an acknowledged push may still be queued. */
+  flush(): void {
+    this.#joiner.flush();
+  }
+
+  async append(batch: WriteBatch, limits: Limits): Promise<Rejections> {
+    const { metrics } = this.#deps;
+    const { plan, responses, refusal } = await writeToQuorum(
+      {
+        tenant: batch.tenant,
+        shardSize: limits.ingestionTenantShardSize,
+        tokens: batch.tokens,
+        extraTimeMs: batch.isFailover ? SHARING_MS_MAX : 0,
+        attempt: (replicas, isRetry) => this.#calls(batch, replicas, isRetry),
+        onRetry: () => metrics.retries.inc(),
+        onFailure: ({ member }) => metrics.failures.inc({ ingester: member.instance.id }),
+      },
+      this.#deps,
+    );
+    if (refusal === undefined && !batch.isFailover) return [];
+    const all = responses.map(({ target, response }) => ({ ...target, rejected: response }));
+    if (refusal === undefined) return gapsOfQuorum(all, plan);
+    return isUniform(plan) ? refusal : mergeRejections(refusal, all);
+  }
+
+  #calls(batch: WriteBatch, plan: ReplicaPlan, isRetry: boolean): Calls<Rejections> {
+    const { metrics } = this.#deps;
+    const frameOf = memoizeByRows((rows) => encodePushFrame(batch, rows));
+    // The ingesters' last samples must include those of the old HA replica that are still queued.
+    if (batch.isFailover) this.flush();
+    const ready = batch.isFailover ? shareLastSamples(batch, frameOf, plan, this.#deps) : undefined;
+    const send = async (target: Target, isAwaited: () => boolean): Promise<Rejections> => {
+      const { member, rows } = target;
+      if (ready?.has(target)) await ready.get(target);
+      const push = (frame: Uint8Array): Promise<PushResponse> => {
+        metrics.sentBytes.inc(frame.length);
+        return this.#joiner.push(member, batch.tenant, adapt(frame, batch, member), isRetry);
+      };
+      metrics.appends.inc({ ingester: member.instance.id });
+      const response = await push(frameOf(rows));
+      const unknown = response.unknownSeries.length;
+      if (unknown === 0 || !isAwaited()) return renumbered(response.rejected, rows);
+      metrics.seriesResent.inc(unknown);
+      const first = { ingester: member.instance.id, response };
+      return await resendUnknown(batch, rows, first, (one) => push(encodePushFrame(one)));
+    };
+    return {
+      plan,
+      send,
+      // After a failover, an ingester with a gap may only have missed what the others have there.
+      isRefusal: (rejected) => rejected.some((one) => !(batch.isFailover && isGap(one))),
+      refusalWaitMs: isUniform(plan) ? 0 : REFUSAL_WAIT_MS,
+    };
+  }
+}
+
+/** The frame in the form that the member's release can read. */
+function adapt(frame: Uint8Array, { isFailover }: WriteBatch, { instance }: Member): Uint8Array {
+  // It joined after the push was decoded. If the others are no quorum, the sender's retry gets the reason.
+  if (hasHistograms(frame) && !hasCapability(instance, "histograms")) {
+    throw new OpError("unavailable", "it must be upgraded to store native histograms");
+  }
+  const isTooNew = hasStarts(frame) && !hasCapability(instance, "starts");
+  const readable = isTooNew ? withoutStarts(frame) : frame;
+  return isFailover && hasCapability(instance, "ha-failover")
+    ? asFailoverFrame(readable)
+    : readable;
+}
+
+/** Whether all replicas get the same rows. */
+function isUniform({ targets }: ReplicaPlan): boolean {
+  return targets.every(({ rows }) => rows === targets[0]?.rows);
+}
+
+function isGap({ reason }: RejectedSamples): boolean {
+  return reason === "sample-out-of-order";
+}
+
+/** A gap is real only if a quorum reports it. */
+function gapsOfQuorum(all: readonly ReplicaRejections[], { minSuccess }: ReplicaPlan): Rejections {
+  const gaps = all.map((one) => ({ ...one, rejected: one.rejected.filter(isGap) }));
+  const found = gaps.filter(({ rejected }) => rejected.length > 0);
+  return found.length < minSuccess ? [] : mergeRejections(found[0]?.rejected ?? [], gaps);
+}

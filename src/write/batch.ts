@@ -1,0 +1,102 @@
+import { OpError } from "../base/errors.ts";
+import type { PushResponse, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
+import { type ByteColumn, subset } from "./rows.ts";
+
+/** Valid samples of one tenant, a row per series. It owns its arrays and never changes, so it may be held across any await. */
+export interface WriteBatch extends SeriesBatch {
+  readonly tenant: string;
+  /** Ring token of each row. */
+  readonly tokens: Uint32Array;
+  /**
+   * The canonical labels of these rows (ascending). `labels` omits those that ingesters probably know, because producing them
+   * costs more than the rest of a push. Throws an OpError if the sender has to retry.
+   */
+  readonly labelsOf: (rows: Uint32Array) => ByteColumn;
+}
+
+/** `rows` ascend. */
+export function selectRows(batch: WriteBatch, rows: Uint32Array): WriteBatch {
+  return {
+    ...subset(batch, rows),
+    tenant: batch.tenant,
+    isFailover: batch.isFailover,
+    tokens: rows.map((row) => batch.tokens[row] ?? 0),
+    labelsOf: (wanted) => batch.labelsOf(wanted.map((row) => rows[row] ?? 0)),
+  };
+}
+
+export function withLabels(batch: WriteBatch, rows: Uint32Array): SeriesBatch {
+  return { ...subset(batch, rows), isFailover: batch.isFailover, labels: batch.labelsOf(rows) };
+}
+
+/** Maps rejections from positions in `rows` (undefined: all rows) to the rows themselves. */
+export function renumbered(
+  rejected: readonly RejectedSamples[],
+  rows: Uint32Array | undefined,
+): readonly RejectedSamples[] {
+  if (rows === undefined || rejected.length === 0) return rejected;
+  return rejected.map((one) => ({ ...one, seriesIndex: rows[one.seriesIndex] ?? 0 }));
+}
+
+/**
+ * Completes a push to one ingester, which gave `response` for `rows`: the series that it does not know are sent again with
+ * labels. Returns the rejections of both calls.
+ */
+export async function resendUnknown(
+  batch: WriteBatch,
+  rows: Uint32Array | undefined,
+  { ingester, response }: { readonly ingester: string; readonly response: PushResponse },
+  send: (labelled: SeriesBatch) => Promise<PushResponse>,
+): Promise<readonly RejectedSamples[]> {
+  const unknown = response.unknownSeries.map((at) => rows?.[at] ?? at).sort();
+  const { unknownSeries, rejected } = await send(withLabels(batch, unknown));
+  if (unknownSeries.length > 0) {
+    throw new OpError("unavailable", `${ingester} does not know series that came with labels`, {
+      series: unknownSeries.length,
+    });
+  }
+  return [...renumbered(response.rejected, rows), ...renumbered(rejected, unknown)];
+}
+
+/** Makes a batch of rows that are views of memory which will be reused. All columns share one allocation. */
+export function copyRows(
+  rows: Omit<WriteBatch, "tenant" | "labelsOf">,
+  tenant: string,
+  labelsOf: WriteBatch["labelsOf"],
+): WriteBatch {
+  const { seriesCount, ids, tokens, sampleOffsets, timestampsMs, values } = rows;
+  const { startAgesMs, histograms, labels } = rows;
+  const sizeOf = (column: ByteColumn | undefined): number =>
+    column === undefined ? 0 : column.bytes.length + column.offsets.byteLength;
+  const fixedBytes = 24 * seriesCount + 4 + 16 * values.length + (startAgesMs?.byteLength ?? 0);
+  const memory = Buffer.allocUnsafeSlow(fixedBytes + sizeOf(histograms) + sizeOf(labels));
+  let end = 0;
+  const copy = <Column extends ArrayBufferView & { readonly length: number }>(
+    Type: new (buffer: ArrayBuffer, at: number, length: number) => Column,
+    source: Column,
+  ): Column => {
+    memory.set(new Uint8Array(source.buffer, source.byteOffset, source.byteLength), end);
+    end += source.byteLength;
+    return new Type(memory.buffer, end - source.byteLength, source.length);
+  };
+  // The widest elements come first, which keeps every column aligned.
+  const times = copy<BigInt64Array>(BigInt64Array, timestampsMs);
+  const floats = copy<Float64Array>(Float64Array, values);
+  const words = (column: Uint32Array): Uint32Array => copy<Uint32Array>(Uint32Array, column);
+  const bytes = (column: Uint8Array): Uint8Array => copy<Uint8Array>(Uint8Array, column);
+  const messageOffsets = histograms && words(histograms.offsets);
+  const labelOffsets = labels && words(labels.offsets);
+  return {
+    tenant,
+    seriesCount,
+    timestampsMs: times,
+    values: floats,
+    tokens: words(tokens),
+    sampleOffsets: words(sampleOffsets),
+    startAgesMs: startAgesMs && words(startAgesMs),
+    ids: bytes(ids),
+    histograms: messageOffsets && { offsets: messageOffsets, bytes: bytes(histograms.bytes) },
+    labels: labelOffsets && { offsets: labelOffsets, bytes: bytes(labels.bytes) },
+    labelsOf,
+  };
+}
