@@ -256,6 +256,7 @@ export const modules: readonly Module<Parts>[] = [
           : new ReplicatedAppender({
               ring: rings.ingester,
               clientFor: rpc.ingesterFor,
+              localId: instanceId("ingester", config, machine.hostName),
               clock,
               metrics,
               remoteTimeoutMs,

@@ -4,17 +4,18 @@ import fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { JOINED_SERIES_MAX } from "../../src/kernel/layout/push-frame.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
-import { PushJoiner } from "../../src/replication/push/joiner.ts";
+import { type FrameKind, PushJoiner } from "../../src/replication/push/joiner.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { asJoinable, joinFrames } from "../../src/wire/joined-frame.ts";
 import { asFailoverFrame, decodePushFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
-import { namedSeries } from "../testkit/remote-write.ts";
+import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { seriesBatch } from "../testkit/series-batch.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { RealReplicas } from "./real-replicas.ts";
+import { type Replica, ReplicaFixture } from "./replica-fixture.ts";
 
 type Row = readonly [series: number, timeMs: number, value: number];
 
@@ -45,8 +46,12 @@ function held() {
     return call.promise;
   };
   const joiner = new PushJoiner({ clock, clientFor: () => ({ pushFrame }) });
-  const push = (timeMs: number, tenant = "t", member = MEMBER): Promise<PushResponse> =>
-    joiner.push(member, tenant, frameOf([[0, timeMs, 1]]), false);
+  const push = (
+    timeMs: number,
+    tenant = "t",
+    member = MEMBER,
+    kind: FrameKind = "whole",
+  ): Promise<PushResponse> => joiner.push(member, tenant, frameOf([[0, timeMs, 1]]), kind);
   return { clock, calls, joiner, push, sent: () => calls.map(({ times }) => times) };
 }
 
@@ -79,7 +84,7 @@ test("each joined frame gets the answer that it gets alone, and the same samples
     await clock.advance(50);
     assert.deepEqual(await created, STORED);
     const frames = pushes.map((rows) => frameOf(rows.map(([s, ms, v]) => [s, NOW_MS + ms, v])));
-    const all = Promise.all(frames.map((frame) => joiner.push(member, "t", frame, false)));
+    const all = Promise.all(frames.map((frame) => joiner.push(member, "t", frame, "whole")));
     await clock.advance(50);
     const answers = (await all).map(({ unknownSeries, rejected }) => ({
       unknownSeries,
@@ -102,13 +107,17 @@ test("each joined frame gets the answer that it gets alone, and the same samples
   assert.equal(reasons.size, 3);
 });
 
-test("a frame goes at once when idle, and otherwise with the others after the response", async () => {
+test("a frame goes at once when idle, and otherwise with those of all tenants after the response", async () => {
   const { clock, calls, push, sent } = held();
   const pushes = [push(1), push(2), push(3), push(4, "other")];
-  assert.deepEqual(sent(), [[1], [4]]);
+  assert.deepEqual(sent(), [[1]]);
   calls[0]?.resolve(STORED);
   await clock.advance(1);
-  assert.deepEqual(sent(), [[1], [4], [2, 3]]);
+  assert.deepEqual(sent(), [[1], [2, 3], [4]]);
+  assert.deepEqual(
+    calls.map(({ tenant }) => tenant),
+    ["t", "t", "other"],
+  );
   for (const call of calls) call.resolve(STORED);
   await Promise.all(pushes);
   await clock.advance(1);
@@ -124,23 +133,23 @@ test("waiting ends after 20 ms, at the size limit, and on a flush", async () => 
   joiner.flush();
   assert.deepEqual(sent(), [[1], [2, 3], [4]]);
   const frame = frameOf(Array.from({ length: 1024 }, (): Row => [0, 5, 1]));
-  for (let count = 0; count < 9; count++) void joiner.push(MEMBER, "t", frame, false);
+  for (let count = 0; count < 9; count++) void joiner.push(MEMBER, "t", frame, "whole");
   assert.equal(sent()[3]?.length, JOINED_SERIES_MAX);
 });
 
 test("frames that go alone do not overtake those that wait", () => {
   const large = frameOf(Array.from({ length: 2000 }, (): Row => [0, 4, 1]));
   const plain = frameOf([[0, 4, 1]]);
-  for (const [member, frame, isNeeded] of [
-    [MEMBER, frameOf([[0, 4, 1]], true), false],
-    [MEMBER, asFailoverFrame(plain), false],
-    [MEMBER, large, false],
-    [MEMBER, plain, true],
-    [{ ...MEMBER }, plain, false],
+  for (const [member, frame, kind] of [
+    [MEMBER, frameOf([[0, 4, 1]], true), "whole"],
+    [MEMBER, asFailoverFrame(plain), "whole"],
+    [MEMBER, large, "whole"],
+    [MEMBER, plain, "retry"],
+    [{ ...MEMBER }, plain, "whole"],
   ] as const) {
     const { joiner, push, sent } = held();
     for (const timeMs of [1, 2, 3]) void push(timeMs);
-    void joiner.push(member, "t", frame, isNeeded);
+    void joiner.push(member, "t", frame, kind);
     assert.deepEqual(sent(), [[1], [2, 3], timesOf(frame)]);
   }
 });
@@ -195,4 +204,80 @@ test("of concurrent pushes to six ingesters only the bad one fails", async () =>
     [200, 200, 400, 200, 200],
   );
   assert.match(outcomes[2]?.message ?? "", /out-of-order.*s2/s);
+});
+
+/** Pushes a frame every `gapMs` to an ingester that responds at once; returns the times in each call. */
+async function paced(kind: FrameKind, gapMs: number, count: number, rows = 1): Promise<number[][]> {
+  const { clock, calls, joiner, sent } = held();
+  for (let timeMs = 0; timeMs < count * gapMs + 60; timeMs++) {
+    if (timeMs % gapMs === 0 && timeMs < count * gapMs) {
+      const frame = frameOf(Array.from({ length: rows }, (): Row => [0, timeMs, 1]));
+      void joiner.push(MEMBER, "t", frame, kind);
+    }
+    for (const call of calls) call.resolve(STORED);
+    await clock.advance(1);
+  }
+  return sent().map((times) => [...new Set(times)]);
+}
+
+test("parts and spare frames wait for the next pushes only while those come in time", async () => {
+  assert.deepEqual(await paced("whole", 6, 3), [[0], [6], [12]]);
+  assert.deepEqual(await paced("part", 6, 7), [[0], [6, 12, 18, 24], [30, 36]]);
+  assert.deepEqual(await paced("part", 6, 5, 128), [[0], [6, 12], [18, 24]]);
+  assert.deepEqual(await paced("part", 30, 3), [[0], [30], [60]]);
+  assert.deepEqual(await paced("spare", 18, 5, 300), [[0], [18, 36, 54], [72]]);
+});
+
+test("a sender that waits for each response is delayed once a second at most", async () => {
+  const { clock, calls, push } = held();
+  const startMs = clock.monotonicMs();
+  for (let count = 0; count < 30; count++) {
+    void push(count, "t", MEMBER, "part");
+    while (calls.length === count) await clock.advance(1);
+    calls[count]?.resolve(STORED);
+    await clock.advance(1);
+  }
+  assert.equal(clock.monotonicMs() - startMs, 30 + 20);
+});
+
+test("the third replica gets pushes joined, unless another one fails or lags", async () => {
+  const fixture = new ReplicaFixture();
+  const capable = fixture.view.members.map((one) => ({
+    ...one.instance,
+    versions: OWN_CAPABILITIES,
+  }));
+  fixture.changeRing(viewOf(alive(...capable)));
+  const calls = (): number[] => [...fixture.replicas.values()].map(({ needed }) => needed.length);
+  let timeMs = NOW_MS;
+  const push = async (): Promise<number> => {
+    const { status, tookMs } = await fixture.push(writeBody(namedSeries("m", {}, [[++timeMs, 1]])));
+    assert.equal(status, 200);
+    await fixture.clock.advance(5);
+    return tookMs;
+  };
+  // The first has labels, and the second sets the pace.
+  for (let count = 0; count < 6; count++) assert.equal(await push(), 0);
+  assert.deepEqual(
+    calls().sort((a, b) => a - b),
+    [2, 6, 6],
+  );
+  const eager = [...fixture.replicas.values()][calls().indexOf(6)] as Replica;
+  await fixture.clock.advance(50);
+  for (const one of fixture.replicas.values()) {
+    assert.equal(one.series("t")["__name__=m"]?.length, 6);
+  }
+  fixture.base.setLimits({ outOfOrderTimeWindowMs: 0 });
+  const before = calls();
+  for (let count = 0; count < 3; count++) await push();
+  assert.deepEqual(
+    calls(),
+    before.map((count) => count + 3),
+    "an overtaken frame would be rejected",
+  );
+  fixture.base.setLimits({ outOfOrderTimeWindowMs: 300_000 });
+  await push();
+  eager.behaviour = { does: "fails", afterMs: 0 };
+  assert.equal(await push(), 0);
+  eager.behaviour = { does: "hangs", afterMs: 0 };
+  assert.deepEqual([await push(), await push(), await push()], [50, 0, 0]);
 });

@@ -1,6 +1,10 @@
 /** Sends a batch of exemplars or metadata to its replicas, and waits for a quorum. */
 import type { Member } from "../../ring/ring-view.ts";
-import type { ExemplarMetadataWrites, MetadataLimit, RejectedMetadata } from "../../rpc/exemplars-metadata.ts";
+import type {
+  ExemplarMetadataWrites,
+  MetadataLimit,
+  RejectedMetadata,
+} from "../../rpc/exemplars-metadata.ts";
 import { type RemoteTimeout, withinTimeout } from "../../write/appender.ts";
 import { hasCapability } from "../capabilities.ts";
 import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";

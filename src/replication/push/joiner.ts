@@ -1,9 +1,9 @@
 /**
- * Sends the small frames that one tenant has for one ingester as one call. The more ingesters there are, the smaller each one's
- * part of a push is, and the more of its cost is the call, the append and the WAL write.
+ * Queues small frames per ingester, since most of their cost is per call: the wake-ups, the append and the WAL write. The frames
+ * of one tenant become one call. Those of all tenants leave in the same tick, so they share one socket write, one WAL write and
+ * one write of responses (docs/rpc.md#joined-pushes).
  *
- * A frame goes at once if no call is in flight. Otherwise it waits for the response, and goes with those that arrived meanwhile.
- * Each gets the answer that it would have got alone, and frames leave in the order in which they came.
+ * Each frame gets the response that it would have got alone, and a tenant's frames leave in the order in which they came.
  */
 import { afterIo, type Clock, type Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
@@ -13,8 +13,24 @@ import type { IngesterClient, PushResponse, RejectedSamples } from "../../rpc/in
 import { asJoinable, type JoinableFrame, joinFrames } from "../../wire/joined-frame.ts";
 import { hasCapability } from "../capabilities.ts";
 
-/** A slow ingester gets the next call after this, without having responded. */
+/**
+ * How long a frame may wait for others:
+ *
+ *     retry     never: it also bypasses the circuit breaker
+ *     whole     only for a call in flight
+ *     part      also for the next pushes, because it has only some rows of its push
+ *     spare     longer, because the quorum does not need this replica
+ */
+export type FrameKind = "retry" | "whole" | "part" | "spare";
+
+/** Also the longest wait for a call in flight. */
 const WAIT_MS_MAX = 20;
+const SPARE_WAIT_MS_MAX = 50;
+/** With this many series queued, parts no longer wait: a call is worth its cost. */
+const ENOUGH_SERIES = 256;
+/** After a wait that gained nothing, parts go at once for this long. Their sender may be waiting for each response. */
+const BACKOFF_MS = 1000;
+const LANE_IDLE_MS = 60_000;
 /** A larger frame gains little from being joined. */
 const FRAME_BYTES_MAX = 32 * 1024;
 /** Rejections in a joined frame are listed one by one, which costs more than joining saves. */
@@ -31,26 +47,31 @@ export interface PushJoinerDependencies {
 }
 
 interface Waiting {
+  readonly tenant: string;
   readonly frame: JoinableFrame;
-  readonly resolve: (answer: PushResponse | Promise<PushResponse>) => void;
+  readonly resolve: (response: PushResponse | Promise<PushResponse>) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** From one tenant to one ingester. Exists while it has calls in flight or frames waiting. */
+/** The queue for one ingester. */
 interface Lane {
-  readonly tenant: string;
   readonly member: Member;
   client: Pick<IngesterClient, "pushFrame">;
   waiting: Waiting[];
   waitingSeries: number;
   calls: number;
+  /** The waiting frames go as soon as no call is in flight. */
+  isDue: boolean;
   timer: Timer | undefined;
+  deadlineMs: number;
+  lastFrameMs: number;
+  backoffUntilMs: number;
 }
 
 export class PushJoiner {
   readonly #deps: PushJoinerDependencies;
-  /** By tenant, then by ingester. */
-  readonly #lanes = new Map<string, Map<string, Lane>>();
+  /** By instance id. */
+  readonly #lanes = new Map<string, Lane>();
   readonly #isCapable = new WeakMap<Member, boolean>();
   /** Tenants whose frames go alone until `#apartUntilMs`. */
   readonly #apart = new Set<string>();
@@ -61,32 +82,47 @@ export class PushJoiner {
   }
 
   /** As `IngesterClient.pushFrame`. */
-  push(
-    member: Member,
-    tenant: string,
-    bytes: Uint8Array,
-    isNeeded: boolean,
-  ): Promise<PushResponse> {
-    const mayJoin = !isNeeded && bytes.length <= FRAME_BYTES_MAX && this.#mayJoin(member, tenant);
+  push(member: Member, tenant: string, bytes: Uint8Array, kind: FrameKind): Promise<PushResponse> {
+    const isRetry = kind === "retry";
+    const mayJoin = !isRetry && bytes.length <= FRAME_BYTES_MAX && this.#mayJoin(member, tenant);
     const frame = mayJoin ? asJoinable(bytes) : undefined;
-    const lane = this.#lanes.get(tenant)?.get(member.instance.id);
-    if (frame === undefined || lane?.member !== member) {
-      if (lane !== undefined) this.#send(lane);
-      if (frame !== undefined) return this.#call(this.#open(member, tenant), bytes);
-      return this.#deps.clientFor(member).pushFrame(tenant, bytes, undefined, isNeeded);
+    if (frame === undefined) {
+      this.flush(member);
+      return this.#deps.clientFor(member).pushFrame(tenant, bytes, undefined, isRetry);
     }
+    const { clock } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const lane = this.#laneOf(member, nowMs);
     if (lane.waitingSeries + frame.seriesCount > JOINED_SERIES_MAX) this.#send(lane);
     if (lane.waiting.length === 0) lane.client = this.#deps.clientFor(member);
+    const { promise, resolve, reject } = Promise.withResolvers<PushResponse>();
+    lane.waiting.push({ tenant, frame, resolve, reject });
     lane.waitingSeries += frame.seriesCount;
-    lane.timer ??= this.#deps.clock.after(WAIT_MS_MAX, () => this.#send(lane));
-    return new Promise((resolve, reject) => {
-      lane.waiting.push({ frame, resolve, reject });
-    });
+    const waitMs = waitFor(kind, lane, nowMs);
+    lane.lastFrameMs = nowMs;
+    lane.isDue ||= waitMs === 0;
+    const delayMs = waitMs || WAIT_MS_MAX;
+    if (lane.isDue && lane.calls === 0) this.#send(lane);
+    else if (nowMs + delayMs < lane.deadlineMs) {
+      lane.timer?.cancel();
+      lane.deadlineMs = nowMs + delayMs;
+      lane.timer = clock.after(delayMs, () => {
+        if (kind === "part" && lane.waiting.length === 1) lane.backoffUntilMs = nowMs + BACKOFF_MS;
+        this.#send(lane);
+      });
+    }
+    return promise;
   }
 
-  /** Sends all waiting frames now. */
-  flush(): void {
-    for (const lanes of this.#lanes.values()) for (const lane of lanes.values()) this.#send(lane);
+  /** Whether the ingester has responded to all joinable frames that it was sent. */
+  isIdle({ instance }: Member): boolean {
+    return (this.#lanes.get(instance.id)?.calls ?? 0) === 0;
+  }
+
+  /** Sends the waiting frames now: those for one ingester, or all. */
+  flush(member?: Member): void {
+    const lanes = member ? [this.#lanes.get(member.instance.id)] : this.#lanes.values();
+    for (const lane of lanes) if (lane !== undefined) this.#send(lane);
   }
 
   #mayJoin(member: Member, tenant: string): boolean {
@@ -107,72 +143,89 @@ export class PushJoiner {
     this.#apart.add(tenant);
   }
 
-  /** Replaces the lane of an earlier view of the ring, in which the ingester may have had another address or life. */
-  #open(member: Member, tenant: string): Lane {
-    const client = this.#deps.clientFor(member);
+  /** Replaces the lane of an earlier view of the ring, in which the ingester may have had another address or epoch. */
+  #laneOf(member: Member, nowMs: number): Lane {
+    const earlier = this.#lanes.get(member.instance.id);
+    if (earlier?.member === member) return earlier;
+    if (earlier !== undefined) this.#send(earlier);
+    else {
+      for (const [id, { lastFrameMs, waiting }] of this.#lanes) {
+        if (waiting.length === 0 && nowMs - lastFrameMs > LANE_IDLE_MS) this.#lanes.delete(id);
+      }
+    }
     const lane = {
-      tenant,
       member,
-      client,
+      client: this.#deps.clientFor(member),
       waiting: [],
       waitingSeries: 0,
       calls: 0,
+      isDue: false,
       timer: undefined,
+      deadlineMs: Infinity,
+      lastFrameMs: -Infinity,
+      backoffUntilMs: earlier?.backoffUntilMs ?? -Infinity,
     };
-    const lanes = this.#lanes.get(tenant) ?? new Map<string, Lane>();
-    this.#lanes.set(tenant, lanes.set(member.instance.id, lane));
+    this.#lanes.set(member.instance.id, lane);
     return lane;
   }
 
-  async #call(lane: Lane, bytes: Uint8Array): Promise<PushResponse> {
+  async #call(lane: Lane, tenant: string, bytes: Uint8Array): Promise<PushResponse> {
     lane.calls++;
     try {
-      return await lane.client.pushFrame(lane.tenant, bytes, undefined, false);
+      return await lane.client.pushFrame(tenant, bytes, undefined, false);
     } finally {
       // Pushes that are read in this turn of the event loop join the next call.
-      afterIo(this.#deps.clock, () => this.#callEnded(lane));
+      afterIo(this.#deps.clock, () => {
+        if (--lane.calls === 0 && lane.isDue) this.#send(lane);
+      });
     }
-  }
-
-  #callEnded(lane: Lane): void {
-    if (--lane.calls === 0) this.#send(lane);
-    const { id } = lane.member.instance;
-    const lanes = this.#lanes.get(lane.tenant);
-    if (lane.calls > 0 || lanes?.get(id) !== lane) return;
-    lanes.delete(id);
-    if (lanes.size === 0) this.#lanes.delete(lane.tenant);
   }
 
   #send(lane: Lane): void {
-    const { waiting, tenant } = lane;
+    const { waiting } = lane;
     if (waiting.length === 0) return;
     lane.timer?.cancel();
     lane.timer = undefined;
+    lane.deadlineMs = Infinity;
+    lane.isDue = false;
     lane.waiting = [];
     lane.waitingSeries = 0;
-    const sendEach = (): void => {
-      for (const { frame, resolve } of waiting) resolve(this.#call(lane, frame.bytes));
-    };
-    if (waiting.length === 1) {
-      sendEach();
-      return;
+    for (const [tenant, frames] of Map.groupBy(waiting, (one) => one.tenant)) {
+      if (frames.length === 1) this.#sendEach(lane, frames);
+      else this.#sendJoined(lane, tenant, frames);
     }
-    this.#call(lane, joinFrames(waiting.map(({ frame }) => frame))).then(
-      (answer) => {
-        if (answer.rejected.length > 0) this.#keepApart(tenant);
-        shareOut(answer, waiting);
+  }
+
+  #sendEach(lane: Lane, waiting: readonly Waiting[]): void {
+    for (const { tenant, frame, resolve } of waiting)
+      resolve(this.#call(lane, tenant, frame.bytes));
+  }
+
+  #sendJoined(lane: Lane, tenant: string, waiting: readonly Waiting[]): void {
+    this.#call(lane, tenant, joinFrames(waiting.map(({ frame }) => frame))).then(
+      (response) => {
+        if (response.rejected.length > 0) this.#keepApart(tenant);
+        shareOut(response, waiting);
       },
       (error: unknown) => {
         if (error instanceof OpError && SIZE_ERRORS.has(error.code)) {
           this.#keepApart(tenant);
-          sendEach();
+          this.#sendEach(lane, waiting);
         } else for (const { reject } of waiting) reject(error);
       },
     );
   }
 }
 
-/** Gives each frame its part of the answer, with its own row numbers. */
+/** A frame waits only if the pace of the last two suggests that another will come in time. */
+function waitFor(kind: FrameKind, lane: Lane, nowMs: number): number {
+  const isShort = lane.waitingSeries < ENOUGH_SERIES && nowMs >= lane.backoffUntilMs;
+  const waitMs =
+    kind === "spare" ? SPARE_WAIT_MS_MAX : kind === "part" && isShort ? WAIT_MS_MAX : 0;
+  return nowMs - lane.lastFrameMs < waitMs ? waitMs : 0;
+}
+
+/** Gives each frame its part of the response, with its own row numbers. */
 function shareOut({ unknownSeries, rejected }: PushResponse, waiting: readonly Waiting[]): void {
   if (unknownSeries.length === 0 && rejected.length === 0) {
     for (const { resolve } of waiting) resolve(ALL_STORED);

@@ -15,7 +15,7 @@ import { renumbered, resendUnknown, type WriteBatch } from "../../write/batch.ts
 import type { AppenderMetrics } from "../../write/metrics.ts";
 import { hasCapability } from "../capabilities.ts";
 import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";
-import { PushJoiner } from "./joiner.ts";
+import { type FrameKind, PushJoiner } from "./joiner.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
 import { mergeRejections, type ReplicaRejections } from "./merge-rejections.ts";
 import { memoizeByRows, type ReplicaPlan, type Target } from "./plan.ts";
@@ -24,12 +24,16 @@ export interface ReplicatedAppenderDependencies
   extends QuorumWriterDependencies,
     LastSamplesDependencies {
   readonly metrics: AppenderMetrics;
+  /** The id that an ingester in this process has. */
+  readonly localId?: string;
 }
 
 type Rejections = readonly RejectedSamples[];
 
 /** Where replicas get different rows, rejected samples can be counted exactly only from all their responses. */
 const REFUSAL_WAIT_MS = 100;
+/** A frame that waits past its push's response can be overtaken by the sender's next push, through another distributor. */
+const WAITING_WINDOW_MS_MIN = 5 * 60_000;
 
 export class ReplicatedAppender implements Appender {
   readonly #deps: ReplicatedAppenderDependencies;
@@ -53,7 +57,7 @@ export class ReplicatedAppender implements Appender {
         shardSize: limits.ingestionTenantShardSize,
         tokens: batch.tokens,
         extraTimeMs: batch.isFailover ? SHARING_MS_MAX : 0,
-        attempt: (replicas, isRetry) => this.#calls(batch, replicas, isRetry),
+        attempt: (replicas, isRetry) => this.#calls(batch, limits, replicas, isRetry),
         onRetry: () => metrics.retries.inc(),
         onFailure: ({ member }) => metrics.failures.inc({ ingester: member.instance.id }),
       },
@@ -65,21 +69,36 @@ export class ReplicatedAppender implements Appender {
     return isUniform(plan) ? refusal : mergeRejections(refusal, all);
   }
 
-  #calls(batch: WriteBatch, plan: ReplicaPlan, isRetry: boolean): Calls<Rejections> {
+  #calls(
+    batch: WriteBatch,
+    limits: Limits,
+    plan: ReplicaPlan,
+    isRetry: boolean,
+  ): Calls<Rejections> {
     const { metrics } = this.#deps;
     const frameOf = memoizeByRows((rows) => encodePushFrame(batch, rows));
     // The ingesters' last samples must include those of the old HA replica that are still queued.
     if (batch.isFailover) this.flush();
     const ready = batch.isFailover ? shareLastSamples(batch, frameOf, plan, this.#deps) : undefined;
+    const mayWait = !batch.isFailover && limits.outOfOrderTimeWindowMs >= WAITING_WINDOW_MS_MIN;
+    const spare = mayWait && !isRetry ? this.#spareOf(plan) : undefined;
+    const kindOf = (target: Target): FrameKind =>
+      isRetry ? "retry" : target === spare ? "spare" : mayWait && target.rows ? "part" : "whole";
     const send = async (target: Target, isAwaited: () => boolean): Promise<Rejections> => {
       const { member, rows } = target;
       if (ready?.has(target)) await ready.get(target);
       const push = (frame: Uint8Array): Promise<PushResponse> => {
         metrics.sentBytes.inc(frame.length);
-        return this.#joiner.push(member, batch.tenant, adapt(frame, batch, member), isRetry);
+        return this.#joiner.push(member, batch.tenant, adapt(frame, batch, member), kindOf(target));
       };
       metrics.appends.inc({ ingester: member.instance.id });
-      const response = await push(frameOf(rows));
+      let response: PushResponse | undefined;
+      try {
+        response = await push(frameOf(rows));
+      } finally {
+        // The quorum needs the spare after all.
+        if (spare && response?.rejected.length !== 0) this.#joiner.flush(spare.member);
+      }
       const unknown = response.unknownSeries.length;
       if (unknown === 0 || !isAwaited()) return renumbered(response.rejected, rows);
       metrics.seriesResent.inc(unknown);
@@ -93,6 +112,14 @@ export class ReplicatedAppender implements Appender {
       isRefusal: (rejected) => rejected.some((one) => !(batch.isFailover && isGap(one))),
       refusalWaitMs: isUniform(plan) ? 0 : REFUSAL_WAIT_MS,
     };
+  }
+
+  /** A replica whose frame may be delayed: all get the same rows, and the others are a quorum that keeps up. */
+  #spareOf({ groups, targets, minSuccess }: ReplicaPlan): Target | undefined {
+    if (groups.length > 1 || targets.length <= minSuccess) return undefined;
+    const spare = targets.findLast(({ member }) => member.instance.id !== this.#deps.localId);
+    const keepUp = targets.every((one) => one === spare || this.#joiner.isIdle(one.member));
+    return keepUp ? spare : undefined;
   }
 }
 
