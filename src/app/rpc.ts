@@ -140,6 +140,7 @@ export class Rpc {
       ...common,
       turns: machine.turns,
       httpMetrics,
+      noteGarbage: machine.noteGarbage,
       epochMs: () => this.#local?.epochMs(),
       ringDigest: () => ringDigest(rings.ingester.view),
     });

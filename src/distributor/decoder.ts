@@ -33,6 +33,8 @@ export interface DecoderDependencies {
   /** Absent: HA pairs are not deduplicated, whatever the tenants' limits say. */
   readonly haTracker?: HaTracker;
   readonly turns?: Turns;
+  /** Called with the size of each short-lived buffer. */
+  readonly noteGarbage?: (bytes: number) => void;
 }
 
 interface Request {
@@ -109,7 +111,9 @@ export class Decoder {
     const { version } = this.#deps.limits;
     const labelsOf = (wanted: Uint32Array): ByteColumn =>
       this.#decodeLabels(request, forKernel, version, wanted);
-    return decoded(rows, copyRows(rows, tenant, labelsOf));
+    const batch = copyRows(rows, tenant, labelsOf);
+    this.#deps.noteGarbage?.(batch.ids.buffer.byteLength);
+    return decoded(rows, batch);
   }
 
   /** Frees buffers that a large request has grown, unless such requests keep coming. */

@@ -52,6 +52,8 @@ export interface RpcServerDependencies {
   readonly epochMs: () => number | undefined;
   /** For RING_HEADER. */
   readonly ringDigest?: () => string;
+  /** Called with the size of each body on a stream. */
+  readonly noteGarbage?: ((bytes: number) => void) | undefined;
 }
 
 interface Endpoint {
@@ -92,6 +94,7 @@ export class RpcServer {
   readonly #httpMetrics: Pick<HttpMetrics, "forRoute">;
   readonly #metrics: RpcServerMetrics;
   readonly #admission: Admission;
+  readonly #noteGarbage: RpcServerDependencies["noteGarbage"];
   readonly #ringDigest: RpcServerDependencies["ringDigest"];
   readonly #server: AnyServer;
   readonly #endpoints = new Map<string, Endpoint>();
@@ -112,6 +115,7 @@ export class RpcServer {
     this.#metrics = newRpcServerMetrics(deps.registry, () => this.#sockets.size);
     this.#admission = new Admission(options, deps.epochMs);
     this.#ringDigest = deps.ringDigest;
+    this.#noteGarbage = deps.noteGarbage;
     this.#limiters = { pushes: new BodyLimiter(options), reads: new BodyLimiter(options) };
     this.#server = newServer(options);
     this.#prepareServer();
@@ -254,6 +258,7 @@ export class RpcServer {
     const startMs = this.#clock.monotonicMs();
     metrics.inflight = (metrics.inflight ?? 0) + 1;
     metrics.requestBytes.observe(call.body.length);
+    this.#noteGarbage?.(call.body.length);
     let result: StreamResponse;
     try {
       result = streamResponse(await route.handle(call));
