@@ -108,8 +108,7 @@ test("either version gives what protobufjs encoded, for new and for known series
         assert.deepEqual(found, [...metadata]);
         if (at % 2 === 1) assert.equal(rows.counts.unknownToTable, 0);
         const odd = Uint32Array.from(expected.rows.keys()).filter((row) => row % 2 === 1);
-        const frames = [encodePushFrame(rows), encodePushFrame(subset(rows, odd))].map(hex);
-        assert.deepEqual([hex(kernel.encodeFrame()), hex(kernel.encodeFrame(odd))], frames);
+        assert.equal(hex(encodePushFrame(rows, odd)), hex(encodePushFrame(subset(rows, odd))));
       }
       assert.ok(kernel.guardsIntact);
     }),
@@ -176,7 +175,7 @@ test("metadata of 2.0 names the family, and is handed over once a minute for eac
   assert.equal(families("other", 1)?.length, 3);
   assert.equal(families("t", 2)?.length, 3);
   kernel.resendPending("t");
-  kernel.decodeAgain("t", bodyV2(...all), { ...V2, minute: 2 });
+  kernel.decodeWithLabels("t", bodyV2(...all), { ...V2, minute: 2 }, Uint32Array.of(0));
   assert.equal(families("t", 2)?.length, 3);
 });
 

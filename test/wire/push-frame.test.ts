@@ -97,6 +97,31 @@ test("a batch comes back as it was, and its header says how much it holds", () =
   );
 });
 
+test("a frame of chosen rows is that of a batch with those rows", () => {
+  fc.assert(
+    fc.property(frameRows, fc.array(fc.nat()), (rows, picks) => {
+      const chosen = rows.length === 0 ? [] : picks.map((pick) => pick % rows.length);
+      assert.deepEqual(
+        encodePushFrame(frameBatch(rows), Uint32Array.from(chosen)),
+        encodePushFrame(frameBatch(chosen.flatMap((row) => rows[row] ?? []))),
+      );
+    }),
+  );
+});
+
+test("an ordinary push takes 25 bytes a sample, also with times that differ a little", () => {
+  const sizeBytes = (spreadMs: number): number => {
+    const rows = Array.from({ length: 2000 }, (_, at) => ({
+      id: new Uint8Array(16),
+      samples: [{ time: BigInt(1.7e12 - spreadMs * Math.floor(at / 400)), bits: BigInt(at) }],
+      labels: new Uint8Array(0),
+    }));
+    return encodePushFrame(frameBatch(rows)).length;
+  };
+  assert.equal(sizeBytes(0), 50_029);
+  assert.ok(sizeBytes(3777) < 25.1 * 2000);
+});
+
 test("what is wrong with a frame is said, with its place", () => {
   const good = Buffer.from(EXAMPLE_HEX, "hex");
   const changed = (at: number, ...bytes: number[]): Uint8Array => {

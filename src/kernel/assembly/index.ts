@@ -101,14 +101,6 @@ export { appendFrame, appendFrameGuardsIntact } from "./head/push-frame-decode";
 export { uncheckedAddress, uncheckedLength } from "./head/failover";
 export { isCoveredAmong, overlapSkewMaxMs } from "./head/overlap";
 export { refusalListAddress, refusalListLength } from "./head/refusal-list";
-export {
-  encodeAllRows,
-  encodeChosenRows,
-  frameAddress,
-  frameCapacity,
-  frameGuardsIntact,
-  frameRowsInput,
-} from "./intake/push-frame-encode";
 export { relabelOutput, setRelabels } from "./intake/relabel";
 export {
   intake,

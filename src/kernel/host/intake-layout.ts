@@ -13,12 +13,6 @@ export interface IntakeExports {
   intakeGuardsIntact(): number;
   setRelabels(on: boolean): void;
   relabelOutput(lengthBytes: number): number;
-  frameRowsInput(count: number): number;
-  encodeAllRows(): number;
-  encodeChosenRows(count: number): number;
-  frameAddress(): number;
-  frameCapacity(): number;
-  frameGuardsIntact(): number;
   knownSeriesLimit(max: number): void;
   knownSeriesCount(): number;
   forgetHaPairs(tenantNumber: number): void;

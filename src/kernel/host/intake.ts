@@ -1,5 +1,4 @@
 import { assert } from "../../base/assert.ts";
-import { OpError } from "../../base/errors.ts";
 import { copyBytes, finish, type Work } from "../../base/work.ts";
 import * as Buffers from "../layout/intake-buffers.ts";
 import * as Code from "../layout/intake-codes.ts";
@@ -78,7 +77,7 @@ export type IntakeAnswer = IntakeRows | IntakeFailure;
 const QUICK_ITEMS_MAX = 8192;
 
 /** Row numbers: those rows with their labels. */
-type Pass = "first" | "again" | Uint32Array;
+type Pass = "first" | Uint32Array;
 
 interface KnownTenant {
   readonly number: number;
@@ -104,8 +103,6 @@ export class IntakeKernel {
   #kernel!: IntakeExports & { readonly memory: { readonly buffer: ArrayBuffer } };
   #controlAt = 0;
   #control!: DataView;
-  /** Whether the buffers hold the rows of a body that could be read. */
-  #hasRows = false;
   /** Numbers are never reused, so an entry of a tenant that was forgotten can match nobody else. */
   readonly #tenants = new Map<string, KnownTenant>();
   #lastTenantNumber = 0;
@@ -155,11 +152,6 @@ export class IntakeKernel {
     }
   }
 
-  /** The rows of a body that `decode` has read with the same limits, without extras. */
-  decodeAgain(tenant: string, body: Uint8Array, limits: IntakeLimits): IntakeAnswer {
-    return this.#guarded(() => this.#run(tenant, body, limits, "again"));
-  }
-
   /** The metadata of 2.0 is handed over once. Call this if it was not stored, and it comes with the next requests. */
   resendPending(tenant: string): void {
     const known = this.#tenants.get(tenant);
@@ -177,31 +169,6 @@ export class IntakeKernel {
     wantedRows: Uint32Array,
   ): IntakeAnswer {
     return this.#guarded(() => this.#run(tenant, body, limits, wantedRows));
-  }
-
-  /**
-   * The rows of the last answer as a push frame (docs/formats/push-frame.md), with the labels that they have: all, or
-   * those with these numbers, in this order. It may be called again for other rows of the same answer; the views
-   * of that answer end with the first call. Throws "unavailable" if the memory is full.
-   */
-  encodeFrame(rows?: Uint32Array): Uint8Array {
-    assert(this.#hasRows, "there are no rows to encode");
-    try {
-      return this.#encodeFrame(rows);
-    } catch (error) {
-      if (!(error instanceof WebAssembly.RuntimeError)) throw error;
-      this.#start();
-      throw new OpError("unavailable", "no memory left to encode the rows of the request");
-    }
-  }
-
-  #encodeFrame(rows: Uint32Array | undefined): Uint8Array {
-    const kernel = this.#kernel;
-    const rowsAt = kernel.frameRowsInput(rows?.length ?? 0);
-    if (rows) new Uint32Array(kernel.memory.buffer, rowsAt, rows.length).set(rows);
-    const lengthBytes = rows ? kernel.encodeChosenRows(rows.length) : kernel.encodeAllRows();
-    assert(lengthBytes > 0, "a row to encode is none of the last answer");
-    return new Uint8Array(kernel.memory.buffer, kernel.frameAddress(), lengthBytes);
   }
 
   /** The tenant is idle, has new rules, or has more HA pairs than it can use at once; its series go with the next sweeps. */
@@ -225,8 +192,7 @@ export class IntakeKernel {
    * are then checked once more as they come. Returns whether it did.
    */
   trim(bufferBytesMax: number): boolean {
-    const largest = Math.max(this.#kernel.intakeLargestBuffer(), this.#kernel.frameCapacity());
-    if (largest <= bufferBytesMax) return false;
+    if (this.#kernel.intakeLargestBuffer() <= bufferBytesMax) return false;
     this.#start();
     return true;
   }
@@ -241,11 +207,10 @@ export class IntakeKernel {
 
   /** False after a write outside of a buffer: a bug. For the fuzzer. */
   get guardsIntact(): boolean {
-    return this.#kernel.intakeGuardsIntact() === 1 && this.#kernel.frameGuardsIntact() === 1;
+    return this.#kernel.intakeGuardsIntact() === 1;
   }
 
   #start(): void {
-    this.#hasRows = false;
     this.#kernel = instantiateKernel<IntakeExports>({
       relabelSeries: (at, count) => relabelSlots(this.#kernel, at, count, this.#relabel),
     });
@@ -298,7 +263,6 @@ export class IntakeKernel {
 
   /** Writes all input but the body, and returns where that goes. */
   #prepare(tenant: string, bodyBytes: number, limits: IntakeLimits, pass: Pass): number {
-    this.#hasRows = false;
     const wanted = typeof pass === "string" ? undefined : pass;
     const known = this.#tenant(tenant);
     // All room first: each may grow the memory, which detaches views.
@@ -329,7 +293,6 @@ export class IntakeKernel {
   *#answer(tenant: string, limits: IntakeLimits, code: number): Work<IntakeAnswer> {
     const known = this.#tenant(tenant);
     if (code < 0) return this.#failure(code);
-    this.#hasRows = true;
     return yield* readRows(this.#control, {
       output: (which) => this.#kernel.intakeOutput(which),
       pairs: limits.ha === undefined ? undefined : known.pairs,
