@@ -266,15 +266,17 @@ test("the third replica gets pushes joined, unless another one fails or lags", a
   for (const one of fixture.replicas.values()) {
     assert.equal(one.series("t")["__name__=m"]?.length, 6);
   }
+  const expectNoWait = async (why: string): Promise<void> => {
+    const expected = calls().map((count) => count + 3);
+    for (let count = 0; count < 3; count++) await push();
+    assert.deepEqual(calls(), expected, why);
+  };
   fixture.base.setLimits({ outOfOrderTimeWindowMs: 0 });
-  const before = calls();
-  for (let count = 0; count < 3; count++) await push();
-  assert.deepEqual(
-    calls(),
-    before.map((count) => count + 3),
-    "an overtaken frame would be rejected",
-  );
+  await expectNoWait("an overtaken frame would be rejected");
   fixture.base.setLimits({ outOfOrderTimeWindowMs: 300_000 });
+  await fixture.clock.advance(300_000);
+  await expectNoWait("and so would a backlog that is older than the window");
+  timeMs += 300_000;
   await push();
   eager.behaviour = { does: "fails", afterMs: 0 };
   assert.equal(await push(), 0);

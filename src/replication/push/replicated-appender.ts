@@ -32,7 +32,6 @@ type Rejections = readonly RejectedSamples[];
 
 /** Where replicas get different rows, rejected samples can be counted exactly only from all their responses. */
 const REFUSAL_WAIT_MS = 100;
-/** A frame that waits past its push's response can be overtaken by the sender's next push, through another distributor. */
 const WAITING_WINDOW_MS_MIN = 5 * 60_000;
 
 export class ReplicatedAppender implements Appender {
@@ -80,7 +79,7 @@ export class ReplicatedAppender implements Appender {
     // The ingesters' last samples must include those of the old HA replica that are still queued.
     if (batch.isFailover) this.flush();
     const ready = batch.isFailover ? shareLastSamples(batch, frameOf, plan, this.#deps) : undefined;
-    const mayWait = !batch.isFailover && limits.outOfOrderTimeWindowMs >= WAITING_WINDOW_MS_MIN;
+    const mayWait = mayBeOvertaken(batch, limits, this.#deps.clock.nowMs());
     const spare = mayWait && !isRetry ? this.#spareOf(plan) : undefined;
     const kindOf = (target: Target): FrameKind =>
       isRetry ? "retry" : target === spare ? "spare" : mayWait && target.rows ? "part" : "whole";
@@ -121,6 +120,18 @@ export class ReplicatedAppender implements Appender {
     const keepUp = targets.every((one) => one === spare || this.#joiner.isIdle(one.member));
     return keepUp ? spare : undefined;
   }
+}
+
+/**
+ * A frame that waits past its push's response can be overtaken by the sender's next push, through another distributor. That is
+ * harmless only for samples well inside the out-of-order window.
+ */
+function mayBeOvertaken(batch: WriteBatch, limits: Limits, nowMs: number): boolean {
+  const windowMs = limits.outOfOrderTimeWindowMs;
+  if (batch.isFailover || windowMs < WAITING_WINDOW_MS_MIN) return false;
+  const fromMs = BigInt(Math.floor(nowMs - windowMs / 2));
+  for (const timeMs of batch.timestampsMs) if (timeMs < fromMs) return false;
+  return true;
 }
 
 /** The frame in the form that the member's release can read. */
