@@ -97,7 +97,8 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
   module(
     "extrasWriter",
     ["cluster", "rings", "extrasClients", "extrasStore?"],
-    ({ config, machine: { clock }, registry }, { cluster, rings, extrasClients, extrasStore }) => {
+    ({ config, machine, registry }, { cluster, rings, extrasClients, extrasStore }) => {
+      const { clock, turns } = machine;
       const timeout = { clock, remoteTimeoutMs: config.distributor.remoteTimeoutMs };
       const send =
         cluster.isSingleProcess && extrasStore !== undefined
@@ -108,7 +109,7 @@ export const extrasWriteModules: readonly Module<Parts>[] = [
               clientFor: extrasClients.ingesterFor,
             });
       const metadataRetentionMs = config.ingester.metadataRetainPeriodMs;
-      return { part: new ExtrasWriter({ send, clock, registry, metadataRetentionMs }) };
+      return { part: new ExtrasWriter({ send, clock, turns, registry, metadataRetentionMs }) };
     },
   ),
 ];

@@ -1,6 +1,8 @@
 import type { Registry } from "prom-client";
+import { pushAll } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
-import { TimeSlices } from "../base/time-slices.ts";
+import { Turns } from "../base/turns.ts";
+import { inSteps, type Share, type Work } from "../base/work.ts";
 import type { Exemplar, MetricMetadata } from "../model/extras.ts";
 import type { Limits } from "../model/limits.ts";
 import type { BatchOutcome, SendBatch } from "../replication/push/extras.ts";
@@ -15,6 +17,7 @@ export interface ExtrasWriterDependencies {
   readonly send: SendBatch;
   readonly clock: Clock;
   readonly registry: Registry;
+  readonly turns?: Turns | undefined;
   /** The ingesters' `metadata_retain_period`; 0: unlimited. */
   readonly metadataRetentionMs: number;
 }
@@ -22,6 +25,8 @@ export interface ExtrasWriterDependencies {
 /** A batch takes a few milliseconds here and in an ingester. Larger pushes are sent in several. */
 const BATCH_ITEMS_MAX = 2000;
 const BATCH_BYTES_MAX = 1024 * 1024;
+/** Items that are looked up or validated in one step of `Work`. */
+const STEP_ITEMS = 128;
 /** Shorter than the minute after which Prometheus sends its metadata again. */
 const RECENT_MS_MAX = 30_000;
 
@@ -29,6 +34,7 @@ interface Push {
   readonly tenant: string;
   readonly limits: Limits;
   readonly rejections: Rejections;
+  readonly share: Share;
 }
 
 interface Valid<Item> {
@@ -41,16 +47,19 @@ export class ExtrasWriter implements ExtrasStore {
   readonly #deps: ExtrasWriterDependencies;
   readonly #recent: RecentMetadata;
   readonly #metrics: ExtrasWriterMetrics;
+  readonly #turns: Turns;
 
   constructor(deps: ExtrasWriterDependencies) {
     this.#deps = deps;
+    this.#turns = deps.turns ?? new Turns(deps.clock);
     const ttlMs = Math.min(RECENT_MS_MAX, (deps.metadataRetentionMs || Infinity) / 4);
     this.#recent = new RecentMetadata(deps.clock, ttlMs);
     this.#metrics = newExtrasWriterMetrics(deps.registry);
   }
 
   async store(tenant: string, limits: Limits, extras: PushedExtras): Promise<ExtrasOutcome> {
-    const push = { tenant, limits, rejections: new Rejections() };
+    const share = this.#turns.shareOf(tenant, undefined);
+    const push = { tenant, limits, rejections: new Rejections(), share };
     const areDisabled = limits.maxGlobalExemplarsPerUser === 0;
     const [exemplarsWritten, metadata] = await Promise.all([
       this.#storeExemplars(push, areDisabled ? [] : extras.exemplars),
@@ -77,7 +86,7 @@ export class ExtrasWriter implements ExtrasStore {
       return item && { item, token: one.token, sizeBytes: item.series.length };
     };
     let written = 0;
-    await this.#inBatches(pushed, check, async (batch) => {
+    await inBatches(push.share, pushed, check, async (batch) => {
       const { unsupported } = await this.#send(push, "exemplars", batch, (writer, item) =>
         writer.exemplar(item),
       );
@@ -102,14 +111,11 @@ export class ExtrasWriter implements ExtrasStore {
       return { item, entry, token: hashText(item.metricFamily, hashText(tenant)), sizeBytes };
     };
     const counts = { written: 0, unsupported: 0 };
-    // The cache is searched in slices too.
-    const slices = new TimeSlices(this.#deps.clock);
     for (let from = 0; from < pushed.length; from += BATCH_ITEMS_MAX) {
-      if (slices.isOver) await slices.next();
       const entries = pushed.slice(from, from + BATCH_ITEMS_MAX);
-      const misses = this.#recent.misses(tenant, entries);
+      const misses = await push.share.run(this.#misses(tenant, entries));
       counts.written += entries.length - misses.length;
-      await this.#inBatches(misses, check, async (batch) => {
+      await inBatches(push.share, misses, check, async (batch) => {
         const outcome = await this.#send(push, "metadata", batch, (writer, item) =>
           writer.metadata(item),
         );
@@ -127,24 +133,12 @@ export class ExtrasWriter implements ExtrasStore {
     return counts;
   }
 
-  async #inBatches<Pushed, Checked extends Valid<unknown>>(
-    pushed: readonly Pushed[],
-    check: (one: Pushed) => Checked | undefined,
-    store: (batch: readonly Checked[]) => Promise<void>,
-  ): Promise<void> {
-    const slices = new TimeSlices(this.#deps.clock);
-    for (let at = 0; at < pushed.length; ) {
-      if (slices.isOver) await slices.next();
-      const batch: Checked[] = [];
-      const end = Math.min(pushed.length, at + BATCH_ITEMS_MAX);
-      for (let sizeBytes = 0; at < end && sizeBytes < BATCH_BYTES_MAX; at++) {
-        const checked = check(pushed[at] as Pushed);
-        if (checked === undefined) continue;
-        batch.push(checked);
-        sizeBytes += checked.sizeBytes;
-      }
-      if (batch.length > 0) await store(batch);
-    }
+  *#misses(tenant: string, entries: readonly MetricMetadata[]): Work<MetricMetadata[]> {
+    const misses: MetricMetadata[] = [];
+    yield* inSteps(entries.length, STEP_ITEMS, (from, to) => {
+      pushAll(misses, this.#recent.misses(tenant, entries.slice(from, to)));
+    });
+    return misses;
   }
 
   async #send<Item>(
@@ -167,5 +161,29 @@ export class ExtrasWriter implements ExtrasStore {
     });
     if (outcome.skippedCopies > 0) this.#metrics.skipped.inc({ kind }, outcome.skippedCopies);
     return outcome;
+  }
+}
+
+async function inBatches<Pushed, Checked extends Valid<unknown>>(
+  share: Share,
+  pushed: readonly Pushed[],
+  check: (one: Pushed) => Checked | undefined,
+  store: (batch: readonly Checked[]) => Promise<void>,
+): Promise<void> {
+  let at = 0;
+  function* nextBatch(): Work<Checked[]> {
+    const batch: Checked[] = [];
+    const end = Math.min(pushed.length, at + BATCH_ITEMS_MAX);
+    for (let sizeBytes = 0; at < end && sizeBytes < BATCH_BYTES_MAX; ) {
+      const checked = check(pushed[at++] as Pushed);
+      if (checked !== undefined) batch.push(checked);
+      sizeBytes += checked?.sizeBytes ?? 0;
+      if (at % STEP_ITEMS === 0) yield;
+    }
+    return batch;
+  }
+  while (at < pushed.length) {
+    const batch = await share.run(nextBatch());
+    if (batch.length > 0) await store(batch);
   }
 }

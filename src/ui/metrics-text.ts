@@ -2,8 +2,8 @@
 import { Buffer } from "node:buffer";
 import { Readable } from "node:stream";
 import type { Registry } from "prom-client";
-import { afterIo, type Clock } from "../base/clock.ts";
-import { SLICE_MS } from "../base/turns.ts";
+import type { Clock } from "../base/clock.ts";
+import { pause, SLICE_MS } from "../base/turns.ts";
 
 /** Label sets of a histogram, and samples of any other metric, that are formatted in one step. */
 const STEP_HISTOGRAMS = 32;
@@ -45,7 +45,7 @@ async function* slices(registry: Registry, clock: Clock): AsyncGenerator<Buffer>
       if (clock.monotonicMs() - sliceStartMs < SLICE_MS) continue;
       yield Buffer.from(text);
       text = "";
-      await new Promise<void>((resolve) => afterIo(clock, resolve));
+      await pause(clock);
       sliceStartMs = clock.monotonicMs();
     }
   }

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
 import test from "node:test";
 import { Counter, Gauge, Histogram, Registry, Summary } from "prom-client";
+import type { Clock } from "../../src/base/clock.ts";
 import { FastHistogram } from "../../src/http/fast-histogram.ts";
 import { metricsText } from "../../src/ui/metrics-text.ts";
-import { SteppingClock } from "../testkit/stepping-clock.ts";
 
 test("/metrics of many tenants is prom-client's text, made in many slices", async () => {
   const registry = new Registry();
@@ -26,8 +26,16 @@ test("/metrics of many tenants is prom-client's text, made in many slices", asyn
     histogram.observe({ user: `${i}` }, i / 100);
     fast.series({ user: `${i}` }).observe(i);
   }
-  const clock = new SteppingClock(10);
-  const { result, iterations } = await clock.drive(text(metricsText(registry, clock)));
-  assert.equal(result, await registry.metrics());
-  assert.ok(iterations > 40, `${iterations} slices`);
+  let [timeMs, pauses] = [0, 0];
+  const clock: Clock = {
+    nowMs: () => 0,
+    monotonicMs: () => (timeMs += 10),
+    after(_delayMs, run) {
+      pauses++;
+      queueMicrotask(run);
+      return { cancel: () => undefined };
+    },
+  };
+  assert.equal(await text(metricsText(registry, clock)), await registry.metrics());
+  assert.ok(pauses > 40, `${pauses} slices`);
 });

@@ -1,7 +1,7 @@
 /** Reads series by their SeriesId, from a tenant's head and local blocks. */
 import { maxOf, minOf } from "../../base/arrays.ts";
-import { afterIo, type Clock } from "../../base/clock.ts";
-import type { Turns } from "../../base/turns.ts";
+import type { Clock } from "../../base/clock.ts";
+import { pause, type Turns } from "../../base/turns.ts";
 import { mapInSteps } from "../../base/work.ts";
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
@@ -88,8 +88,8 @@ export class SamplesById {
     const { ulid, minTimeMs, maxTimeMs } = block.meta;
     let summary = this.#summaries.get(ulid)?.summary;
     if (summary === undefined) {
-      const pause = (): Promise<void> => new Promise((resolve) => afterIo(this.#clock, resolve));
-      summary = BlockSummary.of(block, { minTimeMs, maxTimeMs }, { codec: this.#codec, pause });
+      const deps = { codec: this.#codec, pause: (): Promise<void> => pause(this.#clock) };
+      summary = BlockSummary.of(block, { minTimeMs, maxTimeMs }, deps);
       summary.catch(() => this.#summaries.delete(ulid));
     }
     this.#summaries.set(ulid, { summary, usedMs: this.#clock.monotonicMs() });
