@@ -47,7 +47,7 @@ test("annotations come along", () => {
   assert.ok(answer.ok);
   assert.deepEqual(answer.warnings, [
     "PromQL warning: quantile value should be between 0 and 1, got 7 (1:20)",
-    'PromQL warning: bucket label "le" is missing or has a malformed value of "" for metric name "m_total" (1:23)',
+    'PromQL warning: bucket label "le" is missing or has a malformed value of "" (1:23)',
   ]);
 });
 

@@ -16,7 +16,6 @@ import {
 } from "./eval-context.ts";
 import { FOLDS, finishGroup, type Group, newGroup } from "./group.ts";
 import { byLabels, grouped, groupKey, groupLabels } from "./grouping.ts";
-import { addHistogramNotes } from "./histogram-notes.ts";
 import { HistogramTotals } from "./histogram-totals.ts";
 import { setLabel } from "./label-ops.ts";
 import { type Emit, type Series, SeriesMerger } from "./series.ts";
@@ -71,35 +70,30 @@ function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Grou
   if (fold === undefined) throw notImplemented(op);
   const groups = new Map<string, Group>();
   const isTotal = op === "sum" || op === "avg";
-  const totals = new HistogramTotals(context.kernel.histograms, context.budget, op === "avg");
+  const totals = new HistogramTotals(context, expr, op === "avg");
+  const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
   const add: Emit = (series) => {
     const key = groupKey(expr, series.labels);
     let group = groups.get(key);
     if (group === undefined) {
       context.budget.holdLabelled(grid.count);
       const labels = groupLabels(expr, series.labels);
-      const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
       group = newGroup(op, grid.count, { labels, dropName: series.dropName && keepsName });
       groups.set(key, group);
     }
+    if (keepsName && series.dropName) group.dropName ||= context.attempt.mayCorrect();
     if (series.histograms === undefined || !isTotal) {
       fold(group, series.values, series.present);
       return;
     }
-    const { floatSteps, notes } = totals.add(group, series);
-    addHistogramNotes(context.annotations, notes, series.labels, expr.expr);
-    fold(group, series.values, floatSteps);
+    fold(group, series.values, totals.add(group, series));
   };
   const takesHistograms = isTotal || op === "count" || op === "group";
-  const inform = (): void => informOfIgnored(context, op, expr.expr);
+  const inform = (): void => informOfIgnored(context, op, unwrapParens(expr.expr));
   context.vector(expr.expr, grid, takesHistograms ? add : ignoringHistograms(add, inform));
-  totals.finish(true);
-  if (totals.hasMixedTypes) {
-    const message = "encountered a mix of histograms and floats for aggregation";
-    context.annotations.warn(message, expr.expr);
-  }
+  totals.finish();
   // The other shards must not give a result at these steps either.
-  context.needsWhole ||= totals.hasMixedTypes || totals.hasIncompatible;
+  context.needsWhole ||= totals.needsWhole;
   return [...groups.values()];
 }
 
@@ -119,8 +113,22 @@ function selectK(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit):
   const filter = (keep: Emit): Emit =>
     expr.op === "limitk" ? keep : ignoringHistograms(keep, inform);
   const all = context.candidatesOf(expr, () => materialized(context, expr.expr, grid, filter));
-  if (isAsked) chooseK(context, expr, grid, { all, counts }, emit);
+  if (isAsked) {
+    chooseK(context, expr, grid, { all, counts }, emit);
+    // A bad count at a step without series.
+    const bad = counts.find((count) => !isCount(count));
+    if (bad !== undefined) context.annotations.tolerate(badCount(bad), unwrapParens(expr.param!));
+  }
   releaseAll(context, all);
+}
+
+function isCount(count: number): boolean {
+  return Math.abs(count) < 2 ** 63;
+}
+
+function badCount(count: number): string {
+  if (Number.isNaN(count)) return "Parameter value is NaN";
+  return `Scalar value ${formatShort(count)} ${count < 0 ? "underflows" : "overflows"} int64`;
 }
 
 interface Choice {
@@ -145,9 +153,7 @@ function chooseK(
     context.budget.checkStop();
     if (!all.some(({ present }) => present[s] === 1)) continue;
     const wanted = counts[s]!;
-    if (!(Math.abs(wanted) < 2 ** 63)) {
-      throw executionError(`Scalar value ${formatShort(wanted)} overflows int64`);
-    }
+    if (!isCount(wanted)) throw executionError(badCount(wanted));
     const k = Math.min(Math.trunc(wanted), all.length);
     if (k < 1) continue;
     for (const group of groups) {
@@ -181,6 +187,8 @@ function greatestOf(values: Float64Array): number {
   return values.reduce((a, b) => Math.max(a, b), Number.NEGATIVE_INFINITY);
 }
 
+const NAN_RATIO = "Ratio value is NaN";
+
 /** limit_ratio: a share of the series, chosen by the hash of their labels; a negative ratio is the rest of them. */
 function limitRatio(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit): void {
   const ratios = context.scalar(expr.param!, grid);
@@ -190,7 +198,7 @@ function limitRatio(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
     for (let s = 0; s < present.length; s++) {
       if (present[s] === 0) continue;
       const ratio = ratios[s]!;
-      if (Number.isNaN(ratio)) throw executionError(`Ratio value ${formatShort(ratio)} is NaN`);
+      if (Number.isNaN(ratio)) throw executionError(NAN_RATIO);
       const capped = Math.max(-1, Math.min(1, ratio));
       // Zero is neither a share nor a rest.
       const chosen = capped >= 0 ? place < capped : place >= 1 + capped;
@@ -199,6 +207,7 @@ function limitRatio(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
     if (present.includes(1)) emit(series);
   });
   const greatest = greatestOf(ratios);
+  if (Number.isNaN(greatest)) context.annotations.tolerate(NAN_RATIO, unwrapParens(expr.param!));
   const least = ratios.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
   for (const [ratio, bound] of [
     [greatest, 1],
@@ -215,7 +224,7 @@ function limitRatio(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
 function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit): void {
   const quantiles = context.scalar(expr.param!, grid);
   const all = materialized(context, expr.expr, grid, (keep) =>
-    ignoringHistograms(keep, () => informOfIgnored(context, expr.op, expr.expr)),
+    ignoringHistograms(keep, () => informOfIgnored(context, expr.op, unwrapParens(expr.expr))),
   );
   for (const q of quantileExtremes(quantiles)) {
     context.annotations.warn(
@@ -236,7 +245,9 @@ function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit)
       present[s] = 1;
       values[s] = quantileOfSorted(quantiles[s]!, sortValues(row.subarray(0, size)));
     }
-    emit({ labels: groupLabels(expr, first.labels), dropName: false, values, present });
+    const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
+    const dropName = keepsName && group.some((one) => one.dropName) && context.attempt.mayCorrect();
+    emit({ labels: groupLabels(expr, first.labels), dropName, values, present });
   }
   releaseAll(context, all);
 }

@@ -1,5 +1,6 @@
 import { compareText } from "../../base/text-order.ts";
 import { position } from "../syntax/syntax-error.ts";
+import { mergeMonotonicityInfos } from "./monotonicity-info.ts";
 
 export interface Note {
   readonly kind: "warning" | "info";
@@ -13,6 +14,11 @@ export const NOWHERE = -1;
 
 /** More of a kind are only counted, as in Prometheus' API. */
 const SHOWN_MAX = 10;
+
+/** For what Prometheus 3.14 refuses with this error, and release 0.2.0 answers. */
+export function toleratedWarning(error: string): string {
+  return `Prometheus 3.14 rejects this query: ${error}`;
+}
 
 /**
  * Warnings and infos of a query, with the place in the query that they are about. What is true of several places is said once, of the last of
@@ -29,6 +35,10 @@ export class Annotations {
 
   warn(message: string, at: { readonly from: number }): void {
     this.add({ kind: "warning", message, from: at.from });
+  }
+
+  tolerate(error: string, at: { readonly from: number }): void {
+    this.warn(toleratedWarning(error), at);
   }
 
   inform(message: string, at: { readonly from: number }): void {
@@ -77,7 +87,7 @@ interface Place {
 export function toldNotes(texts: readonly string[]): string[] {
   const others = new Set<string>();
   const placed = new Map<string, Place>();
-  for (const text of texts) {
+  for (const text of mergeMonotonicityInfos(texts)) {
     const found = /^(PromQL .*) \((\d+):(\d+)\)$/s.exec(text);
     if (found === null) {
       others.add(text);

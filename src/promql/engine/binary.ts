@@ -18,6 +18,7 @@ import {
   releaseAll,
   withMaterialized,
 } from "./eval-context.ts";
+import { ambiguousMatch, warnOfHiddenMatches } from "./hidden-matches.ts";
 import { materializedRight } from "./join-partners.ts";
 import {
   dropLabels,
@@ -276,19 +277,17 @@ function matchGroup(
       if (known !== undefined) {
         for (let s = 0; s < known.length; s++) {
           if (result.present[s] === 0) continue;
-          if (known[s] === 1) {
-            throw executionError(
-              isOneToOne
-                ? "multiple matches for labels: many-to-one matching must be explicit (group_left/group_right)"
-                : "multiple matches for labels: grouping labels must ensure unique matches",
-            );
-          }
+          if (known[s] === 1) throw executionError(ambiguousMatch(expr));
           known[s] = 1;
         }
       }
       merger.add({ labels, dropName: expr.returnBool, ...result }, isOneToOne ? undefined : key);
     }
   }
+  if (!isComparison(expr.op) || expr.returnBool) return;
+  warnOfHiddenMatches(context.annotations, expr, group, (many, one) =>
+    labelKey(resultLabels(context, expr, matching, many.labels, one.labels)),
+  );
 }
 
 /** undefined if no step has a result. */

@@ -11,12 +11,14 @@ import type { Expr, MatrixSelector, Subquery } from "../syntax/ast.ts";
 import { unwrapParens } from "../syntax/ast.ts";
 import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
+import { Attempt } from "./attempt.ts";
 import type { EvaluateLimits, QueryBudget } from "./budget.ts";
+import { mergingEquals } from "./eval-context.ts";
 import { Evaluator } from "./evaluator.ts";
 import type { Group } from "./group.ts";
 import { floatsOf } from "./histogram-steps.ts";
 import { dropMetadata } from "./label-ops.ts";
-import { countPresent, DuplicateGuard, type Series } from "./series.ts";
+import { countPresent, DuplicateGuard, type Emit, type Series } from "./series.ts";
 
 export type ResultData =
   | { readonly kind: "scalar"; readonly timeMs: number; readonly value: number }
@@ -88,8 +90,11 @@ export function evaluate(
   kernel: QueryKernel,
   limits: EvaluateLimits,
 ): QueryResult {
-  const evaluator = new Evaluator(query, plan, sets, kernel, limits);
-  return { data: evaluateData(evaluator), ...outcomeOf(evaluator) };
+  return Attempt.run(kernel, (attempt) => {
+    const evaluator = new Evaluator(query, plan, sets, kernel, limits);
+    evaluator.attempt = attempt;
+    return { data: evaluateData(evaluator), ...outcomeOf(evaluator) };
+  });
 }
 
 /** The groups of each part of the query, made of one shard of the series or one slice of the time: `sets` have no others. */
@@ -124,11 +129,14 @@ export function evaluateRest(
   kernel: QueryKernel,
   limits: EvaluateLimits,
 ): RestResult {
-  const evaluator = new Evaluator(query, plan, [], kernel, limits);
-  const given = new MergedGroups(plan, answers, kernel.histograms, evaluator.budget);
-  evaluator.groups = given;
-  const data = evaluateData(evaluator);
-  return { data: given.needsWhole ? undefined : data, ...outcomeOf(evaluator) };
+  return Attempt.run(kernel, (attempt) => {
+    const evaluator = new Evaluator(query, plan, [], kernel, limits);
+    evaluator.attempt = attempt;
+    const given = new MergedGroups(evaluator, answers);
+    evaluator.groups = given;
+    const data = evaluateData(evaluator);
+    return { data: given.needsWhole ? undefined : data, ...outcomeOf(evaluator) };
+  });
 }
 
 function outcomeOf({ annotations, budget }: Evaluator): Outcome {
@@ -171,22 +179,26 @@ function evaluateData(evaluator: Evaluator): ResultData {
 function finished(evaluator: Evaluator, expr: Expr, grid: Grid): GridSeries[] {
   const all: GridSeries[] = [];
   const everyStep = allSteps(grid.count);
-  const { delayedNameRemoval } = evaluator.plan.options;
-  const guard = delayedNameRemoval ? new DuplicateGuard() : undefined;
-  evaluator.vector(expr, grid, (series) => {
+  const keep: Emit = (series) => {
     const points = countPresent(series.present);
     if (points === 0) return;
     evaluator.budget.holdLabelled(points);
-    const labels =
-      delayedNameRemoval && series.dropName ? dropMetadata(series.labels) : series.labels;
-    guard?.check(labels);
+    const { labels } = series;
     if (series.histograms !== undefined) {
       evaluator.budget.holdHistograms(series.histograms);
       all.push({ labels, ...pointsByType(series, grid) });
     } else if (points === grid.count)
       all.push({ labels, steps: everyStep, values: series.values.slice() });
     else all.push({ labels, ...packed(series, points) });
-  });
+  };
+  if (evaluator.plan.options.delayedNameRemoval) {
+    const merging = mergingEquals(evaluator, grid, keep);
+    evaluator.vector(expr, grid, (series) => {
+      if (!series.present.includes(1)) return;
+      merging.emit(series.dropName ? { ...series, labels: dropMetadata(series.labels) } : series);
+    });
+    merging.finish();
+  } else evaluator.vector(expr, grid, keep);
   if (!evaluator.plan.isInstant || !isOrdered(expr)) {
     all.sort((a, b) => compareLabels(a.labels, b.labels));
   }

@@ -6,11 +6,12 @@ import type { Grid } from "../plan/grid.ts";
 import type { QueryPlan } from "../plan/plan.ts";
 import type { Aggregate, Call, Expr, VectorSelector } from "../syntax/ast.ts";
 import type { Annotations } from "./annotations.ts";
+import type { Attempt } from "./attempt.ts";
 import type { QueryBudget } from "./budget.ts";
 import type { Group } from "./group.ts";
 import { floatsOf } from "./histogram-steps.ts";
 import { dropMetadata } from "./label-ops.ts";
-import { copySeries, type Emit, type Series, SeriesMerger } from "./series.ts";
+import { copySeries, DuplicateGuard, type Emit, type Series, SeriesMerger } from "./series.ts";
 import type { SeriesReader } from "./set-reader.ts";
 
 /** What operators see of the evaluation that they are a part of. */
@@ -19,6 +20,7 @@ export interface EvalContext {
   readonly kernel: QueryKernel;
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
+  readonly attempt: Attempt;
   /** Set where a shard or slice cannot give its part of the result, so that the query is evaluated whole. */
   needsWhole: boolean;
   readerOf(selector: VectorSelector): SeriesReader;
@@ -115,4 +117,27 @@ export function droppingNames(
     emit: (series) => merger.add(copySeries(drop(series))),
     finish: () => merger.emitTo(emit),
   };
+}
+
+/** Passes on series that may have equal labels. They become one series, or an error if they have a step in common. */
+export function mergingEquals(
+  { attempt, budget }: EvalContext,
+  grid: Grid,
+  emit: Emit,
+): { emit: Emit; finish: () => void } {
+  if (attempt.mergesSeries && grid.count > 1) {
+    const merger = new SeriesMerger(budget);
+    return { emit: (series) => merger.add(copySeries(series)), finish: () => merger.emitTo(emit) };
+  }
+  const guard = new DuplicateGuard();
+  const checked: Emit = (series) => {
+    try {
+      guard.check(series.labels);
+    } catch (error) {
+      attempt.mergesSeries ||= grid.count > 1;
+      throw error;
+    }
+    emit(series);
+  };
+  return { emit: checked, finish: () => {} };
 }

@@ -25,6 +25,7 @@ import {
 import { valueType } from "../syntax/signatures.ts";
 import { evaluateAggregate } from "./aggregate.ts";
 import { Annotations } from "./annotations.ts";
+import { Attempt } from "./attempt.ts";
 import { evaluateBinary } from "./binary.ts";
 import { type EvaluateLimits, QueryBudget, tooMuchMemory } from "./budget.ts";
 import {
@@ -52,6 +53,7 @@ export class Evaluator implements EvalContext {
   readonly kernel: QueryKernel;
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
+  attempt = new Attempt();
   groups: GroupSource = LOCAL_GROUPS;
   /** A range function gave a negative value, for which the plan's tolerance does not hold. */
   hasNegative = false;

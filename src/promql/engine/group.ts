@@ -12,7 +12,7 @@ export type GroupOp = AggregateOp | "last";
 
 export interface Group {
   readonly labels: Labels;
-  readonly dropName: boolean;
+  dropName: boolean;
   readonly values: Float64Array;
   readonly present: Uint8Array;
   /** Compensation of sums; mean of variances. */

@@ -49,3 +49,8 @@ export function addHistogramNotes(
     if ((notes & bit) !== 0) annotations.add({ kind, message: `${text} ${metric}`, from });
   }
 }
+
+/** The end of an annotation that leaves out an empty metric name. */
+export function forMetric(name: string): string {
+  return name === "" ? "" : ` for metric name ${quoteGo(name)}`;
+}

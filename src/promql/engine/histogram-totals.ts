@@ -1,35 +1,48 @@
 import type { HistogramSums, QueryHistograms } from "../../kernel/host/query-histograms.ts";
+import { type Aggregate, type Call, type Expr, unwrapParens } from "../syntax/ast.ts";
 import type { QueryBudget } from "./budget.ts";
+import type { EvalContext } from "./eval-context.ts";
 import type { Group } from "./group.ts";
+import { addHistogramNotes } from "./histogram-notes.ts";
 import { stepsByType } from "./histogram-steps.ts";
-import type { Row } from "./rows.ts";
+import type { Series } from "./series.ts";
+
+const MIXED_TYPES = "encountered a mix of histograms and floats for aggregation";
+
+export type TotalsContext = Pick<EvalContext, "plan" | "kernel" | "budget" | "annotations">;
 
 /** Sums or means of the histograms of an aggregation's groups. They stay in the kernel until `finish`. */
 export class HistogramTotals {
-  /** After `finish`: some step of a group had floats and histograms, and has no result. */
-  hasMixedTypes = false;
-  /** Some step had incompatible histograms, and has no result. */
-  hasIncompatible = false;
+  /** After `finish`: a step has no result because of mixed types or schemas, which other shards cannot know. */
+  needsWhole = false;
+  readonly #context: TotalsContext;
   readonly #kernel: QueryHistograms;
   readonly #budget: QueryBudget;
+  readonly #isAggregate: boolean;
+  /** What annotations point at. */
+  readonly #input: Expr;
   readonly #isMean: boolean;
   readonly #sums = new Map<Group, HistogramSums>();
   #heldBytes = 0;
 
-  constructor(kernel: QueryHistograms, budget: QueryBudget, isMean: boolean) {
-    this.#kernel = kernel;
-    this.#budget = budget;
+  /** `expr`: an aggregation, or a range function whose time slices are put together. */
+  constructor(context: TotalsContext, expr: Aggregate | Call, isMean: boolean) {
+    this.#context = context;
+    this.#kernel = context.kernel.histograms;
+    this.#budget = context.budget;
+    this.#isAggregate = expr.kind === "aggregate";
+    this.#input = unwrapParens(expr.kind === "aggregate" ? expr.expr : (expr.args[0] ?? expr));
     this.#isMean = isMean;
   }
 
   /**
    * Adds the histograms of `row`; each is the mean of as many as `weights` says. Gives the steps with floats, which are the caller's to
-   * add, and HISTOGRAM_NOTE bits.
+   * add.
    */
-  add(group: Group, row: Row, weights?: Float64Array): { floatSteps: Uint8Array; notes: number } {
+  add(group: Group, row: Series, weights?: Float64Array): Uint8Array {
     const { histogramSteps: mask, floatSteps } = stepsByType(row);
     const { histograms: left } = row;
-    if (left === undefined) return { floatSteps, notes: 0 };
+    if (left === undefined) return floatSteps;
     const bytesBefore = this.#kernel.sumBytes;
     const sums = this.#sums.get(group) ?? this.#kernel.newSums(mask.length);
     this.#sums.set(group, sums);
@@ -37,21 +50,22 @@ export class HistogramTotals {
     const grownBytes = this.#kernel.sumBytes - bytesBefore;
     this.#heldBytes += grownBytes;
     this.#budget.holdHistogramBytes(grownBytes);
-    this.hasIncompatible ||= notes !== 0;
-    return { floatSteps, notes };
+    addHistogramNotes(this.#context.annotations, notes, row.labels, this.#input);
+    return floatSteps;
   }
 
-  /** Puts the totals into their groups, which hold them in the budget from then on. `isCompact`: without empty buckets. */
-  finish(isCompact: boolean): void {
+  /** Puts the totals into their groups, which hold them in the budget from then on. */
+  finish(): void {
     this.#budget.holdHistogramBytes(-this.#heldBytes);
     for (const [group, sums] of this.#sums) {
-      const { histograms, counts } = this.#kernel.takeSums(sums, isCompact);
+      const { histograms, counts } = this.#kernel.takeSums(sums, this.#isAggregate);
       this.#budget.holdHistograms(histograms);
       group.histograms = histograms;
       for (const [s, count] of counts.entries()) {
         if (count === 0) continue;
         const isMixed = group.present[s] === 1;
-        this.hasMixedTypes ||= isMixed;
+        if (isMixed) this.#context.annotations.warn(MIXED_TYPES, this.#input);
+        this.needsWhole ||= isMixed || count < 0;
         group.present[s] = isMixed || count < 0 ? 0 : 1;
         if (this.#isMean) group.counts[s] = count;
       }

@@ -1,9 +1,15 @@
 import { must } from "../../base/assert.ts";
 import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import { type EvalContext, materialized, releaseAll } from "../engine/eval-context.ts";
-import { addHistogramNotes } from "../engine/histogram-notes.ts";
+import { addHistogramNotes, forMetric } from "../engine/histogram-notes.ts";
 import { floatsOf } from "../engine/histogram-steps.ts";
 import { dropLabels, dropMetadata, labelKey } from "../engine/label-ops.ts";
+import {
+  addRepairs,
+  MONOTONICITY_INFO,
+  type Repairs,
+  repairsText,
+} from "../engine/monotonicity-info.ts";
 import { type Emit, type Series, SeriesMerger } from "../engine/series.ts";
 import type { Grid } from "../plan/grid.ts";
 import { type Call, unwrapParens } from "../syntax/ast.ts";
@@ -14,6 +20,7 @@ import { type Bucket, bucketFraction, bucketQuantile } from "./quantile.ts";
 /** Series of one classic histogram, by upper bound. */
 interface ClassicHistogram {
   readonly labels: Labels;
+  /** For annotations. Empty unless names are dropped late, as in Prometheus. */
   readonly name: string;
   readonly buckets: { readonly upperBound: number; readonly series: Series }[];
 }
@@ -56,10 +63,10 @@ export function evaluateHistogramFunction(
     if (!native.present.includes(1)) continue;
     merger.add({ ...native, labels: resultLabels(native.labels), dropName: true });
   }
+  const repairs = new Map<string, Repairs>();
   for (const histogram of classics.values()) {
     const values = new Float64Array(grid.count);
     const present = new Uint8Array(grid.count);
-    let { name } = histogram;
     for (let s = 0; s < grid.count; s++) {
       const buckets = bucketsAt(histogram, s);
       if (buckets.length === 0) continue;
@@ -68,20 +75,18 @@ export function evaluateHistogramFunction(
         values[s] = bucketFraction(quantiles[s]!, must(second, "two bounds")[s]!, buckets);
         continue;
       }
-      const { value, forced } = bucketQuantile(quantiles[s]!, buckets);
+      const { value, raised } = bucketQuantile(quantiles[s]!, buckets);
       values[s] = value;
-      if (forced) {
-        context.annotations.inform(
-          "input to histogram_quantile needed to be fixed for monotonicity (see https://prometheus.io/docs/" +
-            `prometheus/latest/querying/functions/#histogram_quantile) for metric name ${quoteGo(name)}`,
-          input,
-        );
-      }
-      // Prometheus has dropped the name when it comes to the next step.
-      if (!delayed) name = "";
+      if (raised === undefined) continue;
+      const timeMs = grid.startMs + s * grid.stepMs;
+      const repair = { ...raised, samples: 1, fromMs: timeMs, toMs: timeMs };
+      repairs.set(histogram.name, addRepairs(repairs.get(histogram.name), repair));
     }
     if (!present.includes(1)) continue;
     merger.add({ labels: resultLabels(histogram.labels), dropName: true, values, present });
+  }
+  for (const [name, total] of repairs) {
+    context.annotations.inform(MONOTONICITY_INFO + forMetric(name) + repairsText(total), input);
   }
   releaseAll(context, all);
   merger.emitTo(emit);
@@ -99,7 +104,7 @@ function dropCommonSteps(
     present[s] = 0;
     for (const { series } of classic.buckets) series.present[s] = 0;
     context.annotations.warn(
-      `vector contains a mix of classic and native histograms for metric name ${quoteGo(classic.name)}`,
+      `vector contains a mix of classic and native histograms${forMetric(classic.name)}`,
       input,
     );
   }
@@ -120,14 +125,15 @@ function classicHistograms(
   input: { readonly from: number },
   all: readonly Series[],
 ): Map<string, ClassicHistogram> {
+  const { delayedNameRemoval } = context.plan.options;
   const histograms = new Map<string, ClassicHistogram>();
   for (const series of all) {
-    const name = labelValue(series.labels, METRIC_NAME);
+    const name = delayedNameRemoval ? labelValue(series.labels, METRIC_NAME) : "";
     const text = labelValue(series.labels, "le");
     const upperBound = parseFloatGo(text);
     if (upperBound === undefined) {
       context.annotations.warn(
-        `bucket label "le" is missing or has a malformed value of ${quoteGo(text)} for metric name ${quoteGo(name)}`,
+        `bucket label "le" is missing or has a malformed value of ${quoteGo(text)}${forMetric(name)}`,
         input,
       );
       continue;

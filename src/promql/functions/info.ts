@@ -19,20 +19,20 @@ export function evaluateInfo(context: EvalContext, call: Call, grid: Grid, emit:
   const [input, selector] = call.args;
   assert(input !== undefined && selector?.kind === "vector-selector", "info has a selector");
   const ofLabels = selector.matchers.filter(({ name }) => name !== METRIC_NAME);
-  // Info series themselves are left alone, unless only their labels were written about.
-  const isAsked = selector.metric === "" || ofLabels.length === 0;
-  const ofNames = selector.matchers.filter(({ name }) => name === METRIC_NAME && isAsked);
+  const ofNames = selector.matchers.filter(({ name }) => name === METRIC_NAME);
   const infoNames = ofNames.map((matcher) => compileMatcher(matcher));
   const merger = new SeriesMerger(context.budget);
   withMaterialized(context, input, grid, (all) => {
-    const isInfo = ({ labels }: Series) =>
-      infoNames.some((matcher) => matcher.matches(labelValue(labels, METRIC_NAME)));
+    // Info series themselves are left alone. Prometheus 3.5 took a series for one if any matcher held.
+    const isInfo = ({ labels }: Series): boolean => {
+      const name = labelValue(labels, METRIC_NAME);
+      const held = infoNames.filter((matcher) => matcher.matches(name)).length;
+      return held === infoNames.length || (held > 0 && !context.attempt.mayCorrect());
+    };
     for (const series of all) if (isInfo(series)) merger.add({ ...series, dropName: false });
     const enriched = all.filter((series) => !isInfo(series));
     const infos = infoMetrics(context, selector, grid, enriched);
-    // Without identifying labels nothing was looked for: then a metric that was named is missing like any label.
-    const wanted = infos === undefined && selector.metric === "" ? selector.matchers : ofLabels;
-    for (const series of enriched) enrich(series, infos ?? new Map(), wanted, merger);
+    for (const series of enriched) enrich(series, infos, ofLabels, merger);
   });
   merger.emitTo(emit);
 }
@@ -46,19 +46,19 @@ interface Current {
   readonly times: Float64Array;
 }
 
-/** By name. undefined if no series has an identifying label. */
+/** By name. */
 function infoMetrics(
   context: EvalContext,
   selector: VectorSelector,
   grid: Grid,
   enriched: readonly Series[],
-): Map<string, InfoMetric> | undefined {
+): Map<string, InfoMetric> {
   const known = IDENTIFYING_LABELS.map((name) => {
     const values = new Set(enriched.map(({ labels }) => labelValue(labels, name)));
     values.delete("");
     return { name, values };
   }).filter(({ values }) => values.size > 0);
-  if (known.length === 0) return undefined;
+  if (known.length === 0) return new Map();
   const active = new Uint8Array(grid.count);
   for (const { present } of enriched) {
     for (let s = 0; s < active.length; s++) active[s]! |= present[s]!;
@@ -113,7 +113,7 @@ function enrich(
     if (found === undefined) {
       const added = addedLabels(series.labels, from, wanted);
       let part: Series | undefined;
-      if (added.length > 0 || allMatchEmpty) {
+      if (allMatchEmpty || from.some((labels) => labels !== undefined)) {
         let { labels } = series;
         for (const { name, value } of added) labels = setLabel(labels, name, value);
         const present = new Uint8Array(series.present.length);

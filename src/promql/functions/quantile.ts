@@ -1,4 +1,5 @@
 /** Quantiles of values and of classic histograms, as Prometheus calculates them. */
+import type { RaisedBuckets } from "../engine/monotonicity-info.ts";
 
 /** Ascending, NaN first. Sorts in place. */
 export function sortValues(values: Float64Array): Float64Array {
@@ -32,24 +33,27 @@ export interface Bucket {
 /** Relative differences of neighbouring buckets below this are taken for rounding errors. */
 const SMALL_DELTA = 1e-12;
 
-/** Sorts and changes `buckets`. `forced`: counts fell from one bucket to the next and were raised. */
-export function bucketQuantile(q: number, buckets: Bucket[]): { value: number; forced: boolean } {
-  if (Number.isNaN(q)) return { value: Number.NaN, forced: false };
-  if (q < 0) return { value: Number.NEGATIVE_INFINITY, forced: false };
-  if (q > 1) return { value: Number.POSITIVE_INFINITY, forced: false };
+/** Sorts and changes `buckets`. `raised`: where counts fell from one bucket to the next. */
+export function bucketQuantile(
+  q: number,
+  buckets: Bucket[],
+): { value: number; raised?: RaisedBuckets | undefined } {
+  if (Number.isNaN(q)) return { value: Number.NaN };
+  if (q < 0) return { value: Number.NEGATIVE_INFINITY };
+  if (q > 1) return { value: Number.POSITIVE_INFINITY };
   const merged = mergeBuckets(buckets);
-  if (merged === undefined) return { value: Number.NaN, forced: false };
-  const forced = makeMonotonic(merged);
+  if (merged === undefined) return { value: Number.NaN };
+  const raised = makeMonotonic(merged);
   const last = merged.length - 1;
-  if (last < 1) return { value: Number.NaN, forced: false };
+  if (last < 1) return { value: Number.NaN };
   const observations = merged[last]!.count;
-  if (observations === 0) return { value: Number.NaN, forced: false };
+  if (observations === 0) return { value: Number.NaN };
   let rank = q * observations;
   let index = merged.findIndex(({ count }) => count >= rank);
   if (index < 0 || index > last) index = last;
-  if (index === last) return { value: merged[last - 1]!.upperBound, forced };
+  if (index === last) return { value: merged[last - 1]!.upperBound, raised };
   const { upperBound: end, count: total } = merged[index]!;
-  if (index === 0 && end <= 0) return { value: end, forced };
+  if (index === 0 && end <= 0) return { value: end, raised };
   let start = 0;
   let count = total;
   if (index > 0) {
@@ -58,7 +62,7 @@ export function bucketQuantile(q: number, buckets: Bucket[]): { value: number; f
     count -= below.count;
     rank -= below.count;
   }
-  return { value: start + (end - start) * (rank / count), forced };
+  return { value: start + (end - start) * (rank / count), raised };
 }
 
 /** The fraction of observations in [lower, upper], interpolated linearly within buckets. */
@@ -74,11 +78,13 @@ export function bucketFraction(lower: number, upper: number, buckets: Bucket[]):
 /** How many observations lie below `value`. */
 function rankOf(value: number, buckets: readonly Bucket[], count: number): number {
   let rank = 0;
-  let lowerBound = Number.NEGATIVE_INFINITY;
+  // Observations are taken to be positive if the first bound is.
+  let lowerBound = buckets[0]!.upperBound > 0 ? 0 : Number.NEGATIVE_INFINITY;
   for (const { upperBound, count: upTo } of buckets) {
     if (lowerBound >= value) return Math.min(rank, count);
     if (upperBound > value) {
-      const share = (value - lowerBound) / (upperBound - lowerBound);
+      // All of a bucket without a lower bound lies below any finite value.
+      const share = lowerBound === -Infinity ? 1 : (value - lowerBound) / (upperBound - lowerBound);
       const inside = rank + (upTo - rank) * share;
       return inside > count ? count : inside;
     }
@@ -103,8 +109,8 @@ function mergeBuckets(buckets: Bucket[]): Bucket[] | undefined {
   return merged;
 }
 
-function makeMonotonic(buckets: Bucket[]): boolean {
-  let forced = false;
+function makeMonotonic(buckets: Bucket[]): RaisedBuckets | undefined {
+  let raised: RaisedBuckets | undefined;
   let previous = buckets[0]!.count;
   for (const bucket of buckets.slice(1)) {
     const { count } = bucket;
@@ -113,12 +119,16 @@ function makeMonotonic(buckets: Bucket[]): boolean {
       bucket.count = previous;
     } else if (count < previous) {
       bucket.count = previous;
-      forced = true;
+      raised = {
+        minBound: raised?.minBound ?? bucket.upperBound,
+        maxBound: bucket.upperBound,
+        maxDifference: Math.max(raised?.maxDifference ?? 0, previous - count),
+      };
     } else {
       previous = count;
     }
   }
-  return forced;
+  return raised;
 }
 
 function almostEqual(a: number, b: number): boolean {

@@ -74,7 +74,7 @@ export function evaluateRangeFunction(
   const isWeighted = isDownsampled && call.name === "avg_over_time";
   const { kernel } = evaluator;
   const windows = windowsOf(input, grid);
-  const emitResult = (full: Labels): void => {
+  const emitResult = (full: Labels, wasDropped = false): void => {
     const hasHistograms = kernel.histograms.sampleCount > 0;
     const row = hasHistograms
       ? runOverHistograms(evaluator, call, windows, full)
@@ -86,8 +86,7 @@ export function evaluateRangeFunction(
     if (!hasHistograms || floatsOf(row) !== undefined) informOfGauge?.(full);
     emit({
       labels,
-      // Also of the results of a subquery whose names were to go.
-      dropName: !keepsName,
+      dropName: !keepsName || (delayed && wasDropped && evaluator.attempt.mayCorrect()),
       values: row.values,
       present: row.present,
       histograms: row.histograms,
@@ -97,10 +96,10 @@ export function evaluateRangeFunction(
     overSpans(evaluator, { call, input, grid }, run, emitResult);
     return;
   }
-  const each: UseColumns = (full, _dropName, reload) => {
+  const each: UseColumns = (full, dropName, reload) => {
     if (run() === 0 && kernel.histograms.sampleCount === 0) return;
     if (isWeighted) divideByCounts(evaluator, run, reload);
-    emitResult(full);
+    emitResult(full, dropName);
   };
   const isCounter = info.range?.counter !== undefined;
   overColumns(evaluator, input, grid, each, { isCounter, windowUse: use });

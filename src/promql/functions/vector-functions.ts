@@ -8,13 +8,14 @@ import {
   executionError,
   ignoringHistograms,
   materialized,
+  mergingEquals,
   notImplemented,
   releaseAll,
   stepTimesMs,
   withMaterialized,
 } from "../engine/eval-context.ts";
 import { setLabel } from "../engine/label-ops.ts";
-import { countPresent, DuplicateGuard, type Emit, type Series } from "../engine/series.ts";
+import { countPresent, type Emit, type Series } from "../engine/series.ts";
 import type { Grid } from "../plan/grid.ts";
 import type { Call, Expr } from "../syntax/ast.ts";
 import { rangeSelector, stringValue, unwrapParens } from "../syntax/ast.ts";
@@ -223,9 +224,19 @@ export function absentLabels(input: Expr): Labels {
   return labels;
 }
 
+/** Also in a range query of one step, so that the warning does not depend on how a query is split. */
+function warnIfUnordered({ plan, annotations }: EvalContext, call: Call, grid: Grid): void {
+  if (plan.isInstant && grid.count === 1) return;
+  annotations.warn(
+    "sort is ineffective for range queries since results are always ordered by labels",
+    call,
+  );
+}
+
 /** Order matters in instant queries only. */
 function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
   const input = must(call.args[0], "sort has an argument");
+  warnIfUnordered(context, call, grid);
   if (!context.plan.isInstant || grid.count !== 1) {
     context.vector(input, grid, ignoringHistograms(emit));
     return;
@@ -243,6 +254,7 @@ function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): 
 function sortByLabel(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
   const [input, ...names] = call.args;
   const keys = names.map((name) => stringValue(name) ?? "");
+  warnIfUnordered(context, call, grid);
   const isDescending = call.name === "sort_by_label_desc";
   withMaterialized(context, must(input, "sort has an argument"), grid, (all) => {
     all.sort((a, b) => compareLabels(a.labels, b.labels));
@@ -305,7 +317,7 @@ function labelJoin(context: EvalContext, call: Call, grid: Grid, emit: Emit): vo
   });
 }
 
-/** Sets `target` to what `valueFor` gives (undefined: leave it), and refuses label sets that become equal. */
+/** Sets `target` to what `valueFor` gives (undefined: leave it), and merges series whose labels become equal. */
 function relabel(
   context: EvalContext,
   input: Expr,
@@ -314,7 +326,7 @@ function relabel(
   target: string,
   valueFor: (labels: Labels) => string | undefined,
 ): void {
-  const guard = new DuplicateGuard();
+  const merging = mergingEquals(context, grid, emit);
   context.vector(input, grid, (series: Series) => {
     const value = valueFor(series.labels);
     if (value !== undefined && value.length > USUAL_LENGTH_MAX) {
@@ -322,9 +334,9 @@ function relabel(
     }
     const labels = value === undefined ? series.labels : setLabel(series.labels, target, value);
     const dropName = series.dropName && !(value !== undefined && target === "__name__");
-    guard.check(labels);
-    emit({ ...series, labels, dropName });
+    merging.emit({ ...series, labels, dropName });
   });
+  merging.finish();
 }
 
 function invalidLabelName(role: string, name: string, label: string): OpError {

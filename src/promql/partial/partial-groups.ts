@@ -6,11 +6,10 @@
  *     once                       all groups ──► the rest of the query
  */
 
-import type { QueryHistograms } from "../../kernel/host/query-histograms.ts";
 import type { QueryBudget } from "../engine/budget.ts";
 import { addToGroup, type Group, type GroupOp, newGroup } from "../engine/group.ts";
 import { overlaidHistograms } from "../engine/histogram-steps.ts";
-import { HistogramTotals } from "../engine/histogram-totals.ts";
+import { HistogramTotals, type TotalsContext } from "../engine/histogram-totals.ts";
 import { labelKey } from "../engine/label-ops.ts";
 import type { Series } from "../engine/series.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
@@ -86,18 +85,14 @@ interface GivenPart {
 export class MergedGroups implements GroupSource {
   /** The candidates tie, so the choice needs the other series; or histograms conflict, and the annotation names a series. */
   needsWhole = false;
-  readonly #kernel: QueryHistograms;
+  readonly #context: TotalsContext;
   readonly #given = new Map<Expr, GivenPart>();
   readonly #isInstant: boolean;
   readonly #budget: QueryBudget;
 
-  constructor(
-    plan: QueryPlan,
-    results: readonly Uint8Array[],
-    kernel: QueryHistograms,
-    budget: QueryBudget,
-  ) {
-    this.#kernel = kernel;
+  constructor(context: TotalsContext, results: readonly Uint8Array[]) {
+    const { plan, budget } = context;
+    this.#context = context;
     const parts = queryParts(plan);
     const decoded = results.map((result) => decodePartialResult(result, parts));
     for (const [i, { expr, op }] of parts.entries()) {
@@ -117,7 +112,7 @@ export class MergedGroups implements GroupSource {
     if (given === undefined) return gather();
     const groups = new Map<string, Group>();
     const { op } = given;
-    const totals = new HistogramTotals(this.#kernel, this.#budget, op === "avg");
+    const totals = new HistogramTotals(this.#context, expr, op === "avg");
     for (const part of given.groups) {
       const key = labelKey(part.labels);
       let group = groups.get(key);
@@ -129,12 +124,12 @@ export class MergedGroups implements GroupSource {
       if (op === "last") group.histograms = overlaidHistograms(group, part);
       if (op === "last" || part.histograms === undefined) addToGroup(op, group, part);
       else {
-        const { floatSteps } = totals.add(group, part, op === "avg" ? part.counts : undefined);
+        const floatSteps = totals.add(group, part, op === "avg" ? part.counts : undefined);
         addToGroup(op, group, { ...part, present: floatSteps });
       }
     }
-    totals.finish(expr.kind === "aggregate");
-    this.needsWhole ||= totals.hasMixedTypes || totals.hasIncompatible;
+    totals.finish();
+    this.needsWhole ||= totals.needsWhole;
     return [...groups.values()];
   }
 

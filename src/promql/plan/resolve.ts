@@ -101,8 +101,14 @@ function withInfoSelector(call: Call): Call {
   assert(input !== undefined, "info has a vector");
   const selector = written === undefined ? undefined : unwrapParens(written);
   const matchers = selector?.kind === "vector-selector" ? selector.matchers : [];
-  if (selector !== undefined && matchers.some(({ name }) => name === METRIC_NAME)) {
-    return { ...call, args: [input, selector] };
+  const ofNames = matchers.filter(({ name }) => name === METRIC_NAME);
+  if (selector?.kind === "vector-selector" && ofNames.length > 0) {
+    if (ofNames.some(({ type }) => type === "=" || type === "=~")) {
+      return { ...call, args: [input, selector] };
+    }
+    // Negative matchers alone choose among the metrics whose names end in _info.
+    const anyInfo = { type: "=~", name: METRIC_NAME, value: ".+_info" } as const;
+    return { ...call, args: [input, { ...selector, matchers: [anyInfo, ...matchers] }] };
   }
   const { from, to } = selector ?? call;
   const metric = "target_info";

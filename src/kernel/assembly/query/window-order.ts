@@ -176,8 +176,9 @@ function quantileOf(q: f64, sorted: usize, size: u32): f64 {
   return timeAt(sorted, lowerIndex) * (1 - weight) + timeAt(sorted, upperIndex) * weight;
 }
 
-/** Median of the absolute deviations from the median. */
+/** Median of the absolute deviations from the median; NaN if a value is. */
 export function medianDeviation(values: usize, low: u32, high: u32): f64 {
+  for (let i = low; i < high; i++) if (isNaN(timeAt(values, i))) return NaN;
   const sorted = scratchArea(<usize>(high - low) * 8);
   let size: u32 = 0;
   for (let i = low; i < high; i++) size = insertSorted(sorted, size, timeAt(values, i));

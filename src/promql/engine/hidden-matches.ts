@@ -1,0 +1,35 @@
+/** A filtering comparison can hide an ambiguous match, by dropping all but one of the results. */
+import type { Binary } from "../syntax/ast.ts";
+import type { Annotations } from "./annotations.ts";
+import type { Row } from "./rows.ts";
+
+export function ambiguousMatch({ matching }: Binary): string {
+  return matching?.card === "one-to-one"
+    ? "multiple matches for labels: many-to-one matching must be explicit (group_left/group_right)"
+    : "multiple matches for labels: grouping labels must ensure unique matches";
+}
+
+/** Warns if two pairs of one match group have the same `resultKey` and a step in common, whatever their values. */
+export function warnOfHiddenMatches<Side extends Row>(
+  annotations: Annotations,
+  expr: Binary,
+  { manys, ones }: { readonly manys: readonly Side[]; readonly ones: readonly Side[] },
+  resultKey: (many: Side, one: Side) => string | number,
+): void {
+  if (expr.matching === undefined || manys.length < 2) return;
+  const isOneToOne = expr.matching.card === "one-to-one";
+  // The results of a group modifier keep the labels by which they differ, unless it overwrites some.
+  if (!isOneToOne && expr.matching.include.length === 0) return;
+  for (const one of ones) {
+    const matched = new Map<string | number, Uint8Array>();
+    for (const many of manys) {
+      const key = isOneToOne ? "" : resultKey(many, one);
+      const before = matched.get(key);
+      if (before?.some((isTaken, s) => isTaken & many.present[s]! & one.present[s]!)) {
+        annotations.tolerate(ambiguousMatch(expr), expr);
+        return;
+      }
+      matched.set(key, before?.map((isTaken, s) => isTaken | many.present[s]!) ?? many.present);
+    }
+  }
+}
