@@ -53,12 +53,22 @@ export abstract class ByteReader {
 
   /** Up to 2^53. */
   uvarint(): number {
-    const { bytes } = this;
-    const first = bytes[this.at];
-    if (first !== undefined && first < 128) {
-      this.at++;
+    const { bytes, at } = this;
+    // Past the end a byte reads as "more follows", so the loop below reports it.
+    const first = bytes[at] ?? 128;
+    if (first < 128) {
+      this.at = at + 1;
       return first;
     }
+    const second = bytes[at + 1] ?? 128;
+    if (second < 128) {
+      this.at = at + 2;
+      return (first & 127) | (second << 7);
+    }
+    return this.#longUvarint();
+  }
+
+  #longUvarint(): number {
     let value = 0;
     let scale = 1;
     for (let i = 0; i < VARINT_BYTES_MAX; i++) {
@@ -97,10 +107,14 @@ export abstract class ByteReader {
     this.fail("a number is longer than 10 bytes", begin);
   }
 
-  /** A view. */
-  take(count: number): Uint8Array {
+  skip(count: number): void {
     if (count > this.left) this.truncated(`expected ${count} bytes, only ${this.left} are left`);
     this.at += count;
+  }
+
+  /** A view. */
+  take(count: number): Uint8Array {
+    this.skip(count);
     return this.bytes.subarray(this.at - count, this.at);
   }
 }

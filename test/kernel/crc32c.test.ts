@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { crc32c } from "../../src/kernel/host/crc32c.ts";
+import { crc32c, RangeChecksums } from "../../src/kernel/host/crc32c.ts";
 
 /** Bit by bit, from the definition. */
 function twin(bytes: Uint8Array, seed = 0): number {
@@ -57,4 +57,20 @@ test("buffers larger than the scratch area", () => {
   const bytes = Uint8Array.from({ length: 200_003 }, (_, index) => (index * 2654435761) >>> 13);
   assert.equal(crc32c(bytes), twin(bytes));
   assert.equal(crc32c(bytes.subarray(0, 65537)), twin(bytes.subarray(0, 65537)));
+});
+
+test("ranges of several buffers, in any order and between other checksums", () => {
+  const buffers = [1, 2].map((seed) =>
+    Uint8Array.from({ length: 20_000 }, (_, index) => ((index + seed) * 2654435761) >>> 13),
+  );
+  const ranges = buffers.map((bytes) => new RangeChecksums(bytes));
+  const step = fc.tuple(fc.nat(2), fc.nat(20_000), fc.oneof(fc.nat(100), fc.nat(10_000)));
+  fc.assert(
+    fc.property(fc.array(step), (steps) => {
+      for (const [which, begin, length] of steps) {
+        const bytes = buffers[which % 2]?.subarray(begin, begin + length) as Uint8Array;
+        assert.equal(ranges[which]?.of(begin, begin + length) ?? crc32c(bytes), twin(bytes));
+      }
+    }),
+  );
 });

@@ -10,11 +10,17 @@ interface Crc32cExports {
 }
 
 const SCRATCH_BYTES = 65536;
+const WINDOW_BYTES = 8192;
 
 class Crc32cKernel {
   readonly #kernel = instantiateKernel<Crc32cExports>();
   readonly #scratchAt: number;
   readonly #scratch: Uint8Array;
+
+  /** Whose bytes the scratch block holds (0: nobody's), and which of them. */
+  #owner = 0;
+  #windowBegin = 0;
+  #windowEnd = 0;
 
   constructor() {
     this.#scratchAt = this.#kernel.alloc(SCRATCH_BYTES);
@@ -23,7 +29,21 @@ class Crc32cKernel {
     this.#scratch = new Uint8Array(this.#kernel.memory.buffer, this.#scratchAt, SCRATCH_BYTES);
   }
 
+  computeRange(owner: number, bytes: Uint8Array, begin: number, end: number): number {
+    if (end - begin > WINDOW_BYTES || end > bytes.length) {
+      return this.compute(bytes.subarray(begin, end), 0);
+    }
+    if (owner !== this.#owner || begin < this.#windowBegin || end > this.#windowEnd) {
+      this.#owner = owner;
+      this.#windowBegin = begin;
+      this.#windowEnd = Math.min(bytes.length, begin + WINDOW_BYTES);
+      this.#scratch.set(bytes.subarray(begin, this.#windowEnd));
+    }
+    return this.#kernel.crc32c(this.#scratchAt + begin - this.#windowBegin, end - begin, 0);
+  }
+
   compute(bytes: Uint8Array, seed: number): number {
+    this.#owner = 0;
     if (bytes.length <= SCRATCH_BYTES) {
       this.#scratch.set(bytes);
       return this.#kernel.crc32c(this.#scratchAt, bytes.length, seed);
@@ -38,11 +58,27 @@ class Crc32cKernel {
   }
 }
 
-/** One a thread, made on first use: it holds no state between calls. */
+/** One a thread, made on first use. */
 let kernel: Crc32cKernel | undefined;
+let owners = 0;
 
 /** Unsigned 32 bits. `seed` is the CRC of the bytes before these: crc(a ++ b) = crc32c(b, crc32c(a)). */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   kernel ??= new Crc32cKernel();
   return kernel.compute(bytes, seed);
+}
+
+/** For many small neighbouring ranges of bytes that do not change: one copy into the kernel serves several. */
+export class RangeChecksums {
+  readonly #bytes: Uint8Array;
+  readonly #owner = ++owners;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  of(begin: number, end: number): number {
+    kernel ??= new Crc32cKernel();
+    return kernel.computeRange(this.#owner, this.#bytes, begin, end);
+  }
 }

@@ -99,7 +99,8 @@ export class BlockHeader {
         let at = groups.firsts[index] as number;
         groupBytes[index] = bytes;
         for (let symbol = first; ; symbol++) {
-          const { length } = reader.take(reader.uvarint());
+          const length = reader.uvarint();
+          reader.skip(length);
           if (symbol !== symbols[at]) continue;
           begins[at] = reader.at - length;
           offsets[at + 1] = length;

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { maxOf } from "../../base/arrays.ts";
 import { assert, must } from "../../base/assert.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileHandle } from "../../base/file-system.ts";
@@ -224,13 +225,17 @@ class RangeReading {
         .map(async ({ file }) => handles.set(file, await this.#source.open(file)));
       await allSettledOrThrow(opened);
       let next = 0;
+      const sparse = this.#reads.filter(({ isDense }) => !isDense);
+      const scratchBytes = maxOf([0, ...sparse.map(({ planned }) => planned.end - planned.begin)]);
       const work = async (): Promise<void> => {
+        const scratch = new Uint8Array(Buffer.allocUnsafeSlow(scratchBytes).buffer);
         for (let index = next++; index < this.#reads.length; index = next++) {
           const read = this.#reads[index] as Read;
           const handle = must(handles.get(read.filePlan.file), "the file was opened");
           if (read.isDense) await this.#readDense(handle, read);
-          else await this.#readSparse(handle, read, rangesOfSparse[index] as number[]);
+          else await this.#readSparse(handle, read, rangesOfSparse[index] as number[], scratch);
         }
+        freeBytes([scratch]);
       };
       await allSettledOrThrow(Array.from({ length: PARALLEL_READS }, work));
     } finally {
@@ -243,15 +248,19 @@ class RangeReading {
     await this.#readExactly(handle, read, this.#data.subarray(read.start, read.start + extent));
   }
 
-  async #readSparse(handle: FileHandle, read: Read, ranges: readonly number[]): Promise<void> {
-    const bytes = new Uint8Array(read.planned.end - read.planned.begin);
+  async #readSparse(
+    handle: FileHandle,
+    read: Read,
+    ranges: readonly number[],
+    scratch: Uint8Array,
+  ): Promise<void> {
+    const bytes = scratch.subarray(0, read.planned.end - read.planned.begin);
     await this.#readExactly(handle, read, bytes);
     for (const index of ranges) {
       const begin = (this.#ranges.offsets[index] as number) - read.planned.begin;
       const end = begin + (this.#ranges.lengths[index] as number);
       this.#data.set(bytes.subarray(begin, end), this.#starts[index]);
     }
-    freeBytes([bytes]);
   }
 
   async #readExactly(handle: FileHandle, read: Read, target: Uint8Array): Promise<void> {

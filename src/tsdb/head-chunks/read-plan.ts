@@ -1,12 +1,12 @@
 /**
  * Which reads bring many ranges of one file: ranges that lie at most GAP_BYTES apart go together, up to about
  * READ_BYTES_MAX a read. Below that gap, reading what is not wanted costs less than another call to the
- * operating system (about 12 µs through the thread pool; 64 KiB from the page cache take as long).
+ * operating system (about 30 µs through the thread pool; 256 KiB from the page cache take as long).
  *
  * Nothing is sorted. The file is seen as pages; each page knows the extent of the ranges that begin in it, and
  * a walk over the pages in order makes the reads. That is linear: 48,000 ranges take about a millisecond.
  */
-const GAP_BYTES = 64 * 1024;
+const GAP_BYTES = 256 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
 const PAGE_SHIFT = 14;
 

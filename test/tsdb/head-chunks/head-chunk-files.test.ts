@@ -410,8 +410,7 @@ test("chunks that lie close together come in one read, distant ones in several, 
   const machine = new Machine();
   const chunks = await machine.open();
   const near = ["a", "b", "c"].flatMap((text) => append(chunks, text));
-  append(chunks, "x".repeat(60_000));
-  append(chunks, "x".repeat(60_000));
+  for (let i = 0; i < 5; i++) append(chunks, "x".repeat(60_000));
   const far = append(chunks, "far");
   append(chunks, "x".repeat(30_000));
   const sparse = append(chunks, "sparse");

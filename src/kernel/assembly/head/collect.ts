@@ -373,16 +373,18 @@ function swap4(at: usize, index: u32): void {
 function putLabels(record: usize, wanted: usize): void {
   const count: u32 = load<u16>(record, S.PAIR_COUNT);
   const pairs = <usize>load<u32>(record, S.PAIRS);
-  const labels = column(COLUMN_LABELS);
+  let at = reserve(column(COLUMN_LABELS), <usize>count << 3);
   for (let i: u32 = 0; i < count; i++) {
     const pairId = load<u32>(pairs + (<usize>i << 2));
     const pair = pairRecord(pairId);
     const nameId = load<u32>(pair, PAIR_NAME);
     if (wanted != 0 && load<u8>(wanted + nameId) == 0) continue;
-    putU32(labels, nameSymbol(nameId));
-    putU32(labels, valueSymbol(pairId, pair));
+    store<u32>(at, inline.always(nameSymbol(nameId)));
+    store<u32>(at, inline.always(valueSymbol(pairId, pair)), 4);
+    at += 8;
     labelCount++;
   }
+  setBufferLength(column(COLUMN_LABELS), <usize>labelCount << 3);
   putU32(column(COLUMN_LABEL_OFFSETS), labelCount);
 }
 
