@@ -10,6 +10,7 @@ import type { ApiDependencies } from "./dependencies.ts";
 import { emptyRoutes } from "./empty-routes.ts";
 import { expressionRoutes } from "./expression-routes.ts";
 import { extrasRoutes } from "./extras-routes.ts";
+import { featuresRoute } from "./features-route.ts";
 import { QueryAdmission } from "./query-admission.ts";
 import { queryRoutes } from "./query-routes.ts";
 import { readRoutes } from "./read-routes.ts";
@@ -25,7 +26,8 @@ export interface QueryRouteDependencies
   readonly onRequest: readonly onRequestHookHandler[];
 }
 
-export interface QueryRouteOptions extends Pick<QuerierOptions, "logLongerThanMs"> {
+export interface QueryRouteOptions
+  extends Pick<QuerierOptions, "logLongerThanMs" | "delayedNameRemoval"> {
   /** "/prometheus" */
   readonly prometheusPrefix: string;
 }
@@ -43,6 +45,7 @@ export function registerQueryRoutes(
     ...queryRoutes(parts),
     ...seriesRoutes(parts),
     ...expressionRoutes(parts),
+    featuresRoute(parts, options),
     ...extrasRoutes(parts),
     ...readRoutes(parts),
     ...cardinalityRoutes(parts),

@@ -121,6 +121,7 @@ export interface QueryLimits {
   readonly blockedQueries: readonly BlockedQuery[];
   /** Comma list in configuration: names of experimental PromQL functions, or "all". */
   readonly enabledPromqlExperimentalFunctions: readonly string[];
+  readonly enabledPromqlExtendedRangeSelectors: readonly string[];
   /** Names; series that differ in these alone are one. Empty: no series are merged. */
   readonly queryReplicaLabels: readonly string[];
   readonly queryPartialResponse: boolean;

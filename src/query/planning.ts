@@ -18,6 +18,7 @@ import type { Expr } from "../promql/syntax/ast.ts";
 import { type ParseOptions, parseExpr } from "../promql/syntax/parser.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
 import { invalidParameter } from "./errors.ts";
+import { enabledExperiments } from "./experiments.ts";
 import type { Explanation } from "./service.ts";
 import type { QueryWindow } from "./window.ts";
 
@@ -100,7 +101,7 @@ export function evaluateLimits(limits: Limits, { samplesMax }: EvaluationOptions
 }
 
 export function parseOptions(limits: Limits): ParseOptions {
-  return { experimentalFunctions: limits.enabledPromqlExperimentalFunctions };
+  return { experimentalFunctions: enabledExperiments(limits) };
 }
 
 export function engineOptions(

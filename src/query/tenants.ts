@@ -1,6 +1,8 @@
 /** Federated tenant names (`a|b`) and their limits. */
+
 import { maxOf, minOf } from "../base/arrays.ts";
 import type { Limits, LimitsSource, QueryLimits } from "../model/limits.ts";
+import { enabledExperiments } from "./experiments.ts";
 
 const SEPARATOR = "|";
 
@@ -66,11 +68,13 @@ function combined(all: readonly Limits[]): Limits {
     queryMaxSourceResolution: resolutions.size === 1 ? first.queryMaxSourceResolution : "auto",
     queryReplicaLabels: common(all.map((limits) => limits.queryReplicaLabels)),
     enabledPromqlExperimentalFunctions: allowedFunctions(all),
+    // They are among those above.
+    enabledPromqlExtendedRangeSelectors: [],
   };
 }
 
 function allowedFunctions(all: readonly Limits[]): readonly string[] {
-  const lists = all.map((limits) => limits.enabledPromqlExperimentalFunctions);
+  const lists = all.map(enabledExperiments);
   const restricted = lists.filter((names) => !names.includes("all"));
   return restricted.length === 0 ? ["all"] : common(restricted);
 }

@@ -167,10 +167,7 @@ export const CLASS_ROWS: readonly ClassRow[] = [
     "delayed name removal is enabled by querier.enable_delayed_name_removal, for all tenants",
     ON,
   ),
-  warned(
-    "limits.enabled_promql_extended_range_selectors limits.prom2_range_compat",
-    "this PromQL extension is not supported",
-  ),
+  warned("limits.prom2_range_compat", "this PromQL extension is not supported"),
   warned(
     "store_gateway.enabled_tenants store_gateway.disabled_tenants",
     "store-gateways serve every tenant",

@@ -176,7 +176,13 @@ export const queryLimits = {
     yaml: "limits.enabled_promql_experimental_functions",
     flag: "query-frontend.enabled-promql-experimental-functions",
     default: [],
-    doc: "Experimental PromQL functions and aggregations that may be used, `promql-duration-expr` for arithmetic in durations (`[5m * 2]`), or `all`.",
+    doc: "Experimental PromQL functions, aggregations and modifiers (`anchored`, `smoothed`, `fill`) that may be used, or `all`; see [promql.md](promql.md#experimental-features).",
+  }),
+  enabledPromqlExtendedRangeSelectors: list({
+    yaml: "limits.enabled_promql_extended_range_selectors",
+    flag: "query-frontend.enabled-promql-extended-range-selectors",
+    default: [],
+    doc: "`anchored`, `smoothed`, or `all` for both. The same as listing them in `enabled_promql_experimental_functions`.",
   }),
   queryReplicaLabels: list({
     yaml: "limits.query_replica_labels",

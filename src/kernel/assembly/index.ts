@@ -120,6 +120,7 @@ export { findLastSamples, findRefs, listIds, putLastHistograms } from "./head/se
 export { allowZerosFrom } from "./head/zero-samples";
 export { snappyDecode } from "./base/snappy";
 export { runWindow } from "./query/window";
+export { runEdgeWindow } from "./query/window-edges";
 export { runHistogramWindow } from "./query/window-histograms";
 export { allowRepeatedTimes } from "./chunk/xor-decode";
 export { xxhash64Modulo } from "./base/xxhash";

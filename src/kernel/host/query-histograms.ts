@@ -84,6 +84,15 @@ export interface HistogramEntries {
   readonly offsets: Uint32Array;
 }
 
+/** The windows of an `anchored` or `smoothed` selector. */
+export interface EdgeWindows {
+  readonly firstEndMs: number;
+  readonly endStepMs: number;
+  readonly rangeMs: number;
+  readonly lookbackMs: number;
+  readonly isSmoothed: boolean;
+}
+
 export interface HistogramSums {
   readonly at: number;
   readonly steps: number;
@@ -203,6 +212,22 @@ export class QueryHistograms {
     return { histograms: this.#takeRow(steps), notes };
   }
 
+  /** For QueryKernel.runAtEdges. */
+  edgeWindow(fn: number, steps: number, windows: EdgeWindows): RowResult {
+    const notes = this.#exports.runEdgeWindow(
+      fn,
+      +windows.isSmoothed,
+      +(this.#sampleCount > 0),
+      steps,
+      windows.firstEndMs,
+      windows.endStepMs,
+      windows.rangeMs,
+      windows.lookbackMs,
+    );
+    this.#check();
+    return { histograms: this.#sampleCount > 0 ? this.#takeRow(steps) : undefined, notes };
+  }
+
   /** `left` plus or minus `right`, or times or divided by `first`. Steps with incompatible histograms have no result. */
   calculate(op: keyof typeof CALCULATIONS, operands: Operands): RowResult {
     const steps = operands.mask.length;
@@ -318,6 +343,16 @@ export interface HistogramExports {
   countTransitions(resetsOnly: number): void;
   spliceSamples(stepsAt: number): void;
   runHistogramWindow(fn: number, steps: number, end: number, step: number, range: number): number;
+  runEdgeWindow(
+    fn: number,
+    smoothed: number,
+    withHistograms: number,
+    steps: number,
+    end: number,
+    step: number,
+    range: number,
+    lookback: number,
+  ): number;
   operandArea(which: number, size: number): number;
   runRowOperator(op: number, steps: number): number;
   resultRow(): number;

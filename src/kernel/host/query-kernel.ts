@@ -3,7 +3,12 @@ import { OpError } from "../../base/errors.ts";
 import * as Chunks from "../layout/chunks.ts";
 import * as Query from "../layout/query.ts";
 import { instantiateKernel } from "./module.ts";
-import { type HistogramExports, QueryHistograms, type RowResult } from "./query-histograms.ts";
+import {
+  type EdgeWindows,
+  type HistogramExports,
+  QueryHistograms,
+  type RowResult,
+} from "./query-histograms.ts";
 
 /**
  * The query side of the kernel: decodes the chunks of one series at a time into columns and runs functions over
@@ -233,6 +238,11 @@ export class QueryKernel {
   /** After `run`, for a series with histograms: corrects the steps whose windows hold any, and gives the histogram results. */
   runOverHistograms(fn: WindowFunction, windows: Windows): RowResult {
     return this.histograms.window(FUNCTION_NUMBERS[fn], this.#steps, windows);
+  }
+
+  /** In place of `run` and `runOverHistograms`, for an `anchored` or `smoothed` selector. */
+  runAtEdges(fn: WindowFunction, windows: EdgeWindows): RowResult {
+    return this.histograms.edgeWindow(FUNCTION_NUMBERS[fn], this.#steps, windows);
   }
 
   /** Values of the last run, by step. Meaningless where `presence` is 0. */

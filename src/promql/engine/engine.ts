@@ -3,6 +3,7 @@ import { type HistogramRecord, recordAt } from "../../kernel/host/histogram-row.
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import { compareLabels, type Labels } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { overSamplesWithEdges } from "../functions/extended-ranges.ts";
 import { overColumns } from "../functions/range-functions.ts";
 import { MergedGroups, PartialGroups } from "../partial/partial-groups.ts";
 import { type Grid, windowEnds } from "../plan/grid.ts";
@@ -245,6 +246,13 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
   const ends = windowEnds(input.kind === "subquery" ? input : input.selector, grid);
   const afterMs = ends.firstEndMs - input.rangeMs;
   const all: MatrixSeries[] = [];
+  if (input.kind === "matrix-selector" && input.selector.modifier !== undefined) {
+    overSamplesWithEdges(evaluator, input, grid, (labels, samples) => {
+      evaluator.budget.holdLabelled(samples.values.length);
+      all.push({ labels, ...samples });
+    });
+    return all.sort((a, b) => compareLabels(a.labels, b.labels));
+  }
   const guard = new DuplicateGuard();
   overColumns(evaluator, input, grid, (full, dropName) => {
     const histograms = storedHistograms(evaluator, afterMs, ends.firstEndMs);

@@ -5,6 +5,7 @@ import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-ser
 import type { SelectHints } from "../../storage/queryable.ts";
 import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
 import { ReplicaReader } from "../dedup/replica-reader.ts";
+import { evaluateSmoothed } from "../functions/extended-ranges.ts";
 import { averageGroups, evaluateRangeFunction } from "../functions/range-functions.ts";
 import { NeedsFinerData } from "../functions/spans/accuracy.ts";
 import { evaluateVectorFunction } from "../functions/vector-functions.ts";
@@ -162,7 +163,8 @@ export class Evaluator implements EvalContext {
         this.vector(expr.expr, grid, emit);
         return;
       case "vector-selector":
-        this.#selector(expr, grid, emit, false);
+        if (expr.modifier === "smoothed") evaluateSmoothed(this, expr, grid, emit);
+        else this.#selector(expr, grid, emit, false);
         return;
       case "unary":
         this.#negate(expr.expr, grid, emit, expr.op === "-");

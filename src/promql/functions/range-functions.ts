@@ -37,6 +37,7 @@ import {
 import { functionInfo } from "../syntax/functions.ts";
 import { formatShort, quoteGo } from "../syntax/go-text.ts";
 import { valueType } from "../syntax/signatures.ts";
+import { checkModifier, overExtendedRange } from "./extended-ranges.ts";
 import { histogramAverage, loadPoints, runOverHistograms } from "./range-histograms.ts";
 import { checkWholeWindows, ErrorBudget } from "./spans/accuracy.ts";
 import { SpanRate } from "./spans/span-rate.ts";
@@ -56,6 +57,8 @@ export function evaluateRangeFunction(
     ),
   );
   assert(input.kind === "matrix-selector" || input.kind === "subquery", "a range vector");
+  const modifier = input.kind === "matrix-selector" ? input.selector.modifier : undefined;
+  if (modifier !== undefined) checkModifier(call, modifier);
   if (call.name === "absent_over_time") {
     absentOverTime(evaluator, input, grid, emit);
     return;
@@ -74,6 +77,15 @@ export function evaluateRangeFunction(
   const isWeighted = isDownsampled && call.name === "avg_over_time";
   const { kernel } = evaluator;
   const windows = windowsOf(input, grid);
+  if (input.kind === "matrix-selector" && modifier !== undefined) {
+    overExtendedRange(evaluator, call, input, grid, (full, row) => {
+      const labels = delayed ? full : dropMetadata(full);
+      guard?.check(labels);
+      if (floatsOf(row) !== undefined) informOfGauge?.(full);
+      emit({ labels, dropName: true, ...row });
+    });
+    return;
+  }
   const emitResult = (full: Labels, wasDropped = false): void => {
     const hasHistograms = kernel.histograms.sampleCount > 0;
     const row = hasHistograms

@@ -12,6 +12,7 @@ import type {
   WindowView,
 } from "../../kernel/host/query-kernel.ts";
 import type { Aggregate, SelectHints } from "../../storage/queryable.ts";
+import type { VectorSelector } from "../syntax/ast.ts";
 import { type FunctionName, functionInfo, type RangeInfo } from "../syntax/functions.ts";
 
 export interface WindowUse {
@@ -46,9 +47,12 @@ const WINDOW_USES: Readonly<Record<RangeInfo["downsampled"], WindowUse>> = {
   max: { ...WHOLE, aggregates: ["max"], shown: "max" },
 };
 
-/** Of a function of range vectors. */
-export function windowUse(name: FunctionName): WindowUse {
-  return WINDOW_USES[functionInfo(name).range?.downsampled ?? "raw"];
+/** Of a function of range vectors. `selector`: its argument, unless that is a subquery. */
+export function windowUse(name: FunctionName, selector?: VectorSelector): WindowUse {
+  const use = WINDOW_USES[functionInfo(name).range?.downsampled ?? "raw"];
+  if (selector?.modifier === undefined) return use;
+  // Downsampled windows do not have the samples around the edges of a range.
+  return { aggregates: use.aggregates, shown: use.shown, needsRaw: true };
 }
 
 /** Of an instant vector selector. `needsRaw`: a mean that is near the value is not good enough. */

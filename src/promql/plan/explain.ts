@@ -11,6 +11,7 @@ import {
   durationText,
   operatorText,
   printLine,
+  selectorText,
   subqueryText,
 } from "../syntax/printer.ts";
 import { valueType } from "../syntax/signatures.ts";
@@ -75,7 +76,7 @@ export function explainPlan(plan: QueryPlan): ExplainedPlan {
 function explainRead(plan: SelectorPlan, reader: VectorSelector | undefined): ExplainedRead {
   const { minTimeMs, maxTimeMs, labelsWanted, hints } = plan;
   return {
-    selector: reader === undefined ? "" : printLine({ ...reader, at: undefined, offsetMs: 0 }),
+    selector: reader === undefined ? "" : selectorText(reader),
     start: timeText(minTimeMs),
     end: timeText(maxTimeMs),
     ...(labelsWanted === undefined ? {} : { labels: labelsWanted }),

@@ -1,6 +1,6 @@
 /** When things are evaluated: the steps of the query, those inside of subqueries, and the windows that selectors look at. */
 import { assert } from "../../base/assert.ts";
-import type { AtModifier, Subquery } from "../syntax/ast.ts";
+import type { AtModifier, Subquery, VectorSelector } from "../syntax/ast.ts";
 
 /** Evaluation times: startMs + i * stepMs for i < count. */
 export interface Grid {
@@ -35,6 +35,23 @@ export function windowEnds(
   const firstEndMs = grid.startMs - node.offsetMs;
   const lastEndMs = firstEndMs + (grid.count - 1) * grid.stepMs;
   return { firstEndMs, endStepMs: grid.stepMs, lastEndMs };
+}
+
+/** Inclusive bounds of the samples that can change a selector's result on a grid. `rangeMs` 0: an instant vector selector. */
+export function sampleBounds(
+  selector: VectorSelector,
+  rangeMs: number,
+  grid: Grid,
+  lookbackMs: number,
+): { readonly minTimeMs: number; readonly maxTimeMs: number } {
+  const { firstEndMs, lastEndMs } = windowEnds(selector, grid);
+  const { modifier } = selector;
+  const beforeMs = rangeMs === 0 || modifier !== undefined ? lookbackMs : 0;
+  return {
+    // Windows are open on the left.
+    minTimeMs: firstEndMs - rangeMs - beforeMs + 1,
+    maxTimeMs: lastEndMs + (modifier === "smoothed" ? lookbackMs : 0),
+  };
 }
 
 /** The grid on which the inside of a subquery is evaluated: multiples of its step within all of its windows. */

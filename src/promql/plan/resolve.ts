@@ -62,7 +62,6 @@ export function resolved(expr: Expr, options: ResolveOptions): Expr {
 }
 
 function resolvedSelector(selector: VectorSelector, options: ResolveOptions): VectorSelector {
-  if (selector.modifier !== undefined) throw new OpError("not-implemented", selector.modifier);
   const { offsetExpr, ...rest } = selector;
   const offsetMs = resolvedMs(offsetExpr, true, options) ?? selector.offsetMs;
   return { ...rest, offsetMs, at: resolvedAt(selector.at, options) };

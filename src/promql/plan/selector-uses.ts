@@ -11,6 +11,7 @@ import {
   type Expr,
   hasFixedName,
   keepsMetricName,
+  rangeSelector,
   unwrapParens,
   type VectorSelector,
 } from "../syntax/ast.ts";
@@ -18,7 +19,7 @@ import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { isDistinctWithoutNames } from "./distinct.ts";
 import { askedHints, autoHints, selectorUse, type WindowUse, windowUse } from "./downsampled.ts";
-import { type Grid, subqueryGrid, windowEnds } from "./grid.ts";
+import { type Grid, sampleBounds, subqueryGrid, windowEnds } from "./grid.ts";
 import type { SelectorUse } from "./reads.ts";
 
 export interface SelectOptions {
@@ -143,7 +144,8 @@ class UsePlanner {
       if (info.range?.counter === "named" && labels.labels !== undefined && isSubquery(arg)) {
         labels = { ...labels, labels: withName(labels.labels) };
       }
-      const range = valueType(arg) === "matrix" ? { range: windowUse(expr.name) } : {};
+      const range =
+        valueType(arg) === "matrix" ? { range: windowUse(expr.name, rangeSelector(arg)) } : {};
       this.visit(arg, grid, { ...labels, rawValues, ...range });
     }
   }
@@ -162,7 +164,11 @@ class UsePlanner {
     const labels = canDrop ? { labelsWanted: needs.labels } : {};
     const stepMs = grid.count > 1 ? ends.endStepMs : 0;
     // A range vector that nothing reads is shown as it is stored.
-    const use = rangeMs === 0 ? selectorUse(needs.rawValues) : (needs.range ?? selectorUse(true));
+    const isSmoothed = selector.modifier === "smoothed";
+    const use =
+      rangeMs === 0
+        ? selectorUse(needs.rawValues || isSmoothed)
+        : (needs.range ?? selectorUse(true));
     const reading = {
       use: withCounts(use, replicaLabels),
       rangeMs,
@@ -175,13 +181,11 @@ class UsePlanner {
     const hints = isAuto
       ? autoHints(reading, autoResolutionMaxMs)
       : askedHints(reading, resolutionMaxMs ?? 0);
-    const isInstant = rangeMs === 0 && ends.firstEndMs === ends.lastEndMs;
+    const isInstant = rangeMs === 0 && !isSmoothed && ends.firstEndMs === ends.lastEndMs;
     this.uses.push({
       selector,
       matchers: selector.matchers,
-      // Windows are open on the left.
-      minTimeMs: ends.firstEndMs - (rangeMs === 0 ? lookbackMs : rangeMs) + 1,
-      maxTimeMs: ends.lastEndMs,
+      ...sampleBounds(selector, rangeMs, grid, lookbackMs),
       ...labels,
       hints: isInstant ? { ...hints, newestOnly: true } : hints,
     });

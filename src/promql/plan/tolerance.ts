@@ -5,7 +5,7 @@
  */
 
 import { maxOf } from "../../base/arrays.ts";
-import { type Aggregate, type Call, type Expr, inputsOf, unwrapParens } from "../syntax/ast.ts";
+import { type Aggregate, type Call, type Expr, inputsOf, rangeSelector } from "../syntax/ast.ts";
 import { functionInfo } from "../syntax/functions.ts";
 import { windowUse } from "./downsampled.ts";
 
@@ -43,6 +43,7 @@ function factorsOf(expr: Expr, sums: Map<Expr, Aggregate>): number {
       if (expr.op === "sum" || expr.op === "avg") sums.set(expr.expr, expr);
       return STABLE_AGGREGATIONS.has(expr.op) ? maxOf(inputs()) : Infinity;
     case "binary":
+      if (expr.matching?.fill !== undefined) return Infinity;
       if (expr.op === "*" || expr.op === "/") return inputs().reduce((left, right) => left + right);
       return STABLE_OPERATORS.has(expr.op) ? maxOf(inputs()) : Infinity;
     case "call":
@@ -54,9 +55,6 @@ function factorsOf(expr: Expr, sums: Map<Expr, Aggregate>): number {
 }
 
 function isChecked({ name, args: [range] }: Call): boolean {
-  return (
-    windowUse(name).check !== undefined &&
-    range !== undefined &&
-    unwrapParens(range).kind === "matrix-selector"
-  );
+  const selector = range && rangeSelector(range);
+  return selector !== undefined && windowUse(name, selector).check !== undefined;
 }

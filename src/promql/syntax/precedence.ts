@@ -8,6 +8,8 @@ const BINARY_LEVELS: readonly (readonly string[])[] = [
   ["^"],
 ];
 
+export const BINARY_OPERATORS: readonly string[] = BINARY_LEVELS.flat();
+
 /** A sign holds as tightly as a product: `-a ^ b` is `-(a ^ b)`. */
 export const SIGN_LEVEL = 4;
 /** The one that groups from the right. */

@@ -1,0 +1,21 @@
+/** Which experimental parts of PromQL a tenant may use. */
+import type { Limits } from "../model/limits.ts";
+
+const RANGE_MODIFIERS = ["anchored", "smoothed"];
+const FILL_MODIFIERS = ["fill", "fill_left", "fill_right"];
+
+/** Names that stand for several features, among them Prometheus' feature flags. */
+const GROUPS = new Map([
+  ["promql-extended-range-selectors", RANGE_MODIFIERS],
+  ["promql-binop-fill-modifiers", FILL_MODIFIERS],
+  ["fill", FILL_MODIFIERS],
+]);
+
+/** As the parser knows them, from both settings. May include "all". */
+export function enabledExperiments(limits: Limits): readonly string[] {
+  const selectors = limits.enabledPromqlExtendedRangeSelectors;
+  return [
+    ...limits.enabledPromqlExperimentalFunctions.flatMap((name) => GROUPS.get(name) ?? name),
+    ...RANGE_MODIFIERS.filter((name) => selectors.includes("all") || selectors.includes(name)),
+  ];
+}
