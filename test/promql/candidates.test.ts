@@ -1,9 +1,11 @@
 /** What topk chooses from the candidates of all shards is what it chooses from all series, wherever that is said to be decided. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { QueryBudget } from "../../src/promql/engine/budget.ts";
-import { byLabels } from "../../src/promql/engine/grouping.ts";
+import { byLabels } from "../../src/promql/engine/label-order.ts";
+import { LabelTable } from "../../src/promql/engine/label-table.ts";
 import type { Series } from "../../src/promql/engine/series.ts";
 import { bestK } from "../../src/promql/engine/top-k.ts";
 import { candidatesOf, isDecided } from "../../src/promql/partial/candidates.ts";
@@ -16,8 +18,10 @@ const SHARDS = 4;
 const value = fc.oneof(fc.integer({ min: 0, max: 9 }), fc.constantFrom(NaN, -0, Infinity, 2.5));
 const placed = fc.record({ value, shard: fc.nat(SHARDS - 1) });
 
+const table = new LabelTable();
+
 function seriesOf(one: number, i: number): Series {
-  const labels = [{ name: "i", value: String(i) }];
+  const labels = table.of([{ name: "i", value: String(i) }]);
   return { labels, dropName: false, values: Float64Array.of(one), present: Uint8Array.of(1) };
 }
 
@@ -37,13 +41,15 @@ test("candidates of shards", () => {
         const shards = Array.from({ length: SHARDS }, (_, shard) =>
           series.filter((__, i) => all[i]?.shard === shard),
         );
-        const candidates = shards.flatMap((shard) => candidatesOf(expr, shard, isInstant, budget));
-        const isKnown = isDecided(expr, candidates, isInstant, budget);
+        const candidates = shards.flatMap((shard) =>
+          candidatesOf(table, expr, shard, isInstant, budget),
+        );
+        const isKnown = isDecided(table, expr, candidates, isInstant, budget);
         seen[isKnown ? "decided" : "tied"]++;
         if (!isKnown) return;
         const [expected, found] = [series, candidates].map((from) => {
-          const best = bestK(byLabels(from), 0, k, op === "topk" ? 1 : -1);
-          return (isInstant ? best : byLabels(best)).map(({ labels }) => labels);
+          const best = bestK(byLabels(table, from), 0, k, op === "topk" ? 1 : -1);
+          return (isInstant ? best : byLabels(table, best)).map(({ labels }) => labels);
         });
         assert.deepEqual(found, expected);
       },

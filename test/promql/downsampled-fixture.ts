@@ -153,7 +153,8 @@ export class DownsampledStore {
     const answers: Uint8Array[] = [];
     for (const plan of slices) {
       const sets = await this.#setsFor(plan);
-      answers.push(encodePartialResult(evaluatePart(query, plan, sets, kernel, NO_LIMITS).groups));
+      const { table, groups } = evaluatePart(query, plan, sets, kernel, NO_LIMITS);
+      answers.push(encodePartialResult(table, groups));
     }
     return evaluateRest(query, must(slices[0], "a slice"), answers, kernel, NO_LIMITS);
   }

@@ -123,14 +123,17 @@ test("a range query gives at each step what an instant query gives there", () =>
       const instant = ask(text, series, { ...INSTANT, startMs: timeMs, endMs: timeMs }).data;
       assert.ok(instant.kind === "vector");
       const wanted = new Map(
-        instant.samples.map(({ labels, value }) => [JSON.stringify(labels), Number(value)]),
+        instant.labels.map((labels, i) => [
+          JSON.stringify(instant.table.toLabels(labels)),
+          instant.values[i]!,
+        ]),
       );
       const got: Map<string, number> = new Map(
         range.series
           .filter(({ steps }) => steps.includes(step))
           .map(
             ({ labels, steps, values }) =>
-              [JSON.stringify(labels), values[steps.indexOf(step)]!] as const,
+              [JSON.stringify(range.table.toLabels(labels)), values[steps.indexOf(step)]!] as const,
           ),
       );
       assert.deepEqual(new Set(got.keys()), new Set(wanted.keys()), `${query} step ${step}`);
@@ -174,7 +177,7 @@ test("topk and bottomk give the same for few and for many", () => {
   const values = (query: string) => {
     const { data } = ask(query, many, INSTANT);
     assert.ok(data.kind === "vector");
-    return data.samples.map(({ value }) => value);
+    return [...data.values];
   };
   const all = values("sort_desc(m_total)");
   assert.equal(all.length, 60);
@@ -189,7 +192,7 @@ test("limit_ratio takes a share of the series, and a negative ratio the others",
   const chosen = (query: string) => {
     const { data } = ask(query, many, INSTANT);
     assert.ok(data.kind === "vector");
-    return data.samples.map(({ labels }) => JSON.stringify(labels));
+    return data.labels.map((labels) => JSON.stringify(data.table.toLabels(labels)));
   };
   const all = chosen("m_total");
   const share = chosen("limit_ratio(0.3, m_total)");
@@ -232,5 +235,5 @@ test("long chains of operators do not pass the stack", () => {
   const query = Array.from({ length: 900 }, () => "m_total").join(" + ");
   const result = ask(query, counters(1), INSTANT);
   assert.ok(result.data.kind === "vector");
-  assert.equal(result.data.samples[0]?.value, 900 * 40);
+  assert.equal(result.data.values[0], 900 * 40);
 });

@@ -9,6 +9,7 @@ import {
   type GroupOp,
   newGroup,
 } from "../../src/promql/engine/group.ts";
+import { LabelTable } from "../../src/promql/engine/label-table.ts";
 import {
   decodePartialResult,
   encodePartialResult,
@@ -17,7 +18,8 @@ import type { QueryPart } from "../../src/promql/plan/shardable.ts";
 import type { Aggregate } from "../../src/promql/syntax/ast.ts";
 
 const STEPS = 3;
-const NAMES = { labels: [{ name: "job", value: "ä" }], dropName: false };
+const table = new LabelTable();
+const NAMES = { labels: table.of([{ name: "job", value: "ä" }]), dropName: false };
 const OPS = ["sum", "avg", "min", "max", "count", "group", "last"] as const satisfies GroupOp[];
 
 /** Values of one series; undefined: none at that step. */
@@ -116,17 +118,17 @@ test("groups travel as they are, and bytes that are none are refused", () => {
       (all, place, byte) => {
         const parts = all.map(([op]) => partOf(op));
         const groups = all.map(([op, list]) => list.map((rows) => gathered(op, rows)));
-        const bytes = encodePartialResult(groups);
-        assert.deepEqual(decodePartialResult(bytes, parts), groups);
+        const bytes = encodePartialResult(table, groups);
+        assert.deepEqual(decodePartialResult(table, bytes, parts), groups);
         const refused = { code: "corruption" };
         assert.throws(
-          () => decodePartialResult(bytes.subarray(0, place % bytes.length), parts),
+          () => decodePartialResult(table, bytes.subarray(0, place % bytes.length), parts),
           refused,
         );
-        assert.throws(() => decodePartialResult(bytes, [...parts, partOf("sum")]), refused);
+        assert.throws(() => decodePartialResult(table, bytes, [...parts, partOf("sum")]), refused);
         bytes[place % bytes.length] = byte;
         try {
-          decodePartialResult(bytes, parts);
+          decodePartialResult(table, bytes, parts);
         } catch (error) {
           assert.equal((error as { readonly code?: string }).code, "corruption");
         }
@@ -152,7 +154,7 @@ test("long rows are summed bit for bit as short ones", () => {
     Number.NaN,
   ];
   const sumOf = (from: number, steps: number): (number | undefined)[] => {
-    const group = newGroup("sum", steps, { labels: [], dropName: false });
+    const group = newGroup("sum", steps, NAMES);
     for (const divisor of [1, 12, 144, 7]) {
       const at = (s: number): number => Math.floor((from + s) / divisor);
       const values = Float64Array.from(

@@ -1,8 +1,10 @@
 /** Work and memory, counted: what stands in a query twice is decoded once, and what streams is not held. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import { evaluate, type QueryResult } from "../../src/promql/engine/engine.ts";
+import { resultJson } from "../../src/promql/engine/result-json.ts";
 import { planQuery } from "../../src/promql/plan/plan.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import { cutChunks, seriesSet } from "../testkit/series-set.ts";
@@ -66,7 +68,7 @@ test("a result is not kept where that could make the query fail", () => {
   const streamed = ask(query, 100, 50 * STEPS);
   assert.ok(streamed.budget.peak < 25 * STEPS, String(streamed.budget.peak));
   assert.equal(streamed.decodedSamples, 2 * kept.decodedSamples);
-  assert.deepEqual(streamed.data, kept.data);
+  assert.deepEqual(resultJson(streamed.data), resultJson(kept.data));
 });
 
 test("what is said about an expression is said of the last of its places", () => {

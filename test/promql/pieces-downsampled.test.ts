@@ -84,9 +84,9 @@ for (const name of ["sum", "avg", "count", "min", "max", "last"]) {
     const whole = await store.ask(query, options);
     const { data } = await store.askInSlices(query, options, 8);
     assert.ok(whole.data.kind === "vector" && data?.kind === "vector");
-    const valuesOf = ({ samples }: typeof data): number[][] =>
-      samples.map(({ value }) => [Number(value)]);
-    assert.equal(data.samples.length, 2);
+    const valuesOf = ({ values }: typeof data): number[][] =>
+      Array.from(values, (value) => [value]);
+    assert.equal(data.values.length, 2);
     assertNear(valuesOf(data), valuesOf(whole.data));
   });
 }

@@ -1,11 +1,21 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import type { Labels } from "../../src/model/labels.ts";
+import { LabelTable, NO_LABELS } from "../../src/promql/engine/label-table.ts";
 import { formatSample, formatTimestamp, resultJson } from "../../src/promql/engine/result-json.ts";
 import { formatFloat } from "../../src/promql/syntax/go-text.ts";
 
 function text(data: Parameters<typeof resultJson>[0]): string {
   return Buffer.from(resultJson(data)).toString("utf8");
+}
+
+const table = new LabelTable();
+
+function vectorText(timeMs: number, samples: readonly { labels: Labels; value: number }[]): string {
+  const labels = samples.map((sample) => table.of(sample.labels));
+  const values = Float64Array.from(samples, ({ value }) => value);
+  return text({ kind: "vector", table, timeMs, labels, values, histograms: new Map() });
 }
 
 test("numbers as Prometheus prints them", () => {
@@ -38,7 +48,7 @@ test("bytes that are no UTF-8 are replaced", () => {
   const string = text({ kind: "string", timeMs: 0, value: "a\udcff" });
   assert.equal(string, '{"resultType":"string","result":[0,"a\ufffd"]}');
   const samples = [{ labels: [{ name: "a", value: "\udcff" }], value: 1 }];
-  assert.match(text({ kind: "vector", timeMs: 0, samples }), /\{"a":"\ufffd"\}/);
+  assert.match(vectorText(0, samples), /\{"a":"\ufffd"\}/);
 });
 
 test("each kind of result", () => {
@@ -51,21 +61,17 @@ test("each kind of result", () => {
     String.raw`{"resultType":"string","result":[0,"a\"\n"]}`,
   );
   assert.equal(
-    text({
-      kind: "vector",
-      timeMs: 1000,
-      samples: [{ labels: [{ name: "é", value: '"' }], value: 1 }],
-    }),
+    vectorText(1000, [{ labels: [{ name: "é", value: '"' }], value: 1 }]),
     String.raw`{"resultType":"vector","result":[{"metric":{"é":"\""},"value":[1,"1"]}]}`,
   );
-  assert.equal(
-    text({ kind: "vector", timeMs: 1, samples: [] }),
-    '{"resultType":"vector","result":[]}',
-  );
+  assert.equal(vectorText(1, []), '{"resultType":"vector","result":[]}');
   assert.equal(
     text({
       kind: "matrix",
-      series: [{ labels: [], timesMs: Float64Array.of(1, 2000), values: Float64Array.of(0.5, 7) }],
+      table,
+      series: [
+        { labels: NO_LABELS, timesMs: Float64Array.of(1, 2000), values: Float64Array.of(0.5, 7) },
+      ],
     }),
     '{"resultType":"matrix","result":[{"metric":{},"values":[[0.001,"0.5"],[2,"7"]]}]}',
   );
@@ -82,12 +88,12 @@ test("a grid of any values reads back", () => {
       fc.integer({ min: 1, max: 1e9 }),
       (rows, startMs, stepMs) => {
         const series = rows.map((points, i) => ({
-          labels: [{ name: "i", value: String(i) }],
+          labels: table.of([{ name: "i", value: String(i) }]),
           steps: Uint32Array.from(points.flatMap(([, here], step) => (here ? [step] : []))),
           values: Float64Array.from(points.flatMap(([point, here]) => (here ? [point] : []))),
         }));
         const data = JSON.parse(
-          text({ kind: "grid", grid: { startMs, stepMs, count: 3 }, series }),
+          text({ kind: "grid", table, grid: { startMs, stepMs, count: 3 }, series }),
         ) as {
           result: { metric: object; values: [number, string][] }[];
         };
@@ -102,5 +108,22 @@ test("a grid of any values reads back", () => {
         assert.deepEqual(data.result, wanted);
       },
     ),
+  );
+});
+
+test("a vector of any labels and values reads back", () => {
+  const labelSet = fc.uniqueArray(
+    fc.record({ name: fc.string({ unit: "binary" }), value: fc.string({ maxLength: 40 }) }),
+    { selector: ({ name }) => name, maxLength: 4 },
+  );
+  const sample = fc.record({ labels: labelSet, value: fc.oneof(fc.double(), fc.integer()) });
+  fc.assert(
+    fc.property(fc.array(sample, { maxLength: 60, size: "max" }), (samples) => {
+      const result = samples.map(({ labels, value }) => ({
+        metric: Object.fromEntries(labels.map((label) => [label.name, label.value])),
+        value: [1.5, formatSample(value)],
+      }));
+      assert.deepEqual(JSON.parse(vectorText(1500, samples)), { resultType: "vector", result });
+    }),
   );
 });

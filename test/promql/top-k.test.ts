@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import { NO_LABELS } from "../../src/promql/engine/label-table.ts";
 import type { Series } from "../../src/promql/engine/series.ts";
 import { bestK, isClear, isClearInOrder } from "../../src/promql/engine/top-k.ts";
 
 function seriesOf(value: number): Series {
   const [values, present] = [Float64Array.of(value), Uint8Array.of(1)];
-  return { labels: [], dropName: false, values, present };
+  return { labels: NO_LABELS, dropName: false, values, present };
 }
 
 test("without ties the best are the same in any order of the series", () => {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { finish, type Work } from "../../src/base/work.ts";
 import { compareLabels } from "../../src/model/labels.ts";
+import { LabelTable } from "../../src/promql/engine/label-table.ts";
 import { resultJson } from "../../src/promql/engine/result-json.ts";
 import * as inSteps from "../../src/query-frontend/split/matrix-text.ts";
 import { CountingShare } from "../testkit/count-steps.ts";
@@ -54,7 +55,9 @@ function answer(
     .filter(({ steps }) => steps.length > 0)
     .sort((left, right) => compareLabels(left.labels, right.labels));
   const grid = { startMs: startMs + from * stepMs, stepMs, count: to - from };
-  return resultJson({ kind: "grid", grid, series: present });
+  const table = new LabelTable();
+  const interned = present.map((one) => ({ ...one, labels: table.of(one.labels) }));
+  return resultJson({ kind: "grid", table, grid, series: interned });
 }
 
 const plain = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

@@ -58,6 +58,11 @@ export class QueryKernel {
    * samples, floats and histograms together. Staleness markers are dropped unless `keepStale`. Throws OpError "corruption" on malformed chunks.
    */
   load(source: ChunkSource, range: ChunkRange): number {
+    return this.loadChunks(source, range.fromChunk, range.toChunk, range);
+  }
+
+  /** As `load`, for a caller that has one `range` for many series. */
+  loadChunks(source: ChunkSource, fromChunk: number, toChunk: number, range: SampleRange): number {
     const { shown = "mean", spacingMs = Infinity, windows = NO_WINDOWS } = range;
     this.#exports.showAggregates(
       SHOWN_NUMBERS[shown],
@@ -70,8 +75,8 @@ export class QueryKernel {
     this.#hasHistogramChunks = false;
     const held = this.#hold(source.data);
     return held === undefined
-      ? this.#loadCopied(source, range)
-      : this.#loadHeld(source, range, held);
+      ? this.#loadCopied(source, fromChunk, toChunk, range)
+      : this.#loadHeld(source, fromChunk, toChunk, range, held);
   }
 
   /** Lets go of the chunk bytes that `load` holds. Call when a query is done, or has failed: what it decoded is not the next one's. */
@@ -101,12 +106,18 @@ export class QueryKernel {
     return held;
   }
 
-  #loadHeld(source: ChunkSource, range: ChunkRange, held: HeldBytes): number {
+  #loadHeld(
+    source: ChunkSource,
+    fromChunk: number,
+    toChunk: number,
+    range: SampleRange,
+    held: HeldBytes,
+  ): number {
     const { chunkByteOffsets, data } = source;
-    const tableAt = this.#exports.tableArea(range.toChunk - range.fromChunk);
+    const tableAt = this.#exports.tableArea(toChunk - fromChunk);
     this.#refresh();
     let chunks = 0;
-    for (let chunk = range.fromChunk; chunk < range.toChunk; chunk++) {
+    for (let chunk = fromChunk; chunk < toChunk; chunk++) {
       if (isOutside(source, chunk, range)) continue;
       this.#describe(tableAt, chunks++, source, chunk, chunkByteOffsets[chunk]!);
     }
@@ -114,9 +125,8 @@ export class QueryKernel {
     return this.#decode(held.at, data.length, chunks, range);
   }
 
-  #loadCopied(source: ChunkSource, range: ChunkRange): number {
+  #loadCopied(source: ChunkSource, fromChunk: number, toChunk: number, range: SampleRange): number {
     const { chunkByteOffsets, chunkByteLengths, data } = source;
-    const { fromChunk, toChunk } = range;
     let total = 0;
     let chunks = 0;
     for (let chunk = fromChunk; chunk < toChunk; chunk++) {
@@ -162,7 +172,7 @@ export class QueryKernel {
     this.#doubles[double + Chunks.TABLE_MAX_TIME / 8] = source.chunkMaxTimesMs[chunk]!;
   }
 
-  #decode(inputAt: number, inputLength: number, chunks: number, range: ChunkRange): number {
+  #decode(inputAt: number, inputLength: number, chunks: number, range: SampleRange): number {
     const { keepStale, keepsRecords = false } = range;
     let samples = this.#exports.decodeSeries(inputAt, inputLength, chunks, keepStale ? 1 : 0);
     this.#refresh();
@@ -255,10 +265,10 @@ export class QueryKernel {
     return this.#presence;
   }
 
-  /** Growing the memory detaches all views. */
+  /** Growing the memory detaches all views. Their length tells it for much less than the memory's `buffer` costs. */
   #refresh(): void {
+    if (this.#bytes.length !== 0) return;
     const { buffer } = this.#exports.memory;
-    if (buffer === this.#bytes.buffer) return;
     this.#bytes = new Uint8Array(buffer);
     this.#words = new Uint32Array(buffer);
     this.#doubles = new Float64Array(buffer);
@@ -275,9 +285,12 @@ export class QueryKernel {
 }
 
 /** Chunks [fromChunk, toChunk) of a set, those that may hold samples in [minTimeMs, maxTimeMs]. */
-interface ChunkRange extends WindowView {
+interface ChunkRange extends SampleRange {
   readonly fromChunk: number;
   readonly toChunk: number;
+}
+
+interface SampleRange extends WindowView {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
   readonly keepStale: boolean;

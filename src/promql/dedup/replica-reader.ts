@@ -2,9 +2,10 @@
 
 import { compareText } from "../../base/text-order.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
-import type { Labels } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import { dropLabels } from "../engine/label-ops.ts";
+import { IdIndex, oncePerId } from "../engine/hash-index.ts";
+import type { LabelMapper, LabelSet } from "../engine/label-table.ts";
+import { SetLabels } from "../engine/set-labels.ts";
 import type { LoadRange, SeriesReader, SetReader } from "../engine/set-reader.ts";
 import { type CountedSamples, takeFullerWindows } from "./fuller-windows.ts";
 import { type LoadedReplica, setMergedHistograms } from "./histogram-replicas.ts";
@@ -14,7 +15,7 @@ import { type ReplicaSamples, splitMarkers } from "./track.ts";
 
 export class ReplicaReader implements SeriesReader {
   readonly #reader: SetReader;
-  readonly #replicaLabels: readonly string[];
+  readonly #dropReplica: LabelMapper;
   readonly #nearMs: number;
   /** Of the set, those of a group in the order of their replica labels. */
   readonly #groups: readonly (readonly number[])[];
@@ -22,7 +23,7 @@ export class ReplicaReader implements SeriesReader {
   /** `nearMs`: as `dedupMarginMs` says. */
   constructor(reader: SetReader, replicaLabels: readonly string[], nearMs: number) {
     this.#reader = reader;
-    this.#replicaLabels = replicaLabels;
+    this.#dropReplica = reader.table.dropping(replicaLabels);
     this.#nearMs = nearMs;
     this.#groups = groupsOf(reader, replicaLabels);
   }
@@ -43,8 +44,8 @@ export class ReplicaReader implements SeriesReader {
     return this.#reader.resolutionMs;
   }
 
-  labels(series: number): Labels {
-    return dropLabels(this.#reader.labels(this.#groups[series]![0]!), this.#replicaLabels);
+  labels(series: number): LabelSet {
+    return this.#dropReplica(this.#reader.labels(this.#groups[series]![0]!));
   }
 
   load(kernel: QueryKernel, series: number, range: LoadRange): number {
@@ -99,37 +100,22 @@ function isOfCounts({ shown }: LoadRange): boolean {
   return shown === "count" || shown === "sum";
 }
 
-function groupsOf(reader: SetReader, replicaLabels: readonly string[]): number[][] {
-  const { set } = reader;
-  const numbers = textNumbers(reader, set.symbolOffsets.length - 1);
-  const groups = new Map<string, { series: number; replica: string }[]>();
+function groupsOf({ set, table }: SetReader, replicaLabels: readonly string[]): number[][] {
+  // The reader's own labels may be fewer than tell the series apart.
+  const labels = new SetLabels(table, set);
+  const dropReplica = table.dropping(replicaLabels);
+  const index = new IdIndex();
+  const groups: number[][] = [];
   for (let series = 0; series < set.seriesCount; series++) {
-    let key = "";
-    let replica = "";
-    for (let i = set.labelOffsets[series]!; i < set.labelOffsets[series + 1]!; i++) {
-      const name = set.labels[2 * i]!;
-      const value = set.labels[2 * i + 1]!;
-      if (replicaLabels.includes(reader.symbol(name))) replica += `${reader.symbol(value)}\0`;
-      else key += `${numbers[name]},${numbers[value]};`;
-    }
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [{ series, replica }]);
-    else group.push({ series, replica });
+    const number = index.add(dropReplica(labels.of(series)));
+    if (number === groups.length) groups.push([series]);
+    else groups[number]!.push(series);
   }
-  return [...groups.values()].map((group) =>
-    group
-      .sort((left, right) => compareText(left.replica, right.replica))
-      .map(({ series }) => series),
+  const keepReplica = table.keeping(replicaLabels);
+  const textOf = oncePerId((replica: LabelSet) =>
+    table.toLabels(replica).reduce((text, { value }) => `${text}${value}\0`, ""),
   );
-}
-
-/** A number for each symbol, the same where the text is the same. */
-function textNumbers(reader: SetReader, count: number): Uint32Array {
-  const known = new Map<string, number>();
-  return Uint32Array.from({ length: count }, (_, symbol) => {
-    const text = reader.symbol(symbol);
-    const number = known.get(text) ?? symbol;
-    known.set(text, number);
-    return number;
-  });
+  const replicaOf = (series: number): string => textOf(keepReplica(labels.of(series)));
+  for (const group of groups) group.sort((a, b) => compareText(replicaOf(a), replicaOf(b)));
+  return groups;
 }

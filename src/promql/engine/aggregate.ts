@@ -6,6 +6,7 @@ import type { Grid } from "../plan/grid.ts";
 import type { Aggregate } from "../syntax/ast.ts";
 import { stringValue, unwrapParens } from "../syntax/ast.ts";
 import { formatFloat, formatShort, quoteGo } from "../syntax/go-text.ts";
+import { SeriesMerger } from "./duplicates.ts";
 import {
   type EvalContext,
   executionError,
@@ -15,10 +16,11 @@ import {
   releaseAll,
 } from "./eval-context.ts";
 import { FOLDS, finishGroup, type Group, newGroup } from "./group.ts";
-import { byLabels, grouped, groupKey, groupLabels } from "./grouping.ts";
+import { grouped, groupKeys, groupLabels } from "./grouping.ts";
+import { IdIndex } from "./hash-index.ts";
 import { HistogramTotals } from "./histogram-totals.ts";
-import { setLabel } from "./label-ops.ts";
-import { type Emit, type Series, SeriesMerger } from "./series.ts";
+import { byLabels } from "./label-order.ts";
+import { type Emit, hasValue, type Series } from "./series.ts";
 import { bestK, ChosenSeries, isClearInOrder } from "./top-k.ts";
 import { labelsHash } from "./xxhash64.ts";
 
@@ -54,10 +56,10 @@ export function evaluateAggregate(
 
 function foldGroups(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit): void {
   const groups = context.groupsOf(expr, () => gatheredGroups(context, expr, grid));
-  for (const group of byLabels([...groups])) {
+  for (const group of byLabels(context.labels, [...groups])) {
     finishGroup(expr.op, group);
     const { labels, dropName, values, present, histograms } = group;
-    if (present.includes(1)) emit({ labels, dropName, values, present, histograms });
+    if (hasValue(present)) emit({ labels, dropName, values, present, histograms });
     context.budget.releaseHistograms(histograms);
   }
   context.budget.release(groups.length * grid.count);
@@ -68,18 +70,20 @@ function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Grou
   const { op } = expr;
   const fold = FOLDS[op];
   if (fold === undefined) throw notImplemented(op);
-  const groups = new Map<string, Group>();
+  const keyOf = groupKeys(context.labels, expr);
+  const labelsOf = groupLabels(context.labels, expr);
+  const index = new IdIndex();
+  const groups: Group[] = [];
   const isTotal = op === "sum" || op === "avg";
   const totals = new HistogramTotals(context, expr, op === "avg");
   const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
   const add: Emit = (series) => {
-    const key = groupKey(expr, series.labels);
-    let group = groups.get(key);
+    let group = groups[index.add(keyOf(series.labels))];
     if (group === undefined) {
       context.budget.holdLabelled(grid.count);
-      const labels = groupLabels(expr, series.labels);
+      const labels = labelsOf(series.labels);
       group = newGroup(op, grid.count, { labels, dropName: series.dropName && keepsName });
-      groups.set(key, group);
+      groups.push(group);
     }
     if (keepsName && series.dropName) group.dropName ||= context.attempt.mayCorrect();
     if (series.histograms === undefined || !isTotal) {
@@ -94,7 +98,7 @@ function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Grou
   totals.finish();
   // The other shards must not give a result at these steps either.
   context.needsWhole ||= totals.needsWhole;
-  return [...groups.values()];
+  return groups;
 }
 
 function informOfIgnored(context: EvalContext, op: string, at: { readonly from: number }): void {
@@ -146,8 +150,8 @@ function chooseK(
 ): void {
   // Ties are broken by the order of labels, so that the same query answers the same.
   const isIdle = context.plan.isInstant && isOrderIdle(expr, grid, all, counts);
-  if (!isIdle) byLabels(all);
-  const groups = grouped(expr, all);
+  if (!isIdle) byLabels(context.labels, all);
+  const groups = grouped(context.labels, expr, all);
   const chosen = new ChosenSeries();
   for (let s = 0; s < grid.count; s++) {
     context.budget.checkStop();
@@ -166,7 +170,8 @@ function chooseK(
   }
   // In an instant query the order of choice is the order of the answer.
   const answer = chosen.series();
-  for (const series of context.plan.isInstant ? answer : byLabels(answer)) emit(series);
+  for (const series of context.plan.isInstant ? answer : byLabels(context.labels, answer))
+    emit(series);
 }
 
 /** Ordering ten thousand series by their labels takes longer than all else that an instant query does with them. */
@@ -193,7 +198,8 @@ const NAN_RATIO = "Ratio value is NaN";
 function limitRatio(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit): void {
   const ratios = context.scalar(expr.param!, grid);
   context.vector(expr.expr, grid, (series) => {
-    const place = Number(labelsHash(series.labels)) / Number(2n ** 64n - 1n);
+    const place =
+      Number(labelsHash(context.labels.toLabels(series.labels))) / Number(2n ** 64n - 1n);
     const { present } = series;
     for (let s = 0; s < present.length; s++) {
       if (present[s] === 0) continue;
@@ -232,7 +238,8 @@ function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit)
       unwrapParens(expr.param!),
     );
   }
-  for (const group of grouped(expr, all)) {
+  const labelsOf = groupLabels(context.labels, expr);
+  for (const group of grouped(context.labels, expr, all)) {
     const first = group[0]!;
     const values = new Float64Array(grid.count);
     const present = new Uint8Array(grid.count);
@@ -247,7 +254,7 @@ function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit)
     }
     const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
     const dropName = keepsName && group.some((one) => one.dropName) && context.attempt.mayCorrect();
-    emit({ labels: groupLabels(expr, first.labels), dropName, values, present });
+    emit({ labels: labelsOf(first.labels), dropName, values, present });
   }
   releaseAll(context, all);
 }
@@ -279,27 +286,33 @@ function countValues(context: EvalContext, expr: Aggregate, grid: Grid, emit: Em
   const counted: Aggregate = expr.without
     ? expr
     : { ...expr, grouping: [...new Set([...expr.grouping, label])].sort() };
-  const rows = new Map<string, Series>();
+  const table = context.labels;
+  const keyOf = groupKeys(table, counted);
+  const labelsOf = groupLabels(table, counted);
+  // `without` may drop the label again.
+  const isKept = !expr.without || !(label === METRIC_NAME || expr.grouping.includes(label));
+  const index = new IdIndex();
+  const rows: Series[] = [];
   let held = 0;
   context.vector(expr.expr, grid, (series) => {
+    // Grouped first, so that the table gets a label set for each result, not for each sample.
+    const key = keyOf(series.labels);
     for (let s = 0; s < grid.count; s++) {
       if (series.present[s] === 0) continue;
       const record = recordAt(series.histograms, s);
       const text = record ? histogramText(context, record) : formatFloat(series.values[s]!);
-      const labels = setLabel(series.labels, label, text);
-      const key = groupKey(counted, labels);
-      let row = rows.get(key);
+      let row = rows[index.add(isKept ? table.with(key, label, text) : key)];
       if (row === undefined) {
         context.budget.holdLabelled(grid.count);
         held += grid.count;
         if (record !== undefined) context.budget.holdText(2 * text.length);
         row = {
-          labels: groupLabels(counted, labels),
+          labels: isKept ? table.with(labelsOf(series.labels), label, text) : key,
           dropName: false,
           values: new Float64Array(grid.count),
           present: new Uint8Array(grid.count),
         };
-        rows.set(key, row);
+        rows.push(row);
       }
       row.values[s]! += 1;
       row.present[s] = 1;
@@ -307,6 +320,6 @@ function countValues(context: EvalContext, expr: Aggregate, grid: Grid, emit: Em
   });
   const merger = new SeriesMerger(context.budget);
   context.budget.release(held);
-  for (const row of byLabels([...rows.values()])) merger.add(row);
+  for (const row of byLabels(context.labels, rows)) merger.add(row);
   merger.emitTo(emit);
 }

@@ -1,37 +1,16 @@
 import { must } from "../../base/assert.ts";
-import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Grid } from "../plan/grid.ts";
-import { arithmetic, calculateRow, comparison } from "../plan/operators.ts";
-import {
-  type Binary,
-  type Expr,
-  isComparison,
-  isSetOp,
-  type VectorMatching,
-} from "../syntax/ast.ts";
+import { calculateRow, comparison } from "../plan/operators.ts";
+import { type Binary, type Expr, isComparison, isSetOp } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { combineHistograms } from "./binary-histograms.ts";
-import {
-  droppingNames,
-  type EvalContext,
-  executionError,
-  releaseAll,
-  withMaterialized,
-} from "./eval-context.ts";
-import { ambiguousMatch, warnOfHiddenMatches } from "./hidden-matches.ts";
-import { materializedRight } from "./join-partners.ts";
-import {
-  dropLabels,
-  dropMetadata,
-  keepLabels,
-  keyOf,
-  keyWithout,
-  labelKey,
-  printLabels,
-  setLabel,
-} from "./label-ops.ts";
-import { newRow, type Row } from "./rows.ts";
-import { copySeries, countPresent, type Emit, type Series, SeriesMerger } from "./series.ts";
+import { SeriesMerger } from "./duplicates.ts";
+import { droppingNames, type EvalContext } from "./eval-context.ts";
+import { IdIndex } from "./hash-index.ts";
+import { evaluateJoin } from "./join.ts";
+import type { LabelMapper } from "./label-table.ts";
+import type { Row } from "./rows.ts";
+import { copySeries, type Emit, hasValue, type Series } from "./series.ts";
 
 /** Operators between a vector and a scalar, and between two vectors. */
 export function evaluateBinary(context: EvalContext, expr: Binary, grid: Grid, emit: Emit): void {
@@ -42,13 +21,7 @@ export function evaluateBinary(context: EvalContext, expr: Binary, grid: Grid, e
   } else if (isSetOp(expr.op)) {
     setOperation(context, expr, grid, emit);
   } else {
-    const merger = new SeriesMerger(context.budget);
-    withMaterialized(context, expr.left, grid, (left) => {
-      const right = materializedRight(context, expr, grid, left);
-      matchVectors(context, expr, grid, left, right, merger);
-      releaseAll(context, right);
-    });
-    merger.emitTo(emit);
+    evaluateJoin(context, expr, grid, emit);
   }
 }
 
@@ -66,17 +39,12 @@ function withScalar(
     compareWithScalar(context, expr, { vectorSide, scalars, scalarIsLeft }, grid, emit);
     return;
   }
-  const calculate = arithmetic(expr.op);
   const dropping = droppingNames(context, vectorSide, emit);
   context.vector(vectorSide, grid, (series) => {
     const { values, present } = series;
     const operand = series.histograms && copySeries(series);
-    for (let s = 0; s < present.length; s++) {
-      if (present[s] === 0) continue;
-      values[s] = scalarIsLeft
-        ? calculate(scalars[s]!, values[s]!)
-        : calculate(values[s]!, scalars[s]!);
-    }
+    if (scalarIsLeft) calculateRow(expr.op, scalars, values, values);
+    else calculateRow(expr.op, values, scalars, values);
     if (operand === undefined) {
       dropping.emit(series);
       return;
@@ -120,224 +88,72 @@ function compareWithScalar(
       else if (!holds) present[s] = 0;
     }
     if (dropping !== undefined) dropping.emit(series);
-    else if (countPresent(present) > 0) emit(series);
+    else if (hasValue(present)) emit(series);
   });
   dropping?.finish();
-}
-
-function signature(matching: VectorMatching, labels: Labels): string {
-  return matching.on ? keyOf(labels, matching.labels) : keyWithout(labels, matching.labels);
 }
 
 /** and, or, unless: which series of one side have a partner with the same signature on the other, step by step. */
 function setOperation(context: EvalContext, expr: Binary, grid: Grid, emit: Emit): void {
   const matching = must(expr.matching, "set operators stand between vectors");
-  const merger = new SeriesMerger(context.budget);
+  const masks = new StepMasks(context.labels.signature(matching.labels, matching.on), grid.count);
   if (expr.op === "or") {
-    const taken = new Map<string, Uint8Array>();
+    const merger = new SeriesMerger(context.budget);
     context.vector(expr.left, grid, (series) => {
-      markSteps(taken, signature(matching, series.labels), series.present);
-      merger.add({ ...series, values: series.values.slice(), present: series.present.slice() });
+      masks.mark(series);
+      merger.add(series);
     });
     context.vector(expr.right, grid, (series) => {
-      const mask = taken.get(signature(matching, series.labels));
-      const present = series.present.slice();
-      if (mask !== undefined) for (let s = 0; s < present.length; s++) present[s]! &= 1 - mask[s]!;
-      if (countPresent(present) > 0)
-        merger.add({ ...series, values: series.values.slice(), present });
+      if (masks.filter(series, false)) merger.add(series);
     });
     merger.emitTo(emit);
     return;
   }
-  const partners = new Map<string, Uint8Array>();
   const notesOfRight = context.annotations.overhear(() =>
-    context.vector(expr.right, grid, (series) => {
-      markSteps(partners, signature(matching, series.labels), series.present);
-    }),
+    context.vector(expr.right, grid, (series) => masks.mark(series)),
   );
-  const keepMatched = expr.op === "and";
   context.vector(expr.left, grid, (series) => {
-    const mask = partners.get(signature(matching, series.labels));
-    const { present } = series;
-    for (let s = 0; s < present.length; s++) {
-      const matched = mask === undefined ? 0 : mask[s]!;
-      present[s]! &= keepMatched ? matched : 1 - matched;
-    }
-    if (countPresent(present) > 0) emit(series);
+    if (masks.filter(series, expr.op === "and")) emit(series);
   });
   // An annotation that both sides give has the position of the right one.
   for (const note of notesOfRight) context.annotations.add(note);
 }
 
-function markSteps(masks: Map<string, Uint8Array>, key: string, present: Uint8Array): void {
-  const mask = masks.get(key);
-  if (mask === undefined) masks.set(key, present.slice());
-  else for (let s = 0; s < mask.length; s++) mask[s]! |= present[s]!;
-}
+/** A page of masks has about so many steps, and at least one mask. */
+const MASK_PAGE_STEPS = 4096;
 
-/** Series of both sides that share a signature. */
-interface MatchGroup {
-  readonly ones: Series[];
-  readonly manys: Series[];
-}
+/** For each signature, the steps at which one side has a series. */
+class StepMasks {
+  readonly #signature: LabelMapper;
+  readonly #steps: number;
+  readonly #masksPerPage: number;
+  readonly #index = new IdIndex();
+  readonly #pages: Uint8Array[] = [];
 
-/** Arithmetic and comparison of two vectors: a series of the "many" side meets the one partner of its signature. */
-function matchVectors(
-  context: EvalContext,
-  expr: Binary,
-  grid: Grid,
-  left: readonly Series[],
-  right: readonly Series[],
-  merger: SeriesMerger,
-): void {
-  const matching = must(expr.matching, "vectors are matched");
-  const swapped = matching.card === "one-to-many";
-  const manys = swapped ? right : left;
-  const ones = swapped ? left : right;
-  const groups = new Map<string, MatchGroup>();
-  const groupOf = (series: Series): MatchGroup => {
-    context.budget.checkStop();
-    const key = signature(matching, series.labels);
-    let group = groups.get(key);
-    if (group === undefined) {
-      group = { ones: [], manys: [] };
-      groups.set(key, group);
-    }
-    return group;
-  };
-  for (const series of ones) groupOf(series).ones.push(series);
-  for (const series of manys) groupOf(series).manys.push(series);
-  const active = bothSides(grid, left, right, [...groups.values()]);
-  for (const group of groups.values()) {
-    if (group.ones.length > 1) refuseDuplicates(matching, group.ones, active);
-    if (group.ones.length > 0 && group.manys.length > 0) {
-      matchGroup(context, expr, matching, grid, group, merger);
-    }
+  constructor(signature: LabelMapper, steps: number) {
+    this.#signature = signature;
+    this.#steps = steps;
+    this.#masksPerPage = Math.ceil(MASK_PAGE_STEPS / steps);
   }
-}
 
-/** Steps at which both sides have something: elsewhere nothing is matched, and duplicates are no error. */
-function bothSides(
-  grid: Grid,
-  left: readonly Series[],
-  right: readonly Series[],
-  groups: readonly MatchGroup[],
-): Uint8Array {
-  const active = new Uint8Array(grid.count);
-  if (!groups.some(({ ones }) => ones.length > 1)) return active;
-  for (let s = 0; s < grid.count; s++) {
-    const here = ({ present }: Series) => present[s] === 1;
-    if (left.some(here) && right.some(here)) active[s] = 1;
+  mark({ labels, present }: Series): void {
+    const number = this.#index.add(this.#signature(labels));
+    const perPage = this.#masksPerPage;
+    const page = (this.#pages[Math.floor(number / perPage)] ??= new Uint8Array(
+      perPage * this.#steps,
+    ));
+    const at = (number % perPage) * this.#steps;
+    for (let s = 0; s < present.length; s++) page[at + s]! |= present[s]!;
   }
-  return active;
-}
 
-function refuseDuplicates(
-  matching: VectorMatching,
-  ones: readonly Series[],
-  active: Uint8Array,
-): void {
-  for (let s = 0; s < active.length; s++) {
-    if (active[s] === 0) continue;
-    const here = ones.filter(({ present }) => present[s] === 1);
-    const [first, second] = here;
-    if (first === undefined || second === undefined) continue;
-    const group = matching.on
-      ? keepLabels(first.labels, matching.labels)
-      : dropLabels(first.labels, [METRIC_NAME, ...matching.labels]);
-    const side = matching.card === "one-to-many" ? "left" : "right";
-    throw executionError(
-      `found duplicate series for the match group ${printLabels(group)} on the ${side} hand-side of the operation: ` +
-        `[${printLabels(second.labels)}, ${printLabels(first.labels)}]` +
-        ";many-to-many matching not allowed: matching labels must be unique on one side",
-    );
+  /** Leaves the series the steps that are marked, or those that are not. False if it has none left. */
+  filter({ labels, present }: Series, keepsMarked: boolean): boolean {
+    const number = this.#index.find(this.#signature(labels));
+    if (number < 0) return !keepsMarked && hasValue(present);
+    const page = this.#pages[Math.floor(number / this.#masksPerPage)]!;
+    const at = (number % this.#masksPerPage) * this.#steps;
+    const flip = keepsMarked ? 0 : 1;
+    for (let s = 0; s < present.length; s++) present[s]! &= page[at + s]! ^ flip;
+    return hasValue(present);
   }
-}
-
-function matchGroup(
-  context: EvalContext,
-  expr: Binary,
-  matching: VectorMatching,
-  grid: Grid,
-  group: MatchGroup,
-  merger: SeriesMerger,
-): void {
-  const swapped = matching.card === "one-to-many";
-  const isOneToOne = matching.card === "one-to-one";
-  // Steps at which a result exists: by group for one-to-one, by group and result labels otherwise.
-  const taken = new Map<string, Uint8Array>();
-  for (const many of group.manys) {
-    for (const one of group.ones) {
-      const result = combine(context, expr, many, one, swapped, grid.count);
-      if (result === undefined) continue;
-      const labels = resultLabels(context, expr, matching, many.labels, one.labels);
-      const key = isOneToOne ? "" : labelKey(labels);
-      const known = taken.get(key)?.slice();
-      taken.set(key, known ?? result.present);
-      if (known !== undefined) {
-        for (let s = 0; s < known.length; s++) {
-          if (result.present[s] === 0) continue;
-          if (known[s] === 1) throw executionError(ambiguousMatch(expr));
-          known[s] = 1;
-        }
-      }
-      merger.add({ labels, dropName: expr.returnBool, ...result }, isOneToOne ? undefined : key);
-    }
-  }
-  if (!isComparison(expr.op) || expr.returnBool) return;
-  warnOfHiddenMatches(context.annotations, expr, group, (many, one) =>
-    labelKey(resultLabels(context, expr, matching, many.labels, one.labels)),
-  );
-}
-
-/** undefined if no step has a result. */
-function combine(
-  context: EvalContext,
-  expr: Binary,
-  many: Series,
-  one: Series,
-  swapped: boolean,
-  steps: number,
-): Row | undefined {
-  const left = swapped ? one : many;
-  const right = swapped ? many : one;
-  const { values, present } = newRow(steps);
-  const [inLeft, inRight] = [left.present, right.present];
-  for (let s = 0; s < steps; s++) present[s] = inLeft[s]! & inRight[s]!;
-  if (isComparison(expr.op)) {
-    const compare = comparison(expr.op);
-    for (let s = 0; s < steps; s++) {
-      if (present[s] === 0) continue;
-      const holds = compare(left.values[s]!, right.values[s]!);
-      if (expr.returnBool) values[s] = holds ? 1 : 0;
-      else if (holds) values[s] = left.values[s]!;
-      else present[s] = 0;
-    }
-  } else {
-    calculateRow(expr.op, left.values, right.values, values);
-  }
-  if (left.histograms === undefined && right.histograms === undefined) {
-    return present.includes(1) ? { values, present } : undefined;
-  }
-  const histograms = combineHistograms(context, expr, [left, right], { values, present });
-  return present.includes(1) ? { values, present, histograms } : undefined;
-}
-
-function resultLabels(
-  context: EvalContext,
-  expr: Binary,
-  matching: VectorMatching,
-  many: Labels,
-  one: Labels,
-): Labels {
-  let labels = many;
-  if (!isComparison(expr.op)) labels = dropMetadata(labels);
-  if (matching.card === "one-to-one") {
-    labels = matching.on
-      ? keepLabels(labels, matching.labels)
-      : dropLabels(labels, matching.labels);
-  }
-  for (const name of matching.include) labels = setLabel(labels, name, labelValue(one, name));
-  if (expr.returnBool && !context.plan.options.delayedNameRemoval) labels = dropMetadata(labels);
-  return labels;
 }

@@ -45,7 +45,8 @@ export class QueryBudget {
   #held = 0;
   #rowBytes = 0;
   #peak = 0;
-  /** These two count towards the process's budget only. */
+  /** These three count towards the process's budget only. */
+  #labelTableBytes = 0;
   #labelBytes = 0;
   #workingBytes = 0;
   #stopChecks = 0;
@@ -99,6 +100,13 @@ export class QueryBudget {
     this.hold(samples);
   }
 
+  /** The query's LabelTable has grown to this size. It also has the labels of series that only stream through. */
+  holdLabelTable(totalBytes: number): void {
+    this.#labelTableBytes = totalBytes;
+    this.checkStop();
+    this.#reserve(this.#held * BYTES_PER_SAMPLE + this.#rowBytes);
+  }
+
   releaseRow(steps: number): void {
     this.#rowBytes -= ROW_BYTES;
     this.release(steps);
@@ -147,7 +155,9 @@ export class QueryBudget {
   }
 
   #reserve(heldBytes: number): void {
-    this.#limits.reserve?.(heldBytes + this.#labelBytes + this.#workingBytes);
+    this.#limits.reserve?.(
+      heldBytes + this.#labelTableBytes + this.#labelBytes + this.#workingBytes,
+    );
   }
 
   release(samples: number): void {

@@ -1,7 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { type HistogramRecord, recordAt } from "../../kernel/host/histogram-row.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
-import { compareLabels, type Labels } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { overSamplesWithEdges } from "../functions/extended-ranges.ts";
 import { overColumns } from "../functions/range-functions.ts";
@@ -14,26 +13,43 @@ import { functionInfo } from "../syntax/functions.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { Attempt } from "./attempt.ts";
 import type { EvaluateLimits, QueryBudget } from "./budget.ts";
+import { DuplicateGuard } from "./duplicates.ts";
 import { mergingEquals } from "./eval-context.ts";
 import { Evaluator } from "./evaluator.ts";
 import type { Group } from "./group.ts";
 import { floatsOf } from "./histogram-steps.ts";
-import { dropMetadata } from "./label-ops.ts";
-import { countPresent, DuplicateGuard, type Emit, type Series } from "./series.ts";
+import { byLabels, labelOrder } from "./label-order.ts";
+import { type LabelSet, type LabelTable, NO_LABELS } from "./label-table.ts";
+import { newValues } from "./rows.ts";
+import { countPresent, type Emit, hasValue, relabelled, type Series } from "./series.ts";
 
 export type ResultData =
   | { readonly kind: "scalar"; readonly timeMs: number; readonly value: number }
   | { readonly kind: "string"; readonly timeMs: number; readonly value: string }
-  /** Instant vector; in the order of the answer. */
-  | { readonly kind: "vector"; readonly timeMs: number; readonly samples: readonly VectorSample[] }
+  | VectorData
   /** Range query, sorted by labels. */
-  | { readonly kind: "grid"; readonly grid: Grid; readonly series: readonly GridSeries[] }
+  | {
+      readonly kind: "grid";
+      readonly table: LabelTable;
+      readonly grid: Grid;
+      readonly series: readonly GridSeries[];
+    }
   /** Range vector in an instant query: samples as they are stored. */
-  | { readonly kind: "matrix"; readonly series: readonly MatrixSeries[] };
+  | {
+      readonly kind: "matrix";
+      readonly table: LabelTable;
+      readonly series: readonly MatrixSeries[];
+    };
 
-export interface VectorSample {
-  readonly labels: Labels;
-  readonly value: number | HistogramRecord;
+/** An instant vector, as columns in the order of the answer. */
+export interface VectorData {
+  readonly kind: "vector";
+  readonly table: LabelTable;
+  readonly timeMs: number;
+  readonly labels: readonly LabelSet[];
+  readonly values: Float64Array;
+  /** By index, in place of the value. */
+  readonly histograms: ReadonlyMap<number, HistogramRecord>;
 }
 
 export interface HistogramPoint {
@@ -43,14 +59,14 @@ export interface HistogramPoint {
 
 /** Points of a range query: values[i] stands at step steps[i] of the grid. */
 export interface GridSeries {
-  readonly labels: Labels;
+  readonly labels: LabelSet;
   readonly steps: Uint32Array;
   readonly values: Float64Array;
   readonly histograms?: readonly HistogramPoint[];
 }
 
 export interface MatrixSeries {
-  readonly labels: Labels;
+  readonly labels: LabelSet;
   readonly timesMs: Float64Array;
   readonly values: Float64Array;
   readonly histograms?: readonly HistogramPoint[];
@@ -74,6 +90,7 @@ export interface RestResult extends Outcome {
 }
 
 export interface PartResult extends Outcome {
+  readonly table: LabelTable;
   readonly groups: readonly (readonly Group[])[];
   /** Its negative values could cancel the approximate rates of another shard, or its histograms conflict: the query has to be evaluated whole. */
   readonly needsWhole: boolean;
@@ -107,7 +124,7 @@ export function evaluatePart(
   limits: EvaluateLimits,
 ): PartResult {
   const evaluator = new Evaluator(query, plan, sets, kernel, limits);
-  const kept = new PartialGroups(plan, evaluator.budget);
+  const kept = new PartialGroups(plan, evaluator.budget, evaluator.labels);
   evaluator.groups = kept;
   const parts = queryParts(plan);
   for (const { expr, grid } of parts) evaluator.vector(expr, grid, () => {});
@@ -116,6 +133,7 @@ export function evaluatePart(
     (evaluator.hasNegative &&
       plan.selectors.some(({ hints }) => hints.aggregates.includes("counter")));
   return {
+    table: evaluator.labels,
     groups: parts.map(({ expr }) => kept.keptOf(expr)),
     needsWhole,
     ...outcomeOf(evaluator),
@@ -145,14 +163,19 @@ function outcomeOf({ annotations, budget }: Evaluator): Outcome {
 }
 
 function evaluateData(evaluator: Evaluator): ResultData {
-  const { plan } = evaluator;
+  const { plan, labels: table } = evaluator;
   const { expr, grid } = plan;
   const timeMs = grid.startMs;
   switch (valueType(expr)) {
     case "scalar": {
       const values = evaluator.scalar(expr, grid);
       if (plan.isInstant) return { kind: "scalar", timeMs, value: values[0]! };
-      return { kind: "grid", grid, series: [{ labels: [], steps: allSteps(grid.count), values }] };
+      return {
+        kind: "grid",
+        table,
+        grid,
+        series: [{ labels: NO_LABELS, steps: allSteps(grid.count), values }],
+      };
     }
     case "string": {
       const inner = unwrapParens(expr);
@@ -160,50 +183,79 @@ function evaluateData(evaluator: Evaluator): ResultData {
       return { kind: "string", timeMs, value: inner.value };
     }
     case "matrix":
-      return { kind: "matrix", series: storedSamples(evaluator, unwrapParens(expr), grid) };
-    case "vector": {
-      const series = finished(evaluator, expr, grid);
-      if (!plan.isInstant) return { kind: "grid", grid, series };
-      const samples = series.map(({ labels, values, histograms }) => ({
-        labels,
-        value: histograms?.[0]?.record ?? values[0]!,
-      }));
-      return { kind: "vector", timeMs, samples };
-    }
+      return { kind: "matrix", table, series: storedSamples(evaluator, unwrapParens(expr), grid) };
+    case "vector":
+      if (plan.isInstant) return instantVector(evaluator, expr, grid);
+      return { kind: "grid", table, grid, series: gridSeries(evaluator, expr, grid) };
   }
 }
 
-/**
- * All series of the result, names dropped where they were marked, in the order of the answer. Only points are kept:
- * series that come and go may be many, each with few points.
- */
-function finished(evaluator: Evaluator, expr: Expr, grid: Grid): GridSeries[] {
-  const all: GridSeries[] = [];
-  const everyStep = allSteps(grid.count);
-  const keep: Emit = (series) => {
+/** Calls `keep` for each series of the result that has points, with its final labels. */
+function forEachResult(
+  evaluator: Evaluator,
+  expr: Expr,
+  grid: Grid,
+  keep: (series: Series, labels: LabelSet, points: number) => void,
+): void {
+  const held: Emit = (series) => {
     const points = countPresent(series.present);
     if (points === 0) return;
     evaluator.budget.holdLabelled(points);
-    const { labels } = series;
-    if (series.histograms !== undefined) {
-      evaluator.budget.holdHistograms(series.histograms);
-      all.push({ labels, ...pointsByType(series, grid) });
-    } else if (points === grid.count)
-      all.push({ labels, steps: everyStep, values: series.values.slice() });
-    else all.push({ labels, ...packed(series, points) });
+    evaluator.budget.holdHistograms(series.histograms);
+    keep(series, series.labels, points);
   };
-  if (evaluator.plan.options.delayedNameRemoval) {
-    const merging = mergingEquals(evaluator, grid, keep);
-    evaluator.vector(expr, grid, (series) => {
-      if (!series.present.includes(1)) return;
-      merging.emit(series.dropName ? { ...series, labels: dropMetadata(series.labels) } : series);
-    });
-    merging.finish();
-  } else evaluator.vector(expr, grid, keep);
-  if (!evaluator.plan.isInstant || !isOrdered(expr)) {
-    all.sort((a, b) => compareLabels(a.labels, b.labels));
+  if (!evaluator.plan.options.delayedNameRemoval) {
+    evaluator.vector(expr, grid, held);
+    return;
   }
-  return all;
+  const { dropMetadata } = evaluator.labels;
+  const merging = mergingEquals(evaluator, grid, held);
+  evaluator.vector(expr, grid, (series) => {
+    if (!hasValue(series.present)) return;
+    merging.emit(series.dropName ? relabelled(series, dropMetadata(series.labels), true) : series);
+  });
+  merging.finish();
+}
+
+function instantVector(evaluator: Evaluator, expr: Expr, grid: Grid): VectorData {
+  const table = evaluator.labels;
+  const sets: LabelSet[] = [];
+  const numbers: number[] = [];
+  const records = new Map<number, HistogramRecord>();
+  forEachResult(evaluator, expr, grid, (series, labels) => {
+    const record = recordAt(series.histograms, 0);
+    if (record !== undefined) records.set(sets.length, record);
+    sets.push(labels);
+    numbers.push(series.values[0]!);
+  });
+  const order = isOrdered(expr) ? undefined : labelOrder(table, sets);
+  const labels = sets.slice();
+  const values = new Float64Array(sets.length);
+  const histograms = new Map<number, HistogramRecord>();
+  for (let i = 0; i < sets.length; i++) {
+    const from = order === undefined ? i : order[i]!;
+    labels[i] = sets[from]!;
+    values[i] = numbers[from]!;
+    const record = records.size === 0 ? undefined : records.get(from);
+    if (record !== undefined) histograms.set(i, record);
+  }
+  return { kind: "vector", table, timeMs: grid.startMs, labels, values, histograms };
+}
+
+/** Only points are kept: series that come and go may be many, each with few points. */
+function gridSeries(evaluator: Evaluator, expr: Expr, grid: Grid): GridSeries[] {
+  const all: GridSeries[] = [];
+  const everyStep = allSteps(grid.count);
+  forEachResult(evaluator, expr, grid, (series, labels, points) => {
+    if (series.histograms !== undefined) all.push({ labels, ...pointsByType(series, grid) });
+    else if (points < grid.count) all.push({ labels, ...packed(series, points) });
+    else {
+      const values = newValues(points);
+      values.set(series.values);
+      all.push({ labels, steps: everyStep, values });
+    }
+  });
+  return byLabels(evaluator.labels, all);
 }
 
 function allSteps(count: number): Uint32Array {
@@ -251,7 +303,7 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
       evaluator.budget.holdLabelled(samples.values.length);
       all.push({ labels, ...samples });
     });
-    return all.sort((a, b) => compareLabels(a.labels, b.labels));
+    return byLabels(evaluator.labels, all);
   }
   const guard = new DuplicateGuard();
   overColumns(evaluator, input, grid, (full, dropName) => {
@@ -263,12 +315,12 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
     while (high > low && times[high - 1]! > ends.firstEndMs) high--;
     if (low === high && histograms.length === 0) return;
     evaluator.budget.holdLabelled(high - low);
-    const labels = dropName ? dropMetadata(full) : full;
+    const labels = dropName ? evaluator.labels.dropMetadata(full) : full;
     guard.check(labels);
     const floats = { labels, timesMs: times.slice(low, high), values: values.slice(low, high) };
     all.push(histograms.length === 0 ? floats : { ...floats, histograms });
   });
-  return all.sort((a, b) => compareLabels(a.labels, b.labels));
+  return byLabels(evaluator.labels, all);
 }
 
 /** Those of the loaded series in (afterMs, untilMs]. */

@@ -8,10 +8,12 @@ import type { Aggregate, Call, Expr, VectorSelector } from "../syntax/ast.ts";
 import type { Annotations } from "./annotations.ts";
 import type { Attempt } from "./attempt.ts";
 import type { QueryBudget } from "./budget.ts";
+import { DuplicateGuard, SeriesMerger } from "./duplicates.ts";
 import type { Group } from "./group.ts";
 import { floatsOf } from "./histogram-steps.ts";
-import { dropMetadata } from "./label-ops.ts";
-import { copySeries, DuplicateGuard, type Emit, type Series, SeriesMerger } from "./series.ts";
+import type { LabelTable } from "./label-table.ts";
+import { copySeries, type Emit, relabelled, type Series } from "./series.ts";
+import { SeriesList } from "./series-list.ts";
 import type { SeriesReader } from "./set-reader.ts";
 
 /** What operators see of the evaluation that they are a part of. */
@@ -21,6 +23,7 @@ export interface EvalContext {
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
   readonly attempt: Attempt;
+  readonly labels: LabelTable;
   /** Set where a shard or slice cannot give its part of the result, so that the query is evaluated whole. */
   needsWhole: boolean;
   readerOf(selector: VectorSelector): SeriesReader;
@@ -89,6 +92,22 @@ export function materialized(
   return all;
 }
 
+/** Like `materialized`, without an object for each series. The caller releases the list. */
+export function listed(
+  context: EvalContext,
+  expr: Expr,
+  grid: Grid,
+  filter: (emit: Emit) => Emit = (emit) => emit,
+): SeriesList {
+  const list = new SeriesList(grid.count);
+  const keep: Emit = (series) => {
+    context.budget.holdSeries(series);
+    list.push(series);
+  };
+  context.vector(expr, grid, filter(keep));
+  return list;
+}
+
 export function releaseAll({ budget }: Pick<EvalContext, "budget">, all: readonly Series[]): void {
   for (const series of all) budget.releaseSeries(series);
 }
@@ -107,14 +126,16 @@ export function droppingNames(
   emit: Emit,
 ): { emit: Emit; finish: () => void } {
   if (context.plan.options.delayedNameRemoval) {
-    return { emit: (series) => emit({ ...series, dropName: true }), finish: () => {} };
+    return { emit: (series) => emit(relabelled(series, series.labels, true)), finish: () => {} };
   }
-  const drop = (series: Series): Series => ({ ...series, labels: dropMetadata(series.labels) });
+  const { dropMetadata } = context.labels;
+  const drop = (series: Series): Series =>
+    relabelled(series, dropMetadata(series.labels), series.dropName);
   if (isDistinctWithoutNames(input))
     return { emit: (series) => emit(drop(series)), finish: () => {} };
   const merger = new SeriesMerger(context.budget);
   return {
-    emit: (series) => merger.add(copySeries(drop(series))),
+    emit: (series) => merger.add(drop(series)),
     finish: () => merger.emitTo(emit),
   };
 }
@@ -127,7 +148,7 @@ export function mergingEquals(
 ): { emit: Emit; finish: () => void } {
   if (attempt.mergesSeries && grid.count > 1) {
     const merger = new SeriesMerger(budget);
-    return { emit: (series) => merger.add(copySeries(series)), finish: () => merger.emitTo(emit) };
+    return { emit: (series) => merger.add(series), finish: () => merger.emitTo(emit) };
   }
   const guard = new DuplicateGuard();
   const checked: Emit = (series) => {

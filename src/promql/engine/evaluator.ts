@@ -38,6 +38,7 @@ import {
 } from "./eval-context.ts";
 import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
 import { isHistogramAt, repeatedHistogram, stepsByType } from "./histogram-steps.ts";
+import { LabelTable } from "./label-table.ts";
 import { MemoizedResults } from "./memoized-results.ts";
 import { copySeries, type Emit, type Series } from "./series.ts";
 import { type SeriesReader, SetReader } from "./set-reader.ts";
@@ -54,6 +55,7 @@ export class Evaluator implements EvalContext {
   readonly kernel: QueryKernel;
   readonly annotations: Annotations;
   readonly budget: QueryBudget;
+  readonly labels: LabelTable;
   attempt = new Attempt();
   groups: GroupSource = LOCAL_GROUPS;
   /** A range function gave a negative value, for which the plan's tolerance does not hold. */
@@ -78,6 +80,7 @@ export class Evaluator implements EvalContext {
       limits,
       sets.reduce((sum, { data }) => sum + data.length, 0),
     );
+    this.labels = new LabelTable({ onGrowth: (bytes) => this.budget.holdLabelTable(bytes) });
     kernel.histograms.limit(this.budget.memoryBytes, () =>
       tooMuchMemory(limits.memoryBytesMax ?? 0),
     );
@@ -134,7 +137,7 @@ export class Evaluator implements EvalContext {
       const nearMs = dedupMarginMs(hints);
       const times = hasReplicas ? withDedupMargin(part, nearMs) : part;
       const named = matchers.find(({ name, type }) => name === METRIC_NAME && type === "=");
-      const plain = new SetReader(set, labelsWanted, times, named?.value);
+      const plain = new SetReader(set, labelsWanted, times, named?.value, this.labels);
       // Where finer data has expired, windows are longer than the plan asked for.
       const foundNearMs = dedupMarginMs({ ...hints, resolutionMaxMs: plain.resolutionMs });
       reader = hasReplicas
@@ -154,7 +157,8 @@ export class Evaluator implements EvalContext {
     }
     const shared = this.plan.shared.get(expr);
     if (shared === undefined) this.#evaluate(expr, grid, emit);
-    else this.#kept.vector(shared, expr, emit, (each) => this.#evaluate(expr, grid, each));
+    else
+      this.#kept.vector(shared, expr, grid.count, emit, (each) => this.#evaluate(expr, grid, each));
   }
 
   #evaluate(expr: Expr, grid: Grid, emit: Emit): void {
@@ -275,8 +279,8 @@ export class Evaluator implements EvalContext {
         : undefined;
       const { values, presence: present } = kernel;
       if (hasHistograms ? !present.includes(1) : count === 0) continue;
-      const series = { labels: reader.labels(i), dropName: false, values, present };
-      emit(histograms === undefined ? series : copySeries({ ...series, histograms }));
+      const series = { labels: reader.labels(i), dropName: false, values, present, histograms };
+      emit(histograms === undefined ? series : copySeries(series));
     }
   }
 

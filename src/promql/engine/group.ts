@@ -2,16 +2,17 @@
  * What sum, avg and the like know of a group while series stream by: a row of steps per quantity. Groups of parts of the series can be put
  * together before they are finished.
  */
+
 import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
 import { RowSums } from "../../kernel/host/row-sums.ts";
-import type { Labels } from "../../model/labels.ts";
 import type { AggregateOp } from "../syntax/ast.ts";
+import type { LabelSet } from "./label-table.ts";
 
 /** What puts series together: an aggregation, or "last", which takes the value of the last one that has any. */
 export type GroupOp = AggregateOp | "last";
 
 export interface Group {
-  readonly labels: Labels;
+  readonly labels: LabelSet;
   dropName: boolean;
   readonly values: Float64Array;
   readonly present: Uint8Array;

@@ -1,34 +1,53 @@
-/** Which series an aggregation puts together. */
-import { compareLabels, type Labels, METRIC_NAME } from "../../model/labels.ts";
+/** Which series an aggregation or a join puts together. */
 import type { Aggregate } from "../syntax/ast.ts";
-import { dropLabels, keepLabels, keyOf, keyWithout } from "./label-ops.ts";
+import { IdIndex } from "./hash-index.ts";
+import type { LabelMapper, LabelTable } from "./label-table.ts";
 import type { Series } from "./series.ts";
 
-export function groupKey(expr: Aggregate, labels: Labels): string {
-  return expr.without ? keyWithout(labels, expr.grouping) : keyOf(labels, expr.grouping);
+export function groupKeys(table: LabelTable, expr: Aggregate): LabelMapper {
+  return table.signature(expr.grouping, !expr.without);
 }
 
-export function groupLabels(expr: Aggregate, labels: Labels): Labels {
-  return expr.without
-    ? dropLabels(labels, [METRIC_NAME, ...expr.grouping])
-    : keepLabels(labels, expr.grouping);
+export function groupLabels(table: LabelTable, expr: Aggregate): LabelMapper {
+  return expr.without ? groupKeys(table, expr) : table.keeping(expr.grouping);
 }
 
 /** In the order of their first series. */
-export function grouped(expr: Aggregate, series: readonly Series[]): Series[][] {
-  const groups = new Map<string, Series[]>();
+export function grouped(table: LabelTable, expr: Aggregate, series: readonly Series[]): Series[][] {
+  const keyOf = groupKeys(table, expr);
+  const index = new IdIndex();
+  const groups: Series[][] = [];
   for (const one of series) {
-    const key = groupKey(expr, one.labels);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [one]);
-    else group.push(one);
+    const number = index.add(keyOf(one.labels));
+    if (number === groups.length) groups.push([one]);
+    else groups[number]!.push(one);
   }
-  return [...groups.values()];
+  return groups;
 }
 
-/** Sorts. Sums depend on the order of series in their last bits, and that must not depend on which steps are asked for. */
-export function byLabels<Labelled extends { readonly labels: Labels }>(
-  all: Labelled[],
-): Labelled[] {
-  return all.sort((left, right) => compareLabels(left.labels, right.labels));
+/** The members of numbered groups, each group's in ascending order. */
+export class Members {
+  /** Group g has members[starts[g] .. starts[g + 1]]. */
+  readonly starts: Int32Array;
+  readonly members: Int32Array;
+
+  /** `groupOf`: the group of each member, or -1 for none. */
+  constructor(groupOf: Int32Array, groupCount: number) {
+    const ends = new Int32Array(groupCount + 2);
+    for (let i = 0; i < groupOf.length; i++) if (groupOf[i]! >= 0) ends[groupOf[i]! + 2]!++;
+    for (let group = 2; group < ends.length; group++) ends[group]! += ends[group - 1]!;
+    this.members = new Int32Array(ends[groupCount + 1]!);
+    for (let i = 0; i < groupOf.length; i++) {
+      if (groupOf[i]! >= 0) this.members[ends[groupOf[i]! + 1]!++] = i;
+    }
+    this.starts = ends;
+  }
+
+  sizeOf(group: number): number {
+    return this.starts[group + 1]! - this.starts[group]!;
+  }
+
+  of(group: number): Int32Array {
+    return this.members.subarray(this.starts[group], this.starts[group + 1]);
+  }
 }

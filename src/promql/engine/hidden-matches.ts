@@ -1,5 +1,5 @@
 /** A filtering comparison can hide an ambiguous match, by dropping all but one of the results. */
-import type { Binary } from "../syntax/ast.ts";
+import { type Binary, isComparison } from "../syntax/ast.ts";
 import type { Annotations } from "./annotations.ts";
 import type { Row } from "./rows.ts";
 
@@ -9,6 +9,12 @@ export function ambiguousMatch({ matching }: Binary): string {
     : "multiple matches for labels: grouping labels must ensure unique matches";
 }
 
+export function canHideMatches({ op, returnBool, matching }: Binary): boolean {
+  if (!isComparison(op) || returnBool || matching === undefined) return false;
+  // The results of a group modifier keep the labels by which they differ, unless it overwrites some.
+  return matching.card === "one-to-one" || matching.include.length > 0;
+}
+
 /** Warns if two pairs of one match group have the same `resultKey` and a step in common, whatever their values. */
 export function warnOfHiddenMatches<Side extends Row>(
   annotations: Annotations,
@@ -16,10 +22,7 @@ export function warnOfHiddenMatches<Side extends Row>(
   { manys, ones }: { readonly manys: readonly Side[]; readonly ones: readonly Side[] },
   resultKey: (many: Side, one: Side) => string | number,
 ): void {
-  if (expr.matching === undefined || manys.length < 2) return;
-  const isOneToOne = expr.matching.card === "one-to-one";
-  // The results of a group modifier keep the labels by which they differ, unless it overwrites some.
-  if (!isOneToOne && expr.matching.include.length === 0) return;
+  const isOneToOne = expr.matching?.card === "one-to-one";
   for (const one of ones) {
     const matched = new Map<string | number, Uint8Array>();
     for (const many of manys) {

@@ -1,8 +1,11 @@
 /** Prometheus' annotations about native histograms. */
+
 import { HISTOGRAM_NOTE } from "../../kernel/host/query-histograms.ts";
-import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { METRIC_NAME } from "../../model/labels.ts";
 import { quoteGo } from "../syntax/go-text.ts";
-import type { Annotations, Note } from "./annotations.ts";
+import type { Note } from "./annotations.ts";
+import type { EvalContext } from "./eval-context.ts";
+import type { LabelSet } from "./label-table.ts";
 
 /** The quoted metric name follows each text. */
 const MESSAGES: Readonly<Record<keyof typeof HISTOGRAM_NOTE, readonly [Note["kind"], string]>> = {
@@ -37,13 +40,13 @@ const MESSAGES: Readonly<Record<keyof typeof HISTOGRAM_NOTE, readonly [Note["kin
 
 /** `notes`: the HISTOGRAM_NOTE bits that the kernel gave for the series with these labels. */
 export function addHistogramNotes(
-  annotations: Annotations,
+  { annotations, labels: table }: Pick<EvalContext, "annotations" | "labels">,
   notes: number,
-  labels: Labels,
+  labels: LabelSet,
   { from }: { readonly from: number },
 ): void {
   if (notes === 0) return;
-  const metric = quoteGo(labelValue(labels, METRIC_NAME));
+  const metric = quoteGo(table.value(labels, METRIC_NAME));
   for (const [name, bit] of Object.entries(HISTOGRAM_NOTE)) {
     const [kind, text] = MESSAGES[name as keyof typeof HISTOGRAM_NOTE];
     if ((notes & bit) !== 0) annotations.add({ kind, message: `${text} ${metric}`, from });

@@ -9,7 +9,10 @@ import type { Series } from "./series.ts";
 
 const MIXED_TYPES = "encountered a mix of histograms and floats for aggregation";
 
-export type TotalsContext = Pick<EvalContext, "plan" | "kernel" | "budget" | "annotations">;
+export type TotalsContext = Pick<
+  EvalContext,
+  "plan" | "kernel" | "budget" | "annotations" | "labels"
+>;
 
 /** Sums or means of the histograms of an aggregation's groups. They stay in the kernel until `finish`. */
 export class HistogramTotals {
@@ -50,7 +53,7 @@ export class HistogramTotals {
     const grownBytes = this.#kernel.sumBytes - bytesBefore;
     this.#heldBytes += grownBytes;
     this.#budget.holdHistogramBytes(grownBytes);
-    addHistogramNotes(this.#context.annotations, notes, row.labels, this.#input);
+    addHistogramNotes(this.#context, notes, row.labels, this.#input);
     return floatSteps;
   }
 

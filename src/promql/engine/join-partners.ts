@@ -2,14 +2,16 @@
  * The right side of a join often has far more series than find a partner. Those that cannot change the result, its annotations or its
  * errors are not decoded.
  */
+
 import { METRIC_NAME } from "../../model/labels.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import type { Grid } from "../plan/grid.ts";
 import type { QueryPlan } from "../plan/plan.ts";
 import type { Binary, Expr, VectorSelector } from "../syntax/ast.ts";
-import { type EvalContext, materialized } from "./eval-context.ts";
-import { keyOf } from "./label-ops.ts";
-import type { Series } from "./series.ts";
+import { type EvalContext, listed } from "./eval-context.ts";
+import { IdIndex } from "./hash-index.ts";
+import type { LabelMapper } from "./label-table.ts";
+import type { SeriesList } from "./series-list.ts";
 import type { SeriesReader } from "./set-reader.ts";
 
 /** The series of the right side, at least those that matter beside `left`. The caller releases them. */
@@ -17,8 +19,8 @@ export function materializedRight(
   context: EvalContext,
   { right, matching }: Binary,
   grid: Grid,
-  left: readonly Series[],
-): Series[] {
+  left: SeriesList,
+): SeriesList {
   // Duplicates on the left of `group_right` are an error wherever the right side has any series. Functions drop labels such as the name.
   const isPlainMatch =
     matching?.on === true &&
@@ -26,14 +28,16 @@ export function materializedRight(
     !matching.labels.some((name) => name.startsWith("__"));
   // An instant query may be evaluated in slices of time, each with other series on the left.
   const selector = isPlainMatch && grid.count > 1 ? selectorOf(context.plan, right) : undefined;
-  if (matching === undefined || selector === undefined) return materialized(context, right, grid);
+  if (matching === undefined || selector === undefined) return listed(context, right, grid);
 
-  const wanted = new Set(left.map(({ labels }) => keyOf(labels, matching.labels)));
+  const signature = context.labels.signature(matching.labels, true);
+  const wanted = new IdIndex();
+  for (const labels of left.labels) wanted.add(signature(labels));
   // The first result gives the annotations about the metric.
   let hasResult = false;
   const narrow = (reader: SeriesReader): SeriesReader => {
     if (!hasOnlyRawFloats(reader)) return reader;
-    const isUnmatched = unmatchedSeries(reader, matching.labels, wanted);
+    const isUnmatched = unmatchedSeries(reader, signature, wanted);
     return {
       set: reader.set,
       seriesCount: reader.seriesCount,
@@ -45,7 +49,7 @@ export function materializedRight(
     };
   };
   return context.withNarrowedReader(selector, narrow, () =>
-    materialized(context, right, grid, (keep) => (series) => {
+    listed(context, right, grid, (keep) => (series) => {
       hasResult = true;
       keep(series);
     }),
@@ -77,19 +81,17 @@ function hasOnlyRawFloats({ set, resolutionMs }: SeriesReader): boolean {
 }
 
 /** Series that share their signature count as matched: they may be duplicates, which is an error even without a partner. */
-function unmatchedSeries(
-  reader: SeriesReader,
-  names: readonly string[],
-  wanted: ReadonlySet<string>,
-): boolean[] {
-  const firstOf = new Map<string, number>();
+function unmatchedSeries(reader: SeriesReader, signature: LabelMapper, wanted: IdIndex): boolean[] {
+  const seen = new IdIndex();
+  const firsts: number[] = [];
   const isUnmatched: boolean[] = [];
   for (let series = 0; series < reader.seriesCount; series++) {
-    const key = keyOf(reader.labels(series), names);
-    const first = firstOf.get(key);
-    isUnmatched.push(first === undefined && !wanted.has(key));
-    if (first === undefined) firstOf.set(key, series);
-    else isUnmatched[first] = false;
+    const key = signature(reader.labels(series));
+    const number = seen.add(key);
+    const isFirst = number === firsts.length;
+    isUnmatched.push(isFirst && wanted.find(key) < 0);
+    if (isFirst) firsts.push(series);
+    else isUnmatched[firsts[number]!] = false;
   }
   return isUnmatched;
 }

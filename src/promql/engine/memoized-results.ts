@@ -2,14 +2,15 @@ import type { SharedExpr } from "../plan/shared.ts";
 import { type Expr, inputsOf } from "../syntax/ast.ts";
 import { type Annotations, NOWHERE, type Note } from "./annotations.ts";
 import { type QueryBudget, samplesIn } from "./budget.ts";
-import { copySeries, type Emit, type Series } from "./series.ts";
+import type { Emit } from "./series.ts";
+import { SeriesList } from "./series-list.ts";
 
 interface Memo {
   /** Where it was first evaluated. */
   readonly occurrence: Expr;
   readonly notes: readonly Note[];
   /** Undefined: too many samples, so it is evaluated each time. */
-  series: Series[] | undefined;
+  series: SeriesList | undefined;
   usesLeft: number;
 }
 
@@ -28,20 +29,39 @@ export class MemoizedResults {
   }
 
   /** `evaluate` emits the series of `occurrence`. */
-  vector(shared: SharedExpr, occurrence: Expr, emit: Emit, evaluate: (emit: Emit) => void): void {
+  vector(
+    shared: SharedExpr,
+    occurrence: Expr,
+    steps: number,
+    emit: Emit,
+    evaluate: (emit: Emit) => void,
+  ): void {
     const memo = this.#memos.get(shared);
-    if (memo === undefined) this.#record(shared, occurrence, emit, evaluate);
+    if (memo === undefined) this.#record(shared, occurrence, steps, emit, evaluate);
     else if (memo.series === undefined) evaluate(emit);
-    else this.#repeat(memo, occurrence, emit);
+    else this.#repeat(memo, memo.series, occurrence, emit);
   }
 
-  #record(shared: SharedExpr, occurrence: Expr, emit: Emit, evaluate: (emit: Emit) => void): void {
-    let series: Series[] | undefined = [];
+  #record(
+    shared: SharedExpr,
+    occurrence: Expr,
+    steps: number,
+    emit: Emit,
+    evaluate: (emit: Emit) => void,
+  ): void {
+    let series: SeriesList | undefined = new SeriesList(steps);
+    let heldSamples = 0;
     const notes = this.#annotations.overhear(() =>
       evaluate((one) => {
         if (series !== undefined) {
-          if (this.#budget.tryHold(samplesIn(one))) series.push(copySeries(one));
-          else series = this.#drop(series);
+          const samples = samplesIn(one);
+          if (this.#budget.tryHold(samples)) {
+            heldSamples += samples;
+            series.push(one);
+          } else {
+            this.#budget.release(heldSamples);
+            series = undefined;
+          }
         }
         emit(one);
       }),
@@ -49,22 +69,20 @@ export class MemoizedResults {
     this.#memos.set(shared, { occurrence, notes, series, usesLeft: shared.length - 1 });
   }
 
-  #drop(series: readonly Series[]): undefined {
-    for (const one of series) this.#budget.release(samplesIn(one));
-  }
-
-  #repeat(memo: Memo, occurrence: Expr, emit: Emit): void {
+  #repeat(memo: Memo, series: SeriesList, occurrence: Expr, emit: Emit): void {
     const positionOf = matchingPositions(memo.occurrence, occurrence);
     for (const note of memo.notes) {
       this.#annotations.add({ ...note, from: positionOf.get(note.from) ?? occurrence.from });
     }
-    const isLast = --memo.usesLeft === 0;
-    const { series = [] } = memo;
-    if (isLast) memo.series = undefined;
-    for (const one of series) {
-      if (isLast) this.#budget.release(samplesIn(one));
-      emit(isLast ? one : copySeries(one));
+    if (--memo.usesLeft !== 0) {
+      series.emitTo(emit);
+      return;
     }
+    memo.series = undefined;
+    series.drainTo((one) => {
+      this.#budget.release(samplesIn(one));
+      emit(one);
+    });
   }
 }
 

@@ -1,14 +1,9 @@
 import { PointsJson } from "../../kernel/host/points-json.ts";
-import type { Labels } from "../../model/labels.ts";
 import type { Grid } from "../plan/grid.ts";
 import { formatFloat } from "../syntax/go-text.ts";
-import type {
-  GridSeries,
-  HistogramPoint,
-  MatrixSeries,
-  ResultData,
-  VectorSample,
-} from "./engine.ts";
+import type { GridSeries, HistogramPoint, MatrixSeries, ResultData, VectorData } from "./engine.ts";
+import type { LabelSet, LabelTable } from "./label-table.ts";
+import { jsonText, SLACK_BYTES } from "./symbol-table.ts";
 
 /**
  * The `data` object of Prometheus' query API, as UTF-8 bytes. A range query over a thousand series answers with a
@@ -34,13 +29,13 @@ export function resultJson(
       out.text(`{"resultType":"string","result":[${data.timeMs / 1000},${jsonText(data.value)}]}`);
       break;
     case "vector":
-      writeVector(out, data.timeMs, data.samples);
+      writeVector(out, data);
       break;
     case "grid":
-      writeGrid(out, data.grid, data.series);
+      writeGrid(out, data.table, data.grid, data.series);
       break;
     case "matrix":
-      writeMatrix(out, data.series);
+      writeMatrix(out, data.table, data.series);
       break;
   }
   return out.bytes();
@@ -69,36 +64,142 @@ export function formatSample(value: number): string {
   return text.replace(/e([+-])(\d)$/, "e$10$2");
 }
 
-function metricJson(labels: Labels): string {
-  const pairs = labels.map(({ name, value }) => `${jsonText(name)}:${jsonText(value)}`);
-  return `{"metric":{${pairs.join(",")}},`;
-}
+/** Writes `{"metric":{..},` from the JSON that the table has of each symbol. */
+class MetricWriter {
+  readonly #table: LabelTable;
+  readonly #json: DataView;
 
-/** Bytes of a query's strings that are no UTF-8 (lone surrogates here) become U+FFFD, as in Go. */
-function jsonText(text: string): string {
-  return JSON.stringify(text.toWellFormed());
-}
+  constructor(table: LabelTable) {
+    this.#table = table;
+    const { buffer, byteOffset, length } = table.symbols.json;
+    this.#json = new DataView(buffer, byteOffset, length);
+  }
 
-function writeVector(out: ByteBuilder, timeMs: number, samples: readonly VectorSample[]): void {
-  const time = formatTimestamp(timeMs);
-  out.text('{"resultType":"vector","result":[');
-  samples.forEach(({ labels, value }, i) => {
-    if (i > 0) out.text(",");
-    if (typeof value === "number") {
-      out.text(`${metricJson(labels)}"value":[${time},"${formatSample(value)}"]}`);
-      return;
+  sizeOf(labels: LabelSet): number {
+    const { sets, pairs, symbols } = this.#table;
+    const { offsets } = symbols;
+    const from = sets.offsets[labels]!;
+    const to = sets.offsets[labels + 1]!;
+    // A colon and a comma for each pair; the last comma becomes the brace.
+    let sizeBytes = METRIC.length + (from === to ? 2 : 2 * (to - from) + 1);
+    for (let i = from; i < to; i++) {
+      const name = pairs.items[2 * sets.items[i]!]!;
+      const value = pairs.items[2 * sets.items[i]! + 1]!;
+      sizeBytes += offsets[name + 1]! - offsets[name]! + offsets[value + 1]! - offsets[value]!;
     }
-    out.text(`${metricJson(labels)}"histogram":[${time},`);
-    out.append((points ??= new PointsJson()).histogram(value));
-    out.text("]}");
-  });
-  out.text("]}");
+    return sizeBytes;
+  }
+
+  /** The caller has reserved `sizeOf`. */
+  write(out: ByteBuilder, labels: LabelSet): void {
+    const { sets, pairs, symbols } = this.#table;
+    const { offsets } = symbols;
+    const json = this.#json;
+    const { view } = out;
+    const from = sets.offsets[labels]!;
+    const to = sets.offsets[labels + 1]!;
+    let at = copyWords(METRIC.view, 0, METRIC.length, view, out.length);
+    for (let i = from; i < to; i++) {
+      const name = pairs.items[2 * sets.items[i]!]!;
+      const value = pairs.items[2 * sets.items[i]! + 1]!;
+      at = copyWords(json, offsets[name]!, offsets[name + 1]!, view, at);
+      view.setUint8(at++, COLON);
+      at = copyWords(json, offsets[value]!, offsets[value + 1]!, view, at);
+      view.setUint8(at++, COMMA);
+    }
+    if (from < to) at--;
+    view.setUint8(at++, BRACE);
+    view.setUint8(at++, COMMA);
+    out.length = at;
+  }
+}
+
+/** For short texts this is faster than a call of `set`. Both sides need SLACK_BYTES behind the text. Gives its end in `target`. */
+function copyWords(
+  source: DataView,
+  from: number,
+  to: number,
+  target: DataView,
+  at: number,
+): number {
+  for (let i = from, j = at; i < to; i += 8, j += 8) {
+    target.setInt32(j, source.getInt32(i, true), true);
+    target.setInt32(j + 4, source.getInt32(i + 4, true), true);
+  }
+  return at + to - from;
+}
+
+/** ASCII text that is written for each series. */
+interface Literal {
+  readonly view: DataView;
+  readonly length: number;
+}
+
+function literal(text: string): Literal {
+  const bytes = new TextEncoder().encode(text.padEnd(text.length + SLACK_BYTES));
+  return { view: new DataView(bytes.buffer), length: text.length };
+}
+
+const METRIC = literal('{"metric":{');
+const VALUES = literal('"values":[');
+const SERIES_END = literal("]}");
+const SEPARATOR = literal(",");
+
+/** The size of the text is known before it is written, unless there are histograms: it takes one allocation. */
+function writeVector(out: ByteBuilder, data: VectorData): void {
+  const { table, timeMs, labels, values, histograms } = data;
+  const time = formatTimestamp(timeMs);
+  const metric = new MetricWriter(table);
+  const head = literal(`"value":[${time},"`);
+  const numbers = numberTexts(values, out.checkSize);
+  out.text('{"resultType":"vector","result":[');
+  // Each series has a closing brace more than its number's text, and the last no comma.
+  let restBytes = numbers.length + labels.length * (head.length + 1) + 1;
+  for (const set of labels) restBytes += metric.sizeOf(set);
+  out.reserve(restBytes);
+  let from = 0;
+  for (let i = 0; i < labels.length; i++) {
+    let to = from;
+    while (numbers.view.getUint8(to) !== COMMA) to++;
+    if (i > 0) out.literal(SEPARATOR);
+    const record = histograms.size === 0 ? undefined : histograms.get(i);
+    if (histograms.size > 0) out.reserve(metric.sizeOf(labels[i]!) + head.length + to - from + 1);
+    metric.write(out, labels[i]!);
+    if (record === undefined) {
+      out.literal(head);
+      out.length = copyWords(numbers.view, from, to, out.view, out.length);
+      out.view.setUint8(out.length++, BRACE);
+    } else {
+      out.text(`"histogram":[${time},`);
+      out.append((points ??= new PointsJson()).histogram(record));
+      out.literal(SERIES_END);
+    }
+    from = to + 1;
+  }
+  out.literal(SERIES_END);
+}
+
+/** `1.5"],` for each value. */
+function numberTexts(values: Float64Array, checkSize: (bytes: number) => void): ByteBuilder {
+  const out = new ByteBuilder(checkSize);
+  if (values.length === 0) return out;
+  points ??= new PointsJson();
+  points.setHeads([""]);
+  for (const text of points.write(new Uint32Array(values.length), values)) out.append(text);
+  out.literal(SEPARATOR);
+  return out;
 }
 
 /** Makes the text of points; one a thread. */
 let points: PointsJson | undefined;
 
-function writeGrid(out: ByteBuilder, grid: Grid, series: readonly GridSeries[]): void {
+function writeGrid(
+  out: ByteBuilder,
+  table: LabelTable,
+  grid: Grid,
+  series: readonly GridSeries[],
+): void {
+  const metric = new MetricWriter(table);
   out.text('{"resultType":"matrix","result":[');
   if (series.length > 0) {
     points ??= new PointsJson();
@@ -106,23 +207,26 @@ function writeGrid(out: ByteBuilder, grid: Grid, series: readonly GridSeries[]):
     points.setHeads(times.map((timeMs) => `[${formatTimestamp(timeMs)},"`));
   }
   series.forEach(({ labels, steps, values, histograms = [] }, i) => {
-    if (i > 0) out.text(",");
-    out.text(metricJson(labels));
+    if (i > 0) out.literal(SEPARATOR);
+    out.reserve(metric.sizeOf(labels));
+    metric.write(out, labels);
     const hasFloats = values.length > 0 || histograms.length === 0;
-    if (hasFloats) out.text('"values":[');
+    if (hasFloats) out.literal(VALUES);
     for (const text of points?.write(steps, values) ?? []) out.append(text);
     endSeries(out, hasFloats, histograms);
   });
   out.text("]}");
 }
 
-function writeMatrix(out: ByteBuilder, series: readonly MatrixSeries[]): void {
+function writeMatrix(out: ByteBuilder, table: LabelTable, series: readonly MatrixSeries[]): void {
+  const metric = new MetricWriter(table);
   out.text('{"resultType":"matrix","result":[');
   series.forEach(({ labels, timesMs, values, histograms = [] }, i) => {
-    if (i > 0) out.text(",");
-    out.text(metricJson(labels));
+    if (i > 0) out.literal(SEPARATOR);
+    out.reserve(metric.sizeOf(labels));
+    metric.write(out, labels);
     const hasFloats = values.length > 0 || histograms.length === 0;
-    if (hasFloats) out.text('"values":[');
+    if (hasFloats) out.literal(VALUES);
     for (let s = 0; s < timesMs.length; s++) {
       out.text(`${s > 0 ? "," : ""}[${formatTimestamp(timesMs[s]!)},"`);
       out.sample(values[s]!);
@@ -139,13 +243,17 @@ function endSeries(out: ByteBuilder, hasFloats: boolean, all: readonly Histogram
     out.text(`${i > 0 ? "]," : ""}[${formatTimestamp(timeMs)},`);
     out.append((points ??= new PointsJson()).histogram(record));
   }
-  out.text(all.length > 0 ? "]]}" : "]}");
+  if (all.length > 0) out.text("]");
+  out.literal(SERIES_END);
 }
 
 const ZERO = 48;
 const MINUS = 45;
 const QUOTE = 34;
 const BRACKET = 93;
+const BRACE = 125;
+const COMMA = 44;
+const COLON = 58;
 
 /** Integers up to here are written digit by digit. */
 const SMALL_INTEGER = 1e9;
@@ -155,34 +263,42 @@ const NUMBER_MAX = 32;
 
 class ByteBuilder {
   #buffer: Uint8Array<ArrayBuffer> = new Uint8Array(4096);
-  #length = 0;
+  /** Of the same bytes; both are replaced when the text grows. */
+  view = new DataView(this.#buffer.buffer);
+  length = 0;
   readonly #encoder = new TextEncoder();
-  readonly #checkSize: (bytes: number) => void;
+  readonly checkSize: (bytes: number) => void;
 
   constructor(checkSize: (bytes: number) => void) {
-    this.#checkSize = checkSize;
+    this.checkSize = checkSize;
   }
 
   /** At the end, alone in their buffer: between threads whole buffers are copied. */
   bytes(): Uint8Array {
-    this.#resize(this.#length);
-    return this.#buffer;
+    // Resizing copies. Less than this is not worth it.
+    if (this.#buffer.length - this.length > 4 * SLACK_BYTES) this.#resize(this.length);
+    return this.#buffer.subarray(0, this.length);
   }
 
   text(text: string): void {
-    this.#reserve(3 * text.length);
-    this.#length += this.#encoder.encodeInto(text, this.#buffer.subarray(this.#length)).written;
+    this.reserve(3 * text.length);
+    this.length += this.#encoder.encodeInto(text, this.#buffer.subarray(this.length)).written;
+  }
+
+  literal({ view, length }: Literal): void {
+    this.reserve(length);
+    this.length = copyWords(view, 0, length, this.view, this.length);
   }
 
   append(bytes: Uint8Array): void {
-    this.#reserve(bytes.length);
-    this.#buffer.set(bytes, this.#length);
-    this.#length += bytes.length;
+    this.reserve(bytes.length);
+    this.#buffer.set(bytes, this.length);
+    this.length += bytes.length;
   }
 
   /** The value, and the end of the point: `1.5"]`. */
   sample(value: number): void {
-    this.#reserve(NUMBER_MAX);
+    this.reserve(NUMBER_MAX);
     if (
       Number.isInteger(value) &&
       value > -SMALL_INTEGER &&
@@ -192,41 +308,43 @@ class ByteBuilder {
       this.#integer(value);
     } else {
       const text = formatSample(value);
-      let at = this.#length;
+      let at = this.length;
       const buffer = this.#buffer;
       for (let i = 0; i < text.length; i++) buffer[at++] = text.charCodeAt(i);
-      this.#length = at;
+      this.length = at;
     }
-    this.#buffer[this.#length++] = QUOTE;
-    this.#buffer[this.#length++] = BRACKET;
+    this.#buffer[this.length++] = QUOTE;
+    this.#buffer[this.length++] = BRACKET;
   }
 
   #integer(value: number): void {
     const buffer = this.#buffer;
     let rest = value;
     if (rest < 0) {
-      buffer[this.#length++] = MINUS;
+      buffer[this.length++] = MINUS;
       rest = -rest;
     }
     let digits = 1;
     for (let power = 10; power <= rest; power *= 10) digits++;
-    for (let at = this.#length + digits - 1; at >= this.#length; at--) {
+    for (let at = this.length + digits - 1; at >= this.length; at--) {
       const next = Math.trunc(rest / 10);
       buffer[at] = ZERO + (rest - next * 10);
       rest = next;
     }
-    this.#length += digits;
+    this.length += digits;
   }
 
-  #reserve(more: number): void {
-    if (this.#length + more <= this.#buffer.length) return;
-    const size = Math.max(this.#buffer.length * 2, this.#length + more);
-    this.#checkSize(size);
+  reserve(more: number): void {
+    const needed = this.length + more + SLACK_BYTES;
+    if (needed <= this.#buffer.length) return;
+    const size = Math.max(this.#buffer.length * 2, needed);
+    this.checkSize(size);
     this.#resize(size);
   }
 
   /** The old buffer is free at once: answers can have hundreds of megabytes. */
   #resize(size: number): void {
     this.#buffer = new Uint8Array(this.#buffer.buffer.transfer(size));
+    this.view = new DataView(this.#buffer.buffer);
   }
 }

@@ -24,14 +24,27 @@ export function newRow(steps: number): Row {
   if (steps <= 8 || sizeBytes > PIECE_BYTES / 8) {
     return { values: new Float64Array(steps), present: new Uint8Array(steps) };
   }
+  const at = cut(sizeBytes);
+  return {
+    values: new Float64Array(piece, at, steps),
+    present: new Uint8Array(piece, at + 8 * steps, steps),
+  };
+}
+
+/** Zeros. */
+export function newValues(count: number): Float64Array {
+  if (count <= 8 || 8 * count > PIECE_BYTES / 8) return new Float64Array(count);
+  const at = cut(8 * count);
+  return new Float64Array(piece, at, count);
+}
+
+/** Where in `piece` the bytes begin. */
+function cut(sizeBytes: number): number {
   if (usedBytes + sizeBytes > piece.byteLength) {
     piece = new ArrayBuffer(PIECE_BYTES);
     usedBytes = 0;
   }
   const at = usedBytes;
   usedBytes = Math.ceil((at + sizeBytes) / 8) * 8;
-  return {
-    values: new Float64Array(piece, at, steps),
-    present: new Uint8Array(piece, at + 8 * steps, steps),
-  };
+  return at;
 }

@@ -1,12 +1,12 @@
 import type { QueryKernel, WindowView } from "../../kernel/host/query-kernel.ts";
-import { compareLabels, type Label, type Labels, METRIC_NAME } from "../../model/labels.ts";
+import { METRIC_NAME } from "../../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { refuseUnknownEncodings } from "../../storage/opaque-chunks.ts";
 import { trimToLifetimes } from "../functions/spans/lifetimes.ts";
 import { hasWindows, readSpans } from "../functions/spans/read-spans.ts";
-import { setLabel } from "./label-ops.ts";
-
-const NO_LABELS: Labels = [];
+import { labelOrder } from "./label-order.ts";
+import { type LabelSet, LabelTable } from "./label-table.ts";
+import { SetLabels } from "./set-labels.ts";
 
 /** What of a series is loaded into the columns of the kernel. */
 export interface LoadRange extends WindowView {
@@ -27,22 +27,19 @@ export interface SeriesReader {
   readonly seriesCount: number;
   /** Of the coarsest downsampled data; 0: there are raw samples only. */
   readonly resolutionMs: number;
-  labels(series: number): Labels;
+  labels(series: number): LabelSet;
   /** The series of the set that make up this one: its replicas, in order of preference. */
   members(series: number): readonly number[];
   /** Gives the number of samples. Some may lie outside of the range. */
   load(kernel: QueryKernel, series: number, range: LoadRange): number;
 }
 
-/** Reads the labels of an EncodedSeriesSet; each symbol becomes a string at most once. */
+/** Reads the series of an EncodedSeriesSet; their labels go into `table`. */
 export class SetReader implements SeriesReader {
   readonly set: EncodedSeriesSet;
   readonly resolutionMs: number;
-  readonly #symbols: (string | undefined)[];
-  /** By the symbol of its value. Series share most labels, and so they share the objects. */
-  readonly #labels: (Label | undefined)[];
-  readonly #wanted: ReadonlySet<string> | undefined;
-  readonly #text: Buffer;
+  readonly table: LabelTable;
+  readonly #labels: SetLabels;
   /** Annotations about histograms name the metric, so their series get it back where it was left out. */
   readonly #omittedName: string | undefined;
 
@@ -52,18 +49,16 @@ export class SetReader implements SeriesReader {
     labelsWanted: readonly string[] | undefined,
     times: TimeBounds,
     metricName?: string,
+    table = new LabelTable(),
   ) {
     refuseUnknownEncodings(set, times);
     this.set = set;
     this.resolutionMs = coarsestOf(set, times);
-    this.#symbols = Array.from<string | undefined>({ length: set.symbolOffsets.length - 1 });
-    this.#labels = this.#symbols.map(() => undefined);
-    this.#wanted = labelsWanted === undefined ? undefined : new Set(labelsWanted);
-    const { buffer, byteOffset, length } = set.symbolBytes;
-    this.#text = Buffer.from(buffer, byteOffset, length);
+    this.table = table;
+    this.#labels = new SetLabels(table, set, labelsWanted);
     const { histogram, floatHistogram } = CHUNK_ENCODING;
     const isOmitted =
-      this.#wanted?.has(METRIC_NAME) === false &&
+      labelsWanted?.includes(METRIC_NAME) === false &&
       (set.chunkEncodings.includes(histogram) || set.chunkEncodings.includes(floatHistogram));
     this.#omittedName = isOmitted ? metricName : undefined;
   }
@@ -95,50 +90,19 @@ export class SetReader implements SeriesReader {
 
   #load(kernel: QueryKernel, series: number, range: LoadRange): number {
     const { chunkOffsets } = this.set;
-    const fromChunk = chunkOffsets[series]!;
-    return kernel.load(this.set, { ...range, fromChunk, toChunk: chunkOffsets[series + 1]! });
+    return kernel.loadChunks(this.set, chunkOffsets[series]!, chunkOffsets[series + 1]!, range);
   }
 
-  labels(series: number): Labels {
-    const labels = this.#wantedLabels(series);
+  labels(series: number): LabelSet {
+    const labels = this.#labels.of(series);
     const name = this.#omittedName;
-    return name === undefined ? labels : setLabel(labels, METRIC_NAME, name);
-  }
-
-  #wantedLabels(series: number): Labels {
-    if (this.#wanted?.size === 0) return NO_LABELS;
-    const { labelOffsets, labels } = this.set;
-    const out: Label[] = [];
-    for (let i = labelOffsets[series]!; i < labelOffsets[series + 1]!; i++) {
-      const name = this.symbol(labels[2 * i]!);
-      if (this.#wanted?.has(name) === false) continue;
-      const value = labels[2 * i + 1]!;
-      let label = this.#labels[value];
-      if (label?.name !== name) {
-        label = { name, value: this.symbol(value) };
-        this.#labels[value] = label;
-      }
-      out.push(label);
-    }
-    return out;
+    return name === undefined ? labels : this.table.with(labels, METRIC_NAME, name);
   }
 
   /** Series indexes in the order of their labels, so that ties are broken the same way on every run. */
-  sorted(): number[] {
-    const all = Array.from({ length: this.set.seriesCount }, (_, i) => ({
-      i,
-      labels: this.labels(i),
-    }));
-    return all.sort((a, b) => compareLabels(a.labels, b.labels)).map(({ i }) => i);
-  }
-
-  symbol(index: number): string {
-    const known = this.#symbols[index];
-    if (known !== undefined) return known;
-    const { symbolOffsets } = this.set;
-    const text = this.#text.toString("utf8", symbolOffsets[index], symbolOffsets[index + 1]);
-    this.#symbols[index] = text;
-    return text;
+  sorted(): Int32Array {
+    const all = Array.from({ length: this.set.seriesCount }, (_, series) => this.labels(series));
+    return labelOrder(this.table, all);
   }
 }
 

@@ -92,8 +92,17 @@ function answered(
   queryKernel: QueryKernel,
 ): Pick<QueryResult, "warnings" | "infos" | "budget"> & { readonly json: Uint8Array } {
   if (isPart === true) {
-    const { groups, needsWhole, ...outcome } = evaluatePart(query, plan, sets, queryKernel, limits);
-    return { json: needsWhole ? new Uint8Array(0) : encodePartialResult(groups), ...outcome };
+    const { table, groups, needsWhole, ...outcome } = evaluatePart(
+      query,
+      plan,
+      sets,
+      queryKernel,
+      limits,
+    );
+    return {
+      json: needsWhole ? new Uint8Array(0) : encodePartialResult(table, groups),
+      ...outcome,
+    };
   }
   const { data, ...outcome } =
     given === undefined

@@ -2,9 +2,9 @@
 
 import { assert } from "../../base/assert.ts";
 import { isWindowFunction, type WindowFunction } from "../../kernel/host/query-kernel.ts";
-import type { Labels } from "../../model/labels.ts";
 import { type EvalContext, executionError } from "../engine/eval-context.ts";
 import { addHistogramNotes } from "../engine/histogram-notes.ts";
+import type { LabelSet } from "../engine/label-table.ts";
 import type { Row } from "../engine/rows.ts";
 import type { Emit } from "../engine/series.ts";
 import { rangeView, selectorUse, selectorView, windowUse } from "../plan/downsampled.ts";
@@ -13,7 +13,7 @@ import type { Call, MatrixSelector, RangeModifier, VectorSelector } from "../syn
 import { FUNCTION_NAMES, type FunctionName, functionInfo } from "../syntax/functions.ts";
 
 /** The row is valid until the kernel is used again. */
-type UseRow = (labels: Labels, row: Row) => void;
+type UseRow = (labels: LabelSet, row: Row) => void;
 
 /** Throws if the function does not take the modifier. */
 export function checkModifier({ name }: Call, modifier: RangeModifier): void {
@@ -77,7 +77,7 @@ function overEdges(context: EvalContext, run: EdgeRun, grid: Grid, use: UseRow):
     const { values, presence: present } = kernel;
     if (notes === 0 && !present.includes(1)) continue;
     const labels = reader.labels(i);
-    addHistogramNotes(context.annotations, notes, labels, selector);
+    addHistogramNotes(context, notes, labels, selector);
     if (!present.includes(1)) continue;
     // Operators on histograms may grow the kernel's memory, which detaches its views.
     if (histograms === undefined) use(labels, { values, present });
@@ -95,7 +95,7 @@ export function overSamplesWithEdges(
   context: EvalContext,
   input: MatrixSelector,
   grid: Grid,
-  use: (labels: Labels, samples: Samples) => void,
+  use: (labels: LabelSet, samples: Samples) => void,
 ): void {
   const { kernel, plan } = context;
   const { lookbackMs } = plan.options;

@@ -1,16 +1,20 @@
 import { must } from "../../base/assert.ts";
-import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
-import { type EvalContext, materialized, releaseAll } from "../engine/eval-context.ts";
+import { METRIC_NAME } from "../../model/labels.ts";
+import { SeriesMerger } from "../engine/duplicates.ts";
+import { type EvalContext, listed } from "../engine/eval-context.ts";
+import { oncePerId } from "../engine/hash-index.ts";
 import { addHistogramNotes, forMetric } from "../engine/histogram-notes.ts";
 import { floatsOf } from "../engine/histogram-steps.ts";
-import { dropLabels, dropMetadata, labelKey } from "../engine/label-ops.ts";
+import type { LabelSet } from "../engine/label-table.ts";
 import {
   addRepairs,
   MONOTONICITY_INFO,
   type Repairs,
   repairsText,
 } from "../engine/monotonicity-info.ts";
-import { type Emit, type Series, SeriesMerger } from "../engine/series.ts";
+import { newRow } from "../engine/rows.ts";
+import type { Emit, Series } from "../engine/series.ts";
+import type { SeriesList } from "../engine/series-list.ts";
 import type { Grid } from "../plan/grid.ts";
 import { type Call, unwrapParens } from "../syntax/ast.ts";
 import { formatShort, parseFloatGo, quoteGo } from "../syntax/go-text.ts";
@@ -19,10 +23,12 @@ import { type Bucket, bucketFraction, bucketQuantile } from "./quantile.ts";
 
 /** Series of one classic histogram, by upper bound. */
 interface ClassicHistogram {
-  readonly labels: Labels;
+  readonly labels: LabelSet;
   /** For annotations. Empty unless names are dropped late, as in Prometheus. */
   readonly name: string;
-  readonly buckets: { readonly upperBound: number; readonly series: Series }[];
+  /** `series`: an index of `all`. */
+  readonly buckets: { readonly upperBound: number; readonly series: number }[];
+  readonly all: SeriesList;
 }
 
 /** histogram_quantile and histogram_fraction over classic and native histograms. */
@@ -39,15 +45,16 @@ export function evaluateHistogramFunction(
   const input = unwrapParens(must(call.args.at(-1), "a vector argument"));
   const delayed = context.plan.options.delayedNameRemoval;
   const merger = new SeriesMerger(context.budget);
-  const resultLabels = (labels: Labels): Labels => (delayed ? labels : dropMetadata(labels));
+  const resultLabels = (labels: LabelSet): LabelSet =>
+    delayed ? labels : context.labels.dropMetadata(labels);
   // Native histograms are measured as they stream by; only the results are held.
   const natives: Series[] = [];
   const fn = isQuantile ? "histogram_quantile" : "histogram_fraction";
-  const all = materialized(context, input, grid, (keep) => (series) => {
+  const all = listed(context, input, grid, (keep) => (series) => {
     const native = measured(context, fn, series, scalars);
     if (native !== undefined) {
       const at = unwrapParens(must(call.args[0], "a scalar argument"));
-      addHistogramNotes(context.annotations, native.notes, resultLabels(series.labels), at);
+      addHistogramNotes(context, native.notes, resultLabels(series.labels), at);
       context.budget.holdSeries(native.series);
       natives.push(native.series);
     }
@@ -57,16 +64,16 @@ export function evaluateHistogramFunction(
   if (isQuantile) warnOfQuantiles(context, call, quantiles);
   const classics = classicHistograms(context, input, all);
   for (const native of natives) {
-    const classic = classics.size === 0 ? undefined : classics.get(labelKey(native.labels));
+    const classic = classics.get(native.labels);
     if (classic !== undefined) dropCommonSteps(context, input, native, classic);
     context.budget.releaseSeries(native);
     if (!native.present.includes(1)) continue;
     merger.add({ ...native, labels: resultLabels(native.labels), dropName: true });
   }
   const repairs = new Map<string, Repairs>();
+  const { values, present } = newRow(grid.count);
   for (const histogram of classics.values()) {
-    const values = new Float64Array(grid.count);
-    const present = new Uint8Array(grid.count);
+    present.fill(0);
     for (let s = 0; s < grid.count; s++) {
       const buckets = bucketsAt(histogram, s);
       if (buckets.length === 0) continue;
@@ -88,7 +95,7 @@ export function evaluateHistogramFunction(
   for (const [name, total] of repairs) {
     context.annotations.inform(MONOTONICITY_INFO + forMetric(name) + repairsText(total), input);
   }
-  releaseAll(context, all);
+  all.release(context.budget);
   merger.emitTo(emit);
 }
 
@@ -102,7 +109,8 @@ function dropCommonSteps(
   for (let s = 0; s < present.length; s++) {
     if (present[s] === 0 || bucketsAt(classic, s).length === 0) continue;
     present[s] = 0;
-    for (const { series } of classic.buckets) series.present[s] = 0;
+    const { all, buckets } = classic;
+    for (const { series } of buckets) all.pageOf(series).present[all.offsetOf(series) + s] = 0;
     context.annotations.warn(
       `vector contains a mix of classic and native histograms${forMetric(classic.name)}`,
       input,
@@ -123,27 +131,32 @@ function warnOfQuantiles(context: EvalContext, call: Call, quantiles: Float64Arr
 function classicHistograms(
   context: EvalContext,
   input: { readonly from: number },
-  all: readonly Series[],
-): Map<string, ClassicHistogram> {
+  all: SeriesList,
+): Map<LabelSet, ClassicHistogram> {
+  const table = context.labels;
+  const le = table.symbols.ofText("le");
   const { delayedNameRemoval } = context.plan.options;
-  const histograms = new Map<string, ClassicHistogram>();
-  for (const series of all) {
-    const name = delayedNameRemoval ? labelValue(series.labels, METRIC_NAME) : "";
-    const text = labelValue(series.labels, "le");
-    const upperBound = parseFloatGo(text);
+  const nameOf = (labels: LabelSet): string =>
+    delayedNameRemoval ? table.value(labels, METRIC_NAME) : "";
+  const dropBound = table.dropping(["le"]);
+  const boundOf = oncePerId((value: number) => parseFloatGo(table.symbols.text(value)));
+  const histograms = new Map<LabelSet, ClassicHistogram>();
+  for (let series = 0; series < all.length; series++) {
+    const own = all.labels[series]!;
+    const upperBound = boundOf(table.valueSymbol(own, le));
     if (upperBound === undefined) {
+      const [name, text] = [nameOf(own), table.value(own, "le")];
       context.annotations.warn(
         `bucket label "le" is missing or has a malformed value of ${quoteGo(text)}${forMetric(name)}`,
         input,
       );
       continue;
     }
-    const labels = dropLabels(series.labels, ["le"]);
-    const key = labelKey(labels);
-    let histogram = histograms.get(key);
+    const labels = dropBound(own);
+    let histogram = histograms.get(labels);
     if (histogram === undefined) {
-      histogram = { labels, name, buckets: [] };
-      histograms.set(key, histogram);
+      histogram = { labels, name: nameOf(own), buckets: [], all };
+      histograms.set(labels, histogram);
     }
     histogram.buckets.push({ upperBound, series });
   }
@@ -153,7 +166,9 @@ function classicHistograms(
 function bucketsAt(histogram: ClassicHistogram, step: number): Bucket[] {
   const buckets: Bucket[] = [];
   for (const { upperBound, series } of histogram.buckets) {
-    if (series.present[step] === 1) buckets.push({ upperBound, count: series.values[step]! });
+    const { values, present } = histogram.all.pageOf(series);
+    const at = histogram.all.offsetOf(series) + step;
+    if (present[at] === 1) buckets.push({ upperBound, count: values[at]! });
   }
   return buckets;
 }

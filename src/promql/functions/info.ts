@@ -1,9 +1,11 @@
 import { assert } from "../../base/assert.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";
-import { type Label, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { type Label, type Labels, METRIC_NAME } from "../../model/labels.ts";
+import { SeriesMerger } from "../engine/duplicates.ts";
 import { type EvalContext, executionError, withMaterialized } from "../engine/eval-context.ts";
-import { keyOf, printLabels, setLabel } from "../engine/label-ops.ts";
-import { type Emit, type Series, SeriesMerger } from "../engine/series.ts";
+import { printLabels } from "../engine/label-ops.ts";
+import type { LabelMapper, LabelSet, LabelTable } from "../engine/label-table.ts";
+import type { Emit, Series } from "../engine/series.ts";
 import type { Grid } from "../plan/grid.ts";
 import type { Call, SelectorMatcher, VectorSelector } from "../syntax/ast.ts";
 
@@ -21,28 +23,31 @@ export function evaluateInfo(context: EvalContext, call: Call, grid: Grid, emit:
   const ofLabels = selector.matchers.filter(({ name }) => name !== METRIC_NAME);
   const ofNames = selector.matchers.filter(({ name }) => name === METRIC_NAME);
   const infoNames = ofNames.map((matcher) => compileMatcher(matcher));
+  const table = context.labels;
+  const identity = table.signature(IDENTIFYING_LABELS, true);
   const merger = new SeriesMerger(context.budget);
   withMaterialized(context, input, grid, (all) => {
     // Info series themselves are left alone. Prometheus 3.5 took a series for one if any matcher held.
     const isInfo = ({ labels }: Series): boolean => {
-      const name = labelValue(labels, METRIC_NAME);
+      const name = table.value(labels, METRIC_NAME);
       const held = infoNames.filter((matcher) => matcher.matches(name)).length;
       return held === infoNames.length || (held > 0 && !context.attempt.mayCorrect());
     };
     for (const series of all) if (isInfo(series)) merger.add({ ...series, dropName: false });
     const enriched = all.filter((series) => !isInfo(series));
-    const infos = infoMetrics(context, selector, grid, enriched);
-    for (const series of enriched) enrich(series, infos, ofLabels, merger);
+    const infos = infoMetrics(context, selector, grid, enriched, identity);
+    for (const series of enriched)
+      enrich(table, series, partnersOf(identity(series.labels), infos), ofLabels, merger);
   });
   merger.emitTo(emit);
 }
 
 /** The info series of one metric, by its identifying labels. */
-type InfoMetric = ReadonlyMap<string, Current>;
+type InfoMetric = ReadonlyMap<LabelSet, Current>;
 
 /** Which series of a metric with the same identifying labels is the newest, step by step. */
 interface Current {
-  readonly labels: (Labels | undefined)[];
+  readonly labels: (LabelSet | undefined)[];
   readonly times: Float64Array;
 }
 
@@ -52,9 +57,11 @@ function infoMetrics(
   selector: VectorSelector,
   grid: Grid,
   enriched: readonly Series[],
+  identity: LabelMapper,
 ): Map<string, InfoMetric> {
+  const table = context.labels;
   const known = IDENTIFYING_LABELS.map((name) => {
-    const values = new Set(enriched.map(({ labels }) => labelValue(labels, name)));
+    const values = new Set(enriched.map(({ labels }) => table.value(labels, name)));
     values.delete("");
     return { name, values };
   }).filter(({ values }) => values.size > 0);
@@ -63,20 +70,20 @@ function infoMetrics(
   for (const { present } of enriched) {
     for (let s = 0; s < active.length; s++) active[s]! |= present[s]!;
   }
-  const metrics = new Map<string, Map<string, Current>>();
+  const metrics = new Map<string, Map<LabelSet, Current>>();
   context.sampleTimes(selector, grid, ({ labels, values, present }) => {
-    if (!known.every(({ name, values: wanted }) => wanted.has(labelValue(labels, name)))) return;
+    if (!known.every(({ name, values: wanted }) => wanted.has(table.value(labels, name)))) return;
     if (context.kernel.histograms.sampleCount > 0) {
       throw executionError(
-        `this should be an info metric, with float samples: ${printLabels(labels)}`,
+        `this should be an info metric, with float samples: ${printLabels(table.toLabels(labels))}`,
       );
     }
-    const name = labelValue(labels, METRIC_NAME);
-    const metric = metrics.get(name) ?? new Map<string, Current>();
+    const name = table.value(labels, METRIC_NAME);
+    const metric = metrics.get(name) ?? new Map<LabelSet, Current>();
     metrics.set(name, metric);
-    const key = keyOf(labels, IDENTIFYING_LABELS);
+    const key = identity(labels);
     const current = metric.get(key) ?? {
-      labels: Array.from<Labels | undefined>({ length: grid.count }),
+      labels: Array.from<LabelSet | undefined>({ length: grid.count }),
       times: new Float64Array(grid.count),
     };
     metric.set(key, current);
@@ -95,29 +102,32 @@ function infoMetrics(
   return metrics;
 }
 
+function partnersOf(key: LabelSet, infos: ReadonlyMap<string, InfoMetric>): Current[] {
+  return [...infos.values()].flatMap((metric) => metric.get(key) ?? []);
+}
+
 /** Labels may change from one step to the next; for each set of them there is a series. */
 function enrich(
+  table: LabelTable,
   series: Series,
-  infos: ReadonlyMap<string, InfoMetric>,
+  partners: readonly Current[],
   wanted: readonly SelectorMatcher[],
   merger: SeriesMerger,
 ): void {
-  const key = keyOf(series.labels, IDENTIFYING_LABELS);
-  const partners = [...infos.values()].flatMap((metric) => metric.get(key) ?? []);
   const allMatchEmpty = wanted.every((matcher) => compileMatcher(matcher).matchesEmpty);
-  const parts: { from: (Labels | undefined)[]; part: Series | undefined }[] = [];
+  const parts: { from: (LabelSet | undefined)[]; part: Series | undefined }[] = [];
   for (let s = 0; s < series.present.length; s++) {
     if (series.present[s] === 0) continue;
     const from = partners.map(({ labels }) => labels[s]);
     let found = parts.find((one) => one.from.every((labels, i) => labels === from[i]));
     if (found === undefined) {
-      const added = addedLabels(series.labels, from, wanted);
+      const added = addedLabels(table, series.labels, from, wanted);
       let part: Series | undefined;
       if (allMatchEmpty || from.some((labels) => labels !== undefined)) {
         let { labels } = series;
-        for (const { name, value } of added) labels = setLabel(labels, name, value);
+        for (const { name, value } of added) labels = table.with(labels, name, value);
         const present = new Uint8Array(series.present.length);
-        part = { ...series, labels, dropName: false, values: series.values.slice(), present };
+        part = { ...series, labels, dropName: false, present };
       }
       found = { from, part };
       parts.push(found);
@@ -128,16 +138,19 @@ function enrich(
 }
 
 function addedLabels(
-  own: Labels,
-  from: readonly (Labels | undefined)[],
+  table: LabelTable,
+  own: LabelSet,
+  from: readonly (LabelSet | undefined)[],
   wanted: readonly SelectorMatcher[],
 ): Label[] {
   const added = new Map<string, string>();
-  for (const { name, value } of from.flatMap((labels) => labels ?? [])) {
+  for (const { name, value } of from.flatMap(
+    (labels): Labels => (labels === undefined ? [] : table.toLabels(labels)),
+  )) {
     if (name === METRIC_NAME) continue;
     if (wanted.length > 0 && !wanted.some((matcher) => matcher.name === name)) continue;
     if ((added.get(name) ?? value) !== value) throw executionError(`conflicting label: ${name}`);
-    if (labelValue(own, name) === "") added.set(name, value);
+    if (table.value(own, name) === "") added.set(name, value);
   }
   return Array.from(added, ([name, value]) => ({ name, value }));
 }

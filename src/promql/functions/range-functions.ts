@@ -5,24 +5,21 @@ import {
   type WindowFunction,
   type Windows,
 } from "../../kernel/host/query-kernel.ts";
-import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { METRIC_NAME } from "../../model/labels.ts";
 import { NOWHERE } from "../engine/annotations.ts";
+import { DuplicateGuard } from "../engine/duplicates.ts";
 import {
   type EvalContext,
   executionError,
+  listed,
   notImplemented,
   stepTimesMs,
 } from "../engine/eval-context.ts";
 import { type Group, newGroup } from "../engine/group.ts";
+import { groupKeys } from "../engine/grouping.ts";
 import { floatsOf } from "../engine/histogram-steps.ts";
-import { dropMetadata } from "../engine/label-ops.ts";
-import {
-  copySeries,
-  countPresent,
-  DuplicateGuard,
-  type Emit,
-  type Series,
-} from "../engine/series.ts";
+import type { LabelSet } from "../engine/label-table.ts";
+import { countPresent, type Emit } from "../engine/series.ts";
 import type { LoadRange } from "../engine/set-reader.ts";
 import { isDistinctWithoutNames } from "../plan/distinct.ts";
 import { rangeView, selectorUse, type WindowUse, windowUse } from "../plan/downsampled.ts";
@@ -79,21 +76,21 @@ export function evaluateRangeFunction(
   const windows = windowsOf(input, grid);
   if (input.kind === "matrix-selector" && modifier !== undefined) {
     overExtendedRange(evaluator, call, input, grid, (full, row) => {
-      const labels = delayed ? full : dropMetadata(full);
+      const labels = delayed ? full : evaluator.labels.dropMetadata(full);
       guard?.check(labels);
       if (floatsOf(row) !== undefined) informOfGauge?.(full);
       emit({ labels, dropName: true, ...row });
     });
     return;
   }
-  const emitResult = (full: Labels, wasDropped = false): void => {
+  const emitResult = (full: LabelSet, wasDropped = false): void => {
     const hasHistograms = kernel.histograms.sampleCount > 0;
     const row = hasHistograms
       ? runOverHistograms(evaluator, call, windows, full)
       : { values: kernel.values, present: kernel.presence };
     if (row === undefined) return;
     evaluator.checkSigns(kernel);
-    const labels = keepsName || delayed ? full : dropMetadata(full);
+    const labels = keepsName || delayed ? full : evaluator.labels.dropMetadata(full);
     guard?.check(labels);
     if (!hasHistograms || floatsOf(row) !== undefined) informOfGauge?.(full);
     emit({
@@ -122,15 +119,15 @@ function overSpans(
   evaluator: EvalContext,
   { call, input, grid }: { call: Call; input: MatrixSelector; grid: Grid },
   run: () => number,
-  use: (labels: Labels) => void,
+  use: (labels: LabelSet) => void,
 ): void {
   const { kernel, plan } = evaluator;
   const reader = evaluator.readerOf(input.selector);
   const tolerance = evaluator.hintsOf(input.selector).isBounded && plan.tolerance;
   // A shared result is also used outside of this sum.
+  const sum = plan.shared.has(call) ? undefined : tolerance?.sums.get(call);
   const allowed =
-    tolerance &&
-    new ErrorBudget(tolerance.share, plan.shared.has(call) ? undefined : tolerance.sums.get(call));
+    tolerance && new ErrorBudget(tolerance.share, sum && groupKeys(evaluator.labels, sum));
   const rate = new SpanRate(kernel, reader, {
     windows: windowsOf(input, grid),
     steps: grid.count,
@@ -182,7 +179,10 @@ export function averageGroups(evaluator: EvalContext, call: Call, grid: Grid): G
     }
     if (kernel.run("sum_over_time", windows) === 0) return;
     budget.holdRow(grid.count);
-    const group = newGroup("avg", grid.count, { labels: dropMetadata(labels), dropName });
+    const group = newGroup("avg", grid.count, {
+      labels: evaluator.labels.dropMetadata(labels),
+      dropName,
+    });
     group.values.set(kernel.values);
     group.present.set(kernel.presence);
     if (!isDownsampled && !group.values.every(Number.isFinite)) {
@@ -251,7 +251,7 @@ function endsOf(input: Expr, grid: Grid): { ends: WindowEnds; rangeMs: number } 
 
 /** `reload`: the same series once more, with another aggregate where it is downsampled. */
 type UseColumns = (
-  labels: Labels,
+  labels: LabelSet,
   dropName: boolean,
   reload: (shown: ShownAggregate) => void,
 ) => void;
@@ -300,21 +300,17 @@ export function overColumns(
 function overSubquery(evaluator: EvalContext, input: Subquery, grid: Grid, use: UseColumns): void {
   const { kernel, budget } = evaluator;
   const inner = subqueryGrid(input, grid);
-  const rows: Series[] = [];
   // The inner evaluation uses the kernel itself, so all of its series are made before the first window runs.
-  evaluator.vector(input.expr, inner, (series) => {
-    budget.holdSeries(series);
-    rows.push(copySeries(series));
-  });
+  const rows = listed(evaluator, input.expr, inner);
   const times = stepTimesMs(inner);
   const points = { times: new Float64Array(inner.count), values: new Float64Array(inner.count) };
   kernel.prepare(grid.count);
-  for (const row of rows) {
+  rows.emitTo((row) => {
     budget.checkStop();
     loadPoints(kernel, row, times, points);
     use(row.labels, row.dropName, () => assert(false, "points of a subquery are not downsampled"));
-  }
-  for (const row of rows) budget.releaseSeries(row);
+  });
+  rows.release(budget);
 }
 
 function absentOverTime(
@@ -340,7 +336,7 @@ function absentOverTime(
   );
   if (countPresent(present) === 0) return;
   emit({
-    labels: absentLabels(input),
+    labels: absentLabels(evaluator.labels, input),
     dropName: true,
     values: new Float64Array(grid.count).fill(1),
     present,
@@ -365,7 +361,7 @@ const COUNTER_SUFFIXES = ["_total", "_sum", "_count", "_bucket"];
 function gaugeNotice(
   evaluator: EvalContext,
   input: MatrixSelector | Subquery,
-): (labels: Labels) => void {
+): (labels: LabelSet) => void {
   // The label may have been left out of the set; then the selector names the metric.
   const fixed =
     input.kind === "matrix-selector"
@@ -373,9 +369,10 @@ function gaugeNotice(
           ?.value
       : undefined;
   const at = input.kind === "subquery" ? { from: NOWHERE } : input;
+  const table = evaluator.labels;
   let known = "";
   return (labels) => {
-    const metric = labelValue(labels, METRIC_NAME) || (fixed ?? "");
+    const metric = table.symbols.text(table.valueSymbol(labels, table.metricName)) || (fixed ?? "");
     if (metric === known) return;
     known = metric;
     if (COUNTER_SUFFIXES.some((suffix) => metric.endsWith(suffix))) return;

@@ -1,17 +1,17 @@
 /** What range functions do for a series that has native histograms. */
+
 import { must } from "../../base/assert.ts";
 import {
   isWindowFunction,
   type QueryKernel,
   type Windows,
 } from "../../kernel/host/query-kernel.ts";
-import type { Labels } from "../../model/labels.ts";
 import { NOWHERE } from "../engine/annotations.ts";
 import type { EvalContext } from "../engine/eval-context.ts";
 import { type Group, newGroup } from "../engine/group.ts";
 import { addHistogramNotes } from "../engine/histogram-notes.ts";
 import { stepsByType } from "../engine/histogram-steps.ts";
-import { dropMetadata } from "../engine/label-ops.ts";
+import type { LabelSet } from "../engine/label-table.ts";
 import type { Row } from "../engine/rows.ts";
 import { type Call, unwrapParens } from "../syntax/ast.ts";
 
@@ -20,7 +20,7 @@ export function runOverHistograms(
   context: EvalContext,
   { name, args }: Call,
   windows: Windows,
-  labels: Labels,
+  labels: LabelSet,
 ): Row | undefined {
   const { kernel } = context;
   // double_exponential_smoothing is not the kernel's, and ignores histograms as deriv does.
@@ -28,7 +28,7 @@ export function runOverHistograms(
   const { histograms, notes } = kernel.runOverHistograms(fn, windows);
   const first = unwrapParens(must(args[0], "an argument"));
   const at = first.kind === "subquery" ? { from: NOWHERE } : first;
-  addHistogramNotes(context.annotations, notes, labels, at);
+  addHistogramNotes(context, notes, labels, at);
   // A slice does not know what the rest of the range holds.
   const isUndecided = notes !== 0 || fn === "min_over_time" || fn === "max_over_time";
   context.needsWhole ||= isUndecided && context.plan.options.slice !== undefined;
@@ -42,7 +42,7 @@ export function histogramAverage(
   context: EvalContext,
   call: Call,
   windows: Windows,
-  labels: Labels,
+  labels: LabelSet,
 ): Group | undefined {
   const { kernel } = context;
   context.needsWhole ||= kernel.run("count_over_time", windows) > 0;
@@ -51,7 +51,10 @@ export function histogramAverage(
   const mean = runOverHistograms(context, call, windows, labels);
   if (mean === undefined) return undefined;
   context.budget.holdSeries(mean);
-  const group = newGroup("avg", counts.length, { labels: dropMetadata(labels), dropName: false });
+  const group = newGroup("avg", counts.length, {
+    labels: context.labels.dropMetadata(labels),
+    dropName: false,
+  });
   return { ...group, ...mean, counts };
 }
 

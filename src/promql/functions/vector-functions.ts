@@ -1,6 +1,5 @@
 import { must } from "../../base/assert.ts";
 import type { OpError } from "../../base/errors.ts";
-import { compareLabels, type Labels, labelValue } from "../../model/labels.ts";
 import { expandTemplate } from "../../model/regex-template.ts";
 import {
   droppingNames,
@@ -14,8 +13,10 @@ import {
   stepTimesMs,
   withMaterialized,
 } from "../engine/eval-context.ts";
-import { setLabel } from "../engine/label-ops.ts";
-import { countPresent, type Emit, type Series } from "../engine/series.ts";
+import { oncePerId } from "../engine/hash-index.ts";
+import { byLabels } from "../engine/label-order.ts";
+import { type LabelSet, type LabelTable, NO_LABELS } from "../engine/label-table.ts";
+import { countPresent, type Emit, relabelled, type Series } from "../engine/series.ts";
 import type { Grid } from "../plan/grid.ts";
 import type { Call, Expr } from "../syntax/ast.ts";
 import { rangeSelector, stringValue, unwrapParens } from "../syntax/ast.ts";
@@ -55,7 +56,7 @@ export function evaluateVectorFunction(
       return clamp(context, call, grid, emit);
     case "vector":
       return emit({
-        labels: [],
+        labels: NO_LABELS,
         dropName: false,
         values: context.scalar(args[0]!, grid).slice(),
         present: new Uint8Array(grid.count).fill(1),
@@ -147,7 +148,7 @@ function dateFunction(
     return;
   }
   const values = stepTimesMs(grid).map((timeMs) => of(timeMs / 1000));
-  emit({ labels: [], dropName: false, values, present: new Uint8Array(grid.count).fill(1) });
+  emit({ labels: NO_LABELS, dropName: false, values, present: new Uint8Array(grid.count).fill(1) });
 }
 
 function round(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
@@ -202,7 +203,7 @@ function absent(context: EvalContext, input: Expr, grid: Grid, emit: Emit): void
   });
   if (countPresent(present) === 0) return;
   emit({
-    labels: absentLabels(input),
+    labels: absentLabels(context.labels, input),
     dropName: false,
     values: new Float64Array(grid.count).fill(1),
     present,
@@ -210,15 +211,15 @@ function absent(context: EvalContext, input: Expr, grid: Grid, emit: Emit): void
 }
 
 /** Labels that the absent series would have had: those that the selector fixes, once. */
-export function absentLabels(input: Expr): Labels {
+export function absentLabels(table: LabelTable, input: Expr): LabelSet {
   const inner = unwrapParens(input);
   const selector = inner.kind === "vector-selector" ? inner : rangeSelector(inner);
-  let labels: Labels = [];
+  let labels = NO_LABELS;
   const seen = new Set<string>();
   for (const { type, name, value } of selector?.matchers ?? []) {
     if (name === "__name__") continue;
     const first = type === "=" && !seen.has(name);
-    labels = setLabel(labels, name, first ? value : "");
+    labels = table.with(labels, name, first ? value : "");
     if (first) seen.add(name);
   }
   return labels;
@@ -243,7 +244,7 @@ function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): 
   }
   const sign = call.name === "sort_desc" ? -1 : 1;
   const all = materialized(context, input, grid, ignoringHistograms);
-  all.sort((a, b) => compareLabels(a.labels, b.labels));
+  byLabels(context.labels, all);
   // NaN comes last in both directions, and before itself.
   const isBefore = (a: Series, b: Series): boolean =>
     Number.isNaN(b.values[0]!) || a.values[0]! * sign < b.values[0]! * sign;
@@ -253,17 +254,21 @@ function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): 
 
 function sortByLabel(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
   const [input, ...names] = call.args;
-  const keys = names.map((name) => stringValue(name) ?? "");
+  const table = context.labels;
+  const { symbols } = table;
+  const keys = names.map((name) => symbols.ofText(stringValue(name) ?? ""));
   warnIfUnordered(context, call, grid);
   const isDescending = call.name === "sort_by_label_desc";
   withMaterialized(context, must(input, "sort has an argument"), grid, (all) => {
-    all.sort((a, b) => compareLabels(a.labels, b.labels));
+    byLabels(context.labels, all);
     const isBefore = (a: Series, b: Series): boolean => {
       for (const key of keys) {
-        const [left, right] = [labelValue(a.labels, key), labelValue(b.labels, key)];
-        if (left !== right) return comesBefore(left, right) !== isDescending;
+        const left = table.valueSymbol(a.labels, key);
+        const right = table.valueSymbol(b.labels, key);
+        if (left !== right)
+          return comesBefore(symbols.text(left), symbols.text(right)) !== isDescending;
       }
-      return compareLabels(a.labels, b.labels) < 0 !== isDescending;
+      return table.compare(a.labels, b.labels) < 0 !== isDescending;
     };
     for (const series of sortGo(all, isBefore)) emit(series);
   });
@@ -283,10 +288,17 @@ function labelReplace(context: EvalContext, call: Call, grid: Grid, emit: Emit):
   if (target === "" || !target.isWellFormed()) {
     throw invalidLabelName("destination", "label_replace", target);
   }
-  relabel(context, must(input, "label_replace has a vector"), grid, emit, target, (labels) => {
-    const matcher = regex.matcher(labelValue(labels, source));
-    return matcher.find() ? expandTemplate(replacement, matcher, checkValueLength) : undefined;
+  const table = context.labels;
+  const { symbols } = table;
+  const sourceName = symbols.ofText(source);
+  const replaced = oncePerId((value: number) => {
+    const matcher = regex.matcher(symbols.text(value));
+    if (!matcher.find()) return undefined;
+    return symbols.ofText(expandTemplate(replacement, matcher, checkValueLength));
   });
+  relabel(context, must(input, "label_replace has a vector"), grid, emit, target, (labels) =>
+    replaced(table.valueSymbol(labels, sourceName)),
+  );
 }
 
 /** Of a label value that a query makes. Calls within each other can double it each time. */
@@ -310,31 +322,38 @@ function labelJoin(context: EvalContext, call: Call, grid: Grid, emit: Emit): vo
       throw invalidLabelName("source", "label_join", source);
     }
   }
-  relabel(context, must(input, "label_join has a vector"), grid, emit, target, (labels) => {
-    const values = sources.map((source) => labelValue(labels, source));
+  const table = context.labels;
+  const keepSources = table.keeping(sources);
+  const joined = oncePerId((labels: LabelSet) => {
+    const values = sources.map((source) => table.value(labels, source));
     checkValueLength(values.reduce((sum, { length }) => sum + length + separator.length, 0));
-    return values.join(separator);
+    return table.symbols.ofText(values.join(separator));
   });
+  relabel(context, must(input, "label_join has a vector"), grid, emit, target, (labels) =>
+    joined(keepSources(labels)),
+  );
 }
 
-/** Sets `target` to what `valueFor` gives (undefined: leave it), and merges series whose labels become equal. */
+/** Sets `target` to the symbol that `valueFor` gives (undefined: leave it), and merges series whose labels become equal. */
 function relabel(
   context: EvalContext,
   input: Expr,
   grid: Grid,
   emit: Emit,
   target: string,
-  valueFor: (labels: Labels) => string | undefined,
+  valueFor: (labels: LabelSet) => number | undefined,
 ): void {
   const merging = mergingEquals(context, grid, emit);
+  const table = context.labels;
+  const name = table.symbols.ofText(target);
   context.vector(input, grid, (series: Series) => {
     const value = valueFor(series.labels);
-    if (value !== undefined && value.length > USUAL_LENGTH_MAX) {
-      context.budget.holdText(value.length);
-    }
-    const labels = value === undefined ? series.labels : setLabel(series.labels, target, value);
+    const length = value === undefined ? 0 : table.symbols.text(value).length;
+    if (length > USUAL_LENGTH_MAX) context.budget.holdText(length);
+    const labels =
+      value === undefined ? series.labels : table.withSymbol(series.labels, name, value);
     const dropName = series.dropName && !(value !== undefined && target === "__name__");
-    merging.emit({ ...series, labels, dropName });
+    merging.emit(relabelled(series, labels, dropName));
   });
   merging.finish();
 }

@@ -2,10 +2,11 @@
  * topk and bottomk in shards of the series. The best k of all are among the best k of each shard. One more of each tells whether there is a
  * tie: which of equal series is chosen depends on all the others (top-k.ts), and the query has to stay whole.
  */
+
 import { must } from "../../base/assert.ts";
-import { compareLabels } from "../../model/labels.ts";
 import type { QueryBudget } from "../engine/budget.ts";
 import { grouped } from "../engine/grouping.ts";
+import type { LabelTable } from "../engine/label-table.ts";
 import type { Series } from "../engine/series.ts";
 import { bestK, ChosenSeries, isClear, isClearInOrder } from "../engine/top-k.ts";
 import type { Aggregate } from "../syntax/ast.ts";
@@ -22,6 +23,7 @@ export function candidateCount({ op, param }: Aggregate): number | undefined {
 
 /** Those of a shard that may be chosen of all, present where they are. */
 export function candidatesOf(
+  table: LabelTable,
   expr: Aggregate,
   shard: readonly Series[],
   isInstant: boolean,
@@ -29,9 +31,9 @@ export function candidatesOf(
 ): Series[] {
   const [count, sign] = choiceOf(expr);
   const chosen = new ChosenSeries();
-  for (const group of grouped(expr, shard)) {
+  for (const group of grouped(table, expr, shard)) {
     // An instant query answers groups in the order of their first series, chosen or not.
-    if (isInstant) chosen.stepsOf(firstOf(group));
+    if (isInstant) chosen.stepsOf(firstOf(table, group));
     for (let s = 0; s < (shard[0]?.values.length ?? 0); s++) {
       budget.checkStop();
       for (const series of bestK(group, s, count + 1, sign)) chosen.stepsOf(series)[s] = 1;
@@ -41,12 +43,13 @@ export function candidatesOf(
 }
 
 /** By labels. */
-function firstOf(group: readonly Series[]): Series {
-  return group.reduce((first, one) => (compareLabels(one.labels, first.labels) < 0 ? one : first));
+function firstOf(table: LabelTable, group: readonly Series[]): Series {
+  return group.reduce((first, one) => (table.compare(one.labels, first.labels) < 0 ? one : first));
 }
 
 /** Whether the candidates of all shards come to what all series would. */
 export function isDecided(
+  table: LabelTable,
   expr: Aggregate,
   candidates: readonly Series[],
   isInstant: boolean,
@@ -54,7 +57,7 @@ export function isDecided(
 ): boolean {
   const [count, sign] = choiceOf(expr);
   const isSure = isInstant ? isClearInOrder : isClear;
-  return grouped(expr, candidates).every((group) =>
+  return grouped(table, expr, candidates).every((group) =>
     group[0]?.values.every((_, s) => {
       budget.checkStop();
       return isSure(group, s, count, sign);

@@ -10,7 +10,7 @@ import type { QueryBudget } from "../engine/budget.ts";
 import { addToGroup, type Group, type GroupOp, newGroup } from "../engine/group.ts";
 import { overlaidHistograms } from "../engine/histogram-steps.ts";
 import { HistogramTotals, type TotalsContext } from "../engine/histogram-totals.ts";
-import { labelKey } from "../engine/label-ops.ts";
+import type { LabelSet, LabelTable } from "../engine/label-table.ts";
 import type { Series } from "../engine/series.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
 import type { QueryPart } from "../plan/shardable.ts";
@@ -40,12 +40,14 @@ export class PartialGroups implements GroupSource {
   readonly #parts: readonly QueryPart[];
   readonly #isInstant: boolean;
   readonly #budget: QueryBudget;
+  readonly #table: LabelTable;
 
-  constructor(plan: QueryPlan, budget: QueryBudget) {
+  constructor(plan: QueryPlan, budget: QueryBudget, table: LabelTable) {
     this.#shared = plan.shared;
     this.#parts = queryParts(plan);
     this.#isInstant = plan.isInstant;
     this.#budget = budget;
+    this.#table = table;
   }
 
   opOf(call: Call): GroupOp | undefined {
@@ -60,7 +62,7 @@ export class PartialGroups implements GroupSource {
   /** A candidate is a group of its own. */
   candidatesOf(expr: Aggregate, gather: () => Series[]): Series[] {
     const all = gather();
-    const candidates = candidatesOf(expr, all, this.#isInstant, this.#budget);
+    const candidates = candidatesOf(this.#table, expr, all, this.#isInstant, this.#budget);
     for (const { values } of all) this.#budget.releaseRow(values.length);
     for (const { values } of candidates) this.#budget.holdRow(values.length);
     const groups = candidates.map((series) => ({ ...newGroup(expr.op, 0, series), ...series }));
@@ -89,17 +91,19 @@ export class MergedGroups implements GroupSource {
   readonly #given = new Map<Expr, GivenPart>();
   readonly #isInstant: boolean;
   readonly #budget: QueryBudget;
+  readonly #table: LabelTable;
 
   constructor(context: TotalsContext, results: readonly Uint8Array[]) {
-    const { plan, budget } = context;
+    const { plan, budget, labels: table } = context;
     this.#context = context;
     const parts = queryParts(plan);
-    const decoded = results.map((result) => decodePartialResult(result, parts));
+    const decoded = results.map((result) => decodePartialResult(table, result, parts));
     for (const [i, { expr, op }] of parts.entries()) {
       this.#given.set(expr, { op, groups: decoded.flatMap((result) => result[i] ?? []) });
     }
     this.#isInstant = plan.isInstant;
     this.#budget = budget;
+    this.#table = table;
   }
 
   opOf(call: Call): GroupOp | undefined {
@@ -110,16 +114,15 @@ export class MergedGroups implements GroupSource {
     const given = this.#given.get(expr);
     // An aggregation of such aggregations.
     if (given === undefined) return gather();
-    const groups = new Map<string, Group>();
+    const groups = new Map<LabelSet, Group>();
     const { op } = given;
     const totals = new HistogramTotals(this.#context, expr, op === "avg");
     for (const part of given.groups) {
-      const key = labelKey(part.labels);
-      let group = groups.get(key);
+      let group = groups.get(part.labels);
       if (group === undefined) {
         this.#budget.holdLabelled(part.values.length);
         group = newGroup(op, part.values.length, part);
-        groups.set(key, group);
+        groups.set(part.labels, group);
       }
       if (op === "last") group.histograms = overlaidHistograms(group, part);
       if (op === "last" || part.histograms === undefined) addToGroup(op, group, part);
@@ -138,7 +141,8 @@ export class MergedGroups implements GroupSource {
     if (given === undefined) return gather();
     const candidates = [...given.groups];
     for (const { values } of candidates) this.#budget.holdRow(values.length);
-    if (!isDecided(expr, candidates, this.#isInstant, this.#budget)) this.needsWhole = true;
+    if (!isDecided(this.#table, expr, candidates, this.#isInstant, this.#budget))
+      this.needsWhole = true;
     return candidates;
   }
 }

@@ -12,11 +12,16 @@ import { Buffer } from "node:buffer";
 import { joinBytes } from "../../base/concat-bytes.ts";
 import { OpError } from "../../base/errors.ts";
 import { histogramRow, isWellFormedRow } from "../../kernel/host/histogram-row.ts";
-import type { Label } from "../../model/labels.ts";
+import type { Label, Labels } from "../../model/labels.ts";
 import { type Group, newGroup } from "../engine/group.ts";
+import { type LabelTable, NO_LABELS } from "../engine/label-table.ts";
 import type { QueryPart } from "../plan/shardable.ts";
 
-type Named = Pick<Group, "labels" | "dropName"> & { readonly histogramBytes?: number | undefined };
+interface Named {
+  readonly labels: Labels;
+  readonly dropName: boolean;
+  readonly histogramBytes?: number | undefined;
+}
 
 const MAGIC = Buffer.from("MGR1");
 /** Release 06bb0de refuses it, where it would otherwise take histograms for zeros. */
@@ -28,7 +33,10 @@ const LABEL_JSON_BYTES = '{"name":"","value":""}'.length;
 export const PARTIAL_RESULTS_MAX_BYTES = 64 * 2 ** 20;
 
 /** Empty if the result alone exceeds the limit. */
-export function encodePartialResult(aggregations: readonly (readonly Group[])[]): Uint8Array {
+export function encodePartialResult(
+  table: LabelTable,
+  aggregations: readonly (readonly Group[])[],
+): Uint8Array {
   const rows = aggregations
     .flat()
     .flatMap((group) => [
@@ -37,14 +45,14 @@ export function encodePartialResult(aggregations: readonly (readonly Group[])[])
     ]);
   let sizeBytes = sizeOf(rows);
   for (const { labels } of aggregations.flat()) {
-    for (const { name, value } of labels)
+    for (const { name, value } of table.toLabels(labels))
       sizeBytes += name.length + value.length + LABEL_JSON_BYTES;
   }
   if (sizeBytes > PARTIAL_RESULTS_MAX_BYTES) return new Uint8Array(0);
   const named = aggregations.map((groups) =>
     groups.map(
       ({ labels, dropName, histograms }): Named => ({
-        labels,
+        labels: table.toLabels(labels),
         dropName,
         histogramBytes: histograms?.bytes.length,
       }),
@@ -60,6 +68,7 @@ export function encodePartialResult(aggregations: readonly (readonly Group[])[])
 
 /** The groups of each of `parts`. Throws OpError "corruption" if the result does not match them. */
 export function decodePartialResult(
+  table: LabelTable,
   result: Uint8Array,
   parts: readonly QueryPart[],
 ): readonly (readonly Group[])[] {
@@ -81,7 +90,10 @@ export function decodePartialResult(
   if (named.length !== parts.length || expected !== bytes.length) throw malformed();
   return parts.map(({ op, grid }, i) =>
     (named[i] as readonly Named[]).map((names) => {
-      const group = newGroup(op, grid.count, names);
+      const group = newGroup(op, grid.count, {
+        labels: table.of(names.labels),
+        dropName: names.dropName,
+      });
       for (const row of rowBytesOf(group)) {
         row.set(bytes.subarray(at, at + row.length));
         at += row.length;
@@ -98,7 +110,7 @@ export function decodePartialResult(
   );
 }
 
-const NAMELESS: Named = { labels: [], dropName: false };
+const NAMELESS = { labels: NO_LABELS, dropName: false };
 
 function rowBytesOf({ values, second, counts, present, incremental }: Group): Uint8Array[] {
   return [values, second, counts, present, incremental].map(

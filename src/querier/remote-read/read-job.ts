@@ -101,7 +101,7 @@ class FrameList {
     const merged = this.#merger.merge(set, { minTimeMs, maxTimeMs, clipped });
     const reader = new SetReader(merged, undefined, { minTimeMs, maxTimeMs });
     for (const series of reader.sorted()) {
-      const labels = reader.labels(series);
+      const labels = reader.table.toLabels(reader.labels(series));
       let chunks: ReadChunk[] = [];
       let sizeBytes = 0;
       const end = merged.chunkOffsets[series + 1] as number;
@@ -152,7 +152,12 @@ class ResultList {
       );
       this.#count(times.length, histograms?.bytes.length ?? 0);
       if (times.length === 0) continue;
-      const encoded = encodeTimeSeries(reader.labels(series), times, values, histograms);
+      const encoded = encodeTimeSeries(
+        reader.table.toLabels(reader.labels(series)),
+        times,
+        values,
+        histograms,
+      );
       all.push(encoded);
       this.#sizeBytes += encoded.length;
       this.#reserve(COPIES_OF_SAMPLES * this.#sizeBytes);

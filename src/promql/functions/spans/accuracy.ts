@@ -1,9 +1,8 @@
 /** Checks that what a range function makes of downsampled data is within the plan's tolerance of the raw result. */
+
 import type { QueryKernel, Windows } from "../../../kernel/host/query-kernel.ts";
-import type { Labels } from "../../../model/labels.ts";
-import { groupKey } from "../../engine/grouping.ts";
+import { type LabelMapper, type LabelSet, NO_LABELS } from "../../engine/label-table.ts";
 import type { SeriesReader } from "../../engine/set-reader.ts";
-import type { Aggregate } from "../../syntax/ast.ts";
 import { hasHistograms, hasWindows, rangeSpans, readSpans } from "./read-spans.ts";
 
 /** Not a failure: the querier selects again at a finer resolution. */
@@ -12,25 +11,26 @@ export class NeedsFinerData extends Error {}
 /** The error allowed for the results of one call: per series, or per group if they are summed. */
 export class ErrorBudget {
   readonly #tolerance: number;
-  readonly #sum: Aggregate | undefined;
+  readonly #groupOf: LabelMapper | undefined;
   /** Allowed minus possible error, by group and step. */
-  readonly #slack = new Map<string, Float64Array>();
+  readonly #slack = new Map<LabelSet, Float64Array>();
 
-  constructor(tolerance: number, sum: Aggregate | undefined) {
+  /** `groupOf`: the keys of the sum, if there is one. */
+  constructor(tolerance: number, groupOf: LabelMapper | undefined) {
     this.#tolerance = tolerance;
-    this.#sum = sum;
+    this.#groupOf = groupOf;
   }
 
   /** `errors`: how far each value may be from the raw one. */
-  add(labels: Labels, { values, presence }: QueryKernel, errors: Float64Array): void {
-    const key = this.#sum === undefined ? "" : groupKey(this.#sum, labels);
+  add(labels: LabelSet, { values, presence }: QueryKernel, errors: Float64Array): void {
+    const key = this.#groupOf?.(labels) ?? NO_LABELS;
     const slack = this.#slack.get(key) ?? new Float64Array(values.length);
     this.#slack.set(key, slack);
     for (let s = 0; s < slack.length; s++) {
       const error = errors[s]!;
       if (presence[s] === 1) slack[s]! += this.#tolerance * (values[s]! - error) - error;
     }
-    if (this.#sum === undefined) this.check();
+    if (this.#groupOf === undefined) this.check();
   }
 
   /** Call after the last series. */
