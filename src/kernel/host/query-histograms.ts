@@ -17,7 +17,7 @@ import {
 /** Bits of what an operation reports. */
 export const HISTOGRAM_NOTE = {
   mixedSchemas: Query.NOTE_MIXED_SCHEMAS,
-  otherBounds: Query.NOTE_OTHER_BOUNDS,
+  resetConflict: Query.NOTE_RESET_CONFLICT,
   mixedTypes: Query.NOTE_MIXED_TYPES,
   notCounter: Query.NOTE_NOT_COUNTER,
   notGauge: Query.NOTE_NOT_GAUGE,
@@ -25,6 +25,9 @@ export const HISTOGRAM_NOTE = {
   nanResult: Query.NOTE_NAN_RESULT,
   nanSkew: Query.NOTE_NAN_SKEW,
   nanFraction: Query.NOTE_NAN_FRACTION,
+  reconciledAdd: Query.NOTE_RECONCILED_ADD,
+  reconciledSubtract: Query.NOTE_RECONCILED_SUBTRACT,
+  reconciledTotal: Query.NOTE_RECONCILED_TOTAL,
 } as const;
 
 const OPERAND = {
@@ -39,6 +42,8 @@ const CALCULATIONS = {
   "-": Query.OP_SUBTRACT,
   "*": Query.OP_MULTIPLY,
   "/": Query.OP_DIVIDE,
+  "</": Query.OP_KEEP_BELOW,
+  ">/": Query.OP_KEEP_ABOVE,
   negate: Query.OP_NEGATE,
 } as const;
 const MEASURES = {
@@ -96,6 +101,7 @@ export interface EdgeWindows {
 export interface HistogramSums {
   readonly at: number;
   readonly steps: number;
+  readonly isMean: boolean;
 }
 
 export class QueryHistograms {
@@ -228,7 +234,7 @@ export class QueryHistograms {
     return { histograms: this.#sampleCount > 0 ? this.#takeRow(steps) : undefined, notes };
   }
 
-  /** `left` plus or minus `right`, or times or divided by `first`. Steps with incompatible histograms have no result. */
+  /** `left` plus or minus `right`, or times, divided by or trimmed at `first`. Steps with incompatible histograms have no result. */
   calculate(op: keyof typeof CALCULATIONS, operands: Operands): RowResult {
     const steps = operands.mask.length;
     this.#putAll(operands);
@@ -246,31 +252,37 @@ export class QueryHistograms {
     return { values: new Float64Array(this.#buffer, at, steps).slice(), notes };
   }
 
-  newSums(steps: number): HistogramSums {
-    const sums = { at: this.#exports.newSums(steps), steps };
+  newSums(steps: number, isMean: boolean): HistogramSums {
+    const sums = { at: this.#exports.newSums(steps), steps, isMean };
     this.#sums.add(sums);
     this.#check();
     return sums;
   }
 
-  /** Adds `left`; `first` says how many histograms each one is the mean of. Gives HISTOGRAM_NOTE bits. */
-  addToSums({ at, steps }: HistogramSums, isMean: boolean, operands: Operands): number {
+  /** Adds `left`. If it is a result of `takeSums`, `first` has its counts and `second` its rests. Gives HISTOGRAM_NOTE bits. */
+  addToSums({ at, steps, isMean }: HistogramSums, operands: Operands): number {
     this.#putAll(operands);
-    const notes = this.#exports.addToSums(at, steps, +isMean, +(operands.first !== undefined));
+    const notes = this.#exports.addToSums(at, steps, +isMean, +(operands.second !== undefined));
     this.#check();
     return notes;
   }
 
-  /** Frees the sums. `counts`: how many histograms were added at each step, or -1 if some were incompatible. */
+  /**
+   * Frees the sums. `counts`: how many histograms were added at each step, or -1 if some were incompatible. `rests`: what rounding has
+   * left out of each sum of observations.
+   */
   takeSums(
     sums: HistogramSums,
     isCompact: boolean,
-  ): { histograms: HistogramRow | undefined; counts: Float64Array } {
-    const at = this.#exports.operandArea(OPERAND.first, 8 * sums.steps);
-    this.#exports.sumsToRow(sums.at, sums.steps, +isCompact);
+  ): { histograms: HistogramRow | undefined; counts: Float64Array; rests: Float64Array } {
+    const countsAt = this.#exports.operandArea(OPERAND.first, 8 * sums.steps);
+    const restsAt = this.#exports.operandArea(OPERAND.second, 8 * sums.steps);
+    this.#exports.sumsToRow(sums.at, sums.steps, +sums.isMean, +isCompact);
     this.#free(sums);
     const histograms = this.#takeRow(sums.steps);
-    return { histograms, counts: new Float64Array(this.#buffer, at, sums.steps).slice() };
+    const rowAt = (at: number): Float64Array =>
+      new Float64Array(this.#buffer, at, sums.steps).slice();
+    return { histograms, counts: rowAt(countsAt), rests: rowAt(restsAt) };
   }
 
   /** Lower bound, upper bound, count and boundary rule of each bucket, ascending. */
@@ -358,8 +370,8 @@ export interface HistogramExports {
   resultRow(): number;
   resultRowBytes(): number;
   newSums(steps: number): number;
-  addToSums(at: number, steps: number, isMean: number, isWeighted: number): number;
-  sumsToRow(at: number, steps: number, isCompact: number): void;
+  addToSums(at: number, steps: number, isMean: number, isPartial: number): number;
+  sumsToRow(at: number, steps: number, isMean: number, isCompact: number): void;
   releaseSums(at: number, steps: number): void;
   listBuckets(record: number, isRaw: number): number;
   listedBuckets(): number;

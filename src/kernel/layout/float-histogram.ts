@@ -4,7 +4,9 @@ export const SCHEMA: usize = 0; // i32
 export const HINT: usize = 4; // u32 reset hint
 export const POSITIVES: usize = 8; // u32 buckets
 export const NEGATIVES: usize = 12; // u32 buckets
-export const CUSTOMS: usize = 16; // u32 custom bounds, then 4 zero bytes
+export const CUSTOMS: usize = 16; // u32 custom bounds
+/** u32 ORIGIN bits of the counter samples that were added up in it. They only decide a warning. */
+export const ORIGINS: usize = 20;
 export const THRESHOLD: usize = 24; // f64
 export const COUNT: usize = 32; // f64
 export const SUM: usize = 40; // f64
@@ -14,6 +16,9 @@ export const ZERO_COUNT: usize = 48; // f64
  * Positive buckets come first, and indexes ascend on each side.
  */
 export const COUNTS: usize = 56;
+
+export const ORIGIN_RESET: u32 = 1;
+export const ORIGIN_NO_RESET: u32 = 2;
 
 export const CUSTOM_SCHEMA: i32 = -53;
 

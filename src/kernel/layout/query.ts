@@ -45,15 +45,17 @@ export const OP_ADD: u32 = 0;
 export const OP_SUBTRACT: u32 = 1;
 export const OP_MULTIPLY: u32 = 2;
 export const OP_DIVIDE: u32 = 3;
-export const OP_NEGATE: u32 = 4;
-export const OP_EQUAL: u32 = 5;
-export const OP_COUNT: u32 = 6;
-export const OP_SUM: u32 = 7;
-export const OP_AVG: u32 = 8;
-export const OP_STDDEV: u32 = 9;
-export const OP_STDVAR: u32 = 10;
-export const OP_QUANTILE: u32 = 11;
-export const OP_FRACTION: u32 = 12;
+export const OP_KEEP_BELOW: u32 = 4;
+export const OP_KEEP_ABOVE: u32 = 5;
+export const OP_NEGATE: u32 = 6;
+export const OP_EQUAL: u32 = 7;
+export const OP_COUNT: u32 = 8;
+export const OP_SUM: u32 = 9;
+export const OP_AVG: u32 = 10;
+export const OP_STDDEV: u32 = 11;
+export const OP_STDVAR: u32 = 12;
+export const OP_QUANTILE: u32 = 13;
+export const OP_FRACTION: u32 = 14;
 
 // Their operands.
 /** The numbers of operands and operators are known to host/query-histograms.ts. */
@@ -66,7 +68,7 @@ export const SECOND: u32 = 4;
 // Annotation bits of histogram operations.
 /** Bits of what an operation reports. They are known to host/query-histograms.ts. */
 export const NOTE_MIXED_SCHEMAS: u32 = 1;
-export const NOTE_OTHER_BOUNDS: u32 = 2;
+export const NOTE_RESET_CONFLICT: u32 = 2;
 export const NOTE_MIXED_TYPES: u32 = 4;
 export const NOTE_NOT_COUNTER: u32 = 8;
 export const NOTE_NOT_GAUGE: u32 = 16;
@@ -74,6 +76,10 @@ export const NOTE_IGNORED: u32 = 32;
 export const NOTE_NAN_RESULT: u32 = 64;
 export const NOTE_NAN_SKEW: u32 = 128;
 export const NOTE_NAN_FRACTION: u32 = 256;
+/** Custom buckets were merged to the bounds that both operands have. */
+export const NOTE_RECONCILED_ADD: u32 = 512;
+export const NOTE_RECONCILED_SUBTRACT: u32 = 1024;
+export const NOTE_RECONCILED_TOTAL: u32 = 2048;
 
 /** Steps that `addRow` takes in one call. */
 /** Known to src/kernel/host/row-sums.ts. */

@@ -1,8 +1,11 @@
-/** Arithmetic and comparisons at the steps where an operand is a native histogram. */
+/** Arithmetic and comparisons at the steps where an operand is a native histogram, and the trim operators at all steps. */
 import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
-import type { Binary } from "../syntax/ast.ts";
+import { HISTOGRAM_NOTE } from "../../kernel/host/query-histograms.ts";
+import { type Binary, isTrim, type TrimOp } from "../syntax/ast.ts";
 import type { EvalContext } from "./eval-context.ts";
+import { addHistogramNotes, resetConflictWarning } from "./histogram-notes.ts";
 import { isHistogramAt, overlaidHistograms } from "./histogram-steps.ts";
+import { reportedNotes } from "./reset-conflicts.ts";
 import type { Row } from "./rows.ts";
 
 /** `result` has the operator's result for floats. Corrects the steps with a histogram operand, and gives the histogram results. */
@@ -22,16 +25,25 @@ export function combineHistograms(
       expr,
     );
   };
-  const scaled = (by: "*" | "/", mask: Uint8Array, { histograms }: Row, { values }: Row): Row => {
+  const scaled = (
+    by: "*" | "/" | TrimOp,
+    mask: Uint8Array,
+    { histograms }: Row,
+    { values }: Row,
+  ): Row => {
     for (let s = 0; s < mask.length; s++) result.present[s]! |= mask[s]!;
     const row = histograms && kernel.calculate(by, { mask, left: histograms, first: values });
     return { values, present: mask, histograms: row?.histograms };
   };
   if (op !== "*") refuse(onlyRight, "float", "histogram");
-  if (op === "*" || op === "/") {
+  if (isTrim(op)) {
+    refuse(result.present, "float", "float");
+    result.present.fill(0);
+  }
+  if (op === "*" || op === "/" || isTrim(op)) {
     refuse(both, "histogram", "histogram");
     const ofLeft = scaled(op, onlyLeft, left, right);
-    if (op === "/" || !onlyRight.includes(1)) return ofLeft.histograms;
+    if (op !== "*" || !onlyRight.includes(1)) return ofLeft.histograms;
     const ofRight = scaled(op, onlyRight, right, left);
     return onlyLeft.includes(1) ? overlaidHistograms(ofLeft, ofRight) : ofRight.histograms;
   }
@@ -40,10 +52,7 @@ export function combineHistograms(
   const operands = { mask: both, left: left.histograms, right: right.histograms };
   if (op === "+" || op === "-") {
     const { histograms, notes } = kernel.calculate(op, operands);
-    if (notes !== 0) {
-      const message = `incompatible bucket layout encountered for binary operator ${op}`;
-      context.annotations.warn(message, expr);
-    }
+    annotateSum(context, expr, reportedNotes(context.plan, expr, notes));
     for (let s = 0; s < both.length; s++) if (histograms?.offsets[s]) result.present[s] = 1;
     return histograms;
   }
@@ -59,6 +68,18 @@ export function combineHistograms(
     result.present[s] = expr.returnBool ? 1 : holds;
   }
   return expr.returnBool ? undefined : left.histograms;
+}
+
+/** `notes`: the HISTOGRAM_NOTE bits of `+` or `-`. */
+function annotateSum({ annotations }: EvalContext, expr: Binary, notes: number): void {
+  const { mixedSchemas, resetConflict } = HISTOGRAM_NOTE;
+  if ((notes & mixedSchemas) !== 0) {
+    annotations.warn(`incompatible bucket layout encountered for binary operator ${expr.op}`, expr);
+  }
+  if ((notes & resetConflict) !== 0) {
+    annotations.warn(resetConflictWarning(expr.op === "+" ? "addition" : "subtraction"), expr);
+  }
+  addHistogramNotes(annotations, notes & ~(mixedSchemas | resetConflict), [], expr);
 }
 
 /** Clears the steps of `result` with a histogram operand, and gives them by the side that has one. */

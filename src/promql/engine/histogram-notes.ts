@@ -7,36 +7,56 @@ import type { Note } from "./annotations.ts";
 import type { EvalContext } from "./eval-context.ts";
 import type { LabelSet } from "./label-table.ts";
 
-/** The quoted metric name follows each text. */
-const MESSAGES: Readonly<Record<keyof typeof HISTOGRAM_NOTE, readonly [Note["kind"], string]>> = {
+type Message = readonly [Note["kind"], (metric: string) => string];
+
+const named =
+  (text: string) =>
+  (metric: string): string =>
+    `${text} ${quoteGo(metric)}`;
+const maybeNamed =
+  (text: string) =>
+  (metric: string): string =>
+    text + forMetric(metric);
+const reconciled = (operation: string) => (): string =>
+  `mismatched custom buckets were reconciled during ${operation}`;
+
+const MESSAGES: Readonly<Record<keyof typeof HISTOGRAM_NOTE, Message>> = {
   mixedSchemas: [
     "warning",
-    "vector contains a mix of histograms with exponential and custom buckets schemas for metric name",
+    named(
+      "vector contains a mix of histograms with exponential and custom buckets schemas for metric name",
+    ),
   ],
-  otherBounds: [
-    "warning",
-    "vector contains histograms with incompatible custom buckets for metric name",
-  ],
-  mixedTypes: ["warning", "encountered a mix of histograms and floats for metric name"],
-  notCounter: ["warning", "this native histogram metric is not a counter:"],
-  notGauge: ["warning", "this native histogram metric is not a gauge:"],
+  resetConflict: ["warning", () => resetConflictWarning("aggregation")],
+  mixedTypes: ["warning", named("encountered a mix of histograms and floats for metric name")],
+  notCounter: ["warning", named("this native histogram metric is not a counter:")],
+  notGauge: ["warning", named("this native histogram metric is not a gauge:")],
   ignored: [
     "info",
-    "ignored histograms in a range containing both floats and histograms for metric name",
+    named("ignored histograms in a range containing both floats and histograms for metric name"),
   ],
   nanResult: [
     "info",
-    "input to histogram_quantile has NaN observations, result is NaN for metric name",
+    maybeNamed("input to histogram_quantile has NaN observations, result is NaN"),
   ],
   nanSkew: [
     "info",
-    "input to histogram_quantile has NaN observations, result is skewed higher for metric name",
+    maybeNamed("input to histogram_quantile has NaN observations, result is skewed higher"),
   ],
   nanFraction: [
     "info",
-    "input to histogram_fraction has NaN observations, which are excluded from all fractions for metric name",
+    maybeNamed(
+      "input to histogram_fraction has NaN observations, which are excluded from all fractions",
+    ),
   ],
+  reconciledAdd: ["info", reconciled("addition")],
+  reconciledSubtract: ["info", reconciled("subtraction")],
+  reconciledTotal: ["info", reconciled("aggregation")],
 };
+
+export function resetConflictWarning(operation: string): string {
+  return `conflicting counter resets during histogram ${operation}`;
+}
 
 /** `notes`: the HISTOGRAM_NOTE bits that the kernel gave for the series with these labels. */
 export function addHistogramNotes(
@@ -46,10 +66,10 @@ export function addHistogramNotes(
   { from }: { readonly from: number },
 ): void {
   if (notes === 0) return;
-  const metric = quoteGo(table.value(labels, METRIC_NAME));
+  const metric = table.value(labels, METRIC_NAME);
   for (const [name, bit] of Object.entries(HISTOGRAM_NOTE)) {
     const [kind, text] = MESSAGES[name as keyof typeof HISTOGRAM_NOTE];
-    if ((notes & bit) !== 0) annotations.add({ kind, message: `${text} ${metric}`, from });
+    if ((notes & bit) !== 0) annotations.add({ kind, message: text(metric), from });
   }
 }
 

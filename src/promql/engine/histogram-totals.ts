@@ -5,6 +5,7 @@ import type { EvalContext } from "./eval-context.ts";
 import type { Group } from "./group.ts";
 import { addHistogramNotes } from "./histogram-notes.ts";
 import { stepsByType } from "./histogram-steps.ts";
+import { reportedNotes } from "./reset-conflicts.ts";
 import type { Series } from "./series.ts";
 
 const MIXED_TYPES = "encountered a mix of histograms and floats for aggregation";
@@ -21,7 +22,7 @@ export class HistogramTotals {
   readonly #context: TotalsContext;
   readonly #kernel: QueryHistograms;
   readonly #budget: QueryBudget;
-  readonly #isAggregate: boolean;
+  readonly #expr: Aggregate | Call;
   /** What annotations point at. */
   readonly #input: Expr;
   readonly #isMean: boolean;
@@ -33,27 +34,30 @@ export class HistogramTotals {
     this.#context = context;
     this.#kernel = context.kernel.histograms;
     this.#budget = context.budget;
-    this.#isAggregate = expr.kind === "aggregate";
+    this.#expr = expr;
     this.#input = unwrapParens(expr.kind === "aggregate" ? expr.expr : (expr.args[0] ?? expr));
     this.#isMean = isMean;
   }
 
-  /**
-   * Adds the histograms of `row`; each is the mean of as many as `weights` says. Gives the steps with floats, which are the caller's to
-   * add.
-   */
-  add(group: Group, row: Series, weights?: Float64Array): Uint8Array {
+  /** Adds the histograms of `row`, which is `part` if a shard or slice gave it. Gives the steps with floats, which are the caller's to add. */
+  add(group: Group, row: Series, part?: Group): Uint8Array {
     const { histogramSteps: mask, floatSteps } = stepsByType(row);
     const { histograms: left } = row;
     if (left === undefined) return floatSteps;
     const bytesBefore = this.#kernel.sumBytes;
-    const sums = this.#sums.get(group) ?? this.#kernel.newSums(mask.length);
+    const sums = this.#sums.get(group) ?? this.#kernel.newSums(mask.length, this.#isMean);
     this.#sums.set(group, sums);
-    const notes = this.#kernel.addToSums(sums, this.#isMean, { mask, left, first: weights });
+    const notes = this.#kernel.addToSums(sums, {
+      mask,
+      left,
+      first: part?.counts,
+      second: part?.second,
+    });
     const grownBytes = this.#kernel.sumBytes - bytesBefore;
     this.#heldBytes += grownBytes;
     this.#budget.holdHistogramBytes(grownBytes);
-    addHistogramNotes(this.#context, notes, row.labels, this.#input);
+    const reported = reportedNotes(this.#context.plan, this.#expr, notes);
+    addHistogramNotes(this.#context, reported, row.labels, this.#input);
     return floatSteps;
   }
 
@@ -61,7 +65,10 @@ export class HistogramTotals {
   finish(): void {
     this.#budget.holdHistogramBytes(-this.#heldBytes);
     for (const [group, sums] of this.#sums) {
-      const { histograms, counts } = this.#kernel.takeSums(sums, this.#isAggregate);
+      const { histograms, counts, rests } = this.#kernel.takeSums(
+        sums,
+        this.#expr.kind === "aggregate",
+      );
       this.#budget.holdHistograms(histograms);
       group.histograms = histograms;
       for (const [s, count] of counts.entries()) {
@@ -70,6 +77,7 @@ export class HistogramTotals {
         if (isMixed) this.#context.annotations.warn(MIXED_TYPES, this.#input);
         this.needsWhole ||= isMixed || count < 0;
         group.present[s] = isMixed || count < 0 ? 0 : 1;
+        group.second[s] = rests[s]!;
         if (this.#isMean) group.counts[s] = count;
       }
     }

@@ -1,6 +1,7 @@
 /** What range functions do for a series that has native histograms. */
 
 import { must } from "../../base/assert.ts";
+import { HISTOGRAM_NOTE } from "../../kernel/host/query-histograms.ts";
 import {
   isWindowFunction,
   type QueryKernel,
@@ -12,25 +13,31 @@ import { type Group, newGroup } from "../engine/group.ts";
 import { addHistogramNotes } from "../engine/histogram-notes.ts";
 import { stepsByType } from "../engine/histogram-steps.ts";
 import type { LabelSet } from "../engine/label-table.ts";
+import { reportedNotes } from "../engine/reset-conflicts.ts";
 import type { Row } from "../engine/rows.ts";
 import { type Call, unwrapParens } from "../syntax/ast.ts";
+
+/** They leave out no result. */
+const MERGEABLE_NOTES = HISTOGRAM_NOTE.resetConflict | HISTOGRAM_NOTE.reconciledTotal;
 
 /** Completes the kernel's result for the floats of the loaded series. Undefined if no step has a value. */
 export function runOverHistograms(
   context: EvalContext,
-  { name, args }: Call,
+  call: Call,
   windows: Windows,
   labels: LabelSet,
 ): Row | undefined {
   const { kernel } = context;
+  const { name, args } = call;
   // double_exponential_smoothing is not the kernel's, and ignores histograms as deriv does.
   const fn = isWindowFunction(name) ? name : "deriv";
   const { histograms, notes } = kernel.runOverHistograms(fn, windows);
   const first = unwrapParens(must(args[0], "an argument"));
   const at = first.kind === "subquery" ? { from: NOWHERE } : first;
-  addHistogramNotes(context, notes, labels, at);
+  addHistogramNotes(context, reportedNotes(context.plan, call, notes), labels, at);
   // A slice does not know what the rest of the range holds.
-  const isUndecided = notes !== 0 || fn === "min_over_time" || fn === "max_over_time";
+  const isUndecided =
+    (notes & ~MERGEABLE_NOTES) !== 0 || fn === "min_over_time" || fn === "max_over_time";
   context.needsWhole ||= isUndecided && context.plan.options.slice !== undefined;
   const { values, presence } = kernel;
   if (!presence.includes(1)) return undefined;

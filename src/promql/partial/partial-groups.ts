@@ -127,7 +127,7 @@ export class MergedGroups implements GroupSource {
       if (op === "last") group.histograms = overlaidHistograms(group, part);
       if (op === "last" || part.histograms === undefined) addToGroup(op, group, part);
       else {
-        const floatSteps = totals.add(group, part, op === "avg" ? part.counts : undefined);
+        const floatSteps = totals.add(group, part, part);
         addToGroup(op, group, { ...part, present: floatSteps });
       }
     }

@@ -229,6 +229,8 @@ function putNewest(record: usize, minTime: i64, maxTime: i64): bool {
   if (overlaps(record, time + 1, i64.MAX_VALUE)) return false;
   // Time and value lie side by side, as a raw sample has them.
   if (!endsInHistogram(record)) putHere(time, time, ENCODING_RAW, record + S.LAST_TIME, 16);
+  // Whether a histogram that begins a chunk is a counter reset shows only beside the one before it.
+  else if (load<i64>(record, S.OPEN_MIN_TIME) == time) return false;
   else putHistograms(openHistograms(record), load<i64>(record, S.OPEN_MIN_TIME));
   return true;
 }

@@ -126,7 +126,7 @@ export function quantileOf(h: usize, q: f64): f64 {
   }
   rank = isUpwards ? rank - (seen - load<f64>(bucket, 16)) : seen - rank;
   if (hasNaNs && bucket != NO_BUCKET) {
-    // Prometheus 3.5 interpolates in the last bucket that it counts here, not in the one that holds the rank.
+    // Prometheus interpolates in the last bucket that it counts here, not in the one that holds the rank.
     while (bucket + LISTED_BYTES < end) {
       bucket += LISTED_BYTES;
       seen += load<f64>(bucket, 16);
@@ -155,6 +155,13 @@ export function fractionOf(h: usize, lower: f64, upper: f64): f64 {
   return (min(counted, rankOf(h, end, upper)) - min(counted, rankOf(h, end, lower))) / total;
 }
 
+/** The share of a bucket that lies below a value within it. All of one without a lower bound does. */
+export function shareBelow(value: f64, lower: f64, upper: f64, isLinear: bool): f64 {
+  if (isLinear) return lower == -Infinity ? 1 : (value - lower) / (upper - lower);
+  if (value > 0) return (logOf(value) - logOf(lower)) / (logOf(upper) - logOf(lower));
+  return 1 - (logOf(value) - logOf(upper)) / (logOf(lower) - logOf(upper));
+}
+
 /** Observations below `value`; Infinity if it lies beyond the listed buckets. */
 function rankOf(h: usize, end: usize, value: f64): f64 {
   let rank: f64 = 0;
@@ -166,11 +173,7 @@ function rankOf(h: usize, end: usize, value: f64): f64 {
     if (hasZero && hasOnlyPositives(h)) lower = 0;
     else if (hasZero && hasOnlyNegatives(h)) upper = 0;
     if (lower >= value) return rank;
-    if (upper > value) {
-      if (hasZero || isCustom(h)) return rank + (count * (value - lower)) / (upper - lower);
-      if (value > 0) return rank + count * ((logOf(value) - logOf(lower)) / (logOf(upper) - logOf(lower)));
-      return rank + count * (1 - (logOf(value) - logOf(upper)) / (logOf(lower) - logOf(upper)));
-    }
+    if (upper > value) return rank + count * shareBelow(value, lower, upper, hasZero || isCustom(h));
     rank += count;
   }
   return Infinity;

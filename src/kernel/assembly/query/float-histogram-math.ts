@@ -14,6 +14,7 @@ import {
   indexesOf,
   isCustom,
   isGauge,
+  makeGauge,
   makeRoom,
   recordBytes,
   recordIn,
@@ -23,17 +24,48 @@ import {
   sideStart,
   thresholdOf,
 } from "./float-histogram";
-import { NOTE_MIXED_SCHEMAS, NOTE_OTHER_BOUNDS } from "../../layout/query";
-import { COUNT, COUNTS, CUSTOMS, HINT, SCHEMA, SUM, THRESHOLD, ZERO_COUNT } from "../../layout/float-histogram";
+import { hasSameBounds, keepCommonBounds } from "./float-histogram-bounds";
+import { finite } from "./window-state";
+import {
+  NOTE_MIXED_SCHEMAS,
+  NOTE_RECONCILED_ADD,
+  NOTE_RECONCILED_SUBTRACT,
+  NOTE_RECONCILED_TOTAL,
+  NOTE_RESET_CONFLICT,
+} from "../../layout/query";
+import {
+  COUNT,
+  COUNTS,
+  CUSTOMS,
+  HINT,
+  ORIGIN_NO_RESET,
+  ORIGIN_RESET,
+  ORIGINS,
+  SCHEMA,
+  SUM,
+  THRESHOLD,
+  ZERO_COUNT,
+} from "../../layout/float-histogram";
 
 const MERGED = memory.data(8, 8);
+const MERGED_RESTS = memory.data(8, 8);
 const REDUCED = memory.data(8, 8);
-const SHARE = memory.data(8, 8);
-const MEAN_SHARE = memory.data(8, 8);
+const RECONCILED = memory.data(8, 8);
 
+let notes: u32 = 0;
+
+/** The NOTE bits of the additions that succeeded since the last call. */
+export function takeMathNotes(): u32 {
+  const taken = notes;
+  notes = 0;
+  return taken;
+}
+
+/** A negative factor makes a gauge. */
 export function multiply(h: usize, factor: f64): void {
   const end = indexesOf(h);
   for (let at = h + COUNT; at < end; at += 8) store<f64>(at, load<f64>(at) * factor);
+  if (factor < 0) makeGauge(h);
 }
 
 /** Division by zero leaves no buckets. */
@@ -41,6 +73,7 @@ export function divide(h: usize, divisor: f64): void {
   if (divisor == 0) closeRecord(h, 0, 0, indexesOf(h), customsOf(h));
   const end = indexesOf(h);
   for (let at = h + COUNT; at < end; at += 8) store<f64>(at, load<f64>(at) / divisor);
+  if (divisor < 0) makeGauge(h);
 }
 
 /** Removes empty buckets. */
@@ -83,13 +116,18 @@ export function reduceSchema(h: usize, schema: i32): void {
   closeRecord(h, first, kept, indexes, customs);
 }
 
-/** 0 if the two can be added. */
-function conflictOf(a: usize, b: usize): u32 {
-  if (isCustom(a) != isCustom(b)) return NOTE_MIXED_SCHEMAS;
-  if (!isCustom(a)) return 0;
-  const bounds = load<u32>(a, CUSTOMS);
-  const isSame = bounds == load<u32>(b, CUSTOMS) && areWordsEqual(customsOf(a), customsOf(b), <usize>bounds << 3);
-  return isSame ? 0 : NOTE_OTHER_BOUNDS;
+/** Merges the custom buckets of `h` as subtracting `other` would. */
+export function reconcile(h: usize, other: usize): void {
+  if (hasSameBounds(h, other)) return;
+  keepCommonBounds(h, other);
+  notes |= NOTE_RECONCILED_SUBTRACT;
+}
+
+/** A copy of `h` in the register, with the bounds that `other` has too. */
+function atCommonBounds(register: usize, h: usize, other: usize): usize {
+  const copy = setRegister(register, h);
+  keepCommonBounds(copy, other);
+  return copy;
 }
 
 /** The second result of `zeroCountAt`. */
@@ -155,15 +193,31 @@ function inSchema(h: usize, schema: i32): usize {
 
 /** Adds `other` (`sign` 1) to the register or subtracts it (-1). Gives 0, or a NOTE if the two are incompatible. */
 export function addTo(register: usize, other: usize, sign: f64): u32 {
+  return addCompensated(register, 0, other, sign);
+}
+
+/**
+ * Adds `other` times `factor`. Unless `rests` is 0, it is a register that collects the rounding error of each number, at the offset
+ * that the number has in the record.
+ */
+export function addCompensated(register: usize, rests: usize, other: usize, factor: f64): u32 {
   const h = recordIn(register);
+  if (isCustom(h) != isCustom(other)) return NOTE_MIXED_SCHEMAS;
   const isSame = hasSameLayout(h, other);
-  const conflict = isSame ? 0 : conflictOf(h, other);
-  if (conflict != 0) return conflict;
-  if (sign > 0 && isGauge(other)) store<u32>(h, HINT_GAUGE, HINT);
+  const hasOtherBounds = !isSame && !hasSameBounds(h, other);
+  const toRests: usize = rests == 0 ? 0 : recordIn(rests) - h;
+  const mayMerge = hasOtherBounds || schemaOf(other) < schemaOf(h) || thresholdOf(other) != thresholdOf(h);
+  if (mayMerge && rests != 0) settleBuckets(h, toRests);
+  if (hasOtherBounds) {
+    keepCommonBounds(h, other);
+    other = atCommonBounds(RECONCILED, other, h);
+    notes |= rests != 0 ? NOTE_RECONCILED_TOTAL : factor < 0 ? NOTE_RECONCILED_SUBTRACT : NOTE_RECONCILED_ADD;
+  }
+  addHints(h, other);
   const otherZeros = alignZeroBuckets(h, other);
-  store<f64>(h, load<f64>(h, ZERO_COUNT) + sign * otherZeros, ZERO_COUNT);
-  store<f64>(h, load<f64>(h, COUNT) + sign * load<f64>(other, COUNT), COUNT);
-  store<f64>(h, load<f64>(h, SUM) + sign * load<f64>(other, SUM), SUM);
+  accumulate(h + ZERO_COUNT, factor * otherZeros, toRests);
+  accumulate(h + COUNT, factor * load<f64>(other, COUNT), toRests);
+  accumulate(h + SUM, factor * load<f64>(other, SUM), toRests);
   reduceSchema(h, schemaOf(other));
   const added = inSchema(other, schemaOf(h));
   const positive = firstOutside(added, 0, thresholdOf(h));
@@ -171,17 +225,46 @@ export function addTo(register: usize, other: usize, sign: f64): u32 {
   if (isSame && positive == 0 && negative == sideStart(added, 1)) {
     const end = indexesOf(h);
     for (let at = h + COUNTS, from = added + COUNTS; at < end; at += 8, from += 8) {
-      store<f64>(at, load<f64>(at) + sign * load<f64>(from));
+      accumulate(at, factor * load<f64>(from), toRests);
     }
     return 0;
   }
-  const missing = addCommon(h, added, 0, positive, sign) + addCommon(h, added, 1, negative, sign);
-  if (missing != 0) insertMissing(register, added, missing, positive, negative, sign);
+  const missing = addCommon(h, toRests, added, 0, positive, factor) + addCommon(h, toRests, added, 1, negative, factor);
+  if (missing != 0) insertMissing(register, rests, added, missing, positive, negative, factor);
   return 0;
 }
 
+function addHints(h: usize, other: usize): void {
+  if (isGauge(other)) store<u32>(h, HINT_GAUGE, HINT);
+  const own = load<u32>(h, ORIGINS);
+  const others = load<u32>(other, ORIGINS);
+  if ((own ^ others) == (ORIGIN_RESET | ORIGIN_NO_RESET) && own != 0 && others != 0) notes |= NOTE_RESET_CONFLICT;
+  store<u32>(h, own | others, ORIGINS);
+}
+
+/** Adds to the number at `at`, and the rounding error (Knuth's two-sum) to the one `toRests` bytes further, unless that is 0. */
+// @ts-ignore: decorator
+@inline
+function accumulate(at: usize, value: f64, toRests: usize): void {
+  const before = load<f64>(at);
+  const total = before + value;
+  store<f64>(at, total);
+  if (toRests == 0) return;
+  const taken = total - before;
+  store<f64>(at + toRests, load<f64>(at + toRests) + (before - (total - taken) + (value - taken)));
+}
+
+/** Before buckets are merged, which moves them. */
+function settleBuckets(h: usize, toRests: usize): void {
+  for (let at = h + ZERO_COUNT, end = indexesOf(h); at < end; at += 8) {
+    const rest = load<f64>(at + toRests);
+    store<f64>(at + toRests, 0);
+    if (finite(rest)) store<f64>(at, load<f64>(at) + rest);
+  }
+}
+
 /** Adds the buckets from `from` on that both have. Gives the number of the others. */
-function addCommon(h: usize, other: usize, side: u32, from: u32, sign: f64): u32 {
+function addCommon(h: usize, toRests: usize, other: usize, side: u32, from: u32, factor: f64): u32 {
   const indexes = indexesOf(h);
   const otherIndexes = indexesOf(other);
   const end = sideEnd(h, side);
@@ -191,18 +274,28 @@ function addCommon(h: usize, other: usize, side: u32, from: u32, sign: f64): u32
     const index = indexAt(otherIndexes, k);
     while (i < end && indexAt(indexes, i) < index) i++;
     if (i < end && indexAt(indexes, i) == index) {
-      const at = countAddress(h, i++);
-      store<f64>(at, load<f64>(at) + sign * load<f64>(countAddress(other, k)));
+      accumulate(countAddress(h, i++), factor * load<f64>(countAddress(other, k)), toRests);
     } else missing++;
   }
   return missing;
 }
 
-function insertMissing(register: usize, other: usize, missing: u32, positive: u32, negative: u32, sign: f64): void {
+function insertMissing(
+  register: usize,
+  rests: usize,
+  other: usize,
+  missing: u32,
+  positive: u32,
+  negative: u32,
+  factor: f64,
+): void {
   const h = recordIn(register);
   const buckets = bucketsOf(h) + missing;
   const merged = makeRoom(MERGED, recordBytes(buckets, load<u32>(h, CUSTOMS)));
   memory.copy(merged, h, COUNTS);
+  const restsBytes = countAddress(0, buckets);
+  const mergedRests = makeRoom(MERGED_RESTS, restsBytes);
+  if (rests != 0) memory.copy(mergedRests, recordIn(rests), COUNTS);
   const indexes = indexesOf(h);
   const otherIndexes = indexesOf(other);
   const mergedIndexes = countAddress(merged, buckets);
@@ -215,28 +308,24 @@ function insertMissing(register: usize, other: usize, missing: u32, positive: u3
     for (let i = sideStart(h, side), k = side == 0 ? positive : negative; i < end || k < otherEnd; written++) {
       let index: i32;
       let count: f64;
+      let rest: f64 = 0;
       if (k == otherEnd || (i < end && indexAt(indexes, i) <= indexAt(otherIndexes, k))) {
         index = indexAt(indexes, i);
+        if (rests != 0) rest = load<f64>(countAddress(recordIn(rests), i));
         count = load<f64>(countAddress(h, i++));
         if (k < otherEnd && indexAt(otherIndexes, k) == index) k++;
       } else {
         index = indexAt(otherIndexes, k);
-        count = sign * load<f64>(countAddress(other, k++));
+        count = factor * load<f64>(countAddress(other, k++));
       }
       store<f64>(countAddress(merged, written), count);
+      store<f64>(countAddress(mergedRests, written), rest);
       store<i32>(mergedIndexes + (<usize>written << 2), index);
     }
   }
   closeRecord(merged, positives, buckets, mergedIndexes, customsOf(h));
   setRegister(register, merged);
-}
-
-/** Moves the mean in the register towards `h` by 1 / `count` of their difference. Gives what `addTo` gives. */
-export function addToMean(register: usize, h: usize, count: f64): u32 {
-  divide(setRegister(SHARE, h), count);
-  divide(setRegister(MEAN_SHARE, recordIn(register)), count);
-  const conflict = addTo(SHARE, recordIn(MEAN_SHARE), -1);
-  return conflict != 0 ? conflict : addTo(register, recordIn(SHARE), 1);
+  if (rests != 0) memory.copy(makeRoom(rests, restsBytes), mergedRests, restsBytes);
 }
 
 /** Bit by bit, so an empty bucket that only one of them lists is a difference, as in Prometheus. */
@@ -247,7 +336,7 @@ export function areEqual(a: usize, b: usize): bool {
 /** Empty buckets do not count: a chunk lists those of all its samples, so they depend on where chunks were cut. */
 export function hasChanged(a: usize, b: usize): bool {
   if (hasSameLayout(a, b)) return !areWordsEqual(a + COUNT, b + COUNT, indexesOf(a) - a - COUNT);
-  if (schemaOf(a) != schemaOf(b) || thresholdOf(a) != thresholdOf(b) || conflictOf(a, b) != 0) return true;
+  if (schemaOf(a) != schemaOf(b) || thresholdOf(a) != thresholdOf(b) || !hasSameBounds(a, b)) return true;
   if (!areWordsEqual(a + COUNT, b + COUNT, COUNTS - COUNT)) return true;
   for (let side: u32 = 0; side < 2; side++) {
     const aEnd = sideEnd(a, side);
@@ -272,7 +361,11 @@ export function isReset(previous: usize, h: usize): bool {
 
 /** The same from the counts alone. */
 export function hasFallen(previous: usize, h: usize): bool {
-  if (load<f64>(h, COUNT) < load<f64>(previous, COUNT) || conflictOf(h, previous) != 0) return true;
+  if (load<f64>(h, COUNT) < load<f64>(previous, COUNT) || isCustom(h) != isCustom(previous)) return true;
+  if (!hasSameBounds(h, previous)) {
+    h = atCommonBounds(RECONCILED, h, previous);
+    previous = atCommonBounds(REDUCED, previous, h);
+  }
   const threshold = thresholdOf(h);
   if (schemaOf(h) > schemaOf(previous) || threshold < thresholdOf(previous)) return true;
   const zeros = zeroCountAt(previous, threshold);

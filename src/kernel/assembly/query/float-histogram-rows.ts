@@ -7,9 +7,9 @@
  */
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/buffer";
 import {
-  clearRegister,
   HINT_UNKNOWN,
   isGauge,
+  makeGauge,
   makeRoom,
   recordIn,
   REGISTER_BYTES,
@@ -17,7 +17,9 @@ import {
   sizeOf,
 } from "./float-histogram";
 import { fractionOf, histogramVariance, quantileOf, takeEstimateNotes } from "./float-histogram-buckets";
-import { addTo, addToMean, areEqual, compact, divide, multiply } from "./float-histogram-math";
+import { addTo, areEqual, compact, divide, multiply, takeMathNotes } from "./float-histogram-math";
+import { addToTotal, finishTotal, releaseTotal, sumRest, TOTAL_BYTES, weightOf } from "./float-histogram-total";
+import { trim } from "./float-histogram-trim";
 import { allocArea, releaseArea } from "../base/memory";
 import { timeAt } from "./window-state";
 import {
@@ -29,6 +31,8 @@ import {
   OP_COUNT,
   OP_DIVIDE,
   OP_EQUAL,
+  OP_KEEP_ABOVE,
+  OP_KEEP_BELOW,
   OP_MULTIPLY,
   OP_NEGATE,
   OP_QUANTILE,
@@ -126,17 +130,23 @@ export function runRowOperator(op: u32, steps: u32): u32 {
     if (op > OP_NEGATE) store<f64>(operand(FIRST) + (<usize>s << 3), measure(op, h, s));
     else notes |= calculate(op, h, s);
   }
-  return notes | takeEstimateNotes();
+  return notes | takeEstimateNotes() | takeMathNotes();
 }
 
 function calculate(op: u32, h: usize, step: u32): u32 {
   const copy = setRegister(WORK, h);
+  if (op == OP_KEEP_BELOW || op == OP_KEEP_ABOVE) {
+    trim(copy, timeAt(operand(FIRST), step), op == OP_KEEP_BELOW);
+    putRecord(step, copy);
+    return 0;
+  }
   if (op == OP_NEGATE) multiply(copy, -1);
   else if (op == OP_MULTIPLY) multiply(copy, timeAt(operand(FIRST), step));
   else if (op == OP_DIVIDE) divide(copy, timeAt(operand(FIRST), step));
   else {
     const conflict = addTo(WORK, recordAt(RIGHT, step), op == OP_ADD ? 1 : -1);
     if (conflict != 0) return conflict;
+    if (op != OP_ADD) makeGauge(recordIn(WORK));
   }
   if (op != OP_NEGATE) compact(recordIn(WORK));
   putRecord(step, recordIn(WORK));
@@ -164,50 +174,42 @@ function measure(op: u32, h: usize, step: u32): f64 {
   }
 }
 
-/**
- * Sums stay in the kernel while series are added, because they can be much wider than each series.
- * For each step: a register | f64 number of histograms added, or -1 after one that was incompatible.
- */
-const SUM_BYTES: u32 = 16;
-
+/** A total (float-histogram-total.ts) for each step. They stay in the kernel while series are added, because they can be much wider than each series. */
 export function newSums(steps: u32): usize {
-  const sums = allocArea(steps * SUM_BYTES);
-  memory.fill(sums, 0, steps * SUM_BYTES);
+  const sums = allocArea(steps * TOTAL_BYTES);
+  memory.fill(sums, 0, steps * TOTAL_BYTES);
   return sums;
 }
 
 export function releaseSums(sums: usize, steps: u32): void {
-  for (let s: u32 = 0; s < steps; s++) clearRegister(sums + s * SUM_BYTES);
-  releaseArea(sums, steps * SUM_BYTES);
+  for (let s: u32 = 0; s < steps; s++) releaseTotal(sums + s * TOTAL_BYTES);
+  releaseArea(sums, steps * TOTAL_BYTES);
 }
 
-/** Adds LEFT. If `isWeighted`, each of its records stands for as many histograms as FIRST says. Gives NOTE bits. */
-export function addToSums(sums: usize, steps: u32, isMean: bool, isWeighted: bool): u32 {
+/** Adds LEFT. If `isPartial`, its records come from `sumsToRow`, with the FIRST (of means only) and SECOND of that. Gives NOTE bits. */
+export function addToSums(sums: usize, steps: u32, isMean: bool, isPartial: bool): u32 {
   let notes: u32 = 0;
   for (let s: u32 = 0; s < steps; s++) {
-    const register = sums + s * SUM_BYTES;
-    const before = load<f64>(register, 8);
     const h = recordAt(LEFT, s);
-    if (h == 0 || before < 0 || load<u8>(operand(MASK) + s) == 0) continue;
-    const weight = isWeighted ? timeAt(operand(FIRST), s) : 1;
-    let conflict: u32 = 0;
-    if (recordIn(register) == 0) setRegister(register, h);
-    else conflict = isMean ? addToMean(register, h, (before + weight) / weight) : addTo(register, h, 1);
-    store<f64>(register, conflict == 0 ? before + weight : -1, 8);
-    notes |= conflict;
+    if (h == 0 || load<u8>(operand(MASK) + s) == 0) continue;
+    const weight = isPartial && isMean ? timeAt(operand(FIRST), s) : 1;
+    notes |= addToTotal(sums + s * TOTAL_BYTES, h, isMean, weight, isPartial ? timeAt(operand(SECOND), s) : 0);
   }
-  return notes;
+  return notes | takeMathNotes();
 }
 
-/** Makes the row of the sums, and writes the numbers of histograms to FIRST. */
-export function sumsToRow(sums: usize, steps: u32, isCompact: bool): void {
+/** Makes the row of the sums or means. Writes the numbers of histograms to FIRST, and each `sumRest` to SECOND. */
+export function sumsToRow(sums: usize, steps: u32, isMean: bool, isCompact: bool): void {
   beginRow(steps);
   for (let s: u32 = 0; s < steps; s++) {
-    const register = sums + s * SUM_BYTES;
-    const count = load<f64>(register, 8);
+    const total = sums + s * TOTAL_BYTES;
+    const count = weightOf(total);
     store<f64>(operand(FIRST) + (<usize>s << 3), count);
+    store<f64>(operand(SECOND) + (<usize>s << 3), 0);
     if (!(count > 0)) continue;
-    if (isCompact) compact(recordIn(register));
-    putRecord(s, recordIn(register));
+    const h = finishTotal(total, isMean);
+    store<f64>(operand(SECOND) + (<usize>s << 3), sumRest);
+    if (isCompact) compact(h);
+    putRecord(s, h);
   }
 }

@@ -7,8 +7,9 @@
  * Times grow strictly. A hint that there was no reset refers to the previous entry.
  */
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/buffer";
-import { HINT_NO_RESET, HINT_RESET, isGauge, recordIn, setRegister } from "./float-histogram";
-import { addTo, hasChanged, hasFallen, isReset, multiply } from "./float-histogram-math";
+import { HINT_NO_RESET, HINT_RESET, isCustom, isGauge, recordIn, setRegister } from "./float-histogram";
+import { adoptBounds, hasSameBounds, keepCommonBounds } from "./float-histogram-bounds";
+import { addTo, hasChanged, hasFallen, isReset, multiply, takeMathNotes } from "./float-histogram-math";
 import { appendRecord } from "./float-histogram-rows";
 import { ENTRY_BYTES, ENTRY_OFFSET, ENTRY_TRANSITIONS, HINT } from "../../layout/float-histogram";
 
@@ -110,6 +111,8 @@ export function spliceSamples(steps: usize): void {
     if (!continues) isShifted = false;
     store<u32>(sampleAt(i), continues ? HINT_NO_RESET : HINT_RESET, HINT);
   }
+  // The windows that span a change of bounds report it themselves.
+  takeMathNotes();
 }
 
 /** Replaces sample `i` by its predecessor plus a share of `to` minus `from`. False if their buckets are incompatible. */
@@ -119,6 +122,11 @@ function grow(i: u32, from: u32, to: u32, share: f64): bool {
   multiply(recordIn(GROWTH), share);
   setRegister(SPLICED, sampleAt(i - 1));
   if (addTo(SPLICED, recordIn(GROWTH), 1) != 0) return false;
+  // Otherwise all later samples would be left with the bounds that were common to this change.
+  if (isCustom(recordIn(SPLICED)) && isCustom(sampleAt(i)) && !hasSameBounds(recordIn(SPLICED), sampleAt(i))) {
+    keepCommonBounds(recordIn(SPLICED), sampleAt(i));
+    adoptBounds(SPLICED, sampleAt(i));
+  }
   const offset = appendRecord(RECORDS, recordIn(SPLICED));
   if (offset != 0) store<u32>(entryOf(i), offset, ENTRY_OFFSET);
   return offset != 0;

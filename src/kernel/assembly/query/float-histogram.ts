@@ -5,7 +5,7 @@
  */
 import { exponentialBound } from "./bucket-bounds";
 import { allocArea, releaseArea } from "../base/memory";
-import { COUNTS, CUSTOMS, CUSTOM_SCHEMA, HINT, NEGATIVES, POSITIVES, SCHEMA, THRESHOLD } from "../../layout/float-histogram";
+import { COUNTS, CUSTOMS, CUSTOM_SCHEMA, HINT, NEGATIVES, ORIGINS, POSITIVES, SCHEMA, THRESHOLD } from "../../layout/float-histogram";
 
 /** As in src/model/histogram.ts. */
 export const HINT_UNKNOWN: u32 = 0;
@@ -27,6 +27,11 @@ export function isCustom(h: usize): bool {
 
 export function isGauge(h: usize): bool {
   return load<u32>(h, HINT) == HINT_GAUGE;
+}
+
+export function makeGauge(h: usize): void {
+  store<u32>(h, HINT_GAUGE, HINT);
+  store<u32>(h, 0, ORIGINS);
 }
 
 export function thresholdOf(h: usize): f64 {

@@ -11,7 +11,7 @@
  */
 import { columnCount, columnTimes, columnValues, outputPresence, outputValues, scratchArea } from "../chunk/columns";
 import { HINT_GAUGE, isCustom, isGauge, recordIn, setRegister } from "./float-histogram";
-import { addTo, compact, divide, isReset, multiply } from "./float-histogram-math";
+import { addTo, compact, divide, isReset, multiply, takeMathNotes } from "./float-histogram-math";
 import { beginRow, putRecord } from "./float-histogram-rows";
 import { countTransitions, sampleAt, sampleCount, sampleTime, transitionsBetween } from "./float-histogram-samples";
 import { isTransition } from "./window";
@@ -78,7 +78,7 @@ export function runEdgeWindow(
     else if (low < high) evaluate(fn, true, low, high);
     else if (floatLow < floatHigh) evaluate(fn, false, floatLow, floatHigh);
   }
-  return notes;
+  return notes | takeMathNotes();
 }
 
 function timeOf(isHistogram: bool, i: u32): f64 {

@@ -4,9 +4,9 @@
  * histogram results.
  */
 import { columnCount, columnTimes, columnValues, outputPresence, outputValues } from "../chunk/columns";
-import { HINT_GAUGE, isCustom, isGauge, recordIn, schemaOf, setRegister } from "./float-histogram";
-import { addTo, addToMean, compact, divide, isReset, multiply, reduceSchema } from "./float-histogram-math";
-import { beginRow, putOffset, putRecord } from "./float-histogram-rows";
+import { isCustom, isGauge, makeGauge, recordIn, schemaOf, setRegister } from "./float-histogram";
+import { addTo, compact, divide, isReset, multiply, reconcile, reduceSchema, takeMathNotes } from "./float-histogram-math";
+import { beginRow, putOffset, putRecord, resultRow } from "./float-histogram-rows";
 import {
   countTransitions,
   sampleAt,
@@ -15,6 +15,7 @@ import {
   sampleTime,
   transitionsBetween,
 } from "./float-histogram-samples";
+import { addToTotal, finishTotal, restartTotal } from "./float-histogram-total";
 import { isTransition } from "./window";
 import { extrapolationFactor } from "./window-rate";
 import { endStep, firstEnd, putStep, range, setWindows, steps, timeAt } from "./window-state";
@@ -41,10 +42,12 @@ import {
   NOTE_MIXED_TYPES,
   NOTE_NOT_COUNTER,
   NOTE_NOT_GAUGE,
+  NOTE_RESET_CONFLICT,
 } from "../../layout/query";
-import { HINT } from "../../layout/float-histogram";
+import { COUNT, ORIGIN_NO_RESET, ORIGIN_RESET, ORIGINS } from "../../layout/float-histogram";
 
 const WORK = memory.data(8, 8);
+const TOTAL = memory.data(32, 8);
 
 /** The current window: its step, its end, histograms [low, high) and floats [floatLow, floatHigh). */
 let step: u32 = 0;
@@ -66,7 +69,8 @@ let repeatedOffset: u32 = 0;
 export function runHistogramWindow(fn: u32, stepCount: u32, firstEndMs: f64, endStepMs: f64, rangeMs: f64): u32 {
   setWindows(stepCount, firstEndMs, endStepMs, rangeMs, 0, 0);
   beginRow(steps);
-  if (fn == FN_RATE || fn == FN_INCREASE || fn == FN_RESETS || fn == FN_CHANGES) countTransitions(fn != FN_CHANGES);
+  const isTotal = fn == FN_SUM || fn == FN_AVG;
+  if (isTotal || fn == FN_RATE || fn == FN_INCREASE || fn == FN_RESETS || fn == FN_CHANGES) countTransitions(fn != FN_CHANGES);
   low = high = floatLow = floatHigh = gaugesEnd = notes = repeatedOffset = 0;
   const count = sampleCount();
   for (step = 0; step < steps; step++) {
@@ -81,7 +85,7 @@ export function runHistogramWindow(fn: u32, stepCount: u32, firstEndMs: f64, end
     while (floatLow < floatHigh && floatTime(floatLow) <= end - range) floatLow++;
     evaluate(fn);
   }
-  return notes;
+  return notes | takeMathNotes();
 }
 
 function floatTime(i: u32): f64 {
@@ -106,9 +110,19 @@ function putWork(conflict: u32): void {
 
 function putSample(i: u32): void {
   putFloat(0);
-  if (repeatedOffset != 0 && repeated == i) putOffset(step, repeatedOffset);
-  else repeatedOffset = putRecord(step, sampleAt(i));
+  const origins = originOf(i);
+  if (repeatedOffset != 0 && repeated == i && load<u32>(resultRow() + repeatedOffset, ORIGINS) == origins) {
+    return putOffset(step, repeatedOffset);
+  }
   repeated = i;
+  repeatedOffset = putRecord(step, sampleAt(i));
+  if (repeatedOffset != 0) store<u32>(resultRow() + repeatedOffset, origins, ORIGINS);
+}
+
+/** Only samples of the window count, so that it does not depend on where a query or its split begins. */
+function originOf(i: u32): u32 {
+  if (i == low || sampleOffset(i - 1) == 0 || isGauge(sampleAt(i))) return 0;
+  return isReset(sampleAt(i - 1), sampleAt(i)) ? ORIGIN_RESET : ORIGIN_NO_RESET;
 }
 
 function evaluate(fn: u32): void {
@@ -168,7 +182,10 @@ function extrapolate(fn: u32): u32 {
   if (conflict != 0) return conflict;
   const toStart = sampleTime(low) - (end - range);
   const sampled = sampleTime(last) - sampleTime(low);
-  let factor = extrapolationFactor(toStart, end - sampleTime(last), sampled, <f64>(last - low), -1, 0);
+  // A counter is not extrapolated to before its count was zero.
+  const first = fn == FN_DELTA ? -1 : load<f64>(sampleAt(low), COUNT);
+  const growth = load<f64>(recordIn(WORK), COUNT);
+  let factor = extrapolationFactor(toStart, end - sampleTime(last), sampled, <f64>(last - low), first, growth);
   if (fn == FN_RATE) factor /= range / 1000;
   multiply(finishDifference(), factor);
   return 0;
@@ -176,7 +193,7 @@ function extrapolate(fn: u32): u32 {
 
 function finishDifference(): usize {
   const h = recordIn(WORK);
-  store<u32>(h, HINT_GAUGE, HINT);
+  makeGauge(h);
   compact(h);
   return h;
 }
@@ -208,6 +225,7 @@ function counterGrowth(last: u32): u32 {
     }
     reduceSchema(h, schema);
     if (first == low) conflict = addTo(WORK, sampleAt(low), -1);
+    else reconcile(h, sampleAt(first));
     for (let i = first; i < last && conflict == 0; i++) {
       if (transitionsBetween(i, i + 1) != 0) conflict = addTo(WORK, sampleAt(i), 1);
     }
@@ -239,11 +257,15 @@ function compareLastTwo(isRate: bool, isLast: bool): void {
 }
 
 function addUp(isMean: bool): u32 {
-  setRegister(WORK, sampleAt(low));
-  for (let i = low + 1; i < high; i++) {
-    const conflict = isMean ? addToMean(WORK, sampleAt(i), <f64>(i - low + 1)) : addTo(WORK, sampleAt(i), 1);
+  restartTotal(TOTAL);
+  let origins: u32 = 0;
+  for (let i = low; i < high; i++) {
+    const conflict = addToTotal(TOTAL, sampleAt(i), isMean, 1, 0);
     if (conflict != 0) return conflict;
+    if (!isGauge(sampleAt(i))) origins |= i > low && transitionsBetween(i - 1, i) != 0 ? ORIGIN_RESET : ORIGIN_NO_RESET;
   }
+  if (origins == (ORIGIN_RESET | ORIGIN_NO_RESET)) notes |= NOTE_RESET_CONFLICT;
+  store<u32>(setRegister(WORK, finishTotal(TOTAL, isMean)), origins, ORIGINS);
   return 0;
 }
 
