@@ -273,7 +273,7 @@ function answerCache(
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
   const readers = [parts.rings.querier, parts.rings.storeGateway];
-  const hasOldReaders = (): boolean => membersLacking(readers, "downsampled-v2").length > 0;
+  const hasOldReaders = (): boolean => membersLacking(readers, "promql-3.14").length > 0;
   const { refreshPeriodMs, stalePeriodMaxMs } = bucketIndexesOptions(config);
   const propagation = parts.cluster.isSingleProcess
     ? undefined

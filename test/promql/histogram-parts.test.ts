@@ -4,10 +4,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
+import type { Histogram } from "../../src/model/histogram.ts";
 import { toldNotes } from "../../src/promql/engine/annotations.ts";
 import type { QueryAnswer, QuerySuccess } from "../../src/promql/engine/worker.ts";
 import { queryParts } from "../../src/promql/plan/plan.ts";
 import { mixedChunks } from "../testkit/encoded-series.ts";
+import { histogram } from "../testkit/histograms.ts";
 import {
   histogramData,
   SCRAPE_MS,
@@ -75,6 +77,55 @@ test("compatible histograms never make a query fall back to being whole", () => 
   ]) {
     assert.ok(isMerged(over(query), shardsOf(over(query), 4)), query);
   }
+});
+
+/** Each shard is a list of series, and each series has a sample every minute up to the instant of the query. */
+function overShards(
+  query: string,
+  shards: readonly Histogram[][][],
+): { json: string; notes: string[] } {
+  const question = { query, startMs: 60_000, endMs: 60_000, stepMs: 0 };
+  const series = shards.map((shard, i) =>
+    shard.map((samples, k) => ({
+      labels: { __name__: "h", pod: `${i}-${k}` },
+      chunks: mixedChunks(samples.map((one, minute) => [minute * 60_000, one])),
+    })),
+  );
+  const parts = series.map((shard) => succeeded(run({ ...question, isPart: true }, shard)));
+  const merged = succeeded(run({ ...question, given: parts.map(({ json }) => json) }, []));
+  const whole = succeeded(run(question, series.flat()));
+  assertNearPoints(pointsOf(merged), pointsOf(whole), query);
+  assert.deepEqual(notesOf([...parts, merged]), notesOf([whole]));
+  return { json: textOf(merged), notes: notesOf([whole]) };
+}
+
+test("sums that cancel between shards keep their small terms", () => {
+  const of = (sum: number): Histogram[] => [histogram({ sum, positiveBuckets: [1] })];
+  const shards = [[of(1e90), of(3), of(2)], [of(-1e90)], [of(5)]];
+  assert.match(overShards("histogram_sum(sum(h))", shards).json, /"10"/);
+  assert.match(overShards("histogram_sum(avg(h))", shards).json, /"2"/);
+});
+
+test("custom bounds are reconciled between shards", () => {
+  const of = (customValues: number[]): Histogram[] => [
+    histogram({ schema: -53, customValues, positiveBuckets: [1, 2, 4] }),
+  ];
+  const { json, notes } = overShards("avg(h)", [
+    [of([1, 2]), of([1, 2])],
+    [of([2, 3]), of([2, 3])],
+  ]);
+  assert.match(json, /"buckets":\[\[3,"-Inf","2","2"\],\[0,"2","\+Inf","5"\]\]/);
+  assert.deepEqual(notes, [
+    "PromQL info: mismatched custom buckets were reconciled during aggregation (1:5)",
+  ]);
+});
+
+test("a counter reset in one shard conflicts with a counter that goes on in another", () => {
+  const of = (...counts: number[]): Histogram[] =>
+    counts.map((count) => histogram({ positiveBuckets: [count] }));
+  assert.deepEqual(overShards("histogram_count(sum(h))", [[of(5, 1), of(2)], [of(5, 6)]]).notes, [
+    "PromQL warning: conflicting counter resets during histogram aggregation (1:21)",
+  ]);
 });
 
 test("floats in one shard and histograms in another make it fall back", () => {

@@ -10,7 +10,10 @@ const DAY_MS = 86_400_000;
 /** What the last version with an unchecked `auto` made of the query below. */
 const EARLIER_KEY = "results:t:gJDjW9qgkLetn35QBpg7zVts5aH_NzgjRCBY4uyoZqA:0";
 
-test("results cached before auto was checked are not looked up", () => {
+/** What release 0.2.0, which gives the results of Prometheus 3.5, made of it. */
+const RELEASED_KEY = "results:t:Vf3KpYNOEiE8g5RpBETNfeiOLnqT9uG0iuHqYmddmwE:0";
+
+test("results cached by earlier versions are not looked up", () => {
   const window = { startMs: 0, endMs: DAY_MS, stepMs: DAY_MS };
   const request = {
     query: "rate(m[1d])",
@@ -22,4 +25,5 @@ test("results cached before auto was checked are not looked up", () => {
   const work = planRequest(request, defaultConfig().limits, QUERIER_DEFAULTS, DAY_MS);
   const [key] = entryKeys("t", work, [{ ...window, interval: 0 }], DAY_MS);
   assert.notEqual(key, EARLIER_KEY);
+  assert.notEqual(key, RELEASED_KEY);
 });

@@ -61,6 +61,41 @@ test("what was said about a query is at its place in another text of it", async 
   for (const text of [...texts, ...texts]) await askedSteps(fixture, { ...QUESTION, query: text });
 });
 
+test("PromQL's warnings are cached with their results", async () => {
+  await using fixture = opened();
+  const question = { ...QUESTION, query: "sum(sort_desc(m))" };
+  assert.match(
+    (await ask(fixture.querier, question)).answer?.warnings[0] ?? "",
+    /sort is ineffective/,
+  );
+  assert.equal(await askedSteps(fixture, question), STEPS);
+  assert.equal(await askedSteps(fixture, question), 0);
+  assert.equal(await askedSteps(fixture, { ...question, query: "sum( sort_desc(m))" }), 0);
+});
+
+test("the figures about repaired buckets are those of the whole query, split or cached", async () => {
+  const buckets = Object.entries({ "1": 3, "2": 1, "+Inf": 4 }).map(([le, perMinute]) => {
+    const values = Array.from({ length: HOURS * 60 }, (_, minute) => minute * perMinute);
+    return testSeries({ __name__: "h_bucket", le }, START_MS, MINUTE_MS, values);
+  });
+  await using fixture = opened(new MemoryIngester({ t: buckets }));
+  const question = { ...QUESTION, query: "histogram_quantile(0.5, h_bucket)" };
+  assert.match(
+    (await ask(fixture.querier, question)).answer?.infos[0] ?? "",
+    /from buckets 2 to 2, with a max diff of 4.8e\+02, over 180 samples from 2026-01-09T13:00:00Z to 2026-01-09T15:59:00Z/,
+  );
+  for (const minutes of [0, 0, 20, 45, 0, 70, 500]) {
+    const endMs = QUESTION.endMs + minutes * MINUTE_MS;
+    await askedSteps(fixture, { ...question, endMs });
+    await askedSteps(fixture, {
+      ...question,
+      startMs: QUESTION.startMs + minutes * MINUTE_MS,
+      endMs,
+    });
+  }
+  assert.equal(await askedSteps(fixture, question), 0);
+});
+
 test("a power of a negative number is not the negative of a power", async () => {
   await using fixture = opened();
   for (const query of ["(-2) ^ m", "-2 ^ m"]) {

@@ -36,6 +36,7 @@ const OPERAND = {
   mask: Query.MASK,
   first: Query.FIRST,
   second: Query.SECOND,
+  third: Query.THIRD,
 } as const;
 const CALCULATIONS = {
   "+": Query.OP_ADD,
@@ -75,6 +76,7 @@ export interface Operands {
   readonly right?: HistogramRow | undefined;
   readonly first?: Float64Array | undefined;
   readonly second?: Float64Array | undefined;
+  readonly third?: Float64Array | undefined;
 }
 
 export interface RowResult {
@@ -259,7 +261,7 @@ export class QueryHistograms {
     return sums;
   }
 
-  /** Adds `left`. If it is a result of `takeSums`, `first` has its counts and `second` its rests. Gives HISTOGRAM_NOTE bits. */
+  /** Adds `left`. If it is a result of `takeSums`, `first`, `second` and `third` are its counts, rests and remainders. Gives HISTOGRAM_NOTE bits. */
   addToSums({ at, steps, isMean }: HistogramSums, operands: Operands): number {
     this.#putAll(operands);
     const notes = this.#exports.addToSums(at, steps, +isMean, +(operands.second !== undefined));
@@ -269,20 +271,29 @@ export class QueryHistograms {
 
   /**
    * Frees the sums. `counts`: how many histograms were added at each step, or -1 if some were incompatible. `rests`: what rounding has
-   * left out of each sum of observations.
+   * left out of each sum of observations, and `remainders`: what the division for a mean has.
    */
   takeSums(
     sums: HistogramSums,
     isCompact: boolean,
-  ): { histograms: HistogramRow | undefined; counts: Float64Array; rests: Float64Array } {
+  ): { histograms: HistogramRow | undefined } & Record<
+    "counts" | "rests" | "remainders",
+    Float64Array
+  > {
     const countsAt = this.#exports.operandArea(OPERAND.first, 8 * sums.steps);
     const restsAt = this.#exports.operandArea(OPERAND.second, 8 * sums.steps);
+    const remaindersAt = this.#exports.operandArea(OPERAND.third, 8 * sums.steps);
     this.#exports.sumsToRow(sums.at, sums.steps, +sums.isMean, +isCompact);
     this.#free(sums);
     const histograms = this.#takeRow(sums.steps);
     const rowAt = (at: number): Float64Array =>
       new Float64Array(this.#buffer, at, sums.steps).slice();
-    return { histograms, counts: rowAt(countsAt), rests: rowAt(restsAt) };
+    return {
+      histograms,
+      counts: rowAt(countsAt),
+      rests: rowAt(restsAt),
+      remainders: rowAt(remaindersAt),
+    };
   }
 
   /** Lower bound, upper bound, count and boundary rule of each bucket, ascending. */
@@ -301,12 +312,13 @@ export class QueryHistograms {
     this.#sums.delete(sums);
   }
 
-  #putAll({ mask, left, right, first, second }: Operands): void {
+  #putAll({ mask, left, right, first, second, third }: Operands): void {
     this.#put(OPERAND.mask, mask);
     this.#put(OPERAND.left, left.bytes);
     if (right !== undefined) this.#put(OPERAND.right, right.bytes);
     if (first !== undefined) this.#put(OPERAND.first, first);
     if (second !== undefined) this.#put(OPERAND.second, second);
+    if (third !== undefined) this.#put(OPERAND.third, third);
   }
 
   #put(which: number, source: Uint8Array | Float64Array): number {

@@ -64,6 +64,7 @@ export const RIGHT: u32 = 1;
 export const MASK: u32 = 2;
 export const FIRST: u32 = 3;
 export const SECOND: u32 = 4;
+export const THIRD: u32 = 5;
 
 // Annotation bits of histogram operations.
 /** Bits of what an operation reports. They are known to host/query-histograms.ts. */

@@ -5,6 +5,7 @@ import { type Binary, isTrim, type TrimOp } from "../syntax/ast.ts";
 import type { EvalContext } from "./eval-context.ts";
 import { addHistogramNotes, resetConflictWarning } from "./histogram-notes.ts";
 import { isHistogramAt, overlaidHistograms } from "./histogram-steps.ts";
+import { NO_LABELS } from "./label-table.ts";
 import { reportedNotes } from "./reset-conflicts.ts";
 import type { Row } from "./rows.ts";
 
@@ -71,7 +72,8 @@ export function combineHistograms(
 }
 
 /** `notes`: the HISTOGRAM_NOTE bits of `+` or `-`. */
-function annotateSum({ annotations }: EvalContext, expr: Binary, notes: number): void {
+function annotateSum(context: EvalContext, expr: Binary, notes: number): void {
+  const { annotations } = context;
   const { mixedSchemas, resetConflict } = HISTOGRAM_NOTE;
   if ((notes & mixedSchemas) !== 0) {
     annotations.warn(`incompatible bucket layout encountered for binary operator ${expr.op}`, expr);
@@ -79,7 +81,7 @@ function annotateSum({ annotations }: EvalContext, expr: Binary, notes: number):
   if ((notes & resetConflict) !== 0) {
     annotations.warn(resetConflictWarning(expr.op === "+" ? "addition" : "subtraction"), expr);
   }
-  addHistogramNotes(annotations, notes & ~(mixedSchemas | resetConflict), [], expr);
+  addHistogramNotes(context, notes & ~(mixedSchemas | resetConflict), NO_LABELS, expr);
 }
 
 /** Clears the steps of `result` with a histogram operand, and gives them by the side that has one. */

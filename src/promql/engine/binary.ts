@@ -1,7 +1,7 @@
 import { must } from "../../base/assert.ts";
 import type { Grid } from "../plan/grid.ts";
 import { calculateRow, comparison } from "../plan/operators.ts";
-import { type Binary, type Expr, isComparison, isSetOp } from "../syntax/ast.ts";
+import { type Binary, type Expr, isComparison, isSetOp, isTrim } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { combineHistograms } from "./binary-histograms.ts";
 import { SeriesMerger } from "./duplicates.ts";
@@ -37,6 +37,15 @@ function withScalar(
   const scalars = context.scalar(scalarSide, grid);
   if (isComparison(expr.op)) {
     compareWithScalar(context, expr, { vectorSide, scalars, scalarIsLeft }, grid, emit);
+    return;
+  }
+  if (isTrim(expr.op)) {
+    context.vector(vectorSide, grid, (operand) => {
+      const series = copySeries(operand);
+      const sides = scalarSides(operand, scalars, scalarIsLeft);
+      const histograms = combineHistograms(context, expr, sides, series);
+      if (series.present.includes(1)) emit({ ...series, histograms });
+    });
     return;
   }
   const dropping = droppingNames(context, vectorSide, emit);

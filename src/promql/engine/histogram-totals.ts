@@ -52,6 +52,7 @@ export class HistogramTotals {
       left,
       first: part?.counts,
       second: part?.second,
+      third: part?.values,
     });
     const grownBytes = this.#kernel.sumBytes - bytesBefore;
     this.#heldBytes += grownBytes;
@@ -65,7 +66,7 @@ export class HistogramTotals {
   finish(): void {
     this.#budget.holdHistogramBytes(-this.#heldBytes);
     for (const [group, sums] of this.#sums) {
-      const { histograms, counts, rests } = this.#kernel.takeSums(
+      const { histograms, counts, rests, remainders } = this.#kernel.takeSums(
         sums,
         this.#expr.kind === "aggregate",
       );
@@ -77,6 +78,7 @@ export class HistogramTotals {
         if (isMixed) this.#context.annotations.warn(MIXED_TYPES, this.#input);
         this.needsWhole ||= isMixed || count < 0;
         group.present[s] = isMixed || count < 0 ? 0 : 1;
+        group.values[s] = remainders[s]!;
         group.second[s] = rests[s]!;
         if (this.#isMean) group.counts[s] = count;
       }

@@ -3,7 +3,7 @@
 import { must } from "../../base/assert.ts";
 import type { Grid } from "../plan/grid.ts";
 import { calculateRow, comparison } from "../plan/operators.ts";
-import { type Binary, isComparison, type VectorMatching } from "../syntax/ast.ts";
+import { type Binary, isComparison, isTrim, type VectorMatching } from "../syntax/ast.ts";
 import { combineHistograms } from "./binary-histograms.ts";
 import { SeriesMerger } from "./duplicates.ts";
 import { type EvalContext, executionError, listed } from "./eval-context.ts";
@@ -144,7 +144,8 @@ class Join {
     const inRight = right.present;
     for (let s = 0; s < present.length; s++) present[s] = inLeft[s]! & inRight[s]!;
     const compare = this.#compare;
-    if (compare === undefined) calculateRow(op, left.values, right.values, values);
+    if (isTrim(op)) values.fill(0);
+    else if (compare === undefined) calculateRow(op, left.values, right.values, values);
     else {
       for (let s = 0; s < present.length; s++) {
         if (present[s] === 0) continue;
@@ -154,7 +155,7 @@ class Join {
         else present[s] = 0;
       }
     }
-    if (left.histograms === undefined && right.histograms === undefined) {
+    if (left.histograms === undefined && right.histograms === undefined && !isTrim(op)) {
       return hasValue(present) ? this.#resultRow : undefined;
     }
     const histograms = combineHistograms(this.#context, this.#expr, [left, right], this.#resultRow);
@@ -211,7 +212,7 @@ function resultLabels(
   expr: Binary,
   matching: VectorMatching,
 ): (many: LabelSet, one: LabelSet) => LabelSet {
-  const dropsBefore = !isComparison(expr.op);
+  const dropsBefore = !isComparison(expr.op) && !isTrim(expr.op);
   const dropsAfter = expr.returnBool && !plan.options.delayedNameRemoval;
   const included = matching.include.map((name) => table.symbols.ofText(name));
   let narrow: LabelMapper | undefined;

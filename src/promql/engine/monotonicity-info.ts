@@ -59,6 +59,10 @@ function timeText(timeMs: number): string {
 const WITH_FIGURES =
   /^(PromQL info: input to histogram_quantile needed .*), from buckets (\S+) to (\S+), with a max diff of (\S+), over (\d+) samples from (\S+) to (\S+)( \(\S+\))$/s;
 
+export function hasFigures(info: string): boolean {
+  return WITH_FIGURES.test(info);
+}
+
 /** Makes one info of those with the same message and position. Other texts are unchanged. */
 export function mergeMonotonicityInfos(texts: readonly string[]): string[] {
   const others: string[] = [];
@@ -94,7 +98,7 @@ function parsedRepairs(fields: readonly string[]): Repairs {
   };
 }
 
-/** Cached extents that were evaluated together each carry the figures of all, so a period within another is not counted again. */
+/** The subqueries of two splits can cover the same time, so a period within another is not counted again. */
 function totalOf(all: readonly Repairs[]): Repairs {
   return all
     .toSorted((a, b) => a.fromMs - b.fromMs || b.toMs - a.toMs || b.samples - a.samples)

@@ -9,6 +9,7 @@ import { maxOf, minOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
 import { perform, type Share } from "../../base/work.ts";
 import type { Cache } from "../../cache/cache.ts";
+import { mergeMonotonicityInfos } from "../../promql/engine/monotonicity-info.ts";
 import { printLine } from "../../promql/syntax/printer.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { Split } from "../split/intervals.ts";
@@ -124,6 +125,8 @@ export function entryKeys(
   const { stepMs, startMs, endMs } = window;
   const identity = {
     query: printLine(plan.expr),
+    // Whose results these are. Release 0.2.0 has no such field, and gives those of 3.5.
+    promql: "3.14",
     // With leading spaces or comments, AnnotationPositions counts one more position.
     isIndented: plan.expr.from > 0,
     stepMs,
@@ -234,7 +237,7 @@ async function storedExtent(
 ): Promise<StoredExtent> {
   const [first] = group as readonly [KnownExtent];
   const times = { startMs: first.startMs, endMs: (group.at(-1) ?? first).endMs };
-  const infos = [...new Set(group.flatMap((extent) => extent.infos))];
+  const infos = mergeMonotonicityInfos([...new Set(group.flatMap((extent) => extent.infos))]);
   const infosOf = {
     startMs: minOf(group.map((extent) => extent.infosOf.startMs)),
     endMs: maxOf(group.map((extent) => extent.infosOf.endMs)),

@@ -1,6 +1,7 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
 import type { Share } from "../../base/work.ts";
 import { AnnotationPositions } from "../../promql/engine/annotation-positions.ts";
+import { hasFigures } from "../../promql/engine/monotonicity-info.ts";
 import { evenWindows } from "../split/join-windows.ts";
 import type { MatrixText } from "../split/matrix-text.ts";
 import { mergeSplits, type SplitResult, SplitRunner, stepsOf } from "../split/split-runner.ts";
@@ -13,7 +14,7 @@ import { clippedExtent, type KnownExtent, newExtent } from "./results-cache.ts";
 interface CachedResult extends Omit<SplitResult, "matrix"> {
   /** undefined: corrupt. */
   readonly matrix: MatrixText | undefined;
-  /** The steps that its infos may be about. */
+  /** The steps that its annotations may be about. */
   readonly infosOf: Extent;
 }
 
@@ -63,37 +64,55 @@ async function readHit(
   share: Share | undefined,
 ): Promise<CachedResult> {
   const { infos, infosOf, matrix } = clippedExtent(extent, window);
+  const annotations = infos.map((info) => positions.toPosition(info));
   return {
     window,
-    infos: infos.map((info) => positions.toPosition(info)),
+    infos: annotations.filter((text) => !isQueryWarning(text)),
     infosOf,
-    warnings: [],
+    warnings: annotations.filter(isQueryWarning),
     matrix: await matrix(share).catch(() => undefined),
   };
 }
 
-/** A hit is run again if it is corrupt, or has an info that may be about steps outside the query and that no other split confirms. */
+/** A hit is run again if it is corrupt, or has an annotation that may be about steps outside the query and that no other split confirms. */
 function usableTest(
   window: Extent,
   cached: readonly CachedResult[],
   fresh: readonly SplitResult[],
 ): (hit: CachedResult) => hit is CachedResult & SplitResult {
   const exact = cached.filter(({ infosOf }) => isWithin(infosOf, window));
-  const confirmed = new Set([...fresh, ...exact].flatMap(({ infos }) => infos));
+  const confirmed = new Set([...fresh, ...exact].flatMap(annotationsOf));
   return (hit): hit is CachedResult & SplitResult =>
-    hit.matrix !== undefined && hit.infos.every((info) => confirmed.has(info));
+    hit.matrix !== undefined &&
+    annotationsOf(hit).every((text) => confirmed.has(text)) &&
+    hasOwnFigures(hit.infos, hit.infosOf, hit.window);
 }
 
-/** A result with a warning may be incomplete, so it is not cached. */
+function annotationsOf({ warnings, infos }: Omit<SplitResult, "matrix">): string[] {
+  return [...warnings, ...infos];
+}
+
+/** It follows from the query and the samples, as an info does. Any other warning says that the result may be incomplete. */
+function isQueryWarning(text: string): boolean {
+  return text.startsWith("PromQL warning: ");
+}
+
+/** Figures in an info that count the steps of `source` are wrong for a part of them. */
+function hasOwnFigures(infos: readonly string[], source: Extent, part: Extent): boolean {
+  return isWithin(source, part) || !infos.some(hasFigures);
+}
+
 function extentFor(
   gap: Gap,
   fresh: readonly SplitResult[],
   positions: AnnotationPositions,
 ): [Gap, KnownExtent][] {
   const result = fresh.find(({ window }) => isWithin(gap.window, window));
-  if (result === undefined || result.warnings.length > 0) return [];
-  const infos = result.infos.flatMap((info) => positions.toNode(info) ?? []);
-  if (infos.length < result.infos.length) return [];
+  if (result === undefined || !result.warnings.every(isQueryWarning)) return [];
+  if (!hasOwnFigures(result.infos, result.window, gap.window)) return [];
+  const annotations = annotationsOf(result);
+  const infos = annotations.flatMap((text) => positions.toNode(text) ?? []);
+  if (infos.length < annotations.length) return [];
   return [[gap, clippedExtent(newExtent(result.window, result.matrix, infos), gap.window)]];
 }
 

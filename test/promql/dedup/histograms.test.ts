@@ -111,6 +111,22 @@ test("replicas with different schemas make no reset", () => {
   assert.deepEqual(firstNumbers(ask("resets(h[15m])", replicas, END_MS)), [0]);
 });
 
+test("replicas with different custom bounds make no reset, and each keeps its bounds", () => {
+  const custom = (customValues: number[], origin: number) => (timeMs: number) => {
+    const count = origin + timeMs / 1000;
+    return histogram({ schema: -53, customValues, positiveBuckets: [count, count, count] });
+  };
+  const second = scraped(4000, custom([2, 3], 5000));
+  const first = scraped(0, (timeMs, i) => (i > 40 ? undefined : custom([1, 2], 0)(timeMs)));
+  assert.deepEqual(firstNumbers(ask("resets(h[15m])", [first, second], END_MS)), [0]);
+  const late = (replicas: AnySample[][]): NumberedPoints =>
+    ask("rate(h[2m])", replicas, 600_000, 10_000);
+  assertNearPoints(late([first, second]), late([second]), "rate");
+  const early = (replicas: AnySample[][]): readonly number[] =>
+    [...ask("rate(h[2m])", replicas, 200_000, 800_000).values()].at(-1) ?? [];
+  assert.equal(early([first, second]).length, early([second]).length);
+});
+
 test("selectors show samples as they are, and a series ends only when all replicas say so", () => {
   const until = (last: number) => (timeMs: number, i: number) => {
     if (i > last) return i === last + 1 ? "stale" : undefined;

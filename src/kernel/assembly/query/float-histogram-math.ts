@@ -245,7 +245,7 @@ function addHints(h: usize, other: usize): void {
 /** Adds to the number at `at`, and the rounding error (Knuth's two-sum) to the one `toRests` bytes further, unless that is 0. */
 // @ts-ignore: decorator
 @inline
-function accumulate(at: usize, value: f64, toRests: usize): void {
+export function accumulate(at: usize, value: f64, toRests: usize): void {
   const before = load<f64>(at);
   const total = before + value;
   store<f64>(at, total);

@@ -18,7 +18,7 @@ import {
 } from "./float-histogram";
 import { fractionOf, histogramVariance, quantileOf, takeEstimateNotes } from "./float-histogram-buckets";
 import { addTo, areEqual, compact, divide, multiply, takeMathNotes } from "./float-histogram-math";
-import { addToTotal, finishTotal, releaseTotal, sumRest, TOTAL_BYTES, weightOf } from "./float-histogram-total";
+import { addToTotal, finishTotal, releaseTotal, sumRemainder, sumRest, TOTAL_BYTES, weightOf } from "./float-histogram-total";
 import { trim } from "./float-histogram-trim";
 import { allocArea, releaseArea } from "../base/memory";
 import { timeAt } from "./window-state";
@@ -41,10 +41,11 @@ import {
   OP_SUM,
   RIGHT,
   SECOND,
+  THIRD,
 } from "../../layout/query";
 import { COUNT, HINT, SUM } from "../../layout/float-histogram";
 
-const OPERANDS = memory.data(40, 8);
+const OPERANDS = memory.data(48, 8);
 const RESULT = memory.data(12, 4);
 const WORK = memory.data(8, 8);
 
@@ -186,19 +187,21 @@ export function releaseSums(sums: usize, steps: u32): void {
   releaseArea(sums, steps * TOTAL_BYTES);
 }
 
-/** Adds LEFT. If `isPartial`, its records come from `sumsToRow`, with the FIRST (of means only) and SECOND of that. Gives NOTE bits. */
+/** Adds LEFT. If `isPartial`, its records come from `sumsToRow`, with the FIRST (of means only), SECOND and THIRD of that. Gives NOTE bits. */
 export function addToSums(sums: usize, steps: u32, isMean: bool, isPartial: bool): u32 {
   let notes: u32 = 0;
   for (let s: u32 = 0; s < steps; s++) {
     const h = recordAt(LEFT, s);
     if (h == 0 || load<u8>(operand(MASK) + s) == 0) continue;
     const weight = isPartial && isMean ? timeAt(operand(FIRST), s) : 1;
-    notes |= addToTotal(sums + s * TOTAL_BYTES, h, isMean, weight, isPartial ? timeAt(operand(SECOND), s) : 0);
+    const rest = isPartial ? timeAt(operand(SECOND), s) : 0;
+    const remainder = isPartial && isMean ? timeAt(operand(THIRD), s) : 0;
+    notes |= addToTotal(sums + s * TOTAL_BYTES, h, isMean, weight, remainder, rest);
   }
   return notes | takeMathNotes();
 }
 
-/** Makes the row of the sums or means. Writes the numbers of histograms to FIRST, and each `sumRest` to SECOND. */
+/** Makes the row of the sums or means. Writes the numbers of histograms to FIRST, each `sumRest` to SECOND and each `sumRemainder` to THIRD. */
 export function sumsToRow(sums: usize, steps: u32, isMean: bool, isCompact: bool): void {
   beginRow(steps);
   for (let s: u32 = 0; s < steps; s++) {
@@ -206,9 +209,11 @@ export function sumsToRow(sums: usize, steps: u32, isMean: bool, isCompact: bool
     const count = weightOf(total);
     store<f64>(operand(FIRST) + (<usize>s << 3), count);
     store<f64>(operand(SECOND) + (<usize>s << 3), 0);
+    store<f64>(operand(THIRD) + (<usize>s << 3), 0);
     if (!(count > 0)) continue;
     const h = finishTotal(total, isMean);
     store<f64>(operand(SECOND) + (<usize>s << 3), sumRest);
+    store<f64>(operand(THIRD) + (<usize>s << 3), sumRemainder);
     if (isCompact) compact(h);
     putRecord(s, h);
   }

@@ -4,7 +4,7 @@
  *     register of the sum | register of its rounding errors | f64 weight so far, -1 after an incompatible one | f64 scale
  */
 import { clearRegister, indexesOf, makeRoom, recordIn, REGISTER_BYTES, setRegister } from "./float-histogram";
-import { addCompensated, multiply } from "./float-histogram-math";
+import { accumulate, addCompensated, multiply } from "./float-histogram-math";
 import { finite } from "./window-state";
 import { COUNT, SUM } from "../../layout/float-histogram";
 
@@ -16,7 +16,8 @@ const SCALE: usize = 24;
 const HUGE = reinterpret<f64>(<u64>(1023 + 900) << 52);
 const SCALED = reinterpret<f64>(<u64>(1023 - 128) << 52);
 
-/** After `finishTotal`: what rounding has left out of the sum of observations, before any division. */
+/** After `finishTotal`: the sum of observations is that of the record times the weight of a mean, plus these two. */
+export let sumRemainder: f64 = 0;
 export let sumRest: f64 = 0;
 
 export function weightOf(total: usize): f64 {
@@ -37,22 +38,30 @@ function isHuge(h: usize): bool {
   return false;
 }
 
-/** `h` may be a finished total itself, with its `weight` (of a mean; otherwise 1) and its `sumRest`. Gives 0 or a conflict. */
-export function addToTotal(total: usize, h: usize, isMean: bool, weight: f64, rest: f64): u32 {
+/** `h` may be a finished total itself, with its `weight` (of a mean; otherwise 1), `sumRemainder` and `sumRest`. Gives 0 or a conflict. */
+export function addToTotal(total: usize, h: usize, isMean: bool, weight: f64, remainder: f64, rest: f64): u32 {
   const before = weightOf(total);
   if (before < 0) return 0;
   const rests = total + REGISTER_BYTES;
+  const mustScale = isMean && isHuge(h);
+  // The remainder must join its own sum first, or it would swamp the rounding errors of the others.
+  const sum = load<f64>(h, SUM);
+  if (remainder != 0) store<f64>(h, 0, SUM);
   if (before == 0) {
     const size = indexesOf(h) - h;
     memory.fill(makeRoom(rests, size), 0, size);
     setRegister(total, h);
     store<f64>(total, 1, SCALE);
   }
-  if (isMean && load<f64>(total, SCALE) == 1 && isHuge(h)) scaleDown(total);
+  if (mustScale && load<f64>(total, SCALE) == 1) scaleDown(total);
   const scale = load<f64>(total, SCALE);
   let conflict: u32 = 0;
   if (before != 0) conflict = addCompensated(total, rests, h, weight * scale);
   else if (weight != 1) multiply(recordIn(total), weight);
+  if (remainder != 0) {
+    store<f64>(h, sum, SUM);
+    accumulate(recordIn(total) + SUM, sum * (weight * scale) + remainder * scale, recordIn(rests) - recordIn(total));
+  }
   store<f64>(recordIn(rests), load<f64>(recordIn(rests), SUM) + rest * scale, SUM);
   store<f64>(total, conflict == 0 ? before + weight : -1, WEIGHT);
   return conflict;
@@ -79,7 +88,13 @@ export function finishTotal(total: usize, isMean: bool): usize {
     // The error of an infinite sum is NaN.
     store<f64>(h + at, rest != 0 && finite(rest) ? value + rest / divisor : value);
   }
-  sumRest = (sum - load<f64>(h, SUM) * divisor + load<f64>(rests, SUM)) / scale;
-  if (!finite(sumRest)) sumRest = 0;
+  sumRemainder = (sum - load<f64>(h, SUM) * divisor) / scale;
+  sumRest = load<f64>(rests, SUM) / scale;
+  // A sum needs no remainder.
+  if (!isMean) {
+    sumRest += sumRemainder;
+    sumRemainder = 0;
+  }
+  if (!finite(sumRemainder + sumRest)) sumRemainder = sumRest = 0;
   return h;
 }

@@ -260,7 +260,7 @@ function addUp(isMean: bool): u32 {
   restartTotal(TOTAL);
   let origins: u32 = 0;
   for (let i = low; i < high; i++) {
-    const conflict = addToTotal(TOTAL, sampleAt(i), isMean, 1, 0);
+    const conflict = addToTotal(TOTAL, sampleAt(i), isMean, 1, 0, 0);
     if (conflict != 0) return conflict;
     if (!isGauge(sampleAt(i))) origins |= i > low && transitionsBetween(i - 1, i) != 0 ? ORIGIN_RESET : ORIGIN_NO_RESET;
   }
