@@ -231,6 +231,23 @@ for (const how of ["a snapshot", "a power cut"]) {
   });
 }
 
+test("with one member dead, the others vouch after a restart and after a kill", async () => {
+  await using cluster = await Cluster.start({ all: 3 });
+  const [a, b, c] = three(cluster);
+  await push(a);
+  await b.kill();
+  let count = SERIES;
+  for (const end of ["stop", "kill"] as const) {
+    for (const node of [a, c]) {
+      await push(node);
+      await node[end]();
+      await node.start();
+      await assertComplete([a, c], (count += SERIES));
+      assert.equal((await remoteRead(node.muninn)).status, 200);
+    }
+  }
+});
+
 test("all members roll onto empty disks with a flush on shutdown, without a warning", async () => {
   await using bucket = await temporaryFolder("bucket");
   const flags = [FLUSH_ON_SHUTDOWN, `-blocks-storage.filesystem.dir=${bucket.path}`];

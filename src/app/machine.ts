@@ -33,6 +33,8 @@ export interface Machine {
   readonly noteGarbage?: (bytes: number) => void;
   /** Absent: unknown. */
   readonly diskSpace?: (path: string) => Promise<DiskSpace>;
+  /** See sys/volume-id.ts. Absent: unknown. */
+  readonly volumeId?: (directory: string) => Promise<string | undefined>;
   readonly logger: Logger;
   /** Keeps other processes out of the data directory until it is released; rejects if one is in. */
   readonly lockDirectory: (path: string) => Promise<DataDirLock>;

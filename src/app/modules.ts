@@ -155,7 +155,8 @@ export const modules: readonly Module<Parts>[] = [
         chunkMetrics: headChunkMetrics(registry),
         writeCut: cuts.writeCut,
         admitPush: (tenant) => life.admitPush(tenant),
-        onDataLoss: () => member.reportLoss(),
+        onDataLoss: (isUploaded = false) =>
+          member.reportLoss(isUploaded && (isAlone || sharesBucket(context))),
         deletedTenants: parts.deletedTenants,
         storage: {
           bucket: bucket.bucketFor("ingester"),
@@ -183,7 +184,7 @@ export const modules: readonly Module<Parts>[] = [
           await part.start();
         },
         stop: async () => {
-          await part.stop();
+          await part.stop({ flush: life.needsFlush });
           await cuts.close();
         },
         discard: () => cuts.close(),

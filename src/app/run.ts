@@ -24,6 +24,7 @@ import { type EndSignal, ProcessHost, SIGNAL_EXIT_CODES } from "../sys/process-h
 import { memoryBytes, wasmInstancesMax } from "../sys/process-limits.ts";
 import { SystemClock } from "../sys/system-clock.ts";
 import { SystemRandom } from "../sys/system-random.ts";
+import { volumeId } from "../sys/volume-id.ts";
 import { App } from "./app.ts";
 import { BUILD } from "./build.ts";
 
@@ -73,6 +74,7 @@ export async function runApp({
         httpClient: new UndiciClient(),
         noteGarbage: youngGarbageCollector(),
         diskSpace,
+        volumeId,
         lockDirectory: lockDataDirectory,
         openCutThread,
         openS3: (options, log) =>

@@ -192,25 +192,8 @@ export class Shipper {
   }
 
   /** Without the file, or with a damaged one, every block is looked for in the bucket once more. */
-  async #read(): Promise<ReadonlySet<string>> {
-    const file = `${this.#options.directory}/${SHIPPED_FILE}`;
-    const bytes = await readIfThere(this.#deps.files, file);
-    if (bytes === undefined) return new Set();
-    try {
-      const { version, uploaded } = JSON.parse(new TextDecoder().decode(bytes)) as {
-        version?: unknown;
-        uploaded?: unknown;
-      };
-      if (version !== SHIPPED_VERSION) throw new Error(`version ${String(version)} is unknown`);
-      const ulids = Array.isArray(uploaded) ? uploaded : [];
-      return new Set(ulids.filter((ulid) => typeof ulid === "string"));
-    } catch (err) {
-      this.#deps.logger.warn(
-        { err, file },
-        "the list of uploaded blocks is unreadable; rebuilding it",
-      );
-      return new Set();
-    }
+  #read(): Promise<ReadonlySet<string>> {
+    return readShipped(this.#options.directory, this.#deps);
   }
 
   async #write(shipped: ReadonlySet<string>): Promise<void> {
@@ -248,5 +231,27 @@ async function readIfThere(files: FileSystem, path: string): Promise<Uint8Array 
   } catch (error) {
     if ((error as { code?: unknown }).code === "ENOENT") return undefined;
     throw error;
+  }
+}
+
+/** The blocks of a directory that are recorded as uploaded. */
+export async function readShipped(
+  directory: string,
+  { files, logger }: Pick<ShipperDependencies, "files" | "logger">,
+): Promise<ReadonlySet<string>> {
+  const file = `${directory}/${SHIPPED_FILE}`;
+  const bytes = await readIfThere(files, file);
+  if (bytes === undefined) return new Set();
+  try {
+    const { version, uploaded } = JSON.parse(new TextDecoder().decode(bytes)) as {
+      version?: unknown;
+      uploaded?: unknown;
+    };
+    if (version !== SHIPPED_VERSION) throw new Error(`version ${String(version)} is unknown`);
+    const ulids = Array.isArray(uploaded) ? uploaded : [];
+    return new Set(ulids.filter((ulid) => typeof ulid === "string"));
+  } catch (err) {
+    logger.warn({ err, file }, "the list of uploaded blocks is unreadable; rebuilding it");
+    return new Set();
   }
 }

@@ -2,7 +2,9 @@
  * Gossip and the key-value store on top of it. Single-process mode has the same store without
  * gossip, so rings work the same there.
  */
+
 import { createHash } from "node:crypto";
+import { maxOf } from "../base/arrays.ts";
 import type { Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
@@ -45,6 +47,7 @@ export class Cluster {
   readonly label: string;
   readonly #config: Config["memberlist"];
   readonly #context: Context;
+  readonly #startedAtMs: number;
   readonly #snapshots: readonly RingSnapshot[];
   #bootstrap: Bootstrap | undefined;
   #rejoin: Timer | undefined;
@@ -55,6 +58,7 @@ export class Cluster {
   constructor(context: Context, types: readonly ValueType<unknown>[]) {
     const { config, machine, registry } = context;
     this.#context = context;
+    this.#startedAtMs = Math.floor(machine.clock.nowMs());
     this.#config = config.memberlist;
     this.#backoffMs = config.memberlist.minJoinBackoffMs;
     this.label = clusterLabel(config, context.explicit);
@@ -75,7 +79,7 @@ export class Cluster {
       },
     );
     this.gossip = isInCluster
-      ? new Gossip(gossipOptions(context, this.label), {
+      ? new Gossip(gossipOptions(context, this.label, this.#startedAtMs), {
           ...machine,
           logger,
           metrics: newGossipMetrics(registry, () => this.gossip ?? NO_MEMBERS),
@@ -130,6 +134,13 @@ export class Cluster {
     if (addresses(gossip.members).length === 0) await gossip.join(this.#config.joinMembers);
     const live = addresses(others(gossip));
     return (await gossip.join(live.length > 0 ? live : addresses(gossip.members))).joined > 0;
+  }
+
+  /** When the latest process of this ingester started, by its own clock; 0 if it does not say. */
+  startedAtMs(ingesterId: string): number {
+    const metas = (this.gossip?.members ?? []).map(({ meta }) => parseMeta(meta));
+    const own = metas.filter((meta) => meta["ingester"] === ingesterId);
+    return maxOf([0, ...own.map((meta) => Number(meta["started_ms"]) || 0)]);
   }
 
   async #sendToEach(gossip: Gossip, message: Uint8Array): Promise<void> {
@@ -211,7 +222,8 @@ export class Cluster {
 
   #markSynced(gossip: Gossip): void {
     this.#isSynced = true;
-    if (!this.#isStopped) void gossip.updateMeta(metaOf(this.#context, true), NOTIFY_TIMEOUT_MS);
+    if (!this.#isStopped)
+      void gossip.updateMeta(metaOf(this.#context, this.#startedAtMs, true), NOTIFY_TIMEOUT_MS);
   }
 
   /** Logs the result. False if no member has responded. */
@@ -311,7 +323,7 @@ function cannotGossip(error: unknown, where: string): unknown {
   );
 }
 
-function gossipOptions(context: Context, label: string): GossipOptions {
+function gossipOptions(context: Context, label: string, startedAtMs: number): GossipOptions {
   const { config, machine } = context;
   const { memberlist } = config;
   const name = memberlist.nodeName === "" ? machine.hostName : memberlist.nodeName;
@@ -326,7 +338,7 @@ function gossipOptions(context: Context, label: string): GossipOptions {
   return {
     ...GOSSIP_DEFAULTS,
     nodeName: name + suffix,
-    meta: metaOf(context, false),
+    meta: metaOf(context, startedAtMs, false),
     clusterLabel: label,
     acceptUnlabelled: memberlist.clusterLabelVerificationDisabled,
     bind: { host: needsIpv6 ? "::" : memberlist.bindAddr, port: memberlist.bindPort },
@@ -346,14 +358,14 @@ function gossipOptions(context: Context, label: string): GossipOptions {
 }
 
 /** This member's gossip metadata, for the status pages and for bootstrapping members. */
-function metaOf(context: Context, isSynced: boolean): Uint8Array {
+function metaOf(context: Context, startedAtMs: number, isSynced: boolean): Uint8Array {
   const { target, ring } = context.config;
   const zone = ring.instanceAvailabilityZone;
   const ingester = ingesterId(context);
   const texts = {
     role: target.join(","),
     ...(zone === "" ? {} : { zone }),
-    ...(ingester === undefined ? {} : { ingester }),
+    ...(ingester === undefined ? {} : { ingester, started_ms: String(startedAtMs) }),
     ...(isSynced ? { settled: "yes" } : {}),
   };
   return new TextEncoder().encode(JSON.stringify(texts));

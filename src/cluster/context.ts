@@ -17,6 +17,7 @@ export interface Context {
     readonly fileSystem: FileSystem;
     readonly network: Network;
     readonly hostName: string;
+    readonly volumeId?: (directory: string) => Promise<string | undefined>;
     readonly logger: Logger;
   };
   readonly registry: Registry;

@@ -265,6 +265,8 @@ export class Rings {
         announce: (instance) => this.#cluster.announce(RING_KEYS[name], instance),
         tell: (instance) => this.#cluster.notify(RING_KEYS[name], instance),
         exchangeWith: (id) => this.#cluster.fetchFrom(id),
+        startedAtMs: (id) => this.#cluster.startedAtMs(id),
+        volumeId: async () => await machine.volumeId?.(config.ingester.wal.dir),
       },
     );
   }

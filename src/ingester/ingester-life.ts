@@ -43,6 +43,7 @@ export class IngesterLife {
   #unregister: boolean;
   #isShutDown = false;
   #isDraining = false;
+  #hasFailedFlush = false;
   /** False from the start of a flush on the way out until the next push. */
   #hasNewSamples = true;
 
@@ -118,6 +119,7 @@ export class IngesterLife {
       await this.#flushAll();
       return true;
     } catch (err) {
+      this.#hasFailedFlush = true;
       this.#deps.logger.error(
         { err },
         "failed to upload all blocks before the shutdown: restart with the same data directory",
@@ -134,6 +136,11 @@ export class IngesterLife {
   /** Since when it has kept its samples; undefined before `enter`. Callers say which life they mean (rpc/epoch.ts). */
   get beganAtMs(): number | undefined {
     return this.#deps.member.instance?.registeredAtMs;
+  }
+
+  /** Whether the ingester must flush when it stops. A second attempt would only outlast the grace period. */
+  get needsFlush(): boolean {
+    return this.#options.flushOnShutdown === true && !this.#hasFailedFlush;
   }
 
   /** What `ready` is waiting for. */

@@ -62,7 +62,7 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   readonly writeCut: WriteCut;
   /** Before a push is stored: it may throw, and the answer waits for its result. */
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
-  readonly onDataLoss?: () => Promise<void>;
+  readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
   readonly deletedTenants?: DeletedTenants;
   readonly wasmInstancesMax?: number;
   readonly turns?: Turns;

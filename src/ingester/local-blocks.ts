@@ -13,6 +13,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { Serial } from "../base/serial.ts";
+import { readShipped } from "../blocks/shipper.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { isCutFromHead } from "../replication/repair/repair-hint.ts";
 import type { Block } from "../tsdb/block/block.ts";
@@ -27,7 +28,8 @@ interface Dependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
   readonly remover: DataRemover;
-  readonly onDataLoss?: (() => Promise<void>) | undefined;
+  /** `isUploaded`: the bucket has the corrupt samples. */
+  readonly onDataLoss?: ((isUploaded: boolean) => Promise<void>) | undefined;
 }
 
 /** Inclusive on both ends. */
@@ -167,7 +169,7 @@ export class LocalBlocks {
   }
 
   /** One block that cannot be read must not keep the others, and the head, from starting. */
-  async #adopt(ulid: string, { onDataLoss }: Dependencies): Promise<void> {
+  async #adopt(ulid: string, deps: Dependencies): Promise<void> {
     const directory = this.directory(ulid);
     try {
       await this.#open(ulid);
@@ -176,11 +178,14 @@ export class LocalBlocks {
       if (!(err instanceof CorruptionError || lacksFile)) throw err;
       // An earlier copy may have the parts that this one lacks.
       const movedTo = (await this.#exists(directory + DAMAGED)) ? undefined : directory + DAMAGED;
+      const isUploaded = (await readShipped(this.#directory, deps)).has(ulid);
       this.#logger.error(
         { err, movedTo },
-        "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
+        isUploaded
+          ? "a local block is corrupt: queries skip it; it was uploaded, so the bucket has its samples"
+          : "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
       );
-      await onDataLoss?.();
+      await deps.onDataLoss?.(isUploaded);
       if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
       this.#hasDamaged = true;
     }

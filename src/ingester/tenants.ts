@@ -34,7 +34,7 @@ export interface TenantsDependencies {
   readonly metrics: Pick<IngesterMetrics, "instanceRejected">;
   readonly deletedTenants?: DeletedTenants;
   /** Awaited before corrupt samples are dropped. */
-  readonly onDataLoss?: () => Promise<void>;
+  readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
   readonly wasmInstancesMax?: number;
 }
 

@@ -33,6 +33,10 @@ export interface ArrivalDependencies {
   readonly logger: Logger;
   /** Exchanges the ring with that instance; false if it is unreachable. */
   readonly exchangeWith: (id: string) => Promise<boolean>;
+  /** When the present process of that instance started, by its clock; 0: unknown. */
+  readonly startedAtMs: (id: string) => number;
+  /** Of the WAL's directory (sys/volume-id.ts); undefined: unknown. */
+  readonly volumeId: () => Promise<string | undefined>;
 }
 
 /** Throws a CorruptionError if the tokens file is corrupt. */
@@ -49,9 +53,14 @@ export async function arrive(
   const oldName = (): Instance | undefined =>
     persisted && predecessorOf(watch.descriptor, id, persisted);
   const last = oldName() ?? watch.descriptor.get(id);
-  const isRingCurrent =
-    seeds !== undefined && last !== undefined && isStopped(last) && (await confirmRing(last, deps));
-  const arrival = { address, persisted, quorum: quorumOf(watch.view), seeds, isRingCurrent };
+  const isSameVolume =
+    persisted?.volumeId !== undefined && persisted.volumeId === (await deps.volumeId());
+  const isIntact =
+    seeds !== undefined &&
+    last !== undefined &&
+    (isStopped(last) || isSameVolume) &&
+    (await confirmRing(last, deps));
+  const arrival = { address, persisted, quorum: quorumOf(watch.view), seeds, isIntact };
   const found = oldName();
   if (persisted === undefined || found === undefined) return arrival;
   const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };
@@ -74,14 +83,17 @@ export async function arrive(
 }
 
 /**
- * Whether our ring has the latest entry of a stopped instance. It does after an exchange with one peer that has kept up, or
- * with all peers that could share a sample with it.
+ * Whether our ring has the latest entry of this disk, and so would show that it is an older snapshot. It does after an
+ * exchange with one witness, or with all peers that could share a sample with it.
  */
 async function confirmRing(
   own: Instance,
-  { watch, clock, exchangeWith }: ArrivalDependencies,
+  { watch, clock, exchangeWith, startedAtMs }: ArrivalDependencies,
 ): Promise<boolean> {
   const { members, spansZones } = watch.view;
+  // A peer that is starting too still shows the entry of the process before it.
+  const isWitness = (peer: Instance | undefined): boolean =>
+    peer !== undefined && hasKeptUp(peer) && peer.heartbeatMs >= startedAtMs(peer.id);
   const peers = members
     .map(({ instance }) => instance)
     .filter(({ id, hasData }) => hasData && id !== own.id)
@@ -94,7 +106,7 @@ async function confirmRing(
   void mapConcurrently(peers, EXCHANGES_MAX, async (peer) => {
     if (isOver || !(await exchangeWith(peer.id))) return;
     unreached.delete(peer);
-    if (unreached.size === 0 || hasKeptUp(watch.descriptor.get(peer.id))) resolve(true);
+    if (unreached.size === 0 || isWitness(watch.descriptor.get(peer.id))) resolve(true);
   }).then(() => resolve(false));
   const isCurrent = await promise;
   isOver = true;
@@ -102,10 +114,10 @@ async function confirmRing(
   return isCurrent;
 }
 
-function hasKeptUp(peer: Instance | undefined): boolean {
-  if (peer?.state !== "ACTIVE") return false;
-  const { unverifiedMs, repair } = stateOf(peer);
-  return unverifiedMs === undefined && repair?.phase !== "running" && repair?.phase !== "waiting";
+/** A verified peer took its ring from a witness at its own start, so their knowledge has no break. */
+function hasKeptUp(peer: Instance): boolean {
+  const { unverifiedMs, stalledMs } = stateOf(peer);
+  return peer.state === "ACTIVE" && unverifiedMs === undefined && stalledMs === undefined;
 }
 
 /** An instance that still sends heartbeats, or has come further than this disk, has another disk. */

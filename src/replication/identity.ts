@@ -6,7 +6,7 @@ import type { Entry } from "../ring/lifecycle.ts";
 import { isUnadmitted } from "./admission.ts";
 import { goneBeforeMs, isRepaired, lossesOf, statedGoneBeforeMs } from "./losses.ts";
 import { parseQuorums, type Quorum, type ReplicaState, stateOf, withState } from "./state.ts";
-import { displacedProgressMs, hasEnded, isStopped } from "./succession.ts";
+import { displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
 import { isOlderThan, type PersistedTokens } from "./token-file.ts";
 import { seedWaitStartMs, unheardSeeds } from "./unheard-seeds.ts";
@@ -20,8 +20,8 @@ export interface Arrival {
   readonly predecessor?: Instance | undefined;
   /** The disk is a copy of a running instance's, so its tokens and its epoch are taken. */
   readonly isCopy?: boolean;
-  /** No peer can know a later entry of this disk than our ring has. */
-  readonly isRingCurrent?: boolean;
+  /** No write to this disk can have been dropped, and no peer can know a later entry of it than our ring has. */
+  readonly isIntact?: boolean;
   /** The current one; absent in rings whose members hold no samples. */
   readonly quorum?: Quorum;
   /** Of an ingester in a cluster: `memberlist.join_members`. */
@@ -131,19 +131,15 @@ function isDiskOf(known: Instance, file: PersistedTokens | undefined): boolean {
   return (file.registeredAtMs ?? known.registeredAtMs) === known.registeredAtMs;
 }
 
-/**
- * Only a clean stop, and a ring that is known to be current, prove that nothing is missing. Otherwise the disk may be what a
- * power cut has left, or a snapshot whose later life only absent peers know of.
- */
+/** A disk that is not proven intact may be what a power cut has left, or a snapshot that only absent peers know to be old. */
 function unverifiedMs(
   before: Instance | undefined,
-  { persisted, seeds, isRingCurrent }: Arrival,
+  { persisted, seeds, isIntact }: Arrival,
   nowMs: number,
 ): number | undefined {
   if (seeds === undefined || before === undefined) return undefined;
   const returnsWithSamples = before.hasData || persisted !== undefined;
-  const isProven = isStopped(before) && isRingCurrent === true;
-  return returnsWithSamples && !isProven ? nowMs : stateOf(before).unverifiedMs;
+  return returnsWithSamples && isIntact !== true ? nowMs : stateOf(before).unverifiedMs;
 }
 
 function ownLoss(
@@ -162,6 +158,10 @@ function ownLoss(
   let loss = inheritedLoss(known, predecessor, persisted);
   const damagedAtMs = persisted?.damagedAtMs ?? 0;
   if (damagedAtMs > loss.lostDataAtMs) loss = { lostDataAtMs: damagedAtMs };
+  const uploadedAtMs = persisted?.uploadedDamageAtMs ?? 0;
+  if (uploadedAtMs > loss.lostDataAtMs) {
+    loss = { lostDataAtMs: uploadedAtMs, goneBeforeMs: loss.goneBeforeMs ?? loss.lostDataAtMs };
+  }
   if (predecessor === undefined || hasEnded(predecessor, address)) return loss;
   // A predecessor that has only stopped responding may have accepted its last samples on another copy of this disk.
   return { lostDataAtMs: nowMs, goneBeforeMs: loss.goneBeforeMs ?? loss.lostDataAtMs };

@@ -56,6 +56,7 @@ export class RingMember {
   #progressMs: number | undefined;
   #durableProgressMs: number | undefined;
   #progressTimer: Timer | undefined;
+  #volumeId: string | undefined;
   #hasNewWrites = false;
   #hasServed = false;
   #isGone = false;
@@ -117,18 +118,31 @@ export class RingMember {
     this.#publish(this.#lifecycle.update({ versions: next }, this.#deps.watch.nowMs()));
   }
 
-  /** Samples on this disk are corrupt. Resolves when that is on disk, so call it before the evidence is removed. */
-  async reportLoss(): Promise<void> {
+  /**
+   * Samples on this disk are corrupt. Resolves when that is on disk, so call it before the evidence is removed. `isInBucket`:
+   * queriers can read them there, as after a flush.
+   */
+  async reportLoss(isInBucket = false): Promise<void> {
     const own = this.#own;
     if (!own.hasData) return;
     const nowMs = this.#deps.watch.nowMs();
     const lostDataAtMs = Math.max(nowMs, own.heartbeatMs + 1, own.lostDataAtMs + 1);
-    if (this.#onDisk !== undefined) this.#persist({ ...this.#onDisk, damagedAtMs: lostDataAtMs });
+    const damage = isInBucket
+      ? { uploadedDamageAtMs: lostDataAtMs }
+      : { damagedAtMs: lostDataAtMs };
+    if (this.#onDisk !== undefined) this.#persist({ ...this.#onDisk, ...damage });
     if (!this.#isGone) {
-      const versions = withState(own.versions, { goneBeforeMs: undefined, displaced: undefined });
+      const goneBeforeMs = isInBucket ? this.#goneBeforeMs : undefined;
+      const versions = withState(own.versions, { goneBeforeMs, displaced: undefined });
       this.#publish(this.#lifecycle.update({ lostDataAtMs, versions }, nowMs));
     }
     await Promise.all([this.#writing, this.#hasServed && this.#tell()]);
+  }
+
+  /** Of this instance's losses, only samples before this are neither in the bucket nor repaired. */
+  get #goneBeforeMs(): number {
+    const { id } = this.#own;
+    return lossesOf(this.#deps.watch.descriptor).find((loss) => loss.id === id)?.goneBeforeMs ?? 0;
   }
 
   /** `setState` for what others must know at once. Resolves when it is persisted and they are notified, or that takes long. */
@@ -158,6 +172,8 @@ export class RingMember {
 
   /** Call it when the component runs. Resolves when the instance is ACTIVE and the others are notified. */
   async ready(): Promise<void> {
+    // A new WAL directory exists only now.
+    if (this.#options.seeds !== undefined) this.#volumeId = await this.#deps.volumeId();
     this.#lifecycle.ready();
     this.#step();
     if (!this.#lifecycle.isActive && !this.#isGone) {
@@ -234,8 +250,7 @@ export class RingMember {
     this.#timer?.cancel();
     this.#listening?.cancel();
     const own = this.#own;
-    const loss = lossesOf(watch.descriptor).find(({ id }) => id === own.id);
-    const flushedGoneBeforeMs = isFlushed ? (loss?.goneBeforeMs ?? 0) : undefined;
+    const flushedGoneBeforeMs = isFlushed ? this.#goneBeforeMs : undefined;
     const metadata = withState(own.versions, { flushedGoneBeforeMs });
     this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), { unregister, metadata }));
     for (const resolve of this.#activeWaiters) resolve();
@@ -313,6 +328,8 @@ export class RingMember {
       quorums: quorums && quorumsText(quorums),
       progressMs: this.#progressMs,
       damagedAtMs: this.#onDisk?.damagedAtMs,
+      uploadedDamageAtMs: this.#onDisk?.uploadedDamageAtMs,
+      volumeId: this.#volumeId,
     });
   }
 
@@ -338,11 +355,6 @@ function isSameFile(
   left: PersistedTokens | undefined,
   right: PersistedTokens | undefined,
 ): boolean {
-  return (
-    left?.tokens === right?.tokens &&
-    left?.registeredAtMs === right?.registeredAtMs &&
-    left?.quorums === right?.quorums &&
-    left?.progressMs === right?.progressMs &&
-    left?.damagedAtMs === right?.damagedAtMs
-  );
+  const keys = Object.keys({ ...left, ...right }) as (keyof PersistedTokens)[];
+  return keys.every((key) => left?.[key] === right?.[key]);
 }

@@ -51,6 +51,8 @@ interface Fields {
   progressMs: number;
   /** Its disk may lack samples from before this time, until repair has compared it with every peer. */
   unverifiedMs: number;
+  /** When its process last stood still, until it has caught up: it may have missed changes of the ring. */
+  stalledMs: number;
   /** Of what `lossAtMs` counts, only samples before this are gone. The rest is in the bucket or under another name. */
   goneBeforeMs: number;
   /** Set by a stop that flushed everything: what `goneBeforeMs` becomes if the disk does not return. */
@@ -118,6 +120,7 @@ const CODECS: { readonly [Name in keyof Fields]: Codec<Fields[Name]> } = {
   },
   progressMs: number("disk_ms"),
   unverifiedMs: number("unverified_ms"),
+  stalledMs: number("stalled_ms"),
   goneBeforeMs: number("gone_ms"),
   flushedGoneBeforeMs: number("left_gone_ms"),
   replacedBy: text("replaced_by"),

@@ -20,6 +20,10 @@ export interface PersistedTokens {
   readonly progressMs?: number | undefined;
   /** When samples on this disk were last found corrupt. */
   readonly damagedAtMs?: number | undefined;
+  /** The same for a block that the shared bucket has. */
+  readonly uploadedDamageAtMs?: number | undefined;
+  /** Of the WAL's directory while the instance last served (sys/volume-id.ts). */
+  readonly volumeId?: string | undefined;
 }
 
 /** Whether the disk was restored to a state older than its ring entry. */
@@ -45,14 +49,16 @@ export async function readTokenFile(
 export async function writeTokenFile(
   files: FileSystem,
   path: string,
-  { tokens, registeredAtMs, quorums, progressMs, damagedAtMs }: PersistedTokens,
+  file: PersistedTokens,
 ): Promise<void> {
   const text = JSON.stringify({
-    tokens: [...tokens],
-    registered_at_ms: registeredAtMs,
-    write_quorums: quorums,
-    progress_ms: progressMs,
-    damaged_at_ms: damagedAtMs,
+    tokens: [...file.tokens],
+    registered_at_ms: file.registeredAtMs,
+    write_quorums: file.quorums,
+    progress_ms: file.progressMs,
+    damaged_at_ms: file.damagedAtMs,
+    uploaded_damage_at_ms: file.uploadedDamageAtMs,
+    volume_id: file.volumeId,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -84,7 +90,8 @@ function parseTokens(text: string, path: string): PersistedTokens {
   };
   const [registeredAtMs, progressMs] = [timeOf("registered_at_ms"), timeOf("progress_ms")];
   const damagedAtMs = timeOf("damaged_at_ms");
-  const quorums = (content as { write_quorums?: unknown }).write_quorums;
+  const uploadedDamageAtMs = timeOf("uploaded_damage_at_ms");
+  const { write_quorums: quorums, volume_id: volumeId } = content as Record<string, unknown>;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
   }
@@ -92,6 +99,8 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(quorums !== undefined && { quorums }),
     ...(progressMs !== undefined && { progressMs }),
     ...(damagedAtMs !== undefined && { damagedAtMs }),
+    ...(uploadedDamageAtMs !== undefined && { uploadedDamageAtMs }),
+    ...(typeof volumeId === "string" && { volumeId }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),
     registeredAtMs,
   };

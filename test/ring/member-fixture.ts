@@ -37,6 +37,8 @@ export class RingNode {
   /** Those that acknowledge it when it asks. */
   readonly reaches = new Set<string>();
   isCut = false;
+  peersStartedAtMs = 0;
+  volumeId: string | undefined;
 
   constructor(
     id: string,
@@ -100,6 +102,8 @@ export class RingNode {
         metrics,
         announce: async () => void this.toldAt.push(this.said.length),
         exchangeWith: async (other) => this.reaches.has(other),
+        startedAtMs: () => this.peersStartedAtMs,
+        volumeId: async () => this.volumeId,
       },
     );
     kv.watchKey(KEY, RING_VALUE, (ring) => {

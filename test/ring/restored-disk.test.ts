@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { planReads } from "../../src/replication/completeness.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
+import { stateOf } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
 import { during } from "../app/app-fixture.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -15,6 +16,8 @@ class Scene {
   readonly witness = new RingNode("w", { clock: this.clock });
   readonly #nodes = [this.witness];
   node = this.witness;
+  /** Applied to each process before it starts. */
+  prepare: (node: RingNode) => void = () => {};
 
   static async start(): Promise<Scene> {
     const scene = new Scene();
@@ -33,6 +36,7 @@ class Scene {
       ...(disk && { disk }),
     });
     this.node.reaches.add("w");
+    this.prepare(this.node);
     this.node.store.mergeRemoteState(this.witness.store.localState());
     this.#nodes.push(this.node);
     await this.node.join();
@@ -126,6 +130,42 @@ for (const id of ["a", "renamed"]) {
     await scene.stop();
     await scene.restart(id, scene.node.disk.copy());
     assert.equal(planReads(view()).gaps.length > 0, false);
+  });
+}
+
+const KILLS: Record<string, [isVerified: boolean, (scene: Scene, node: RingNode) => void]> = {
+  "on the same volume": [true, () => {}],
+  "while the witness waits for a dead peer": [
+    true,
+    ({ witness }) =>
+      witness.member.setState({ repair: { phase: "waiting", percent: 0, detail: "" } }),
+  ],
+  "and a reboot": [false, (_, node) => (node.volumeId = "second boot")],
+  "with an unverified peer": [false, ({ witness }) => witness.member.setState({ unverifiedMs: 1 })],
+  "with a peer that stood still": [
+    false,
+    ({ witness }) => witness.member.setState({ stalledMs: 1 }),
+  ],
+  "with a peer that is starting too": [
+    false,
+    ({ clock }, node) => (node.peersStartedAtMs = clock.nowMs() + 1),
+  ],
+};
+
+for (const [how, [isVerified, change]] of Object.entries(KILLS)) {
+  test(`with a peer dead, a restart after a kill ${how} ${isVerified ? "vouches" : "is unverified"}`, async () => {
+    const scene = await Scene.start();
+    scene.prepare = (node) => {
+      node.volumeId = "first boot";
+      node.reaches.add("a");
+    };
+    await scene.restart("b");
+    scene.prepare = (node) => {
+      node.volumeId = "first boot";
+      change(scene, node);
+    };
+    await scene.restart("b", scene.node.disk.copy());
+    assert.equal(stateOf(scene.node.self).unverifiedMs === undefined, isVerified);
   });
 }
 

@@ -23,6 +23,8 @@ export interface SimNode {
   process: SimProcess | undefined;
   state: "down" | "starting" | "up" | "stopping" | "gone";
   starts: number;
+  /** Counts reboots and replaced disks. */
+  volume: number;
 }
 
 /** What a process is started with. */
@@ -89,6 +91,7 @@ export class SimCluster {
       process: undefined,
       state: "down",
       starts: 0,
+      volume: 0,
     };
     this.nodes.push(node);
     return node;
@@ -148,6 +151,7 @@ export class SimCluster {
         seed: this.plan.seed * 1000 + node.number * 50 + node.starts,
         skewMs: this.plan.skewsMs[node.number] ?? 0,
         disk: node.disk,
+        volumeId: `${node.number}/${node.volume}`,
       },
       {
         clock: this.clock,
@@ -193,6 +197,7 @@ export class SimCluster {
     const { process } = node;
     if (process === undefined || node.state === "gone") return;
     node.disk = node.disk.crash(this.#chance);
+    node.volume++;
     this.#end(node, process);
   }
 
@@ -200,6 +205,7 @@ export class SimCluster {
     if (node.state === "gone") return;
     this.kill(node);
     node.disk = replacement;
+    node.volume++;
   }
 
   async damageWal({ disk, state }: SimNode): Promise<void> {

@@ -70,6 +70,7 @@ export interface SimProcessOptions {
   readonly seed: number;
   readonly skewMs: number;
   readonly disk: MemoryFileSystem;
+  readonly volumeId: string;
 }
 
 export interface SimMachine {
@@ -238,6 +239,7 @@ export class SimProcess {
         fileSystem: disk,
         network: new ProcessNetwork(network.host(host), this.clock),
         hostName: name,
+        volumeId: async () => this.options.volumeId,
         logger: logger.child({ process: name }),
         lockDirectory: async () => ({ release: async () => undefined }),
         openCutThread: () => cutHere(disk),

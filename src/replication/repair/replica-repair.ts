@@ -163,6 +163,7 @@ export class ReplicaRepair {
     const { settleMs } = this.#options;
     const missesPushes = this.#hasStalled || local.wal().blocked !== undefined;
     if (missesPushes) this.#fallBehind(settleMs + BREAKER_MS);
+    if (this.#hasStalled) member.setState({ stalledMs: Math.floor(clock.nowMs()) });
     this.#lastTickMs = clock.monotonicMs();
     if (member.instance?.state !== "ACTIVE") {
       this.#running?.abort.abort();
@@ -344,7 +345,8 @@ export class ReplicaRepair {
     // What it took in place of an owner that was down has its copies only when that owner has caught up too.
     const isVerified = state.phase === "done" && !this.#peers.some(isCatchingUp);
     const verified = isVerified ? { unverifiedMs: undefined } : {};
-    member.setState({ repair: state, copied, closed, closedExemplars, ...verified });
+    const current = state.phase === "done" || state.phase === "off" ? { stalledMs: undefined } : {};
+    member.setState({ repair: state, copied, closed, closedExemplars, ...verified, ...current });
     metrics.peersBehind.set(state.phase === "off" ? 0 : this.#behind.length);
     metrics.progress.set(state.percent / 100);
     const { verdict } = restartSafety(ring, unreachable());
