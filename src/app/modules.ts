@@ -157,6 +157,7 @@ export const modules: readonly Module<Parts>[] = [
         admitPush: (tenant) => life.admitPush(tenant),
         onDataLoss: (isUploaded = false) =>
           member.reportLoss(isUploaded && (isAlone || sharesBucket(context))),
+        peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
         deletedTenants: parts.deletedTenants,
         storage: {
           bucket: bucket.bucketFor("ingester"),

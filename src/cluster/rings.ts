@@ -5,7 +5,13 @@ import { minOf } from "../base/arrays.ts";
 import type { Logger } from "../base/logger.ts";
 import { addressText, type NetworkAddress } from "../base/network.ts";
 import type { Config } from "../config/config.ts";
+import type { LimitsSource } from "../model/limits.ts";
 import { membersLacking, OWN_CAPABILITIES } from "../replication/capabilities.ts";
+import {
+  type PeerSamples,
+  type PeerSamplesDependencies,
+  peerSamples,
+} from "../replication/peer-samples.ts";
 import { RingCatchUp } from "../replication/ring-digest.ts";
 import { RingMember, type RingMemberOptions } from "../replication/ring-member.ts";
 import { REPLICA_RULES } from "../replication/rules.ts";
@@ -178,6 +184,25 @@ export class Rings {
     const deps = { store, member, clock: this.#context.machine.clock, logger: this.#logger };
     this.#seedWatch = gossip && new SeedWatch(memberlist.joinMembers, { ...deps, gossip });
     return member;
+  }
+
+  /** How this process's ingester reads its peers; undefined in a single process. */
+  peerSamples(
+    limits: LimitsSource,
+    clientFor: PeerSamplesDependencies["clientFor"],
+  ): PeerSamples | undefined {
+    const { config, machine } = this.#context;
+    if (this.#cluster.isSingleProcess) return undefined;
+    return peerSamples({
+      ownId: instanceId("ingester", config, machine.hostName),
+      ring: this.ingester,
+      clientFor,
+      isUnreachable: (id) => this.#cluster.reachability?.failing().has(id) === true,
+      shardSize: (tenant) => limits.forTenant(tenant).ingestionTenantShardSize,
+      // A push waits for it.
+      timeoutMs: config.distributor.remoteTimeoutMs / 2,
+      clock: machine.clock,
+    });
   }
 
   /** The membership of a stateless component. */

@@ -69,7 +69,6 @@ export class Overrides implements LimitsSource {
   readonly #metrics: OverridesMetrics;
   #current: RuntimeConfig;
   #version = 1;
-  readonly #shardListeners: ((tenant: string, sizeBefore: number) => void)[] = [];
   #sha256: string | undefined;
   #loadedAtMs: number | undefined;
   #errors: readonly string[] = [];
@@ -115,18 +114,6 @@ export class Overrides implements LimitsSource {
 
   get version(): number {
     return this.#version;
-  }
-
-  watchShardSizes(listener: (tenant: string, sizeBefore: number) => void): void {
-    this.#shardListeners.push(listener);
-  }
-
-  #tellShardSizes(before: RuntimeConfig["tenants"]): void {
-    for (const tenant of new Set([...before.keys(), ...this.#current.tenants.keys()])) {
-      const sizeBefore = (before.get(tenant) ?? this.#options.limits).ingestionTenantShardSize;
-      if (sizeBefore === this.forTenant(tenant).ingestionTenantShardSize) continue;
-      for (const listener of this.#shardListeners) listener(tenant, sizeBefore);
-    }
   }
 
   get doubt(): string | undefined {
@@ -245,10 +232,8 @@ export class Overrides implements LimitsSource {
   #succeeded(sha256: string, { tenants, instanceLimits, warnings, versions }: RuntimeLoaded): void {
     this.#errors = [];
     if (!isSame(this.#current, { tenants, instanceLimits })) {
-      const before = this.#current.tenants;
       this.#current = { tenants, instanceLimits };
       this.#version++;
-      this.#tellShardSizes(before);
     }
     this.#sha256 = sha256;
     this.#loadedAtMs = this.#clock.nowMs();

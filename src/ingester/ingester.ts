@@ -11,13 +11,9 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { AppendReport, Refusal } from "../kernel/host/head-kernel.ts";
 import type { Limits } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import type { PeerSamples } from "../replication/peer-samples.ts";
 import type { LocalData } from "../replication/repair/local-data.ts";
-import {
-  type LocalIngester,
-  type PushResponse,
-  type RejectedSamples,
-  type SeriesBatch,
-} from "../rpc/ingester.ts";
+import type { LocalIngester, PushResponse, RejectedSamples, SeriesBatch } from "../rpc/ingester.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
 import {
   type LabelStatistics,
@@ -45,6 +41,7 @@ import { batchRows, decodeRows, frameRows, type PushRows } from "./push-rows.ts"
 import { recoverTenants } from "./recover.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping } from "./shipping.ts";
+import { StartCheck } from "./start-check.ts";
 import type { IngesterState, IngesterStatus, TenantStatus } from "./status.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
@@ -63,6 +60,7 @@ export interface IngesterDependencies extends SeriesLimitDependencies {
   /** Before a push is stored: it may throw, and the answer waits for its result. */
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
+  readonly peerSamples?: PeerSamples | undefined;
   readonly deletedTenants?: DeletedTenants;
   readonly wasmInstancesMax?: number;
   readonly turns?: Turns;
@@ -97,7 +95,7 @@ export class Ingester implements LocalIngester {
   readonly #turns: Turns;
   readonly #seriesLimit: SeriesLimit;
   readonly #failover: FailoverReads;
-  #absentUntilMs: (tenant: string) => number = () => -Infinity;
+  readonly #starts: StartCheck;
 
   constructor(options: IngesterOptions, deps: IngesterDependencies) {
     this.#options = options;
@@ -106,6 +104,7 @@ export class Ingester implements LocalIngester {
     this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#seriesLimit = new SeriesLimit(deps);
     this.#failover = new FailoverReads(deps.clock, this.#turns);
+    this.#starts = new StartCheck(deps.peerSamples);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
       this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants: this.#tenants });
@@ -259,10 +258,9 @@ export class Ingester implements LocalIngester {
 
   get localData(): LocalData {
     const parts = { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping };
-    const watchAbsence: LocalData["watchAbsence"] = (when) => void (this.#absentUntilMs = when);
     const admit = this.#deps.admitPush;
     const wal = () => ({ isCutShort: this.#isWalCutShort, blocked: this.#wal?.blocked?.message });
-    return { ...parts, mustRun: () => this.#mustRun(), watchAbsence, wal, admit };
+    return { ...parts, mustRun: () => this.#mustRun(), wal, admit };
   }
 
   /** What the gauges show at a scrape. */
@@ -295,12 +293,13 @@ export class Ingester implements LocalIngester {
     try {
       let open = this.#tenants.getLive(tenant);
       const counting = open && this.#seriesLimit.countFor(open, rows.size);
-      const flushed =
-        open && rows.failoverRows && this.#failover.flushedSamples(open, rows.failoverRows);
+      const flushed = open && rows.isFailover && this.#failover.flushedSamples(open, rows.batch);
       const catchingUp = this.#shipping?.missedDeletions.applyAfterPause();
-      if (counting || flushed || catchingUp) {
-        rows = rows.kept();
-        const [, earlier] = await Promise.all([counting, flushed, catchingUp]);
+      const checked = this.#starts.check(tenant, open, rows);
+      if (counting || flushed || catchingUp || checked) {
+        const waits = [checked ?? rows.kept(), flushed || undefined, counting, catchingUp] as const;
+        const [kept, earlier] = await Promise.all(waits);
+        rows = kept;
         if (earlier?.timestampsMs.length) await this.#pushEarlier(tenant, batchRows(earlier));
         this.#askLog(rows.size);
         open = this.#tenants.getLive(tenant);
@@ -370,9 +369,7 @@ export class Ingester implements LocalIngester {
       perMetric: this.#deps.perMetric?.(tenant.name),
       outOfOrderWindowMs: limits.outOfOrderTimeWindowMs,
       oldBeforeMs: oldBeforeMs(limits, this.#deps.clock.nowMs()),
-      zerosFromMs: rows.size.hasStarts
-        ? Math.max(tenant.blocks.endMs, this.#absentUntilMs(tenant.name))
-        : -Infinity,
+      zerosFromMs: rows.size.hasStarts ? tenant.blocks.endMs : -Infinity,
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
     tenant.lastPushMs = this.#deps.clock.monotonicMs();

@@ -26,8 +26,9 @@ export interface PushRows {
   /** For admission, before anything is decoded. */
   readonly size: PushSize;
   append(head: Head, limits: AppendLimits): AppendReport;
-  /** Set after an HA failover: gives a copy of the rows. */
-  readonly failoverRows?: (() => SeriesBatch) | undefined;
+  readonly isFailover: boolean;
+  /** A copy of the rows. */
+  readonly batch: () => SeriesBatch;
   /** The same rows in arrays that stay as they are over an await. */
   kept(): PushRows;
 }
@@ -44,7 +45,8 @@ export function batchRows(batch: SeriesBatch): PushRows {
       hasStarts: batch.startAgesMs !== undefined,
     },
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
-    failoverRows: batch.isFailover ? () => copyBatch(batch) : undefined,
+    isFailover: batch.isFailover === true,
+    batch: () => copyBatch(batch),
     kept: () => batchRows(copyBatch(batch)),
   };
 }
@@ -68,7 +70,8 @@ export function frameRows(frame: Uint8Array): PushRows {
       assert(hasHistograms(frame), "the kernel refused a push frame that its twin can read");
       throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
-    failoverRows: isFailoverFrame(frame) ? () => decodeRows(frame) : undefined,
+    isFailover: isFailoverFrame(frame),
+    batch: () => ({ ...decodeRows(frame), isFailover: rows.isFailover }),
     kept: () => rows,
   };
   return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
@@ -84,7 +87,7 @@ export function decodeRows(frame: Uint8Array): SeriesBatch {
 /** Older distributors send zeros in frames of their own. One that cannot be appended in order is dropped without an error. */
 function inOrderOnly(rows: PushRows): PushRows {
   return {
-    size: rows.size,
+    ...rows,
     append: (head, limits) => ({
       ...rows.append(head, { ...limits, outOfOrderWindowMs: 0 }),
       refused: [],

@@ -209,6 +209,4 @@ export interface LimitsSource {
   readonly version: number;
   /** Why the limits may not be the intended ones. Nothing expires while this is set. */
   readonly doubt?: string | undefined;
-  /** Calls `listener` just after a tenant's `ingestionTenantShardSize` has changed. */
-  watchShardSizes?(listener: (tenant: string, sizeBefore: number) => void): void;
 }

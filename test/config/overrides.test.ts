@@ -397,24 +397,3 @@ test("accept_ha_samples in an override warns where a distributor has no HA track
   assert.equal(await warned("-distributor.ha-tracker.enable"), "");
   assert.equal(await warned("-target=ingester"), "");
 });
-
-test("a reload tells of each tenant whose shard size has changed", async () => {
-  const file = (a: number, others: string): string =>
-    `overrides:\n  a: {ingestion_tenant_shard_size: ${a}}\n${others}`;
-  const { overrides, clock, write } = await setUp(
-    { "r.yaml": file(3, "  gone: {ingestion_tenant_shard_size: 4}\n") },
-    ["-distributor.ingestion-tenant-shard-size=9"],
-  );
-  await overrides.start();
-  const told: string[] = [];
-  overrides.watchShardSizes((tenant, sizeBefore) => {
-    told.push(`${tenant} ${sizeBefore} ${overrides.forTenant(tenant).ingestionTenantShardSize}`);
-  });
-  await write(
-    "r.yaml",
-    file(6, "  new: {ingestion_tenant_shard_size: 5}\n  same: {ingestion_rate: 5}\n"),
-  );
-  await clock.advance(60_000);
-  assert.deepEqual(told, ["a 3 6", "gone 4 9", "new 9 5"]);
-  await overrides.stop();
-});

@@ -9,6 +9,7 @@ import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../src/distributor/options.ts";
 import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import { peerSamples } from "../../src/replication/peer-samples.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import type { RingView } from "../../src/ring/ring-view.ts";
 import type { RingWatch } from "../../src/ring/ring-watch.ts";
@@ -78,6 +79,15 @@ export class RealReplicas implements AsyncDisposable {
       if (this.ingesters.has(instance.id)) continue;
       const deps = {
         ring: { instanceId: instance.id, shard },
+        peerSamples: peerSamples({
+          ownId: instance.id,
+          ring: this.#ring,
+          clientFor: (member) => this.ingester(member.instance.id).ingester,
+          isUnreachable: () => false,
+          shardSize: () => 0,
+          timeoutMs: 1000,
+          clock: this.clock,
+        }),
         seriesMax: (tenant: string) => localSeriesMax(this.#limits, watch, tenant),
       };
       const options = { clock: this.clock, limits: this.#limits, deps };

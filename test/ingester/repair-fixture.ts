@@ -5,6 +5,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import type { Limits, LimitsSource } from "../../src/model/limits.ts";
 import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
+import { peerSamples } from "../../src/replication/peer-samples.ts";
 import { type RepairMetrics, repairMetrics } from "../../src/replication/repair/metrics.ts";
 import type { RepairOptions } from "../../src/replication/repair/options.ts";
 import { RepairSource } from "../../src/replication/repair/repair-source.ts";
@@ -61,7 +62,6 @@ export class RepairCluster {
   readonly #instances = new Map<string, Instance>();
   readonly #nodes = new Map<string, RepairNode>();
   readonly #disks = new Map<string, MemoryFileSystem>();
-  readonly #resizes = new Map<string, (tenant: string, size: number) => void>();
   #starts = 0;
 
   private constructor(options: RepairClusterOptions) {
@@ -90,11 +90,6 @@ export class RepairCluster {
     this.ring.update(new Map(this.#instances), this.clock.nowMs());
   }
 
-  /** As a reload of the runtime file on every ingester. */
-  resizeShard(tenant: string, size: number): void {
-    for (const resize of this.#resizes.values()) resize(tenant, size);
-  }
-
   async start(id: string, overrides: Partial<RepairOptions> = {}): Promise<void> {
     const { clock, bucket, ring } = this;
     const files = this.#disks.get(id) ?? new MemoryFileSystem();
@@ -108,17 +103,20 @@ export class RepairCluster {
     const limits: LimitsSource = {
       forTenant: () => tenantLimits as Limits,
       version: 1,
-      watchShardSizes: (listener) =>
-        this.#resizes.set(id, (tenant, size) => {
-          const sizeBefore = tenantLimits.ingestionTenantShardSize;
-          tenantLimits.ingestionTenantShardSize = size;
-          listener(tenant, sizeBefore);
-        }),
     };
     const deletedTenants = new DeletedTenants({ bucket, clock, logger: new MemoryLogger() });
     await deletedTenants.refresh();
+    const deps = {
+      deletedTenants,
+      peerSamples: peerSamples({
+        ...{ ownId: id, ring, clock, timeoutMs: 1000 },
+        clientFor: ({ instance }) => this.node(instance.id).fixture.ingester,
+        isUnreachable: (peer) => this.unreachable.has(peer),
+        shardSize: () => tenantLimits.ingestionTenantShardSize,
+      }),
+    };
     const fixture = await IngesterFixture.start({
-      ...{ files, clock, seed, bucket, limits: tenantLimits, deps: { deletedTenants } },
+      ...{ files, clock, seed, bucket, limits: tenantLimits, deps },
       ingester: { shipIntervalMs: 0, maintenancePeriodMs: 1000 * HOUR_MS },
       ...(this.#options.instanceLimits && { instanceLimits: this.#options.instanceLimits }),
     });

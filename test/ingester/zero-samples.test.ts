@@ -114,12 +114,18 @@ test("a head puts no zero among samples that have left it for a block", async ()
 const RESET: MixedSeries = { f: [[T + 30_000, 5]] };
 const LAST: MixedSeries = { f: [[T + 15_000, 1_200_000]] };
 
+const WITHOUT_ZERO = [
+  [15_000, 1_200_000],
+  [30_000, 5],
+];
+
 async function pushAged(cluster: RepairCluster, id: string, series: MixedSeries): Promise<void> {
   const batch = { ...mixedBatch(series), startAgesMs: Uint32Array.of(17_000) };
   assert.deepEqual((await cluster.node(id).fixture.ingester.push("t", batch)).rejected, []);
 }
 
 const ABSENCES: Record<string, (cluster: RepairCluster) => Promise<void>> = {
+  "missed one push": async () => {},
   "was down": async (cluster) => {
     await cluster.crash("a");
     await cluster.start("a");
@@ -149,10 +155,7 @@ for (const [how, miss] of Object.entries(ABSENCES)) {
     await miss(cluster);
     for (const id of "abc") await pushAged(cluster, id, RESET);
     assert.deepEqual(await storedIn(Array.from("abc", (id) => cluster.node(id).fixture)), {
-      f: [
-        [15_000, 1_200_000],
-        [30_000, 5],
-      ],
+      f: WITHOUT_ZERO,
     });
   });
 }
@@ -171,13 +174,13 @@ const PRESENCES: Record<string, (cluster: RepairCluster) => Promise<void>> = {
     await cluster.clock.advance(1000);
     await cluster.start("b");
   },
-  "a minority of its peers is silent": async (cluster) => {
-    cluster.unreachable = new Set("bc");
+  "one peer is unreachable": async (cluster) => {
+    cluster.unreachable = new Set("b");
     await cluster.clock.advance(1000);
   },
   "the whole cluster has restarted": async (cluster) => {
     for (const id of "abcde") await cluster.crash(id);
-    for (const id of "ba") await cluster.start(id);
+    for (const id of "bcda") await cluster.start(id);
   },
   "its peers had no samples of the tenant": async (cluster) => {
     await cluster.crash("a");
@@ -198,56 +201,60 @@ for (const [when, prepare] of Object.entries(PRESENCES)) {
   });
 }
 
-/** The ingesters that store the zero of RESET, among five. */
-async function storingZeros(cluster: RepairCluster): Promise<string[]> {
-  const ids = [];
-  for (const id of "abcde") {
-    await pushAged(cluster, id, RESET);
-    if ((await storedIn([cluster.node(id).fixture]))["f"]?.length === 2) ids.push(id);
-  }
-  return ids;
-}
-
-for (const [what, from, to, sizeStoring] of [
-  ["a larger shard: only its former members", 3, 4, 3],
-  ["no shard any more: only its former members", 4, 0, 4],
-  ["a smaller shard: no ingester, as each has new series", 0, 3, undefined],
-  ["a shard of the same members: all", 0, 5, 0],
-  ["a change that ingesters have not read yet: only the members they know", 3, 3, 3],
-] as const) {
-  test(`who stores a zero from before ${what}`, async () => {
-    const limits = { ingestionTenantShardSize: from };
-    const cluster = await RepairCluster.start({ count: 5, limits });
-    await cluster.clock.advance(Math.max(0, T + 30_000 - cluster.clock.nowMs()));
-    cluster.resizeShard("t", to);
-    const members =
-      sizeStoring === undefined
-        ? []
-        : cluster.ring.shard({ tenant: "t", size: sizeStoring }).members;
-    assert.deepEqual(
-      await storingZeros(cluster),
-      members.map(({ instance }) => instance.id).toSorted(),
-    );
-  });
-}
-
-test("a shard size that is set before a tenant's first push costs no zero", async () => {
-  const cluster = await RepairCluster.start({ count: 5 });
-  await cluster.clock.advance(Math.max(0, T + 30_000 - cluster.clock.nowMs()));
-  for (const id of "abcde") cluster.member(id).setState({ tenantFilter: "" });
-  cluster.resizeShard("t", 3);
-  assert.equal((await storingZeros(cluster)).length, 3);
+test("an ingester that a new shard gives the series puts no zero among the old shard's samples", async () => {
+  const cluster = await RepairCluster.start({ count: 6, limits: { ingestionTenantShardSize: 3 } });
+  const shard = cluster.ring.shard({ tenant: "t", size: 3 }).members.map((one) => one.instance.id);
+  const former = Array.from("abcdef").filter((id) => !shard.includes(id));
+  for (const id of former) await pushMixed(cluster.node(id).fixture, LAST);
+  for (const id of shard) await pushAged(cluster, id, RESET);
+  const all = Array.from("abcdef", (id) => cluster.node(id).fixture);
+  assert.deepEqual(await storedIn(all), { f: WITHOUT_ZERO });
 });
 
-test("a counter that starts after a change of the shard size gets its zero", async () => {
-  const cluster = await RepairCluster.start({ count: 5 });
-  cluster.resizeShard("t", 3);
-  await cluster.clock.advance(60_000);
-  const id = cluster.ring.shard({ tenant: "t", size: 3 }).members[0]?.instance.id ?? "";
-  const nowMs = cluster.clock.nowMs();
-  await pushAged(cluster, id, { f: [[nowMs, 5]] });
-  assert.deepEqual((await storedIn([cluster.node(id).fixture]))["f"], [
-    [nowMs - 17_000 - T, 0],
-    [nowMs - T, 5],
+test("every replica stores a zero that is due, also just after a rolling restart", async () => {
+  const cluster = await RepairCluster.start();
+  await cluster.clock.advance(Math.max(0, T + 30_000 - cluster.clock.nowMs()));
+  for (const id of "abc") {
+    await cluster.crash(id);
+    await cluster.start(id);
+  }
+  const f = [
+    [T + 30_000, 5],
+    [T + 60_000, 2],
+  ] as const;
+  const h = f.map(([timeMs, value]) => [timeMs, counted(value)] as const);
+  const batch = { ...mixedBatch({ f, h }), startAgesMs: new Uint32Array(4).fill(17_000) };
+  for (const id of "abc") {
+    const { fixture } = cluster.node(id);
+    await fixture.ingester.push("t", batch);
+    const expected = [
+      [13_000, 0],
+      [30_000, 5],
+      [43_000, 0],
+      [60_000, 2],
+    ];
+    assert.deepEqual(await storedIn([fixture]), {
+      f: expected,
+      h: expected.map(([atMs, value]) => [atMs, `h${value}`]),
+    });
+  }
+});
+
+test("if peers hang, samples are stored in order and without a zero", async (t) => {
+  const cluster = await RepairCluster.start();
+  for (const id of "bc") {
+    t.mock.method(cluster.node(id).fixture.ingester, "lastSamples", () => new Promise(() => {}));
+  }
+  const { fixture } = cluster.node("a");
+  await pushMixed(fixture, { f: [[T, 1]] });
+  const first = pushAged(cluster, "a", RESET);
+  const second = fixture.ingester.push("t", mixedBatch({ f: [[T + 45_000, 6]] }));
+  await cluster.clock.advance(1000);
+  await first;
+  assert.deepEqual((await second).rejected, []);
+  assert.deepEqual((await storedIn([fixture]))["f"], [
+    [0, 1],
+    [30_000, 5],
+    [45_000, 6],
   ]);
 });

@@ -272,6 +272,7 @@ export class SimProcess {
       chunkMetrics: headChunkMetrics(this.#registry),
       writeCut: machine.openCutThread().writeCut,
       admitPush: (tenant) => this.#life?.admitPush(tenant),
+      peerSamples: this.rings.peerSamples(this.#limits, this.#clientFor),
       onDataLoss: () => member.reportLoss(),
       storage: {
         bucket: this.#machine.bucket,

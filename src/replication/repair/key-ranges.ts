@@ -34,16 +34,6 @@ export function hasAllKeys(ranges: readonly number[]): boolean {
   return ranges[0] === 0 && ranges[1] === LAST_KEY;
 }
 
-export function hasKeysBeyond(ranges: readonly number[], others: readonly number[]): boolean {
-  let other = 0;
-  for (let at = 0; at < ranges.length; at += 2) {
-    const [first, last] = [ranges[at] as number, ranges[at + 1] as number];
-    while ((others[other + 1] ?? Infinity) < last) other += 2;
-    if ((others[other] ?? Infinity) > first) return true;
-  }
-  return false;
-}
-
 export function hasKey(ranges: readonly number[], key: number): boolean {
   let [low, high] = [0, ranges.length >> 1];
   while (low < high) {

@@ -43,8 +43,6 @@ export interface LocalData {
   };
   readonly lateLog: LateLog;
   readonly shipping: { isShipped(tenant: string, ulid: string): boolean } | undefined;
-  /** Tells the ingester until when it may lack samples of a tenant that its peers have. */
-  readonly watchAbsence: (untilMs: (tenant: string) => number) => void;
   readonly wal: () => {
     /** It was empty at the start, or ended in a torn record. */
     readonly isCutShort: boolean;

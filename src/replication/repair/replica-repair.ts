@@ -10,10 +10,9 @@ import { allLosses, isRepaired, lossMark } from "../losses.ts";
 import { restartSafety, type SafetyRing } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
 import { MARKS_MAX, type RepairState, stateOf } from "../state.ts";
-import { Absence } from "./absence.ts";
 import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
-import { hasKeysBeyond, ownedKeyRanges } from "./key-ranges.ts";
+import { ownedKeyRanges } from "./key-ranges.ts";
 import type { ExemplarStore } from "./local-data.ts";
 import { hasCopied, openLosses, requestMarks } from "./marks.ts";
 import { MissingSamples } from "./missing-samples.ts";
@@ -51,8 +50,6 @@ export class ReplicaRepair {
   readonly #deps: ReplicaRepairDependencies;
   readonly #state: RepairStateFile;
   readonly #store: CopyStore;
-  readonly #absence = new Absence();
-  #wasActive = false;
   readonly #exemplarOwners = new ExemplarOwners();
   #missing: MissingSamples | undefined;
   /** Peers that have no sample which this ingester is known to have missed. */
@@ -94,17 +91,6 @@ export class ReplicaRepair {
     this.#lastTickMs = clock.monotonicMs();
     this.#tick();
     this.#timer = every(clock, TICK_MS, () => this.#tick());
-    this.#deps.local.watchAbsence((tenant) => {
-      // The first push after an absence may come before the next tick.
-      if (!this.#wasActive || this.#hasStalled) this.#noticeOutages();
-      // Distributors may read a new shard size before this process does.
-      if (this.#isOutsideShard(tenant)) return this.#settledAtMs;
-      return this.#absence.untilMs(tenant);
-    });
-    this.#deps.limits.watchShardSizes?.((tenant, sizeBefore) => {
-      if (!hasKeysBeyond(this.#keyRanges(tenant), this.#keyRanges(tenant, sizeBefore))) return;
-      this.#absence.noteShard(tenant, this.#peers, this.#settledAtMs);
-    });
   }
 
   async stop(): Promise<void> {
@@ -132,38 +118,19 @@ export class ReplicaRepair {
     return this.#peers.filter(({ instance }) => !this.#caughtUp.has(instance.id));
   }
 
-  get #hasStalled(): boolean {
-    return this.#deps.clock.monotonicMs() - this.#lastTickMs > STALL_MS;
-  }
-
-  /** When all distributors will have acted on what happens now. */
-  get #settledAtMs(): number {
-    return this.#deps.clock.nowMs() + this.#options.settleMs + BREAKER_MS;
-  }
-
-  #shardSize(tenant: string): number {
-    return this.#deps.limits.forTenant(tenant).ingestionTenantShardSize;
-  }
-
-  #keyRanges(tenant: string, size = this.#shardSize(tenant)): readonly number[] {
-    const { ring, member } = this.#deps;
+  #keyRanges(tenant: string): readonly number[] {
+    const { ring, member, limits } = this.#deps;
+    const size = limits.forTenant(tenant).ingestionTenantShardSize;
     return ownedKeyRanges(ring.shard({ tenant, size }), member.instance?.id ?? "");
   }
 
-  #isOutsideShard(tenant: string): boolean {
-    const { ring, member } = this.#deps;
-    const size = this.#shardSize(tenant);
-    if (size <= 0) return false;
-    const ownId = member.instance?.id;
-    return !ring.shard({ tenant, size }).members.some(({ instance }) => instance.id === ownId);
-  }
-
   #noticeOutages(): void {
-    const { clock, member, local, ring, unreachable } = this.#deps;
+    const { clock, member, local, unreachable } = this.#deps;
     const { settleMs } = this.#options;
-    const missesPushes = this.#hasStalled || local.wal().blocked !== undefined;
+    const hasStalled = clock.monotonicMs() - this.#lastTickMs > STALL_MS;
+    const missesPushes = hasStalled || local.wal().blocked !== undefined;
     if (missesPushes) this.#fallBehind(settleMs + BREAKER_MS);
-    if (this.#hasStalled) member.setState({ stalledMs: Math.floor(clock.nowMs()) });
+    if (hasStalled) member.setState({ stalledMs: Math.floor(clock.nowMs()) });
     this.#lastTickMs = clock.monotonicMs();
     if (member.instance?.state !== "ACTIVE") {
       this.#running?.abort.abort();
@@ -179,15 +146,6 @@ export class ReplicaRepair {
     const back = active.filter(({ instance: { id } }) => this.#silent.has(id) && !silent.has(id));
     if (back.length > 0) this.#fallBehind(settleMs, back);
     this.#silent = silent;
-    const untilMs = this.#settledAtMs;
-    const heard = active.filter(({ instance }) => !silent.has(instance.id));
-    const unheard = active.filter(({ instance }) => silent.has(instance.id));
-    if (missesPushes) this.#absence.note(ring.view, active, untilMs);
-    else if (!this.#wasActive) this.#absence.note(ring.view, heard, untilMs);
-    // If most peers are silent, this ingester is probably the one that is cut off.
-    else if (unheard.length > heard.length) this.#absence.note(ring.view, unheard, untilMs);
-    this.#absence.noteRing(ring.view, this.#peers, untilMs);
-    this.#wasActive = member.instance?.state === "ACTIVE";
   }
 
   #fallBehind(delayMs: number, peers: readonly Member[] = this.#peers): void {
@@ -303,7 +261,6 @@ export class ReplicaRepair {
       this.#failure = undefined;
       this.#retryMs = RETRY_MIN_MS;
       if (this.#behind.length > 0) return;
-      if (!isRoutine) this.#absence.end();
       metrics.lastSuccess.set(clock.nowMs() / 1000);
       const durationMs = Math.round(clock.monotonicMs() - startMs);
       if (!isRoutine) logger.info({ durationMs }, "caught up with the other replicas");
