@@ -126,7 +126,7 @@ class SimulatedRing {
       hasData: true,
       lostDataAtMs: 0,
       firstDataAtMs: 0,
-      versions: { muninn: "1" },
+      metadata: { muninn: "1" },
       tokensUpdatedAtMs: nowMs,
       tokens,
     };

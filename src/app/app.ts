@@ -90,7 +90,7 @@ export class App implements Overview {
     const { ingester, queriers, sidecar } = this.parts;
     // A process that also takes pushes or queries stays in service for them.
     const refusal = (ingester ?? queriers) === undefined ? sidecar?.refusal : undefined;
-    for (const unready of [ingester?.life.unready, queriers?.unready, refusal]) {
+    for (const unready of [ingester?.lifecycler.unready, queriers?.unready, refusal]) {
       if (unready !== undefined) reasons.push(unready);
     }
     if (this.#stopping) reasons.unshift("the process is shutting down");

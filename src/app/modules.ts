@@ -21,8 +21,8 @@ import { registerOtlpRoutes } from "../distributor/otlp/routes.ts";
 import { registerDistributorRoutes } from "../distributor/routes.ts";
 import { HttpServer } from "../http/server.ts";
 import { Ingester } from "../ingester/ingester.ts";
-import { IngesterLife } from "../ingester/ingester-life.ts";
-import { registerIngesterLifeRoutes } from "../ingester/life-routes.ts";
+import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
+import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { ReplicatedAppender } from "../replication/push/replicated-appender.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
@@ -41,12 +41,7 @@ import { NodeHealth } from "./health/node-health.ts";
 import { TenantUsage } from "./health/tenant-usage.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
-import {
-  distributorOptions,
-  httpOptions,
-  ingesterLifeOptions,
-  ingesterOptions,
-} from "./options.ts";
+import { distributorOptions, httpOptions, ingesterOptions, lifecyclerOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { queryModules } from "./query-modules.ts";
 import { repairModule } from "./repair-module.ts";
@@ -154,9 +149,9 @@ export const modules: readonly Module<Parts>[] = [
         walMetrics: walMetrics(registry),
         chunkMetrics: headChunkMetrics(registry),
         writeCut: cuts.writeCut,
-        admitPush: (tenant) => life.admitPush(tenant),
+        admitPush: (tenant) => lifecycler.admitPush(tenant),
         onDataLoss: (isUploaded = false) =>
-          member.reportLoss(isUploaded && (isAlone || sharesBucket(context))),
+          member.reportLoss(isUploaded && (isSingleProcess || sharesBucket(context))),
         peerSamples: rings.peerSamples(limits, rpc.ingesterFor),
         deletedTenants: parts.deletedTenants,
         storage: {
@@ -164,12 +159,12 @@ export const modules: readonly Module<Parts>[] = [
           metrics: shippingMetrics(registry, () => part.oldestUnshippedMs),
         },
       });
-      rpc.serveIngester(part, () => life.beganAtMs);
+      rpc.serveIngester(part, () => lifecycler.epochMs);
       const member = rings.ingesterMember();
-      const isAlone = parts.cluster.isSingleProcess;
-      const own = { rings, member, ingester: part, isAlone };
-      const lifeOptions = { ...ingesterLifeOptions(config), sharesBucket: sharesBucket(context) };
-      const life: IngesterLife = new IngesterLife(lifeOptions, {
+      const isSingleProcess = parts.cluster.isSingleProcess;
+      const own = { rings, member, ingester: part, isSingleProcess };
+      const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
+      const lifecycler: Lifecycler = new Lifecycler(options, {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "ingester" }),
@@ -179,13 +174,13 @@ export const modules: readonly Module<Parts>[] = [
         writers: writerRecords(context, own, bucket.bucketFor("ingester")),
       });
       return {
-        part: { ingester: part, life, member, writeCopies: cuts.writeCopies },
+        part: { ingester: part, lifecycler, member, writeCopies: cuts.writeCopies },
         start: async () => {
-          await life.enter(instanceAddress(context, "ingester", rpc.address));
+          await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           await part.start();
         },
         stop: async () => {
-          await part.stop({ flush: life.needsFlush });
+          await part.stop({ flush: lifecycler.needsFlush });
           await cuts.close();
         },
         discard: () => cuts.close(),
@@ -201,13 +196,13 @@ export const modules: readonly Module<Parts>[] = [
   module(
     "ingesterRing",
     ["ingester", "extrasStore", "repair", "http"],
-    (_context, { ingester: { life }, http }) => {
-      http.routes((app) => registerIngesterLifeRoutes(app, life));
+    (_context, { ingester: { lifecycler }, http }) => {
+      http.routes((app) => registerLifecycleRoutes(app, lifecycler));
       return {
-        part: life,
-        start: () => life.ready(),
-        stop: () => life.leave(),
-        progress: () => life.progress,
+        part: lifecycler,
+        start: () => lifecycler.ready(),
+        stop: () => lifecycler.leave(),
+        progress: () => lifecycler.progress,
       };
     },
   ),

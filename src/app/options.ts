@@ -5,7 +5,7 @@ import type { Config } from "../config/config.ts";
 import { inside } from "../config/defaults.ts";
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../distributor/options.ts";
 import { HTTP_DEFAULTS, type HttpOptions } from "../http/options.ts";
-import type { IngesterLifeOptions } from "../ingester/ingester-life.ts";
+import type { LifecyclerOptions } from "../ingester/lifecycler.ts";
 import { DEFAULT_INGESTER_OPTIONS, type IngesterOptions } from "../ingester/options.ts";
 import type { IngesterQueryableOptions } from "../querier/sources/ingesters/ingester-queryable.ts";
 import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
@@ -96,7 +96,7 @@ export function querierOptions({ querier, queryFrontend }: Config): QuerierOptio
   };
 }
 
-export function ingesterLifeOptions(config: Config): IngesterLifeOptions {
+export function lifecyclerOptions(config: Config): LifecyclerOptions {
   const { ring, dataDir } = config;
   return {
     flushOnShutdown: ingesterOptions(config).flushOnShutdown,

@@ -13,7 +13,7 @@ import type { ExtrasStore } from "../distributor/extras-store.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import type { HttpServer } from "../http/server.ts";
 import type { Ingester } from "../ingester/ingester.ts";
-import type { IngesterLife } from "../ingester/ingester-life.ts";
+import type { Lifecycler } from "../ingester/lifecycler.ts";
 import type { QuerierComponent } from "../querier/component.ts";
 import type { WithSidecarsDependencies } from "../querier/sources/sidecars/with-sidecars.ts";
 import type { ExtrasService } from "../query/extras-service.ts";
@@ -47,7 +47,7 @@ export interface Parts {
   readonly rpc: Rpc;
   readonly ingester: {
     readonly ingester: Ingester;
-    readonly life: IngesterLife;
+    readonly lifecycler: Lifecycler;
     readonly member: RingMember;
     readonly writeCopies: WriteCopies;
   };
@@ -60,7 +60,7 @@ export interface Parts {
   };
   readonly extrasWriter: ExtrasStore;
   readonly extrasReader: ExtrasService;
-  readonly ingesterRing: IngesterLife;
+  readonly ingesterRing: Lifecycler;
   readonly distributorRing: RingMember;
   /** Undefined: pairs are not followed. */
   readonly haTracker: HaTracker | undefined;

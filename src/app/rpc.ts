@@ -13,7 +13,7 @@ import type { FileWatcher } from "../http/file-watcher.ts";
 import type { HttpMetrics } from "../http/metrics.ts";
 import type { GatewayClients } from "../querier/sources/all-samples.ts";
 import { ringDigest } from "../replication/ring-digest.ts";
-import { answersReads, type Member, takesWrites } from "../ring/ring-view.ts";
+import { type Member, servesReads, takesWrites } from "../ring/ring-view.ts";
 import { CIRCUIT_BREAKER_DEFAULTS } from "../rpc/circuit-breaker.ts";
 import { GUARD_DEFAULTS, type GuardOptions } from "../rpc/guard.ts";
 import { IngesterPool } from "../rpc/http/ingester-pool.ts";
@@ -160,7 +160,7 @@ export class Rpc {
   /** One that comes back is met without prejudice: what its breaker has learned was about its last life. */
   #closeUncalled(): void {
     const called = this.#deps.rings.ingester.view.members.filter(
-      (member) => takesWrites(member) || answersReads(member),
+      (member) => takesWrites(member) || servesReads(member),
     );
     this.#pool?.retain(new Set(called.map(({ instance }) => instance.id)));
   }

@@ -25,11 +25,11 @@ export interface PublisherParts {
   readonly rings: Rings;
   readonly member: RingMember;
   readonly ingester: Pick<Ingester, "status" | "oldestUnshippedMs">;
-  readonly isAlone: boolean;
+  readonly isSingleProcess: boolean;
 }
 
 export function statePublisher(context: Context, parts: PublisherParts): ReplicaStatePublisher {
-  const { rings, member, ingester, isAlone } = parts;
+  const { rings, member, ingester, isSingleProcess } = parts;
   return new ReplicaStatePublisher({
     member,
     clock: context.machine.clock,
@@ -38,19 +38,19 @@ export function statePublisher(context: Context, parts: PublisherParts): Replica
     tenants: () => ingester.status.tenants.map(({ tenant }) => tenant),
     quorum: () => rings.weakestQuorum,
     localBlocks: async () =>
-      readsDefaultBucket(context, isAlone) ? undefined : await localBlocks(context),
+      readsDefaultBucket(context, isSingleProcess) ? undefined : await localBlocks(context),
   });
 }
 
 export function writerRecords(
   { machine: { clock, logger } }: Context,
-  { member, ingester, isAlone }: PublisherParts,
+  { member, ingester, isSingleProcess }: PublisherParts,
   bucket: Bucket,
 ): WriterRecords {
   const isFlushed = (): boolean =>
     ingester.oldestUnshippedMs === undefined &&
     ingester.status.tenants.every(({ minTimeMs }) => minTimeMs === undefined);
-  return new WriterRecords({ isAlone, bucket, member, isFlushed, clock, logger });
+  return new WriterRecords({ isSingleProcess, bucket, member, isFlushed, clock, logger });
 }
 
 /** False for the default folder, which each member has for itself. */
@@ -64,11 +64,11 @@ function defaultBucket({ config }: Context): string {
 }
 
 /** Whether all queriers read the default folder of this process. */
-function readsDefaultBucket(context: Context, isAlone: boolean): boolean {
+function readsDefaultBucket(context: Context, isSingleProcess: boolean): boolean {
   const { backend, filesystem } = context.config.storage;
   const isInUse =
     backend === "filesystem" && resolve(filesystem.dir) === resolve(defaultBucket(context));
-  return isInUse && (isAlone || sharesBucket(context));
+  return isInUse && (isSingleProcess || sharesBucket(context));
 }
 
 async function localBlocks(context: Context): Promise<ReplicaState["localBlocks"]> {

@@ -70,7 +70,7 @@ export class Rings {
       zoneAware: ring.zoneAwarenessEnabled,
       excludedZones: ring.excludedZones,
       replicas: REPLICA_RULES,
-      keptMs: context.config.tsdb.retentionPeriodMs,
+      retentionMs: context.config.tsdb.retentionPeriodMs,
       autoForgetPeriods: ring.autoForgetUnhealthyPeriods,
     });
     this.catchUp = new RingCatchUp({
@@ -261,7 +261,7 @@ export class Rings {
 
   #member(
     name: RingName,
-    options: Omit<RingMemberOptions, "id" | "zone" | "versions" | "key"> & Partial<OwnEntry>,
+    options: Omit<RingMemberOptions, "id" | "zone" | "metadata" | "key"> & Partial<OwnEntry>,
   ): RingMember {
     const { config, machine } = this.#context;
     return new RingMember(
@@ -269,7 +269,7 @@ export class Rings {
         ...options,
         id: options.id ?? instanceId(name, config, machine.hostName),
         zone: zoneOf(name, config),
-        versions: withState(
+        metadata: withState(
           { muninn: manifest.version, ...OWN_CAPABILITIES },
           {
             ...options.state,
@@ -288,7 +288,7 @@ export class Rings {
         logger: this.#logger,
         metrics: this.#metrics,
         announce: (instance) => this.#cluster.announce(RING_KEYS[name], instance),
-        tell: (instance) => this.#cluster.notify(RING_KEYS[name], instance),
+        notify: (instance) => this.#cluster.notify(RING_KEYS[name], instance),
         exchangeWith: (id) => this.#cluster.fetchFrom(id),
         startedAtMs: (id) => this.#cluster.startedAtMs(id),
         volumeId: async () => await machine.volumeId?.(config.ingester.wal.dir),

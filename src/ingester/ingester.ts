@@ -119,7 +119,7 @@ export class Ingester implements LocalIngester {
     );
   }
 
-  // -------------------------------------------------------------------------------------------- life
+  // --------------------------------------------------------------------------------------- lifecycle
 
   /** Reads the log; resolves when all of it is queryable. A damaged log is a CorruptionError. */
   async start(): Promise<void> {

@@ -41,7 +41,7 @@ export function awaitedBy(
 }
 
 /** For the log, /ready and the ring page; undefined if the instance is not waiting. */
-export function admissionText(instance: Pick<Instance, "id" | "versions">): string | undefined {
+export function admissionText(instance: Pick<Instance, "id" | "metadata">): string | undefined {
   const { awaited } = stateOf(instance);
   return awaited && waitingText(instance.id, awaited);
 }

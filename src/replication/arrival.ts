@@ -12,7 +12,7 @@ import { isOlderThan, type PersistedTokens, readTokenFile, writeTokenFile } from
 import { quorumOf } from "./write-quorums.ts";
 
 /** After so many heartbeat periods without one, the earlier name of this disk counts as dead. */
-const SILENT_PERIODS = 3;
+const MISSED_HEARTBEATS_MAX = 3;
 /** Each exchange holds the cluster's state in memory. */
 const EXCHANGES_MAX = 3;
 const EXCHANGE_WAIT_MS = 5_000;
@@ -132,7 +132,7 @@ async function isCopyOf(
     new Promise((resolve) => void clock.after(heartbeatPeriodMs, resolve));
   const beatsAgain = async (): Promise<boolean> => {
     const { heartbeatMs } = latest();
-    for (let period = 1; period < SILENT_PERIODS; period++) {
+    for (let period = 1; period < MISSED_HEARTBEATS_MAX; period++) {
       await sleep();
       if (latest().heartbeatMs !== heartbeatMs && latest().state !== "LEFT") return true;
     }

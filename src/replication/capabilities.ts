@@ -41,7 +41,7 @@ export type Capability = (typeof CAPABILITIES)[number];
 /** The metadata with which this build starts every entry. */
 export const OWN_CAPABILITIES: Metadata = withState({}, { capabilities: CAPABILITIES });
 
-export function hasCapability(peer: Pick<Instance, "versions">, capability: Capability): boolean {
+export function hasCapability(peer: Pick<Instance, "metadata">, capability: Capability): boolean {
   return stateOf(peer).capabilities?.includes(capability) ?? false;
 }
 

@@ -11,11 +11,11 @@
 import { maxOf } from "../base/arrays.ts";
 import type { Instance } from "../ring/instance.ts";
 import {
-  answersReads,
   describeMembers,
   type Member,
   type RingView,
   START_MORE,
+  servesReads,
 } from "../ring/ring-view.ts";
 import { type PastQuorum, stateOf } from "./state.ts";
 import { mayHoldTenant } from "./tenant-filter.ts";
@@ -58,11 +58,11 @@ export interface ReadPlan {
 /** `sinceMs`: the start of the look-back; older samples are in the bucket. `minTimeMs`: the start of the query. */
 export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): ReadPlan {
   const holders = view.members.filter(({ instance }) => instance.hasData);
-  const missing = holders.filter((member) => !answersReads(member));
+  const missing = holders.filter((member) => !servesReads(member));
   const spare = view.minSuccess - 1 - view.countUnits(missing);
   const fault = faultOf(view, missing, spare);
   return {
-    ask: holders.filter(answersReads),
+    ask: holders.filter(servesReads),
     missing,
     byZone: view.spansZones,
     mayFail: fault === undefined ? spare : 0,
@@ -173,7 +173,7 @@ export interface QueryRange {
 /** Warnings about samples that are neither on a ring member nor in the shared bucket. */
 export function outsideWarnings(members: readonly Member[], query: QueryRange): string[] {
   // The entry of a dead ingester may be outdated.
-  const live = members.filter(answersReads).map(({ instance }) => stateOf(instance));
+  const live = members.filter(servesReads).map(({ instance }) => stateOf(instance));
   const seeds = live.find(({ unheardSeeds }) => unheardSeeds)?.unheardSeeds;
   return [
     seeds &&

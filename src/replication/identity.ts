@@ -37,7 +37,7 @@ export interface Identity {
   readonly isRestored: boolean;
 }
 
-type Self = Pick<Instance, "id" | "zone" | "versions">;
+type Self = Pick<Instance, "id" | "zone" | "metadata">;
 
 interface OwnLoss {
   readonly lostDataAtMs: number;
@@ -106,7 +106,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     id: self.id,
     address: arrival.address,
     zone: self.zone,
-    versions: withState(self.versions, state),
+    metadata: withState(self.metadata, state),
     state: tokens.length > 0 ? "JOINING" : "PENDING",
     heartbeatMs: stamp,
     registeredAtMs: isLost ? stamp : (epochMs ?? persisted?.registeredAtMs ?? stamp),

@@ -60,16 +60,16 @@ function hadOnlyCopy(loss: Loss, beforeMs: number): boolean {
 }
 
 function lossOf(instance: Instance, ring: RingDescriptor): Loss {
-  const { id, zone, versions, heartbeatMs } = instance;
+  const { id, zone, metadata, heartbeatMs } = instance;
   const successor = isMember(instance) ? undefined : stateOf(instance).replacedBy;
   if (successor === undefined) {
     const lostDataAtMs = lossAtMs(instance);
     const isBack = isMember(instance) && isDisplacedDiskBack(instance, ring);
-    return { id, zone, versions, lostDataAtMs, goneBeforeMs: isBack ? 0 : goneBeforeMs(instance) };
+    return { id, zone, metadata, lostDataAtMs, goneBeforeMs: isBack ? 0 : goneBeforeMs(instance) };
   }
   // The tombstone may arrive before the entry of the new name.
   const isKnown = (ring.get(successor)?.heartbeatMs ?? 0) >= heartbeatMs;
-  return { id, zone, versions, lostDataAtMs: isKnown ? 0 : heartbeatMs };
+  return { id, zone, metadata, lostDataAtMs: isKnown ? 0 : heartbeatMs };
 }
 
 /** What the entry itself says is gone. A tombstone copies the member's metadata, so it has its own field. */

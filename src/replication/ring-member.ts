@@ -18,7 +18,7 @@ import { replacedBy } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
 
 /** How long `publishState` waits for the notification. Pushes wait for it. */
-const TELL_WAIT_MS = 250;
+const NOTIFY_WAIT_MS = 250;
 /** Progress is published a little before a heartbeat is due, and so replaces it. */
 const PROGRESS_PERIODS = 0.8;
 
@@ -34,7 +34,7 @@ export interface RingMemberDependencies extends ArrivalDependencies {
   /** Resolves when the other members have been notified of the entry, or that has timed out. */
   readonly announce: (published: Instance) => Promise<void>;
   /** The same without waiting for gossip; absent: `announce`. */
-  readonly tell?: (published: Instance) => Promise<void>;
+  readonly notify?: (published: Instance) => Promise<void>;
 }
 
 export class RingMember {
@@ -48,9 +48,9 @@ export class RingMember {
   #onDisk: PersistedTokens | undefined;
   /** The announcement that this instance replaces another. */
   #succession: Promise<unknown> | undefined;
-  #telling: Promise<void> = Promise.resolve();
-  /** Begins when `#telling` ends. */
-  #nextTelling: Promise<void> | undefined;
+  #notification: Promise<void> = Promise.resolve();
+  /** Begins when `#notification` ends. */
+  #nextNotification: Promise<void> | undefined;
   #writing: Promise<void> = Promise.resolve();
   /** The next value for the tokens file, and the last one that is durable. */
   #progressMs: number | undefined;
@@ -112,10 +112,10 @@ export class RingMember {
   }
 
   setState(changes: ReplicaState): void {
-    const { versions } = this.#own;
-    const next = withState(versions, changes);
-    if (this.#isGone || next === versions) return;
-    this.#publish(this.#lifecycle.update({ versions: next }, this.#deps.watch.nowMs()));
+    const { metadata } = this.#own;
+    const next = withState(metadata, changes);
+    if (this.#isGone || next === metadata) return;
+    this.#publish(this.#lifecycle.update({ metadata: next }, this.#deps.watch.nowMs()));
   }
 
   /**
@@ -133,10 +133,10 @@ export class RingMember {
     if (this.#onDisk !== undefined) this.#persist({ ...this.#onDisk, ...damage });
     if (!this.#isGone) {
       const goneBeforeMs = isInBucket ? this.#goneBeforeMs : undefined;
-      const versions = withState(own.versions, { goneBeforeMs, displaced: undefined });
-      this.#publish(this.#lifecycle.update({ lostDataAtMs, versions }, nowMs));
+      const metadata = withState(own.metadata, { goneBeforeMs, displaced: undefined });
+      this.#publish(this.#lifecycle.update({ lostDataAtMs, metadata }, nowMs));
     }
-    await Promise.all([this.#writing, this.#hasServed && this.#tell()]);
+    await Promise.all([this.#writing, this.#hasServed && this.#notify()]);
   }
 
   /** Of this instance's losses, only samples before this are neither in the bucket nor repaired. */
@@ -154,20 +154,20 @@ export class RingMember {
     // `ready` announces whatever was set before.
     if (!this.#hasServed) return;
     const late = Promise.withResolvers<void>();
-    const timer = this.#deps.clock.after(TELL_WAIT_MS, late.resolve);
-    await Promise.all([this.#writing, Promise.race([this.#tell(), late.promise])]);
+    const timer = this.#deps.clock.after(NOTIFY_WAIT_MS, late.resolve);
+    await Promise.all([this.#writing, Promise.race([this.#notify(), late.promise])]);
     timer.cancel();
   }
 
   /** One at a time; changes that come meanwhile share the next. */
-  #tell(): Promise<void> {
-    const { tell = this.#deps.announce } = this.#deps;
-    this.#nextTelling ??= this.#telling.then(() => {
-      this.#nextTelling = undefined;
-      this.#telling = tell(withoutTokens(this.#own));
-      return this.#telling;
+  #notify(): Promise<void> {
+    const { notify = this.#deps.announce } = this.#deps;
+    this.#nextNotification ??= this.#notification.then(() => {
+      this.#nextNotification = undefined;
+      this.#notification = notify(withoutTokens(this.#own));
+      return this.#notification;
     });
-    return this.#nextTelling;
+    return this.#nextNotification;
   }
 
   /** Call it when the component runs. Resolves when the instance is ACTIVE and the others are notified. */
@@ -251,7 +251,7 @@ export class RingMember {
     this.#listening?.cancel();
     const own = this.#own;
     const flushedGoneBeforeMs = isFlushed ? this.#goneBeforeMs : undefined;
-    const metadata = withState(own.versions, { flushedGoneBeforeMs });
+    const metadata = withState(own.metadata, { flushedGoneBeforeMs });
     this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), { unregister, metadata }));
     for (const resolve of this.#activeWaiters) resolve();
     await this.#writing;
@@ -270,8 +270,8 @@ export class RingMember {
   #step(nowMs = this.#deps.watch.nowMs()): void {
     if (this.#isGone) return;
     const { watch } = this.#deps;
-    const news = this.#lifecycle.step(watch.descriptor, nowMs, this.#clearance);
-    if (news !== undefined) this.#publish(news);
+    const changed = this.#lifecycle.step(watch.descriptor, nowMs, this.#clearance);
+    if (changed !== undefined) this.#publish(changed);
     if (this.#lifecycle.isPrepared) this.#seekAdmission();
     if (this.#lifecycle.isActive) {
       this.#admitting?.stop();

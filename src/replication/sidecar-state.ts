@@ -27,7 +27,7 @@ export function sidecarState(source: SidecarSource): ReplicaState {
 }
 
 /** Unreadable state gets defaults under which the sidecar is queried more often, never less. */
-export function sourceOf(instance: Pick<Instance, "id" | "versions">): SidecarSource {
+export function sourceOf(instance: Pick<Instance, "id" | "metadata">): SidecarSource {
   const { tenant, sourceId, labelSet, labelsJson, claim, dataSinceMs } = stateOf(instance);
   return {
     tenant: tenant ?? "",

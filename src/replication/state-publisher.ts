@@ -119,10 +119,11 @@ export class ReplicaStatePublisher {
     const own = member.instance;
     if (own === undefined) return;
     const present = quorumOf(ring.view);
-    const keptFromMs = Math.max(0, clock.nowMs() - (retentionPeriodMs || Infinity));
-    const isWeak = (one: PastQuorum): boolean => one.untilMs > keptFromMs && isWeaker(one, present);
+    const retainedFromMs = Math.max(0, clock.nowMs() - (retentionPeriodMs || Infinity));
+    const isWeak = (one: PastQuorum): boolean =>
+      one.untilMs > retainedFromMs && isWeaker(one, present);
     // What went with a lost disk cannot be copied.
-    const canCopy = this.#quorums.some(isWeak) && goneBeforeMs(own) <= keptFromMs;
+    const canCopy = this.#quorums.some(isWeak) && goneBeforeMs(own) <= retainedFromMs;
     if (!canCopy || isWeaker(quorum(), present)) {
       this.#requested = undefined;
       return await member.publishState({ repairRequest: canCopy ? 0 : undefined });

@@ -91,7 +91,7 @@ interface Fields {
 /** As a change, undefined removes a field. */
 export type ReplicaState = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };
 
-export type Metadata = Instance["versions"];
+export type Metadata = Instance["metadata"];
 
 interface Codec<Value> {
   readonly key: string;
@@ -166,15 +166,15 @@ export const VOLATILE_KEY = CODECS.progressMs.key;
 const parsed = new WeakMap<Metadata, ReplicaState>();
 
 /** Parses an entry's metadata once, so it is cheap enough for every push and query. */
-export function stateOf({ versions }: { readonly versions?: Metadata }): ReplicaState {
-  if (versions === undefined) return {};
-  let state = parsed.get(versions);
+export function stateOf({ metadata }: { readonly metadata?: Metadata }): ReplicaState {
+  if (metadata === undefined) return {};
+  let state = parsed.get(metadata);
   if (state === undefined) {
-    const fields = Object.entries(CODEC_OF).filter(([, { key }]) => versions[key] !== undefined);
+    const fields = Object.entries(CODEC_OF).filter(([, { key }]) => metadata[key] !== undefined);
     state = Object.fromEntries(
-      fields.map(([name, { key, parse }]) => [name, parse(versions[key] as string)]),
+      fields.map(([name, { key, parse }]) => [name, parse(metadata[key] as string)]),
     );
-    parsed.set(versions, state);
+    parsed.set(metadata, state);
   }
   return state;
 }
@@ -194,8 +194,8 @@ export function withState(metadata: Metadata, changes: ReplicaState): Metadata {
 }
 
 /** Software versions by component, for display: the keys without an underscore. */
-export function softwareVersions({ versions }: Pick<Instance, "versions">): Map<string, string> {
-  return new Map(Object.entries(versions).filter(([key]) => !key.includes("_")));
+export function softwareVersions({ metadata }: Pick<Instance, "metadata">): Map<string, string> {
+  return new Map(Object.entries(metadata).filter(([key]) => !key.includes("_")));
 }
 
 /** A list of names that is short enough for a heartbeat. */

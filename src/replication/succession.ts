@@ -72,7 +72,7 @@ export function replacedBy(successorId: string, predecessor: Instance, nowMs: nu
     ...tombstone(predecessor, nowMs),
     registeredAtMs: predecessor.firstDataAtMs || predecessor.registeredAtMs,
     lostDataAtMs: 0,
-    versions: withState(predecessor.versions, { replacedBy: successorId, flushedGoneBeforeMs: 0 }),
+    metadata: withState(predecessor.metadata, { replacedBy: successorId, flushedGoneBeforeMs: 0 }),
   };
 }
 

@@ -7,7 +7,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { Instance } from "../ring/instance.ts";
-import { answersReads, type Member } from "../ring/ring-view.ts";
+import { type Member, servesReads } from "../ring/ring-view.ts";
 import { type ReplicaState, stateOf, type Writer } from "./state.ts";
 import { AHEAD_MS } from "./write-quorums.ts";
 
@@ -28,7 +28,7 @@ export function absentWritersWarning(
   minTimeMs: number,
 ): string | undefined {
   const writer = members
-    .filter(answersReads)
+    .filter(servesReads)
     .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
     .find((one) => minTimeMs <= one.untilMs && !members.some((m) => isDiskOf(m.instance, one)));
   if (writer === undefined) return undefined;
@@ -40,7 +40,7 @@ function isDiskOf({ registeredAtMs, firstDataAtMs }: Instance, { epochMs }: Writ
 }
 
 export interface WriterRecordsDependencies {
-  readonly isAlone: boolean;
+  readonly isSingleProcess: boolean;
   readonly bucket: Bucket;
   readonly member: {
     readonly instance: Instance | undefined;
@@ -66,7 +66,7 @@ export class WriterRecords {
 
   /** Before the ingester serves queries. */
   async start(): Promise<void> {
-    if (!this.#deps.isAlone) await this.refresh();
+    if (!this.#deps.isSingleProcess) await this.refresh();
   }
 
   /** Call it when the ingester has become ACTIVE. Never rejects. */
@@ -85,17 +85,17 @@ export class WriterRecords {
     this.#isStopping = true;
     this.#timer?.cancel();
     // A bucket that hangs must not delay the stop. The earlier record stays then, which errs towards a warning.
-    if (this.#deps.isAlone && this.#inFlight === 0) await this.refresh();
+    if (this.#deps.isSingleProcess && this.#inFlight === 0) await this.refresh();
     this.#stopped.abort();
   }
 
   async #refresh(): Promise<void> {
-    const { isAlone, member, clock, logger } = this.#deps;
+    const { isSingleProcess, member, clock, logger } = this.#deps;
     const own = member.instance;
     if (own === undefined || this.#stopped.signal.aborted) return;
     let delayMs = REFRESH_MS;
     try {
-      if (isAlone) await this.#record(own);
+      if (isSingleProcess) await this.#record(own);
       else if ((await this.#publishAbsent(own)) > 0) delayMs = RETRY_MS;
     } catch (err) {
       if (this.#stopped.signal.aborted) return;

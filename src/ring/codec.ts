@@ -1,5 +1,5 @@
 /**
- * The bytes in which rings travel and are stored; docs/formats/ring.md is the page about it. Little-endian.
+ * The wire and file format of rings (docs/formats/ring.md). Little-endian.
  *
  *     message    0  4  magic "MRNG"
  *                4  2  version (1)
@@ -10,7 +10,7 @@
  *     instance   1 state · 1 flags · text id · text address · text zone
  *                8 heartbeatMs · 8 registeredAtMs · 8 readOnlyUpdatedAtMs · if flag 16: 8 lostDataAtMs
  *                if flag 32: 8 firstDataAtMs
- *                2 number of versions · (text key · text value) ×, in order of key
+ *                2 number of metadata keys · (text key · text value) ×, in order of key
  *                if flag 8:  8 tokensUpdatedAtMs · 4 number of tokens · 4 × tokens, ascending
  *     text       2 length in bytes · UTF-8
  *     flags      1 read-only · 2 serving · 4 has data · 8 tokens follow · 16 lost data · 32 first data
@@ -38,7 +38,7 @@ const ALL_FLAGS = 63;
 /** Limits of what is decoded: bytes from the network must not decide how much memory we take. */
 export const INSTANCES_MAX = 10_000;
 export const TOKENS_PER_INSTANCE_MAX = 65_536;
-const VERSIONS_MAX = 64;
+const METADATA_KEYS_MAX = 64;
 const TEXT_BYTES_MAX = 1024;
 
 export function encodeRing(ring: RingDescriptor): Uint8Array {
@@ -100,7 +100,7 @@ function seal(instances: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** Of instances with tokens, which take kilobytes: each push/pull tells them all again, and few have changed. */
+/** Caches instances with tokens, which take kilobytes: each push/pull sends them all again, and few have changed. */
 const encoded = new WeakMap<Instance, Uint8Array>();
 
 function encodeInstance(instance: Instance): Uint8Array {
@@ -113,12 +113,12 @@ function encodeInstance(instance: Instance): Uint8Array {
 
 function newInstanceBytes(instance: Instance): Uint8Array {
   const texts = [instance.id, instance.address, instance.zone].map(encodeText);
-  const versions = Object.entries(instance.versions)
+  const metadata = Object.entries(instance.metadata)
     .sort(([left], [right]) => compareText(left, right))
     .flatMap(([key, value]) => [encodeText(key), encodeText(value)]);
-  assert(versions.length <= 2 * VERSIONS_MAX, "an instance names few components");
+  assert(metadata.length <= 2 * METADATA_KEYS_MAX, "an instance has few metadata keys");
   const hasTokens = instance.tokensUpdatedAtMs > 0;
-  const textBytes = [...texts, ...versions].reduce((sum, { length }) => sum + 2 + length, 0);
+  const textBytes = [...texts, ...metadata].reduce((sum, { length }) => sum + 2 + length, 0);
   const tokenBytes = hasTokens ? 12 + 4 * instance.tokens.length : 0;
   const optional = [instance.lostDataAtMs, instance.firstDataAtMs].filter((timeMs) => timeMs > 0);
   const bytes = new Uint8Array(2 + textBytes + 24 + 8 * optional.length + 2 + tokenBytes);
@@ -141,9 +141,9 @@ function newInstanceBytes(instance: Instance): Uint8Array {
   writeTime(instance.registeredAtMs);
   writeTime(instance.readOnlyUpdatedAtMs);
   optional.forEach(writeTime);
-  view.setUint16(at, versions.length / 2, true);
+  view.setUint16(at, metadata.length / 2, true);
   at += 2;
-  versions.forEach(writeText);
+  metadata.forEach(writeText);
   if (!hasTokens) return bytes;
   writeTime(instance.tokensUpdatedAtMs);
   view.setUint32(at, instance.tokens.length, true);
@@ -165,7 +165,7 @@ function flagsOf(instance: Instance): number {
   );
 }
 
-/** Reads until the first fault; after it every read gives nothing. */
+/** Reads until the first error; later reads return nothing. */
 class RingReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
@@ -226,7 +226,7 @@ class RingReader {
     const readOnlyUpdatedAtMs = this.#readTime();
     const lostDataAtMs = this.#readOptionalTime(flags & LOST_DATA);
     const firstDataAtMs = this.#readOptionalTime(flags & FIRST_DATA);
-    const versions = this.#readVersions();
+    const metadata = this.#readMetadata();
     const hasTokens = (flags & WITH_TOKENS) !== 0;
     const tokensUpdatedAtMs = hasTokens ? this.#readTime() : 0;
     if (hasTokens && tokensUpdatedAtMs === 0) this.#fail("tokens without a time");
@@ -243,13 +243,13 @@ class RingReader {
       hasData: (flags & HAS_DATA) !== 0,
       lostDataAtMs,
       firstDataAtMs,
-      versions,
+      metadata,
       tokensUpdatedAtMs,
       tokens: hasTokens ? this.#readTokens() : NO_TOKENS,
     };
   }
 
-  /** 0 is said by leaving it out. */
+  /** 0 is encoded by omitting the field. */
   #readOptionalTime(flag: number): number {
     if (flag === 0) return 0;
     const timeMs = this.#readTime();
@@ -257,19 +257,19 @@ class RingReader {
     return timeMs;
   }
 
-  #readVersions(): Record<string, string> {
-    const versions: [string, string][] = [];
+  #readMetadata(): Record<string, string> {
+    const metadata: [string, string][] = [];
     const count = this.#readUint16();
-    if (count > VERSIONS_MAX) this.#fail(`${count} versions are too many`);
+    if (count > METADATA_KEYS_MAX) this.#fail(`${count} metadata keys are too many`);
     let previous: string | undefined;
     for (let i = 0; i < count && this.malformed === undefined; i++) {
       const key = this.#readText();
-      if (previous !== undefined && key <= previous) this.#fail("versions are out of order");
-      versions.push([key, this.#readText()]);
+      if (previous !== undefined && key <= previous) this.#fail("metadata keys are out of order");
+      metadata.push([key, this.#readText()]);
       previous = key;
     }
     // Defines properties rather than setting them: a key from the network may be "__proto__".
-    return Object.fromEntries(versions);
+    return Object.fromEntries(metadata);
   }
 
   #readTokens(): Uint32Array {

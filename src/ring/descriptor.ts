@@ -1,14 +1,12 @@
 /**
- * The ring as a value: what is known of each instance, by id. Merging is a join of a semilattice (commutative,
- * associative, idempotent), so members that have heard the same things, in whatever order and however often, hold
- * the same ring.
+ * The ring as a value: each instance by id. Merging is commutative, associative and idempotent, so members that have
+ * received the same updates, in any order and any number of times, hold the same ring.
  *
- *     head of an instance   newest heartbeat wins; the same: the later state; the same: the greater content
- *     its tokens            newest stamp wins; the same: the greater tokens
- *     its first data        the least wins
+ *     head of an instance   the newest heartbeat wins, then the later state, then the greater content
+ *     its tokens            the newest stamp wins, then the greater tokens
+ *     its first data        the minimum wins
  *
- * Tokens that two instances claim are not settled here (that would make the result depend on the order) but where
- * the ring is read: see token-table.ts.
+ * Token conflicts are resolved on lookup (token-table.ts). Resolving them here would make the result depend on the order.
  */
 import { compareText, INSTANCE_STATES, type Instance, NO_TOKENS } from "./instance.ts";
 
@@ -19,7 +17,7 @@ export const EMPTY_RING: RingDescriptor = new Map();
 export interface Merged {
   /** `mine` itself if nothing is new. */
   readonly result: RingDescriptor;
-  /** What was new to `mine`, and no more: merging it anywhere else has the effect of merging `incoming`. */
+  /** The delta: merging it elsewhere has the same effect as merging `incoming`. */
   readonly change: RingDescriptor;
 }
 
@@ -53,10 +51,8 @@ export function ringOf(instances: Iterable<Instance>): RingDescriptor {
 }
 
 /**
- * The tombstone that puts an instance out of the ring. It is newer than all that is known of the instance, also if that
- * one's clock is ahead of ours. An instance that is alive after all registers again with its next heartbeat.
- * The tokens stay as they are, though nobody counts them: if a heartbeat was under way that is newer than the tombstone, the
- * instance has them still.
+ * The tombstone that removes an instance. It is newer than the entry even if that instance's clock is ahead of ours. A live
+ * instance registers again with its next heartbeat. The tokens are retained, in case a newer heartbeat is in flight.
  */
 export function tombstone(instance: Instance, nowMs: number): Instance {
   const atMs = Math.max(nowMs, instance.heartbeatMs + 1);
@@ -73,9 +69,8 @@ export function tombstone(instance: Instance, nowMs: number): Instance {
 }
 
 /**
- * Without tombstones from before `beforeMs`. Applied to the own ring and to what comes in, so that a member whose
- * clock runs late does not bring them back. Keep them for a day: a partition that lasts longer than the
- * tombstones may bring a forgotten instance back (as unhealthy, to be forgotten again).
+ * Drops tombstones from before `beforeMs`. Applied to incoming state too, so that a member with a slow clock does not restore
+ * them. Retain them for a day: a longer partition may bring a forgotten instance back, as unhealthy.
  */
 export function withoutOldTombstones(ring: RingDescriptor, beforeMs: number): RingDescriptor {
   const isOld = ({ state, heartbeatMs }: Instance): boolean =>
@@ -108,7 +103,7 @@ function compareHeads(left: Instance, right: Instance): number {
   );
 }
 
-/** The usual case, what is heard once more: no text is made. */
+/** Fast path for a repeated update: builds no string. */
 function isSameHead(left: Instance, right: Instance): boolean {
   return (
     left.id === right.id &&
@@ -120,14 +115,14 @@ function isSameHead(left: Instance, right: Instance): boolean {
     left.serving === right.serving &&
     left.hasData === right.hasData &&
     left.lostDataAtMs === right.lostDataAtMs &&
-    isSameVersions(left.versions, right.versions)
+    isSameMetadata(left.metadata, right.metadata)
   );
 }
 
 /** The value of `ignored` may differ. */
-export function isSameVersions(
-  left: Instance["versions"],
-  right: Instance["versions"],
+export function isSameMetadata(
+  left: Instance["metadata"],
+  right: Instance["metadata"],
   ignored?: string,
 ): boolean {
   if (left === right) return true;
@@ -140,11 +135,11 @@ export function isSameVersions(
   );
 }
 
-/** All of a head but heartbeat and state, in one order. */
+/** The head without heartbeat and state, in canonical order. */
 function headText(instance: Instance): string {
   const { id, address, zone, registeredAtMs, readOnly, readOnlyUpdatedAtMs } = instance;
   const { serving, hasData, lostDataAtMs } = instance;
-  const versions = Object.entries(instance.versions).sort(([left], [right]) =>
+  const metadata = Object.entries(instance.metadata).sort(([left], [right]) =>
     compareText(left, right),
   );
   return JSON.stringify([
@@ -157,7 +152,7 @@ function headText(instance: Instance): string {
     serving,
     hasData,
     lostDataAtMs,
-    versions,
+    metadata,
   ]);
 }
 

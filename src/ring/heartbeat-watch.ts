@@ -1,21 +1,18 @@
 /**
- * How long each instance has been silent, whatever its clock says.
+ * The age of each instance's last heartbeat, corrected for clock skew.
  *
- * Heartbeats carry the time of the sender's clock. Where it is five minutes slow, a comparison with ours would call a
- * live instance dead; where it is an hour fast, a dead one would look alive for an hour. So it is learned how far the
- * two clocks are apart: `now - heartbeat` at the moment when a new heartbeat arrives is that difference plus the time
- * that the news took, and the least of the last few comes nearest to the difference. A heartbeat that was held up by a
- * partition therefore does not make a dead instance look alive.
+ * Heartbeats carry the sender's time, so skew would make a live instance look dead, or a dead one alive. On arrival,
+ * `now - heartbeat` is the skew plus the transit time, and the minimum of the last few estimates the skew. A heartbeat that a
+ * partition has delayed therefore does not revive a dead instance.
  *
- * Of an instance seen for the first time nothing is known but this heartbeat: it is taken by our clock, unless it lies
- * in the future, which can only be the fault of a clock.
+ * The first heartbeat of an instance is measured by our clock, unless it is in the future.
  *
  * `nowMs` must not jump: take the wall clock at the start plus the monotonic time since.
  */
 import { minOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "./descriptor.ts";
 
-/** Times the heartbeat period this must stay below the timeout, for after a jump of its clock backwards an instance is that much silent. */
+/** Times the heartbeat period, this must stay below the timeout: an instance whose clock jumps back looks that much older. */
 const DELAYS_KEPT = 3;
 
 interface Watched {
@@ -25,7 +22,7 @@ interface Watched {
   /** The delays are of heartbeats that arrived while we watched. */
   readonly isLearned: boolean;
   /** When we saw it for the first time, or a new heartbeat of it. */
-  readonly newsAtMs: number;
+  readonly arrivedAtMs: number;
 }
 
 export class HeartbeatWatch {
@@ -46,10 +43,10 @@ export class HeartbeatWatch {
     return Math.max(0, nowMs - watched.heartbeatMs - minOf(watched.delaysMs));
   }
 
-  /** How long we have waited for news of it ourselves: 0 when it is seen first, whatever its heartbeat says. */
+  /** Since a new heartbeat last arrived here; 0 at first sight, whatever the heartbeat's time. */
   quietMs(id: string, nowMs: number): number {
     const watched = this.#watched.get(id);
-    return watched === undefined ? 0 : Math.max(0, nowMs - watched.newsAtMs);
+    return watched === undefined ? 0 : Math.max(0, nowMs - watched.arrivedAtMs);
   }
 }
 
@@ -57,7 +54,7 @@ function next(before: Watched | undefined, heartbeatMs: number, nowMs: number): 
   const delayMs = nowMs - heartbeatMs;
   if (before === undefined) {
     const delaysMs = [Math.min(0, delayMs)];
-    return { heartbeatMs, delaysMs, isLearned: false, newsAtMs: nowMs };
+    return { heartbeatMs, delaysMs, isLearned: false, arrivedAtMs: nowMs };
   }
   if (heartbeatMs <= before.heartbeatMs) return before;
   const learned = before.isLearned ? before.delaysMs : [];
@@ -65,6 +62,6 @@ function next(before: Watched | undefined, heartbeatMs: number, nowMs: number): 
     heartbeatMs,
     delaysMs: [...learned, delayMs].slice(-DELAYS_KEPT),
     isLearned: true,
-    newsAtMs: nowMs,
+    arrivedAtMs: nowMs,
   };
 }

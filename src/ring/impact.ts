@@ -1,12 +1,12 @@
 /**
- * What an instance's going would do to the quorum of each range: for pages, the evict tool, and auto-forget.
+ * How removing an instance would affect the quorum of each range: for pages, the evict tool and auto-forget.
  *
  *     writes   a range is below quorum if, without the instance, fewer than minSuccess can take its rows
- *     reads    a range is below quorum if, with the instance's data out of reach, more than the tolerated number of
- *              those that may hold its samples are: then some acknowledged sample may be on none that answers
+ *     reads    a range is below quorum if, without the instance, more than the tolerated number of its holders are
+ *              unavailable: an acknowledged sample may then be on none that responds
  */
 import { compareText } from "./instance.ts";
-import { answersReads, type Member, RingView, takesWrites } from "./ring-view.ts";
+import { type Member, RingView, servesReads, takesWrites } from "./ring-view.ts";
 import { TOKEN_SPACE } from "./token-table.ts";
 
 export interface Impact {
@@ -18,7 +18,7 @@ export interface Impact {
 
 export interface Loss {
   readonly rangesBelowQuorum: number;
-  /** Part of the keys, 0 to 1. */
+  /** Share of the keys, 0 to 1. */
   readonly share: number;
   /** Ids of other instances that are missing there already, most ranges first. */
   readonly because: readonly string[];
@@ -27,7 +27,7 @@ export interface Loss {
 /** The ring as it is, if no instance is named. */
 export function whatIf(view: RingView, without?: string): Impact {
   const stays = ({ instance }: Member): boolean => instance.id !== without;
-  // Made anew rather than as a part of the view: the last instance of a zone takes the zone along.
+  // Not a subset of the view: removing a zone's last instance removes the zone.
   const remaining =
     without === undefined ? view : new RingView(view.members.filter(stays), view.options);
   return {
@@ -41,7 +41,7 @@ function writeLoss({ table }: RingView, remaining: RingView): Loss {
   if (table.tokens.length === 0) return { rangesBelowQuorum: 0, share: 1, because: [] };
   const loss = new LossTally();
   for (const [range, token] of table.tokens.entries()) {
-    // All keys of a range have the same fate in the remaining ring, which has some of the tokens and no others.
+    // The remaining ring has a subset of the tokens, so all keys of a range have the same replicas in it.
     const lastKey = (token - 1) >>> 0;
     if (remaining.writeSet(lastKey).isEnough) continue;
     const unfit = remaining.owners(lastKey).filter((member) => !takesWrites(member));
@@ -54,7 +54,7 @@ function readLoss(view: RingView, stays: (member: Member) => boolean): Loss {
   const loss = new LossTally();
   for (let range = 0; range < view.table.tokens.length; range++) {
     const { holders, tolerated } = view.readSetOfRange(range);
-    const missing = holders.filter((member) => !stays(member) || !answersReads(member));
+    const missing = holders.filter((member) => !stays(member) || !servesReads(member));
     if (view.countUnits(missing) <= tolerated) continue;
     loss.add(view.table.rangeSize(range), missing.filter(stays));
   }

@@ -1,11 +1,11 @@
 /**
- * One member of a ring, as the members tell each other about it.
+ * The entry of one member of a ring, as it is gossiped.
  *
  *     PENDING ──► JOINING ──► ACTIVE ──► LEAVING ──► LEFT
  *                    ▲                      │
  *                    └──── restart ─────────┘
  *
- * PENDING: registered, has no tokens yet. JOINING: has tokens that it may still change, or replays its log.
+ * PENDING: registered, has no tokens yet. JOINING: has tokens that it may still change, or replays its WAL.
  * LEAVING: takes no writes. LEFT is the tombstone of a member that unregistered or was forgotten.
  *
  * An instance is two registers in which the newest wins: the tokens, stamped `tokensUpdatedAtMs`, and the
@@ -25,16 +25,15 @@ export interface Instance {
   /** By the instance's own clock; never goes back, so it is the version of the head too. */
   readonly heartbeatMs: number;
   /**
-   * Since then samples may be on it: when it registered, set anew when it becomes ACTIVE for the first time or comes back
-   * after it was forgotten. A tenant's shard looks back to this.
+   * The registration epoch: since when it may have samples. Set anew when it first becomes ACTIVE or returns without its disk, and
+   * unchanged by restarts. Shard look-back uses it.
    */
-  /** When this life of it began: it keeps its samples, and this time, over restarts. */
   readonly registeredAtMs: number;
-  /** Takes no new writes, answers reads. */
+  /** Accepts no new writes, serves reads. */
   readonly readOnly: boolean;
   /** 0: was never changed. */
   readonly readOnlyUpdatedAtMs: number;
-  /** Its RPC listener answers. A LEAVING instance takes this back with its last words. */
+  /** Its RPC listener serves calls. A LEAVING instance clears this with its final heartbeat. */
   readonly serving: boolean;
   /** May hold samples that were acknowledged: true from the first time it was ACTIVE, also if it was forgotten since. */
   readonly hasData: boolean;
@@ -44,12 +43,12 @@ export interface Instance {
    */
   readonly lostDataAtMs: number;
   /**
-   * When the earliest of its lives began that is known to have had data; 0: none is. A life that began later has lost that data,
-   * whether or not it knows (`lossAtMs`). The least wins, so it is a register of its own.
+   * Its earliest registration epoch that is known to have had data; 0: none. A later epoch has lost that data, whether or not
+   * the instance knows (`lossAtMs`). The minimum wins, so it is a register of its own.
    */
   readonly firstDataAtMs: number;
-  /** Metadata, which only replication/state.ts interprets. The name is that of the wire format and the ring page. */
-  readonly versions: Readonly<Record<string, string>>;
+  /** Only replication/state.ts interprets it. The ring page calls it `versions`. */
+  readonly metadata: Readonly<Record<string, string>>;
   /** 0: the tokens are not known here. */
   readonly tokensUpdatedAtMs: number;
   /** Ascending, each once. Shared, never written to. */
@@ -58,13 +57,13 @@ export interface Instance {
 
 export const NO_TOKENS: Uint32Array = new Uint32Array(0);
 
-/** What was acknowledged there before this may be gone; 0: nothing. Whoever hears of both lives of an instance can tell. */
+/** Samples acknowledged before this may be gone; 0: none. Any member that has seen both epochs can derive it. */
 export function lossAtMs(
   instance: Pick<Instance, "lostDataAtMs" | "firstDataAtMs" | "registeredAtMs">,
 ): number {
   const { lostDataAtMs, firstDataAtMs, registeredAtMs } = instance;
-  const isNewLife = firstDataAtMs > 0 && firstDataAtMs < registeredAtMs;
-  return Math.max(lostDataAtMs, isNewLife ? registeredAtMs : 0);
+  const isNewEpoch = firstDataAtMs > 0 && firstDataAtMs < registeredAtMs;
+  return Math.max(lostDataAtMs, isNewEpoch ? registeredAtMs : 0);
 }
 
 /** Members that are not tombstones. */

@@ -1,6 +1,6 @@
 /**
- * What one instance says of itself, from entering the ring to leaving it: a pure state machine. The driver
- * (replication/ring-member.ts) gives it the ring and the time, and publishes what comes back.
+ * The ring entry of one instance, from joining to leaving: a pure state machine. The driver (replication/ring-member.ts)
+ * passes in the ring and the time, and publishes the result.
  *
  *     enter ──► PENDING ──tokens──► JOINING ──ready, ring observed──► ACTIVE ──leave──► LEAVING ──finalHeartbeat──► gone
  *                                      ▲                                                   │
@@ -12,30 +12,29 @@
  *
  * An ingester that others do not know yet stays JOINING until it is admitted (replication/admission.ts).
  *
- * An ACTIVE instance that finds itself forgotten was forgotten by mistake: it registers again with its next step, and
- * an ingester is admitted again.
+ * An ACTIVE instance that finds itself forgotten registers again with its next step, and an ingester is admitted again.
  */
 import { assert, must } from "../base/assert.ts";
 import { type RingDescriptor, tombstone } from "./descriptor.ts";
 import { type Instance, isMember } from "./instance.ts";
-import { lostTokens, mendTokens, planTokens, type TokenPlanOptions } from "./token-plan.ts";
+import { lostTokens, planTokens, resolveTokens, type TokenPlanOptions } from "./token-plan.ts";
 
 export interface LifecycleOptions {
   readonly id: string;
   readonly zone: string;
-  readonly versions: Readonly<Record<string, string>>;
+  readonly metadata: Readonly<Record<string, string>>;
   readonly heartbeatPeriodMs: number;
-  /** How long a new instance looks at the ring before it keeps the tokens that it has planned. */
+  /** How long a new instance observes the ring before it commits to its planned tokens. */
   readonly observePeriodMs: number;
-  /** After so many looks it keeps what it has, conflicts are then mended one by one. */
+  /** After so many observations it commits anyway, and token conflicts are resolved one by one. */
   readonly observationsMax: number;
   readonly tokens: TokenPlanOptions;
 }
 
-/** How far a JOINING instance may go: nowhere, to answering queries, or to ACTIVE. */
+/** What a JOINING instance is cleared for: nothing, serving queries, or becoming ACTIVE. */
 export type Clearance = "none" | "reads" | "writes";
 
-type Metadata = Instance["versions"];
+type Metadata = Instance["metadata"];
 
 /** The entry with which an instance enters the ring (replication/identity.ts). */
 export interface Entry {
@@ -79,7 +78,7 @@ export class Lifecycle {
     return this.#isReady && this.#observedAtMs === undefined && this.#own?.state === "JOINING";
   }
 
-  /** When `step` has something to say at the latest. */
+  /** The latest time at which `step` must be called. */
   get nextDueMs(): number {
     const heartbeatMs = this.#publishedAtMs + this.#options.heartbeatPeriodMs;
     const isWaiting = this.#isReady && this.#observedAtMs !== undefined && !this.#isLeaving;
@@ -97,18 +96,18 @@ export class Lifecycle {
     this.#admission = admission;
     this.#publishedAtMs = nowMs;
     const others = new Map([...ring].filter(([id]) => id !== replacedId));
-    const mended = mendTokens(others, own, this.#options.tokens);
-    if (tokens.length > 0 && mended !== tokens) this.#take(mended, stamp);
+    const resolved = resolveTokens(others, own, this.#options.tokens);
+    if (tokens.length > 0 && resolved !== tokens) this.#take(resolved, stamp);
     if (tokens.length === 0) this.#observedAtMs = nowMs + this.#options.observePeriodMs;
     return this.#entered;
   }
 
-  /** What it is a part of runs: it may become ACTIVE. */
+  /** The component is running, so the instance may become ACTIVE. */
   ready(): void {
     this.#isReady = true;
   }
 
-  /** To be called whenever the ring changed, and when `nextDueMs` is there. Returns what to publish, if anything. */
+  /** Call it on each ring change and at `nextDueMs`. Returns what to publish, if anything. */
   step(ring: RingDescriptor, nowMs: number, clearance: Clearance = "writes"): Instance | undefined {
     const before = this.#entered;
     if (!this.#isLeaving) {
@@ -123,7 +122,7 @@ export class Lifecycle {
     return this.#change({}, nowMs);
   }
 
-  /** Takes no more writes from now on, and still answers. */
+  /** Stops accepting writes, and still serves reads. */
   leave(nowMs: number): Instance {
     this.#isLeaving = true;
     return this.#change({ state: "LEAVING" }, nowMs);
@@ -132,23 +131,23 @@ export class Lifecycle {
   /** It serves no more. `unregister`: it will not come back, and leaves a tombstone with this metadata. */
   finalHeartbeat(
     nowMs: number,
-    { unregister, metadata }: { readonly unregister: boolean; readonly metadata?: Metadata },
+    { unregister, metadata: final }: { readonly unregister: boolean; readonly metadata?: Metadata },
   ): Instance {
     this.#isLeaving = true;
-    const versions = metadata ?? this.#entered.versions;
-    if (!unregister) return this.#change({ state: "LEAVING", serving: false, versions }, nowMs);
-    this.#own = { ...tombstone(this.#entered, nowMs), versions };
+    const metadata = final ?? this.#entered.metadata;
+    if (!unregister) return this.#change({ state: "LEAVING", serving: false, metadata }, nowMs);
+    this.#own = { ...tombstone(this.#entered, nowMs), metadata };
     return this.#own;
   }
 
-  /** Read-only: takes no new writes, answers reads. */
+  /** Read-only: accepts no new writes, serves reads. */
   setReadOnly(readOnly: boolean, nowMs: number): Instance {
     const own = this.#entered;
     if (own.readOnly === readOnly) return own;
     return this.#change({ readOnly, readOnlyUpdatedAtMs: nowMs }, nowMs);
   }
 
-  update(changes: Partial<Pick<Instance, "versions" | "lostDataAtMs">>, nowMs: number): Instance {
+  update(changes: Partial<Pick<Instance, "metadata" | "lostDataAtMs">>, nowMs: number): Instance {
     return this.#change(changes, nowMs);
   }
 
@@ -173,20 +172,20 @@ export class Lifecycle {
     const own = this.#entered;
     if (seen === undefined || isMember(seen) || seen.heartbeatMs < own.heartbeatMs) return;
     const stamp = Math.max(nowMs, seen.heartbeatMs + 1, seen.tokensUpdatedAtMs + 1);
-    // Shards look back to this time as to the end of a read-only one: it was in none of them until now.
+    // Shard look-back treats this like the end of read-only mode: the instance was in no shard until now.
     const changes = { heartbeatMs: stamp, tokensUpdatedAtMs: stamp, readOnlyUpdatedAtMs: nowMs };
     this.#own = { ...own, ...changes };
     this.#publishedAtMs = nowMs;
     if (this.#admission === undefined || own.state !== "ACTIVE") return;
-    const versions = this.#admission.requested(own.versions);
-    this.#own = { ...this.#own, state: "JOINING", versions };
+    const metadata = this.#admission.requested(own.metadata);
+    this.#own = { ...this.#own, state: "JOINING", metadata };
   }
 
   #lookAtTokens(ring: RingDescriptor, nowMs: number): void {
     const own = this.#entered;
     if (this.#observedAtMs === undefined) {
       const isDisputed = own.tokens.length > 0 && lostTokens(ring, own).size > 0;
-      if (isDisputed) this.#take(mendTokens(ring, own, this.#options.tokens), nowMs);
+      if (isDisputed) this.#take(resolveTokens(ring, own, this.#options.tokens), nowMs);
       return;
     }
     if (own.state === "PENDING") this.#plan(ring, nowMs);
@@ -197,7 +196,7 @@ export class Lifecycle {
     this.#observedAtMs = isChanged && !isLast ? nowMs + this.#options.observePeriodMs : undefined;
   }
 
-  /** Whether that gave other tokens than before. */
+  /** Returns whether the tokens changed. */
   #plan(ring: RingDescriptor, nowMs: number): boolean {
     const own = this.#entered;
     const tokens = planTokens(ring, own, this.#options.tokens, nowMs);
@@ -208,16 +207,16 @@ export class Lifecycle {
   }
 
   #becomeActive(nowMs: number, clearance: Clearance): void {
-    const { hasData, registeredAtMs, serving, versions } = this.#entered;
+    const { hasData, registeredAtMs, serving, metadata } = this.#entered;
     if (!this.isPrepared || clearance === "none" || (clearance === "reads" && serving)) return;
-    // Shards are looked back to by when their instances began to take writes.
+    // Shard look-back uses the time at which an instance began to accept writes.
     const sinceMs = hasData ? registeredAtMs : Math.max(nowMs, registeredAtMs);
     const firstDataAtMs = this.#entered.firstDataAtMs || sinceMs;
-    const life = { registeredAtMs: sinceMs, firstDataAtMs, hasData: true };
-    this.#change({ ...life, serving: true }, nowMs);
+    const epoch = { registeredAtMs: sinceMs, firstDataAtMs, hasData: true };
+    this.#change({ ...epoch, serving: true }, nowMs);
     if (clearance === "reads") return;
-    const admitted = this.#admission?.granted(versions) ?? versions;
-    this.#own = { ...this.#entered, state: "ACTIVE", versions: admitted };
+    const admitted = this.#admission?.granted(metadata) ?? metadata;
+    this.#own = { ...this.#entered, state: "ACTIVE", metadata: admitted };
   }
 }
 

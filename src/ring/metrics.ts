@@ -9,7 +9,7 @@ export interface RingMetrics {
 }
 
 export interface RingGauges {
-  /** By state as people see it, "Unhealthy" included. */
+  /** By displayed state, "Unhealthy" included. */
   readonly members: ReadonlyMap<string, number>;
   /** Oldest heartbeat by state, Unix seconds. */
   readonly oldestSeconds: ReadonlyMap<string, number>;

@@ -1,4 +1,4 @@
-/** Which part of the keys each instance has. */
+/** Each instance's share of the keys. */
 import type { RingView } from "./ring-view.ts";
 import { TOKEN_SPACE, TokenTable } from "./token-table.ts";
 

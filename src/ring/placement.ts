@@ -1,5 +1,5 @@
 /**
- * Where a new instance puts its tokens: so that afterwards all own the same share, and nothing moves but what it takes.
+ * Token placement for a new instance: afterwards all own the same share, and only the keys that it takes move.
  *
  *     level    every instance that owns more than L gives up what it has above L; L is chosen so that the
  *              sum of the gifts is L too (water filled the other way round)
@@ -7,8 +7,8 @@
  *     place    a range from p to s of a giver becomes p–t of the new instance and t–s of the giver:
  *              if the new one goes again, all returns to where it came from
  *
- * It is a function of the ring and the id: the same view gives the same tokens everywhere. When an instance that is not
- * the youngest goes, its ranges go to whoever follows, and shares are a little uneven until others join.
+ * Deterministic in the ring and the id. When an instance other than the newest leaves, its ranges go to their successors, and
+ * shares are slightly uneven until others join.
  */
 import { SeededRandom } from "../base/random.ts";
 import { hashText, mix32 } from "./hash-text.ts";
@@ -25,7 +25,7 @@ const PLACES = 2 ** 16;
 export interface Placement {
   /** Those to even out with: all of the ring, or of the zone where replicas go to distinct zones. */
   readonly neighbours: readonly TokenOwner[];
-  /** What nobody may take a second time: tokens of the whole ring. */
+  /** Tokens that are taken, in the whole ring. */
   readonly taken: ReadonlySet<number>;
   readonly id: string;
   readonly count: number;
@@ -112,19 +112,19 @@ function giftsOf(owned: Float64Array): Float64Array {
 }
 
 /**
- * The ranges of each owner in the order in which they are cut: by size times chance. Always the largest first would make
- * instances of the same age follow each other hardly ever, and so hold uneven shares as second and third replica:
- * up to 1.30 between 3 and 100 instances (greatest to least), against 1.18 by chance.
+ * The ranges of each owner in the order in which they are split: by size times a random weight. By size alone, instances of the
+ * same age would rarely be neighbours, and would hold uneven shares as second and third replica: a max/min ratio of up to 1.30
+ * between 3 and 100 instances, against 1.18.
  */
 function rangesByRank(table: TokenTable, ownerCount: number, seed: number): number[][] {
   const rangesOf: number[][] = Array.from({ length: ownerCount }, () => []);
   for (const [range, owner] of table.owners.entries()) rangesOf[owner]?.push(range);
   return rangesOf.map((ranges) => {
-    // Rank and place in one number: numbers are sorted many times as fast as by a function that compares.
+    // Rank and index in one number: a numeric sort is many times faster than one with a comparator.
     const ranked = new Float64Array(ranges.length);
     for (const [place, range] of ranges.entries()) {
-      const chance = mix32((table.tokens[range] ?? 0) ^ seed) + 1;
-      const rank = Math.floor((table.rangeSize(range) * chance) / RANK_UNIT);
+      const weight = mix32((table.tokens[range] ?? 0) ^ seed) + 1;
+      const rank = Math.floor((table.rangeSize(range) * weight) / RANK_UNIT);
       ranked[place] = rank * PLACES + place;
     }
     ranked.sort().reverse();
@@ -216,8 +216,8 @@ class ChosenTokens {
   }
 
   /**
-   * The first instance: one token in each part of the space, by chance within the part. Evenly spaced ones would make
-   * the tokens of several zones follow each other in the same order everywhere.
+   * The first instance: one token at a random position in each part of the space. Evenly spaced tokens would put several
+   * zones in the same order everywhere.
    */
   addEvenly(seed: number, count: number): void {
     const random = new SeededRandom(seed);

@@ -1,8 +1,7 @@
 /**
- * Follows one push: which rows enough replicas have, and what to answer when.
+ * Tracks the quorum of one push, and decides its response.
  *
- * All rows with the same replica set fare alike, so they are counted as one group. Of a group with n replicas and
- * minSuccess m:
+ * Rows with the same replica set have the same outcome and count as one group. For a group with n replicas and minSuccess m:
  *
  *     stored    m replicas succeeded
  *     refused   more than n − m failed by the client's fault (bad data, a tenant's limit): sending it again would not help

@@ -1,4 +1,4 @@
-/** What a person would say about the difference between two views: one line for each change. */
+/** The differences between two views as text, one line for each change. */
 import { pushAll } from "../base/arrays.ts";
 import { type Member, type RingView, shownState } from "./ring-view.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The ring as a value of the gossiped key-value store: one key holds a whole ring. A heartbeat changes a head alone, so it
- * replaces the heartbeat before it in the queue, and never pushes out tokens that have yet to be told.
+ * The ring as a value of the gossiped key-value store, under one key. A heartbeat changes only a head, so in the broadcast queue
+ * it replaces the previous heartbeat and never tokens that are still unsent.
  */
 import { ProtocolError } from "../gossip/codec/protocol-error.ts";
 import type { ValueType } from "../gossip/kv/value-type.ts";
@@ -29,7 +29,7 @@ function decode(bytes: Uint8Array): RingDescriptor {
   throw new ProtocolError("malformed", `invalid ring at byte ${offsetBytes}: ${message}`);
 }
 
-/** An instance whose tokens are not known here speaks of its head alone. */
+/** An instance whose tokens are unknown here contributes only its head. */
 function subjects(change: RingDescriptor): string[] {
   return [...change.values()].flatMap(({ id, tokensUpdatedAtMs }) =>
     tokensUpdatedAtMs === 0 ? [`${id}/head`] : [`${id}/head`, `${id}/tokens`],

@@ -1,14 +1,12 @@
 /**
- * The ring at one moment: who is a member, who is alive, and which instances a key is written to and read from.
- * Immutable; a change of the ring makes a new one (ring.ts). Everything for a key is found once for each range between two
- * tokens and kept: a lookup is a few array reads.
+ * An immutable view of the ring: its members, their health, and the replicas of each key. A change makes a new one (ring.ts).
+ * Replica sets are computed once per token range and cached, so a lookup is a few array reads.
  *
  * **Written** to the first RF instances of the walk that are ACTIVE, alive and not read-only. So an owner that is JOINING,
  * LEAVING, dead or read-only is replaced by the next one that can take its rows (spill-over), and the others stay.
  *
- * **Read** from every instance that may hold an acknowledged sample of the key, while any one of the owners was replaced or
- * none: whoever is acknowledged by minSuccess of those it was written to is seen by whoever hears all but `tolerated` of
- * these. Queries ask all instances of a shard, of which these are a part (replication/completeness.ts).
+ * **Read** from every instance that may hold an acknowledged sample of the key, with at most one owner replaced. A read of all
+ * but `tolerated` of them intersects every write quorum. Queries read the whole shard, a superset (replication/completeness.ts).
  */
 import { must } from "../base/assert.ts";
 import { compareText, type Instance, isMember } from "./instance.ts";
@@ -21,7 +19,7 @@ export interface RingViewOptions {
   readonly zoneAware: boolean;
 }
 
-/** What was found out before. */
+/** Results that a new view can reuse. */
 export interface KnownOfView {
   /** Made of the same members. */
   readonly table?: TokenTable;
@@ -37,10 +35,10 @@ export interface Loss extends Pick<Instance, "id" | "zone" | "lostDataAtMs"> {
   readonly goneBeforeMs?: number;
   /** Replica repair has made up for it, and it is listed only because the bucket has samples of it. */
   readonly isRepaired?: boolean;
-  readonly versions?: Instance["versions"];
+  readonly metadata?: Instance["metadata"];
 }
 
-/** An instance, and what this process thinks of it. */
+/** An instance, and its health as this process sees it. */
 export interface Member {
   /** As it was when the view was made: its heartbeat may be old, all else is current. */
   readonly instance: Instance;
@@ -48,7 +46,7 @@ export interface Member {
   readonly isAlive: boolean;
 }
 
-/** For somebody who has begun with one process of a cluster. */
+/** A hint for an operator who has started only one member of a cluster. */
 export const START_MORE =
   "start more ingesters, or set -ingester.ring.replication-factor=1 if one copy is enough";
 
@@ -59,14 +57,14 @@ export interface WriteSet {
   readonly members: readonly Member[];
   /** How many must acknowledge. */
   readonly minSuccess: number;
-  /** There are so many; else `RingView.writeFault` says what to tell the client. */
+  /** Enough replicas are available; otherwise `RingView.writeFault` has the error. */
   readonly isEnough: boolean;
 }
 
 export interface ReadSet {
   /** May hold acknowledged samples of the key, alive or not. */
   readonly holders: readonly Member[];
-  /** Those of them that do not answer. */
+  /** Those of them that do not serve reads. */
   readonly missing: readonly Member[];
   /** Not more than this may be missing: of zones if `byZone`, else of holders. */
   readonly tolerated: number;
@@ -129,12 +127,12 @@ export class RingView {
     return this.writeSetAt(this.writeSetIndex(key));
   }
 
-  /** That of every key, if no more instances take writes than there are replicas; undefined if keys differ, or may. */
+  /** The write set that all keys share if there are no more writable instances than replicas; otherwise undefined. */
   get onlyWriteSet(): WriteSet | undefined {
     return this.#writeWalk.findsAll ? this.writeSet(0) : undefined;
   }
 
-  /** What to tell the client if a key cannot be written to enough instances. */
+  /** The error for a key that cannot be written to enough instances. */
   writeFault(key: number): string | undefined {
     const { isEnough, members } = this.writeSet(key);
     if (isEnough) return undefined;
@@ -189,7 +187,7 @@ export class RingView {
 
   #readSetOf(candidates: readonly Member[]): ReadSet {
     const holders = candidates.filter(({ instance }) => instance.hasData);
-    const missing = holders.filter((member) => !answersReads(member));
+    const missing = holders.filter((member) => !servesReads(member));
     const tolerated = this.minSuccess - 1;
     return { holders, missing, tolerated, isEnough: this.countUnits(missing) <= tolerated };
   }
@@ -232,8 +230,8 @@ export class RingView {
   }
 
   /**
-   * Also of members whose tokens have not been heard of yet: they come later than the news of a member. Without its zone, both
-   * copies of a row could go to one zone, and whoever reads knows more zones and leaves one out.
+   * Includes members whose tokens have not arrived yet. Without their zone, both copies of a row could go to one zone, which a
+   * querier that knows more zones may leave out.
    */
   #zonesOfMembers(): string[] {
     return [...new Set(this.members.map((member) => this.#zoneName(member)))].sort(compareText);
@@ -252,19 +250,19 @@ export function takesWrites({ instance, isAlive }: Member): boolean {
   return isAlive && instance.state === "ACTIVE" && !instance.readOnly;
 }
 
-/** A LEAVING instance answers while it still serves, a JOINING one as soon as it does. */
-export function answersReads({ instance, isAlive }: Member): boolean {
+/** A LEAVING or JOINING instance serves reads while its entry says `serving`. */
+export function servesReads({ instance, isAlive }: Member): boolean {
   return isAlive && instance.serving && instance.hasData;
 }
 
-/** "ingester-1 (10.0.0.1:9095, LEAVING), …": what a person needs to find them. */
+/** "ingester-1 (10.0.0.1:9095, LEAVING), …" */
 export function describeMembers(members: readonly Member[]): string {
   return members
     .map((member) => `${member.instance.id} (${member.instance.address}, ${shownState(member)})`)
     .join(", ");
 }
 
-/** The state as people see it: a dead instance is UNHEALTHY, whatever it said last. */
+/** The displayed state: a dead instance is UNHEALTHY, whatever it last published. */
 export function shownState({ instance, isAlive }: Member): string {
   if (!isAlive) return "UNHEALTHY";
   return instance.readOnly && instance.state === "ACTIVE" ? "ACTIVE, read-only" : instance.state;

@@ -1,6 +1,6 @@
 /**
- * A ring as this process follows it in the key-value store: always the present view, for lookups; what changed lately,
- * for people; and the care for dead members (auto-forget.ts).
+ * Follows a ring in the key-value store: the current view for lookups, recent events for pages, and auto-forget
+ * (replication/auto-forget.ts).
  */
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
@@ -23,10 +23,10 @@ export interface RingWatchOptions extends RingOptions {
   readonly name: string;
   /** Of the key-value store: "collectors/ring". */
   readonly key: string;
-  /** A member that is silent for so many heartbeat timeouts is forgotten; 0: never. */
+  /** A member without a heartbeat for so many heartbeat timeouts is forgotten; 0: never. */
   readonly autoForgetPeriods: number;
   /** How long members keep samples; absent or 0: for ever. */
-  readonly keptMs?: number;
+  readonly retentionMs?: number;
   /** Members in these zones are treated as if they were not there. */
   readonly excludedZones: readonly string[];
 }
@@ -43,7 +43,7 @@ export interface RingEvent {
   readonly text: string;
 }
 
-/** How often heartbeats are looked at. */
+/** How often heartbeats are checked. */
 const REFRESH_MS = 1000;
 const EVENTS_KEPT = 200;
 
@@ -54,7 +54,7 @@ export class RingWatch {
   readonly #ring: Ring;
   readonly #listeners = new Set<() => void>();
   readonly #events: RingEvent[] = [];
-  /** Why silent members are kept, as last logged. */
+  /** Why unhealthy members are not forgotten, as last logged. */
   readonly #kept = new Map<string, string>();
   /** Wall clock at the start less the monotonic one: a clock that is set must not make members look dead. */
   readonly #clockOffsetMs: number;
@@ -108,7 +108,7 @@ export class RingWatch {
     return this.#ring.shard(request);
   }
 
-  /** Called after each change of the descriptor or of anybody's health. */
+  /** Called after each change of the descriptor or of a member's health. */
   onChange(listener: () => void): Watch {
     this.#listeners.add(listener);
     return { cancel: () => void this.#listeners.delete(listener) };
@@ -145,7 +145,7 @@ export class RingWatch {
     return this.#events.toReversed();
   }
 
-  /** What the going of an instance would do to quorum, and why it should not go, if so. */
+  /** How removing an instance would affect quorum, and any reason to keep it. */
   impactWithout(id: string): { impact: Impact; reasonToKeep: string | undefined } {
     const member = this.view.members.find(({ instance }) => instance.id === id);
     return {
@@ -257,7 +257,7 @@ export class RingWatch {
 
   /** Older samples are in the bucket. */
   get retainedSinceMs(): number {
-    return this.nowMs() - (this.#options.keptMs || Number.POSITIVE_INFINITY);
+    return this.nowMs() - (this.#options.retentionMs || Number.POSITIVE_INFINITY);
   }
 
   #gauges(): RingGauges {

@@ -1,11 +1,11 @@
 /**
- * The ring as one process sees it while it changes. `update` takes each new descriptor, `refresh` lets time pass; both give
- * a view. As long as nothing changed that lookups depend on (heartbeats alone do not) it is the same view, with all that was
- * found in it. When only states or health changed, the sorted tokens are kept.
+ * The changing ring of one process. `update` takes each new descriptor and `refresh` advances time; both return a view. The view
+ * and its caches are reused until something changes that lookups depend on, which heartbeats alone do not. If only states or
+ * health changed, the sorted tokens are reused.
  */
 
 import { LRUCache } from "lru-cache";
-import { EMPTY_RING, isSameVersions, type RingDescriptor } from "./descriptor.ts";
+import { EMPTY_RING, isSameMetadata, type RingDescriptor } from "./descriptor.ts";
 import { HeartbeatWatch } from "./heartbeat-watch.ts";
 import { type Instance, isMember } from "./instance.ts";
 import type { ReplicaRules } from "./replica-rules.ts";
@@ -14,7 +14,7 @@ import { type ShardRequest, shuffleShard } from "./shuffle-shard.ts";
 
 export interface RingOptions extends RingViewOptions {
   readonly heartbeatTimeoutMs: number;
-  /** Views of tenants' shards that are kept; one takes about 7 KiB for each instance in it. */
+  /** Cached views of tenants' shards; one takes about 7 KiB for each instance in it. */
   readonly shardsMax: number;
   /** Absent if the members hold no samples. */
   readonly replicas?: ReplicaRules | undefined;
@@ -28,7 +28,7 @@ interface CachedShard {
 export class Ring {
   readonly #options: RingOptions;
   readonly #watch = new HeartbeatWatch();
-  /** Made when it is first needed: it takes its room at once, and most processes and rings have no shards. */
+  /** Created on first use: it allocates at once, and most processes and rings have no shards. */
   #shards: LRUCache<string, CachedShard> | undefined;
   #descriptor: RingDescriptor = EMPTY_RING;
   #view: RingView;
@@ -79,7 +79,7 @@ export class Ring {
     return this.#watch.silenceMs(id, nowMs);
   }
 
-  /** How long this process has had no news of it; no clock but ours is in this. */
+  /** Since a new heartbeat of it last arrived, by our clock alone. */
   quietMs(id: string, nowMs: number): number {
     return this.#watch.quietMs(id, nowMs);
   }
@@ -136,7 +136,7 @@ export function isSameButHeartbeat(left: Instance, right: Instance, volatileKey?
       left.tokens === right.tokens &&
       left.zone === right.zone &&
       left.address === right.address &&
-      isSameVersions(left.versions, right.versions, volatileKey) &&
+      isSameMetadata(left.metadata, right.metadata, volatileKey) &&
       left.serving === right.serving &&
       left.hasData === right.hasData &&
       left.lostDataAtMs === right.lostDataAtMs &&

@@ -76,7 +76,7 @@ function mayBeIn(
   replicas?: ReplicaRules,
 ): boolean {
   if (!instance.hasData) return false;
-  // News of its tokens may come later than news of itself, and its samples are there all the same.
+  // Its tokens may arrive later than its entry, and it has its samples regardless.
   if (sinceMs !== undefined) return !instance.readOnly || instance.readOnlyUpdatedAtMs >= sinceMs;
   return (
     !instance.readOnly && instance.tokens.length > 0 && replicas?.isUnadmitted(instance) !== true

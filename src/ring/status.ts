@@ -18,7 +18,7 @@ export interface InstanceStatus {
   readonly id: string;
   readonly address: string;
   readonly zone: string;
-  /** UNHEALTHY in place of the state of an instance that is silent for too long. */
+  /** UNHEALTHY replaces the state of an instance whose heartbeat has timed out. */
   readonly state: string;
   readonly isAlive: boolean;
   /** Set by pages, where gossip has lost touch with the process. */
@@ -35,7 +35,7 @@ export interface InstanceStatus {
   readonly owned: number;
   /** Part of the keys that it holds as any of the replicas. */
   readonly held: number;
-  readonly versions: Readonly<Record<string, string>>;
+  readonly metadata: Readonly<Record<string, string>>;
 }
 
 export interface ZoneStatus {
@@ -45,7 +45,7 @@ export interface ZoneStatus {
   readonly owned: number;
 }
 
-/** What walks all ranges (some 100 ms at 100 instances) and depends on the view alone: found once for each. */
+/** Computed once per view, since it walks all ranges (some 100 ms at 100 instances). */
 interface Shares extends Ownership {
   readonly held: ReadonlyMap<string, number>;
   readonly quorum: Impact;
@@ -82,7 +82,7 @@ export function ringStatus(ring: Ring, nowMs: number): RingStatus {
       tokenCount: tokens.length,
       owned: owned.get(instance.id) ?? 0,
       held: held.get(instance.id) ?? 0,
-      versions: instance.versions,
+      metadata: instance.metadata,
     };
   });
   const zones = [...new Set(instances.map(({ zone }) => zone))].sort().map((zone): ZoneStatus => {

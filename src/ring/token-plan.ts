@@ -1,10 +1,9 @@
 /**
  * The tokens that an instance should have, by what it sees of the ring.
  *
- * Several instances may join at once, as in a new cluster. Those that have data keep their tokens; those that do not are
- * placed one after the other in order of their ids, each as if the ones before it were there already. With the same view
- * all arrive at the same layout without talking about it; an instance plans again at the end of the time in which it
- * observes the ring, and observes once more if its tokens changed (lifecycle.ts).
+ * Several instances may join at once, as in a new cluster. Those with data keep their tokens. The others are placed in order of
+ * their ids, each as if the earlier ones were there already, so the same view gives the same layout without coordination. An
+ * instance plans again after the observe period, and observes once more if its tokens changed (lifecycle.ts).
  */
 import type { RingDescriptor } from "./descriptor.ts";
 import { compareText, type Instance, isMember } from "./instance.ts";
@@ -15,7 +14,7 @@ export interface TokenPlanOptions {
   readonly tokenCount: number;
   /** Shares are evened out in each zone by itself, since each zone holds a replica of everything. */
   readonly zoneAware: boolean;
-  /** Who joins and has not been heard of for so long is not waited for. */
+  /** A joining instance without a heartbeat for this long is ignored. */
   readonly heartbeatTimeoutMs: number;
 }
 
@@ -44,7 +43,7 @@ export function planTokens(
   return placeTokens({ neighbours, taken, id: self.id, count: options.tokenCount });
 }
 
-/** Tokens of `own` that another member claims with better right. */
+/** Tokens of `own` that another member wins in a conflict. */
 export function lostTokens(ring: RingDescriptor, own: Instance): Set<number> {
   const lost = new Set<number>();
   for (const other of ring.values()) {
@@ -55,10 +54,10 @@ export function lostTokens(ring: RingDescriptor, own: Instance): Set<number> {
 }
 
 /**
- * The own tokens without those that are lost, brought to the right number. Ranges keep their owner as far as
- * possible: too few are made more by cutting own ranges, too many are made fewer by leaving out evenly.
+ * The instance's tokens without those lost in conflicts, adjusted to the configured number. Ranges keep their owner as far as
+ * possible: tokens are added by splitting its own ranges, and removed evenly.
  */
-export function mendTokens(
+export function resolveTokens(
   ring: RingDescriptor,
   own: Instance,
   options: TokenPlanOptions,

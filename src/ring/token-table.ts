@@ -89,7 +89,7 @@ export function compareRight(
   return isLeaving || compareText(left.id, right.id);
 }
 
-/** Positions of the instances: who comes first keeps a token that several claim. */
+/** Positions of the instances, in order of priority in a token conflict. */
 function inOrderOfRight(instances: readonly TokenOwner[]): number[] {
   return instances
     .map((instance, position) => ({ instance, position }))
@@ -97,7 +97,7 @@ function inOrderOfRight(instances: readonly TokenOwner[]): number[] {
     .map(({ position }) => position);
 }
 
-/** token × 2^16 + place in the order of right, ascending. */
+/** token × 2^16 + priority, ascending. */
 function sortedClaims(instances: readonly TokenOwner[], rightful: readonly number[]): Float64Array {
   assert(instances.length <= OWNERS_MAX, "a ring has at most 65,536 instances");
   const count = instances.reduce((sum, { tokens }) => sum + tokens.length, 0);

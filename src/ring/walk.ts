@@ -27,7 +27,7 @@ export class Walk {
   readonly #perZoneMax: number;
   /** How many qualify in each zone. */
   readonly #inZone: Uint32Array;
-  /** Marks of the current walk: whoever has the current number was taken. */
+  /** Marks of the current walk: an instance with the current number is taken. */
   readonly #takenIn: Uint32Array;
   readonly #fromZone: Uint8Array;
   #walk = 0;
@@ -57,7 +57,7 @@ export class Walk {
     return this.#reachable(NOBODY) === this.#inZone.reduce((sum, count) => sum + count, 0);
   }
 
-  /** Positions in the order of the walk, at most the replication factor. `without` is passed over. */
+  /** Positions in the order of the walk, at most the replication factor. `without` is skipped. */
   from(range: number, without = NOBODY): number[] {
     const { tokens, owners } = this.#table;
     const found: number[] = [];

@@ -30,7 +30,7 @@ function sent(replica: string, name: string, samples: readonly Sample[]): TimeSe
 async function afterOutage(oldIngesters = 0, limits: Partial<Limits> = {}): Promise<RealReplicas> {
   const cluster = new RealReplicas(limits);
   const instances = grow({ count: 3, tokenCount: 8 }).map((one, at) =>
-    at < oldIngesters ? one : { ...one, versions: OWN_CAPABILITIES },
+    at < oldIngesters ? one : { ...one, metadata: OWN_CAPABILITIES },
   );
   await cluster.setRing(viewOf(alive(...instances)));
   await cluster.push([
@@ -320,7 +320,7 @@ test("the first election in a new store drops no late sample", async () => {
   await cluster.setRing(
     viewOf(
       alive(
-        ...grow({ count: 3, tokenCount: 8 }).map((one) => ({ ...one, versions: OWN_CAPABILITIES })),
+        ...grow({ count: 3, tokenCount: 8 }).map((one) => ({ ...one, metadata: OWN_CAPABILITIES })),
       ),
     ),
   );

@@ -9,7 +9,7 @@ test("a long gap in the open chunk does not make a short one pass for the scrape
   await using cluster = new RealReplicas();
   const instances = grow({ count: 3, tokenCount: 8 });
   await cluster.setRing(
-    viewOf(alive(...instances.map((one) => ({ ...one, versions: OWN_CAPABILITIES })))),
+    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
   );
   /** Scrape 31 is now, and replica b scrapes 100 ms after a. */
   const push = (replica: "a" | "b", scrapes: readonly number[]) => {

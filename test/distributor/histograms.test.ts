@@ -246,7 +246,7 @@ test("an old ingester that has just joined gets no histograms, and does not coun
   ] as const) {
     const fixture = new ReplicaFixture();
     const instances = grow({ count: 3, tokenCount: 16 }).map((one, at) =>
-      at < upgraded ? { ...one, versions: OWN_CAPABILITIES } : one,
+      at < upgraded ? { ...one, metadata: OWN_CAPABILITIES } : one,
     );
     fixture.changeRing(viewOf(alive(...instances)));
     assert.equal((await fixture.push(bodyV1(series([NOW, GOOD])))).status, status);

@@ -19,7 +19,7 @@ import { type Replica, ReplicaFixture } from "./replica-fixture.ts";
 
 type Row = readonly [series: number, timeMs: number, value: number];
 
-const MEMBER: Member = { instance: instance("a", { versions: OWN_CAPABILITIES }), isAlive: true };
+const MEMBER: Member = { instance: instance("a", { metadata: OWN_CAPABILITIES }), isAlive: true };
 const STORED: PushResponse = { unknownSeries: new Uint32Array(0), rejected: [] };
 
 function frameOf(rows: readonly Row[], withLabels = false): Uint8Array {
@@ -186,7 +186,7 @@ test("of concurrent pushes to six ingesters only the bad one fails", async () =>
   await using cluster = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
   const instances = grow({ count: 6, tokenCount: 8 });
   await cluster.setRing(
-    viewOf(alive(...instances.map((one) => ({ ...one, versions: OWN_CAPABILITIES })))),
+    viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
   );
   const pushAll = (timeOf: (sender: number) => number) =>
     Promise.all(
@@ -244,7 +244,7 @@ test("the third replica gets pushes joined, unless another one fails or lags", a
   const fixture = new ReplicaFixture();
   const capable = fixture.view.members.map((one) => ({
     ...one.instance,
-    versions: OWN_CAPABILITIES,
+    metadata: OWN_CAPABILITIES,
   }));
   fixture.changeRing(viewOf(alive(...capable)));
   const calls = (): number[] => [...fixture.replicas.values()].map(({ needed }) => needed.length);

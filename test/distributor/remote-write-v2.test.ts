@@ -192,7 +192,7 @@ test("the counts are exact when real ingesters reject floats and histograms, how
     await using replicas = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
     const instances = grow({ count, tokenCount: 16 });
     await replicas.setRing(
-      viewOf(alive(...instances.map((one) => ({ ...one, versions: OWN_CAPABILITIES })))),
+      viewOf(alive(...instances.map((one) => ({ ...one, metadata: OWN_CAPABILITIES })))),
     );
     const push = async (...all: SentSeries[][]) => {
       const pushed = replicas.distributor.push("t", bodyV2(...all.flat()), { format: "2.0" });

@@ -65,8 +65,8 @@ export class StartCluster extends RealReplicas {
     return cluster;
   }
 
-  async resize(count: number, versions = OWN_CAPABILITIES): Promise<void> {
-    const instances = grow({ count, tokenCount: 4 }).map((one) => ({ ...one, versions }));
+  async resize(count: number, metadata = OWN_CAPABILITIES): Promise<void> {
+    const instances = grow({ count, tokenCount: 4 }).map((one) => ({ ...one, metadata }));
     await this.setRing(viewOf(alive(...instances), { replicationFactor: Math.min(3, count) }));
   }
 

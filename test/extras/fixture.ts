@@ -215,7 +215,7 @@ export class ExtrasFixture {
 
   #view(): RingView {
     const members = this.#instances.flatMap((one, at) =>
-      alive({ ...one, versions: this.nodes[at]?.isOld ? {} : OWN_CAPABILITIES }),
+      alive({ ...one, metadata: this.nodes[at]?.isOld ? {} : OWN_CAPABILITIES }),
     );
     return viewOf(members, { replicationFactor: Math.min(3, members.length) });
   }

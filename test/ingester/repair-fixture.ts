@@ -73,7 +73,7 @@ export class RepairCluster {
     const cluster = new RepairCluster(options);
     for (const [index, one] of grow({ count: options.count ?? 3, tokenCount: 16 }).entries()) {
       const id = String.fromCharCode(97 + index);
-      cluster.#instances.set(id, { ...one, id, versions: OWN_CAPABILITIES });
+      cluster.#instances.set(id, { ...one, id, metadata: OWN_CAPABILITIES });
     }
     for (const id of cluster.#instances.keys()) await cluster.start(id);
     await cluster.untilSafe();
@@ -138,7 +138,7 @@ export class RepairCluster {
     });
     const source = new RepairSource(options, { local, clock, limits });
     this.#nodes.set(id, { fixture, source, repair, metrics, deletedTenants });
-    this.change(id, { state: "JOINING", serving: false, versions: OWN_CAPABILITIES });
+    this.change(id, { state: "JOINING", serving: false, metadata: OWN_CAPABILITIES });
     await repair.start();
     this.change(id, { state: "ACTIVE", serving: true });
   }
@@ -200,8 +200,8 @@ export class RepairCluster {
         return own();
       },
       setState: (changes) => {
-        const versions = withState(own().versions, changes);
-        if (versions !== own().versions) this.change(id, { versions });
+        const metadata = withState(own().metadata, changes);
+        if (metadata !== own().metadata) this.change(id, { metadata });
       },
     };
   }

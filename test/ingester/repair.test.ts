@@ -46,8 +46,8 @@ test("after a crash, queries wait for all ingesters until it has caught up", asy
   await cluster.crash("a");
   await cluster.push("b", "t", samples("m", 1, [NOW]));
   await cluster.start("a");
-  const { versions } = cluster.member("a").instance!;
-  cluster.change("a", { versions: { ...versions, unverified_ms: String(NOW) } });
+  const { metadata } = cluster.member("a").instance!;
+  cluster.change("a", { metadata: { ...metadata, unverified_ms: String(NOW) } });
   assert.equal(planReads(cluster.ring.view).gaps[0]?.cause, "unverified");
   await cluster.until(() => planReads(cluster.ring.view).gaps.length === 0);
   await assertSame(cluster, "a", "b");
@@ -276,7 +276,7 @@ test("it copies from the peers that can serve, and names the one that it waits f
   const cluster = await RepairCluster.start();
   await cluster.push("bc", "t", samples("m", 2, [NOW]));
   await cluster.node("c").repair.stop();
-  cluster.change("c", { versions: { muninn: "0.1.0" } });
+  cluster.change("c", { metadata: { muninn: "0.1.0" } });
   cluster.onPage = (from) => assert.notEqual(from, "c");
   await cluster.replaceDisk("a");
   await cluster.until(() => cluster.safety.verdict === "unknown");

@@ -97,7 +97,7 @@ test("a weak push during the comparison makes it start again", async () => {
   scene.quorum = TWO_COPIES;
   const slow = Promise.withResolvers<void>();
   cluster.onPage = (_, to) => (to === "c" ? slow.promise : undefined);
-  await cluster.until(() => cluster.member("b").instance?.versions["repair_copied"] !== undefined);
+  await cluster.until(() => cluster.member("b").instance?.metadata["repair_copied"] !== undefined);
   await scene.pushAlone("late");
   slow.resolve();
   await scene.assertCopiedWhenWarningEnds(10);

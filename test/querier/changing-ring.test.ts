@@ -29,7 +29,7 @@ function changing(members: readonly TestMember[], catchUp?: () => void) {
 }
 
 for (const [after, changes, warnings] of [
-  ["a crash", { versions: { unverified_ms: `${NOW_MS}` } }, 1],
+  ["a crash", { metadata: { unverified_ms: `${NOW_MS}` } }, 1],
   ["a lost disk", { lostDataAtMs: NOW_MS }, 1],
 ] as const) {
   test(`after ${after}, a read waits for a hung ingester until gossip suspects it`, async () => {

@@ -21,8 +21,8 @@ function completeForHours(
 
 test("ingesters are complete for the shortest retention period among them, less a margin", () => {
   assert.equal(completeForHours({}), 12);
-  assert.equal(completeForHours({ versions: { retention_seconds: String(6 * 3600) } }), 5);
-  assert.equal(completeForHours({ versions: { retention_seconds: "soon" } }), 12);
+  assert.equal(completeForHours({ metadata: { retention_seconds: String(6 * 3600) } }), 5);
+  assert.equal(completeForHours({ metadata: { retention_seconds: "soon" } }), 12);
 });
 
 test("one that joined lately takes nothing away, as others have what came before it", () => {

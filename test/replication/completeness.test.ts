@@ -11,7 +11,7 @@ const HOUR_MS = 3_600_000;
 function ringOf(...states: ReplicaState[]): RingView {
   const instances = grow({ count: 4, tokenCount: 4 }).map((one, at) => ({
     ...one,
-    versions: withState({}, states[at] ?? {}),
+    metadata: withState({}, states[at] ?? {}),
   }));
   return viewOf(alive(...instances));
 }
@@ -42,7 +42,7 @@ test("an absent writer warns for its time, until its disk is in the ring", () =>
 });
 
 test("state keeps the encodings of released versions, and unknown keys", () => {
-  const versions = {
+  const metadata = {
     write_quorums: "1/1@5,2/1@9",
     local_blocks: "12 AAA",
     displaced_disk: "7 99",
@@ -52,8 +52,8 @@ test("state keeps the encodings of released versions, and unknown keys", () => {
     left_gone_ms: "0",
     tenant_filter: "",
   };
-  assert.deepEqual(withState({ later_key: "x" }, stateOf({ versions })), {
-    ...versions,
+  assert.deepEqual(withState({ later_key: "x" }, stateOf({ metadata })), {
+    ...metadata,
     later_key: "x",
   });
 });

@@ -12,7 +12,7 @@ import { TestClock } from "../testkit/test-clock.ts";
 import { alive, grow, instance, viewOf } from "./fixture.ts";
 import { KEY, RingNode, TIMEOUT_MS } from "./member-fixture.ts";
 
-const NEW = instance("new", { state: "JOINING", versions: { admission_as: "new" } });
+const NEW = instance("new", { state: "JOINING", metadata: { admission_as: "new" } });
 
 function subsets<Item>(items: readonly Item[]): Item[][] {
   return Array.from({ length: 2 ** items.length }, (_, bits) =>
@@ -48,7 +48,7 @@ for (const zones of [[""], ["a", "b"], ["a", "b", "c"], ["a", "b", "c", "d"]]) {
 test("only a renamed ingester counts itself among the old ring", () => {
   const others = alive(...grow({ count: 2, tokenCount: 2 }));
   const awaited = (as: string): number => {
-    const own = { ...NEW, versions: { admission_as: as } };
+    const own = { ...NEW, metadata: { admission_as: as } };
     return awaitedBy(viewOf([...others, ...alive(own)]), own, (one) => one === others[0]).length;
   };
   assert.deepEqual([awaited("new"), awaited("renamed")], [1, 0]);
@@ -57,7 +57,7 @@ test("only a renamed ingester counts itself among the old ring", () => {
 test("the successor of a silent ingester serves reads, but needs all others for writes", () => {
   const others = alive(...grow({ count: 2, tokenCount: 2 }));
   const awaited = (serving: boolean, aware: number): number => {
-    const own = { ...NEW, serving, versions: { admission_as: "successor" } };
+    const own = { ...NEW, serving, metadata: { admission_as: "successor" } };
     const view = viewOf([...others, ...alive(own)]);
     return awaitedBy(view, own, (one) => others.slice(0, aware).includes(one)).length;
   };

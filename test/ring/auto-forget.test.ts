@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { decideForget, reasonToKeep } from "../../src/replication/auto-forget.ts";
 import { planReads } from "../../src/replication/completeness.ts";
 import type { ForgetDecision } from "../../src/ring/replica-rules.ts";
-import { answersReads, type Member, RingView, takesWrites } from "../../src/ring/ring-view.ts";
+import { type Member, RingView, servesReads, takesWrites } from "../../src/ring/ring-view.ts";
 import { alive, anyMembers, anyViewOptions, grow, ids, keys, viewOf } from "./fixture.ts";
 
 const MINUTE_MS = 60_000;
@@ -197,7 +197,7 @@ test("who is forgotten takes no acknowledged row along, and every range can stil
           view.members.filter((member) => member !== forget),
           options,
         );
-        const answering = new Set(ids(after.members.filter(answersReads)));
+        const answering = new Set(ids(after.members.filter(servesReads)));
         for (const key of keys(view)) {
           assert.equal(after.writeFault(key), undefined);
           assert.ok(after.writeSet(key).members.every(takesWrites));

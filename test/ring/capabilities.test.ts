@@ -11,7 +11,7 @@ import { Ring } from "../../src/ring/ring.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { alive, instance, NOW_MS, viewOf } from "./fixture.ts";
 
-const NEW = { versions: OWN_CAPABILITIES };
+const NEW = { metadata: OWN_CAPABILITIES };
 
 test("capabilities: every one of this build survives the ring codec", () => {
   const peer = RING_VALUE.decode(RING_VALUE.encode(ringOf([instance("a", NEW)]))).get("a");
@@ -21,10 +21,10 @@ test("capabilities: every one of this build survives the ring codec", () => {
 
 test("capabilities: only whole names count, and unknown ones are ignored", () => {
   const has = (list: string): boolean =>
-    hasCapability({ versions: { capability_list: list } }, "downsampled-v2");
+    hasCapability({ metadata: { capability_list: list } }, "downsampled-v2");
   assert.equal(has("later,downsampled-v2"), true);
   assert.equal(has("downsampled-v22"), false);
-  assert.equal(hasCapability({ versions: { muninn: "0.1.0" } }, "downsampled-v2"), false);
+  assert.equal(hasCapability({ metadata: { muninn: "0.1.0" } }, "downsampled-v2"), false);
 });
 
 test("capabilities: an unhealthy old member counts, a forgotten one does not", () => {

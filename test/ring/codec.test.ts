@@ -17,7 +17,7 @@ const EXAMPLE = ringOf([
   instance("b", {
     zone: "z",
     readOnly: true,
-    versions: { muninn: "0.1" },
+    metadata: { muninn: "0.1" },
     tokens: Uint32Array.of(1, 0xffffffff),
   }),
   tombstone(instance("a"), 0),
@@ -111,9 +111,9 @@ test("a count beyond all bytes takes no memory", () => {
 });
 
 test("keys that are properties of every object are keys", () => {
-  const versions = Object.fromEntries([["__proto__", "1"]]);
-  const ring = decoded(encodeRing(ringOf([instance("a", { versions })])));
-  assert.deepEqual(Object.entries(ring.get("a")?.versions ?? {}), [["__proto__", "1"]]);
+  const metadata = Object.fromEntries([["__proto__", "1"]]);
+  const ring = decoded(encodeRing(ringOf([instance("a", { metadata })])));
+  assert.deepEqual(Object.entries(ring.get("a")?.metadata ?? {}), [["__proto__", "1"]]);
 });
 
 test("parts are as large as a packet, and together the whole", () => {

@@ -24,7 +24,7 @@ function newLifecycle(id: string, changes: Partial<LifecycleOptions> = {}): Life
   const options = {
     id,
     zone: "",
-    versions: { muninn: "1" },
+    metadata: { muninn: "1" },
     heartbeatPeriodMs: PERIOD_MS,
     observePeriodMs: OBSERVE_MS,
     observationsMax: 5,

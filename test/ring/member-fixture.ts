@@ -83,7 +83,7 @@ export class RingNode {
       {
         id,
         zone: "",
-        versions: {},
+        metadata: {},
         key: KEY,
         heartbeatPeriodMs: 5_000,
         observePeriodMs: 3_000,

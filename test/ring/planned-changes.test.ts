@@ -22,8 +22,8 @@ import { shuffleShard } from "../../src/ring/shuffle-shard.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { alive, grow, ids, instance, NOW_MS, viewOf } from "./fixture.ts";
 
-function told(one: Instance, versions: Instance["versions"]): Instance {
-  return { ...one, versions: { ...one.versions, ...versions } };
+function told(one: Instance, metadata: Instance["metadata"]): Instance {
+  return { ...one, metadata: { ...one.metadata, ...metadata } };
 }
 
 /** The verdict and the doubt when these have answered and those have failed. */
@@ -50,14 +50,14 @@ test("a former single process that joins days late is waited for", () => {
   const stoppedMs = NOW_MS - 3 * 86_400_000;
   const persisted = { tokens: single.tokens, registeredAtMs: 1, quorums: `1/1@${stoppedMs}` };
   const arrival = { address: "a:1", persisted, quorum: { copies: 2, zones: 1 }, seeds: [] };
-  const { versions } = entryOf(ringOf(others), single, NOW_MS, arrival).instance;
-  const view = viewOf(alive(told(single, versions), ...others));
+  const { metadata } = entryOf(ringOf(others), single, NOW_MS, arrival).instance;
+  const view = viewOf(alive(told(single, metadata), ...others));
   assert.equal(outcome(view, [1, 2], [], NOW_MS - 13 * 3_600_000), "pending");
 });
 
 test("the bucket is listed when a former single process joins, and when its blocks are moved", () => {
   const [single, ...others] = grow({ count: 3, tokenCount: 4 }) as [Instance, ...Instance[]];
-  const changes = (facts: Instance["versions"]): string =>
+  const changes = (facts: Instance["metadata"]): string =>
     bucketChangesOf(viewOf(alive(told(single, facts), ...others)), NOW_MS + 2 * 86_400_000);
   const moved = { write_quorums: `1/1@${NOW_MS},2/1@${NOW_MS}` };
   assert.equal(changes({ write_quorums: `2/1@${NOW_MS}` }), "");
@@ -135,7 +135,7 @@ test("what was flushed is looked for in the bucket, also after repair and under 
   const member = instance("a", { firstDataAtMs: NOW_MS - 1_000_000 });
   const left = told(tombstone(member, NOW_MS + 1), { left_gone_ms: "0" });
   const mark = lossMark({ ...left, lostDataAtMs: NOW_MS + 1 });
-  const repaired = ringOf([left, instance("b", { versions: { repair_closed: mark } })]);
+  const repaired = ringOf([left, instance("b", { metadata: { repair_closed: mark } })]);
   assert.deepEqual(
     flushedLosses(lossesOf(repaired)).map(({ id, lostDataAtMs }) => [id, lostDataAtMs]),
     [["a", NOW_MS + 1]],

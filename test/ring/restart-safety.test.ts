@@ -7,7 +7,7 @@ import type { Instance } from "../../src/ring/instance.ts";
 import { alive, instance, viewOf } from "./fixture.ts";
 
 function saying(id: string, state: string, changes: Partial<Instance> = {}): Instance {
-  return instance(id, { versions: { ...OWN_CAPABILITIES, repair_state: state }, ...changes });
+  return instance(id, { metadata: { ...OWN_CAPABILITIES, repair_state: state }, ...changes });
 }
 
 /** Of two ingesters that have caught up, and these. */

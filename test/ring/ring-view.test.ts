@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { NO_TOKENS } from "../../src/ring/instance.ts";
-import { answersReads, RingView, takesWrites } from "../../src/ring/ring-view.ts";
+import { RingView, servesReads, takesWrites } from "../../src/ring/ring-view.ts";
 import { alive, anyView, grow, ids, instance, keys, viewOf } from "./fixture.ts";
 import { naiveWalk, naiveWriteSet } from "./naive-ring.ts";
 
@@ -107,7 +107,7 @@ test("whoever may have been written to while any one instance was replaced is as
         }
         assert.deepEqual(
           missing,
-          holders.filter((member) => !answersReads(member)),
+          holders.filter((member) => !servesReads(member)),
         );
         assert.equal(tolerated, view.minSuccess - 1);
         assert.equal(isEnough, view.countUnits(missing) <= tolerated);

@@ -39,7 +39,7 @@ function beatAll(ring: Ring, nowMs: number): void {
 
 /** What is said of the members, without what may be old in a view. (Whether they live depends on when it was heard.) */
 function lasting({ members }: RingView): Instance[] {
-  return members.map((member) => ({ ...member.instance, heartbeatMs: 0, versions: {} }));
+  return members.map((member) => ({ ...member.instance, heartbeatMs: 0, metadata: {} }));
 }
 
 test("heartbeats alone leave the view and its version as they are", () => {

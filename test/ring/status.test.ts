@@ -7,7 +7,7 @@ import { whatIf } from "../../src/ring/impact.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { heldShares, ownershipOf } from "../../src/ring/ownership.ts";
 import { Ring } from "../../src/ring/ring.ts";
-import { answersReads, type Member, RingView } from "../../src/ring/ring-view.ts";
+import { type Member, RingView, servesReads } from "../../src/ring/ring-view.ts";
 import { ringStatus } from "../../src/ring/status.ts";
 import { TOKEN_SPACE } from "../../src/ring/token-table.ts";
 import { alive, anyMembers, anyView, grow, instance, NOW_MS, viewOf } from "./fixture.ts";
@@ -97,7 +97,7 @@ function naiveImpact(view: RingView, without: Member | undefined): Record<string
     }
     const missing = view
       .readSet(lastKey)
-      .holders.filter((member) => member === without || !answersReads(member));
+      .holders.filter((member) => member === without || !servesReads(member));
     const units = view.spansZones
       ? new Set(missing.map((member) => member.instance.zone)).size
       : missing.length;
@@ -156,11 +156,11 @@ const OPTIONS = {
 
 test("the status shows each member as it is now, and sums by zone", () => {
   const instances = grow({ count: 6, zones: ["a", "b", "c"], tokenCount: 16 });
-  const versions = { muninn: "1.2.3" };
+  const metadata = { muninn: "1.2.3" };
   const changed = instances.map((one, index): Instance => {
     if (index === 0) return { ...one, state: "LEAVING", serving: false };
     if (index === 1) return { ...one, readOnly: true, readOnlyUpdatedAtMs: NOW_MS - 5000 };
-    return index === 2 ? { ...one, versions } : one;
+    return index === 2 ? { ...one, metadata } : one;
   });
   const ring = new Ring(OPTIONS);
   ring.update(ringOf(changed), NOW_MS);
@@ -184,7 +184,7 @@ test("the status shows each member as it is now, and sums by zone", () => {
   const [first, second, third, , , last] = status.instances;
   assert.equal(first?.serving, false);
   assert.equal(second?.readOnlyUpdatedAtMs, NOW_MS - 5000);
-  assert.equal(third?.versions, versions);
+  assert.equal(third?.metadata, metadata);
   assert.equal(third?.heartbeatMs, NOW_MS + 90_000);
   assert.equal(last?.tokenCount, 16);
   assert.deepEqual(

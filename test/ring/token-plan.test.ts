@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
-import { lostTokens, mendTokens, planTokens } from "../../src/ring/token-plan.ts";
+import { lostTokens, planTokens, resolveTokens } from "../../src/ring/token-plan.ts";
 import { TokenTable } from "../../src/ring/token-table.ts";
 import { grow, instance, NOW_MS } from "./fixture.ts";
 
@@ -70,7 +70,7 @@ test("of two that claim a token one loses it and finds another", () => {
   const ring = ringOf([first, thief]);
   assert.deepEqual([...lostTokens(ring, thief)], [first.tokens[7]]);
   assert.deepEqual([...lostTokens(ring, first)], []);
-  const mended = { ...thief, tokens: mendTokens(ring, thief, OPTIONS) };
+  const mended = { ...thief, tokens: resolveTokens(ring, thief, OPTIONS) };
   assert.equal(mended.tokens.length, 64);
   assert.equal(lostTokens(ringOf([first, mended]), mended).size, 0);
   // All but the lost one stay.
@@ -88,11 +88,11 @@ test("a leaving instance loses a token to one that stays, whatever their ids", (
 test("another number of tokens keeps those that are there", () => {
   const own = grow({ count: 3, tokenCount: 64 })[1] as Instance;
   const ring = ringOf(grow({ count: 3, tokenCount: 64 }));
-  assert.equal(mendTokens(ring, own, OPTIONS), own.tokens);
-  const more = mendTokens(ring, own, { ...OPTIONS, tokenCount: 100 });
+  assert.equal(resolveTokens(ring, own, OPTIONS), own.tokens);
+  const more = resolveTokens(ring, own, { ...OPTIONS, tokenCount: 100 });
   assert.equal(more.length, 100);
   assert.ok(own.tokens.every((token) => more.includes(token)));
-  const fewer = mendTokens(ring, own, { ...OPTIONS, tokenCount: 10 });
+  const fewer = resolveTokens(ring, own, { ...OPTIONS, tokenCount: 10 });
   assert.equal(new Set(fewer).size, 10);
   assert.ok(fewer.every((token) => own.tokens.includes(token)));
 });

@@ -8,8 +8,8 @@ import { Registry } from "prom-client";
 import type { Context, Overview } from "../../src/app/module.ts";
 import {
   bucketIndexesOptions,
-  ingesterLifeOptions,
   ingesterOptions,
+  lifecyclerOptions,
   storeGatewayOptions,
 } from "../../src/app/options.ts";
 import { sharesBucket, statePublisher, writerRecords } from "../../src/app/state-publisher.ts";
@@ -27,7 +27,7 @@ import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts
 import { REPLICA_VALUE } from "../../src/distributor/ha-tracker/replica-value.ts";
 import { DISTRIBUTOR_DEFAULTS, INSTANCE_LIMITS_DEFAULTS } from "../../src/distributor/options.ts";
 import { Ingester } from "../../src/ingester/ingester.ts";
-import { IngesterLife } from "../../src/ingester/ingester-life.ts";
+import { Lifecycler } from "../../src/ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../../src/ingester/metrics.ts";
 import { INGESTER_INSTANCE_LIMITS_DEFAULTS } from "../../src/ingester/options.ts";
 import type { LimitsSource } from "../../src/model/limits.ts";
@@ -102,7 +102,7 @@ export class SimProcess {
   #tenantLimits: Config["limits"];
   readonly #ingester: Ingester | undefined;
   readonly #repair: SimRepair | undefined;
-  readonly #life: IngesterLife | undefined;
+  readonly #lifecycler: Lifecycler | undefined;
   readonly #member: RingMember | undefined;
   readonly #machine: SimMachine;
   #served: ServingEndpoint | undefined;
@@ -121,7 +121,7 @@ export class SimProcess {
       case "ingester": {
         const member = this.rings.ingesterMember();
         this.#ingester = this.#newIngester(context, member);
-        this.#life = this.#newLife(context, this.#ingester, member);
+        this.#lifecycler = this.#newLifecycler(context, this.#ingester, member);
         if (options.isAlone) this.distributor = this.#newDistributor(context);
         else if (options.config.ingester.repair.enabled) {
           this.#repair = this.#newRepair(context, this.#ingester, member);
@@ -159,16 +159,16 @@ export class SimProcess {
       ingester: this.#ingester,
       gateway: this.#gateway?.gateway,
       repair: this.#repair?.source,
-      epochMs: () => this.#life?.beganAtMs,
+      epochMs: () => this.#lifecycler?.epochMs,
       ringDigest: () => ringDigest(this.rings.ingester.view),
     };
     this.#machine.rpc.serve(this.address, this.#served);
     await this.options.disk.makeDirectory("data");
-    if (this.#ingester !== undefined && this.#life !== undefined) {
-      await this.#life.enter(this.address);
+    if (this.#ingester !== undefined && this.#lifecycler !== undefined) {
+      await this.#lifecycler.enter(this.address);
       await this.#ingester.start();
       await this.#repair?.repair.start();
-      await this.#life.ready();
+      await this.#lifecycler.ready();
     }
     await this.#member?.enter(this.address);
     await this.#member?.ready();
@@ -189,13 +189,13 @@ export class SimProcess {
 
   /** Takes the ingester out of service for good, and stops. */
   async retire(how: Retirement): Promise<void> {
-    const life = must(this.#life, "only ingesters are retired");
+    const lifecycler = must(this.#lifecycler, "only ingesters are retired");
     this.options.disk.capacityBytes = Infinity;
     if (how === "read-only") {
-      life.setReadOnly(true);
+      lifecycler.setReadOnly(true);
       await new Promise<void>((resolve) => void this.clock.after(1_000, resolve));
     }
-    await (how === "shutdown" ? life.shutdown() : life.prepareShutdown());
+    await (how === "shutdown" ? lifecycler.shutdown() : lifecycler.prepareShutdown());
     await this.stop();
   }
 
@@ -206,7 +206,7 @@ export class SimProcess {
     this.#haTracker?.stop();
     await this.#gateway?.stop();
     await this.#member?.leave({ unregister: true });
-    await this.#life?.leave();
+    await this.#lifecycler?.leave();
     await this.#repair?.repair.stop();
     await this.#ingester?.stop();
     this.rings.stop();
@@ -271,7 +271,7 @@ export class SimProcess {
       walMetrics: walMetrics(this.#registry),
       chunkMetrics: headChunkMetrics(this.#registry),
       writeCut: machine.openCutThread().writeCut,
-      admitPush: (tenant) => this.#life?.admitPush(tenant),
+      admitPush: (tenant) => this.#lifecycler?.admitPush(tenant),
       peerSamples: this.rings.peerSamples(this.#limits, this.#clientFor),
       onDataLoss: () => member.reportLoss(),
       storage: {
@@ -282,13 +282,13 @@ export class SimProcess {
     return ingester;
   }
 
-  #newLife(context: Context, ingester: Ingester, member: RingMember): IngesterLife {
+  #newLifecycler(context: Context, ingester: Ingester, member: RingMember): Lifecycler {
     const { rings, options } = this;
-    const own = { rings, member, ingester, isAlone: options.isAlone };
+    const own = { rings, member, ingester, isSingleProcess: options.isAlone };
     const publisher = statePublisher(context, own);
     const writers = writerRecords(context, own, this.#machine.bucket);
-    return new IngesterLife(
-      { ...ingesterLifeOptions(context.config), sharesBucket: sharesBucket(context) },
+    return new Lifecycler(
+      { ...lifecyclerOptions(context.config), sharesBucket: sharesBucket(context) },
       { ...context.machine, ingester, member, publisher, writers, files: options.disk },
     );
   }

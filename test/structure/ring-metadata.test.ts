@@ -4,7 +4,7 @@ import { ringMetadataFaults } from "./ring-metadata.ts";
 
 const STATE = {
   path: "src/replication/state.ts",
-  text: 'const codec = number("disk_ms");\nconst value = versions[key];',
+  text: 'const codec = number("disk_ms");\nconst value = metadata[key];',
 };
 
 function faultsOf(code: string): number {
@@ -13,9 +13,10 @@ function faultsOf(code: string): number {
 }
 
 test("ring metadata is read and written by key only in the state module", () => {
-  assert.equal(faultsOf('const ms = instance.versions["disk_ms"];'), 1);
-  assert.equal(faultsOf("const ms = loss.versions?.[key];"), 1);
-  assert.equal(faultsOf("const keys = Object.keys(instance.versions);"), 1);
-  assert.equal(faultsOf('const next = { versions: { ...own.versions, disk_ms: "1" } };'), 1);
-  assert.equal(faultsOf("const next = { versions: withState(own.versions, changes) };"), 0);
+  assert.equal(faultsOf('const ms = instance.metadata["disk_ms"];'), 1);
+  assert.equal(faultsOf("const ms = loss.metadata?.[key];"), 1);
+  assert.equal(faultsOf("const keys = Object.keys(page.versions);"), 1);
+  assert.equal(faultsOf("const keys = Object.keys(instance.metadata);"), 1);
+  assert.equal(faultsOf('const next = { metadata: { ...own.metadata, disk_ms: "1" } };'), 1);
+  assert.equal(faultsOf("const next = { metadata: withState(own.metadata, changes) };"), 0);
 });

@@ -4,21 +4,20 @@ import { codeOnly, findAll, type SourceFile } from "./source-text.ts";
 const STATE = "src/replication/state.ts";
 /** They encode, compare and merge entries without knowing any key. */
 const OPAQUE = new Set(["src/ring/codec.ts", "src/ring/descriptor.ts"]);
-/** The tool reads the JSON of a ring page, not ring entries. */
-const TOOL = "src/cli/tool/";
 
+/** `versions` is its name in the JSON of a ring page. */
 const ACCESS =
-  /\b(versions(?:\?\.)?\[|Object\.(?:keys|values|entries|hasOwn)\([\w.?]*versions\b|in [\w.?]*versions\b)/g;
+  /\b((?:metadata|versions)(?:\?\.)?\[|Object\.(?:keys|values|entries|hasOwn)\([\w.?]*(?:metadata|versions)\b|in [\w.?]*(?:metadata|versions)\b)/g;
 const KEY = /(?:key: |\b(?:text|number|list)\()"([a-z]+(?:_[a-z]+)+)"/g;
 
 export function ringMetadataFaults(files: readonly SourceFile[]): string[] {
   const state = files.find(({ path }) => path === STATE)?.text ?? "";
   const keys = Array.from(state.matchAll(KEY), ([, key]) => key);
-  // In an object literal that is given as `versions`.
-  const write = new RegExp(`\\b(versions: (?:\\w+\\()?\\{[^}]*\\b(?:${keys.join("|")})\\b)`, "g");
+  // In an object literal that is given as `metadata`.
+  const write = new RegExp(`\\b(metadata: (?:\\w+\\()?\\{[^}]*\\b(?:${keys.join("|")})\\b)`, "g");
   return files
     .filter(({ path }) => path.startsWith("src/") && path !== STATE && !OPAQUE.has(path))
-    .filter(({ path, text }) => !path.startsWith(TOOL) && /ring\/|\.\/instance\.ts/.test(text))
+    .filter(({ path, text }) => /ring\/|\.\/instance\.ts/.test(path + text))
     .flatMap(({ path, text }) =>
       [...findAll(codeOnly(text), ACCESS), ...findAll(text, write)].map(
         ({ line }) =>

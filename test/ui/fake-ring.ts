@@ -115,7 +115,7 @@ export function fakeIngesters(
         address: `10.0.${Math.floor(index / 250)}.${(index % 250) + 1}:9095`,
         heartbeatMs: NOW_MS - ((index * 773) % 5000),
         registeredAtMs: NOW_MS - 86_400_000 * (1 + (index % 9)),
-        versions: { muninn: "0.1.0", replication_factor: String(replicationFactor) },
+        metadata: { muninn: "0.1.0", replication_factor: String(replicationFactor) },
       };
     },
   );

@@ -77,7 +77,7 @@ test("clocks are compared by heartbeats: behind and ahead, not the dead", () => 
 test("versions and replication factors that differ are told", () => {
   const ring = fakeIngesters(8);
   assert.deepEqual(ringNotices(ring.status()), []);
-  ring.change("ingester-3", { versions: { muninn: "0.2.0", replication_factor: "2" } });
+  ring.change("ingester-3", { metadata: { muninn: "0.2.0", replication_factor: "2" } });
   assert.deepEqual(ringNotices(ring.status()), [
     "Replication factors differ: it is 3 here, but ingester-3 has 2. Quorum can be relied on only once all agree (-ingester.ring.replication-factor).",
     "Versions of muninn differ: 0.1.0 on 7 instances; 0.2.0 on ingester-3. This is expected only during a rolling update.",

@@ -156,11 +156,12 @@ export class RepairSource implements RepairPeer {
     const { clock, local } = this.#deps;
     const { metas } = blocks;
     const newestMs = Math.max(head.maxTimeMs ?? -Infinity, maxOf(metas.map((m) => m.maxTimeMs)));
-    const keptFromMs = Math.min(clock.nowMs(), newestMs) - (this.#retentionPeriodMs || Infinity);
+    const retainedFromMs =
+      Math.min(clock.nowMs(), newestMs) - (this.#retentionPeriodMs || Infinity);
     return metas.filter(
       ({ ulid, maxTimeMs }) =>
         ulidTimeMs(ulid) >= sinceMs - BLOCK_OVERLAP_MS &&
-        (maxTimeMs > keptFromMs || local.shipping?.isShipped(name, ulid) !== true),
+        (maxTimeMs > retainedFromMs || local.shipping?.isShipped(name, ulid) !== true),
     );
   }
 

@@ -2,7 +2,7 @@
 
 import { every, type Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { answersReads, type Member } from "../../ring/ring-view.ts";
+import { type Member, servesReads } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
 import { hasCapability } from "../capabilities.ts";
@@ -55,7 +55,7 @@ export class ReplicaRepair {
   /** Peers that have no sample which this ingester is known to have missed. */
   readonly #caughtUp = new Set<string>();
   /** Peers that stopped responding without leaving. This ingester may have been the one that was cut off. */
-  #silent: ReadonlySet<string> = new Set();
+  #unresponsive: ReadonlySet<string> = new Set();
   /** Marks of the requests to copy under-replicated samples that were known when everything was last compared anew. Not kept over restarts. */
   #requests: readonly string[] = [];
   #running: Running | undefined;
@@ -138,14 +138,16 @@ export class ReplicaRepair {
     }
     const failing = unreachable();
     const active = this.#peers.filter(({ instance }) => instance.state === "ACTIVE");
-    const silent = new Set(
+    const unresponsive = new Set(
       active
         .filter(({ instance, isAlive }) => !isAlive || failing.has(instance.id))
         .map(({ instance }) => instance.id),
     );
-    const back = active.filter(({ instance: { id } }) => this.#silent.has(id) && !silent.has(id));
+    const back = active.filter(
+      ({ instance: { id } }) => this.#unresponsive.has(id) && !unresponsive.has(id),
+    );
     if (back.length > 0) this.#fallBehind(settleMs, back);
-    this.#silent = silent;
+    this.#unresponsive = unresponsive;
   }
 
   #fallBehind(delayMs: number, peers: readonly Member[] = this.#peers): void {
@@ -188,9 +190,9 @@ export class ReplicaRepair {
     const { ring, clock, logger } = this.#deps;
     const { view, descriptor } = ring;
     const state = this.#state;
-    const keptFromMs = clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
-    const open = openLosses(view, descriptor).filter((loss) => loss.lostDataAtMs > keptFromMs);
-    const gone = open.filter(({ goneBeforeMs = Infinity }) => goneBeforeMs > keptFromMs);
+    const retainedFromMs = clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
+    const open = openLosses(view, descriptor).filter((loss) => loss.lostDataAtMs > retainedFromMs);
+    const gone = open.filter(({ goneBeforeMs = Infinity }) => goneBeforeMs > retainedFromMs);
     const holders = view.members.filter(({ instance }) => instance.hasData);
     const canClose =
       view.countUnits(gone.map((instance) => ({ instance }))) < view.minSuccess &&
@@ -203,7 +205,7 @@ export class ReplicaRepair {
     // Each ingester repeats what others have closed, so that it outlives their disks.
     const known = allLosses(descriptor).filter((loss) => isRepaired(loss, descriptor));
     const added = [...closing, ...known].slice(0, MARKS_MAX);
-    const news = added.filter((loss) => !state.closed.includes(lossMark(loss)));
+    const newlyClosed = added.filter((loss) => !state.closed.includes(lossMark(loss)));
     // The bucket has no exemplars or metadata, so for them a flushed disk is a lost one.
     const hasAllExemplars =
       view.countUnits(open.map((instance) => ({ instance }))) < view.minSuccess &&
@@ -213,10 +215,11 @@ export class ReplicaRepair {
         closing.includes(loss) ? hasAllExemplars : isRepaired(loss, descriptor, "closedExemplars"),
       )
       .map(lossMark);
-    if (news.length === 0 && exemplars.every((mark) => state.closedExemplars.includes(mark)))
+    if (newlyClosed.length === 0 && exemplars.every((mark) => state.closedExemplars.includes(mark)))
       return;
     state.closedExemplars = exemplars;
-    for (const { id } of news) logger.info({ instance: id }, "repaired the loss of a replica");
+    for (const { id } of newlyClosed)
+      logger.info({ instance: id }, "repaired the loss of a replica");
     state.closed = added.map(lossMark);
     void state.save();
   }
@@ -332,10 +335,10 @@ function isCatchingUp({ instance }: Member): boolean {
 }
 
 function canServe(member: Member): boolean {
-  return answersReads(member) && hasCapability(member.instance, "repair");
+  return servesReads(member) && hasCapability(member.instance, "repair");
 }
 
 function whyNotServing(member: Member): string {
-  const why = answersReads(member) ? "runs a release without repair" : "does not respond";
+  const why = servesReads(member) ? "runs a release without repair" : "does not respond";
   return `${member.instance.id} ${why}`;
 }

@@ -95,6 +95,6 @@ function facts(
       `owns ${formatShare(instance.owned)}, holds ${formatShare(instance.held)} as any of the replicas`,
     ],
     ["Tokens", formatCount(instance.tokenCount)],
-    ["Version", versionText(instance.versions) || "unknown"],
+    ["Version", versionText(instance.metadata) || "unknown"],
   ];
 }

@@ -56,7 +56,7 @@ function shardJson(instance: InstanceStatus, tokens: Uint32Array | undefined): o
     heartbeat_age_ms: Math.round(instance.heartbeatAgeMs),
     token_count: instance.tokenCount,
     serving: instance.serving,
-    versions: instance.versions,
+    versions: instance.metadata,
     ...(instance.gossip && { gossip: instance.gossip }),
     ...(repair && { repair }),
   };

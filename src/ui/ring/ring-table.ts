@@ -102,8 +102,8 @@ function columnsOf(status: RingStatus, parameters: URLSearchParams): Column<Numb
       key: "version",
       title: "Version",
       isDetail: true,
-      sortBy: ({ instance }) => versionText(instance.versions),
-      cell: ({ instance }) => versionText(instance.versions),
+      sortBy: ({ instance }) => versionText(instance.metadata),
+      cell: ({ instance }) => versionText(instance.metadata),
     },
     {
       key: "forget",
@@ -152,8 +152,8 @@ function agoCell(timeMs: number, nowMs: number): Html {
 }
 
 /** "0.1.0" if that is all, else "muninn 0.1.0, querier 2". */
-export function versionText(versions: Readonly<Record<string, string>>): string {
-  const shown = [...softwareVersions({ versions })];
+export function versionText(metadata: Readonly<Record<string, string>>): string {
+  const shown = [...softwareVersions({ metadata })];
   if (shown.length === 1) return shown[0]?.[1] ?? "";
   return shown.map(([key, version]) => `${key} ${version}`).join(", ");
 }

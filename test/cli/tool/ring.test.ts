@@ -192,6 +192,18 @@ test("verify is content with a ring that is well", async () => {
   assert.equal(out, "ok: 5 instances in the ingester ring");
 });
 
+test("verify notes different software versions, but not different replica state", async () => {
+  const verify = async (versionOf: (at: number) => string): Promise<string> => {
+    const instances = grow({ count: 3 }).map((one, at) => ({
+      ...one,
+      metadata: { muninn: versionOf(at), disk_ms: String(NOW_MS - at) },
+    }));
+    return (await run(new SimulatedMembers({ instances }), "ring verify")).out;
+  };
+  assert.equal(await verify(() => "1"), "ok: 3 instances in the ingester ring");
+  assert.match(await verify(String), /versions of muninn differ/);
+});
+
 test("verify names what is below quorum and who is silent", async () => {
   const { code, out } = await run(cluster(["i-001", "i-003"]), "ring verify");
   assert.equal(code, 1);

@@ -112,7 +112,7 @@ export class SimulatedMembers implements HttpClient {
         heartbeat_age_ms: one.heartbeatAgeMs,
         token_count: one.tokenCount,
         serving: one.serving,
-        versions: one.versions,
+        versions: one.metadata,
       })),
       replication_factor: status.replicationFactor,
       zone_aware: status.zoneAware,

@@ -198,7 +198,7 @@ test("labels too long for a ring entry are left out of it, and still tell source
   const labels = { cluster: "eu", note: "é".repeat(2_000) };
   const own = { tenant: "t", sourceId: "s", claimedAtMs: 5, isRefused: false, dataSinceMs: 7 };
   const source = { ...own, labels, labelSet: labelSetId(labels) };
-  const read = sourceOf({ id: "x", versions: withState({}, sidecarState(source)) });
+  const read = sourceOf({ id: "x", metadata: withState({}, sidecarState(source)) });
   assert.deepEqual(read, { ...source, labels: { cluster: "eu" } });
   assert.notEqual(read.labelSet, labelSetId(read.labels));
 });

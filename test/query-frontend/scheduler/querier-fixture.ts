@@ -87,9 +87,9 @@ export function querier(
   id: string,
   { places = 2, isAlive = true, ...changes }: Partial<Member["instance"]> & QuerierFacts = {},
 ): Member {
-  const versions = { query_places: String(places) };
+  const metadata = { query_places: String(places) };
   const tokens = Uint32Array.of(id.charCodeAt(id.length - 1));
-  return { instance: instance(id, { versions, tokens, ...changes }), isAlive };
+  return { instance: instance(id, { metadata, tokens, ...changes }), isAlive };
 }
 
 interface QuerierFacts {

@@ -97,7 +97,7 @@ test("queries of a tenant with few queriers leave the places of the others free"
 
 test("only a querier that knows histograms is told that the frontend reads them", async () => {
   const { queriers, held, ask } = frontendOf([]);
-  queriers.setRing([querier("old"), querier("new", { versions: OWN_CAPABILITIES })]);
+  queriers.setRing([querier("old"), querier("new", { metadata: OWN_CAPABILITIES })]);
   const asked = [ask("t"), ask("t")];
   await settle();
   const told = held.map(({ querier: id, request }) => [id, request.readsHistograms]);

@@ -1,4 +1,5 @@
 /** What is wrong with a ring, by what its members say: pure, for `muninn tool ring verify`. */
+import { softwareVersions } from "../../../replication/state.ts";
 import { age, harmless, percent, some } from "../table.ts";
 import { hasLoss, quorumLines } from "./quorum-text.ts";
 import type { RingInstance, RingPage } from "./ring-page.ts";
@@ -160,9 +161,10 @@ function stateNotes(instances: readonly RingInstance[]): Finding[] {
 }
 
 function versionNotes(instances: readonly RingInstance[]): Finding[] {
-  const keys = new Set(instances.flatMap(({ versions }) => Object.keys(versions)));
+  const all = instances.map(({ versions }) => softwareVersions({ metadata: versions }));
+  const keys = new Set(all.flatMap((one) => [...one.keys()]));
   return [...keys].sort().flatMap((key) => {
-    const values = new Set(instances.map(({ versions }) => versions[key] ?? "none"));
+    const values = new Set(all.map((one) => one.get(key) ?? "none"));
     if (values.size < 2) return [];
     return [
       {

@@ -3,10 +3,10 @@ import type { Clock, Timer } from "../../../base/clock.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { planReads } from "../../../replication/completeness.ts";
 import {
-  answersReads,
   describeMembers,
   type Member,
   type RingView,
+  servesReads,
 } from "../../../ring/ring-view.ts";
 import { isClientError } from "../../../rpc/request-faults.ts";
 
@@ -83,7 +83,7 @@ export async function queryAllIngesters<Result>(
 
 /** Series of an unhealthy ingester have moved to others; those of a failed call have not. */
 function copiesAmong(shard: RingView, answered: ReadonlySet<string>): number {
-  const live = shard.members.filter(answersReads);
+  const live = shard.members.filter(servesReads);
   const heard = live.filter(({ instance }) => answered.has(instance.id));
   const copies = Math.min(shard.options.replicationFactor, shard.countUnits(live));
   return Math.max(1, (copies * heard.length) / Math.max(1, live.length));

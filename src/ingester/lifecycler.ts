@@ -1,6 +1,6 @@
 /**
- * The life of an ingester in its ring: it enters before the log is replayed (so that others know that it comes), becomes
- * ACTIVE when it is, and leaves in an order in which no write fails and nothing acknowledged gets out of reach.
+ * The lifecycle of an ingester in its ring. It joins before the WAL is replayed, so that others expect it, and becomes ACTIVE
+ * afterwards. It leaves in an order in which no write fails and every acknowledged sample stays readable.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -14,7 +14,7 @@ import type { WriterRecords } from "../replication/writers.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
 import type { Ingester } from "./ingester.ts";
 
-export interface IngesterLifeOptions {
+export interface LifecyclerOptions {
   /** Whether a stop takes the instance out of the ring; can be switched while it runs. */
   readonly unregisterOnShutdown: boolean;
   /** Exists while a shutdown is prepared, also over a restart. */
@@ -26,7 +26,7 @@ export interface IngesterLifeOptions {
   readonly flushOnShutdown?: boolean;
 }
 
-export interface IngesterLifeDependencies {
+export interface LifecyclerDependencies {
   readonly ingester: Pick<Ingester, "flush" | "stop" | "status">;
   readonly member: RingMember;
   readonly publisher?: ReplicaStatePublisher;
@@ -36,9 +36,9 @@ export interface IngesterLifeDependencies {
   readonly logger: Logger;
 }
 
-export class IngesterLife {
-  readonly #options: IngesterLifeOptions;
-  readonly #deps: IngesterLifeDependencies;
+export class Lifecycler {
+  readonly #options: LifecyclerOptions;
+  readonly #deps: LifecyclerDependencies;
   #isPrepared = false;
   #unregister: boolean;
   #isShutDown = false;
@@ -47,13 +47,13 @@ export class IngesterLife {
   /** False from the start of a flush on the way out until the next push. */
   #hasNewSamples = true;
 
-  constructor(options: IngesterLifeOptions, deps: IngesterLifeDependencies) {
+  constructor(options: LifecyclerOptions, deps: LifecyclerDependencies) {
     this.#options = options;
     this.#deps = deps;
     this.#unregister = options.unregisterOnShutdown;
   }
 
-  /** Before the log is replayed. `address`: host:port where the members of the cluster reach this one. */
+  /** Before the WAL is replayed. `address`: host:port where the members of the cluster reach this one. */
   async enter(address: string): Promise<void> {
     const { files, member, logger } = this.#deps;
     this.#isPrepared = await exists(files, this.#options.preparedFile);
@@ -66,7 +66,7 @@ export class IngesterLife {
     await member.enter(address);
   }
 
-  /** After it. Resolves when the instance is ACTIVE and others have been told. */
+  /** After the replay. Resolves when the instance is ACTIVE and the others are notified. */
   async ready(): Promise<void> {
     const { member, publisher, writers, clock } = this.#deps;
     await Promise.all([publisher?.start(), writers?.start()]);
@@ -77,7 +77,7 @@ export class IngesterLife {
     await new Promise<void>((resolve) => void clock.after(minReadyDurationMs, resolve));
   }
 
-  /** To be called before each push is stored; its answer waits for the result. Throws if the push must not be stored. */
+  /** To be called before each push is stored; its response waits for the result. Throws if the push must not be stored. */
   admitPush(tenant: string): Promise<unknown> | undefined {
     if (this.#isDraining) {
       throw new OpError(
@@ -90,7 +90,7 @@ export class IngesterLife {
     return this.#deps.publisher?.notePush(tenant);
   }
 
-  /** On the way out: pushes and queries are still answered while others learn of it. */
+  /** Pushes and queries are still served while the others are notified. */
   async leave(): Promise<void> {
     const { member, publisher, writers, ingester, files } = this.#deps;
     publisher?.stop();
@@ -133,8 +133,8 @@ export class IngesterLife {
     await this.#deps.ingester.flush();
   }
 
-  /** Since when it has kept its samples; undefined before `enter`. Callers say which life they mean (rpc/epoch.ts). */
-  get beganAtMs(): number | undefined {
+  /** The registration epoch; undefined before `enter`. Every call names it (rpc/epoch.ts). */
+  get epochMs(): number | undefined {
     return this.#deps.member.instance?.registeredAtMs;
   }
 
@@ -158,7 +158,7 @@ export class IngesterLife {
     return this.#unregister || this.#isPrepared;
   }
 
-  // ------------------------------------------------------------------------------- asked by operators
+  // ------------------------------------------------------------------------------- operator requests
 
   get isPrepared(): boolean {
     this.#mustRun();
@@ -205,7 +205,7 @@ export class IngesterLife {
     this.#deps.logger.info({ readOnly }, "ingester mode changed");
   }
 
-  /** Brings all samples to the bucket, of some tenants or (none given) of all. */
+  /** Uploads all samples of these tenants, or of all if none is given. */
   async flush(tenants: readonly string[] = []): Promise<void> {
     this.#mustRun();
     const { ingester } = this.#deps;
@@ -218,7 +218,7 @@ export class IngesterLife {
     this.#mustRun();
     const { ingester, member } = this.#deps;
     await this.#flushAll();
-    // Somebody else may have asked for the same meanwhile.
+    // A concurrent request may have shut it down.
     this.#mustRun();
     this.#isShutDown = true;
     await member.leave({ unregister: true, drain: () => this.#drain() });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { IngesterLife, type IngesterLifeOptions } from "../../src/ingester/ingester-life.ts";
-import { registerIngesterLifeRoutes } from "../../src/ingester/life-routes.ts";
+import { registerLifecycleRoutes } from "../../src/ingester/lifecycle-routes.ts";
+import { Lifecycler, type LifecyclerOptions } from "../../src/ingester/lifecycler.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { RingNode } from "../ring/member-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -9,7 +9,7 @@ import { TestClock } from "../testkit/test-clock.ts";
 
 const PREPARED_FILE = "/shutdown-requested";
 
-/** What a life does to the ingester, in order. */
+/** What a lifecycler does to the ingester, in order. */
 class Steps {
   readonly taken: string[] = [];
   state: "starting" | "running" | "stopped" = "running";
@@ -30,20 +30,20 @@ class Steps {
   }
 }
 
-interface LifeFixture {
+interface LifecyclerFixture {
   readonly clock: TestClock;
   readonly node: RingNode;
   readonly steps: Steps;
-  readonly life: IngesterLife;
+  readonly lifecycler: Lifecycler;
 }
 
-function newLife(
-  options: Partial<IngesterLifeOptions> = {},
+function newLifecycler(
+  options: Partial<LifecyclerOptions> = {},
   { disk = new MemoryFileSystem(), clock = new TestClock() } = {},
-): LifeFixture {
+): LifecyclerFixture {
   const node = new RingNode("a", { clock, disk });
   const steps = new Steps();
-  const life = new IngesterLife(
+  const lifecycler = new Lifecycler(
     {
       unregisterOnShutdown: false,
       preparedFile: PREPARED_FILE,
@@ -51,21 +51,21 @@ function newLife(
       ...options,
     },
     {
-      ingester: steps as unknown as ConstructorParameters<typeof IngesterLife>[1]["ingester"],
+      ingester: steps as unknown as ConstructorParameters<typeof Lifecycler>[1]["ingester"],
       member: node.member,
       files: disk,
       clock,
       logger: node.logger,
     },
   );
-  return { clock, node, steps, life };
+  return { clock, node, steps, lifecycler };
 }
 
 /** ACTIVE in the ring. */
-async function running(...given: Parameters<typeof newLife>): Promise<LifeFixture> {
-  const fixture = newLife(...given);
-  await fixture.life.enter("10.0.0.1:9095");
-  const ready = fixture.life.ready();
+async function running(...given: Parameters<typeof newLifecycler>): Promise<LifecyclerFixture> {
+  const fixture = newLifecycler(...given);
+  await fixture.lifecycler.enter("10.0.0.1:9095");
+  const ready = fixture.lifecycler.ready();
   await fixture.clock.advance(10_000);
   await ready;
   assert.equal(fixture.node.self.state, "ACTIVE");
@@ -79,11 +79,11 @@ interface Asked {
 
 /** The routes on a real server, for a few questions. */
 async function withRoutes(
-  { life }: LifeFixture,
+  { lifecycler }: LifecyclerFixture,
   run: (ask: (method: string, path: string, body?: string) => Promise<Asked>) => Promise<void>,
 ): Promise<void> {
   const { server } = newHttpFixture();
-  server.routes((app) => registerIngesterLifeRoutes(app, life));
+  server.routes((app) => registerLifecycleRoutes(app, lifecycler));
   const { port } = await server.listen();
   try {
     await run(async (method, path, body) => {
@@ -99,10 +99,10 @@ async function withRoutes(
 }
 
 test("ready comes after ACTIVE, and after the least time between the two", async () => {
-  const { clock, life, node } = newLife({ minReadyDurationMs: 15_000 });
-  await life.enter("10.0.0.1:9095");
+  const { clock, lifecycler, node } = newLifecycler({ minReadyDurationMs: 15_000 });
+  await lifecycler.enter("10.0.0.1:9095");
   let isReady = false;
-  void life.ready().then(() => {
+  void lifecycler.ready().then(() => {
     isReady = true;
   });
   while (node.own?.state !== "ACTIVE") await clock.advance(100);
@@ -114,76 +114,76 @@ test("ready comes after ACTIVE, and after the least time between the two", async
 
 test("a stop leaves the instance in the ring; prepared or so configured it unregisters", async () => {
   const plain = await running();
-  await plain.life.leave();
+  await plain.lifecycler.leave();
   assert.equal(plain.node.self.state, "LEAVING");
 
   const configured = await running({ unregisterOnShutdown: true });
-  await configured.life.leave();
+  await configured.lifecycler.leave();
   assert.equal(configured.node.self.state, "LEFT");
 
   const prepared = await running();
-  await prepared.life.prepareShutdown();
-  await prepared.life.leave();
+  await prepared.lifecycler.prepareShutdown();
+  await prepared.lifecycler.leave();
   assert.equal(prepared.node.self.state, "LEFT");
   assert.deepEqual(prepared.steps.taken, ["flush", "stop"]);
   await assert.rejects(prepared.node.disk.stat(PREPARED_FILE), "what was prepared is done");
 });
 
 test("a prepared shutdown that cannot upload everything stays prepared", async () => {
-  const { life, node, steps } = await running();
-  await life.prepareShutdown();
+  const { lifecycler, node, steps } = await running();
+  await lifecycler.prepareShutdown();
   steps.flushing = async () => {
     throw new Error("no bucket");
   };
-  await life.leave();
+  await lifecycler.leave();
   assert.equal(node.self.state, "LEFT");
   assert.ok(await node.disk.stat(PREPARED_FILE));
 });
 
 test("a prepared shutdown outlives a restart, and is said at the start", async () => {
   const first = await running();
-  await first.life.prepareShutdown();
+  await first.lifecycler.prepareShutdown();
   const disk = first.node.disk;
   const second = await running({}, { disk, clock: first.clock });
-  assert.equal(second.life.isPrepared, true);
+  assert.equal(second.lifecycler.isPrepared, true);
   assert.ok(second.node.logger.lines.some(({ level }) => level === "warn"));
-  await second.life.undoPrepareShutdown();
-  assert.equal(second.life.willUnregister, false);
+  await second.lifecycler.undoPrepareShutdown();
+  assert.equal(second.lifecycler.willUnregister, false);
   await assert.rejects(disk.stat(PREPARED_FILE));
-  await second.life.undoPrepareShutdown();
+  await second.lifecycler.undoPrepareShutdown();
 });
 
 test("shutdown: flush, out of the ring, stop; then it is not ready, and takes no more orders", async () => {
   const fixture = await running();
-  const { life, node, steps } = fixture;
+  const { lifecycler, node, steps } = fixture;
   await withRoutes(fixture, async (ask) => {
     assert.deepEqual(await ask("POST", "shutdown"), { status: 204, body: "" });
     assert.deepEqual(steps.taken, ["flush", "stop"]);
     assert.equal(node.self.state, "LEFT");
-    assert.match(life.unready ?? "", /POST \/ingester\/shutdown/);
+    assert.match(lifecycler.unready ?? "", /POST \/ingester\/shutdown/);
     assert.equal((await ask("POST", "shutdown")).status, 503);
     assert.equal((await ask("POST", "flush")).status, 503);
     assert.equal((await ask("POST", "mode?mode=READONLY")).status, 503);
   });
-  await life.leave();
+  await lifecycler.leave();
   assert.equal(node.self.state, "LEFT", "the end of the process changes nothing");
 });
 
 test("two shutdowns at once are one", async () => {
-  const { life, steps } = await running();
-  const both = await Promise.allSettled([life.shutdown(), life.shutdown()]);
+  const { lifecycler, steps } = await running();
+  const both = await Promise.allSettled([lifecycler.shutdown(), lifecycler.shutdown()]);
   assert.deepEqual(both.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
   assert.equal(steps.taken.filter((step) => step === "stop").length, 1);
 });
 
 test("a shutdown whose flush fails leaves the ingester as it was", async () => {
-  const { life, node, steps } = await running();
+  const { lifecycler, node, steps } = await running();
   steps.flushing = async () => {
     throw new Error("disk full");
   };
-  await assert.rejects(life.shutdown(), /disk full/);
+  await assert.rejects(lifecycler.shutdown(), /disk full/);
   assert.equal(node.self.state, "ACTIVE");
-  assert.equal(life.unready, undefined);
+  assert.equal(lifecycler.unready, undefined);
   assert.deepEqual(steps.taken, ["flush"]);
 });
 
@@ -230,7 +230,7 @@ test("unregister-on-shutdown is switched, and goes back to what is configured", 
     const path = "unregister-on-shutdown";
     assert.equal((await ask("GET", path)).body, '{"unregister":true}');
     assert.equal((await ask("PUT", path, '{"unregister":false}')).body, '{"unregister":false}');
-    assert.equal(fixture.life.willUnregister, false);
+    assert.equal(fixture.lifecycler.willUnregister, false);
     for (const wrong of ["", "{", "null", "7", '{"unregister":"false"}', "[]"]) {
       const { status, body } = await ask("PUT", path, wrong);
       assert.equal(status, 400, wrong);
@@ -251,7 +251,7 @@ test("flush brings all tenants, or some, to the bucket", async () => {
 });
 
 test("an ingester that does not run yet answers 503 and says why", async () => {
-  const fixture = newLife();
+  const fixture = newLifecycler();
   fixture.steps.state = "starting";
   await withRoutes(fixture, async (ask) => {
     for (const [method, path] of [
@@ -273,19 +273,19 @@ test("an ingester that does not run yet answers 503 and says why", async () => {
   assert.deepEqual(fixture.steps.taken, []);
 });
 
-test("a life lasts over restarts, and ends with the disk", async () => {
+test("an epoch lasts over restarts, and ends with the disk", async () => {
   const clock = new TestClock();
   const before = await running({}, { clock });
-  const { beganAtMs } = before.life;
-  assert.ok(beganAtMs !== undefined);
+  const { epochMs } = before.lifecycler;
+  assert.ok(epochMs !== undefined);
   const comeBack = async (disk?: MemoryFileSystem): Promise<number | undefined> => {
-    const fixture = newLife({}, disk === undefined ? { clock } : { clock, disk });
-    assert.equal(fixture.life.beganAtMs, undefined);
+    const fixture = newLifecycler({}, disk === undefined ? { clock } : { clock, disk });
+    assert.equal(fixture.lifecycler.epochMs, undefined);
     fixture.node.store.mergeRemoteState(before.node.store.localState());
-    await fixture.life.enter("10.0.0.1:9095");
-    return fixture.life.beganAtMs;
+    await fixture.lifecycler.enter("10.0.0.1:9095");
+    return fixture.lifecycler.epochMs;
   };
   await clock.advance(10_000);
-  assert.equal(await comeBack(before.node.disk), beganAtMs);
-  assert.ok(((await comeBack()) ?? 0) > beganAtMs);
+  assert.equal(await comeBack(before.node.disk), epochMs);
+  assert.ok(((await comeBack()) ?? 0) > epochMs);
 });

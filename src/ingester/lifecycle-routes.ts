@@ -1,13 +1,13 @@
-/** What operators and their tools ask of one ingester, at Mimir's paths (docs/http-api.md). */
+/** The operator routes of an ingester, at Mimir's paths (docs/http-api.md). */
 
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
 import { OPERATOR } from "../http/access.ts";
-import type { IngesterLife } from "./ingester-life.ts";
+import type { Lifecycler } from "./lifecycler.ts";
 
 const BODY_BYTES_MAX = 4096;
 
-export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterLife): void {
+export function registerLifecycleRoutes(app: FastifyInstance, lifecycler: Lifecycler): void {
   const options = { ...OPERATOR, bodyLimit: BODY_BYTES_MAX };
 
   app.route({
@@ -18,26 +18,26 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
     handler: async (request, reply) => {
       const { tenant } = request.query as { tenant?: string | string[] };
       liftWriteTimeout(request);
-      await life.flush([tenant ?? []].flat());
+      await lifecycler.flush([tenant ?? []].flat());
       return reply.code(204).send();
     },
   });
 
   app.post("/ingester/shutdown", options, async (request, reply) => {
     liftWriteTimeout(request);
-    await life.shutdown();
+    await lifecycler.shutdown();
     return reply.code(204).send();
   });
 
   app.get("/ingester/prepare-shutdown", options, async (_request, reply) =>
-    reply.type("text/plain; charset=utf-8").send(life.isPrepared ? "set\n" : "unset\n"),
+    reply.type("text/plain; charset=utf-8").send(lifecycler.isPrepared ? "set\n" : "unset\n"),
   );
   app.post("/ingester/prepare-shutdown", options, async (_request, reply) => {
-    await life.prepareShutdown();
+    await lifecycler.prepareShutdown();
     return reply.code(204).send();
   });
   app.delete("/ingester/prepare-shutdown", options, async (_request, reply) => {
-    await life.undoPrepareShutdown();
+    await lifecycler.undoPrepareShutdown();
     return reply.code(204).send();
   });
 
@@ -51,8 +51,8 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
       url: "/ingester/prepare-instance-ring-downscale",
       ...options,
       handler: async () => {
-        if (readOnly !== undefined) life.setReadOnly(readOnly);
-        return { timestamp: life.readOnlySinceSeconds };
+        if (readOnly !== undefined) lifecycler.setReadOnly(readOnly);
+        return { timestamp: lifecycler.readOnlySinceSeconds };
       },
     });
   }
@@ -65,8 +65,8 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
     handler: async (request) => {
       const { mode } = request.query as { mode?: unknown };
       const wanted = request.method === "POST" ? (mode ?? formField(request.body, "mode")) : mode;
-      if (wanted !== undefined) life.setReadOnly(isReadOnlyMode(wanted));
-      return { mode: life.readOnlySinceSeconds > 0 ? "READONLY" : "ACTIVE" };
+      if (wanted !== undefined) lifecycler.setReadOnly(isReadOnlyMode(wanted));
+      return { mode: lifecycler.readOnlySinceSeconds > 0 ? "READONLY" : "ACTIVE" };
     },
   });
 
@@ -75,9 +75,9 @@ export function registerIngesterLifeRoutes(app: FastifyInstance, life: IngesterL
     url: "/ingester/unregister-on-shutdown",
     ...options,
     handler: async (request) => {
-      if (request.method === "PUT") life.unregisterOnShutdown = unregisterOf(request.body);
-      if (request.method === "DELETE") life.unregisterOnShutdown = undefined;
-      return { unregister: life.unregisterOnShutdown };
+      if (request.method === "PUT") lifecycler.unregisterOnShutdown = unregisterOf(request.body);
+      if (request.method === "DELETE") lifecycler.unregisterOnShutdown = undefined;
+      return { unregister: lifecycler.unregisterOnShutdown };
     },
   });
 }
