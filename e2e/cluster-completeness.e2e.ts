@@ -10,6 +10,7 @@ import type { ClusterNode } from "./harness/cluster-node.ts";
 import { compacted } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { type Answer, Muninn } from "./harness/muninn.ts";
+import { CUMULATIVE, encodeOtlp, nanos, resourceMetrics } from "./harness/otlp.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { unlessRoot } from "./harness/requirements.ts";
 import { SmallDisk } from "./harness/small-disk.ts";
@@ -244,6 +245,60 @@ test("with one member dead, the others vouch after a restart and after a kill", 
       await node.start();
       await assertComplete([a, c], (count += SERIES));
       assert.equal((await remoteRead(node.muninn)).status, 200);
+    }
+  }
+});
+
+test("a zero at a start time is stored only where no replica has a later sample", async () => {
+  const flags = ["-distributor.otel-created-timestamp-zero-ingestion-enabled"];
+  await using cluster = await Cluster.start({
+    all: 3,
+    flags: [...flags, "-ingester.repair.enabled=false"],
+  });
+  const [a, , c] = three(cluster);
+  const nowMs = Date.now();
+  const post = async (
+    name: string,
+    agoMs: number,
+    startAgoMs: number,
+    asInt: number,
+  ): Promise<void> => {
+    const times = {
+      timeUnixNano: nanos(nowMs - agoMs),
+      startTimeUnixNano: nanos(nowMs - startAgoMs),
+    };
+    const sum = {
+      aggregationTemporality: CUMULATIVE,
+      isMonotonic: true,
+      dataPoints: [{ ...times, asInt }],
+    };
+    const { status } = await a.muninn.request("/otlp/v1/metrics", {
+      method: "POST",
+      tenant: TENANT,
+      headers: { "content-type": "application/x-protobuf" },
+      body: encodeOtlp({ resourceMetrics: [resourceMetrics({}, [{ name, sum }])] }),
+    });
+    assert.equal(status, 200);
+  };
+  await c.stop();
+  await post("behind", 15_000, 15_000, 1000);
+  await c.start();
+  await cluster.settled();
+  await post("behind", 0, 17_000, 5);
+  await post("fresh", 0, 17_000, 5);
+  for (const { muninn } of cluster.nodes) {
+    for (const [name, expected] of [
+      ["behind", ["1000", "5"]],
+      ["fresh", ["0", "5"]],
+    ] as const) {
+      const { data } = await get<{ result: { values: [number, string][] }[] }>(
+        muninn,
+        `query?query=${name}[1h]`,
+      );
+      assert.deepEqual(
+        data.result[0]?.values.map(([, value]) => value),
+        expected,
+      );
     }
   }
 });
