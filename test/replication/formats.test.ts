@@ -1,0 +1,101 @@
+/** Golden files of what replication stores (docs/formats/). Each is read, and written back byte for byte. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
+import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
+import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
+import { WriterRecords } from "../../src/replication/writers.ts";
+import { decodeRing, encodeRing } from "../../src/ring/codec.ts";
+import { ringOf } from "../../src/ring/descriptor.ts";
+import { instance } from "../ring/fixture.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+const WRITER = { epochMs: 1_700_000_000_000, untilMs: 1_700_001_500_000, id: "host-1" };
+
+function golden(name: string): Buffer {
+  return readFileSync(new URL(`testdata/${name}`, import.meta.url));
+}
+
+async function diskWith(path: string, name: string): Promise<MemoryFileSystem> {
+  const files = new MemoryFileSystem();
+  await files.makeDirectory("/d");
+  await files.writeFileAtomic(path, golden(name));
+  return files;
+}
+
+test("a ring entry with the optional keys of gaps and repair", () => {
+  const decoded = decodeRing(golden("tokens.ring"));
+  assert.ok("ring" in decoded);
+  const entry = decoded.ring.get("a")!;
+  const state: ReplicaState = {
+    absentWriters: [
+      WRITER,
+      { epochMs: 1_600_000_000_000, untilMs: 1_600_001_500_000, id: "host 2" },
+    ],
+    progressMs: 1_700_000_060_000,
+    unverifiedMs: 1_700_000_050_000,
+    stalledMs: 1_700_000_055_000,
+    goneBeforeMs: 1_700_000_030_000,
+    flushedGoneBeforeMs: 0,
+    closed: ["4a5b6c", "7d8e9f"],
+    closedExemplars: ["4a5b6c"],
+  };
+  assert.deepEqual(stateOf(entry), state);
+  const metadata = withState({ muninn: "0.2.0" }, state);
+  assert.deepEqual(
+    Buffer.from(encodeRing(ringOf([{ ...entry, metadata }]))),
+    golden("tokens.ring"),
+  );
+});
+
+test("a tokens file with every key", async () => {
+  const files = await diskWith("/d/tokens", "tokens");
+  const expected = {
+    tokens: Uint32Array.of(1, 2, 3),
+    registeredAtMs: 1_700_000_000_000,
+    quorums: "2/1@1700003600000",
+    progressMs: 1_700_000_060_000,
+    damagedAtMs: 1_700_000_030_000,
+    uploadedDamageAtMs: 1_700_000_040_000,
+    volumeId: "0b1c2d3e-0000-4000-8000-000000000001/2049/131073/1699999999000000000",
+  };
+  assert.deepEqual(await readTokenFile(files, "/d/tokens"), expected);
+  await writeTokenFile(files, "/d/again", expected);
+  assert.deepEqual(Buffer.from(await files.readFile("/d/again")), golden("tokens"));
+});
+
+test("a repair state with closed losses", async () => {
+  const files = await diskWith("/d/state.json", "repair-state");
+  const state = new RepairStateFile("/d", files, new MemoryLogger());
+  await state.load();
+  assert.deepEqual([state.closed, state.closedExemplars], [["4a5b6c", "7d8e9f"], ["4a5b6c"]]);
+  await files.remove("/d/state.json");
+  await state.save();
+  assert.deepEqual(Buffer.from(await files.readFile("/d/state.json")), golden("repair-state"));
+});
+
+test("a writer record", async () => {
+  const key = `__mimir_cluster/muninn-writers/${WRITER.epochMs}.json`;
+  const bucket = new MemoryBucket();
+  let published: ReplicaState = {};
+  const records = (isSingleProcess: boolean, registeredAtMs: number): WriterRecords =>
+    new WriterRecords({
+      isSingleProcess,
+      bucket,
+      member: {
+        instance: instance(WRITER.id, { registeredAtMs, firstDataAtMs: 0, hasData: true }),
+        publishState: async (changes) => void (published = changes),
+      },
+      isFlushed: () => false,
+      clock: new TestClock(1_700_000_000_000),
+      logger: new MemoryLogger(),
+    });
+  await records(true, WRITER.epochMs).refresh();
+  assert.deepEqual(Buffer.from((await bucket.get(key, 4096)) ?? []), golden("writer-record"));
+  await records(false, 1).start();
+  assert.deepEqual(published, { absentWriters: [WRITER] });
+});
