@@ -236,14 +236,14 @@ test("with one member dead, the others vouch after a restart and after a kill", 
   await using cluster = await Cluster.start({ all: 3 });
   const [a, b, c] = three(cluster);
   await push(a);
-  await b.kill();
+  await c.kill();
   let count = SERIES;
   for (const end of ["stop", "kill"] as const) {
-    for (const node of [a, c]) {
+    for (const node of [a, b]) {
       await push(node);
       await node[end]();
       await node.start();
-      await assertComplete([a, c], (count += SERIES));
+      await assertComplete([a, b], (count += SERIES));
       assert.equal((await remoteRead(node.muninn)).status, 200);
     }
   }

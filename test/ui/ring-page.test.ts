@@ -192,7 +192,7 @@ test("JSON has Mimir's shape and ours", async () => {
   assert.equal(first.read_only_updated_timestamp, "0001-01-01T00:00:00Z");
   assert.ok(Math.abs(first.owned - 1 / 3) < 0.01);
   assert.ok(Math.abs(first.held - 1) < 1e-9);
-  assert.deepEqual(first.metadata, { muninn: "0.1.0", replication_factor: "3" });
+  assert.deepEqual(first.versions, { muninn: "0.1.0", replication_factor: "3" });
   assert.deepEqual(
     [second.state, second.read_only, second.read_only_updated_timestamp],
     ["ACTIVE", true, "2023-11-14T22:13:15.000Z"],
