@@ -26,6 +26,8 @@ export interface PushRows {
   /** For admission, before anything is decoded. */
   readonly size: PushSize;
   append(head: Head, limits: AppendLimits): AppendReport;
+  /** False rules out a zero at a start timestamp, without decoding the rows here. */
+  readonly mayGetZero: (head: Head) => boolean;
   readonly isFailover: boolean;
   /** A copy of the rows. */
   readonly batch: () => SeriesBatch;
@@ -45,6 +47,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
       hasStarts: batch.startAgesMs !== undefined,
     },
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
+    mayGetZero: () => true,
     isFailover: batch.isFailover === true,
     batch: () => copyBatch(batch),
     kept: () => batchRows(copyBatch(batch)),
@@ -70,6 +73,7 @@ export function frameRows(frame: Uint8Array): PushRows {
       assert(hasHistograms(frame), "the kernel refused a push frame that its twin can read");
       throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
+    mayGetZero: (head) => head.mayFrameGetZero(frame),
     isFailover: isFailoverFrame(frame),
     batch: () => ({ ...decodeRows(frame), isFailover: rows.isFailover }),
     kept: () => rows,

@@ -28,7 +28,9 @@ export class StartCheck {
   check(name: string, tenant: Tenant | undefined, rows: PushRows): Promise<PushRows> | undefined {
     if (this.#peerSamples === undefined) return undefined;
     const before = this.#waiting.get(name);
-    const batch = rows.size.hasStarts ? rows.batch() : undefined;
+    // A waiting push may yet create the series.
+    const mayGetZero = rows.size.hasStarts && (before || !tenant || rows.mayGetZero(tenant.head));
+    const batch = mayGetZero ? rows.batch() : undefined;
     const due = batch ? rowsDue(tenant, batch) : [];
     if (before === undefined && due.length === 0) return undefined;
     const checked = batch ? this.#checked(name, batch, due) : rows.kept();

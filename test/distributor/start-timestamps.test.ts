@@ -181,6 +181,23 @@ test("the zero of a replica that missed a sample loses to that sample", async ()
   }
 });
 
+test("a replica that missed a sample puts no zero before it, and only a new start costs a read", async (t) => {
+  await using cluster = await StartCluster.of(3);
+  const [first, second] = Array.from(cluster.ingesters.values(), ({ ingester }) => ingester);
+  assert.ok(first && second);
+  await cluster.send(...both(0, 1000));
+  const missed = t.mock.method(first, "pushFrame", () =>
+    Promise.reject(new OpError("unavailable", "down")),
+  );
+  assert.equal(await cluster.send(...both(15, 1015)), 200);
+  missed.mock.restore();
+  const reads = t.mock.method(second, "lastSamples");
+  await cluster.send(...both(30, 5, 13));
+  await cluster.send(...both(45, 7, 13));
+  assert.deepEqual(await cluster.stored(), inBoth([0, 1000], [15, 1015], [30, 5], [45, 7]));
+  assert.equal(reads.mock.callCount(), 1);
+});
+
 test("a zero does not make the older samples of other series in its request too old", async () => {
   await using cluster = await StartCluster.of(1, NO_WINDOW);
   assert.equal(await cluster.send(row("new", 10, 1, 0), row("old", -7_200_000, 1)), 200);

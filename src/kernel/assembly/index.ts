@@ -97,7 +97,7 @@ export { limitSeriesPerMetric } from "./head/metric-limit";
 export { powersOfTen } from "./query/number-text";
 export { census } from "./head/census";
 export { headsArea, pointsArea, writePoints } from "./query/points-json";
-export { appendFrame, appendFrameGuardsIntact } from "./head/push-frame-decode";
+export { appendFrame, appendFrameGuardsIntact, mayFrameGetZero } from "./head/push-frame-decode";
 export { uncheckedAddress, uncheckedLength } from "./head/failover";
 export { isCoveredAmong, overlapSkewMaxMs } from "./head/overlap";
 export { refusalListAddress, refusalListLength } from "./head/refusal-list";

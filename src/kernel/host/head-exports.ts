@@ -21,6 +21,7 @@ export interface HeadExports {
     lateWindowMs: bigint,
   ): number;
   appendFrame(at: number, length: number, seriesMax: number, lateWindowMs: bigint): number;
+  mayFrameGetZero(at: number, length: number): number;
   appendFrameGuardsIntact(): number;
   tellBefore(time: bigint): void;
   allowZerosFrom(time: bigint): void;

@@ -274,6 +274,10 @@ export class HeadKernel {
     return result < 0 ? undefined : this.#report();
   }
 
+  mayFrameGetZero(frame: Uint8Array): boolean {
+    return this.#kernel.mayFrameGetZero(this.#memory.put(frame), frame.length) !== 0;
+  }
+
   #beginAppend(options: AppendOptions): void {
     const { oldBeforeMs, zerosFromMs = -Infinity, perMetric, isFailover } = options;
     this.#kernel.setFailover(isFailover ? 1 : 0);

@@ -165,6 +165,11 @@ export class Head {
     );
   }
 
+  /** False if appending the frame now would store no zero at a start timestamp. */
+  mayFrameGetZero(frame: Uint8Array): boolean {
+    return this.#kernel.mayFrameGetZero(frame);
+  }
+
   #append(
     limits: AppendLimits,
     sizeBytes: number,

@@ -11,6 +11,7 @@ import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "../bas
 import { appendBatch } from "./head";
 import { CRC_BYTES, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION, VERSION_HISTOGRAMS } from "../../layout/push-frame";
 import { listRefusals } from "./refusal-list";
+import { findSeries, LAST_TIME, recordOf } from "./series";
 
 const KEEP_BYTES: u32 = 1 << 18;
 
@@ -33,12 +34,6 @@ let messages: usize = 0;
  * Returns 0, -1 if it is malformed or -2 if a histogram in it is (then nothing was appended).
  */
 export function appendFrame(at: usize, length: u32, seriesMax: u32, lateWindowMs: i64): i32 {
-  if (sampleOffsets == 0) {
-    sampleOffsets = newBuffer();
-    times = newBuffer();
-    labelOffsets = newBuffer();
-    messageOffsets = newBuffer();
-  }
   if (!decode(at, length)) return -1;
   const ids = at + HEADER_BYTES;
   const values = ids + ((<usize>series) << 4);
@@ -65,6 +60,24 @@ export function appendFrame(at: usize, length: u32, seriesMax: u32, lateWindowMs
   return result;
 }
 
+/** 0 if appending the frame now would store no zero at a start timestamp. Appends nothing. */
+export function mayFrameGetZero(at: usize, length: u32): u32 {
+  if (!decode(at, length) || !hasStarts) return 0;
+  const ids = at + HEADER_BYTES;
+  const ages = ids + ((<usize>series) << 4) + ((<usize>samples) << 3);
+  for (let row: usize = 0; row < <usize>series; row++) {
+    const offsets = addressOf(sampleOffsets) + (row << 2);
+    for (let s = <usize>load<u32>(offsets); s < <usize>load<u32>(offsets, 4); s++) {
+      const age = load<u32>(ages + (s << 2));
+      if (age == 0) continue;
+      const ref = findSeries(load<u64>(ids + (row << 4)), load<u64>(ids + (row << 4), 8));
+      const start = load<i64>(addressOf(times) + (s << 3)) - <i64>age;
+      if (ref < 0 ? labelBytes != 0 : start > load<i64>(recordOf(ref), LAST_TIME)) return 1;
+    }
+  }
+  return 0;
+}
+
 /** 1 when no guard around the buffers was written. */
 export function appendFrameGuardsIntact(): u32 {
   if (sampleOffsets == 0) return 1;
@@ -72,6 +85,12 @@ export function appendFrameGuardsIntact(): u32 {
 }
 
 function decode(at: usize, length: u32): bool {
+  if (sampleOffsets == 0) {
+    sampleOffsets = newBuffer();
+    times = newBuffer();
+    labelOffsets = newBuffer();
+    messageOffsets = newBuffer();
+  }
   if (length < HEADER_BYTES + CRC_BYTES) return false;
   const flags: u32 = load<u16>(at, 6);
   const version: u32 = load<u16>(at, 4);
