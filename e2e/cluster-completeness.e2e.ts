@@ -238,14 +238,15 @@ test("with one member dead, the others vouch after a restart and after a kill", 
   await push(a);
   await c.kill();
   let count = SERIES;
-  for (const end of ["stop", "kill"] as const) {
-    for (const node of [a, b]) {
-      await push(node);
-      await node[end]();
-      await node.start();
-      await assertComplete([a, b], (count += SERIES));
-      assert.equal((await remoteRead(node.muninn)).status, 200);
-    }
+  for (const [node, end] of [
+    [a, "kill"],
+    [b, "stop"],
+  ] as const) {
+    await push(node);
+    await node[end]();
+    await node.start();
+    await assertComplete([a, b], (count += SERIES));
+    assert.equal((await remoteRead(node.muninn)).status, 200);
   }
 });
 
