@@ -293,13 +293,14 @@ export class Ingester implements LocalIngester {
     try {
       let open = this.#tenants.getLive(tenant);
       const counting = open && this.#seriesLimit.countFor(open, rows.size);
-      const flushed = open && rows.isFailover && this.#failover.flushedSamples(open, rows.batch);
+      const flushed =
+        open && rows.isFailover ? this.#failover.flushedSamples(open, rows.batch) : undefined;
       const catchingUp = this.#shipping?.missedDeletions.applyAfterPause();
       const checked = this.#starts.check(tenant, open, rows);
       if (counting || flushed || catchingUp || checked) {
-        const waits = [checked ?? rows.kept(), flushed || undefined, counting, catchingUp] as const;
-        const [kept, earlier] = await Promise.all(waits);
-        rows = kept;
+        rows = rows.kept();
+        const [next, earlier] = await Promise.all([checked, flushed, counting, catchingUp]);
+        rows = next ?? rows;
         if (earlier?.timestampsMs.length) await this.#pushEarlier(tenant, batchRows(earlier));
         this.#askLog(rows.size);
         open = this.#tenants.getLive(tenant);

@@ -8,7 +8,7 @@ import { LineLogger, type LogLine, SILENT } from "../testkit/loggers.ts";
 import { type Job, startJob } from "./jobs.ts";
 import { type RunReport, run } from "./run.ts";
 
-const WARNED_SHARE_MAX = 0.28;
+const WARNED_SHARE_MAX = 0.2;
 const FAILED_SHARE_MAX = 0.12;
 /** A few seeds may be mostly outages. */
 const BOUNDED_RUNS_MIN = 50;
