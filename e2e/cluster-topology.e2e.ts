@@ -203,7 +203,7 @@ test("disks come back under new names, a copy joins as a new member, and all old
   assert.deepEqual(ring.map(({ id }) => id).sort(), ["copy", "f", "g"]);
 });
 
-test("a disk restored from a snapshot counts as lost, and a killed one as unverified", async () => {
+test("a disk restored from a snapshot counts as lost, and a killed one as intact", async () => {
   await using folder = await temporaryFolder("topology");
   const [a, b, c] = await threePlaces();
   await using members = new Members(folder.path, [a, b, c]);
@@ -221,10 +221,8 @@ test("a disk restored from a snapshot counts as lost, and a killed one as unveri
   await first.start();
   await third.stop();
   await push(first.muninn, "m", nowMs);
-  // Without repair nothing verifies a disk after a crash.
-  const unverified = await count(second.muninn, "m", nowMs);
-  assert.equal(unverified.count, SERIES);
-  assert.match(unverified.warnings.join(), /may be missing: a restarted .* no response from c$/);
+  const afterKill = await count(second.muninn, "m", nowMs);
+  assert.deepEqual([afterKill.count, afterKill.warnings], [SERIES, []]);
 
   await first.kill();
   await third.start();
