@@ -163,6 +163,20 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
     });
   });
 
+  test("min_of is completed, highlighted and linted like any function", () =>
+    visit("?tenant=team-a", async (page) => {
+      await page.getByRole("button", { name: "http_requests_total" }).waitFor();
+      await page.keyboard.type("min_o");
+      await page.getByRole("option", { name: "min_of" }).click();
+      await page.keyboard.insertText("(1, step()) * a + fill(0) rate(up)");
+      await page.locator(".cm-lintRange-error").getByText("up").waitFor();
+      const marked = await page.locator(".cm-lintRange-error").allTextContents();
+      assert.equal(marked.join(""), "up");
+      const functions = await page.locator(".promql-function").allTextContents();
+      assert.deepEqual(functions, ["min_of", "step", "rate"]);
+      assert.equal(await page.locator(".promql-keyword").textContent(), "fill");
+    }));
+
   test("an error is shown where it is", () =>
     visit(
       "?tenant=team-a&query=rate(up)",

@@ -38,6 +38,8 @@ export const EDITOR_THEME = EditorView.theme({
     backgroundImage: "none",
     textDecoration: "underline dotted var(--bad)",
   },
+  ".promql-function": { color: "var(--code-function)" },
+  ".promql-keyword": { color: "var(--code-keyword)" },
   ".server-error": {
     textDecoration: "underline wavy var(--bad)",
     textDecorationSkipInk: "none",

@@ -31,6 +31,7 @@ import { PromQLExtension } from "@prometheus-io/codemirror-promql";
 import type { ApiClient } from "./api-client.ts";
 import { EDITOR_THEME, HIGHLIGHTING } from "./editor-style.ts";
 import type { ErrorPosition } from "./error-position.ts";
+import { lintingExtremes, NEWER_HIGHLIGHTS, withOurFunctions } from "./language.ts";
 
 /** Names and values offered at most: a tenant may have millions. */
 const OFFERED_MAX = 10_000;
@@ -47,6 +48,7 @@ export class QueryEditor {
 
   constructor(host: HTMLElement, label: string, { onRun, onEscape }: EditorEvents) {
     const root = host.attachShadow({ mode: "open", delegatesFocus: true });
+    this.#promql.setLinter(lintingExtremes(this.#promql.getLinter()));
     this.#view = new EditorView({
       root,
       parent: root,
@@ -58,6 +60,9 @@ export class QueryEditor {
           bracketMatching(),
           closeBrackets(),
           autocompletion({
+            override: [
+              async (context) => withOurFunctions(await this.#promql.getComplete().promQL(context)),
+            ],
             defaultKeymap: false,
             icons: false,
             maxRenderedOptions: 100,
@@ -66,6 +71,7 @@ export class QueryEditor {
           }),
           this.#promql.asExtension(),
           syntaxHighlighting(HIGHLIGHTING),
+          NEWER_HIGHLIGHTS,
           EDITOR_THEME,
           serverError,
           placeholder("PromQL, for example: sum by (job) (rate(http_requests_total[5m]))"),
