@@ -26,7 +26,7 @@ const joined = (...parts: fc.Arbitrary<string>[]): fc.Arbitrary<string> =>
 const maybe = (part: fc.Arbitrary<string>): fc.Arbitrary<string> => fc.oneof(fc.constant(""), part);
 
 const modifiers = joined(
-  maybe(of("offset 5m | offset -1h30m | offset 90 | offset 1.5 | offset (1m*2) | offset -(2m)")),
+  maybe(of("offset 5m | offset -1h30m | offset 90 | offset 1.5 | offset (1m*2) | offset (-2m)")),
   maybe(of("@ 100 | @ -1.2345 | @ 1e3 | @ start() | @ end() | @ 0")),
 );
 const selector = of(
@@ -86,8 +86,17 @@ async function parse(base: string, query: string): Promise<unknown> {
     headers: { "content-type": "application/x-www-form-urlencoded" },
     body: new URLSearchParams({ query }).toString(),
   });
-  const { data } = (await body.json()) as { data?: unknown };
+  const { data } = JSON.parse(await body.text(), withoutLaterMembers) as { data?: unknown };
   return data ?? statusCode;
+}
+
+/** Members that came after Prometheus 3.5. test/promql/newer-syntax.test.ts checks them. */
+const LATER_MEMBERS = new Set(
+  "anchored smoothed fillValues offsetExpr rangeExpr stepExpr".split(" "),
+);
+
+function withoutLaterMembers(name: string, value: unknown): unknown {
+  return LATER_MEMBERS.has(name) ? undefined : value;
 }
 
 test("parse_query and runtimeinfo beside Prometheus", {

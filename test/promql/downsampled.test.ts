@@ -96,6 +96,24 @@ test("rates are near those from samples, resets counted, also where raw samples 
   }
 });
 
+test("anchored and smoothed selectors read raw samples as long as there are any", async () => {
+  const options = graph(10, 6 * HOUR);
+  for (const query of ["increase(m[6h] anchored)", "rate(m[6h] smoothed)", "m smoothed"]) {
+    const raw = await store.ask(query, { ...options, resolutionMaxMs: 0 });
+    for (const resolutionMaxMs of [undefined, HOUR]) {
+      assert.deepEqual(
+        rowsOf(await store.ask(query, { ...options, resolutionMaxMs })),
+        rowsOf(raw),
+      );
+      assert.equal(store.resolutionMs, 0, query);
+    }
+    const coarse = await store.ask(query, options, { finestMs: HOUR });
+    assert.ok(coarse.infos.some((info) => info.includes("approximate")));
+    const worst = worstDifference(raw, coarse, query === "m smoothed" ? GAUGE : COUNTER);
+    assert.ok(worst < 0.1, `${query}: ${worst}`);
+  }
+});
+
 test("a graph of a gauge has no holes and is near the samples, whatever the steps", async () => {
   for (const stepMs of [6 * HOUR, 5 * HOUR + 7 * MINUTE, 25 * MINUTE]) {
     const options = graph(10, stepMs);

@@ -1,4 +1,5 @@
 /** `X-Scope-OrgID: a|b`, with the real engine. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -6,6 +7,7 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { FederatedQueryable } from "../../src/querier/sources/federation.ts";
+import { enabledExperiments } from "../../src/query/experiments.ts";
 import { federatedLimits } from "../../src/query/tenants.ts";
 import {
   decodeSeries,
@@ -181,6 +183,8 @@ test("no tenant may do more than it could alone, and each keeps its own reach in
       queryPartialResponse: true,
     },
     c: { maxFetchedSeriesPerQuery: 0, maxQueryLookbackMs: 0, queryMaxSourceResolution: "0s" },
+    d: { enabledPromqlExtendedRangeSelectors: ["all"] },
+    e: { enabledPromqlExperimentalFunctions: ["smoothed"] },
   };
   const source = { forTenant: (name: string) => ({ ...defaults, ...own[name] }), version: 7 };
   const limits = federatedLimits(source);
@@ -191,6 +195,9 @@ test("no tenant may do more than it could alone, and each keeps its own reach in
   assert.equal(all.maxQueryLookbackMs, 0);
   assert.equal(all.queryPartialResponse, false);
   assert.deepEqual(limits.forTenant("a|b").enabledPromqlExperimentalFunctions, ["info"]);
+  assert.deepEqual(enabledExperiments(limits.forTenant("a|d")), ["anchored", "smoothed"]);
+  assert.deepEqual(enabledExperiments(limits.forTenant("d|e")), ["smoothed"]);
+  assert.deepEqual(enabledExperiments(limits.forTenant("d|c")), []);
 
   const clock = new TestClock();
   const stored = { a: [series({ n: "a" }, 1)], c: [series({ n: "c" }, 1)] };

@@ -16,7 +16,7 @@ function planned(query: string) {
     subqueryStepMs: MINUTE_MS,
     delayedNameRemoval: false,
   };
-  const expr = parseExpr(query, { experimentalFunctions: [] });
+  const expr = parseExpr(query, { experimentalFunctions: ["all"] });
   return planQuery(expr, { ...WINDOW, ...options });
 }
 
@@ -40,6 +40,13 @@ test("steps are steady when all that they look at is", () => {
 
 test("nor may they look at what is out of reach", () => {
   assert.deepEqual(steady("rate(m[30m])", NOW_MS - HOUR_MS), [-30, 0]);
+});
+
+test("anchored selectors read one lookback delta before their range, smoothed ones also after it", () => {
+  assert.deepEqual(steady("rate(m[30m] anchored)", NOW_MS - HOUR_MS), [-25, 0]);
+  assert.deepEqual(steady("rate(m[30m] smoothed)", NOW_MS - HOUR_MS), [-25, -5]);
+  assert.deepEqual(steady("m smoothed", NOW_MS - HOUR_MS), [-55, -5]);
+  assert.deepEqual(steady("rate(m[range() / 6] offset -step())", NOW_MS - HOUR_MS), [-31, -1]);
 });
 
 test("subqueries move in leaps, so some steps more may be left out", () => {

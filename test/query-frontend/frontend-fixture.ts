@@ -156,7 +156,7 @@ export async function ask(
 
 /** The data of generated queries are multiples of 1/8, of which sums are the same in any order. Of these queries they are not. */
 export function hasInexactSums(query: string): boolean {
-  return /\b(sum|avg)\b/.test(query) && /[/%]|irate|sqrt/.test(query);
+  return /\b(sum|avg)\b/.test(query) && /[/%]|irate|sqrt|smoothed|anchored|ts_of/.test(query);
 }
 
 /** For answers that were put together in another order. Whether 0 or -0 is the least is up to that, too. */

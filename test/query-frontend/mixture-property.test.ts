@@ -2,6 +2,7 @@
  * Everything at once: pieces of any length, shards, a cache that is cold, warm, or warm for a part, aligned and unaligned steps, replicas
  * that are merged, samples that come late and time that passes in between. The answers are those of a querier that is asked for the whole.
  */
+
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import fc from "fast-check";
@@ -11,6 +12,7 @@ import { newQueryStats } from "../../src/query/stats.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { DATA_END_MS, DATA_SET, DATA_START_MS } from "../promql/generator/data-set.ts";
 import { GENERATED } from "../promql/generator/grammar.ts";
+import { NEWER } from "../promql/generator/newer-grammar.ts";
 import { print } from "../promql/generator/query-node.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { ask, frontendFixture, hasInexactSums, type Outcome, rounded } from "./frontend-fixture.ts";
@@ -48,7 +50,7 @@ const aggregations = fc
     ),
     fc.constantFrom("", "by (job) ", "without (instance) "),
     fc.constantFrom(1, 2, 5),
-    GENERATED.exact.map((node) => print(node)),
+    fc.oneof({ weight: 3, arbitrary: GENERATED.exact.map((node) => print(node)) }, NEWER.vector),
   )
   .map(
     ([op, by, count, inner]) =>
@@ -57,6 +59,7 @@ const aggregations = fc
 
 /** Sums in shards are those of the whole only where they are exact in any order. */
 const queries = fc.oneof(
+  { weight: 4, arbitrary: NEWER.vector.map((query) => ({ query, inShards: false })) },
   {
     weight: 5,
     arbitrary: GENERATED.vector.map((node) => ({ query: print(node), inShards: false })),
@@ -161,7 +164,7 @@ test("answers are those of a querier, however they came about", async () => {
         }
       }
     }),
-    { numRuns: Number(process.env["RUNS"] ?? 200) },
+    { numRuns: Number(process.env["RUNS"] ?? 220) },
   );
   for (const name of COUNTED) assert.ok(seen[name] > 100, `${name}: ${seen[name]}`);
 });

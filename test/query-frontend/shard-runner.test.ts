@@ -24,6 +24,7 @@ import {
   type DataSeries,
 } from "../promql/generator/data-set.ts";
 import { GENERATED } from "../promql/generator/grammar.ts";
+import { NEWER } from "../promql/generator/newer-grammar.ts";
 import { print } from "../promql/generator/query-node.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { labelsOf } from "../testkit/memory-queryable.ts";
@@ -94,6 +95,7 @@ const by = fc.constantFrom(
 
 /** Mostly what can be sharded. */
 const series = fc.oneof(
+  NEWER.series,
   { weight: 1, arbitrary: GENERATED.exact.map((node) => print(node)) },
   {
     weight: 3,
@@ -114,6 +116,8 @@ const best = fc
   .tuple(fc.constantFrom("topk", "bottomk"), by, fc.constantFrom(1, 2, 2.5, 5, 40), series)
   .map(([op, grouping, count, inner]) => `${op} ${grouping}(${count}, ${inner})`);
 const queries = fc.oneof(
+  NEWER.vector,
+  fc.tuple(by, NEWER.vector).map(([grouping, inner]) => `count ${grouping}(${inner})`),
   { weight: 1, arbitrary: GENERATED.exact.map((node) => print(node)) },
   { weight: 3, arbitrary: aggregation },
   {
@@ -156,7 +160,7 @@ test("generated queries in shards", async () => {
         assert.deepEqual(rounded(found, digits), rounded(expected, digits));
       },
     ),
-    { numRuns: Number(process.env["RUNS"] ?? 300) },
+    { numRuns: Number(process.env["RUNS"] ?? 350) },
   );
   assert.ok(answered.choices > 30 && answered.others > 100, JSON.stringify(answered));
 });

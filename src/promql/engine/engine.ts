@@ -166,6 +166,9 @@ function evaluateData(evaluator: Evaluator): ResultData {
   const { plan, labels: table } = evaluator;
   const { expr, grid } = plan;
   const timeMs = grid.startMs;
+  if (plan.greedyOffset !== undefined) {
+    evaluator.annotations.tolerate("put the whole offset in parentheses", plan.greedyOffset);
+  }
   switch (valueType(expr)) {
     case "scalar": {
       const values = evaluator.scalar(expr, grid);

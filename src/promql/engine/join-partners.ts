@@ -25,6 +25,7 @@ export function materializedRight(
   const isPlainMatch =
     matching?.on === true &&
     matching.card !== "one-to-many" &&
+    matching.fill?.left === undefined &&
     !matching.labels.some((name) => name.startsWith("__"));
   // An instant query may be evaluated in slices of time, each with other series on the left.
   const selector = isPlainMatch && grid.count > 1 ? selectorOf(context.plan, right) : undefined;

@@ -7,6 +7,7 @@ import { type Binary, isComparison, isTrim, type VectorMatching } from "../synta
 import { combineHistograms } from "./binary-histograms.ts";
 import { SeriesMerger } from "./duplicates.ts";
 import { type EvalContext, executionError, listed } from "./eval-context.ts";
+import { fillMissing } from "./fill.ts";
 import { Members } from "./grouping.ts";
 import { IdIndex } from "./hash-index.ts";
 import { ambiguousMatch, canHideMatches, warnOfHiddenMatches } from "./hidden-matches.ts";
@@ -21,6 +22,7 @@ export function evaluateJoin(context: EvalContext, expr: Binary, grid: Grid, emi
   const merger = new SeriesMerger(context.budget);
   const left = listed(context, expr.left, grid);
   const right = materializedRight(context, expr, grid, left);
+  fillMissing(context, must(expr.matching, "vectors are matched"), left, right);
   new Join(context, expr, left, right, merger).run();
   right.release(context.budget);
   left.release(context.budget);

@@ -16,10 +16,11 @@ import { newRow } from "../engine/rows.ts";
 import type { Emit, Series } from "../engine/series.ts";
 import type { SeriesList } from "../engine/series-list.ts";
 import type { Grid } from "../plan/grid.ts";
-import { type Call, unwrapParens } from "../syntax/ast.ts";
+import { type Call, type Expr, stringValue, unwrapParens } from "../syntax/ast.ts";
 import { formatShort, parseFloatGo, quoteGo } from "../syntax/go-text.ts";
 import { measured } from "./native-histogram.ts";
 import { type Bucket, bucketFraction, bucketQuantile } from "./quantile.ts";
+import { withQuantileLabel } from "./quantile-labels.ts";
 
 /** Series of one classic histogram, by upper bound. */
 interface ClassicHistogram {
@@ -31,48 +32,79 @@ interface ClassicHistogram {
   readonly all: SeriesList;
 }
 
-/** histogram_quantile and histogram_fraction over classic and native histograms. */
+/** One number to calculate of each histogram. */
+interface Estimate {
+  /** The quantile, or the two bounds of a fraction. */
+  readonly scalars: readonly Float64Array[];
+  /** The first of their arguments. */
+  readonly at: Expr;
+  readonly emit: Emit;
+}
+
+function estimatesOf(context: EvalContext, call: Call, grid: Grid, emit: Emit): Estimate[] {
+  const { name, args } = call;
+  if (name !== "histogram_quantiles") {
+    const scalars = args.slice(0, -1).map((arg) => context.scalar(arg, grid));
+    return [{ scalars, at: unwrapParens(must(args[0], "a scalar argument")), emit }];
+  }
+  const label = must(stringValue(args[1]), "a label name");
+  return args.slice(2).map((arg) => {
+    const quantiles = context.scalar(arg, grid);
+    const labelled = withQuantileLabel(context, label, quantiles, emit);
+    return { scalars: [quantiles], at: unwrapParens(arg), emit: labelled };
+  });
+}
+
+/** histogram_quantile, histogram_quantiles and histogram_fraction over classic and native histograms. */
 export function evaluateHistogramFunction(
   context: EvalContext,
   call: Call,
   grid: Grid,
   emit: Emit,
 ): void {
-  const isQuantile = call.name === "histogram_quantile";
-  const scalars = call.args.slice(0, -1).map((arg) => context.scalar(arg, grid));
-  const [first, second] = scalars;
-  const quantiles = must(first, "a scalar argument");
-  const input = unwrapParens(must(call.args.at(-1), "a vector argument"));
+  const isQuantile = call.name !== "histogram_fraction";
+  const vector = call.args.at(call.name === "histogram_quantiles" ? 0 : -1);
+  const input = unwrapParens(must(vector, "a vector argument"));
   const delayed = context.plan.options.delayedNameRemoval;
   const merger = new SeriesMerger(context.budget);
+  const estimates = estimatesOf(context, call, grid, (series) => merger.add(series));
   const resultLabels = (labels: LabelSet): LabelSet =>
     delayed ? labels : context.labels.dropMetadata(labels);
   // Native histograms are measured as they stream by; only the results are held.
-  const natives: Series[] = [];
+  const natives: { readonly estimate: Estimate; readonly series: Series }[] = [];
   const fn = isQuantile ? "histogram_quantile" : "histogram_fraction";
   const all = listed(context, input, grid, (keep) => (series) => {
-    const native = measured(context, fn, series, scalars);
-    if (native !== undefined) {
-      const at = unwrapParens(must(call.args[0], "a scalar argument"));
+    for (const estimate of estimates) {
+      const native = measured(context, fn, series, estimate.scalars);
+      if (native === undefined) break;
+      // Prometheus points at the first argument of each of these functions.
+      const at = unwrapParens(must(call.args[0], "an argument"));
       addHistogramNotes(context, native.notes, resultLabels(series.labels), at);
       context.budget.holdSeries(native.series);
-      natives.push(native.series);
+      natives.push({ estimate, series: native.series });
     }
     const floats = floatsOf(series);
     if (floats !== undefined) keep(floats);
   });
-  if (isQuantile) warnOfQuantiles(context, call, quantiles);
+  if (isQuantile) for (const estimate of estimates) warnOfQuantiles(context, estimate);
   const classics = classicHistograms(context, input, all);
-  for (const native of natives) {
-    const classic = classics.get(native.labels);
-    if (classic !== undefined) dropCommonSteps(context, input, native, classic);
+  // Before any is dropped: each quantile of a native histogram has the same steps.
+  const common = natives.map(({ series }) => {
+    const classic = classics.get(series.labels);
+    return classic && { classic, steps: commonSteps(series, classic) };
+  });
+  for (const [i, { estimate, series: native }] of natives.entries()) {
+    const shared = common[i];
+    if (shared !== undefined) dropSteps(context, input, native, shared.classic, shared.steps);
     context.budget.releaseSeries(native);
     if (!native.present.includes(1)) continue;
-    merger.add({ ...native, labels: resultLabels(native.labels), dropName: true });
+    estimate.emit({ ...native, labels: resultLabels(native.labels), dropName: true });
   }
   const repairs = new Map<string, Repairs>();
   const { values, present } = newRow(grid.count);
-  for (const histogram of classics.values()) {
+  const estimateClassic = (histogram: ClassicHistogram, estimate: Estimate): void => {
+    const [first, second] = estimate.scalars;
+    const quantiles = must(first, "a scalar argument");
     present.fill(0);
     for (let s = 0; s < grid.count; s++) {
       const buckets = bucketsAt(histogram, s);
@@ -89,8 +121,11 @@ export function evaluateHistogramFunction(
       const repair = { ...raised, samples: 1, fromMs: timeMs, toMs: timeMs };
       repairs.set(histogram.name, addRepairs(repairs.get(histogram.name), repair));
     }
-    if (!present.includes(1)) continue;
-    merger.add({ labels: resultLabels(histogram.labels), dropName: true, values, present });
+    if (!present.includes(1)) return;
+    estimate.emit({ labels: resultLabels(histogram.labels), dropName: true, values, present });
+  };
+  for (const estimate of estimates) {
+    for (const histogram of classics.values()) estimateClassic(histogram, estimate);
   }
   for (const [name, total] of repairs) {
     context.annotations.inform(MONOTONICITY_INFO + forMetric(name) + repairsText(total), input);
@@ -99,15 +134,19 @@ export function evaluateHistogramFunction(
   merger.emitTo(emit);
 }
 
+function commonSteps({ present }: Series, classic: ClassicHistogram): number[] {
+  return [...present.keys()].filter((s) => present[s] === 1 && bucketsAt(classic, s).length > 0);
+}
+
 /** Where a classic and a native histogram have the same labels, neither has a result. */
-function dropCommonSteps(
+function dropSteps(
   context: EvalContext,
   input: { readonly from: number },
   { present }: Series,
   classic: ClassicHistogram,
+  steps: readonly number[],
 ): void {
-  for (let s = 0; s < present.length; s++) {
-    if (present[s] === 0 || bucketsAt(classic, s).length === 0) continue;
+  for (const s of steps) {
     present[s] = 0;
     const { all, buckets } = classic;
     for (const { series } of buckets) all.pageOf(series).present[all.offsetOf(series) + s] = 0;
@@ -118,13 +157,10 @@ function dropCommonSteps(
   }
 }
 
-function warnOfQuantiles(context: EvalContext, call: Call, quantiles: Float64Array): void {
-  for (const q of new Set(quantiles)) {
+function warnOfQuantiles(context: EvalContext, { scalars, at }: Estimate): void {
+  for (const q of new Set(scalars[0])) {
     if (q >= 0 && q <= 1) continue;
-    context.annotations.warn(
-      `quantile value should be between 0 and 1, got ${formatShort(q)}`,
-      unwrapParens(must(call.args[0], "a quantile")),
-    );
+    context.annotations.warn(`quantile value should be between 0 and 1, got ${formatShort(q)}`, at);
   }
 }
 

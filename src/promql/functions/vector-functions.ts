@@ -78,6 +78,7 @@ export function evaluateVectorFunction(
     case "label_join":
       return labelJoin(context, call, grid, emit);
     case "histogram_quantile":
+    case "histogram_quantiles":
     case "histogram_fraction":
       return evaluateHistogramFunction(context, call, grid, emit);
     case "histogram_avg":

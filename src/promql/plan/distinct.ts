@@ -29,6 +29,8 @@ export function isDistinctWithoutNames(expr: Expr): boolean {
       if (isSetOp(inner.op)) return inner.op !== "or" && isDistinctWithoutNames(inner.left);
       if (inner.matching?.include.includes("__name__") === true) return false;
       if (!keepsMetricName(inner)) return true;
+      // A filled operand has no name.
+      if (inner.matching?.fill !== undefined) return false;
       return [inner.left, inner.right].every(
         (side) => valueType(side) === "scalar" || isDistinctWithoutNames(side),
       );

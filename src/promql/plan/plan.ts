@@ -2,7 +2,7 @@ import { maxOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
-import type { Expr, VectorSelector } from "../syntax/ast.ts";
+import type { DurationExpr, Expr, VectorSelector } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { folded } from "./fold.ts";
 import { type Grid, queryGrid } from "./grid.ts";
@@ -13,7 +13,7 @@ import {
   type SelectorUse,
   separateReads,
 } from "./reads.ts";
-import { resolved, usesBounds } from "./resolve.ts";
+import { greedyOffset, resolved, usesBounds } from "./resolve.ts";
 import { selectorUses } from "./selector-uses.ts";
 import { type QueryPart, shardableParts } from "./shardable.ts";
 import { type SharedExpr, sharedExprs } from "./shared.ts";
@@ -60,6 +60,8 @@ export interface QueryPlan {
   readonly isInstant: boolean;
   /** `@ start()` or `@ end()` stands in it: the same steps of a query with other bounds answer something else. */
   readonly usesBounds: boolean;
+  /** To be warned of. */
+  readonly greedyOffset: DurationExpr | undefined;
   readonly grid: Grid;
   /** What has to be read from the storage before the evaluation. */
   readonly selectors: readonly SelectorPlan[];
@@ -111,6 +113,7 @@ export function planQuery(query: Expr, options: QueryOptions, passes = ALL_PASSE
     options,
     isInstant,
     usesBounds: usesBounds(query),
+    greedyOffset: greedyOffset(query),
     grid,
     ...reads,
     shared,

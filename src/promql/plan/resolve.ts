@@ -45,9 +45,6 @@ export function resolved(expr: Expr, options: ResolveOptions): Expr {
         const stepMs = ownStepMs === 0 ? options.subqueryStepMs : ownStepMs;
         return { ...rest, offsetMs, stepMs, rangeMs, at: resolvedAt(node.at, options) };
       }
-      case "binary":
-        if (node.matching?.fill !== undefined) throw new OpError("not-implemented", "fill");
-        return node;
       case "call": {
         if (node.name === "info") return withInfoSelector(node);
         if (functionInfo(node.name).dependsOn !== "request") return node;
@@ -92,6 +89,13 @@ export function usesBounds(expr: Expr): boolean {
   const node = expr.kind === "matrix-selector" ? expr.selector : expr;
   const at = "at" in node ? node.at : undefined;
   return (at !== undefined && at.kind !== "time") || inputsOf(expr).some(usesBounds);
+}
+
+/** An offset that is read as in Prometheus 3.5, because the query is invalid otherwise. */
+export function greedyOffset(expr: Expr): DurationExpr | undefined {
+  const node = expr.kind === "matrix-selector" ? expr.selector : expr;
+  if ("offsetExpr" in node && node.offsetExpr?.isGreedy === true) return node.offsetExpr;
+  return inputsOf(expr).map(greedyOffset).find(Boolean);
 }
 
 /** `info(v)` is `info(v, target_info)`, and labels without a metric are those of target_info too. */

@@ -67,7 +67,8 @@ export class DurationParser {
       this.isAmbiguous ||= isDurationOperator(this.#tokens.peek().type);
       return offset;
     }
-    return this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1), from));
+    const offset = this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1), from));
+    return next === "(" && offset.kind === "duration" ? { ...offset, isGreedy: true } : offset;
   }
 
   #inRange(literal: NumberLiteral): NumberLiteral {

@@ -2,15 +2,14 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import test from "node:test";
-import type * as Autocomplete from "@codemirror/autocomplete" with { "resolution-mode": "require" };
-import type * as Language from "@codemirror/language" with { "resolution-mode": "require" };
-import type * as State from "@codemirror/state" with { "resolution-mode": "require" };
-import type { EditorView } from "@codemirror/view" with { "resolution-mode": "require" };
+import type * as Autocomplete from "@codemirror/autocomplete";
+import type * as Language from "@codemirror/language";
+import type * as State from "@codemirror/state";
 import { PromQLExtension } from "@prometheus-io/codemirror-promql";
 import { FUNCTION_NAMES } from "../../../src/promql/syntax/functions.ts";
 import { withoutExtremes } from "../../../src/ui/explore/client/without-extremes.ts";
 
-// In Node the library loads CodeMirror as CommonJS, and two copies of it do not work together.
+// In Node the library loads CodeMirror as CommonJS, and two copies of it do not work together. Their types differ too, hence the casts.
 const require = createRequire(import.meta.url);
 const { CompletionContext } = require("@codemirror/autocomplete") as typeof Autocomplete;
 const { ensureSyntaxTree } = require("@codemirror/language") as typeof Language;
@@ -27,13 +26,13 @@ function stateOf(doc: string): State.EditorState {
 async function problemsOf(query: string): Promise<string[]> {
   const found = await promql.getLinter().promQL()({
     state: stateOf(withoutExtremes(query)),
-  } as EditorView);
+  } as never);
   return found.map(({ message }) => message);
 }
 
 async function offeredAfter(text: string): Promise<string[]> {
   const context = new CompletionContext(stateOf(text), text.length, true);
-  const result = await promql.getComplete().promQL(context);
+  const result = await promql.getComplete().promQL(context as never);
   return result?.options.map(({ label }) => label) ?? [];
 }
 
