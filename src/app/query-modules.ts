@@ -28,17 +28,11 @@ import { withSidecarInvalidation } from "../query-frontend/cache/sidecar-invalid
 import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
-import { membersLacking } from "../replication/capabilities.ts";
 import { incompleteness, planReads } from "../replication/completeness.ts";
 import { extrasReaderModule } from "./extras-modules.ts";
 import type { Machine } from "./machine.ts";
 import { type Module, moduleOf } from "./module.ts";
-import {
-  bucketIndexesOptions,
-  httpOptions,
-  ingesterReadOptions,
-  querierOptions,
-} from "./options.ts";
+import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { tenantViews } from "./ring-shares.ts";
 
@@ -262,7 +256,6 @@ function answerCache(
     | "deletedTenants"
     | "limits"
     | "ingesterReads"
-    | "rings"
     | "sidecarReads"
   >,
   { clock }: Pick<Machine, "clock">,
@@ -272,17 +265,12 @@ function answerCache(
   const { caches, bucketIndexes: indexes, ingesterReads: ingesters } = parts;
   const kept = caches.open("results-cache", queryFrontend.resultsCache);
   if (kept === undefined) return undefined;
-  const readers = [parts.rings.querier, parts.rings.storeGateway];
-  const hasOldReaders = (): boolean => membersLacking(readers, "promql-3.14").length > 0;
-  const { refreshPeriodMs, stalePeriodMaxMs } = bucketIndexesOptions(config);
-  const propagation = parts.cluster.isSingleProcess
-    ? undefined
-    : { usualMs: 2 * refreshPeriodMs, maxMs: stalePeriodMaxMs };
+  const isInCluster = !parts.cluster.isSingleProcess;
   return {
     results: new ResultsCache(kept),
     lists: kept,
     invalidation: withSidecarInvalidation(
-      new InvalidationSource({ ...parts, ingesters, indexes, clock, hasOldReaders, propagation }),
+      new InvalidationSource({ ...parts, ingesters, indexes, clock, isInCluster }),
       parts.sidecarReads.sidecars,
       clock,
     ),

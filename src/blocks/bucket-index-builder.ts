@@ -2,7 +2,6 @@
  * A bucket index made from what lies in the bucket: two listings, and one meta.json for each block that was not known before.
  */
 
-import { maxOf } from "../base/arrays.ts";
 import { CorruptionError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -118,15 +117,9 @@ export async function buildBucketIndex(
     const block = listed.get(ulid);
     return resolutionMs > 0 && (block?.folder === tenant || block?.oldCopy !== undefined);
   });
-  const removals = marks.filter(({ successors = [] }) => successors.length === 0);
-  const lastRemovalMs = maxOf([
-    earlier?.lastRemovalMs ?? 0,
-    ...removals.map((mark) => mark.deletionTimeMs),
-  ]);
   return {
     index: {
-      ...(lastRemovalMs > 0 && { lastRemovalMs }),
-      blocks: withRemovedMarks(blocks, marks, earlier),
+      blocks,
       deletionMarks: withLiveSuccessors(marks, blocks, earlier),
       ...(damaged.length === 0 ? {} : { damagedBlocks: damaged }),
       ...(hasDownsampledInRoot && { hasDownsampledInRoot }),
@@ -137,23 +130,6 @@ export async function buildBucketIndex(
     partial: [...listed.keys()].filter((_, i) => found[i] === undefined),
     damaged,
   };
-}
-
-/** Records on each block the mark that it had in `earlier` and has lost, so that a restore never gives back an earlier index. */
-export function withRemovedMarks(
-  blocks: readonly IndexedBlock[],
-  marks: readonly IndexedDeletionMark[],
-  earlier: Pick<BucketIndex, "blocks" | "deletionMarks"> | undefined,
-): IndexedBlock[] {
-  const marked = new Set(marks.map(({ ulid }) => ulid));
-  const removed = new Map(earlier?.blocks.map(({ ulid, removedMarkMs }) => [ulid, removedMarkMs]));
-  for (const { ulid, deletionTimeMs } of earlier?.deletionMarks ?? []) {
-    if (!marked.has(ulid)) removed.set(ulid, deletionTimeMs);
-  }
-  return blocks.map((block) => {
-    const removedMarkMs = removed.get(block.ulid);
-    return removedMarkMs === undefined ? block : { ...block, removedMarkMs };
-  });
 }
 
 /** Undefined if the block is gone or its meta.json is corrupt. */

@@ -42,7 +42,6 @@ const blockSchema = z.object({
   lacks: z.array(z.string()).optional(),
   ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
-  removed_mark_time: time.optional(),
 });
 
 const markSchema = z.object({
@@ -65,7 +64,6 @@ const indexSchema = z.object({
     .optional(),
   partial_blocks: z.array(z.object({ ulid, files: z.string(), since_ms: z.number() })).optional(),
   updated_at: time,
-  last_removal_time: time.optional(),
   written_by: z.string().nullish(),
 });
 
@@ -121,7 +119,6 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
       })),
     }),
     updated_at: toSeconds(index.updatedAtMs),
-    ...(index.lastRemovalMs && { last_removal_time: toSeconds(index.lastRemovalMs) }),
     // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
     written_by: index.hasDownsampledInRoot ? null : WRITER,
   };
@@ -155,7 +152,6 @@ export async function decodeBucketIndex(
       })),
     }),
     updatedAtMs: json.updated_at * 1000,
-    ...(json.last_removal_time && { lastRemovalMs: json.last_removal_time * 1000 }),
     ...writerFlags(json),
   };
 }
@@ -200,7 +196,7 @@ function damaged(name: string, why: string): CorruptionError {
 }
 
 function blockToJson(block: IndexedBlock): BlockJson {
-  const { compactorShardId, labels, tombstones, removedMarkMs } = block;
+  const { compactorShardId, labels, tombstones } = block;
   return {
     block_id: block.ulid,
     min_time: block.minTimeMs,
@@ -220,7 +216,6 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(block.lacks && { lacks: [...block.lacks] }),
     ...(block.isIngested && { ingested: true }),
-    ...(removedMarkMs !== undefined && { removed_mark_time: toSeconds(removedMarkMs) }),
     ...(tombstones && {
       tombstones: { size_bytes: tombstones.sizeBytes, modified_ms: tombstones.modifiedMs },
     }),
@@ -244,7 +239,6 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.lacks && { lacks: json.lacks }),
     ...(json.ingested && { isIngested: true }),
-    ...(json.removed_mark_time !== undefined && { removedMarkMs: json.removed_mark_time * 1000 }),
     ...(json.tombstones && {
       tombstones: {
         sizeBytes: json.tombstones.size_bytes,

@@ -10,8 +10,6 @@ export interface BucketIndex {
   /** Folders that never had a meta.json, as the compactor has watched them. Absent: none. */
   readonly partialBlocks?: readonly PartialBlock[];
   readonly updatedAtMs: number;
-  /** The time of the latest mark without successors, even if its block is gone. Absent: there was none. */
-  readonly lastRemovalMs?: number;
   /** Written by Mimir, which does not know resolutions: those of its blocks have to be read from their meta.json. */
   readonly lacksResolutions?: true;
   /** Written by a version of Muninn that does not see `downsampled/`, tombstones or Thanos' marks. */
@@ -49,8 +47,6 @@ export interface IndexedBlock {
   readonly lacks?: readonly string[];
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
-  /** The time of the last deletion mark that was removed from it. Tells cached results of a restore. */
-  readonly removedMarkMs?: number;
 }
 
 export interface TombstonesVersion {

@@ -315,7 +315,7 @@ export class BucketIndexes {
   }
 }
 
-/** What either index knows, whichever is newer. Where both have an entry, the block is `left`'s and the rest `right`'s. */
+/** What either index knows, whichever is newer. Where both have an entry, it is `right`'s. */
 function union(
   left: BucketIndex | undefined,
   right: BucketIndex | undefined,
@@ -326,11 +326,9 @@ function union(
     second: readonly Item[] = [],
   ): Item[] => [...new Map([...first, ...second].map((item) => [item.ulid, item])).values()];
   return {
-    // Only the compactor's index has every removed mark.
-    blocks: both(right.blocks, left.blocks),
+    blocks: both(left.blocks, right.blocks),
     deletionMarks: both(left.deletionMarks, right.deletionMarks),
     damagedBlocks: both(left.damagedBlocks, right.damagedBlocks),
     updatedAtMs: right.updatedAtMs,
-    lastRemovalMs: Math.max(left.lastRemovalMs ?? 0, right.lastRemovalMs ?? 0),
   };
 }

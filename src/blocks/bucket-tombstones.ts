@@ -24,6 +24,11 @@ export function tombstonesId(version: TombstonesVersion | undefined): string {
   return version === undefined ? "" : `tombstones-${version.modifiedMs}-${version.sizeBytes}`;
 }
 
+/** The ID of a file that was just read: the one in the index, unless the file has changed since. */
+export function idOfRead(indexedId: string | undefined, sizeBytes: number): string {
+  return indexedId?.endsWith(`-${sizeBytes}`) ? indexedId : "tombstones-not-indexed";
+}
+
 /** Undefined: nothing is deleted. Throws a CorruptionError for a file that cannot be applied, and what the bucket throws. */
 export async function readTombstones(
   bucket: Bucket,

@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { BucketIndex } from "../blocks/bucket-index.ts";
-import { indexedMark, withRemovedMarks } from "../blocks/bucket-index-builder.ts";
+import { indexedMark } from "../blocks/bucket-index-builder.ts";
 import { writeBucketIndex } from "../blocks/bucket-index-json.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { DeleteAction } from "./deletion/actions.ts";
@@ -153,10 +153,9 @@ function indexAfter(
   const added = marks.flatMap(
     ({ ulid, cause }) => indexedMark(ulid, { timeMs: nowMs, details: "", cause }) ?? [],
   );
-  const left = [...without(deletionMarks, [...marks, ...unmarks, ...deletes]), ...added];
   return {
-    blocks: withRemovedMarks(without(blocks, deletes), left, { blocks, deletionMarks }),
-    deletionMarks: left,
+    blocks: without(blocks, deletes),
+    deletionMarks: [...without(deletionMarks, [...marks, ...unmarks, ...deletes]), ...added],
     ...(damagedBlocks && { damagedBlocks: without(damagedBlocks, deletes) }),
     ...(partial.length > 0 && { partialBlocks: partial }),
     ...rest,

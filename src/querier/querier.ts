@@ -186,6 +186,8 @@ export class Querier implements QueryService {
       lacksRaw ||= read.lacksRaw === true;
       addSourceRead(stats, read);
     };
+    // Only parts of a frontend's query are cached.
+    const reportView = request.whole && ((view: string): void => void stats.views.add(view));
     const failure = new AbortController();
     const signal = AbortSignal.any([deadline.signal, failure.signal]);
     const selectors = request.given === undefined ? plan.selectors : [];
@@ -195,7 +197,7 @@ export class Querier implements QueryService {
       if (minTimeMs > selector.maxTimeMs) return emptySeriesSet();
       const bounded = { ...selector, minTimeMs, limits: selectLimits(limits), signal, share };
       const { shard } = request;
-      return await queryable.select(tenant, { ...bounded, shard, partial, observe });
+      return await queryable.select(tenant, { ...bounded, shard, partial, observe, reportView });
     };
     try {
       const sets = await deadline.race(fetchAll(selectors, select, { limits, stats, share }));
@@ -265,7 +267,7 @@ export class Querier implements QueryService {
     signal: AbortSignal,
     empty: Result,
     read: (request: MatchRequest & { share: Share }, deadline: QueryDeadline) => Promise<Result>,
-  ): Promise<Result & Pick<ListStatus, "warnings">> {
+  ): Promise<Result & Pick<ListStatus, "warnings" | "views">> {
     const { clock, turns } = this.#deps;
     const limits = this.#deps.limits.forTenant(tenant);
     const window = labelsWindow(query, limits, clock.nowMs());
@@ -278,11 +280,13 @@ export class Querier implements QueryService {
       const { signal } = deadline;
       const warn = (text: string): void => void warnings.push(text);
       const partial = partialMode(query.partialResponse, limits);
-      const request = { matcherSets, ...window, signal, partial, warn };
+      const views = new Set<string>();
+      const reportView = (view: string): void => void views.add(view);
+      const request = { matcherSets, ...window, signal, partial, warn, reportView };
       const result = await turns.withShare(tenant, signal, (share) =>
         deadline.race(read({ ...request, share }, deadline)),
       );
-      return { ...result, warnings };
+      return { ...result, warnings, ...(views.size > 0 && { views: [...views] }) };
     } finally {
       deadline.close();
     }

@@ -98,6 +98,8 @@ export interface SeriesResult extends ListStatus {
 export interface ListStatus {
   readonly truncated: boolean;
   readonly warnings: readonly string[];
+  /** As in QueryStats. Absent: none. */
+  readonly views?: readonly string[];
 }
 
 export interface Explanation {

@@ -18,6 +18,8 @@ export interface QueryStats {
   readonly blocks: Set<string>;
   /** Resolutions of those blocks; 0: raw. */
   readonly resolutionsMs: Set<number>;
+  /** The state that the result was computed from (blocks/views.ts). */
+  readonly views: Set<string>;
   /** Object storage traffic, excluding cache hits. */
   bucketRequests: number;
   bucketBytes: number;
@@ -66,6 +68,7 @@ export interface ChildStats
   > {
   readonly pieces?: number;
   readonly blocks: Iterable<string>;
+  readonly views: Iterable<string>;
   readonly resolutionsMs: Iterable<number>;
 }
 
@@ -78,6 +81,7 @@ export function addChildStats(stats: QueryStats, child: ChildStats): void {
     stats[part].chunkBytes += child[part].chunkBytes;
   }
   for (const ulid of child.blocks) stats.blocks.add(ulid);
+  for (const view of child.views) stats.views.add(view);
   for (const resolutionMs of child.resolutionsMs) stats.resolutionsMs.add(resolutionMs);
   stats.peakSamples = Math.max(stats.peakSamples, child.peakSamples);
 }
@@ -110,6 +114,7 @@ export function newQueryStats(): QueryStats {
     fromBlocks: { series: 0, chunks: 0, chunkBytes: 0 },
     blocks: new Set(),
     resolutionsMs: new Set(),
+    views: new Set(),
     bucketRequests: 0,
     bucketBytes: 0,
     decodedSamples: 0,

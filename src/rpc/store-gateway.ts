@@ -38,6 +38,8 @@ export interface BlocksResponse<Result> {
   /** Corrupt blocks, which would fail on another gateway too. */
   readonly failures: readonly BlockFailure[];
   readonly cost: BucketCost;
+  /** The `tombstonesId` applied to each block that had tombstones. Absent from label calls and earlier releases. */
+  readonly tombstones?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface BlockFailure {

@@ -33,6 +33,7 @@ export interface SelectRequest {
   readonly partial?: PartialAnswers | undefined;
   /** Called once for each source that has answered, before the promise resolves. */
   readonly observe?: ((read: SourceRead) => void) | undefined;
+  readonly reportView?: ReportView | undefined;
   /** Nobody waits for the answer any more: work on it may end, and the promise reject. */
   readonly signal?: AbortSignal | undefined;
   /** Long work runs through it, in slices. It stays in this process. Absent: a component uses one of its own. */
@@ -101,7 +102,14 @@ export interface MatchRequest {
   readonly partial?: PartialAnswers | undefined;
   /** Called with what the answer may lack, for people, before the promise resolves. */
   readonly warn?: ((text: string) => void) | undefined;
+  readonly reportView?: ReportView | undefined;
 }
+
+/** Called with each view (blocks/views.ts) that the answer depends on, before the promise resolves. */
+export type ReportView = (view: string) => void;
+
+/** Of an answer that follows from no known state. No process has this view, so the answer is not cached. */
+export const UNKNOWN_VIEW = "";
 
 /** Answers are sorted and have no repeats. */
 export interface LabelsRequest extends MatchRequest {

@@ -21,7 +21,6 @@ import { objectSource } from "../objstore/object-source.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import type { IndexToc } from "../tsdb/block/index-toc.ts";
-import type { Tombstones } from "../tsdb/block/tombstones.ts";
 import type { StoreGatewayMetrics } from "./metrics.ts";
 import type { HitListener, RangeCache } from "./range-cache.ts";
 import type { DataType, ReadTally } from "./read-tally.ts";
@@ -97,11 +96,11 @@ export class BlockSources {
     { tenant, ulid }: BlockName,
     meta: BlockMeta,
     tally: ReadTally,
-  ): Promise<Tombstones | undefined> {
+  ): ReturnType<typeof readTombstones> {
     for (const folder of meta.thanos?.resolutionMs ? blockFolders(tenant) : [tenant]) {
       const found = await readTombstones(this.#deps.bucket, folder, ulid);
       tally.request(found?.sizeBytes ?? 0);
-      if (found !== undefined) return found.tombstones;
+      if (found !== undefined) return found;
     }
     return undefined;
   }

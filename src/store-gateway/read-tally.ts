@@ -6,6 +6,8 @@ import type { BucketCost } from "../rpc/store-gateway.ts";
 export type DataType = "postings" | "series" | "chunks";
 
 export class ReadTally {
+  /** See BlocksResponse.tombstones. */
+  readonly tombstones = new Map<string, string>();
   requests = 0;
   bytes = 0;
   readonly #fetched = new Map<DataType, number>();

@@ -215,6 +215,7 @@ export class StoreGateway implements StoreGatewayClient {
         blocks: answered.map(({ ulid }) => ulid),
         failures: outcomes.flatMap((one) => (one.kind === "failure" ? [one.failure] : [])),
         cost: tally.cost,
+        ...(appliesTombstones && { tombstones: Object.fromEntries(tally.tombstones) }),
       };
     } finally {
       leave();

@@ -14,6 +14,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { Serial } from "../base/serial.ts";
+import { idOfRead } from "../blocks/bucket-tombstones.ts";
 import { type IndexHeader, openIndexHeader } from "../blocks/index-header-file.ts";
 import { blockFile, INDEX_FILE } from "../blocks/layout.ts";
 import { Block } from "../tsdb/block/block.ts";
@@ -46,6 +47,8 @@ interface OpenBlock {
 interface Tombstoned {
   readonly header: BlockHeader;
   readonly tombstones?: Tombstones | undefined;
+  /** Of `tombstones`. */
+  readonly id?: string;
 }
 
 export interface BlockUse {
@@ -106,9 +109,10 @@ export class StoredBlock {
     this.#users++;
     try {
       const open = await this.#opened(tally);
-      const view = appliesTombstones
+      const view: Tombstoned = appliesTombstones
         ? await this.#tombstoned(open, tombstonesId, tally)
         : { header: open.header };
+      if (view.id !== undefined) tally.tombstones.set(this.ulid, view.id);
       try {
         return await run(await this.#blockFor(open, view, { tally, isRenewed: false }));
       } catch (error) {
@@ -259,10 +263,12 @@ export class StoredBlock {
       const hadSome = (await last?.loaded)?.tombstones !== undefined;
       // Tombstones that were found here outweigh an index that does not have them yet.
       if (id === "" && !hadSome) return { header: open.header };
-      const tombstones = await this.#deps.sources.tombstones(this, open.meta, tally);
+      const found = await this.#deps.sources.tombstones(this, open.meta, tally);
+      if (found === undefined) return { header: open.header };
       return {
-        tombstones,
-        header: tombstones ? await BlockHeader.open(open.file.index) : open.header,
+        tombstones: found.tombstones,
+        id: idOfRead(id, found.sizeBytes),
+        header: await BlockHeader.open(open.file.index),
       };
     };
     const loaded = load().catch((error: unknown) => {

@@ -4,7 +4,7 @@ import type { QueryRequest } from "../../src/query/service.ts";
 import { type Slot, slotKey, type Verdict } from "./model.ts";
 import type { Process } from "./process.ts";
 import { valuesOf } from "./samples.ts";
-import { HOUR_MS, type Key, type Site, TENANT, Violation } from "./steps.ts";
+import { DAY_MS, HOUR_MS, type Key, type Site, TENANT, Violation } from "./steps.ts";
 import type { World } from "./world.ts";
 
 const SUMS = "sum_over_time(m[1h])";
@@ -31,11 +31,22 @@ export async function checkQueries(world: World, { isAtRest = false } = {}): Pro
   const { model, life } = world;
   const resolutionMaxMs = life.isAuto ? "auto" : 0;
   const verdicts = model.verdicts("all");
-  const uncached = await ask(world, "querier", { query: SUMS, resolutionMaxMs });
-  const cached = await ask(world, "frontend", { query: SUMS, resolutionMaxMs });
+  const question = {
+    query: `sum_over_time(m{k!="${world.panel}"}[1h])`,
+    resolutionMaxMs,
+  } as const;
+  if (world.isLagging) {
+    // Either index is right for now. What the cache keeps of this is checked once they agree.
+    await world.time.during(outcomeOf(world.server, "frontend", requestOf(world, question)));
+    await listsOf(world, "frontend");
+    return;
+  }
+  const uncached = await ask(world, "querier", question);
+  const cached = await ask(world, "frontend", question);
   compareSums(world, uncached, verdicts, "uncached");
   if (cached && uncached) compareCached(cached, uncached);
   else compareSums(world, cached, verdicts, "cached");
+  if (world.server.options.mayLag) await checkLists(world);
   if (world.hasHadRawRetention) {
     const lasts = await ask(world, "querier", { query: LASTS, resolutionMaxMs: 0 });
     const raw = [...(lasts ?? [])].filter(([, { slot, value }]) => value === valuesOf(slot)[2]);
@@ -48,6 +59,38 @@ export async function checkQueries(world: World, { isAtRest = false } = {}): Pro
   if (isAtRest) {
     const coarse = await ask(world, "querier", { query: SUMS, resolutionMaxMs: HOUR_MS });
     compareSums(world, coarse, verdicts, "at 1h");
+  }
+}
+
+async function checkLists(world: World): Promise<void> {
+  const [uncached, cached] = [await listsOf(world, "querier"), await listsOf(world, "frontend")];
+  if (uncached !== undefined && cached !== undefined && cached !== uncached) {
+    throw new Violation("cached lists differ from uncached", `${cached}, not ${uncached}`);
+  }
+}
+
+/** The values of `k` and the series. Undefined: a request failed or warned. */
+async function listsOf(world: World, whom: "querier" | "frontend"): Promise<string | undefined> {
+  const { server, time, queriedRange, panel } = world;
+  const service = whom === "querier" ? server.parts.querier.querier : server.parts.queryFrontend;
+  const matchers = [
+    { name: "__name__", type: "=", value: "m" },
+    { name: "k", type: "!=", value: `${panel}` },
+  ] as const;
+  // Only a range with two whole days is cached.
+  const startMs = queriedRange.startMs - 2 * DAY_MS;
+  const query = { matcherSets: [matchers], startMs, endMs: queriedRange.endMs, limit: 0 };
+  const { signal } = new AbortController();
+  try {
+    const values = await time.during(service.labelValues(TENANT, "k", query, signal));
+    // The cache takes series from the second request on.
+    if (whom === "frontend") await time.during(service.series(TENANT, query, signal));
+    const series = await time.during(service.series(TENANT, query, signal));
+    if (values.warnings.length + series.warnings.length > 0) return undefined;
+    return `${values.items.join()} ${new TextDecoder().decode(series.body)}`;
+  } catch (error) {
+    if (error instanceof OpError) return undefined;
+    throw error;
   }
 }
 
@@ -92,21 +135,26 @@ function listed(lines: readonly string[]): string {
   return `${lines.slice(0, 4).join("; ")}${lines.length > 4 ? ` and ${lines.length - 4} more` : ""}`;
 }
 
-async function ask(
-  world: World,
-  whom: "querier" | "frontend",
-  question: Pick<QueryRequest, "query" | "resolutionMaxMs">,
-): Promise<Points> {
-  const { model, time, tally } = world;
-  const request = {
+type Question = Pick<QueryRequest, "query" | "resolutionMaxMs">;
+
+function requestOf({ queriedRange }: World, question: Question): QueryRequest {
+  return {
     ...question,
-    ...world.queriedRange,
+    ...queriedRange,
     stepMs: HOUR_MS,
     lookbackMs: undefined,
     timeoutMs: undefined,
     limit: 0,
   };
-  const outcome = await time.during(outcomeOf(world.server, whom, request));
+}
+
+async function ask(
+  world: World,
+  whom: "querier" | "frontend",
+  question: Question,
+): Promise<Points> {
+  const { model, time, tally } = world;
+  const outcome = await time.during(outcomeOf(world.server, whom, requestOf(world, question)));
   tally.queries++;
   if (typeof outcome !== "string") return pointsOf(outcome);
   tally.refused++;

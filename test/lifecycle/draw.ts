@@ -5,6 +5,7 @@ import {
   type Interruption,
   type Key,
   type Life,
+  READERS,
   type RunStep,
   SELECTORS,
   type Selector,
@@ -97,7 +98,7 @@ export function drawLife(seed: number): Life {
   const steps: Step[] = [block(dice), block(dice), push(dice)];
   const length = dice.between(9, 18);
   while (steps.length < length) steps.push(...[dice.oneOf(draws)(dice)].flat());
-  return {
+  const life = {
     seed,
     hour: dice.between(0, 23),
     settings: { ...layout(dice), ...(dice.chance(0.25) && retention(dice)) },
@@ -106,6 +107,34 @@ export function drawLife(seed: number): Life {
     isAwake: dice.chance(0.3),
     steps,
   };
+  if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...disagreement(dice));
+  return life;
+}
+
+/** A block changes back and forth while readers have different indexes. */
+function disagreement(dice: Dice): Step[] {
+  const how = dice.oneOf(["move out", "move out", "tombstones", "mark", "future mark"] as const);
+  const [meddle, putBack] = [
+    { do: "meddle", how, pick: dice.between(0, 99) },
+    { do: "put back" },
+  ] as const;
+  const some = (...steps: Step[]): Step[] => steps.filter(() => dice.chance(0.4));
+  const lags = (): Step[] => some(...READERS.map((reader) => ({ do: "lag", reader }) as const));
+  const wait = (): Step => ({ do: "wait", minutes: dice.oneOf([1, 61, 100]) });
+  const isReversed = dice.chance(0.4);
+  return [
+    ...(isReversed ? [meddle] : []),
+    { do: "wait", minutes: 100 },
+    { do: "lag", reader: dice.oneOf(["queryFrontend", ...READERS] as const) },
+    ...lags(),
+    isReversed ? putBack : meddle,
+    ...some(wait(), run(dice), { do: "catch up", reader: dice.oneOf(READERS) }),
+    ...lags(),
+    { do: "new panel" },
+    isReversed ? meddle : putBack,
+    ...some(wait(), { do: "catch up", reader: dice.oneOf(READERS) }, { do: "new panel" }),
+    { do: "catch up" },
+  ];
 }
 
 function which(dice: Dice): 0 | 1 {

@@ -1,5 +1,5 @@
 /** Short lives that once lost data or gave a wrong answer, by what must happen instead. */
-import type { BlockStep, Life, Step } from "./steps.ts";
+import type { BlockStep, Life, Meddling, Reader, Step } from "./steps.ts";
 
 const YEAR_HOURS = 365 * 24;
 const ROUND: Step = { do: "round" };
@@ -23,7 +23,91 @@ const WRONG_SERIES_RULE: Step[] = [
   { do: "undo settings" },
 ];
 
+const PUT_BACK: Step = { do: "put back" };
+const NEW_PANEL: Step = { do: "new panel" };
+const CATCH_UP: Step = { do: "catch up" };
+const LONG_WAIT: Step = { do: "wait", minutes: 100 };
+const INDEXED: Step[] = [
+  block(),
+  block({ keys: ["h"], endsHoursAgo: 48 }),
+  { do: "clean" },
+  LONG_WAIT,
+  LONG_WAIT,
+];
+
+function meddle(how: Meddling): Step {
+  return { do: "meddle", how, pick: 0 };
+}
+
+function lag(reader: Reader): Step {
+  return { do: "lag", reader };
+}
+
+/** The frontend has an index without the block, and the querier one with it. */
+const BACK_UNSEEN: Step[] = [meddle("move out"), LONG_WAIT, lag("queryFrontend"), PUT_BACK];
+
 export const KNOWN_LIVES: Record<string, Life> = {
+  "a deleted block that is copied back returns to cached results": life([
+    ...INDEXED,
+    lag("queryFrontend"),
+    meddle("mark"),
+    { do: "clean", afterHours: 13 },
+    NEW_PANEL,
+    PUT_BACK,
+    CATCH_UP,
+  ]),
+  "a block that is moved out and back returns to cached results": life([
+    ...INDEXED,
+    lag("queryFrontend"),
+    meddle("move out"),
+    NEW_PANEL,
+    PUT_BACK,
+    CATCH_UP,
+  ]),
+  "a mark from the future does not keep a later removal out of cached lists": life([
+    ...INDEXED,
+    meddle("future mark"),
+    PUT_BACK,
+    ...BACK_UNSEEN,
+    NEW_PANEL,
+    meddle("mark"),
+    { do: "wait", minutes: 61 },
+    CATCH_UP,
+  ]),
+  "a block that is removed by hand leaves cached lists": life([
+    ...INDEXED,
+    ...BACK_UNSEEN,
+    NEW_PANEL,
+    meddle("move out"),
+    CATCH_UP,
+  ]),
+  "a hidden block that a querier still reads is not cached": life([
+    ...INDEXED,
+    ...BACK_UNSEEN,
+    lag("querier"),
+    meddle("mark"),
+    { do: "wait", minutes: 61 },
+    { do: "catch up", reader: "queryFrontend" },
+    NEW_PANEL,
+    CATCH_UP,
+  ]),
+  "tombstones that the frontend never saw leave cached results": life([
+    ...INDEXED,
+    lag("queryFrontend"),
+    meddle("tombstones"),
+    NEW_PANEL,
+    PUT_BACK,
+    CATCH_UP,
+  ]),
+  "tombstones that only a store-gateway saw leave cached results": life([
+    ...INDEXED,
+    lag("queryFrontend"),
+    lag("querier"),
+    meddle("tombstones"),
+    NEW_PANEL,
+    PUT_BACK,
+    CATCH_UP,
+  ]),
   "samples that expire as soon as they are uploaded leave the cache": life(
     [
       { do: "push", keys: ["a"], hoursAgo: [1] },

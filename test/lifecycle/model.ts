@@ -250,6 +250,12 @@ export class Model {
     for (const copy of this.#within(fromMs, untilMs)) copy.isDisplaced = true;
   }
 
+  /** A block of this time was changed by hand, or put back. Compactors may have made either state permanent. */
+  meddled(fromMs: number, untilMs: number): void {
+    this.displaced(fromMs, untilMs);
+    for (const copy of this.#within(fromMs, untilMs)) copy.deleted = "maybe";
+  }
+
   beginFault(): void {
     this.#faultUntilMs = Number.POSITIVE_INFINITY;
   }

@@ -2,8 +2,16 @@
 import assert from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
 import { SKEW_MS } from "./model.ts";
-import { BLOCK_PATHS } from "./samples.ts";
-import { DAY_MS, type Damage, HOUR_MS, type Selector, TENANT, Violation } from "./steps.ts";
+import { BLOCK_PATHS, tombstonesOfAll } from "./samples.ts";
+import {
+  DAY_MS,
+  type Damage,
+  HOUR_MS,
+  type Meddling,
+  type Selector,
+  TENANT,
+  Violation,
+} from "./steps.ts";
 import { markKeys, TENANT_MARK, ulidIn } from "./store.ts";
 import type { World } from "./world.ts";
 import type { Writers } from "./writers.ts";
@@ -27,6 +35,7 @@ export class Operator {
   readonly #repairs = new Map<string, () => Promise<void>>();
   /** ULIDs of corrupt blocks that were given up. Nobody unmarks them. */
   readonly #discarded = new Set<string>();
+  readonly #meddled: (() => Promise<void>)[] = [];
 
   constructor(world: World, writers: Writers) {
     this.#world = world;
@@ -198,7 +207,51 @@ export class Operator {
     });
   }
 
+  /** Takes a copy as `cp -a` does first. */
+  async meddle(how: Meddling, pick: number): Promise<void> {
+    const { store, model, time } = this.#world;
+    if (this.hasDamage) return;
+    const block = oneOf(await this.#liveBlocks(), pick, () => true);
+    if (block === undefined) return;
+    const { ulid, folder, minTime, maxTime } = block;
+    const saved = await store.keys(`${folder}/`);
+    const files = await Promise.all(
+      saved.map(async (key) => ({
+        key,
+        bytes: (await store.get(key)) as Uint8Array,
+        modifiedMs: (await store.bucket.attributes(key))?.modifiedMs as number,
+      })),
+    );
+    if (how === "move out") {
+      for (const { key } of files) await store.delete(key);
+    } else if (how === "tombstones") {
+      await store.put(`${folder}/tombstones`, tombstonesOfAll(await store.get(`${folder}/index`)));
+    } else {
+      const timeMs = time.nowMs() + (how === "mark" ? 0 : 365 * DAY_MS);
+      const mark = { id: ulid, version: 1, deletion_time: Math.floor(timeMs / 1000) };
+      const keys = markKeys(ulid, "deletion-mark.json");
+      for (const key of folder.includes("downsampled") ? keys.slice(2) : keys.slice(0, 2)) {
+        await store.put(key, JSON.stringify(mark));
+      }
+    }
+    model.meddled(minTime, maxTime);
+    this.#meddled.push(async () => {
+      await store.delete(`${folder}/tombstones`);
+      for (const key of markKeys(ulid, "deletion-mark.json")) await store.delete(key);
+      for (const { key, bytes, modifiedMs } of files) {
+        await store.put(key, bytes, { ageMs: time.nowMs() - modifiedMs });
+      }
+      model.meddled(minTime, maxTime);
+    });
+  }
+
+  /** Undoes the latest meddling. */
+  async putBack(): Promise<void> {
+    await this.#meddled.pop()?.();
+  }
+
   async repair(): Promise<void> {
+    while (this.#meddled.length > 0) await this.putBack();
     for (const repair of this.#repairs.values()) await repair();
     this.#repairs.clear();
     this.#world.model.endFaults();

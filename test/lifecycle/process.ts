@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import type { FastifyInstance, InjectOptions } from "fastify";
 import { Registry } from "prom-client";
 import type { Machine } from "../../src/app/machine.ts";
-import { type BuiltModule, buildModules, inOrderOfNeed } from "../../src/app/module.ts";
+import {
+  type BuiltModule,
+  buildModules,
+  inOrderOfNeed,
+  type Module,
+} from "../../src/app/module.ts";
 import { modules } from "../../src/app/modules.ts";
 import { httpOptions } from "../../src/app/options.ts";
 import type { Parts } from "../../src/app/parts.ts";
@@ -18,7 +23,8 @@ import { workshopOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
-import { DAY_MS, EXCLUDED_TENANT, type Settings, TENANT } from "./steps.ts";
+import { LaggingIndex } from "./lagging-index.ts";
+import { DAY_MS, EXCLUDED_TENANT, READERS, type Reader, type Settings, TENANT } from "./steps.ts";
 import type { Connection } from "./store.ts";
 import { ProcessClock, type Time } from "./time.ts";
 
@@ -39,12 +45,15 @@ export interface ProcessOptions {
   readonly logger: Logger;
   readonly hasEnabledList: boolean;
   readonly aheadMs: number;
+  /** Its readers have an index each. */
+  readonly mayLag: boolean;
 }
 
 export class Process {
   readonly options: ProcessOptions;
   readonly clock: ProcessClock;
   readonly parts: Parts;
+  readonly indexes = new Map<Reader, LaggingIndex>();
   readonly #built: readonly BuiltModule[];
   readonly #routes: ((app: FastifyInstance) => void | Promise<void>)[] = [];
   readonly #newHttp: () => HttpServer;
@@ -64,7 +73,7 @@ export class Process {
     const http = { routes: (register: () => void) => this.#routes.push(register) };
     const build = () => ({ part: http as unknown as HttpServer });
     const ordered = inOrderOfNeed(modules, WANTED[options.role]).map((module) =>
-      module.name === "http" ? { ...module, build } : module,
+      module.name === "http" ? { ...module, build } : this.#withOwnIndex(module),
     );
     const overview = {
       services: () => [],
@@ -118,6 +127,21 @@ export class Process {
   kill(): void {
     this.clock.isDead = true;
     this.options.connection.cut();
+  }
+
+  #withOwnIndex(module: Module<Parts>): Module<Parts> {
+    const reader = READERS.find((name) => name === module.name);
+    if (reader === undefined || !this.options.mayLag) return module;
+    return {
+      ...module,
+      build: (context, parts) => {
+        const { bucketIndexes: current, cluster } = parts as Parts;
+        const bucketIndexes = new LaggingIndex(current);
+        this.indexes.set(reader, bucketIndexes);
+        const own = reader === "queryFrontend" ? { isSingleProcess: false } : cluster;
+        return module.build(context, { ...parts, bucketIndexes, cluster: own } as never);
+      },
+    };
   }
 
   async #writeRuntimeFile(settings: Settings | undefined): Promise<void> {

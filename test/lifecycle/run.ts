@@ -166,6 +166,19 @@ class Run {
         return await this.#operator.restoreSources(step.pick);
       case "repair":
         return await this.#operator.repair();
+      case "meddle":
+        await this.#operator.meddle(step.how, step.pick);
+        return await this.#publish();
+      case "put back":
+        await this.#operator.putBack();
+        return await this.#publish();
+      case "lag":
+        return await world.lag(step.reader);
+      case "catch up":
+        return world.catchUp(step.reader);
+      case "new panel":
+        world.panel++;
+        return;
       case "outage":
         return await this.#outage(step.minutes);
       case "restart server":
@@ -179,6 +192,12 @@ class Run {
       case "rest":
         return await this.#rest();
     }
+  }
+
+  async #publish(): Promise<void> {
+    const { server, time } = this.#world;
+    await this.#runCompactor({ do: "clean" });
+    await time.during(server.parts.bucketIndexes.reload(TENANT));
   }
 
   async #flush(interruption?: Interruption): Promise<void> {
@@ -261,6 +280,7 @@ class Run {
 
   async #rest(): Promise<void> {
     const world = this.#world;
+    world.catchUp();
     await this.#operator.repair();
     for (const compactor of world.compactors) {
       compactor.clock.aheadMs = 0;

@@ -1,7 +1,9 @@
 /** The samples of slots, as pushes and as blocks. A value follows from its series and time, so a misplaced one is noticed. */
+
 import { RESET_HINT } from "../../src/model/histogram.ts";
 import type { SeriesBatch } from "../../src/rpc/ingester.ts";
 import { type BlockDescription, writeBlock } from "../../src/tsdb/block/block-writer.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { histogram, type MixedSample, sampleColumns } from "../testkit/histograms.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { mixedChunks } from "../testkit/mixed-series.ts";
@@ -61,4 +63,11 @@ export async function blockOf(
   await writeBlock(disk, "b", seriesSource(series), description);
   const files = BLOCK_PATHS.map(async (path) => [path, await disk.readFile(`b/${path}`)]);
   return Object.fromEntries(await Promise.all(files));
+}
+
+/** Deletes every series of the block with this index. A series' reference is its offset divided by 16. */
+export function tombstonesOfAll(index: Uint8Array | undefined): Uint8Array {
+  const always = [{ minTimeMs: 0, maxTimeMs: Number.MAX_SAFE_INTEGER }];
+  const length = Math.ceil((index?.length ?? 0) / 16);
+  return formatTombstones(new Map(Array.from({ length }, (_, ref) => [ref, always])));
 }

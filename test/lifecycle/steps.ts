@@ -81,6 +81,11 @@ export interface RunStep {
 }
 
 export type Damage = "chunks" | "index" | "meta.json" | "no meta.json" | "no index";
+/** What an operator does to a block by hand. */
+export type Meddling = "move out" | "tombstones" | "mark" | "future mark";
+/** The modules that read the bucket index. */
+export const READERS = ["queryFrontend", "querier", "storeGateway"] as const;
+export type Reader = (typeof READERS)[number];
 export type Foreign = "uploads" | "root block" | "in tenant" | "excluded tenant";
 
 /** `pick` chooses among the blocks that qualify, modulo their number. */
@@ -109,6 +114,13 @@ export type Step =
   | { readonly do: "lose successor"; readonly pick: number }
   | { readonly do: "restore sources"; readonly pick: number }
   | { readonly do: "repair" }
+  /** Both end with a cleanup, whose index the readers that do not lag load at once. */
+  | { readonly do: "meddle"; readonly how: Meddling; readonly pick: number }
+  | { readonly do: "put back" }
+  /** It keeps its present index until it catches up. */
+  | { readonly do: "lag"; readonly reader: Reader }
+  | { readonly do: "catch up"; readonly reader?: Reader }
+  | { readonly do: "new panel" }
   | { readonly do: "outage"; readonly minutes: number }
   | { readonly do: "restart server" }
   | { readonly do: "restart compactor"; readonly on?: 0 | 1; readonly emptyRuntimeFile?: boolean }

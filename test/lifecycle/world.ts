@@ -10,6 +10,7 @@ import {
   KEEP_ALL,
   type Life,
   MINUTE_MS,
+  type Reader,
   type Settings,
   type Step,
   TENANT,
@@ -36,6 +37,8 @@ export class World {
   readonly tally = newTally();
   server!: Process;
   hasHadRawRetention = false;
+  /** Part of each query, so that a new one is not cached yet. */
+  panel = 0;
   /** Each is started when a step needs it. */
   readonly #compactors = new Map<number, Process>();
   readonly #logger: Logger;
@@ -122,6 +125,22 @@ export class World {
     if (!this.server.options.connection.isDown) this.model.synced();
   }
 
+  async lag(reader: Reader): Promise<void> {
+    const index = this.server.indexes.get(reader);
+    if (index) index.held = await this.time.during(index.getSoon(TENANT));
+  }
+
+  /** Without a reader, all do. */
+  catchUp(reader?: Reader): void {
+    for (const [name, index] of this.server.indexes) {
+      if (name === (reader ?? name)) index.held = undefined;
+    }
+  }
+
+  get isLagging(): boolean {
+    return this.server.indexes.values().some(({ held }) => held !== undefined);
+  }
+
   async #start(
     role: ProcessOptions["role"],
     name: string,
@@ -137,6 +156,7 @@ export class World {
       logger: this.#logger.child({ process: name }),
       hasEnabledList: this.life.hasEnabledList ?? false,
       aheadMs: old?.clock.aheadMs ?? 0,
+      mayLag: this.life.steps.some((step) => step.do === "lag"),
     });
     await process.start(settings);
     return process;

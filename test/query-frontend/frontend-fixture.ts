@@ -80,7 +80,6 @@ export function frontendFixture(
     ingesters,
     indexes,
     deletions: { of: () => Promise.resolve({ version: String(bucket.deletedAtMs || "") }) },
-    propagation: { usualMs: 0, maxMs: 0 },
     clock,
   });
   const view = viewOf(alive(instance("i-0")));

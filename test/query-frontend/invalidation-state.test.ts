@@ -6,9 +6,8 @@ import { BUCKET_INDEXES_DEFAULTS, BucketIndexes } from "../../src/blocks/bucket-
 import { defaultConfig } from "../../src/config/defaults.ts";
 import {
   InvalidationSource,
-  isSameOrLater,
+  NEVER_VALID,
 } from "../../src/query-frontend/cache/invalidation-state.ts";
-import type { Propagation } from "../../src/query-frontend/cache/recent-changes.ts";
 import { putMeta, ulid } from "../blocks/bucket-fixture.ts";
 import { indexed } from "../querier/blocks/fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
@@ -19,7 +18,6 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const START_MS = Date.UTC(2026, 0, 1);
 const RANGE = { minTimeMs: START_MS, maxTimeMs: START_MS + HOUR_MS - 1 };
-const CLUSTER: Propagation = { usualMs: 30 * MINUTE_MS, maxMs: HOUR_MS };
 
 const block = (index: number, changes: Partial<IndexedBlock> = {}): IndexedBlock =>
   indexed(ulid(index), START_MS, START_MS + HOUR_MS, { source: "receive", ...changes });
@@ -29,14 +27,12 @@ class Frontend {
   deletions: { version: string; warning?: string } = { version: "" };
   tenantDeletedAtMs: number | undefined;
   retentionMs = 0;
-  isMixed = false;
   readonly clock: TestClock;
   readonly #source: InvalidationSource;
 
-  constructor(hour: number, propagation?: Propagation) {
+  constructor(hour: number, isInCluster = false) {
     this.clock = new TestClock(START_MS + hour * HOUR_MS);
     this.#source = new InvalidationSource({
-      hasOldReaders: () => this.isMixed,
       ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
       indexes: {
         getSoon: async () => ({ blocks: [], deletionMarks: [], updatedAtMs: 0, ...this.index }),
@@ -48,7 +44,7 @@ class Frontend {
       limits: {
         forTenant: () => ({ ...defaultConfig().limits, compactorRetentionRawMs: this.retentionMs }),
       },
-      propagation,
+      isInCluster,
       clock: this.clock,
     });
   }
@@ -62,7 +58,7 @@ class Frontend {
     const stored = await this.mark();
     await change();
     const current = await this.mark();
-    return stored !== undefined && current !== undefined && isSameOrLater(stored, current);
+    return stored !== undefined && stored !== NEVER_VALID && stored === current;
   }
 
   survivesFor(minutes: number): Promise<boolean> {
@@ -132,16 +128,11 @@ test("what the bucket has lost is not cached while ingesters may still serve it"
   }
 });
 
-test("in a cluster, a result is computed again until every process must know of a change", async () => {
-  const frontend = new Frontend(100, CLUSTER);
-  assert.equal(await frontend.survivesFor(61), false, "a change may have preceded the start");
-  assert.equal(await frontend.survivesFor(1000), true);
-  frontend.index = { blocks: [block(1, { tombstones: { sizeBytes: 20, modifiedMs: 4e12 } })] };
-  const survived: boolean[] = [];
-  for (const minutes of [29, 2, 58, 2, 1000]) survived.push(await frontend.survivesFor(minutes));
-  assert.deepEqual(survived, [true, false, true, false, true]);
-  const restarted = Object.assign(new Frontend(200, CLUSTER), { index: frontend.index });
-  assert.ok(isSameOrLater((await frontend.mark())!, (await restarted.mark())!));
+test("in a cluster, results hold from the start, but not within a minute of a tenant's deletion", async () => {
+  const frontend = new Frontend(100, true);
+  assert.ok(await frontend.survivesFor(1000));
+  frontend.tenantDeletedAtMs = 4e12;
+  assert.deepEqual([await frontend.survivesFor(1), await frontend.survivesFor(1)], [false, true]);
 });
 
 test("deletions invalidate by what they are, whatever time they carry", async () => {
@@ -158,12 +149,6 @@ test("deletions invalidate by what they are, whatever time they carry", async ()
   assert.equal(await frontend.mark(), undefined);
 });
 
-test("answers cached beside old queriers hold until the last of those is gone", async () => {
-  const frontend = Object.assign(new Frontend(5), { isMixed: true });
-  assert.ok(await frontend.survivesFor(60));
-  assert.equal(await frontend.survives(() => (frontend.isMixed = false)), false);
-});
-
 test("an idle frontend neither serves nor stores results by an index that no querier uses", async () => {
   const clock = new TestClock(START_MS);
   const bucket = new MemoryBucket(clock);
@@ -172,7 +157,6 @@ test("an idle frontend neither serves nor stores results by an index that no que
     ingesters: { lateSamples: async () => ({ knownSinceMs: 0, hours: [] }) },
     indexes: new BucketIndexes(BUCKET_INDEXES_DEFAULTS, deps),
     deletions: { of: async () => ({ version: "" }) },
-    propagation: CLUSTER,
     clock,
   });
   const markAfterNight = async (): Promise<string | undefined> => {
@@ -183,7 +167,7 @@ test("an idle frontend neither serves nor stores results by an index that no que
   await markAfterNight();
   const stored = await markAfterNight();
   await putMeta(bucket, "t", ulid(1));
-  assert.equal(isSameOrLater(stored!, (await markAfterNight())!), false);
+  assert.notEqual(await markAfterNight(), stored);
   bucket.before = () => {
     throw new Error("the bucket is down");
   };

@@ -7,6 +7,7 @@ import type {
   SelectRequest,
   SeriesRequest,
 } from "../../storage/queryable.ts";
+import { deletionsView } from "../views.ts";
 import { withoutCuts, withoutLost } from "./cut-series.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
 import type { SeriesCuts } from "./series-cuts.ts";
@@ -25,7 +26,8 @@ export class WithoutDeleted implements Queryable {
   }
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    const { cuts, warning } = await this.#deletions.of(tenant);
+    const { cuts, version, warning } = await this.#deletions.of(tenant);
+    request.reportView?.(deletionsView(tenant, version));
     const set = await this.#select(tenant, request, cuts.within(request));
     return warning === undefined ? set : { ...set, warnings: [...(set.warnings ?? []), warning] };
   }
@@ -71,7 +73,8 @@ export class WithoutDeleted implements Queryable {
 
   /** Warns if the deletions cannot be read. */
   async #cutsFor(tenant: string, request: MatchRequest): Promise<SeriesCuts> {
-    const { cuts, warning } = await this.#deletions.of(tenant);
+    const { cuts, version, warning } = await this.#deletions.of(tenant);
+    request.reportView?.(deletionsView(tenant, version));
     if (warning !== undefined) request.warn?.(warning);
     return cuts.within(request);
   }

@@ -125,7 +125,7 @@ export class TieredQueryable implements Queryable {
       return await this.#old(scope, request);
     }
     const replan = (copiesUntilMs: number): Promise<BlocksScope> =>
-      this.#deps.blocks.plan(tenant, range, { ...choice, copiesUntilMs }, shard);
+      this.#deps.blocks.plan(tenant, range, { ...choice, copiesUntilMs }, shard, scope.reportView);
     const ingestedFromMs = minOf((await ingested).chunkMinTimesMs);
     const withCopies = ingestedFromMs < choice.copiesUntilMs ? await replan(ingestedFromMs) : scope;
     try {
@@ -192,7 +192,7 @@ export class TieredQueryable implements Queryable {
 
   async #planTiers(
     tenant: string,
-    request: ChosenRange & Pick<SelectRequest, "partial" | "shard">,
+    request: ChosenRange & Pick<SelectRequest, "partial" | "shard" | "reportView">,
     choice: ResolutionChoice,
   ): Promise<TierPlan> {
     const { minTimeMs, maxTimeMs } = request;
@@ -206,7 +206,13 @@ export class TieredQueryable implements Queryable {
     const range = { minTimeMs, maxTimeMs: Math.min(maxTimeMs, completeSinceMs - 1) };
     let scope: BlocksScope;
     try {
-      scope = await this.#deps.blocks.plan(tenant, range, choice, request.shard);
+      scope = await this.#deps.blocks.plan(
+        tenant,
+        range,
+        choice,
+        request.shard,
+        request.reportView,
+      );
     } catch (error) {
       // Within the ingesters' retention, an unavailable bucket is a warning, not a failure.
       const isRetained = minTimeMs >= this.#deps.retainedSinceMs();

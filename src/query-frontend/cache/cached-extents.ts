@@ -3,7 +3,6 @@
 import { must } from "../../base/assert.ts";
 import type { Share } from "../../base/work.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
-import type { QueryStats } from "../../query/stats.ts";
 import type { QueryWindow } from "../../query/window.ts";
 import type { Split } from "../split/intervals.ts";
 import { cacheableWindow, readRange, type TimeRange } from "./cacheable.ts";
@@ -17,7 +16,6 @@ export interface CachedQuery {
   readonly tenant: string;
   readonly planned: PlannedQuery;
   readonly nowMs: number;
-  readonly stats: Pick<QueryStats, "blocks">;
   readonly signal: AbortSignal;
   readonly share?: Share | undefined;
 }
@@ -69,13 +67,16 @@ export class CachedExtents {
     return lookups;
   }
 
+  /** A result from another state must not be stored: it would be validated against this one. */
+  hasViews(views: Iterable<string>): boolean {
+    return this.#state?.hasViews(views) === true;
+  }
+
   /** `results`: the new extents, by the gap that they fill. Resolves when they are written. */
   async store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): Promise<void> {
     const state = this.#state;
     if (state === undefined) return;
-    const { planned, nowMs, share, stats } = this.#query;
-    // A querier's index was newer. The entry would be valid again if that block were deleted.
-    if (!stats.blocks.values().every((ulid) => state.hasBlock(ulid))) return;
+    const { planned, nowMs, share } = this.#query;
     const options = {
       share,
       stepMs: planned.window.stepMs,

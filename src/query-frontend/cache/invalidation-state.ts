@@ -1,29 +1,31 @@
 /**
  * Collects what invalidates cached results: late samples, deletions, and any change to the blocks
- * of a result's time range. Checked before every cache hit is served.
+ * of a result's time range. A result is stored only under the state that it was computed from, and
+ * served only while that state holds, so it does not matter which changes came and went meanwhile.
  */
 import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { SharedRounds } from "../../base/shared-rounds.ts";
+import { blockFacts, overlaps } from "../../blocks/block-facts.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { KnownState } from "../../blocks/deletions/known-deletions.ts";
+import { blocksDigest, isOwnView, type TenantView } from "../../blocks/views.ts";
 import type { Limits } from "../../model/limits.ts";
 import { tenantsOf } from "../../query/tenants.ts";
 import { HOUR_MS, type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
-import { blockFacts, overlaps } from "./block-facts.ts";
 import type { TimeRange } from "./cacheable.ts";
-import { type Propagation, RecentChanges, STAGE } from "./recent-changes.ts";
 
 export interface InvalidationState {
   readonly late: LateSamples;
-  /** A digest of the deletions and of the blocks in the range, for `isSameOrLater`. */
+  /** A digest of the deletions and of the blocks in the range, or `NEVER_VALID`. */
   blocksMark(range: TimeRange): string;
-  hasBlock(ulid: string): boolean;
-  /** Changes for good when any block is removed without a replacement. */
-  readonly lastRemovals?: string;
+  /** Whether a querier that reports these views has computed its result from this state. */
+  hasViews(views: Iterable<string>): boolean;
 }
+
+export const NEVER_VALID = "";
 
 export interface InvalidationSourceDependencies {
   readonly ingesters: { lateSamples(tenant: string, signal: AbortSignal): Promise<LateSamples> };
@@ -32,32 +34,33 @@ export interface InvalidationSourceDependencies {
   };
   readonly deletions: { of(tenant: string): Promise<Pick<KnownState, "version" | "warning">> };
   readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
-  /** Whether an older release serves reads. Their results must not outlive the upgrade. */
-  readonly hasOldReaders?: () => boolean;
-  /** Absent: queries are evaluated in this process, with the same index and deletions. */
-  readonly propagation?: Propagation | undefined;
+  /** Whether other processes serve reads. */
+  readonly isInCluster?: boolean;
   readonly limits?: { forTenant(tenant: string): Limits };
   readonly clock: Clock;
 }
 
-/** A forgotten tenant's new entries are only evaluated once more. */
+/** A forgotten tenant's deletion is only waited for once more. */
 const TENANTS_MAX = 10_000;
+
+/** Every process hides a deleted tenant within this time. */
+const TENANT_DELETION_MS = 60_000;
 
 /** Ingesters have dropped their copies of blocks by this age. */
 const INGESTED_MS = 2 * 86_400_000;
 
-interface TenantState {
-  readonly lastRemovalMs: number;
-  readonly ulids: ReadonlySet<string>;
-  readonly textOf: (range: TimeRange) => string;
-  readonly stageOf: (range: TimeRange) => number;
+interface TenantState extends TenantView {
+  readonly tenant: string;
+  /** Undefined: results for the range can change while this state stays the same. */
+  readonly textOf: (range: TimeRange) => string | undefined;
 }
 
 export class InvalidationSource {
   readonly #deps: InvalidationSourceDependencies;
   /** Coalesces a dashboard's concurrent queries into one read of the ingesters. */
   readonly #rounds: SharedRounds<InvalidationState | undefined>;
-  readonly #changes = new LRUCache<string, RecentChanges>({ max: TENANTS_MAX });
+  /** When each deletion of a tenant was first seen, by the monotonic clock. */
+  readonly #deletionsSeenAtMs = new LRUCache<string, number>({ max: TENANTS_MAX });
 
   constructor(dependencies: InvalidationSourceDependencies) {
     this.#deps = dependencies;
@@ -77,32 +80,29 @@ export class InvalidationSource {
     ]);
     const all = known.filter((state) => state !== undefined);
     if (all.length < known.length) return undefined;
-    const isMixed = this.#deps.hasOldReaders?.() === true;
+    const byTenant = new Map(all.map((state) => [state.tenant, state]));
     return {
       late: mergeLateSamples(late),
-      lastRemovals: all.map(({ lastRemovalMs }) => lastRemovalMs || "").join(),
-      hasBlock: (ulid) => all.some(({ ulids }) => ulids.has(ulid)),
+      hasViews: (views) => [...views].every((view) => isOwnView(view, byTenant)),
       blocksMark: (range) => {
-        const text = JSON.stringify([isMixed, all.map(({ textOf }) => textOf(range))]);
-        const stage = minOf(all.map(({ stageOf }) => stageOf(range)));
-        return `${stage}${createHash("sha256").update(text).digest("base64url")}`;
+        const texts = all.map(({ textOf }) => textOf(range));
+        if (texts.includes(undefined)) return NEVER_VALID;
+        return createHash("sha256").update(JSON.stringify(texts)).digest("base64url");
       },
     };
   }
 
   async #stateOf(tenant: string): Promise<TenantState | undefined> {
-    const { indexes, deletions, deletedTenants, limits, propagation, clock } = this.#deps;
+    const { indexes, deletions, deletedTenants, limits, clock } = this.#deps;
     const [index, { version, warning }] = await Promise.all([
-      // Queriers would read a newer one, so a result would be stored under the wrong blocks.
+      // Queriers would read a newer one, so cached results would differ from theirs.
       indexes.getSoon(tenant, { mayBeStale: false }),
       deletions.of(tenant),
     ]);
     if (index === undefined || warning !== undefined) return undefined;
-    const deleted = [version, deletedTenants?.deletedAtMs(tenant)].filter(Boolean).join("@");
-    const { facts, removed, ulids } = blockFacts(index);
-    const changes = propagation && (this.#changes.get(tenant) ?? new RecentChanges(propagation));
-    this.#changes.set(tenant, changes);
-    const stageOf = changes?.observe(facts, deleted, clock.monotonicMs());
+    const deletedAtMs = deletedTenants?.deletedAtMs(tenant);
+    const isJustDeleted = deletedAtMs !== undefined && this.#isNewDeletion(tenant, deletedAtMs);
+    const { facts, removed } = blockFacts(index);
     const nowMs = clock.nowMs();
     const ingested = { minTimeMs: nowMs - INGESTED_MS, maxTimeMs: Infinity };
     const periodMs = minOf(limits ? retentionPeriodsMs(limits.forTenant(tenant)) : []);
@@ -116,32 +116,29 @@ export class InvalidationSource {
     // After an outage, an ingester can hold older samples, whose block comes and goes between two queries.
     const isBare = (range: TimeRange): boolean =>
       range.minTimeMs < nowMs - periodMs && !facts.some((fact) => overlaps(fact, range));
-    return {
-      ulids,
-      lastRemovalMs: index.lastRemovalMs ?? 0,
-      textOf: (range) =>
-        [
-          deleted,
-          overlaps(ingested, range),
-          ...facts.filter((fact) => overlaps(fact, range)).map(({ text }) => text),
-          ...(isBare(range) ? [Math.floor(nowMs / HOUR_MS)] : []),
-        ].join(),
-      stageOf: (range) =>
-        [...fading, ...(isBare(range) ? removed : [])].some((one) => overlaps(one, range))
-          ? STAGE.unusable
-          : (stageOf?.(range) ?? STAGE.final),
+    const textOf = (range: TimeRange): string | undefined => {
+      const lost = [...fading, ...(isBare(range) ? removed : [])];
+      if (isJustDeleted || lost.some((one) => overlaps(one, range))) return undefined;
+      return [
+        version,
+        deletedAtMs,
+        overlaps(ingested, range),
+        blocksDigest(index, range),
+        ...(isBare(range) ? [Math.floor(nowMs / HOUR_MS)] : []),
+      ].join();
     };
+    return { tenant, index, deletionsVersion: version, textOf };
   }
-}
 
-/** Whether a result stored under `stored` was computed from the same state, and no earlier in its propagation. */
-export function isSameOrLater(stored: string, current: string): boolean {
-  const stage = Number(stored.charAt(0));
-  return (
-    stored.slice(1) === current.slice(1) &&
-    stage > STAGE.unusable &&
-    stage >= Number(current.charAt(0))
-  );
+  /** Ingesters drop a deleted tenant on their own, which no view shows. */
+  #isNewDeletion(tenant: string, deletedAtMs: number): boolean {
+    if (this.#deps.isInCluster !== true) return false;
+    const key = `${tenant} ${deletedAtMs}`;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const seenAtMs = this.#deletionsSeenAtMs.get(key) ?? nowMs;
+    this.#deletionsSeenAtMs.set(key, seenAtMs);
+    return nowMs - seenAtMs < TENANT_DELETION_MS;
+  }
 }
 
 function retentionPeriodsMs(limits: Limits): number[] {

@@ -96,11 +96,7 @@ export class LabelsCache {
     if (cache === undefined || days === undefined) return undefined;
     if (limits.resultsCacheTtlForLabelsQueryMs <= 0) return undefined;
     const state = await invalidationStateOf(cache, tenant, signal);
-    if (state === undefined) return undefined;
-    // A list does not say which blocks it was read from, and may have one that came and went unseen here.
-    const blocksMark = (range: TimeRange): string =>
-      state.blocksMark(range) + (state.lastRemovals ?? "");
-    return { days, cache, state: { ...state, blocksMark } };
+    return state && { days, cache, state };
   }
 
   async #ofDays(
@@ -118,9 +114,10 @@ export class LabelsCache {
       metrics.hits.inc(REQUEST);
       return stored.list;
     }
-    const list = await load({ ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs }, signal);
+    const ofDays = { ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs };
+    const { views = [], ...list } = await load(ofDays, signal);
     // A list with warnings may be incomplete.
-    if (list.warnings.length === 0 && isSmall(list.items)) {
+    if (list.warnings.length === 0 && state.hasViews(views) && isSmall(list.items)) {
       const blocks = state.blocksMark(days);
       const cached: StoredList = { checkedAtMs: nowMs, blocks, list };
       lists.set(key, Buffer.from(JSON.stringify(cached)), limits.resultsCacheTtlForLabelsQueryMs);

@@ -2,8 +2,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { tenantsOf } from "../../query/tenants.ts";
 import { type KnownSidecar, RECENT_MS, shortHash } from "../../rpc/sidecar.ts";
-import type { InvalidationSource } from "./invalidation-state.ts";
-import { STAGE } from "./recent-changes.ts";
+import { type InvalidationSource, NEVER_VALID } from "./invalidation-state.ts";
 
 type Source = Pick<InvalidationSource, "of">;
 
@@ -27,10 +26,10 @@ export function withSidecarInvalidation(
       const nowMs = clock.nowMs();
       return {
         ...state,
-        blocksMark: (range) =>
-          range.maxTimeMs >= nowMs - RECENT_MS
-            ? String(STAGE.unusable)
-            : `${state.blocksMark(range)} ${who}`,
+        blocksMark: (range) => {
+          const mark = range.maxTimeMs >= nowMs - RECENT_MS ? NEVER_VALID : state.blocksMark(range);
+          return mark === NEVER_VALID ? mark : `${mark} ${who}`;
+        },
       };
     },
   };

@@ -47,7 +47,8 @@ export function cacheStage(cache: FrontendCache | undefined): Stage {
 
     const isUsable = usableTest(planned.window, cached, fresh);
     const redone = await runner.run(cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])));
-    const added = new Map(gaps.flatMap((gap) => extentFor(gap, fresh, positions)));
+    const storable = fresh.filter(({ views }) => entries.hasViews(views));
+    const added = new Map(gaps.flatMap((gap) => extentFor(gap, storable, positions)));
     const stored = entries.store(lookups, added);
     const joined = memory.join(
       mergeSplits([...fresh, ...cached.filter(isUsable), ...redone]),
@@ -70,6 +71,7 @@ async function readHit(
     infos: annotations.filter((text) => !isQueryWarning(text)),
     infosOf,
     warnings: annotations.filter(isQueryWarning),
+    views: [],
     matrix: await matrix(share).catch(() => undefined),
   };
 }

@@ -2,7 +2,7 @@
 import type { Limits } from "../../model/limits.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
 import type { TimeRange } from "./cacheable.ts";
-import { type InvalidationState, isSameOrLater } from "./invalidation-state.ts";
+import { type InvalidationState, NEVER_VALID } from "./invalidation-state.ts";
 
 /** Covers clock skew between ingesters and frontends. */
 const MARGIN_MS = 60_000;
@@ -33,7 +33,7 @@ export function isValid(
   { reads, lateMaxMs: lateMs }: ReadScope,
   state: InvalidationState,
 ): boolean {
-  if (!isSameOrLater(blocks, state.blocksMark(reads))) return false;
+  if (blocks === NEVER_VALID || blocks !== state.blocksMark(reads)) return false;
   // Late samples from before `knownSinceMs` were forgotten with the ingester that tracked them.
   return !isSince(checkedAtMs, state.late.knownSinceMs) || isSettled(checkedAtMs, reads, lateMs);
 }

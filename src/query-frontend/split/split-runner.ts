@@ -23,6 +23,8 @@ export interface SplitResult {
   readonly matrix: MatrixText;
   readonly warnings: readonly string[];
   readonly infos: readonly string[];
+  /** See QueryStats. */
+  readonly views: Iterable<string>;
 }
 
 export class SplitRunner {
@@ -86,10 +88,10 @@ export class SplitRunner {
       stats.askedBytes += body.length;
       this.count(body.length);
       this.bodies.push(body);
-      const { decodedSamples } = own;
+      const { decodedSamples, views } = own;
       const matrix = await perform(readMatrix(body), share);
       await memory.reserve(SERIES_BYTES * matrix.length);
-      return { window, matrix, warnings, infos, decodedSamples };
+      return { window, matrix, warnings, infos, views, decodedSamples };
     } finally {
       addChildStats(stats, own);
       stats.pieces++;

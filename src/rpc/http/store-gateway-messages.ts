@@ -17,6 +17,7 @@ const blocksRead = z.object({
   blocks: z.array(z.string()),
   failures: z.array(z.object({ block: z.string(), message: z.string() })),
   cost: z.object({ requests: count, bytes: count }),
+  tombstones: z.record(z.string(), z.string()).optional(),
 });
 
 const blocksResponse = blocksRead.extend({ answer: z.unknown() });
@@ -29,10 +30,10 @@ export function decodeRequestedBlocks(body: Buffer): RequestedBlocks {
 }
 
 export function encodeBlocksRead(
-  { blocks, failures, cost }: BlocksRead,
+  { blocks, failures, cost, tombstones }: BlocksRead,
   warnings?: readonly string[],
 ): string {
-  return JSON.stringify({ blocks, failures, cost, warnings });
+  return JSON.stringify({ blocks, failures, cost, tombstones, warnings });
 }
 
 export function decodeBlocksRead(preamble: Buffer): BlocksRead {

@@ -13,6 +13,7 @@ import type {
   ReadResult,
 } from "../../query/service.ts";
 import type { ChildStats, QueryStats } from "../../query/stats.ts";
+import { UNKNOWN_VIEW } from "../../storage/queryable.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import { listResponse, splitListResponse } from "../http/list-response.ts";
 import { matcher, parsed, queryShard, stringsOf } from "../http/messages.ts";
@@ -90,6 +91,9 @@ const fetchedPart = z
   .object({ series: amount, chunks: amount, chunkBytes: amount })
   .default({ series: 0, chunks: 0, chunkBytes: 0 });
 
+/** Always sent, since earlier releases do not say what they have read. */
+const views = texts.default([UNKNOWN_VIEW]);
+
 /** Stats that the frontend counts itself. */
 type FrontendStats =
   | "stage"
@@ -113,6 +117,7 @@ const queryStats = z.object({
   fromBlocks: fetchedPart,
   blocks: texts.default([]),
   resolutionsMs: z.array(z.number()).default([]),
+  views,
   shards: amount,
   bucketRequests: amount,
   bucketBytes: amount,
@@ -126,7 +131,7 @@ const queryPreamble = z.compile(z.object({ warnings: texts, infos: texts, stats:
   strict: true,
 });
 const readPreamble = z.object({ format: z.enum(["samples", "chunks"]), stats: queryStats });
-const listStatus = z.object({ truncated: z.boolean(), warnings: texts });
+const listStatus = z.object({ truncated: z.boolean(), warnings: texts, views });
 const listResult = listStatus.extend({ items: z.unknown() });
 
 /** A line of JSON, then the partial results of `given`, whose sizes are in the JSON. */
@@ -224,8 +229,13 @@ export function decodeReadPreamble(preamble: Buffer): WithStats<Pick<ReadResult,
 
 export type WithStats<Result> = Result & { readonly stats: ChildStats };
 
-export function encodeListResult({ items, truncated, warnings }: ListResult<string>): ListResponse {
-  return listResponse(items, { key: "items", rest: { truncated, warnings } });
+export function encodeListResult({
+  items,
+  truncated,
+  warnings,
+  views = [],
+}: ListResult<string>): ListResponse {
+  return listResponse(items, { key: "items", rest: { truncated, warnings, views } });
 }
 
 export function* decodeListResult(body: Buffer): Work<ListResult<string>> {
@@ -234,8 +244,8 @@ export function* decodeListResult(body: Buffer): Work<ListResult<string>> {
   return { ...result, items: items ?? stringsOf(result.items) };
 }
 
-export function encodeListStatus({ truncated, warnings }: ListStatus): string {
-  return JSON.stringify({ truncated, warnings });
+export function encodeListStatus({ truncated, warnings, views = [] }: ListStatus): string {
+  return JSON.stringify({ truncated, warnings, views });
 }
 
 export function decodeListStatus(preamble: Buffer): ListStatus {
@@ -257,7 +267,7 @@ function plain(stats: QueryStats): object {
   for (const name of SENT_STATS) {
     const value = stats[name];
     if (value instanceof Set) {
-      if (value.size > 0) sent[name] = [...value];
+      if (value.size > 0 || name === "views") sent[name] = [...value];
     } else if (value !== 0) sent[name] = value;
   }
   return sent;

@@ -4,7 +4,7 @@ import { must } from "../../../src/base/assert.ts";
 import { OpError } from "../../../src/base/errors.ts";
 import type { IndexedBlock } from "../../../src/blocks/bucket-index.ts";
 import { WithSidecars } from "../../../src/querier/sources/sidecars/with-sidecars.ts";
-import { isSameOrLater } from "../../../src/query-frontend/cache/invalidation-state.ts";
+import { NEVER_VALID } from "../../../src/query-frontend/cache/invalidation-state.ts";
 import { withSidecarInvalidation } from "../../../src/query-frontend/cache/sidecar-invalidation.ts";
 import { sidecarState, sourceOf } from "../../../src/replication/sidecar-state.ts";
 import { withState } from "../../../src/replication/state.ts";
@@ -173,7 +173,7 @@ test("cached answers are used for old times only, and not after a sidecar has co
   const stored = {
     late: { knownSinceMs: 0, hours: [] },
     blocksMark: () => "3b",
-    hasBlock: () => true,
+    hasViews: () => true,
   };
   const histories = withSidecarInvalidation(
     { of: async () => stored },
@@ -187,7 +187,7 @@ test("cached answers are used for old times only, and not after a sidecar has co
     });
   assert.equal(await mark(1), "3b");
   fixture.add("eu", "eu");
-  assert.equal(isSameOrLater((await mark(1))!, (await mark(1))!), false);
+  assert.equal(await mark(1), NEVER_VALID);
   const old = await mark(5);
   assert.equal(await mark(5), old);
   fixture.add("us", "us");

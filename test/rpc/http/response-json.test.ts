@@ -30,7 +30,7 @@ test("a long list is plain JSON, is read in steps, and is also read as older rel
   for (const body of [ofBlocks, Buffer.from(JSON.stringify({ ...read, answer: items }))]) {
     assert.deepEqual(finish(decodeBlocksResponse(body)), { ...read, answer: items });
   }
-  const list = { items, truncated: true, warnings: ['],"truncated":', "b"] };
+  const list = { items, truncated: true, warnings: ['],"truncated":', "b"], views: ["t -"] };
   const ofQuerier = Buffer.concat(finish(encodeListResponse(encodeListResult(list))));
   assert.equal(ofQuerier.toString(), JSON.stringify(list));
   assert.ok([...decodeListResult(ofQuerier)].length > 10);

@@ -1,6 +1,7 @@
 /** Reads each block from its store-gateways in turn, and reports those that none could read. */
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
+import { tombstonesId } from "../../../blocks/bucket-tombstones.ts";
 import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { isAborted, isClientError } from "../../../rpc/request-faults.ts";
 import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
@@ -50,6 +51,8 @@ export class BlocksRead<Result> {
   /** The blocks that were read, by ULID. */
   readonly blocks = new Map<string, IndexedBlock>();
   readonly gateways = new Set<string>();
+  /** A store-gateway did not say that it applied the tombstones that the index lists. */
+  hasOtherTombstones = false;
   refetches = 0;
   bucketRequests = 0;
   bucketBytes = 0;
@@ -120,6 +123,8 @@ export class BlocksRead<Result> {
     const { ulid } = indexed;
     if (found.blocks.includes(ulid)) {
       this.blocks.set(ulid, indexed);
+      const applied = found.tombstones && (found.tombstones[ulid] ?? "");
+      this.hasOtherTombstones ||= applied !== tombstonesId(indexed.tombstones);
       return false;
     }
     const failure = found.failures.find(({ block }) => block === ulid);

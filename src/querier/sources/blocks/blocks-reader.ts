@@ -6,6 +6,7 @@ import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
+import { blocksView } from "../../../blocks/views.ts";
 import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import {
@@ -14,12 +15,14 @@ import {
   mergeTexts,
   withEveryLabel,
 } from "../../../storage/merge-answers.ts";
-import type {
-  LabelsRequest,
-  MatchRequest,
-  PartialAnswers,
-  SelectRequest,
-  SeriesRequest,
+import {
+  type LabelsRequest,
+  type MatchRequest,
+  type PartialAnswers,
+  type ReportView,
+  type SelectRequest,
+  type SeriesRequest,
+  UNKNOWN_VIEW,
 } from "../../../storage/queryable.ts";
 import type { SeriesShard } from "../../../storage/series-shard.ts";
 import { sourceRead } from "../source-read.ts";
@@ -68,6 +71,7 @@ export interface BlocksScope {
   readonly isUploads: boolean;
   readonly shard?: SeriesShard | undefined;
   readonly plan: BlocksPlan;
+  readonly reportView?: ReportView | undefined;
 }
 
 interface Read<Result> {
@@ -93,18 +97,25 @@ export class BlocksReader {
     range: ChosenRange,
     choice: ResolutionChoice,
     shard?: SeriesShard,
+    reportView?: ReportView,
   ): Promise<BlocksScope> {
-    const plan = planBlocks(await this.#deps.indexes.get(tenant), range, choice);
-    const ofShard = onlyBlocksOf(plan, shard);
-    return { tenant, range, choice, isUploads: false, shard, plan: ofShard };
+    const index = await this.#deps.indexes.get(tenant);
+    reportView?.(blocksView(tenant, index, range));
+    const plan = onlyBlocksOf(planBlocks(index, range, choice), shard);
+    return { tenant, range, choice, isUploads: false, shard, plan, reportView };
   }
 
   /** Plans the blocks that ingesters may not have. Undefined if the index is not available soon. */
-  async planUploads(tenant: string, range: ChosenRange): Promise<BlocksScope | undefined> {
+  async planUploads(
+    tenant: string,
+    range: ChosenRange,
+    reportView?: ReportView,
+  ): Promise<BlocksScope | undefined> {
     const index = await this.#deps.indexes.getSoon(tenant);
     if (index === undefined) return undefined;
+    reportView?.(blocksView(tenant, index, range));
     const plan = onlyUploads(planBlocks(index, range, RAW));
-    return { tenant, range, choice: RAW, isUploads: true, plan };
+    return { tenant, range, choice: RAW, isUploads: true, plan, reportView };
   }
 
   /** Always returns all labels. */
@@ -116,6 +127,7 @@ export class BlocksReader {
         ? { ...found, answer: await perform(clipSeriesSet(found.answer, part), request.share) }
         : found;
     });
+    if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
     const merged = await mergeSelected(done.results, request);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
@@ -131,34 +143,35 @@ export class BlocksReader {
   }
 
   async labelNames(scope: BlocksScope, request: LabelsRequest): Promise<string[]> {
-    const lists = await this.#list(scope, request, (client, part) =>
+    const { results } = await this.#list(scope, request, (client, part) =>
       client.labelNames(scope.tenant, { ...request, ...part }),
     );
-    return mergeTexts(lists, request);
+    return mergeTexts(results, request);
   }
 
   async labelValues(scope: BlocksScope, name: string, request: LabelsRequest): Promise<string[]> {
-    const lists = await this.#list(scope, request, (client, part) =>
+    const { results } = await this.#list(scope, request, (client, part) =>
       client.labelValues(scope.tenant, name, { ...request, ...part }),
     );
-    return mergeTexts(lists, request);
+    return mergeTexts(results, request);
   }
 
   async series(scope: BlocksScope, request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const sets = await this.#list(scope, request, (client, part) =>
+    const done = await this.#list(scope, request, (client, part) =>
       client.series(scope.tenant, { ...request, ...part }),
     );
-    return mergeSeries(sets, request);
+    if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
+    return mergeSeries(done.results, request);
   }
 
   async #list<Result>(
     scope: BlocksScope,
     { partial, warn }: MatchRequest,
     read: Fetch<Result>,
-  ): Promise<readonly Result[]> {
+  ): Promise<BlocksRead<Result>> {
     const { done, warnings } = await this.#read(scope, partial, read);
     for (const warning of warnings) warn?.(warning);
-    return done.results;
+    return done;
   }
 
   async #read<Result>(
@@ -179,6 +192,7 @@ export class BlocksReader {
     let missing: readonly MissingBlock[] = [];
     let last = plan;
     if (done.missing.length > 0) {
+      scope.reportView?.(UNKNOWN_VIEW);
       last = await this.#renewedPlan(scope, done.missing);
       if (areIncompatible(plan, last)) done = newRead();
       missing = await readSuccessors(last, done);

@@ -3,7 +3,6 @@
  * from ingesters only. For a tenant without such blocks this costs one scan of the index.
  */
 import { isUpload } from "../../../blocks/block-source.ts";
-import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import type {
   LabelsRequest,
@@ -60,11 +59,14 @@ export class RecentUploads implements Queryable {
     return queryable;
   }
 
-  async #plan(tenant: string, { minTimeMs, maxTimeMs }: ChosenRange): Promise<Plan> {
+  async #plan(
+    tenant: string,
+    { minTimeMs, maxTimeMs, reportView }: SelectRequest | MatchRequest,
+  ): Promise<Plan> {
     const { others, completeSinceMs, blocks } = this.#deps;
     const range = { minTimeMs: Math.max(minTimeMs, completeSinceMs()), maxTimeMs };
     if (range.minTimeMs > maxTimeMs) return { queryable: others, warnings: [] };
-    const scope = await blocks.planUploads(tenant, range);
+    const scope = await blocks.planUploads(tenant, range, reportView);
     if (scope === undefined) {
       const warning =
         "object storage is unavailable: samples that did not come by remote write may be missing";

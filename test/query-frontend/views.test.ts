@@ -1,0 +1,68 @@
+/** A result is cached only if the querier computed it from the state that the frontend has. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
+import { blocksView, deletionsView } from "../../src/blocks/views.ts";
+import type { QueryService } from "../../src/query/service.ts";
+import { newQueryStats } from "../../src/query/stats.ts";
+import { decodeBlocksRead, encodeBlocksRead } from "../../src/rpc/http/store-gateway-messages.ts";
+import {
+  decodeListStatus,
+  decodeQueryPreamble,
+  encodeListStatus,
+  encodeQueryPreamble,
+} from "../../src/rpc/querier/messages.ts";
+import { UNKNOWN_VIEW } from "../../src/storage/queryable.ts";
+import { ulid } from "../blocks/bucket-fixture.ts";
+import { DAY_MS, HOUR_MS } from "../compactor/fixture.ts";
+import { indexed } from "../querier/blocks/fixture.ts";
+import { MemoryIngester } from "../testkit/memory-ingester.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { ask, frontendFixture } from "./frontend-fixture.ts";
+
+const EMPTY: BucketIndex = { blocks: [], deletionMarks: [], updatedAtMs: 0 };
+const FIRST_DAY: BucketIndex = { ...EMPTY, blocks: [indexed(ulid(1), 0, 12 * HOUR_MS)] };
+
+test("only splits with the frontend's views are cached", async (t) => {
+  const cases: [string, BucketIndex, BucketIndex, string[], number][] = [
+    ["the same", FIRST_DAY, FIRST_DAY, [deletionsView("t", "")], 48],
+    ["a block that only the querier has", EMPTY, FIRST_DAY, [], 24],
+    ["a block that only the frontend has", FIRST_DAY, EMPTY, [], 24],
+    ["other deletions", EMPTY, EMPTY, [deletionsView("t", "1")], 0],
+    ["an earlier release", EMPTY, EMPTY, [UNKNOWN_VIEW], 0],
+  ];
+  for (const [name, ofFrontend, ofQuerier, views, cachedSteps] of cases) {
+    const clock = new TestClock(10 * DAY_MS);
+    await using fixture = frontendFixture(new MemoryIngester(), { clock, splitIntervalMs: DAY_MS });
+    fixture.bucket.index = ofFrontend;
+    const query = fixture.querier.query.bind(fixture.querier);
+    const reporting: QueryService["query"] = (tenant, request, signal, stats) => {
+      const range = { minTimeMs: request.startMs, maxTimeMs: request.endMs };
+      for (const view of [blocksView(tenant, ofQuerier, range), ...views]) stats?.views.add(view);
+      return query(tenant, request, signal, stats);
+    };
+    t.mock.method(fixture.querier, "query", reporting);
+    const question = { query: "m", startMs: 0, endMs: 47 * HOUR_MS, stepMs: HOUR_MS };
+    await ask(fixture.frontend, question);
+    await fixture.results.written();
+    const stats = newQueryStats();
+    await ask(fixture.frontend, question, stats);
+    assert.equal(stats.cachedSteps, cachedSteps, name);
+  }
+});
+
+test("views cross the network, and those of an earlier release are unknown", () => {
+  const notes = { warnings: [], infos: [], truncated: false };
+  for (const views of [[], ["t -"]]) {
+    const preamble = encodeQueryPreamble(notes, { ...newQueryStats(), views: new Set(views) });
+    assert.deepEqual(decodeQueryPreamble(Buffer.from(preamble)).stats.views, views);
+    const status = encodeListStatus({ ...notes, views });
+    assert.deepEqual(decodeListStatus(Buffer.from(status)).views, views);
+  }
+  const old = Buffer.from(JSON.stringify({ ...notes, stats: {} }));
+  assert.deepEqual(decodeQueryPreamble(old).stats.views, [UNKNOWN_VIEW]);
+  assert.deepEqual(decodeListStatus(old).views, [UNKNOWN_VIEW]);
+  const cost = { requests: 0, bytes: 0 };
+  const read = { blocks: [], failures: [], cost, tombstones: { [ulid(1)]: "tombstones-1-20" } };
+  assert.deepEqual(decodeBlocksRead(Buffer.from(encodeBlocksRead(read))), read);
+});
