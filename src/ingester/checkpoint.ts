@@ -46,6 +46,7 @@ export class Checkpoint {
     await this.#wal.append(NO_TENANT, RECORD.checkpointEnd, new Uint8Array(0));
     // Beginning another segment syncs the one before it.
     await this.#wal.cutSegment();
+    await this.#tenants.walPairing.record(first);
     await this.#wal.deleteSegmentsBefore(first);
     this.#lastBytes = bytes;
   }

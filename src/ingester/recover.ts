@@ -1,9 +1,4 @@
-import { CorruptionError } from "../base/errors.ts";
-import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
-import { FILE_HEADER_BYTES } from "../tsdb/head-chunks/format.ts";
-import { isOwnHeadChunkFile } from "../tsdb/own-data.ts";
-import { parseSegmentName } from "../tsdb/wal/format.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
 import { HeadReplay } from "./head-replay.ts";
@@ -13,7 +8,6 @@ import type { Tenants } from "./tenants.ts";
 export interface Recovery {
   readonly wal: Wal;
   readonly directory: string;
-  readonly files: FileSystem;
   readonly logger: Logger;
   readonly walMetrics: WalMetrics;
   readonly onProgress: (progress: ReplayProgress) => void;
@@ -23,9 +17,9 @@ export interface Recovery {
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
 export async function recoverTenants(
   tenants: Tenants,
-  { wal, directory, files, logger, walMetrics, onProgress, onDataLoss }: Recovery,
+  { wal, directory, logger, walMetrics, onProgress, onDataLoss }: Recovery,
 ): Promise<ReplayReport> {
-  await mustHaveLog(tenants, files, directory);
+  await tenants.walPairing.start([...tenants.all()].map(({ head }) => head.files));
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
@@ -64,19 +58,4 @@ export async function recoverTenants(
     await tenants.closeEmpty(tenant.name, "start");
   }
   return report;
-}
-
-/** Only the log says which series a head chunk belongs to. Without it every file would be removed as unreferenced. */
-async function mustHaveLog(tenants: Tenants, files: FileSystem, directory: string): Promise<void> {
-  if ((await files.list(directory)).some((name) => parseSegmentName(name) !== undefined)) return;
-  for (const { head } of tenants.all()) {
-    for (const { file, sizeBytes } of head.files.files()) {
-      const path = head.files.path(file);
-      if (sizeBytes <= FILE_HEADER_BYTES || !(await isOwnHeadChunkFile(files, path))) continue;
-      throw new CorruptionError(
-        `${directory} has no write-ahead log for these head chunks: check -ingester.wal.dir and its volume. If the log is gone for good, delete each tenant's chunks_head`,
-        { file: path, offsetBytes: 0 },
-      );
-    }
-  }
 }

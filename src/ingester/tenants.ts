@@ -23,6 +23,7 @@ import {
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
+import { WalPairing } from "./wal-pairing.ts";
 
 export interface TenantsDependencies {
   readonly files: FileSystem;
@@ -66,6 +67,7 @@ export interface Tenant {
  * every tenant in the log has its folder.
  */
 export class Tenants {
+  readonly walPairing: WalPairing;
   readonly #options: IngesterOptions;
   readonly #deps: TenantsDependencies;
   /** Compiled regular expressions hold nothing of a tenant's data, so all heads share them. */
@@ -82,6 +84,7 @@ export class Tenants {
     this.#options = options;
     this.#deps = deps;
     this.#remover = new DataRemover(deps);
+    this.walPairing = new WalPairing(options, deps);
     this.#patterns = new PatternCache();
   }
 

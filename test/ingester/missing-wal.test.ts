@@ -24,3 +24,65 @@ test("a start without the WAL of the head chunks is refused, and loses nothing",
   const again = await IngesterFixture.start({ files, clock, seed: 2 });
   assert.deepEqual(await again.read("t"), before);
 });
+
+async function pushMinutes(fixture: IngesterFixture, name: string, endMs: number): Promise<void> {
+  const samples = Array.from({ length: 600 }, (_, i): [number, number] => [
+    endMs - 600_000 + i * 1000,
+    i,
+  ]);
+  await fixture.push("t", [{ labels: { __name__: name }, samples }]);
+  await fixture.maintain();
+}
+
+async function copyWal(from: MemoryFileSystem, to: MemoryFileSystem): Promise<void> {
+  await to.makeDirectory("/data/other");
+  for (const name of await from.list("/data/wal")) {
+    await to.writeFileAtomic(`/data/other/${name}`, await from.readFile(`/data/wal/${name}`));
+  }
+}
+
+for (const [kind, message] of [
+  ["another ingester's", /\/data\/other is not the write-ahead log of these head chunks/],
+  ["an outdated", /\/data\/other is an outdated copy/],
+] as const) {
+  test(`a start with ${kind} WAL is refused, and loses nothing`, async () => {
+    const [files, clock] = [new MemoryFileSystem(), new TestClock(1_700_000_000_000)];
+    const ingester = { checkpointBytes: 1 };
+    const otherFiles = kind === "an outdated" ? files : new MemoryFileSystem();
+    const other = await IngesterFixture.start({ files: otherFiles, clock, ingester, seed: 3 });
+    await pushMinutes(other, "other", clock.nowMs());
+    await other.during(other.ingester.stop());
+    await copyWal(otherFiles, files);
+    const first = await IngesterFixture.start({ files, clock, ingester });
+    await pushMinutes(first, "m", clock.nowMs());
+    const before = await first.read("t");
+    await first.during(first.ingester.stop());
+    await assert.rejects(
+      IngesterFixture.start({ files, clock, wal: { directory: "/data/other" } }),
+      message,
+    );
+    const again = await IngesterFixture.start({ files, clock, seed: 2 });
+    assert.deepEqual(await again.read("t"), before);
+  });
+}
+
+test("a WAL can be moved, and replaced once the head chunks are gone", async () => {
+  const [files, clock] = [new MemoryFileSystem(), new TestClock(1_700_000_000_000)];
+  const ingester = { checkpointBytes: 1 };
+  const first = await IngesterFixture.start({ files, clock, ingester });
+  await pushMinutes(first, "m", clock.nowMs());
+  const before = await first.read("t");
+  await first.during(first.ingester.stop());
+  await copyWal(files, files);
+  const moved = await IngesterFixture.start({ files, clock, wal: { directory: "/data/other" } });
+  assert.deepEqual(await moved.read("t"), before);
+  await moved.during(moved.ingester.stop());
+  const chunks = "/data/tsdb/t/chunks_head";
+  for (const name of await files.list(chunks)) await files.remove(`${chunks}/${name}`);
+  const anew = { files, clock, ingester, wal: { directory: "/data/new" }, seed: 2 };
+  const second = await IngesterFixture.start(anew);
+  await pushMinutes(second, "n", clock.nowMs());
+  const after = await second.read("t");
+  await second.during(second.ingester.stop());
+  assert.deepEqual(await (await IngesterFixture.start(anew)).read("t"), after);
+});

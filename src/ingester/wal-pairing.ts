@@ -1,0 +1,105 @@
+/**
+ * Only the WAL says which series a head chunk belongs to, so a start with any other log would remove chunk files as
+ * unreferenced. A file in both directories shows that they belong together (docs/formats/wal.md).
+ */
+import { maxOf } from "../base/arrays.ts";
+import { CorruptionError } from "../base/errors.ts";
+import type { FileSystem } from "../base/file-system.ts";
+import type { Logger } from "../base/logger.ts";
+import { unlessMissing } from "../base/own-files.ts";
+import type { Random } from "../base/random.ts";
+import { FILE_HEADER_BYTES } from "../tsdb/head-chunks/format.ts";
+import type { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
+import { isOwnHeadChunkFile } from "../tsdb/own-data.ts";
+import { parseSegmentName } from "../tsdb/wal/format.ts";
+import type { IngesterOptions } from "./options.ts";
+
+const FILE = "~wal-id";
+const LINE = /^([0-9a-f]{16})(?: (\d+))?\n$/;
+
+interface Dependencies {
+  readonly files: FileSystem;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export class WalPairing {
+  readonly #walDirectory: string;
+  readonly #walFile: string;
+  readonly #tsdbFile: string;
+  readonly #deps: Dependencies;
+
+  constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
+    this.#walDirectory = options.wal.directory;
+    this.#walFile = `${options.wal.directory}/${FILE}`;
+    this.#tsdbFile = `${options.tsdbDirectory}/${FILE}`;
+    this.#deps = deps;
+  }
+
+  /** Call before the replay. Throws a CorruptionError if there are head chunks that were not written with this log. */
+  async start(heads: readonly HeadChunkFiles[]): Promise<void> {
+    const chunks = await this.#anyHeadChunks(heads);
+    const [, id, segment = "0"] = LINE.exec(await this.#read(this.#tsdbFile)) ?? [];
+    const fault = chunks && (await this.#faultOf(id, Number(segment)));
+    if (chunks && fault) {
+      throw new CorruptionError(
+        `${this.#walDirectory} ${fault}: check -ingester.wal.dir and its volume. If the log is gone for good, delete each tenant's chunks_head`,
+        { file: chunks, offsetBytes: 0 },
+      );
+    }
+    // A full disk must not stop queries. The next checkpoint tries again.
+    await this.record(chunks ? Number(segment) : 0).catch((err: unknown) => {
+      this.#deps.logger.warn({ err }, "failed to record which WAL the head chunks belong to");
+    });
+  }
+
+  /** From now on, the head chunks need a log that reaches this segment. */
+  async record(segment: number): Promise<void> {
+    const id = (await this.#walId()) ?? this.#newId();
+    await this.#write(this.#walFile, `${id}\n`);
+    await this.#write(this.#tsdbFile, `${id} ${segment}\n`);
+  }
+
+  /** `id` is undefined for the directory of an earlier release. */
+  async #faultOf(id: string | undefined, segment: number): Promise<string | undefined> {
+    const names = await this.#deps.files.list(this.#walDirectory);
+    const segments = names.flatMap((name) => parseSegmentName(name)?.segment ?? []);
+    if (segments.length === 0) return "has no write-ahead log for these head chunks";
+    if (id === undefined) return undefined;
+    if (id !== (await this.#walId())) {
+      return `is not the write-ahead log of these head chunks, as its ${FILE} differs from ${this.#tsdbFile} (if it is, remove that file)`;
+    }
+    if (maxOf(segments) >= segment) return undefined;
+    return `is an outdated copy of the write-ahead log of these head chunks, which had reached segment ${segment}`;
+  }
+
+  /** The path of a file with chunks. */
+  async #anyHeadChunks(heads: readonly HeadChunkFiles[]): Promise<string | undefined> {
+    for (const head of heads) {
+      for (const { file, sizeBytes } of head.files()) {
+        const path = head.path(file);
+        if (sizeBytes <= FILE_HEADER_BYTES) continue;
+        if (await isOwnHeadChunkFile(this.#deps.files, path)) return path;
+      }
+    }
+    return undefined;
+  }
+
+  async #walId(): Promise<string | undefined> {
+    return LINE.exec(await this.#read(this.#walFile))?.[1];
+  }
+
+  #newId(): string {
+    const half = (): string => this.#deps.random.uint32().toString(16).padStart(8, "0");
+    return half() + half();
+  }
+
+  async #read(path: string): Promise<string> {
+    return new TextDecoder().decode(await unlessMissing(this.#deps.files.readFile(path)));
+  }
+
+  async #write(path: string, text: string): Promise<void> {
+    if (text === (await this.#read(path))) return;
+    await this.#deps.files.writeFileAtomic(path, new TextEncoder().encode(text));
+  }
+}
