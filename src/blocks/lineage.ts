@@ -35,8 +35,7 @@ export async function withLineage(
       return coarse.lacks?.includes(fine.ulid) ? "lacks" : "covers";
     }
     // A rewrite keeps the time range. A copy that names its raw block needs no such guess.
-    const isSameRange = fine.minTimeMs === coarse.minTimeMs && fine.maxTimeMs === coarse.maxTimeMs;
-    if (isSameRange && coarse.copyOf === undefined) {
+    if (haveSameRange(fine, coarse) && coarse.copyOf === undefined) {
       if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
       if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
     }
@@ -72,14 +71,20 @@ export async function withLineage(
   });
 }
 
-/** Whether the copy's record shows that it was not made from the finer block or from another version of it. */
+/** Whether the copy was made neither from the finer block nor from another version of it. */
 function areStrangers(fine: IndexedBlock & Descent, coarse: IndexedBlock & Descent): boolean {
-  if (coarse.origin === undefined || coarse.copyOf === undefined) return false;
   // Earlier releases rewrote blocks without a record of their ancestors.
   const isEditedSince = fine.compaction.hints?.some(
     (hint) => hint.startsWith(EDIT_HINT) && !coarse.compaction.hints?.includes(hint),
   );
-  return !isEditedSince && familyOf(fine).isDisjointFrom(familyOf(coarse));
+  if (isEditedSince) return false;
+  // A copy that does not name its raw block still has that block's time range.
+  if (coarse.copyOf === undefined) return !haveSameRange(fine, coarse);
+  return familyOf(fine).isDisjointFrom(familyOf(coarse));
+}
+
+function haveSameRange(left: IndexedBlock, right: IndexedBlock): boolean {
+  return left.minTimeMs === right.minTimeMs && left.maxTimeMs === right.maxTimeMs;
 }
 
 function familyOf({ ulid, copyOf, compaction, origin }: IndexedBlock & Descent): Set<string> {

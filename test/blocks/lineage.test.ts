@@ -60,7 +60,7 @@ test("a copy of another block does not hide a raw block with the same sources", 
   const raw = block("R1");
   for (const [copyOf, read] of [
     [raw.ulid, "M1"],
-    [block("R9").ulid, "R1"],
+    [block("R9").ulid, "R1,M1"],
   ] as const) {
     const blocks = await withLineage([raw, { ...block("M1"), copyOf }], new Set(), sourcesOf);
     const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
@@ -93,7 +93,11 @@ test("a copy with a record gives way only to a version of its raw block", async 
     [{ compaction }, madeOf(expired, raw.ulid), "R1"],
     [{ compaction: { ...compaction, parents: [{ ...DAY, ulid: expired }] } }, copy, "R1"],
     [{ compaction: { ...compaction, hints: [`muninn:without:${source}`] } }, copy, "R1"],
-    [{ compaction }, { compaction }, "R1"],
+    // Copies of 2eccfe18 name their raw block, but have no other record.
+    [{ compaction }, { compaction }, "M1,R1"],
+    [madeOf(expired), { compaction }, "R1"],
+    [{ compaction: { ...compaction, parents: [{ ...DAY, ulid: expired }] } }, { compaction }, "R1"],
+    [{ compaction: { ...compaction, hints: [`muninn:without:${source}`] } }, { compaction }, "R1"],
   ];
   for (const [ofRaw, ofCopy, read] of cases) {
     const stored = [raw, { ...block("M1"), copyOf: expired }];
@@ -104,5 +108,19 @@ test("a copy with a record gives way only to a version of its raw block", async 
     const plan = planBlocks(index, DAY, { resolutionMaxMs: 0 });
     const names = plan.blocks.map((one) => nameOf(one.block.ulid));
     assert.equal(names.sort().join(), read, JSON.stringify([ofRaw, ofCopy]));
+  }
+});
+
+test("a copy without any record gives way only to a raw block of its own time range", async () => {
+  for (const [maxTimeMs, read] of [
+    [DAY.maxTimeMs, "R1"],
+    [DAY.maxTimeMs / 2, "M1,R1"],
+  ] as const) {
+    const stored = [{ ...block("R1"), maxTimeMs }, block("M1")];
+    const blocks = await withLineage(stored, new Set(), sourcesOf);
+    const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
+    const plan = planBlocks(index, { minTimeMs: 0, maxTimeMs: 1000 }, { resolutionMaxMs: 0 });
+    const names = plan.blocks.map((one) => nameOf(one.block.ulid));
+    assert.equal(names.sort().join(), read);
   }
 });
