@@ -47,6 +47,12 @@ function lag(reader: Reader): Step {
 const BACK_UNSEEN: Step[] = [meddle("move out"), LONG_WAIT, lag("queryFrontend"), PUT_BACK];
 
 export const KNOWN_LIVES: Record<string, Life> = {
+  "cached series equal uncached ones while a deletion is pending": life([
+    block({ endsHoursAgo: 24 }),
+    lag("querier"),
+    CATCH_UP,
+    { do: "delete series", selector: 'm{k="b"}' },
+  ]),
   "a deleted block that is copied back returns to cached results": life([
     ...INDEXED,
     lag("queryFrontend"),

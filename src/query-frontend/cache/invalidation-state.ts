@@ -21,6 +21,8 @@ export interface InvalidationState {
   readonly late: LateSamples;
   /** A digest of the deletions and of the blocks in the range, or `NEVER_VALID`. */
   blocksMark(range: TimeRange): string;
+  /** A series deletion is pending. */
+  readonly isDeleting?: boolean;
   /** Whether a querier that reports these views has computed its result from this state. */
   hasViews(views: Iterable<string>): boolean;
 }
@@ -32,7 +34,9 @@ export interface InvalidationSourceDependencies {
   readonly indexes: {
     getSoon(tenant: string, options: { mayBeStale: boolean }): Promise<BucketIndex | undefined>;
   };
-  readonly deletions: { of(tenant: string): Promise<Pick<KnownState, "version" | "warning">> };
+  readonly deletions: {
+    of(tenant: string): Promise<Omit<KnownState, "cuts"> & Partial<KnownState>>;
+  };
   readonly deletedTenants?: { deletedAtMs(tenant: string): number | undefined };
   /** Whether other processes serve reads. */
   readonly isInCluster?: boolean;
@@ -51,6 +55,7 @@ const INGESTED_MS = 2 * 86_400_000;
 
 interface TenantState extends TenantView {
   readonly tenant: string;
+  readonly isDeleting: boolean;
   /** Undefined: results for the range can change while this state stays the same. */
   readonly textOf: (range: TimeRange) => string | undefined;
 }
@@ -83,6 +88,7 @@ export class InvalidationSource {
     const byTenant = new Map(all.map((state) => [state.tenant, state]));
     return {
       late: mergeLateSamples(late),
+      isDeleting: all.some(({ isDeleting }) => isDeleting),
       hasViews: (views) => [...views].every((view) => isOwnView(view, byTenant)),
       blocksMark: (range) => {
         const texts = all.map(({ textOf }) => textOf(range));
@@ -94,7 +100,7 @@ export class InvalidationSource {
 
   async #stateOf(tenant: string): Promise<TenantState | undefined> {
     const { indexes, deletions, deletedTenants, limits, clock } = this.#deps;
-    const [index, { version, warning }] = await Promise.all([
+    const [index, { cuts, version, warning }] = await Promise.all([
       // Queriers would read a newer one, so cached results would differ from theirs.
       indexes.getSoon(tenant, { mayBeStale: false }),
       deletions.of(tenant),
@@ -127,7 +133,13 @@ export class InvalidationSource {
         ...(isBare(range) ? [Math.floor(nowMs / HOUR_MS)] : []),
       ].join();
     };
-    return { tenant, index, deletionsVersion: version, textOf };
+    return {
+      tenant,
+      index,
+      deletionsVersion: version,
+      isDeleting: cuts?.areNone === false,
+      textOf,
+    };
   }
 
   /** Ingesters drop a deleted tenant on their own, which no view shows. */

@@ -87,7 +87,7 @@ export class LabelsCache {
   }
 
   async #middle(
-    { tenant, limits, nowMs }: ListRequest,
+    { tenant, about, limits, nowMs }: ListRequest,
     window: TimeRange,
     signal: AbortSignal,
   ): Promise<Middle | undefined> {
@@ -96,6 +96,8 @@ export class LabelsCache {
     if (cache === undefined || days === undefined) return undefined;
     if (limits.resultsCacheTtlForLabelsQueryMs <= 0) return undefined;
     const state = await invalidationStateOf(cache, tenant, signal);
+    // A series is left out only if it is deleted for all of a request's time, so the parts would not add up.
+    if (about === "series" && state?.isDeleting) return undefined;
     return state && { days, cache, state };
   }
 
