@@ -63,6 +63,9 @@ const indexSchema = z.object({
     )
     .optional(),
   partial_blocks: z.array(z.object({ ulid, files: z.string(), since_ms: z.number() })).optional(),
+  emptied_blocks: z
+    .array(z.object({ ulid, min_time: time, max_time: time, deletions: z.array(z.string()) }))
+    .optional(),
   updated_at: time,
   written_by: z.string().nullish(),
 });
@@ -118,6 +121,14 @@ export async function encodeBucketIndex(index: BucketIndex): Promise<Uint8Array>
         since_ms: sinceMs,
       })),
     }),
+    ...(index.emptiedBlocks && {
+      emptied_blocks: index.emptiedBlocks.map((block) => ({
+        ulid: block.ulid,
+        min_time: block.minTimeMs,
+        max_time: block.maxTimeMs,
+        deletions: [...block.deletions],
+      })),
+    }),
     updated_at: toSeconds(index.updatedAtMs),
     // Earlier versions would miss these blocks without a warning. They reject null and list the bucket instead.
     written_by: index.hasDownsampledInRoot ? null : WRITER,
@@ -150,6 +161,15 @@ export async function decodeBucketIndex(
         ...block,
         sinceMs,
       })),
+    }),
+    ...(json.emptied_blocks && {
+      emptiedBlocks: json.emptied_blocks.map(
+        ({ min_time: minTimeMs, max_time: maxTimeMs, ...block }) => ({
+          ...block,
+          minTimeMs,
+          maxTimeMs,
+        }),
+      ),
     }),
     updatedAtMs: json.updated_at * 1000,
     ...writerFlags(json),

@@ -9,6 +9,8 @@ export interface BucketIndex {
   readonly damagedBlocks?: readonly DamagedBlock[];
   /** Folders that never had a meta.json, as the compactor has watched them. Absent: none. */
   readonly partialBlocks?: readonly PartialBlock[];
+  /** Deleted blocks of which a pending series deletion left nothing. Absent: none. */
+  readonly emptiedBlocks?: readonly EmptiedBlock[];
   readonly updatedAtMs: number;
   /** Written by Mimir, which does not know resolutions: those of its blocks have to be read from their meta.json. */
   readonly lacksResolutions?: true;
@@ -75,4 +77,9 @@ export interface PartialBlock {
   readonly files: string;
   /** Since when it has been like this, by the bucket's clock. */
   readonly sinceMs: number;
+}
+
+export interface EmptiedBlock extends Pick<IndexedBlock, "ulid" | "minTimeMs" | "maxTimeMs"> {
+  /** IDs of series deletions. */
+  readonly deletions: readonly string[];
 }

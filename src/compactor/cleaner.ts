@@ -140,7 +140,7 @@ export class Cleaner {
 /** Its time stays that of the listing: what has come since is not in it. */
 function indexAfter(
   { blocks, deletionMarks, damagedBlocks, ...rest }: BucketIndex,
-  { marks, unmarks, deletes, partial }: DeletionPlan,
+  { marks, unmarks, deletes, partial, emptied }: DeletionPlan,
   nowMs: number,
 ): BucketIndex {
   const without = <Item extends { readonly ulid: string }>(
@@ -158,6 +158,7 @@ function indexAfter(
     deletionMarks: [...without(deletionMarks, [...marks, ...unmarks, ...deletes]), ...added],
     ...(damagedBlocks && { damagedBlocks: without(damagedBlocks, deletes) }),
     ...(partial.length > 0 && { partialBlocks: partial }),
+    ...(emptied.length > 0 && { emptiedBlocks: emptied }),
     ...rest,
   };
 }

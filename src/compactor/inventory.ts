@@ -7,6 +7,7 @@ import type { ListedBlock, ListedFile } from "../blocks/block-listing.ts";
 import type {
   BucketIndex,
   DamagedBlock,
+  EmptiedBlock,
   IndexedBlock,
   PartialBlock,
 } from "../blocks/bucket-index.ts";
@@ -59,6 +60,8 @@ export interface Inventory {
   readonly partial: readonly string[];
   /** The same in the bucket index that was written last. */
   readonly watched: readonly PartialBlock[];
+  /** As in the bucket index that was written last. */
+  readonly emptied: readonly EmptiedBlock[];
   readonly damaged: readonly DamagedBlock[];
   /** Keys of objects and folders that are not ours. */
   readonly foreign: readonly string[];
@@ -176,6 +179,7 @@ export class Inventories {
       listed,
       partial,
       watched: (typeof indexed === "object" && indexed.partialBlocks) || [],
+      emptied: (typeof indexed === "object" && indexed.emptiedBlocks) || [],
       damaged,
       foreign,
       // Earlier releases wrote an index into every folder, also into a block at the bucket's root.

@@ -4,7 +4,7 @@
  */
 import { maxOf, minOf, pushAll } from "../../base/arrays.ts";
 import { filesId, type ListedBlock } from "../../blocks/block-listing.ts";
-import type { PartialBlock } from "../../blocks/bucket-index.ts";
+import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
 import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import { META_FILE } from "../../blocks/layout.ts";
@@ -51,6 +51,7 @@ export interface DeletionPlan {
   readonly finished: readonly SeriesDeletion[];
   /** For the bucket index. */
   readonly partial: readonly PartialBlock[];
+  readonly emptied: readonly EmptiedBlock[];
   readonly pending: readonly PendingDeletion[];
   readonly doubts: readonly Doubt[];
   readonly compaction: TenantPlan;
@@ -102,10 +103,12 @@ export function planDeletions(
   pushAll(marks, retentionMarks(expired, times.nowMs));
   if (mayExpire && partialDelayMs > 0)
     pushAll(marks, abandonedMarks(inventory, partial, partialDelayMs, times));
+  const scheduled = schedule(inventory, { unmarks, marks, held, partial }, settings.options, times);
   return {
     unmarks,
     marks,
-    ...schedule(inventory, { unmarks, marks, held, partial }, settings.options, times),
+    ...scheduled,
+    emptied: emptiedBlocks(inventory, scheduled.deletes, settings),
     finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
     partial,
     doubts,
@@ -370,6 +373,29 @@ function schedule(
     return pending.get(ulid);
   };
   return { pending: [...marks.keys()].map(visit).filter((one) => one !== undefined), deletes };
+}
+
+/** No successor shows what a request took from these, so they are remembered for as long as it can be abandoned. */
+function emptiedBlocks(
+  { emptied, index }: Inventory,
+  deletes: readonly DeleteAction[],
+  { plan, deletionsDoubt }: DeletionSettings,
+): EmptiedBlock[] {
+  const all = new Map(emptied.map((block) => [block.ulid, block]));
+  const indexed = new Map(index.blocks.map((block) => [block.ulid, block]));
+  for (const {
+    ulid,
+    mark: { cause },
+  } of deletes) {
+    const block = indexed.get(ulid);
+    if (block === undefined || cause.reason !== "replaced" || cause.successors.length > 0) continue;
+    const { minTimeMs, maxTimeMs } = block;
+    all.set(ulid, { ulid, minTimeMs, maxTimeMs, deletions: cause.edits.deletions });
+  }
+  const pending = new Set(plan.deletions.map(({ id }) => id));
+  return [...all.values()].filter(
+    ({ deletions }) => deletionsDoubt !== undefined || deletions.some((id) => pending.has(id)),
+  );
 }
 
 /** A machine can start with a wrong clock that a bucket on its own disk confirms. */

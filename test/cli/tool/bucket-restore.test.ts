@@ -1,6 +1,7 @@
 /** `muninn tool bucket restore` and `dry-run`, on a tenant that a real compactor has worked on. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { readBucketIndex } from "../../../src/blocks/bucket-index-json.ts";
 import { readDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
 import { parseBucketArguments } from "../../../src/cli/tool/bucket/bucket-arguments.ts";
 import { dryRun } from "../../../src/cli/tool/bucket/dry-run.ts";
@@ -145,4 +146,23 @@ test("abandoning a series deletion fails if the original block is already delete
   const { code, err } = await run("restore", TENANT, `--series-deletion=${"0".repeat(26)}`);
   assert.deepEqual([code, await liveCounts(tenant)], [1, { [B]: 120 }]);
   assert.match(err, /2026-01-01T00:00:00.000Z to 2026-01-01T02:00:00.000Z cannot be brought back/);
+});
+
+test("abandoning a series deletion fails if a block that it emptied is already deleted", async () => {
+  for (const [hours, code, counts] of [
+    [1, 0, WHOLE],
+    [13, 1, {}],
+  ] as const) {
+    const { tenant, block, run } = await fixture();
+    await deleteSeries(tenant, "up", 0, DAY_MS);
+    await compactAndClean(tenant);
+    await tenant.clock.advance(hours * HOUR_MS);
+    for (const _ of ["deletes", "remembers"]) await compactAndClean(tenant);
+    const result = await run("restore", TENANT, `--series-deletion=${"0".repeat(26)}`);
+    assert.deepEqual([result.code, await liveCounts(tenant)], [code, counts]);
+    const loss = `${block}: deleted samples from 2026-01-01T00:00:00.000Z to 2026-01-01T02:00:00.000Z`;
+    assert.equal(result.err.includes(loss), code === 1, result.err);
+    await compactAndClean(tenant);
+    assert.equal((await readBucketIndex(tenant.bucket, TENANT))?.emptiedBlocks, undefined);
+  }
 });

@@ -1,6 +1,7 @@
 /** `muninn tool bucket restore`: takes back deletions that are still within their delay. */
 
 import { listTenant } from "../../../blocks/block-listing.ts";
+import type { EmptiedBlock } from "../../../blocks/bucket-index.ts";
 import type { MarkCause } from "../../../blocks/deletion-mark.ts";
 import { changeDeletions } from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
@@ -60,6 +61,8 @@ export async function restore(
     );
     return EXIT.ok;
   }
+  // A cleanup forgets these as soon as the request is abandoned.
+  const emptied = found.kind === "tenant" ? found.inventory.emptied : [];
   if (seriesDeletion !== undefined) {
     if (!(await abandon(storage, tenant, seriesDeletion))) {
       return refuse(`${tenant} has no pending series deletion ${harmless(seriesDeletion)}`);
@@ -94,7 +97,7 @@ export async function restore(
       err(harmless(`${ulid}: with these settings a compactor will ${again}`));
   }
   if (seriesDeletion !== undefined && after.kind === "tenant") {
-    for (const loss of finalLosses(after, seriesDeletion)) {
+    for (const loss of finalLosses(after, seriesDeletion, emptied)) {
       err(loss);
       isComplete = false;
     }
@@ -124,17 +127,33 @@ function unnamed({ inventory, plan }: TenantReview, onlyUnfounded: boolean): str
 }
 
 /** A request stays pending for longer than the blocks that were rewritten for it are kept. */
-function finalLosses({ inventory: { metas } }: TenantReview, id: string): string[] {
+function finalLosses(
+  { inventory }: TenantReview,
+  id: string,
+  emptied: readonly EmptiedBlock[],
+): string[] {
+  const { metas } = inventory;
   const present = new Set(metas.map(({ ulid }) => ulid));
-  return metas.flatMap((meta) => {
+  const ofEmptied = [...emptied, ...inventory.emptied]
+    .filter(({ ulid, deletions }) => deletions.includes(id) && !present.has(ulid))
+    .map((block) => lossText(block, "the block is gone"));
+  const ofRewritten = metas.flatMap((meta) => {
     const inputs = meta.origin?.inputs ?? meta.compaction.parents?.map(({ ulid }) => ulid) ?? [];
     const gone = inputs
       .map((input) => input.split(" ")[0] as string)
       .find((ulid) => !present.has(ulid));
     if (gone === undefined || !hasBeenThrough(meta, id)) return [];
-    const [from, to] = [meta.minTimeMs, meta.maxTimeMs].map((ms) => new Date(ms).toJSON());
-    return `${meta.ulid}: deleted samples from ${from} to ${to} cannot be brought back, as its input ${gone} is gone`;
+    return lossText(meta, `its input ${gone} is gone`);
   });
+  return [...new Set(ofEmptied), ...ofRewritten];
+}
+
+function lossText(
+  { ulid, minTimeMs, maxTimeMs }: Omit<EmptiedBlock, "deletions">,
+  why: string,
+): string {
+  const [from, to] = [minTimeMs, maxTimeMs].map((ms) => new Date(ms).toJSON());
+  return `${ulid}: deleted samples from ${from} to ${to} cannot be brought back, as ${why}`;
 }
 
 function losesSamples(cause: MarkCause): boolean {
