@@ -71,6 +71,8 @@ function wantedParts(
   isBounded: boolean,
 ): AggregateParts {
   const names = new Set<keyof AggregateParts>(aggregates).add("timing");
+  // Where copies overlap, the counts decide between them.
+  if (aggregates.some((name) => name !== "counter")) names.add("count");
   if (names.has("counter")) {
     // Where spans are not stored, the query estimates them from the counter and the counts.
     names.add(parts.growth === undefined ? "count" : "growth");

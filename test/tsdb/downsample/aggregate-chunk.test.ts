@@ -54,10 +54,10 @@ test("golden bytes", () => {
   ];
   assert.equal(hexOf(set), parts.join(""));
   const windows = finish(queryWindows(set, RESOLUTION_MS, ["min"]));
-  // Of 100 ms; the samples begin 89 ms before the first point; only min and timing are there.
+  // Of 100 ms; the samples begin 89 ms before the first point; only count, min and timing are there.
   assert.equal(
     hexOf(windows),
-    ["64000000", "59000000", "0000", parts[2], "0000", parts[5], "00"].join(""),
+    ["64000000", "59000000", parts[0], "00", parts[2], "0000", parts[5], "00"].join(""),
   );
   for (const { chunkMinTimesMs, chunkMaxTimesMs } of [set, windows]) {
     assert.deepEqual([chunkMinTimesMs[0], chunkMaxTimesMs[0]], [10, 120]);

@@ -123,6 +123,15 @@ export function decodeAggregates(base: usize, length: u32): i32 {
   return <i32>spread(<u32>samples, counts, resolution, lead);
 }
 
+export function showsCounters(): bool {
+  return shown == SHOW_COUNTER;
+}
+
+/** The counts of a chunk's windows, as `decodePart` leaves them. */
+export function decodeCounts(base: usize, length: u32): i32 {
+  return length < HEADER_BYTES ? ERROR_TRUNCATED : decodePart(base + HEADER_BYTES, base + length, SHOW_COUNT);
+}
+
 /** Part `wanted` behind the samples in the columns. 0: it is not there. */
 function decodePart(at: usize, end: usize, wanted: u32): i32 {
   for (let part: u32 = 0; part <= wanted; part++) {

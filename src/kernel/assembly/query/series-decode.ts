@@ -1,5 +1,6 @@
 /** All chunks of one series into the columns (chunk/columns.ts), whatever their encodings. */
 import { countRawSamples, decodeAggregates, dropCoveredWindows, levelCounters, resetAggregates } from "./aggregates";
+import { dropThinnerWindows } from "./fuller-windows";
 import {
   clipTail,
   columnCount,
@@ -54,7 +55,7 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
     const maxTime = load<f64>(entry, TABLE_MAX_TIME);
     entry += TABLE_ENTRY_BYTES;
     if (offset > inputLength || length > inputLength - offset) return ERROR_TRUNCATED;
-    const before = columnCount();
+    let before = columnCount();
     let result: i32;
     if (encoding == ENCODING_XOR) result = decodeXor(input + offset, length);
     else if (encoding == ENCODING_XOR2) result = decodeXor2(input + offset, length);
@@ -72,7 +73,10 @@ export function decodeSeries(input: usize, inputLength: u32, chunkCount: u32, ke
       resolution = max<f64>(minTime <= windowsEnd ? resolution : 0, <f64>load<u32>(input + offset));
       windowsEnd = max<f64>(windowsEnd, maxTime);
     }
-    if (minTime <= windowsEnd && tailOverlaps(before)) dropCoveredWindows(before, resolution);
+    if (minTime <= windowsEnd && tailOverlaps(before)) {
+      if (encoding == ENCODING_WINDOWS) before = dropThinnerWindows(before, input, tableBase(), entry - TABLE_ENTRY_BYTES);
+      dropCoveredWindows(before, resolution);
+    }
     // The zero of a window is an aggregate of real samples.
     if (tailOverlaps(before)) mergeTail(before, minTime > windowsEnd);
   }
