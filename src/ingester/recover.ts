@@ -19,7 +19,7 @@ export async function recoverTenants(
   tenants: Tenants,
   { wal, directory, logger, walMetrics, onProgress, onDataLoss }: Recovery,
 ): Promise<ReplayReport> {
-  await tenants.walPairing.start([...tenants.all()].map(({ head }) => head.files));
+  const pair = await tenants.walPairing.check([...tenants.all()].map(({ head }) => head.files));
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
   const report = await wal.replay(replay.visit, {
@@ -33,6 +33,7 @@ export async function recoverTenants(
     },
   });
   const { samples, lostSamples, blocks } = await replay.finish();
+  await pair();
   logger.info({ ...report, samples }, "write-ahead log replayed");
   if (lostSamples > 0) {
     walMetrics.corruptions.inc();

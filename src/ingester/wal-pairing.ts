@@ -8,6 +8,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
+import { discardFile } from "../tsdb/data-remover.ts";
 import { FILE_HEADER_BYTES } from "../tsdb/head-chunks/format.ts";
 import type { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
 import { isOwnHeadChunkFile } from "../tsdb/own-data.ts";
@@ -36,21 +37,28 @@ export class WalPairing {
     this.#deps = deps;
   }
 
-  /** Call before the replay. Throws a CorruptionError if there are head chunks that were not written with this log. */
-  async start(heads: readonly HeadChunkFiles[]): Promise<void> {
+  /**
+   * Call before the replay. Throws a CorruptionError if there are head chunks that were not written with this log. Resolves to
+   * what must run after the replay, which has shown by then that the log is not another program's.
+   */
+  async check(heads: readonly HeadChunkFiles[]): Promise<() => Promise<void>> {
     const chunks = await this.#anyHeadChunks(heads);
     const [, id, segment = "0"] = LINE.exec(await this.#read(this.#tsdbFile)) ?? [];
-    const fault = chunks && (await this.#faultOf(id, Number(segment)));
-    if (chunks && fault) {
+    const fault = await this.#faultOf(id, Number(segment));
+    if (fault !== undefined && chunks !== undefined) {
       throw new CorruptionError(
         `${this.#walDirectory} ${fault}: check -ingester.wal.dir and its volume. If the log is gone for good, delete each tenant's chunks_head`,
         { file: chunks, offsetBytes: 0 },
       );
     }
+    // The replay may write head chunks and then crash.
+    if (fault !== undefined && id !== undefined)
+      await discardFile(this.#deps.files, this.#tsdbFile);
     // A full disk must not stop queries. The next checkpoint tries again.
-    await this.record(chunks ? Number(segment) : 0).catch((err: unknown) => {
-      this.#deps.logger.warn({ err }, "failed to record which WAL the head chunks belong to");
-    });
+    return () =>
+      this.record(fault === undefined ? Number(segment) : 0).catch((err: unknown) => {
+        this.#deps.logger.warn({ err }, "failed to record which WAL the head chunks belong to");
+      });
   }
 
   /** From now on, the head chunks need a log that reaches this segment. */
@@ -67,7 +75,7 @@ export class WalPairing {
     if (segments.length === 0) return "has no write-ahead log for these head chunks";
     if (id === undefined) return undefined;
     if (id !== (await this.#walId())) {
-      return `is not the write-ahead log of these head chunks, as its ${FILE} differs from ${this.#tsdbFile} (if it is, remove that file)`;
+      return `is not the write-ahead log of these head chunks, as its ${FILE} differs from ${this.#tsdbFile} (if it is, delete that file)`;
     }
     if (maxOf(segments) >= segment) return undefined;
     return `is an outdated copy of the write-ahead log of these head chunks, which had reached segment ${segment}`;

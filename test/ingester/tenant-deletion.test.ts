@@ -77,7 +77,7 @@ test("a deleted tenant stops answering at once, refuses pushes, and leaves nothi
   await node.fixture.flush();
   await node.fixture.maintain();
   assert.deepEqual([await uploaded(bucket, "gone"), await uploaded(bucket, "kept")], [0, 2]);
-  assert.deepEqual(await node.files.list("/data/tsdb"), ["kept"]);
+  assert.deepEqual(await node.files.list("/data/tsdb"), ["kept", "~wal-id"]);
   for (const segment of await node.files.list("/data/wal")) {
     assert.ok(!Buffer.from(await node.files.readFile(`/data/wal/${segment}`)).includes("gone_"));
   }

@@ -231,7 +231,6 @@ test("after a deletion nothing that was kept before is used", async () => {
   fixture.bucket.deletedAtMs = fixture.clock.nowMs();
   assert.equal(await askedSteps(fixture), STEPS);
   await fixture.clock.advance(5 * MINUTE_MS);
-  assert.equal(await askedSteps(fixture), STEPS, "somebody may have heard of it late");
   assert.equal(await askedSteps(fixture), 0);
 });
 

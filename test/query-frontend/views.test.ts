@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
+import type { KnownDeletions } from "../../src/blocks/deletions/known-deletions.ts";
+import { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
+import { WithoutDeleted } from "../../src/blocks/deletions/without-deleted.ts";
 import { blocksView, deletionsView } from "../../src/blocks/views.ts";
 import type { QueryService } from "../../src/query/service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
@@ -65,4 +68,15 @@ test("views cross the network, and those of an earlier release are unknown", () 
   const cost = { requests: 0, bytes: 0 };
   const read = { blocks: [], failures: [], cost, tombstones: { [ulid(1)]: "tombstones-1-20" } };
   assert.deepEqual(decodeBlocksRead(Buffer.from(encodeBlocksRead(read))), read);
+});
+
+test("a querier reports the series deletions that it has applied", async () => {
+  const deletions = { of: async () => ({ cuts: new SeriesCuts([]), version: "1" }) };
+  const source = new WithoutDeleted(new MemoryIngester(), deletions as unknown as KnownDeletions);
+  const views: string[] = [];
+  const request = { minTimeMs: 0, maxTimeMs: 1, reportView: (view: string) => views.push(view) };
+  const limits = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
+  await source.select("t", { ...request, matchers: [], limits });
+  await source.series("t", { ...request, matcherSets: [], seriesMax: 0 });
+  assert.deepEqual(views, [deletionsView("t", "1"), deletionsView("t", "1")]);
 });
