@@ -59,7 +59,7 @@ test("each window counts from the copy with the most samples in it", async () =>
           return mergeSelected(read, { limits });
         }),
       );
-      const result = await evaluate(query, plan, sets, kernel, { samplesMax: 0 });
+      const result = evaluate(query, plan, sets, kernel, { samplesMax: 0 });
       assert.deepEqual(rowsOf(result), [values], query);
       kernel.release();
     }
