@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { QueryBudget } from "../../src/promql/engine/budget.ts";
-import { byLabels } from "../../src/promql/engine/label-order.ts";
+import { byLabels, labelOrder } from "../../src/promql/engine/label-order.ts";
 import { LabelTable } from "../../src/promql/engine/label-table.ts";
 import type { Series } from "../../src/promql/engine/series.ts";
+import { SeriesList } from "../../src/promql/engine/series-list.ts";
 import { bestK } from "../../src/promql/engine/top-k.ts";
 import { candidatesOf, isDecided } from "../../src/promql/partial/candidates.ts";
 import type { Aggregate } from "../../src/promql/syntax/ast.ts";
@@ -42,13 +43,15 @@ test("candidates of shards", () => {
           series.filter((__, i) => all[i]?.shard === shard),
         );
         const candidates = shards.flatMap((shard) =>
-          candidatesOf(table, expr, shard, isInstant, budget),
+          candidatesOf(table, expr, SeriesList.of(1, shard), isInstant, budget),
         );
-        const isKnown = isDecided(table, expr, candidates, isInstant, budget);
+        const isKnown = isDecided(table, expr, SeriesList.of(1, candidates), isInstant, budget);
         seen[isKnown ? "decided" : "tied"]++;
         if (!isKnown) return;
         const [expected, found] = [series, candidates].map((from) => {
-          const best = bestK(byLabels(table, from), 0, k, op === "topk" ? 1 : -1);
+          const list = SeriesList.of(1, from);
+          const order = labelOrder(table, list.labels);
+          const best = bestK(list, order, 0, k, op === "topk" ? 1 : -1).map((i) => from[i]!);
           return (isInstant ? best : byLabels(table, best)).map(({ labels }) => labels);
         });
         assert.deepEqual(found, expected);

@@ -43,6 +43,7 @@ function gathered(op: GroupOp, rows: readonly Row[]): Group {
     const present = Uint8Array.from(row, (one) => (one === undefined ? 0 : 1));
     FOLDS[op]?.(
       group,
+      0,
       Float64Array.from(row, (one) => one ?? 0),
       present,
     );
@@ -163,6 +164,7 @@ test("long rows are summed bit for bit as short ones", () => {
       );
       FOLDS.sum?.(
         group,
+        0,
         values,
         Uint8Array.from(values, (_, s) => (at(s) % 5 === 0 ? 0 : 1)),
       );

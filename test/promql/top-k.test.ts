@@ -3,6 +3,7 @@ import test from "node:test";
 import fc from "fast-check";
 import { NO_LABELS } from "../../src/promql/engine/label-table.ts";
 import type { Series } from "../../src/promql/engine/series.ts";
+import { SeriesList } from "../../src/promql/engine/series-list.ts";
 import { bestK, isClear, isClearInOrder } from "../../src/promql/engine/top-k.ts";
 
 function seriesOf(value: number): Series {
@@ -31,14 +32,15 @@ test("without ties the best are the same in any order of the series", () => {
       fc.integer({ min: 1, max: 20 }),
       fc.constantFrom<1 | -1>(1, -1),
       ([all, order], k, sign) => {
-        const group = all.map(seriesOf);
-        const inOrder = isClearInOrder(group, 0, k, sign);
-        const clear = isClear(group, 0, k, sign);
+        const list = SeriesList.of(1, all.map(seriesOf));
+        const group = Int32Array.from(all.keys());
+        const inOrder = isClearInOrder(list, group, 0, k, sign);
+        const clear = isClear(list, group, 0, k, sign);
         seen[inOrder ? "inOrder" : clear ? "clear" : "tied"]++;
-        const other = order.map((i) => group[i]!);
-        const [best, again] = [group, other].map((one) => bestK(one, 0, k, sign)) as [
-          Series[],
-          Series[],
+        const other = Int32Array.from(order);
+        const [best, again] = [group, other].map((one) => bestK(list, one, 0, k, sign)) as [
+          number[],
+          number[],
         ];
         assert.equal(again.length, best.length);
         if (clear) assert.ok(again.every((series) => best.includes(series)));

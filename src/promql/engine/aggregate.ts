@@ -11,16 +11,18 @@ import {
   type EvalContext,
   executionError,
   ignoringHistograms,
-  materialized,
+  listed,
   notImplemented,
-  releaseAll,
 } from "./eval-context.ts";
-import { FOLDS, finishGroup, type Group, newGroup } from "./group.ts";
+import { FOLDS } from "./group.ts";
+import { GroupList } from "./group-list.ts";
 import { grouped, groupKeys, groupLabels } from "./grouping.ts";
 import { IdIndex } from "./hash-index.ts";
 import { HistogramTotals } from "./histogram-totals.ts";
-import { byLabels } from "./label-order.ts";
+import { byLabels, labelOrder } from "./label-order.ts";
+import { newRow } from "./rows.ts";
 import { type Emit, hasValue, type Series } from "./series.ts";
+import type { SeriesList } from "./series-list.ts";
 import { bestK, ChosenSeries, isClearInOrder } from "./top-k.ts";
 import { labelsHash } from "./xxhash64.ts";
 
@@ -55,42 +57,43 @@ export function evaluateAggregate(
 }
 
 function foldGroups(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit): void {
-  const groups = context.groupsOf(expr, () => gatheredGroups(context, expr, grid));
-  for (const group of byLabels(context.labels, [...groups])) {
-    finishGroup(expr.op, group);
-    const { labels, dropName, values, present, histograms } = group;
-    if (hasValue(present)) emit({ labels, dropName, values, present, histograms });
-    context.budget.releaseHistograms(histograms);
-  }
+  const gather = (): GroupList => gatheredGroups(context, expr, grid);
+  const groups = context.isWhole
+    ? gather()
+    : GroupList.of(
+        expr.op,
+        grid.count,
+        context.groupsOf(expr, () => gather().toGroups()),
+      );
+  groups.finishTo(context.labels, (series) => {
+    if (hasValue(series.present)) emit(series);
+    context.budget.releaseHistograms(series.histograms);
+  });
   context.budget.release(groups.length * grid.count);
 }
 
 /** Not finished yet. */
-function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): Group[] {
+function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): GroupList {
   const { op } = expr;
   const fold = FOLDS[op];
   if (fold === undefined) throw notImplemented(op);
   const keyOf = groupKeys(context.labels, expr);
   const labelsOf = groupLabels(context.labels, expr);
   const index = new IdIndex();
-  const groups: Group[] = [];
+  const groups = new GroupList(op, grid.count);
   const isTotal = op === "sum" || op === "avg";
   const totals = new HistogramTotals(context, expr, op === "avg");
   const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
   const add: Emit = (series) => {
-    let group = groups[index.add(keyOf(series.labels))];
-    if (group === undefined) {
+    const number = index.add(keyOf(series.labels));
+    if (number === groups.length) {
       context.budget.holdLabelled(grid.count);
-      const labels = labelsOf(series.labels);
-      group = newGroup(op, grid.count, { labels, dropName: series.dropName && keepsName });
-      groups.push(group);
+      groups.add(labelsOf(series.labels), series.dropName && keepsName);
     }
-    if (keepsName && series.dropName) group.dropName ||= context.attempt.mayCorrect();
-    if (series.histograms === undefined || !isTotal) {
-      fold(group, series.values, series.present);
-      return;
-    }
-    fold(group, series.values, totals.add(group, series));
+    if (keepsName && series.dropName) groups.dropNames[number] ||= context.attempt.mayCorrect();
+    const hasTotal = isTotal && series.histograms !== undefined;
+    const floatSteps = hasTotal ? totals.add(groups.group(number), series) : series.present;
+    fold(groups.pageOf(number), groups.offsetOf(number), series.values, floatSteps);
   };
   const takesHistograms = isTotal || op === "count" || op === "group";
   const inform = (): void => informOfIgnored(context, op, unwrapParens(expr.expr));
@@ -116,14 +119,14 @@ function selectK(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit):
   };
   const filter = (keep: Emit): Emit =>
     expr.op === "limitk" ? keep : ignoringHistograms(keep, inform);
-  const all = context.candidatesOf(expr, () => materialized(context, expr.expr, grid, filter));
+  const all = context.candidatesOf(expr, () => listed(context, expr.expr, grid, filter));
   if (isAsked) {
     chooseK(context, expr, grid, { all, counts }, emit);
     // A bad count at a step without series.
     const bad = counts.find((count) => !isCount(count));
     if (bad !== undefined) context.annotations.tolerate(badCount(bad), unwrapParens(expr.param!));
   }
-  releaseAll(context, all);
+  all.release(context.budget);
 }
 
 function isCount(count: number): boolean {
@@ -136,7 +139,7 @@ function badCount(count: number): string {
 }
 
 interface Choice {
-  readonly all: Series[];
+  readonly all: SeriesList;
   /** How many, at each step. */
   readonly counts: Float64Array;
 }
@@ -148,14 +151,15 @@ function chooseK(
   { all, counts }: Choice,
   emit: Emit,
 ): void {
+  const table = context.labels;
   // Ties are broken by the order of labels, so that the same query answers the same.
-  const isIdle = context.plan.isInstant && isOrderIdle(expr, grid, all, counts);
-  if (!isIdle) byLabels(context.labels, all);
-  const groups = grouped(context.labels, expr, all);
-  const chosen = new ChosenSeries();
+  const idle = context.plan.isInstant ? groupsIfOrderIsIdle(context, expr, all, counts) : undefined;
+  const groups = idle ?? grouped(table, expr, all, labelOrder(table, all.labels));
+  const chosen = new ChosenSeries(all);
+  const active = all.presentSteps();
   for (let s = 0; s < grid.count; s++) {
     context.budget.checkStop();
-    if (!all.some(({ present }) => present[s] === 1)) continue;
+    if (active[s] === 0) continue;
     const wanted = counts[s]!;
     if (!isCount(wanted)) throw executionError(badCount(wanted));
     const k = Math.min(Math.trunc(wanted), all.length);
@@ -163,28 +167,29 @@ function chooseK(
     for (const group of groups) {
       const best =
         expr.op === "limitk"
-          ? group.filter(({ present }) => present[s] === 1).slice(0, k)
-          : bestK(group, s, k, expr.op === "topk" ? 1 : -1);
+          ? group.filter((series) => all.isPresent(series, s)).subarray(0, k)
+          : bestK(all, group, s, k, expr.op === "topk" ? 1 : -1);
       for (const series of best) chosen.stepsOf(series)[s] = 1;
     }
   }
   // In an instant query the order of choice is the order of the answer.
-  const answer = chosen.series();
-  for (const series of context.plan.isInstant ? answer : byLabels(context.labels, answer))
-    emit(series);
+  chosen.emitTo(emit, context.plan.isInstant ? undefined : table);
 }
 
-/** Ordering ten thousand series by their labels takes longer than all else that an instant query does with them. */
-function isOrderIdle(
-  { op, grouping, without }: Aggregate,
-  grid: Grid,
-  all: readonly Series[],
+/** The only group, unsorted, if the order of its series changes nothing. Sorting would be much of what an instant query does. */
+function groupsIfOrderIsIdle(
+  { labels: table }: EvalContext,
+  expr: Aggregate,
+  all: SeriesList,
   counts: Float64Array,
-): boolean {
-  const isOneGroup = grouping.length === 0 && !without;
+): Int32Array[] | undefined {
+  const { op, grouping, without } = expr;
   const k = Math.trunc(counts[0]!);
-  if (!isOneGroup || grid.count > 1 || op === "limitk" || !(k >= 1)) return false;
-  return isClearInOrder(all, 0, k, op === "topk" ? 1 : -1);
+  if (grouping.length > 0 || without || all.steps > 1 || op === "limitk" || !(k >= 1))
+    return undefined;
+  const groups = grouped(table, expr, all);
+  const sign = op === "topk" ? 1 : -1;
+  return groups.every((group) => isClearInOrder(all, group, 0, k, sign)) ? groups : undefined;
 }
 
 /** NaN if one is NaN. */
@@ -229,7 +234,7 @@ function limitRatio(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
 
 function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit): void {
   const quantiles = context.scalar(expr.param!, grid);
-  const all = materialized(context, expr.expr, grid, (keep) =>
+  const all = listed(context, expr.expr, grid, (keep) =>
     ignoringHistograms(keep, () => informOfIgnored(context, expr.op, unwrapParens(expr.expr))),
   );
   for (const q of quantileExtremes(quantiles)) {
@@ -239,24 +244,26 @@ function quantile(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emit)
     );
   }
   const labelsOf = groupLabels(context.labels, expr);
+  const { values, present } = newRow(grid.count);
   for (const group of grouped(context.labels, expr, all)) {
-    const first = group[0]!;
-    const values = new Float64Array(grid.count);
-    const present = new Uint8Array(grid.count);
+    present.fill(0);
     const row = new Float64Array(group.length);
     for (let s = 0; s < grid.count; s++) {
       context.budget.checkStop();
       let size = 0;
-      for (const series of group) if (series.present[s] === 1) row[size++] = series.values[s]!;
+      for (let i = 0; i < group.length; i++) {
+        if (all.isPresent(group[i]!, s)) row[size++] = all.valueAt(group[i]!, s);
+      }
       if (size === 0) continue;
       present[s] = 1;
       values[s] = quantileOfSorted(quantiles[s]!, sortValues(row.subarray(0, size)));
     }
     const keepsName = !expr.without && expr.grouping.includes(METRIC_NAME);
-    const dropName = keepsName && group.some((one) => one.dropName) && context.attempt.mayCorrect();
-    emit({ labels: labelsOf(first.labels), dropName, values, present });
+    const dropName =
+      keepsName && group.some((one) => all.dropNames[one]) && context.attempt.mayCorrect();
+    emit({ labels: labelsOf(all.labels[group[0]!]!), dropName, values, present });
   }
-  releaseAll(context, all);
+  all.release(context.budget);
 }
 
 /** The parameters that Prometheus warns of: NaN, the greatest above 1, the least below 0. */

@@ -38,10 +38,12 @@ export interface EvalContext {
   sampleTimes(selector: VectorSelector, grid: Grid, emit: Emit): void;
   /** Values of a scalar expression, one per step. */
   scalar(expr: Expr, grid: Grid): Float64Array;
+  /** False if the query is evaluated in shards or slices. */
+  readonly isWhole: boolean;
   /** As `gather` finds them, unless they were gathered elsewhere. */
   groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[];
   /** Of which topk and the like choose: as `gather` finds them, unless they were looked for elsewhere. */
-  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[];
+  candidatesOf(expr: Aggregate, gather: () => SeriesList): SeriesList;
 }
 
 export type Narrow = (reader: SeriesReader) => SeriesReader;
@@ -62,37 +64,24 @@ export function ignoringHistograms(emit: Emit, onHistograms?: (steps: Uint8Array
   };
 }
 
-/** Runs `use` on all series of an expression, held in memory for that long. */
+/** Runs `use` on all series of an expression, held in memory for that long. `listed` is faster for many series. */
 export function withMaterialized<Result>(
   context: EvalContext,
   expr: Expr,
   grid: Grid,
   use: (series: Series[]) => Result,
 ): Result {
-  const all = materialized(context, expr, grid);
+  const all: Series[] = [];
+  context.vector(expr, grid, (series) => {
+    context.budget.holdSeries(series);
+    all.push(copySeries(series));
+  });
   const result = use(all);
-  releaseAll(context, all);
+  for (const series of all) context.budget.releaseSeries(series);
   return result;
 }
 
-/** All series of an expression, for the caller to release. */
-export function materialized(
-  context: EvalContext,
-  expr: Expr,
-  grid: Grid,
-  filter: (emit: Emit) => Emit = (emit) => emit,
-): Series[] {
-  const all: Series[] = [];
-  const keep: Emit = (series) => {
-    // Rows are held whole, whatever is present in them.
-    context.budget.holdSeries(series);
-    all.push(copySeries(series));
-  };
-  context.vector(expr, grid, filter(keep));
-  return all;
-}
-
-/** Like `materialized`, without an object for each series. The caller releases the list. */
+/** All series of an expression, for the caller to release. Rows are held whole, whatever is present in them. */
 export function listed(
   context: EvalContext,
   expr: Expr,
@@ -106,10 +95,6 @@ export function listed(
   };
   context.vector(expr, grid, filter(keep));
   return list;
-}
-
-export function releaseAll({ budget }: Pick<EvalContext, "budget">, all: readonly Series[]): void {
-  for (const series of all) budget.releaseSeries(series);
 }
 
 export function stepTimesMs(grid: Grid): Float64Array {

@@ -40,7 +40,8 @@ import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
 import { isHistogramAt, repeatedHistogram, stepsByType } from "./histogram-steps.ts";
 import { LabelTable } from "./label-table.ts";
 import { MemoizedResults } from "./memoized-results.ts";
-import { copySeries, type Emit, type Series } from "./series.ts";
+import { copySeries, type Emit } from "./series.ts";
+import type { SeriesList } from "./series-list.ts";
 import { type SeriesReader, SetReader } from "./set-reader.ts";
 
 const COARSER =
@@ -284,11 +285,15 @@ export class Evaluator implements EvalContext {
     }
   }
 
+  get isWhole(): boolean {
+    return this.groups === LOCAL_GROUPS;
+  }
+
   groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[] {
     return this.groups.groupsOf(expr, gather);
   }
 
-  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[] {
+  candidatesOf(expr: Aggregate, gather: () => SeriesList): SeriesList {
     return this.groups.candidatesOf(expr, gather);
   }
 

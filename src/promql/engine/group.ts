@@ -11,9 +11,8 @@ import type { LabelSet } from "./label-table.ts";
 /** What puts series together: an aggregation, or "last", which takes the value of the last one that has any. */
 export type GroupOp = AggregateOp | "last";
 
-export interface Group {
-  readonly labels: LabelSet;
-  dropName: boolean;
+/** Of one group, or of several whose rows lie one after the other. */
+export interface GroupRows {
   readonly values: Float64Array;
   readonly present: Uint8Array;
   /** Compensation of sums; mean of variances. */
@@ -21,26 +20,37 @@ export interface Group {
   readonly counts: Float64Array;
   /** avg: 1 where the sum would overflow and the mean is kept instead. */
   readonly incremental: Uint8Array;
+}
+
+export interface Group extends GroupRows {
+  readonly labels: LabelSet;
+  readonly dropName: boolean;
   /** As in a Row: the sums, means or last values of histograms. */
   histograms?: HistogramRow | undefined;
 }
 
-type Fold = (group: Group, values: Float64Array, present: Uint8Array) => void;
+/** `at`: where the group's row begins in `rows`. */
+type Fold = (rows: GroupRows, at: number, values: Float64Array, present: Uint8Array) => void;
+
+const NO_NUMBERS = new Float64Array(0);
+const NO_FLAGS = new Uint8Array(0);
 
 export function newGroup(
   op: GroupOp,
   steps: number,
   named: Pick<Group, "labels" | "dropName">,
 ): Group {
+  return { labels: named.labels, dropName: named.dropName, ...newGroupRows(op, steps) };
+}
+
+export function newGroupRows(op: GroupOp, steps: number): GroupRows {
   const hasCounts = op === "avg" || op === "stddev" || op === "stdvar";
   return {
-    labels: named.labels,
-    dropName: named.dropName,
     values: new Float64Array(steps),
     present: new Uint8Array(steps),
-    second: new Float64Array(hasCounts || op === "sum" ? steps : 0),
-    counts: new Float64Array(hasCounts ? steps : 0),
-    incremental: new Uint8Array(op === "avg" ? steps : 0),
+    second: hasCounts || op === "sum" ? new Float64Array(steps) : NO_NUMBERS,
+    counts: hasCounts ? new Float64Array(steps) : NO_NUMBERS,
+    incremental: op === "avg" ? new Uint8Array(steps) : NO_FLAGS,
   };
 }
 
@@ -56,8 +66,8 @@ export const FOLDS: Partial<Record<GroupOp, Fold>> = {
   last: foldLast,
 };
 
-/** Shorter rows are not worth copying to the kernel. */
-const KERNEL_STEPS_MIN = 256;
+/** Shorter rows are not worth copying to the kernel. Longer ones must have their GroupRows to themselves. */
+export const KERNEL_STEPS_MIN = 256;
 
 let rowSums: RowSums | undefined;
 
@@ -65,49 +75,54 @@ let rowSums: RowSums | undefined;
  * Kahan's sum as Neumaier improved it. It begins with 0, which changes no sum but that of -0 alone, and that one the rest
  * turns into 0 anyway. Once the sum is infinite the rest is worthless; `finishGroup` leaves it out.
  */
-function foldSum(group: Group, values: Float64Array, present: Uint8Array): void {
+function foldSum(group: GroupRows, at: number, values: Float64Array, present: Uint8Array): void {
   if (present.length >= KERNEL_STEPS_MIN) {
     rowSums ??= new RowSums();
     rowSums.add(group, values, present);
     return;
   }
   const { values: sums, second: rests, present: seen } = group;
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     if (present[s] === 0) continue;
     const value = values[s]!;
-    const sum = sums[s]!;
+    const sum = sums[g]!;
     const total = sum + value;
-    rests[s]! += Math.abs(sum) >= Math.abs(value) ? sum - total + value : value - total + sum;
-    sums[s] = total;
-    seen[s] = 1;
+    rests[g]! += Math.abs(sum) >= Math.abs(value) ? sum - total + value : value - total + sum;
+    sums[g] = total;
+    seen[g] = 1;
   }
 }
 
 /** The plain mean; from the sample on that would overflow the sum, an incremental one. */
-function foldAverage(group: Group, values: Float64Array, present: Uint8Array): void {
+function foldAverage(
+  group: GroupRows,
+  at: number,
+  values: Float64Array,
+  present: Uint8Array,
+): void {
   const { values: sums, second: rests, present: seen, counts, incremental } = group;
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     if (present[s] === 0) continue;
     let value = values[s]!;
-    if (seen[s] === 0) {
-      seen[s] = 1;
-      sums[s] = value;
-      counts[s] = 1;
+    if (seen[g] === 0) {
+      seen[g] = 1;
+      sums[g] = value;
+      counts[g] = 1;
       continue;
     }
-    const count = counts[s]! + 1;
-    counts[s] = count;
-    let sum = sums[s]!;
-    let rest = rests[s]!;
-    if (incremental[s] === 0) {
+    const count = counts[g]! + 1;
+    counts[g] = count;
+    let sum = sums[g]!;
+    let rest = rests[g]!;
+    if (incremental[g] === 0) {
       const total = sum + value;
       if (Math.abs(total) !== Number.POSITIVE_INFINITY) {
-        rests[s] =
+        rests[g] =
           rest + (Math.abs(sum) >= Math.abs(value) ? sum - total + value : value - total + sum);
-        sums[s] = total;
+        sums[g] = total;
         continue;
       }
-      incremental[s] = 1;
+      incremental[g] = 1;
       sum /= count - 1;
       rest /= count - 1;
     }
@@ -118,81 +133,87 @@ function foldAverage(group: Group, values: Float64Array, present: Uint8Array): v
     const mean = sum + value;
     if (Math.abs(mean) === Number.POSITIVE_INFINITY) rest = 0;
     else rest += Math.abs(sum) >= Math.abs(value) ? sum - mean + value : value - mean + sum;
-    sums[s] = mean;
-    rests[s] = rest;
+    sums[g] = mean;
+    rests[g] = rest;
   }
 }
 
-function foldMin(group: Group, values: Float64Array, present: Uint8Array): void {
+function foldMin(group: GroupRows, at: number, values: Float64Array, present: Uint8Array): void {
   const { values: best, present: seen } = group;
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     if (present[s] === 0) continue;
     const value = values[s]!;
-    const known = best[s]!;
-    if (seen[s] === 0 || known > value || Number.isNaN(known)) best[s] = value;
-    seen[s] = 1;
+    const known = best[g]!;
+    if (seen[g] === 0 || known > value || Number.isNaN(known)) best[g] = value;
+    seen[g] = 1;
   }
 }
 
-function foldMax(group: Group, values: Float64Array, present: Uint8Array): void {
+function foldMax(group: GroupRows, at: number, values: Float64Array, present: Uint8Array): void {
   const { values: best, present: seen } = group;
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     if (present[s] === 0) continue;
     const value = values[s]!;
-    const known = best[s]!;
-    if (seen[s] === 0 || known < value || Number.isNaN(known)) best[s] = value;
-    seen[s] = 1;
+    const known = best[g]!;
+    if (seen[g] === 0 || known < value || Number.isNaN(known)) best[g] = value;
+    seen[g] = 1;
   }
 }
 
 function foldLast(
-  { values: latest, present: seen }: Group,
+  { values: latest, present: seen }: GroupRows,
+  at: number,
   values: Float64Array,
   present: Uint8Array,
 ): void {
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     if (present[s] === 0) continue;
-    latest[s] = values[s]!;
-    seen[s] = 1;
+    latest[g] = values[s]!;
+    seen[g] = 1;
   }
 }
 
-function foldCount(group: Group, _values: Float64Array, present: Uint8Array): void {
+function foldCount(group: GroupRows, at: number, _values: Float64Array, present: Uint8Array): void {
   const { values: counts, present: seen } = group;
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     const here = present[s]!;
-    counts[s]! += here;
-    seen[s]! |= here;
+    counts[g]! += here;
+    seen[g]! |= here;
   }
 }
 
-function foldGroup(group: Group, _values: Float64Array, present: Uint8Array): void {
+function foldGroup(group: GroupRows, at: number, _values: Float64Array, present: Uint8Array): void {
   const { values: ones, present: seen } = group;
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     if (present[s] === 0) continue;
-    ones[s] = 1;
-    seen[s] = 1;
+    ones[g] = 1;
+    seen[g] = 1;
   }
 }
 
 /** Welford's running variance: `values` sums the squared deviations, `second` is the mean. */
-function foldVariance(group: Group, values: Float64Array, present: Uint8Array): void {
+function foldVariance(
+  group: GroupRows,
+  at: number,
+  values: Float64Array,
+  present: Uint8Array,
+): void {
   const { values: squares, second: means, present: seen, counts } = group;
-  for (let s = 0; s < present.length; s++) {
+  for (let s = 0, g = at; s < present.length; s++, g++) {
     if (present[s] === 0) continue;
     const value = values[s]!;
-    if (seen[s] === 0) {
-      seen[s] = 1;
-      counts[s] = 1;
-      means[s] = value;
-      squares[s] = Number.isFinite(value) ? 0 : Number.NaN;
+    if (seen[g] === 0) {
+      seen[g] = 1;
+      counts[g] = 1;
+      means[g] = value;
+      squares[g] = Number.isFinite(value) ? 0 : Number.NaN;
       continue;
     }
-    const count = counts[s]! + 1;
-    counts[s] = count;
-    const deviation = value - means[s]!;
-    means[s]! += deviation / count;
-    squares[s]! += deviation * (value - means[s]!);
+    const count = counts[g]! + 1;
+    counts[g] = count;
+    const deviation = value - means[g]!;
+    means[g]! += deviation / count;
+    squares[g]! += deviation * (value - means[g]!);
   }
 }
 
@@ -200,7 +221,7 @@ function foldVariance(group: Group, values: Float64Array, present: Uint8Array): 
 export function addToGroup(op: GroupOp, group: Group, part: Group): void {
   if (op === "avg") addAverages(group, part);
   else if (op === "count") addCounts(group, part);
-  else FOLDS[op]?.(group, part.values, part.present);
+  else FOLDS[op]?.(group, 0, part.values, part.present);
   if (op !== "sum") return;
   for (let s = 0; s < part.second.length; s++) group.second[s]! += part.second[s]!;
 }
@@ -242,12 +263,12 @@ function addAverages(group: Group, part: Group): void {
   }
 }
 
-function meanOf({ values, second, counts, incremental }: Group, step: number): number {
+function meanOf({ values, second, counts, incremental }: GroupRows, step: number): number {
   const count = incremental[step] === 1 ? 1 : counts[step]!;
   return values[step]! / count + second[step]! / count;
 }
 
-export function finishGroup(op: GroupOp, group: Group): void {
+export function finishGroup(op: GroupOp, group: GroupRows): void {
   const { values, present, second, counts } = group;
   if (op !== "sum" && op !== "avg" && op !== "stddev" && op !== "stdvar") return;
   for (let s = 0; s < values.length; s++) {

@@ -1,8 +1,9 @@
 /** Which series an aggregation or a join puts together. */
+
 import type { Aggregate } from "../syntax/ast.ts";
 import { IdIndex } from "./hash-index.ts";
 import type { LabelMapper, LabelTable } from "./label-table.ts";
-import type { Series } from "./series.ts";
+import type { SeriesList } from "./series-list.ts";
 
 export function groupKeys(table: LabelTable, expr: Aggregate): LabelMapper {
   return table.signature(expr.grouping, !expr.without);
@@ -12,17 +13,22 @@ export function groupLabels(table: LabelTable, expr: Aggregate): LabelMapper {
   return expr.without ? groupKeys(table, expr) : table.keeping(expr.grouping);
 }
 
-/** In the order of their first series. */
-export function grouped(table: LabelTable, expr: Aggregate, series: readonly Series[]): Series[][] {
+/** The indexes of each group's series. Groups and their series follow `order`, or else that of the list. */
+export function grouped(
+  table: LabelTable,
+  expr: Aggregate,
+  { labels }: SeriesList,
+  order?: Int32Array,
+): Int32Array[] {
   const keyOf = groupKeys(table, expr);
   const index = new IdIndex();
-  const groups: Series[][] = [];
-  for (const one of series) {
-    const number = index.add(keyOf(one.labels));
-    if (number === groups.length) groups.push([one]);
-    else groups[number]!.push(one);
-  }
-  return groups;
+  const groupOf = new Int32Array(labels.length);
+  for (let i = 0; i < labels.length; i++) groupOf[i] = index.add(keyOf(labels[order?.[i] ?? i]!));
+  const groups = new Members(groupOf, index.size);
+  const { members } = groups;
+  if (order !== undefined)
+    for (let i = 0; i < members.length; i++) members[i] = order[members[i]!]!;
+  return Array.from({ length: index.size }, (_, group) => groups.of(group));
 }
 
 /** The members of numbered groups, each group's in ascending order. */

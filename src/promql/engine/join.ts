@@ -167,12 +167,12 @@ class Join {
   /** Only at steps at which both sides have something: elsewhere nothing is matched, and duplicates are no error. */
   #refuseDuplicates(members: Int32Array): void {
     const ones = this.#ones;
-    const active = (this.#active ??= stepsOf(this.#manys));
+    const active = (this.#active ??= this.#manys.presentSteps());
     for (let s = 0; s < active.length; s++) {
       if (active[s] === 0) continue;
       let first = -1;
       for (const member of members) {
-        if (ones.pageOf(member).present[ones.offsetOf(member) + s] === 0) continue;
+        if (!ones.isPresent(member, s)) continue;
         if (first >= 0) throw this.#duplicateError(ones.labels[first]!, ones.labels[member]!);
         first = member;
       }
@@ -196,17 +196,6 @@ class Join {
 
 function copiesOf(list: SeriesList, indexes: Int32Array): Series[] {
   return Array.from(indexes, (index) => list.read(index, newRow(list.steps)));
-}
-
-/** 1 where any series has a value. */
-function stepsOf(list: SeriesList): Uint8Array {
-  const steps = new Uint8Array(list.steps);
-  for (let i = 0; i < list.length; i++) {
-    const { present } = list.pageOf(i);
-    const at = list.offsetOf(i);
-    for (let s = 0; s < steps.length; s++) steps[s]! |= present[at + s]!;
-  }
-  return steps;
 }
 
 function resultLabels(

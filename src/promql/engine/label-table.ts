@@ -15,6 +15,12 @@ const METADATA_NAMES = [METRIC_NAME, "__type__", "__unit__"];
 /** The table reports its size each time it has so many more sets. */
 const SETS_PER_REPORT = 64;
 
+/** Label names. `bits` has bit (symbol % 32) of each, which rules out most others at once. */
+interface Names {
+  readonly symbols: readonly number[];
+  readonly bits: number;
+}
+
 export interface LabelTableOptions {
   /** Is told the table's memory as it grows. May throw. */
   readonly onGrowth?: (totalBytes: number) => void;
@@ -128,20 +134,22 @@ export class LabelTable {
   }
 
   keeping(names: readonly string[]): LabelMapper {
-    const symbols = this.#symbolsOf(names);
-    return (labels) => this.#filter(labels, symbols, true, false);
+    if (names.length === 0) return () => NO_LABELS;
+    const listed = this.#namesOf(names);
+    return (labels) => this.#filter(labels, listed, true, false);
   }
 
   dropping(names: readonly string[]): LabelMapper {
-    const symbols = this.#symbolsOf(names);
-    return (labels) => this.#filter(labels, symbols, false, false);
+    const listed = this.#namesOf(names);
+    return (labels) => this.#filter(labels, listed, false, false);
   }
 
   /** The key of `by` and `on`, for which an empty value is an absent one; or of `without` and `ignoring`, which drop the metric name too. */
   signature(names: readonly string[], isListed: boolean): LabelMapper {
     if (!isListed) return this.dropping([METRIC_NAME, ...names]);
-    const symbols = this.#symbolsOf(names);
-    return (labels) => this.#filter(labels, symbols, true, true);
+    if (names.length === 0) return () => NO_LABELS;
+    const listed = this.#namesOf(names);
+    return (labels) => this.#filter(labels, listed, true, true);
   }
 
   /** As `compareLabels`. The first `skipped` pairs are known to be equal. */
@@ -181,13 +189,14 @@ export class LabelTable {
     return labels as LabelSet;
   }
 
-  #symbolsOf(names: readonly string[]): readonly number[] {
-    return names.map((name) => this.symbols.ofText(name));
+  #namesOf(names: readonly string[]): Names {
+    const symbols = names.map((name) => this.symbols.ofText(name));
+    return { symbols, bits: symbols.reduce((bits, symbol) => bits | (1 << symbol), 0) };
   }
 
   #filter(
     labels: LabelSet,
-    names: readonly number[],
+    { symbols, bits }: Names,
     keepsListed: boolean,
     dropsEmpty: boolean,
   ): LabelSet {
@@ -201,9 +210,8 @@ export class LabelTable {
     for (let at = from; at < to; at++) {
       const pair = items[at]!;
       const name = pairs[2 * pair]!;
-      let i = 0;
-      while (i < names.length && names[i] !== name) i++;
-      if (i < names.length !== keepsListed) continue;
+      const isListed = (bits & (1 << name)) !== 0 && symbols.includes(name);
+      if (isListed !== keepsListed) continue;
       if (!dropsEmpty || pairs[2 * pair + 1] !== EMPTY_SYMBOL) items[end++] = pair;
     }
     return end - start === to - from ? labels : this.intern(end);

@@ -1,3 +1,4 @@
+import { freeBytes } from "../../base/free-bytes.ts";
 import { PointsJson } from "../../kernel/host/points-json.ts";
 import type { Grid } from "../plan/grid.ts";
 import { formatFloat } from "../syntax/go-text.ts";
@@ -206,7 +207,11 @@ function writeGrid(
     const times = Array.from({ length: grid.count }, (_, s) => grid.startMs + s * grid.stepMs);
     points.setHeads(times.map((timeMs) => `[${formatTimestamp(timeMs)},"`));
   }
+  const pointCount = series.reduce((sum, { values }) => sum + values.length, 0);
+  let pointsDone = 0;
   series.forEach(({ labels, steps, values, histograms = [] }, i) => {
+    out.progress = Math.min(i / series.length, pointsDone / pointCount);
+    pointsDone += values.length;
     if (i > 0) out.literal(SEPARATOR);
     out.reserve(metric.sizeOf(labels));
     metric.write(out, labels);
@@ -261,11 +266,21 @@ const SMALL_INTEGER = 1e9;
 /** Longest text of a number. */
 const NUMBER_MAX = 32;
 
+/** A text from this size and this share on gets a buffer for its projected size, which saves copying it again and again. */
+const PROJECTED_BYTES_MIN = 1 << 18;
+const PROGRESS_MIN = 1 / 256;
+
 class ByteBuilder {
   #buffer: Uint8Array<ArrayBuffer> = new Uint8Array(4096);
   /** Of the same bytes; both are replaced when the text grows. */
   view = new DataView(this.#buffer.buffer);
   length = 0;
+  /** The share of the text that is written, if it can be estimated. */
+  progress = 0;
+  /** What `checkSize` has allowed. The buffer may be larger, but memory that is never written is never taken. */
+  #checkedBytes = 4096;
+  /** The lesser of that and the buffer's size. */
+  #allowedBytes = 4096;
   readonly #encoder = new TextEncoder();
   readonly checkSize: (bytes: number) => void;
 
@@ -276,7 +291,8 @@ class ByteBuilder {
   /** At the end, alone in their buffer: between threads whole buffers are copied. */
   bytes(): Uint8Array {
     // Resizing copies. Less than this is not worth it.
-    if (this.#buffer.length - this.length > 4 * SLACK_BYTES) this.#resize(this.length);
+    const slackMax = this.length < PROJECTED_BYTES_MIN ? 4 * SLACK_BYTES : this.length / 8;
+    if (this.#buffer.length - this.length > slackMax) this.#resize(this.length);
     return this.#buffer.subarray(0, this.length);
   }
 
@@ -336,15 +352,31 @@ class ByteBuilder {
 
   reserve(more: number): void {
     const needed = this.length + more + SLACK_BYTES;
-    if (needed <= this.#buffer.length) return;
-    const size = Math.max(this.#buffer.length * 2, needed);
-    this.checkSize(size);
-    this.#resize(size);
+    if (needed > this.#allowedBytes) this.#grow(needed);
+  }
+
+  #grow(needed: number): void {
+    if (needed > this.#checkedBytes) {
+      this.#checkedBytes = Math.max(this.#checkedBytes * 2, needed);
+      this.checkSize(this.#checkedBytes);
+    }
+    const size = this.#checkedBytes;
+    const capacity = this.#buffer.length;
+    if (needed > capacity) {
+      const isProjected = needed > PROJECTED_BYTES_MIN && this.progress > PROGRESS_MIN;
+      const projected = Math.ceil((1.06 * needed) / this.progress);
+      this.#resize(isProjected ? Math.max(projected, Math.ceil(1.25 * capacity)) : size);
+    }
+    this.#allowedBytes = Math.min(size, this.#buffer.length);
   }
 
   /** The old buffer is free at once: answers can have hundreds of megabytes. */
   #resize(size: number): void {
-    this.#buffer = new Uint8Array(this.#buffer.buffer.transfer(size));
+    const old = this.#buffer;
+    // `transfer(size)` would write zeros to all of the new one.
+    this.#buffer = new Uint8Array(size);
+    this.#buffer.set(old.subarray(0, this.length));
+    freeBytes([old]);
     this.view = new DataView(this.#buffer.buffer);
   }
 }

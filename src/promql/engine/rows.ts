@@ -31,6 +31,23 @@ export function newRow(steps: number): Row {
   };
 }
 
+/** Shorter rows are copied in a loop, which is faster than a call of `set`. */
+export const LOOP_STEPS_MAX = 32;
+
+/** Fills `into` with the steps of `page` from `at` on. */
+export function copyRow(page: Row, at: number, { values, present }: Row): void {
+  const steps = values.length;
+  if (steps > LOOP_STEPS_MAX) {
+    values.set(page.values.subarray(at, at + steps));
+    present.set(page.present.subarray(at, at + steps));
+    return;
+  }
+  for (let s = 0; s < steps; s++) {
+    values[s] = page.values[at + s]!;
+    present[s] = page.present[at + s]!;
+  }
+}
+
 /** Zeros. */
 export function newValues(count: number): Float64Array {
   if (count <= 8 || 8 * count > PIECE_BYTES / 8) return new Float64Array(count);

@@ -1,14 +1,13 @@
 import type { HistogramRow } from "../../kernel/host/histogram-row.ts";
 import type { QueryBudget } from "./budget.ts";
 import type { LabelSet } from "./label-table.ts";
-import { newRow, type Row } from "./rows.ts";
-import type { Series } from "./series.ts";
+import { copyRow, LOOP_STEPS_MAX, newRow, type Row } from "./rows.ts";
+import type { Emit, Series } from "./series.ts";
 
 /** A page has about so many steps, and at least one row. */
 const PAGE_STEPS = 1 << 13;
 
-/** Shorter rows are copied in a loop, which is faster than making views. */
-const LOOP_STEPS_MAX = 64;
+const FREED = newRow(0);
 
 /** Series that an operator holds. Their rows lie one after the other in pages, so a series has no object or array of its own. */
 export class SeriesList {
@@ -23,6 +22,12 @@ export class SeriesList {
   constructor(steps: number) {
     this.steps = steps;
     this.#shift = Math.max(0, Math.floor(Math.log2(PAGE_STEPS / Math.max(1, steps))));
+  }
+
+  static of(steps: number, all: readonly Series[]): SeriesList {
+    const list = new SeriesList(steps);
+    for (const series of all) list.push(series);
+    return list;
   }
 
   get length(): number {
@@ -48,7 +53,26 @@ export class SeriesList {
     return (index & ((1 << this.#shift) - 1)) * this.steps;
   }
 
-  histogramsOf(index: number): HistogramRow | undefined {
+  isPresent(index: number, step: number): boolean {
+    return this.pageOf(index).present[this.offsetOf(index) + step] === 1;
+  }
+
+  valueAt(index: number, step: number): number {
+    return this.pageOf(index).values[this.offsetOf(index) + step]!;
+  }
+
+  /** 1 where any series has a value. */
+  presentSteps(): Uint8Array {
+    const steps = new Uint8Array(this.steps);
+    for (let i = 0; i < this.length; i++) {
+      const { present } = this.pageOf(i);
+      const at = this.offsetOf(i);
+      for (let s = 0; s < steps.length; s++) steps[s]! |= present[at + s]!;
+    }
+    return steps;
+  }
+
+  #histogramsOf(index: number): HistogramRow | undefined {
     return this.#histograms.size === 0 ? undefined : this.#histograms.get(index);
   }
 
@@ -72,35 +96,25 @@ export class SeriesList {
 
   /** A series whose arrays are those of `into`, to which its row is copied. */
   read(index: number, into: Row): Series {
-    const { steps } = this;
     const { values, present } = into;
-    const page = this.pageOf(index);
-    const at = this.offsetOf(index);
-    if (steps > LOOP_STEPS_MAX) {
-      values.set(page.values.subarray(at, at + steps));
-      present.set(page.present.subarray(at, at + steps));
-    } else {
-      for (let s = 0; s < steps; s++) {
-        values[s] = page.values[at + s]!;
-        present[s] = page.present[at + s]!;
-      }
-    }
+    copyRow(this.pageOf(index), this.offsetOf(index), into);
     const labels = this.labels[index]!;
     const dropName = this.dropNames[index]!;
-    return { labels, dropName, values, present, histograms: this.histogramsOf(index) };
+    return { labels, dropName, values, present, histograms: this.#histogramsOf(index) };
   }
 
-  /** Pushes copies of all series. */
-  emitTo(emit: (series: Series) => void): void {
+  /** Pushes copies of all series, or of those in `order`. */
+  emitTo(emit: Emit, order?: ArrayLike<number>): void {
     const row = newRow(this.steps);
-    for (let i = 0; i < this.length; i++) emit(this.read(i, row));
+    const count = order?.length ?? this.length;
+    for (let i = 0; i < count; i++) emit(this.read(order === undefined ? i : order[i]!, row));
   }
 
   /** Like `emitTo`, for the last time: pages are freed as they are passed, while the receiver may fill its own. */
-  drainTo(emit: (series: Series) => void): void {
+  drainTo(emit: Emit): void {
     const row = newRow(this.steps);
     for (let i = 0; i < this.length; i++) {
-      if (i > 0 && this.offsetOf(i) === 0) this.#pages[(i >>> this.#shift) - 1] = row;
+      if (i > 0 && this.offsetOf(i) === 0) this.#pages[(i >>> this.#shift) - 1] = FREED;
       const series = this.read(i, row);
       if (series.histograms !== undefined) this.#histograms.delete(i);
       emit(series);

@@ -1,52 +1,75 @@
 import { sortGo } from "../functions/go-sort.ts";
-import type { Series } from "./series.ts";
+import { labelOrder } from "./label-order.ts";
+import type { LabelTable } from "./label-table.ts";
+import type { Emit } from "./series.ts";
+import type { SeriesList } from "./series-list.ts";
 
 /**
  * At most k series of a group at a step, those with the greatest (`sign` 1) or least (-1) values: the best first, NaN last. Which ones of equal
  * series are chosen is up to the heap: this one is Go's, step by step, so that the choice is Prometheus'.
  */
-export function bestK(group: readonly Series[], step: number, k: number, sign: 1 | -1): Series[] {
+export function bestK(
+  list: SeriesList,
+  group: Int32Array,
+  step: number,
+  k: number,
+  sign: 1 | -1,
+): number[] {
   // The worst of the chosen is on top; NaN is worse than everything, itself included.
-  const isWorse = (a: Series, b: Series): boolean => {
-    const value = a.values[step]!;
-    return Number.isNaN(value) || value * sign < b.values[step]! * sign;
+  const isWorse = (a: number, b: number): boolean => {
+    const value = list.valueAt(a, step);
+    return Number.isNaN(value) || value * sign < list.valueAt(b, step) * sign;
   };
-  const heap: Series[] = [];
-  for (const series of group) {
-    if (series.present[step] === 0) continue;
+  const heap: number[] = [];
+  let worst = 0;
+  for (let i = 0; i < group.length; i++) {
+    const series = group[i]!;
+    if (!list.isPresent(series, step)) continue;
     if (heap.length < k) {
       heap.push(series);
       rise(heap, isWorse);
-      continue;
+    } else {
+      if (!isBetter(list.valueAt(series, step), worst, sign)) continue;
+      heap[0] = series;
+      sink(heap, isWorse);
     }
-    const worst = heap[0]!;
-    const isNaN = Number.isNaN(worst.values[step]!);
-    if (isNaN ? Number.isNaN(series.values[step]!) : !isWorse(worst, series)) continue;
-    heap[0] = series;
-    sink(heap, isWorse);
+    worst = list.valueAt(heap[0]!, step);
   }
   return sortGo(heap, (a, b) => isWorse(b, a));
 }
 
 /** Whether the best k are the same however the group is ordered: the one behind them is no match for the last of them. */
-export function isClear(group: readonly Series[], step: number, k: number, sign: 1 | -1): boolean {
-  const values = bestValues(group, step, k + 1, sign);
+export function isClear(
+  list: SeriesList,
+  group: Int32Array,
+  step: number,
+  k: number,
+  sign: 1 | -1,
+): boolean {
+  const values = bestValues(list, group, step, k + 1, sign);
   return values.length <= k || isBetter(values[k - 1]!, values[k]!, sign);
 }
 
 /** Whether they come in the same order, too. */
 export function isClearInOrder(
-  group: readonly Series[],
+  list: SeriesList,
+  group: Int32Array,
   step: number,
   k: number,
   sign: 1 | -1,
 ): boolean {
-  const values = bestValues(group, step, k + 1, sign);
+  const values = bestValues(list, group, step, k + 1, sign);
   return values.every((value, i) => i === 0 || isBetter(values[i - 1]!, value, sign));
 }
 
-function bestValues(group: readonly Series[], step: number, k: number, sign: 1 | -1): number[] {
-  return bestK(group, step, k, sign).map(({ values }) => values[step]!);
+function bestValues(
+  list: SeriesList,
+  group: Int32Array,
+  step: number,
+  k: number,
+  sign: 1 | -1,
+): number[] {
+  return bestK(list, group, step, k, sign).map((series) => list.valueAt(series, step));
 }
 
 function isBetter(value: number, other: number, sign: 1 | -1): boolean {
@@ -55,20 +78,33 @@ function isBetter(value: number, other: number, sign: 1 | -1): boolean {
 
 /** Series that are chosen at some steps, in the order in which they were first. */
 export class ChosenSeries {
-  readonly #steps = new Map<Series, Uint8Array>();
+  readonly #list: SeriesList;
+  readonly #steps = new Map<number, Uint8Array>();
+
+  constructor(list: SeriesList) {
+    this.#list = list;
+  }
 
   /** 1 where the series is chosen; for the caller to write. */
-  stepsOf(series: Series): Uint8Array {
+  stepsOf(series: number): Uint8Array {
     let steps = this.#steps.get(series);
     if (steps === undefined) {
-      steps = new Uint8Array(series.present.length);
+      steps = new Uint8Array(this.#list.steps);
       this.#steps.set(series, steps);
     }
     return steps;
   }
 
-  series(): Series[] {
-    return [...this.#steps].map(([series, present]) => ({ ...series, present }));
+  /** With a table, in the order of their labels. */
+  emitTo(emit: Emit, table?: LabelTable): void {
+    const chosen = [...this.#steps.keys()];
+    const labels = chosen.map((series) => this.#list.labels[series]!);
+    const order = table === undefined ? chosen : labelOrder(table, labels).map((i) => chosen[i]!);
+    let next = 0;
+    this.#list.emitTo((series) => {
+      series.present.set(this.stepsOf(order[next++]!));
+      emit(series);
+    }, order);
   }
 }
 

@@ -19,7 +19,7 @@ import type { Grid } from "../plan/grid.ts";
 import { type Call, type Expr, stringValue, unwrapParens } from "../syntax/ast.ts";
 import { formatShort, parseFloatGo, quoteGo } from "../syntax/go-text.ts";
 import { measured } from "./native-histogram.ts";
-import { type Bucket, bucketFraction, bucketQuantile } from "./quantile.ts";
+import { Buckets, bucketFraction, bucketQuantile } from "./quantile.ts";
 import { withQuantileLabel } from "./quantile-labels.ts";
 
 /** Series of one classic histogram, by upper bound. */
@@ -102,12 +102,13 @@ export function evaluateHistogramFunction(
   }
   const repairs = new Map<string, Repairs>();
   const { values, present } = newRow(grid.count);
+  const buckets = new Buckets();
   const estimateClassic = (histogram: ClassicHistogram, estimate: Estimate): void => {
     const [first, second] = estimate.scalars;
     const quantiles = must(first, "a scalar argument");
     present.fill(0);
     for (let s = 0; s < grid.count; s++) {
-      const buckets = bucketsAt(histogram, s);
+      readBuckets(histogram, s, buckets);
       if (buckets.length === 0) continue;
       present[s] = 1;
       if (!isQuantile) {
@@ -134,8 +135,9 @@ export function evaluateHistogramFunction(
   merger.emitTo(emit);
 }
 
-function commonSteps({ present }: Series, classic: ClassicHistogram): number[] {
-  return [...present.keys()].filter((s) => present[s] === 1 && bucketsAt(classic, s).length > 0);
+function commonSteps({ present }: Series, { all, buckets }: ClassicHistogram): number[] {
+  const hasBuckets = (s: number): boolean => buckets.some(({ series }) => all.isPresent(series, s));
+  return [...present.keys()].filter((s) => present[s] === 1 && hasBuckets(s));
 }
 
 /** Where a classic and a native histogram have the same labels, neither has a result. */
@@ -196,15 +198,17 @@ function classicHistograms(
     }
     histogram.buckets.push({ upperBound, series });
   }
+  for (const { buckets } of histograms.values()) {
+    buckets.sort((a, b) =>
+      a.upperBound === b.upperBound ? 0 : a.upperBound < b.upperBound ? -1 : 1,
+    );
+  }
   return histograms;
 }
 
-function bucketsAt(histogram: ClassicHistogram, step: number): Bucket[] {
-  const buckets: Bucket[] = [];
-  for (const { upperBound, series } of histogram.buckets) {
-    const { values, present } = histogram.all.pageOf(series);
-    const at = histogram.all.offsetOf(series) + step;
-    if (present[at] === 1) buckets.push({ upperBound, count: values[at]! });
+function readBuckets({ all, buckets }: ClassicHistogram, step: number, into: Buckets): void {
+  into.length = 0;
+  for (const { upperBound, series } of buckets) {
+    if (all.isPresent(series, step)) into.add(upperBound, all.valueAt(series, step));
   }
-  return buckets;
 }

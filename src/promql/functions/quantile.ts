@@ -25,62 +25,78 @@ export function quantileOfSorted(q: number, sorted: Float64Array): number {
   return sorted[lower]! * (1 - weight) + sorted[upper]! * weight;
 }
 
-export interface Bucket {
-  readonly upperBound: number;
-  count: number;
+/** The buckets of a classic histogram at one step, in columns that are used again for the next. */
+export class Buckets {
+  length = 0;
+  readonly bounds: number[] = [];
+  readonly counts: number[] = [];
+
+  /** In ascending order of bounds. The counts of equal bounds are added up. */
+  add(upperBound: number, count: number): void {
+    if (this.length > 0 && this.bounds[this.length - 1] === upperBound) {
+      this.counts[this.length - 1]! += count;
+      return;
+    }
+    this.bounds[this.length] = upperBound;
+    this.counts[this.length++] = count;
+  }
+
+  get hasInfinity(): boolean {
+    return this.length > 0 && this.bounds[this.length - 1] === Number.POSITIVE_INFINITY;
+  }
 }
 
 /** Relative differences of neighbouring buckets below this are taken for rounding errors. */
 const SMALL_DELTA = 1e-12;
 
-/** Sorts and changes `buckets`. `raised`: where counts fell from one bucket to the next. */
+/** Changes `buckets`. `raised`: where counts fell from one bucket to the next. */
 export function bucketQuantile(
   q: number,
-  buckets: Bucket[],
+  buckets: Buckets,
 ): { value: number; raised?: RaisedBuckets | undefined } {
   if (Number.isNaN(q)) return { value: Number.NaN };
   if (q < 0) return { value: Number.NEGATIVE_INFINITY };
   if (q > 1) return { value: Number.POSITIVE_INFINITY };
-  const merged = mergeBuckets(buckets);
-  if (merged === undefined) return { value: Number.NaN };
-  const raised = makeMonotonic(merged);
-  const last = merged.length - 1;
+  if (!buckets.hasInfinity) return { value: Number.NaN };
+  const raised = makeMonotonic(buckets);
+  const { bounds, counts } = buckets;
+  const last = buckets.length - 1;
   if (last < 1) return { value: Number.NaN };
-  const observations = merged[last]!.count;
+  const observations = counts[last]!;
   if (observations === 0) return { value: Number.NaN };
   let rank = q * observations;
-  let index = merged.findIndex(({ count }) => count >= rank);
-  if (index < 0 || index > last) index = last;
-  if (index === last) return { value: merged[last - 1]!.upperBound, raised };
-  const { upperBound: end, count: total } = merged[index]!;
+  let index = 0;
+  while (index < last && !(counts[index]! >= rank)) index++;
+  if (index === last) return { value: bounds[last - 1]!, raised };
+  const end = bounds[index]!;
   if (index === 0 && end <= 0) return { value: end, raised };
   let start = 0;
-  let count = total;
+  let count = counts[index]!;
   if (index > 0) {
-    const below = merged[index - 1]!;
-    start = below.upperBound;
-    count -= below.count;
-    rank -= below.count;
+    start = bounds[index - 1]!;
+    count -= counts[index - 1]!;
+    rank -= counts[index - 1]!;
   }
   return { value: start + (end - start) * (rank / count), raised };
 }
 
 /** The fraction of observations in [lower, upper], interpolated linearly within buckets. */
-export function bucketFraction(lower: number, upper: number, buckets: Bucket[]): number {
-  const merged = mergeBuckets(buckets);
-  if (merged === undefined) return Number.NaN;
-  const { count } = merged.at(-1) ?? { count: 0 };
+export function bucketFraction(lower: number, upper: number, buckets: Buckets): number {
+  if (!buckets.hasInfinity) return Number.NaN;
+  const count = buckets.counts[buckets.length - 1]!;
   if (count === 0 || Number.isNaN(lower) || Number.isNaN(upper)) return Number.NaN;
   if (lower >= upper) return 0;
-  return (rankOf(upper, merged, count) - rankOf(lower, merged, count)) / count;
+  return (rankOf(upper, buckets, count) - rankOf(lower, buckets, count)) / count;
 }
 
 /** How many observations lie below `value`. */
-function rankOf(value: number, buckets: readonly Bucket[], count: number): number {
+function rankOf(value: number, { bounds, counts, length }: Buckets, count: number): number {
   let rank = 0;
   // Observations are taken to be positive if the first bound is.
-  let lowerBound = buckets[0]!.upperBound > 0 ? 0 : Number.NEGATIVE_INFINITY;
-  for (const { upperBound, count: upTo } of buckets) {
+  let lowerBound = bounds[0]! > 0 ? 0 : Number.NEGATIVE_INFINITY;
+  for (let i = 0; i < length; i++) {
+    const upperBound = bounds[i]!;
+    const upTo = counts[i]!;
     if (lowerBound >= value) return Math.min(rank, count);
     if (upperBound > value) {
       // All of a bucket without a lower bound lies below any finite value.
@@ -94,34 +110,19 @@ function rankOf(value: number, buckets: readonly Bucket[], count: number): numbe
   return count;
 }
 
-/** Sorted by bound, equal bounds added up; undefined without a bucket for +Inf. */
-function mergeBuckets(buckets: Bucket[]): Bucket[] | undefined {
-  buckets.sort((a, b) =>
-    a.upperBound === b.upperBound ? 0 : a.upperBound < b.upperBound ? -1 : 1,
-  );
-  if (buckets.at(-1)?.upperBound !== Number.POSITIVE_INFINITY) return undefined;
-  const merged: Bucket[] = [];
-  for (const bucket of buckets) {
-    const last = merged.at(-1);
-    if (last !== undefined && last.upperBound === bucket.upperBound) last.count += bucket.count;
-    else merged.push({ ...bucket });
-  }
-  return merged;
-}
-
-function makeMonotonic(buckets: Bucket[]): RaisedBuckets | undefined {
+function makeMonotonic({ bounds, counts, length }: Buckets): RaisedBuckets | undefined {
   let raised: RaisedBuckets | undefined;
-  let previous = buckets[0]!.count;
-  for (const bucket of buckets.slice(1)) {
-    const { count } = bucket;
+  let previous = counts[0]!;
+  for (let i = 1; i < length; i++) {
+    const count = counts[i]!;
     if (count === previous) continue;
     if (almostEqual(previous, count)) {
-      bucket.count = previous;
+      counts[i] = previous;
     } else if (count < previous) {
-      bucket.count = previous;
+      counts[i] = previous;
       raised = {
-        minBound: raised?.minBound ?? bucket.upperBound,
-        maxBound: bucket.upperBound,
+        minBound: raised?.minBound ?? bounds[i]!,
+        maxBound: bounds[i]!,
         maxDifference: Math.max(raised?.maxDifference ?? 0, previous - count),
       };
     } else {

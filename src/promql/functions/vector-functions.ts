@@ -6,15 +6,13 @@ import {
   type EvalContext,
   executionError,
   ignoringHistograms,
-  materialized,
+  listed,
   mergingEquals,
   notImplemented,
-  releaseAll,
   stepTimesMs,
-  withMaterialized,
 } from "../engine/eval-context.ts";
 import { oncePerId } from "../engine/hash-index.ts";
-import { byLabels } from "../engine/label-order.ts";
+import { labelOrder } from "../engine/label-order.ts";
 import { type LabelSet, type LabelTable, NO_LABELS } from "../engine/label-table.ts";
 import { countPresent, type Emit, relabelled, type Series } from "../engine/series.ts";
 import type { Grid } from "../plan/grid.ts";
@@ -244,13 +242,12 @@ function sortByValue(context: EvalContext, call: Call, grid: Grid, emit: Emit): 
     return;
   }
   const sign = call.name === "sort_desc" ? -1 : 1;
-  const all = materialized(context, input, grid, ignoringHistograms);
-  byLabels(context.labels, all);
+  const all = listed(context, input, grid, ignoringHistograms);
+  const keys = Float64Array.from(all.labels, (_, series) => all.valueAt(series, 0) * sign);
   // NaN comes last in both directions, and before itself.
-  const isBefore = (a: Series, b: Series): boolean =>
-    Number.isNaN(b.values[0]!) || a.values[0]! * sign < b.values[0]! * sign;
-  for (const series of sortGo(all, isBefore)) emit(series);
-  releaseAll(context, all);
+  const isBefore = (a: number, b: number): boolean => Number.isNaN(keys[b]!) || keys[a]! < keys[b]!;
+  all.emitTo(emit, sortGo(Array.from(labelOrder(context.labels, all.labels)), isBefore));
+  all.release(context.budget);
 }
 
 function sortByLabel(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {
@@ -260,19 +257,19 @@ function sortByLabel(context: EvalContext, call: Call, grid: Grid, emit: Emit): 
   const keys = names.map((name) => symbols.ofText(stringValue(name) ?? ""));
   warnIfUnordered(context, call, grid);
   const isDescending = call.name === "sort_by_label_desc";
-  withMaterialized(context, must(input, "sort has an argument"), grid, (all) => {
-    byLabels(context.labels, all);
-    const isBefore = (a: Series, b: Series): boolean => {
-      for (const key of keys) {
-        const left = table.valueSymbol(a.labels, key);
-        const right = table.valueSymbol(b.labels, key);
-        if (left !== right)
-          return comesBefore(symbols.text(left), symbols.text(right)) !== isDescending;
-      }
-      return table.compare(a.labels, b.labels) < 0 !== isDescending;
-    };
-    for (const series of sortGo(all, isBefore)) emit(series);
-  });
+  const all = listed(context, must(input, "sort has an argument"), grid);
+  const { labels } = all;
+  const isBefore = (a: number, b: number): boolean => {
+    for (const key of keys) {
+      const left = table.valueSymbol(labels[a]!, key);
+      const right = table.valueSymbol(labels[b]!, key);
+      if (left === right) continue;
+      return comesBefore(symbols.text(left), symbols.text(right)) !== isDescending;
+    }
+    return table.compare(labels[a]!, labels[b]!) < 0 !== isDescending;
+  };
+  all.emitTo(emit, sortGo(Array.from(labelOrder(table, labels)), isBefore));
+  all.release(context.budget);
 }
 
 function labelReplace(context: EvalContext, call: Call, grid: Grid, emit: Emit): void {

@@ -7,7 +7,8 @@ import { must } from "../../base/assert.ts";
 import type { QueryBudget } from "../engine/budget.ts";
 import { grouped } from "../engine/grouping.ts";
 import type { LabelTable } from "../engine/label-table.ts";
-import type { Series } from "../engine/series.ts";
+import { copySeries, type Series } from "../engine/series.ts";
+import type { SeriesList } from "../engine/series-list.ts";
 import { bestK, ChosenSeries, isClear, isClearInOrder } from "../engine/top-k.ts";
 import type { Aggregate } from "../syntax/ast.ts";
 
@@ -25,44 +26,49 @@ export function candidateCount({ op, param }: Aggregate): number | undefined {
 export function candidatesOf(
   table: LabelTable,
   expr: Aggregate,
-  shard: readonly Series[],
+  shard: SeriesList,
   isInstant: boolean,
   budget: QueryBudget,
 ): Series[] {
   const [count, sign] = choiceOf(expr);
-  const chosen = new ChosenSeries();
+  const chosen = new ChosenSeries(shard);
   for (const group of grouped(table, expr, shard)) {
     // An instant query answers groups in the order of their first series, chosen or not.
-    if (isInstant) chosen.stepsOf(firstOf(table, group));
-    for (let s = 0; s < (shard[0]?.values.length ?? 0); s++) {
+    if (isInstant) chosen.stepsOf(firstOf(table, shard, group));
+    for (let s = 0; s < shard.steps; s++) {
       budget.checkStop();
-      for (const series of bestK(group, s, count + 1, sign)) chosen.stepsOf(series)[s] = 1;
+      for (const series of bestK(shard, group, s, count + 1, sign)) chosen.stepsOf(series)[s] = 1;
     }
   }
-  return chosen.series();
+  const candidates: Series[] = [];
+  chosen.emitTo((series) => candidates.push(copySeries(series)));
+  return candidates;
 }
 
 /** By labels. */
-function firstOf(table: LabelTable, group: readonly Series[]): Series {
-  return group.reduce((first, one) => (table.compare(one.labels, first.labels) < 0 ? one : first));
+function firstOf(table: LabelTable, { labels }: SeriesList, group: Int32Array): number {
+  return group.reduce((first, one) =>
+    table.compare(labels[one]!, labels[first]!) < 0 ? one : first,
+  );
 }
 
 /** Whether the candidates of all shards come to what all series would. */
 export function isDecided(
   table: LabelTable,
   expr: Aggregate,
-  candidates: readonly Series[],
+  candidates: SeriesList,
   isInstant: boolean,
   budget: QueryBudget,
 ): boolean {
   const [count, sign] = choiceOf(expr);
   const isSure = isInstant ? isClearInOrder : isClear;
-  return grouped(table, expr, candidates).every((group) =>
-    group[0]?.values.every((_, s) => {
+  for (const group of grouped(table, expr, candidates)) {
+    for (let s = 0; s < candidates.steps; s++) {
       budget.checkStop();
-      return isSure(group, s, count, sign);
-    }),
-  );
+      if (!isSure(candidates, group, s, count, sign)) return false;
+    }
+  }
+  return true;
 }
 
 function choiceOf(expr: Aggregate): [count: number, sign: 1 | -1] {

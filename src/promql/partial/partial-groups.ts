@@ -11,7 +11,7 @@ import { addToGroup, type Group, type GroupOp, newGroup } from "../engine/group.
 import { overlaidHistograms } from "../engine/histogram-steps.ts";
 import { HistogramTotals, type TotalsContext } from "../engine/histogram-totals.ts";
 import type { LabelSet, LabelTable } from "../engine/label-table.ts";
-import type { Series } from "../engine/series.ts";
+import { SeriesList } from "../engine/series-list.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
 import type { QueryPart } from "../plan/shardable.ts";
 import type { SharedExpr } from "../plan/shared.ts";
@@ -24,7 +24,7 @@ export interface GroupSource {
   opOf(call: Call): GroupOp | undefined;
   /** See EvalContext. */
   groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[];
-  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[];
+  candidatesOf(expr: Aggregate, gather: () => SeriesList): SeriesList;
 }
 
 export const LOCAL_GROUPS: GroupSource = {
@@ -60,14 +60,14 @@ export class PartialGroups implements GroupSource {
   }
 
   /** A candidate is a group of its own. */
-  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[] {
+  candidatesOf(expr: Aggregate, gather: () => SeriesList): SeriesList {
     const all = gather();
     const candidates = candidatesOf(this.#table, expr, all, this.#isInstant, this.#budget);
-    for (const { values } of all) this.#budget.releaseRow(values.length);
+    all.release(this.#budget);
     for (const { values } of candidates) this.#budget.holdRow(values.length);
     const groups = candidates.map((series) => ({ ...newGroup(expr.op, 0, series), ...series }));
     this.#groups.set(expr, groups);
-    return [];
+    return new SeriesList(all.steps);
   }
 
   /** The groups recorded for this expression or an equal one. Empty if it has no steps. */
@@ -80,6 +80,7 @@ export class PartialGroups implements GroupSource {
 
 interface GivenPart {
   readonly op: GroupOp;
+  readonly steps: number;
   readonly groups: readonly Group[];
 }
 
@@ -98,8 +99,12 @@ export class MergedGroups implements GroupSource {
     this.#context = context;
     const parts = queryParts(plan);
     const decoded = results.map((result) => decodePartialResult(table, result, parts));
-    for (const [i, { expr, op }] of parts.entries()) {
-      this.#given.set(expr, { op, groups: decoded.flatMap((result) => result[i] ?? []) });
+    for (const [i, { expr, op, grid }] of parts.entries()) {
+      this.#given.set(expr, {
+        op,
+        steps: grid.count,
+        groups: decoded.flatMap((result) => result[i] ?? []),
+      });
     }
     this.#isInstant = plan.isInstant;
     this.#budget = budget;
@@ -136,11 +141,11 @@ export class MergedGroups implements GroupSource {
     return [...groups.values()];
   }
 
-  candidatesOf(expr: Aggregate, gather: () => Series[]): Series[] {
+  candidatesOf(expr: Aggregate, gather: () => SeriesList): SeriesList {
     const given = this.#given.get(expr);
     if (given === undefined) return gather();
-    const candidates = [...given.groups];
-    for (const { values } of candidates) this.#budget.holdRow(values.length);
+    const candidates = SeriesList.of(given.steps, given.groups);
+    for (const { values } of given.groups) this.#budget.holdRow(values.length);
     if (!isDecided(this.#table, expr, candidates, this.#isInstant, this.#budget))
       this.needsWhole = true;
     return candidates;

@@ -3,7 +3,7 @@
  * extrapolation is near, the same is calculated with one division in place of six.
  */
 import { columnCount, columnTimes, columnValues, outputPresence, outputValues, scratchArea } from "../chunk/columns";
-import { endStep, firstEnd, putStep, range, steps, timeAt } from "./window-state";
+import { endStep, firstEnd, firstInWindows, putStep, range, steps, timeAt } from "./window-state";
 
 /** rate, increase and delta: the difference of a window, extrapolated to its bounds. */
 export function extrapolated(isCounter: bool, isRate: bool): u32 {
@@ -17,9 +17,9 @@ export function extrapolated(isCounter: bool, isRate: bool): u32 {
   // Indexes of samples below their predecessor, in order; those not above `low` have left the window.
   const resets = isCounter ? scratchArea(<usize>count * 4) : 0;
   let resetsFrom: u32 = 0;
-  const resetCount = isCounter ? findResets(values, count, resets) : 0;
-  let low: u32 = 0;
-  let high: u32 = 0;
+  let low = firstInWindows(times, count);
+  let high = low;
+  const resetCount = isCounter ? findResets(values, low, count, resets) : 0;
   let present: u32 = 0;
   // Globals would be loaded again after every store.
   const stepCount = steps;
@@ -124,10 +124,10 @@ function regularSteps(from: u32, stepsMax: u32, low: u32, size: u32, stride: u32
   return done;
 }
 
-/** Writes the indexes of the samples that are below their predecessor, and returns their number. */
-function findResets(values: usize, count: u32, resets: usize): u32 {
+/** Writes the indexes of the samples after `first` that are below their predecessor, and returns their number. */
+function findResets(values: usize, first: u32, count: u32, resets: usize): u32 {
   let found: u32 = 0;
-  for (let from: u32 = 1; from < count; from += 8) {
+  for (let from = first + 1; from < count; from += 8) {
     if (from + 8 <= count) {
       const at = values + (<usize>(from - 1) << 3);
       const a = v128.or(f64x2.lt(v128.load(at, 8), v128.load(at)), f64x2.lt(v128.load(at, 24), v128.load(at, 16)));

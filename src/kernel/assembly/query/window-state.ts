@@ -77,3 +77,16 @@ export function kahanAdd(value: f64): void {
   else kahanRest += value - total + kahanTotal;
   kahanTotal = total;
 }
+
+/** The index of the first sample after the beginning of the first window. A chunk often begins long before a short range. */
+export function firstInWindows(times: usize, count: u32): u32 {
+  const begin = firstEnd - range;
+  let low: u32 = 0;
+  let high = count;
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (timeAt(times, middle) <= begin) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -27,6 +27,7 @@ import {
   evalStart,
   evalStep,
   firstEnd,
+  firstInWindows,
   infinite,
   kahanAdd,
   kahanRest,
@@ -104,7 +105,7 @@ function instant(fn: u32): u32 {
   const out = outputValues();
   const presence = outputPresence();
   const count = columnCount();
-  let high: u32 = 0;
+  let high = firstInWindows(times, count);
   let present: u32 = 0;
   for (let s: u32 = 0; s < steps; s++) {
     const end = firstEnd + endStep * <f64>s;
@@ -135,8 +136,8 @@ function transitions(resetsOnly: bool): u32 {
   const out = outputValues();
   const presence = outputPresence();
   const count = columnCount();
-  let low: u32 = 0;
-  let high: u32 = 0;
+  let low = firstInWindows(times, count);
+  let high = low;
   let inside: u32 = 0;
   let present: u32 = 0;
   for (let s: u32 = 0; s < steps; s++) {
@@ -166,8 +167,8 @@ function direct(fn: u32): u32 {
   const leastSamples: u32 =
     fn == FN_IRATE || fn == FN_IDELTA || fn == FN_DERIV || fn == FN_PREDICT_LINEAR ? 2 : 1;
   if (fn == FN_MAD) scratchArea(<usize>count * 8);
-  let low: u32 = 0;
-  let high: u32 = 0;
+  let low = firstInWindows(times, count);
+  let high = low;
   let present: u32 = 0;
   for (let s: u32 = 0; s < steps; s++) {
     const end = firstEnd + endStep * <f64>s;
