@@ -74,6 +74,7 @@ test("operations give what they give on plain labels", () => {
       value,
       (all, mask, names, target, text) => {
         const table = new LabelTable({ hashMask: mask });
+        const remaining = new SetLabels(table, fetched(all), undefined, names);
         const narrowed = new SetLabels(table, fetched(all), names);
         for (const [i, labels] of all.entries()) {
           const id = table.of(labels);
@@ -82,6 +83,7 @@ test("operations give what they give on plain labels", () => {
           const added = text === "" ? [] : [{ name: target, value: text }];
           const cases = [
             [narrowed.of(i), kept],
+            [remaining.of(i), rest],
             [table.keeping(names)(id), kept],
             [table.dropping(names)(id), rest],
             [table.signature(names, true)(id), kept.filter((label) => label.value !== "")],

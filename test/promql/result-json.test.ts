@@ -127,3 +127,30 @@ test("a vector of any labels and values reads back", () => {
     }),
   );
 });
+
+test("a large grid reads back however its size is spread over its series", () => {
+  const grid = { startMs: 0, stepMs: 1000, count: 200 };
+  const steps = Uint32Array.from({ length: grid.count }, (_, step) => step);
+  for (const isLong of [() => true, (i: number) => i < 60, (i: number) => i > 300]) {
+    const series = Array.from({ length: 400 }, (_, i) => ({
+      labels: table.of([{ name: "i", value: isLong(i) ? "x".repeat(5000) : "x" }]),
+      steps,
+      values: new Float64Array(grid.count).fill(isLong(i) ? 1 / 3 : 1),
+    }));
+    let checkedBytes = 0;
+    const json = resultJson(
+      { kind: "grid", table, grid, series },
+      (bytes) => (checkedBytes = bytes),
+    );
+    const result = series.map(({ labels, values }) => ({
+      metric: { i: table.value(labels, "i") },
+      values: Array.from(values, (value, step) => [step, String(value)]),
+    }));
+    assert.ok(Buffer.from(json).toString() === JSON.stringify({ resultType: "matrix", result }));
+    assert.ok(
+      checkedBytes >= json.length && checkedBytes <= 2 * json.length,
+      "the size is checked",
+    );
+    assert.ok(json.buffer.byteLength <= 1.125 * json.length, "little of the buffer is unused");
+  }
+});

@@ -48,6 +48,10 @@ export class ReplicaReader implements SeriesReader {
     return this.#dropReplica(this.#reader.labels(this.#groups[series]![0]!));
   }
 
+  labelsWithoutMetadata(series: number): LabelSet {
+    return this.#dropReplica(this.#reader.labelsWithoutMetadata(this.#groups[series]![0]!));
+  }
+
   load(kernel: QueryKernel, series: number, range: LoadRange): number {
     const group = this.#groups[series]!;
     if (group.length === 1) return this.#reader.load(kernel, group[0]!, range);

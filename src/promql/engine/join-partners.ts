@@ -44,6 +44,7 @@ export function materializedRight(
       seriesCount: reader.seriesCount,
       resolutionMs: reader.resolutionMs,
       labels: (series) => reader.labels(series),
+      labelsWithoutMetadata: (series) => reader.labelsWithoutMetadata(series),
       members: (series) => reader.members(series),
       load: (kernel, series, range) =>
         hasResult && isUnmatched[series] === true ? 0 : reader.load(kernel, series, range),
@@ -87,7 +88,7 @@ function unmatchedSeries(reader: SeriesReader, signature: LabelMapper, wanted: I
   const firsts: number[] = [];
   const isUnmatched: boolean[] = [];
   for (let series = 0; series < reader.seriesCount; series++) {
-    const key = signature(reader.labels(series));
+    const key = signature(reader.labelsWithoutMetadata(series));
     const number = seen.add(key);
     const isFirst = number === firsts.length;
     isUnmatched.push(isFirst && wanted.find(key) < 0);

@@ -10,7 +10,7 @@ export const NO_LABELS = 0 as LabelSet;
 export type LabelMapper = (labels: LabelSet) => LabelSet;
 
 /** Labels that describe the metric, not the thing measured: what a function drops from its result. */
-const METADATA_NAMES = [METRIC_NAME, "__type__", "__unit__"];
+export const METADATA_NAMES: readonly string[] = [METRIC_NAME, "__type__", "__unit__"];
 
 /** The table reports its size each time it has so many more sets. */
 const SETS_PER_REPORT = 64;

@@ -266,9 +266,9 @@ const SMALL_INTEGER = 1e9;
 /** Longest text of a number. */
 const NUMBER_MAX = 32;
 
-/** A text from this size and this share on gets a buffer for its projected size, which saves copying it again and again. */
+/** A text from this size on gets a buffer for its projected size, which saves copying it again and again. */
 const PROJECTED_BYTES_MIN = 1 << 18;
-const PROGRESS_MIN = 1 / 256;
+const PROJECTED_GROWTH_MAX = 16;
 
 class ByteBuilder {
   #buffer: Uint8Array<ArrayBuffer> = new Uint8Array(4096);
@@ -361,11 +361,10 @@ class ByteBuilder {
       this.checkSize(this.#checkedBytes);
     }
     const size = this.#checkedBytes;
-    const capacity = this.#buffer.length;
-    if (needed > capacity) {
-      const isProjected = needed > PROJECTED_BYTES_MIN && this.progress > PROGRESS_MIN;
-      const projected = Math.ceil((1.06 * needed) / this.progress);
-      this.#resize(isProjected ? Math.max(projected, Math.ceil(1.25 * capacity)) : size);
+    if (needed > this.#buffer.length) {
+      const isProjected = needed > PROJECTED_BYTES_MIN && this.progress > 0;
+      const growth = Math.min(Math.max(1.06 / this.progress, 1.25), PROJECTED_GROWTH_MAX);
+      this.#resize(isProjected ? Math.ceil(needed * growth) : size);
     }
     this.#allowedBytes = Math.min(size, this.#buffer.length);
   }

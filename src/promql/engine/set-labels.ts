@@ -9,6 +9,7 @@ export class SetLabels {
   readonly #set: SeriesLabels;
   readonly #text: Buffer;
   readonly #wanted: ReadonlySet<number> | undefined;
+  readonly #dropped: ReadonlySet<number>;
   /** By series: its LabelSet plus 1, or 0. */
   readonly #known: Int32Array;
   /** The columns below are by the set's own symbols. This one has the table's symbol plus 1, or 0. */
@@ -17,13 +18,19 @@ export class SetLabels {
   /** For a value, two numbers: the name (plus 1) that it last stood with, and that pair. */
   readonly #lastPairs: Int32Array;
 
-  /** With `namesWanted`, other labels are left out. */
-  constructor(table: LabelTable, set: SeriesLabels, namesWanted?: readonly string[]) {
+  /** With `namesWanted`, other labels are left out; `namesDropped` always are. */
+  constructor(
+    table: LabelTable,
+    set: SeriesLabels,
+    namesWanted?: readonly string[],
+    namesDropped: readonly string[] = [],
+  ) {
     this.#table = table;
     this.#set = set;
     const { buffer, byteOffset, length } = set.symbolBytes;
     this.#text = Buffer.from(buffer, byteOffset, length);
     this.#wanted = namesWanted && new Set(namesWanted.map((name) => table.symbols.ofText(name)));
+    this.#dropped = new Set(namesDropped.map((name) => table.symbols.ofText(name)));
     const symbolCount = set.symbolOffsets.length - 1;
     const seriesCount = set.labelOffsets.length - 1;
     table.holdColumns(4 * seriesCount + 13 * symbolCount);
@@ -48,7 +55,9 @@ export class SetLabels {
     for (let i = from; i < to; i++) {
       const name = labels[2 * i]!;
       if (nameStates[name] === UNKNOWN) {
-        nameStates[name] = this.#wanted?.has(this.#symbol(name)) === false ? UNWANTED : WANTED;
+        const symbol = this.#symbol(name);
+        const isWanted = this.#wanted?.has(symbol) !== false && !this.#dropped.has(symbol);
+        nameStates[name] = isWanted ? WANTED : UNWANTED;
       }
       if (nameStates[name] === UNWANTED) continue;
       const value = labels[2 * i + 1]!;

@@ -5,7 +5,7 @@ import { refuseUnknownEncodings } from "../../storage/opaque-chunks.ts";
 import { trimToLifetimes } from "../functions/spans/lifetimes.ts";
 import { hasWindows, readSpans } from "../functions/spans/read-spans.ts";
 import { labelOrder } from "./label-order.ts";
-import { type LabelSet, LabelTable } from "./label-table.ts";
+import { type LabelSet, LabelTable, METADATA_NAMES } from "./label-table.ts";
 import { SetLabels } from "./set-labels.ts";
 
 /** What of a series is loaded into the columns of the kernel. */
@@ -28,6 +28,8 @@ export interface SeriesReader {
   /** Of the coarsest downsampled data; 0: there are raw samples only. */
   readonly resolutionMs: number;
   labels(series: number): LabelSet;
+  /** As `dropMetadata` of `labels`, without interning the full set. */
+  labelsWithoutMetadata(series: number): LabelSet;
   /** The series of the set that make up this one: its replicas, in order of preference. */
   members(series: number): readonly number[];
   /** Gives the number of samples. Some may lie outside of the range. */
@@ -39,7 +41,9 @@ export class SetReader implements SeriesReader {
   readonly set: EncodedSeriesSet;
   readonly resolutionMs: number;
   readonly table: LabelTable;
-  readonly #labels: SetLabels;
+  readonly #labelsWanted: readonly string[] | undefined;
+  #labels: SetLabels | undefined;
+  #withoutMetadata: SetLabels | undefined;
   /** Annotations about histograms name the metric, so their series get it back where it was left out. */
   readonly #omittedName: string | undefined;
 
@@ -55,7 +59,7 @@ export class SetReader implements SeriesReader {
     this.set = set;
     this.resolutionMs = coarsestOf(set, times);
     this.table = table;
-    this.#labels = new SetLabels(table, set, labelsWanted);
+    this.#labelsWanted = labelsWanted;
     const { histogram, floatHistogram } = CHUNK_ENCODING;
     const isOmitted =
       labelsWanted?.includes(METRIC_NAME) === false &&
@@ -94,9 +98,20 @@ export class SetReader implements SeriesReader {
   }
 
   labels(series: number): LabelSet {
+    this.#labels ??= new SetLabels(this.table, this.set, this.#labelsWanted);
     const labels = this.#labels.of(series);
     const name = this.#omittedName;
     return name === undefined ? labels : this.table.with(labels, METRIC_NAME, name);
+  }
+
+  labelsWithoutMetadata(series: number): LabelSet {
+    this.#withoutMetadata ??= new SetLabels(
+      this.table,
+      this.set,
+      this.#labelsWanted,
+      METADATA_NAMES,
+    );
+    return this.#withoutMetadata.of(series);
   }
 
   /** Series indexes in the order of their labels, so that ties are broken the same way on every run. */

@@ -27,6 +27,7 @@ import { type Grid, subqueryGrid, type WindowEnds, windowEnds } from "../plan/gr
 import {
   type Call,
   type Expr,
+  hasFixedName,
   type MatrixSelector,
   type Subquery,
   unwrapParens,
@@ -111,7 +112,10 @@ export function evaluateRangeFunction(
     emitResult(full, dropName);
   };
   const isCounter = info.range?.counter !== undefined;
-  overColumns(evaluator, input, grid, each, { isCounter, windowUse: use });
+  // Annotations can take a fixed name from the selector.
+  const dropsMetadata =
+    !keepsName && !delayed && input.kind === "matrix-selector" && hasFixedName(input.selector);
+  overColumns(evaluator, input, grid, each, { isCounter, windowUse: use, dropsMetadata });
 }
 
 /** `rate` or `increase` where some data is downsampled. Calls `use` with each series' result in the kernel. */
@@ -259,6 +263,8 @@ type UseColumns = (
 interface LoadOptions {
   readonly isCounter?: boolean;
   readonly windowUse?: WindowUse;
+  /** Series without histograms may come without their metric name and the like. */
+  readonly dropsMetadata?: boolean;
 }
 
 function loadRange(input: MatrixSelector, grid: Grid, options: LoadOptions): LoadRange {
@@ -289,11 +295,14 @@ export function overColumns(
   const range = loadRange(input, grid, options);
   const isChecked = reader.resolutionMs > 0 && evaluator.hintsOf(input.selector).isBounded === true;
   kernel.prepare(grid.count);
-  for (let i = 0; i < reader.seriesCount; i++) {
+  let i = 0;
+  const reload = (shown: ShownAggregate): number => reader.load(kernel, i, { ...range, shown });
+  for (; i < reader.seriesCount; i++) {
     evaluator.budget.checkStop();
     if (isChecked) checkWholeWindows(kernel, reader, i, windowsOf(input, grid), grid.count);
     if (reader.load(kernel, i, range) === 0) continue;
-    use(reader.labels(i), false, (shown) => reader.load(kernel, i, { ...range, shown }));
+    const isBare = options.dropsMetadata === true && kernel.histograms.sampleCount === 0;
+    use(isBare ? reader.labelsWithoutMetadata(i) : reader.labels(i), false, reload);
   }
 }
 
