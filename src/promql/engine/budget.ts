@@ -22,8 +22,11 @@ const BYTES_PER_SAMPLE = 9;
 /** Histograms count as a sample per so many bytes, which is never more than Prometheus counts. */
 const HISTOGRAM_BYTES_PER_SAMPLE = 32;
 
-/** Of a series that is held, beside its samples: labels, their key, and the objects around them. */
+/** What the tenant's limit counts for a series that is held, beside its samples: its labels, and the objects around them. */
 const ROW_BYTES = 1000;
+
+/** The objects alone. The process's budget counts these, and the labels by the size of the LabelTable. */
+const ROW_OBJECT_BYTES = 400;
 
 /** For each step of the longest grid: times, and the columns of the series that is passing through. */
 const WORKING_BYTES_PER_STEP = 48;
@@ -43,11 +46,12 @@ export class QueryBudget {
   readonly #samplesMax: number;
   readonly #samplesByMemory: number;
   #held = 0;
+  #rows = 0;
   #rowBytes = 0;
   #peak = 0;
   /** These three count towards the process's budget only. */
   #labelTableBytes = 0;
-  #labelBytes = 0;
+  #objectBytes = 0;
   #workingBytes = 0;
   #stopChecks = 0;
 
@@ -90,13 +94,14 @@ export class QueryBudget {
 
   /** A series with a row of steps. Its labels can take more than its samples. */
   holdRow(steps: number): void {
+    this.#rows++;
     this.#rowBytes += ROW_BYTES;
     this.hold(steps);
   }
 
   /** A series of the result or a group, with so many samples. */
   holdLabelled(samples: number): void {
-    this.#labelBytes += ROW_BYTES;
+    this.#objectBytes += ROW_OBJECT_BYTES;
     this.hold(samples);
   }
 
@@ -108,6 +113,7 @@ export class QueryBudget {
   }
 
   releaseRow(steps: number): void {
+    this.#rows--;
     this.#rowBytes -= ROW_BYTES;
     this.release(steps);
   }
@@ -155,9 +161,9 @@ export class QueryBudget {
   }
 
   #reserve(heldBytes: number): void {
-    this.#limits.reserve?.(
-      heldBytes + this.#labelTableBytes + this.#labelBytes + this.#workingBytes,
-    );
+    const estimatedLabelBytes = this.#rows * (ROW_BYTES - ROW_OBJECT_BYTES);
+    const ownBytes = this.#labelTableBytes + this.#objectBytes + this.#workingBytes;
+    this.#limits.reserve?.(heldBytes - estimatedLabelBytes + ownBytes);
   }
 
   release(samples: number): void {
