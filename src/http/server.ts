@@ -19,6 +19,7 @@ import fastify, {
   type RouteOptions,
 } from "fastify";
 import type { Registry } from "prom-client";
+import { Bag } from "../base/bag.ts";
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -130,7 +131,7 @@ export class HttpServer {
   readonly #requestLog: RequestLog;
   readonly #readTimeouts: ReadTimeouts;
   readonly #knownPaths = new KnownPaths();
-  readonly #unfinished = new Set<ServerResponse>();
+  readonly #unfinished = new Bag<ServerResponse>();
   readonly #sockets = new Set<IncomingMessage["socket"]>();
   readonly #tlsSockets = new Set<IncomingMessage["socket"]>();
   readonly #answerListeners: AnswerListener[] = [];
@@ -247,7 +248,7 @@ export class HttpServer {
 
   async #drain(): Promise<void> {
     this.files.stop();
-    for (const response of this.#unfinished) {
+    for (const response of this.#unfinished.items()) {
       if (!response.headersSent) response.setHeader("connection", "close");
     }
     // Node takes a connection that has never said anything for a request under way, and would wait for it.
@@ -361,11 +362,11 @@ export class HttpServer {
     const writtenBefore = request.raw.socket.bytesWritten;
     const auditedAddress = isAudited(request) ? request.ip : undefined;
     metrics.inflight = (metrics.inflight ?? 0) + 1;
-    this.#unfinished.add(response);
+    const forget = this.#unfinished.add(response);
     if (this.#shutdown !== undefined) void reply.header("connection", "close");
     response.once("close", () => {
       metrics.inflight = (metrics.inflight ?? 1) - 1;
-      this.#unfinished.delete(response);
+      forget();
       request.bodyMemory?.close();
       const durationMs = this.#clock.monotonicMs() - startMs;
       const status = response.writableEnded ? response.statusCode : STATUS_CLIENT_GONE;

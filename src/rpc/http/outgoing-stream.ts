@@ -136,7 +136,7 @@ class OutgoingStream {
   readonly #options: StreamOptions;
   readonly #clock: Clock;
   /** In the order of their sending, and so of their ends of time. */
-  readonly #pending = new Map<number, PendingCall>();
+  #pending = new Map<number, PendingCall>();
   readonly #reader: MessageReader;
   readonly #connecting: Timer;
   /** Before the stream is open. */
@@ -276,6 +276,8 @@ class OutgoingStream {
     const pending = this.#pending.get(call);
     if (pending === undefined) return undefined;
     this.#pending.delete(call);
+    // The discarded tables of a long-lived Map would keep finished calls, and their pushes, alive (base/bag.ts).
+    if (this.#pending.size === 0) this.#pending = new Map();
     pending.signal?.removeEventListener("abort", pending.onAbort);
     return pending;
   }

@@ -11,6 +11,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Duplex } from "node:stream";
 import type { Registry } from "prom-client";
 import { assert } from "../../base/assert.ts";
+import { Bag } from "../../base/bag.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -99,7 +100,7 @@ export class RpcServer {
   readonly #server: AnyServer;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #sockets = new Set<Socket>();
-  readonly #unfinished = new Set<ServerResponse>();
+  readonly #unfinished = new Bag<ServerResponse>();
   readonly #streams = new Set<IncomingStream>();
   readonly #refusalsLoggedMs = new Map<string, number>();
   readonly #limiters: Readonly<Record<"pushes" | "reads", BodyLimiter>>;
@@ -158,7 +159,7 @@ export class RpcServer {
   }
 
   async #drain(): Promise<void> {
-    for (const response of this.#unfinished) {
+    for (const response of this.#unfinished.items()) {
       if (!response.headersSent) response.setHeader("connection", "close");
     }
     for (const stream of this.#streams) stream.goAway();
@@ -332,10 +333,10 @@ export class RpcServer {
     const startMs = this.#clock.monotonicMs();
     metrics.inflight = (metrics.inflight ?? 0) + 1;
     metrics.requestBytes.observe(sizeBytes);
-    this.#unfinished.add(response);
+    const forget = this.#unfinished.add(response);
     response.once("close", () => {
       metrics.inflight = (metrics.inflight ?? 1) - 1;
-      this.#unfinished.delete(response);
+      forget();
       const hasResponded = response.writableEnded;
       if (!hasResponded) gone.abort(new OpError("canceled", "the caller disconnected"));
       const status = hasResponded ? response.statusCode : STATUS_CALLER_GONE;
