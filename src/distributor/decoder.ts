@@ -12,7 +12,7 @@ import type { Share } from "../base/work.ts";
 import { IntakeKernel, type IntakeLimits, type IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
-import { copyRows, type WriteBatch } from "../write/batch.ts";
+import { copyRows, sizeBytesOf, type WriteBatch } from "../write/batch.ts";
 import { type ByteColumn, selectBytes } from "../write/rows.ts";
 import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
 import { intakeLimits, seriesRules } from "./intake-limits.ts";
@@ -112,7 +112,7 @@ export class Decoder {
     const labelsOf = (wanted: Uint32Array): ByteColumn =>
       this.#decodeLabels(request, forKernel, version, wanted);
     const batch = copyRows(rows, tenant, labelsOf);
-    this.#deps.noteGarbage?.(batch.ids.buffer.byteLength);
+    this.#deps.noteGarbage?.(sizeBytesOf(batch));
     return decoded(rows, batch);
   }
 

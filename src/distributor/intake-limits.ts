@@ -54,8 +54,8 @@ export function intakeLimits(
     // A translated body has created timestamps only if its own protocol's option asks for them.
     wantsZeros: !hasOldMembers && (format !== "2.0" || limits.createdTimestampZeroIngestionEnabled),
     minute: Math.floor(nowMs / 60_000) % 2 ** 16,
-    ...(hasHaTracker && limits.acceptHaSamples ? { ha: haLabels(limits) } : {}),
-    ...(relabel === undefined ? {} : { relabel }),
+    ha: hasHaTracker && limits.acceptHaSamples ? haLabels(limits) : undefined,
+    relabel,
   };
 }
 

@@ -298,14 +298,13 @@ export class Ingester implements LocalIngester {
       const catchingUp = this.#shipping?.missedDeletions.applyAfterPause();
       const checked = this.#starts.check(tenant, open, rows);
       if (counting || flushed || catchingUp || checked) {
-        rows = rows.kept();
         const [next, earlier] = await Promise.all([checked, flushed, counting, catchingUp]);
         rows = next ?? rows;
         if (earlier?.timestampsMs.length) await this.#pushEarlier(tenant, batchRows(earlier));
         this.#askLog(rows.size);
         open = this.#tenants.getLive(tenant);
       }
-      return await (open ? this.#pushOpen(open, rows) : this.#pushNew(tenant, rows.kept()));
+      return await (open ? this.#pushOpen(open, rows) : this.#pushNew(tenant, rows));
     } finally {
       this.#admission.leave(sizeBytes);
     }

@@ -29,13 +29,10 @@ export interface PushRows {
   /** False rules out a zero at a start timestamp, without decoding the rows here. */
   readonly mayGetZero: (head: Head) => boolean;
   readonly isFailover: boolean;
-  /** A copy of the rows. */
   readonly batch: () => SeriesBatch;
-  /** The same rows in arrays that stay as they are over an await. */
-  kept(): PushRows;
 }
 
-/** The arrays may be views of a kernel memory. */
+/** The batch must not change. */
 export function batchRows(batch: SeriesBatch): PushRows {
   const sampleCount = batch.sampleOffsets[batch.seriesCount] ?? 0;
   return {
@@ -49,8 +46,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
     append: (head, limits) => head.append(batch, { ...limits, isFailover: batch.isFailover }),
     mayGetZero: () => true,
     isFailover: batch.isFailover === true,
-    batch: () => copyBatch(batch),
-    kept: () => batchRows(copyBatch(batch)),
+    batch: () => batch,
   };
 }
 
@@ -76,7 +72,6 @@ export function frameRows(frame: Uint8Array): PushRows {
     mayGetZero: (head) => head.mayFrameGetZero(frame),
     isFailover: isFailoverFrame(frame),
     batch: () => ({ ...decodeRows(frame), isFailover: rows.isFailover }),
-    kept: () => rows,
   };
   return isInOrderFrame(frame) ? inOrderOnly(rows) : rows;
 }
@@ -96,7 +91,6 @@ function inOrderOnly(rows: PushRows): PushRows {
       ...rows.append(head, { ...limits, outOfOrderWindowMs: 0 }),
       refused: [],
     }),
-    kept: () => inOrderOnly(rows.kept()),
   };
 }
 
@@ -106,22 +100,4 @@ function malformedError({ malformed, offsetBytes }: PushFrameMalformed): OpError
     `malformed push frame: ${malformed} (at byte ${offsetBytes}). Nothing of it was stored; the sender is not a distributor, or runs another version`,
     { offsetBytes },
   );
-}
-
-function copyBatch(batch: SeriesBatch): SeriesBatch {
-  const { seriesCount, labels, histograms, isFailover } = batch;
-  return {
-    seriesCount,
-    isFailover,
-    ids: batch.ids.slice(),
-    sampleOffsets: batch.sampleOffsets.slice(),
-    timestampsMs: batch.timestampsMs.slice(),
-    values: batch.values.slice(),
-    startAgesMs: batch.startAgesMs?.slice(),
-    histograms: histograms && {
-      bytes: histograms.bytes.slice(),
-      offsets: histograms.offsets.slice(),
-    },
-    ...(labels ? { labels: { bytes: labels.bytes.slice(), offsets: labels.offsets.slice() } } : {}),
-  };
 }

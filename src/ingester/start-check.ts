@@ -33,7 +33,7 @@ export class StartCheck {
     const batch = mayGetZero ? rows.batch() : undefined;
     const due = batch ? rowsDue(tenant, batch) : [];
     if (before === undefined && due.length === 0) return undefined;
-    const checked = batch ? this.#checked(name, batch, due) : rows.kept();
+    const checked = batch ? this.#checked(name, batch, due) : rows;
     const turn = Promise.resolve(before).then(() => checked);
     this.#waiting.set(name, turn);
     const end = (): void => void (this.#waiting.get(name) === turn && this.#waiting.delete(name));

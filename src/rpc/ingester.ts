@@ -46,8 +46,7 @@ export interface LocalIngester extends IngesterClient {
 }
 
 /**
- * Samples of several series of one tenant, struct of arrays. The arrays may be views of a kernel memory that
- * the caller reuses: an implementation reads (copies, encodes) them before its first await.
+ * Samples of several series of one tenant, struct of arrays. The caller must not change the arrays after a push.
  *
  *     series i: id bytes ids[16*i .. 16*i+16], samples sampleOffsets[i] .. sampleOffsets[i+1]
  *     labels, if sent: canonical label bytes labels.bytes[labels.offsets[i] .. labels.offsets[i+1]], empty where not sent

@@ -58,6 +58,15 @@ export async function resendUnknown(
   return [...renumbered(response.rejected, rows), ...renumbered(rejected, unknown)];
 }
 
+/** Of all columns of a batch. */
+export function sizeBytesOf(rows: SeriesBatch): number {
+  const sizeOf = (column: ByteColumn | undefined): number =>
+    column === undefined ? 0 : column.bytes.length + column.offsets.byteLength;
+  const { seriesCount, values, startAgesMs, histograms, labels } = rows;
+  const fixedBytes = 24 * seriesCount + 4 + 16 * values.length + (startAgesMs?.byteLength ?? 0);
+  return fixedBytes + sizeOf(histograms) + sizeOf(labels);
+}
+
 /** Makes a batch of rows that are views of memory which will be reused. All columns share one allocation. */
 export function copyRows(
   rows: Omit<WriteBatch, "tenant" | "labelsOf">,
@@ -66,24 +75,24 @@ export function copyRows(
 ): WriteBatch {
   const { seriesCount, ids, tokens, sampleOffsets, timestampsMs, values } = rows;
   const { startAgesMs, histograms, labels } = rows;
-  const sizeOf = (column: ByteColumn | undefined): number =>
-    column === undefined ? 0 : column.bytes.length + column.offsets.byteLength;
-  const fixedBytes = 24 * seriesCount + 4 + 16 * values.length + (startAgesMs?.byteLength ?? 0);
-  const memory = Buffer.allocUnsafeSlow(fixedBytes + sizeOf(histograms) + sizeOf(labels));
-  let end = 0;
-  const copy = <Column extends ArrayBufferView & { readonly length: number }>(
-    Type: new (buffer: ArrayBuffer, at: number, length: number) => Column,
+  const { buffer, byteOffset } = Buffer.allocUnsafe(sizeBytesOf(rows));
+  let end = byteOffset;
+  // Between arrays of one type `set` copies bits, so a NaN keeps its payload.
+  const filled = <Column extends { byteLength: number; set(source: Column): void }>(
+    target: Column,
     source: Column,
   ): Column => {
-    memory.set(new Uint8Array(source.buffer, source.byteOffset, source.byteLength), end);
+    target.set(source);
     end += source.byteLength;
-    return new Type(memory.buffer, end - source.byteLength, source.length);
+    return target;
   };
-  // The widest elements come first, which keeps every column aligned.
-  const times = copy<BigInt64Array>(BigInt64Array, timestampsMs);
-  const floats = copy<Float64Array>(Float64Array, values);
-  const words = (column: Uint32Array): Uint32Array => copy<Uint32Array>(Uint32Array, column);
-  const bytes = (column: Uint8Array): Uint8Array => copy<Uint8Array>(Uint8Array, column);
+  // Pooled buffers start at a multiple of 8. The widest elements come first, which keeps every column aligned.
+  const times = filled<BigInt64Array>(new BigInt64Array(buffer, end, values.length), timestampsMs);
+  const floats = filled<Float64Array>(new Float64Array(buffer, end, values.length), values);
+  const words = (column: Uint32Array): Uint32Array =>
+    filled<Uint32Array>(new Uint32Array(buffer, end, column.length), column);
+  const bytes = (column: Uint8Array): Uint8Array =>
+    filled<Uint8Array>(new Uint8Array(buffer, end, column.length), column);
   const messageOffsets = histograms && words(histograms.offsets);
   const labelOffsets = labels && words(labels.offsets);
   return {

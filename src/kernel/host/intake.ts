@@ -46,9 +46,9 @@ export interface IntakeLimits {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
   /** Absent: HA is off for the tenant. */
-  readonly ha?: HaLabels;
+  readonly ha?: HaLabels | undefined;
   /** Runs between HA and validation. Outcomes are remembered until `forgetTenant`. */
-  readonly relabel?: RelabelSeries;
+  readonly relabel?: RelabelSeries | undefined;
   /** Absent: "1.0". */
   readonly format?: IntakeFormat;
   /** Absent: they are accepted without a limit. */
