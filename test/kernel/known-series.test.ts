@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { namedSeries, writeBody } from "../testkit/remote-write.ts";
+import { type LabelPairs, namedSeries, wireSeries, writeBody } from "../testkit/remote-write.ts";
 import { copied, LIMITS, NOW, newKernel, rowsOf } from "./intake-fixture.ts";
 
 test("tenants share nothing but the memory", () => {
@@ -84,4 +84,35 @@ test("churn: the table answers as a plain set does", () => {
     }),
     { numRuns: 40 },
   );
+});
+
+test("bytes that only look like a final sample are not taken for one", () => {
+  const short: LabelPairs = [["__name__", "m"]];
+  const bodies = [
+    [wireSeries(short, [[NOW, 1]])],
+    [wireSeries(short, [[NOW, 0]])],
+    [
+      wireSeries(short, [
+        [NOW - 1, 1],
+        [NOW, 2],
+      ]),
+      wireSeries(short, [[NOW + 1, 0]]),
+    ],
+    // The value ends in the tag and length of a sample field, 18 and 9 bytes before the end of the series.
+    [
+      wireSeries([...short, ["a", `x\x12\x10${"y".repeat(16)}`]], []),
+      wireSeries(short, [[NOW, 3]]),
+    ],
+    [wireSeries([...short, ["a", "x\x12\x10yyyyyyy"]], [[NOW, 0]])],
+    [wireSeries([...short, ["a", "z".repeat(200)]], [[NOW, 4]])],
+  ].map((series) => writeBody(...series));
+  const kernel = newKernel();
+  const rowsIn = (one: typeof kernel, body: Uint8Array): unknown[] => {
+    const { ids, sampleOffsets, timestampsMs, values } = rowsOf(one.decode("t", body, LIMITS));
+    return [[...ids], [...sampleOffsets], [...timestampsMs], [...values]];
+  };
+  for (const body of [...bodies, ...bodies]) {
+    assert.deepEqual(rowsIn(kernel, body), rowsIn(newKernel(0), body));
+  }
+  assert.equal(kernel.knownSeries, 4);
 });

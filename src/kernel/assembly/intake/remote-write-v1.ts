@@ -15,6 +15,7 @@ import { bump } from "./report";
 import {
   beginSeries,
   finishSeries,
+  lookUpSeries,
   malformed,
   noteCreatedTime,
   noteExemplar,
@@ -37,10 +38,12 @@ const HISTOGRAM_TAG: u32 = 34;
 const CREATED_TAG: u32 = 48;
 
 const AHEAD_SERIES: u32 = 32;
-/** Per series: 0 hash of its leading labels, 16 u32 its start, 20 u32 the end of those labels, 24 u32 its end. */
+/** Per series: 0 hash of its leading labels, 16 u32 its start, 20 u32 the end of those labels, 24 u32 its end, 28 u32 its table entry or 0. */
 const AHEAD_BYTES: u32 = 32;
 const AHEAD: usize = memory.data(AHEAD_SERIES * AHEAD_BYTES, 16);
 let aheadCount: u32 = 0;
+/** Until a guess of `guessLabelsEnd` is wrong in this request. */
+let mayGuess = true;
 
 let walkAt: usize = 0;
 let isEmpty = true;
@@ -49,6 +52,7 @@ let otherFields: u32 = 0;
 
 export function beginRequestV1(start: usize): void {
   walkAt = start;
+  mayGuess = true;
   isEmpty = true;
   otherFields = 0;
 }
@@ -91,19 +95,53 @@ function lookAhead(p: usize, stop: usize, end: usize): usize {
     const next = readField(p, end);
     if (next == 0 || fieldTag != 10) break;
     const start = payloadAt;
-    const labelsEnd = skipShortLabels(start, next);
-    murmur3(start, <u32>(labelsEnd - start), tenantSeed);
     const ahead = AHEAD + count * AHEAD_BYTES;
-    store<u64>(ahead, hashLow);
-    store<u64>(ahead, hashHigh, 8);
     store<u32>(ahead, start, 16);
-    store<u32>(ahead, labelsEnd, 20);
     store<u32>(ahead, next, 24);
+    hashLabels(ahead, start, guessLabelsEnd(start, next));
     p = next;
   }
   aheadCount = count;
   warmKnownSeries(AHEAD, AHEAD_BYTES, count);
+  for (let i: u32 = 0; i < count; i++) confirmGuess(AHEAD + i * AHEAD_BYTES);
   return p;
+}
+
+// @ts-ignore: decorator
+@inline
+function hashLabels(ahead: usize, start: usize, labelsEnd: usize): void {
+  murmur3(start, <u32>(labelsEnd - start), tenantSeed);
+  store<u64>(ahead, hashLow);
+  store<u64>(ahead, hashHigh, 8);
+  store<u32>(ahead, labelsEnd, 20);
+}
+
+/**
+ * Walking the labels is a chain of dependent loads. Most series end in their only sample, with a 6-byte time: a field of 18 bytes, or of
+ * 9 if the value is zero.
+ */
+// @ts-ignore: decorator
+@inline
+function guessLabelsEnd(start: usize, end: usize): usize {
+  if (mayGuess && end - start > 18) {
+    const fieldBytes = select<u32>(18, 9, <u32>load<u16>(end - 18) == (SAMPLE_TAG | (16 << 8)));
+    if (<u32>load<u16>(end - fieldBytes) == (SAMPLE_TAG | ((fieldBytes - 2) << 8))) return end - fieldBytes;
+  }
+  return skipShortLabels(start, end);
+}
+
+/** The table's keys are hashes of whole label fields, so a hit proves the guess. Otherwise the labels are walked. */
+// @ts-ignore: decorator
+@inline
+function confirmGuess(ahead: usize): void {
+  const entry = lookUpSeries(load<u64>(ahead), load<u64>(ahead, 8));
+  store<u32>(ahead, entry, 28);
+  if (entry != 0) return;
+  const start = <usize>load<u32>(ahead, 16);
+  const labelsEnd = skipShortLabels(start, load<u32>(ahead, 24));
+  if (labelsEnd == load<u32>(ahead, 20)) return;
+  mayGuess = false;
+  hashLabels(ahead, start, labelsEnd);
 }
 
 /** Every sender writes the labels first, and few are longer than 127 bytes: tag and length in one read, which may run into the slack. */
@@ -147,13 +185,15 @@ function walkSeries(ahead: usize, hasCreatedTimes: bool): i32 {
   }
   if (labelsEnd == 0) return rejectSeries(METRIC_NAME_MISSING);
   let labelsLength = <u32>(labelsEnd - labelsAt);
-  if (labelsEnd == hashedEnd) return finishSeries(load<u64>(ahead), load<u64>(ahead, 8), labelsAt, labelsLength);
+  if (labelsEnd == hashedEnd) {
+    return finishSeries(load<u64>(ahead), load<u64>(ahead, 8), load<u32>(ahead, 28), labelsAt, labelsLength);
+  }
   if (scattered) {
     labelsLength = gatherLabels(start, end);
     labelsAt = addressOf(gathered);
   }
   murmur3(labelsAt, labelsLength, tenantSeed);
-  return finishSeries(hashLow, hashHigh, labelsAt, labelsLength);
+  return finishSeries(hashLow, hashHigh, 0, labelsAt, labelsLength);
 }
 
 /** Copies the label fields of a (well-formed) series together; returns their length. */

@@ -134,7 +134,7 @@ function walkSeries(start: usize, end: usize): i32 {
   labelTextBytes += refsTextBytes + (refsTextBytes >> 7) + refCount;
   if (labelTextBytes > <u64>load<u32>(control, DECODED_BYTES_MAX)) return LABELS_TOO_LARGE;
   noteMetricType(metricType);
-  const code = finishSeries(refsLow, refsHigh, 0, 0);
+  const code = finishSeries(refsLow, refsHigh, 0, 0, 0);
   if ((metricType | lastRef) != 0) {
     bump(REQUEST_METADATA);
     if (isSeriesValid) listSeriesMetadata(metricType, helpRef, unitRef);

@@ -287,12 +287,19 @@ export function rejectSeries(code: i32): i32 {
   return blameSeries(code, count - sampleCount + histograms, 0, 0);
 }
 
-/** `rawLow/High`: the series' key in the table. The label fields are those of 1.0; in 2.0 they are made when needed. */
-export function finishSeries(rawLow: u64, rawHigh: u64, labelsAt: usize, labelsLength: u32): i32 {
+export function lookUpSeries(rawLow: u64, rawHigh: u64): usize {
+  return findSeries(rawLow, rawHigh, tenant);
+}
+
+/**
+ * `rawLow/High`: the series' key in the table; `found`: its entry, or 0 to look it up. The label fields are those of 1.0; in 2.0 they
+ * are made when needed.
+ */
+export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: usize, labelsLength: u32): i32 {
   const floats = count - sampleCount;
   add(REQUEST_SAMPLES, floats);
   isSeriesValid = false;
-  const entry = findSeries(rawLow, rawHigh, tenant);
+  const entry = found != 0 ? found : lookUpSeries(rawLow, rawHigh);
   // Whether `canonical` has this series' labels.
   let hasLabels = entry == 0;
   let idLow: u64 = 0;
