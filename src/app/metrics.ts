@@ -4,10 +4,16 @@ import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { BuildView } from "../ui/views.ts";
 
+/** Sampling the event loop's lag every 10 ms, the default, would be most of an idle process's wake-ups. */
+const LAG_PERIOD_MS = 100;
+
 /** Every App has a registry of its own: two of them can live in one process. */
 export function newRegistry(build: BuildView, target: string): Registry {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: LAG_PERIOD_MS });
+  for (const statistic of ["min", "max", "mean", "p50", "p90", "p99"]) {
+    subtractPeriod(registry.getSingleMetric(`nodejs_eventloop_lag_${statistic}_seconds`) as Gauge);
+  }
   new Gauge({
     name: "cortex_build_info",
     help: "1 for the build of this process.",
@@ -24,6 +30,13 @@ export function newRegistry(build: BuildView, target: string): Registry {
     1,
   );
   return registry;
+}
+
+/** prom-client reports the whole time between two samples as lag. */
+function subtractPeriod(gauge: Gauge): void {
+  const set = gauge.set.bind(gauge);
+  gauge.set = (_labels: unknown, seconds?: unknown): void =>
+    set(Math.max(0, Number(seconds) - LAG_PERIOD_MS / 1000));
 }
 
 export function budgetMetrics(

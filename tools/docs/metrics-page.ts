@@ -51,6 +51,9 @@ export async function metricsPage(): Promise<string> {
 Metrics named \`cortex_…\` have the same meaning as in Mimir, so its dashboards and alerts work;
 \`muninn_…\` metrics are specific to Muninn. The \`user\` label is the tenant.
 
+The statistics \`nodejs_eventloop_lag_…_seconds\` are sampled every 100 ms, and do not include that
+period.
+
 Generated from the metrics registry by \`node tools/generate-docs.ts\`.
 
 | Metric | Type | Labels | Meaning |
