@@ -12,12 +12,23 @@ const WIDTH_MIN = 9;
 const WIDTH_MAX = 12;
 const TABLE_SIZE = 1 << WIDTH_MAX;
 const NONE = -1;
+const SLOT_BITS = WIDTH_MAX + 1;
+
+/** The writer's table, with linear probing. A slot is `(prefix code << 8 | byte) << WIDTH_MAX | code`, or 0 if free. */
+const slots = new Int32Array(1 << SLOT_BITS);
+
+/** The slot that holds the key, or the free one where it belongs. */
+function slotOf(key: number): number {
+  let at = Math.imul(key, 0x9e3779b1) >>> (32 - SLOT_BITS);
+  while (slots[at] !== 0 && slots[at]! >>> WIDTH_MAX !== key) at = (at + 1) % slots.length;
+  return at;
+}
 
 export function lzwCompress(input: Uint8Array): Uint8Array {
   const bits = new BitWriter(input.length);
   let width = WIDTH_MIN;
   let last = END;
-  let table = new Map<number, number>();
+  slots.fill(0);
   let code = NONE;
   /** Counts the entry that the reader makes for the code just written; false: the table was full and is empty now. */
   const countEntry = (): boolean => {
@@ -27,20 +38,24 @@ export function lzwCompress(input: Uint8Array): Uint8Array {
     bits.write(CLEAR, width);
     width = WIDTH_MIN;
     last = END;
-    table = new Map();
+    slots.fill(0);
     return false;
   };
   bits.write(CLEAR, width);
   for (const byte of input) {
+    if (code === NONE) {
+      code = byte;
+      continue;
+    }
     const key = (code << 8) | byte;
-    const known = code === NONE ? byte : table.get(key);
-    if (known !== undefined) {
-      code = known;
+    const at = slotOf(key);
+    if (slots[at] !== 0) {
+      code = slots[at]! & (TABLE_SIZE - 1);
       continue;
     }
     bits.write(code, width);
     code = byte;
-    if (countEntry()) table.set(key, last);
+    if (countEntry()) slots[at] = (key << WIDTH_MAX) | last;
   }
   if (code !== NONE) {
     bits.write(code, width);
