@@ -141,7 +141,10 @@ test("a query that needs more than the heap of its thread fails alone", async ()
   }
   const ask = (query: string) =>
     muninn.request(`/prometheus/api/v1/query?query=${encodeURIComponent(query)}`, { tenant: "t" });
-  for (const query of ["m * on(instance, letters) m", "sort(m)"]) {
+  // Stored labels stay outside the heap. Values that a query makes are strings: here 200 MB of them.
+  assert.equal((await ask("count(sort(m * on(instance, letters) m))")).status, 200);
+  const joined = `label_join(m, "long", "-"${', "letters"'.repeat(28)})`;
+  for (const query of [`count(${joined})`, `sort(${joined})`]) {
     const { status, body } = await ask(query);
     assert.equal(status, 422, body.slice(0, 1000));
     assert.match(body, /a worker thread ran out of JavaScript heap/);
