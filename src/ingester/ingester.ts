@@ -104,7 +104,7 @@ export class Ingester implements LocalIngester {
     this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#seriesLimit = new SeriesLimit(deps);
     this.#failover = new FailoverReads(deps.clock, this.#turns);
-    this.#starts = new StartCheck(deps.peerSamples);
+    this.#starts = new StartCheck(deps.clock, deps.peerSamples);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
       this.#shipping = new Shipping(options, { ...deps, ...deps.storage, tenants: this.#tenants });
@@ -190,7 +190,7 @@ export class Ingester implements LocalIngester {
     for (const { rate } of this.#tenants.all()) rate.tick(RATE_TICK_MS);
   }
 
-  /** Refuses pushes from now on, lets those under way finish, writes the log out; with `flush` everything goes to the bucket first. */
+  /** Refuses pushes from now on, also those that still wait, writes the log out; with `flush` everything goes to the bucket first. */
   async stop({ flush = this.#options.flushOnShutdown } = {}): Promise<void> {
     if (this.#state === "stopped") return;
     const wasRunning = this.#state === "running";
@@ -287,7 +287,6 @@ export class Ingester implements LocalIngester {
   }
 
   async #push(tenant: string, rows: PushRows): Promise<PushResponse> {
-    this.#mustRun();
     this.#askLog(rows.size);
     const sizeBytes = this.#admission.enter(rows.size);
     try {
@@ -328,7 +327,6 @@ export class Ingester implements LocalIngester {
     }
     let labelsFollow = false;
     try {
-      // The log may have filled up or closed meanwhile.
       this.#askLog(rows.size);
       const answer = await this.#pushOpen(tenant, rows);
       labelsFollow = answer.unknownSeries.length > 0;
@@ -356,7 +354,9 @@ export class Ingester implements LocalIngester {
     throw new OpError("starting", `the ingester is starting (${this.#state}); retry in a moment`);
   }
 
+  /** Again after every wait: the flush on shutdown may have cut the head meanwhile. */
   #askLog(size: PushRows["size"]): void {
+    this.#mustRun();
     const refused = this.#wal?.admit(logBytes(size, this.#options.wal.pendingBytesMax));
     if (refused) throw refused;
   }

@@ -1,9 +1,10 @@
 /**
  * A zero at a start timestamp is wrong only if the series has a sample between it and the zero's own sample: it then reads as a
  * counter reset. The head sees only what this replica has received. So in a cluster a start reaches the head only after a complete
- * read of the peers has found no later sample. In any doubt it is dropped, and the sample is stored without a zero.
+ * read of the peers has found no such sample. In any doubt it is dropped, and the sample is stored without a zero.
  */
 import { minOf } from "../base/arrays.ts";
+import { afterIo, type Clock } from "../base/clock.ts";
 import type { PeerSamples } from "../replication/peer-samples.ts";
 import type { SeriesBatch } from "../rpc/ingester.ts";
 import { decodeLastSamples } from "../rpc/last-samples.ts";
@@ -12,15 +13,35 @@ import { frameRows, type PushRows } from "./push-rows.ts";
 import type { Tenant } from "./tenants.ts";
 
 const READS_IN_FLIGHT_MAX = 256;
+/** A read with this many samples takes no more pushes. */
+const SHARED_SAMPLES_MAX = 4096;
+
+/** One that may get a zero. */
+interface Sample {
+  readonly id: Uint8Array;
+  /** Index in its batch. */
+  readonly at: number;
+  readonly timeMs: number;
+  readonly ageMs: number;
+}
+
+interface Read {
+  readonly samples: Sample[];
+  readonly result: ReturnType<PeerSamples>;
+}
 
 export class StartCheck {
+  readonly #clock: Clock;
   readonly #peerSamples: PeerSamples | undefined;
   /** By tenant, the last push that waits. Later ones queue behind it, or they would make its samples late. */
   readonly #waiting = new Map<string, Promise<unknown>>();
+  /** By tenant. The pushes of one turn of the event loop share a read, so a busy ingester makes fewer. */
+  readonly #nextReads = new Map<string, Read>();
   #reads = 0;
 
   /** Without `peerSamples` this ingester has every sample. */
-  constructor(peerSamples: PeerSamples | undefined) {
+  constructor(clock: Clock, peerSamples: PeerSamples | undefined) {
+    this.#clock = clock;
     this.#peerSamples = peerSamples;
   }
 
@@ -31,9 +52,9 @@ export class StartCheck {
     // A waiting push may yet create the series.
     const mayGetZero = rows.size.hasStarts && (before || !tenant || rows.mayGetZero(tenant.head));
     const batch = mayGetZero ? rows.batch() : undefined;
-    const due = batch ? rowsDue(tenant, batch) : [];
+    const due = batch ? samplesDue(tenant, batch) : [];
     if (before === undefined && due.length === 0) return undefined;
-    const checked = batch ? this.#checked(name, batch, due) : rows;
+    const checked = batch && due.length > 0 ? this.#checked(name, batch, due) : rows;
     const turn = Promise.resolve(before).then(() => checked);
     this.#waiting.set(name, turn);
     const end = (): void => void (this.#waiting.get(name) === turn && this.#waiting.delete(name));
@@ -41,95 +62,66 @@ export class StartCheck {
     return turn;
   }
 
-  async #checked(name: string, batch: SeriesBatch, due: readonly number[]): Promise<PushRows> {
+  async #checked(name: string, batch: SeriesBatch, due: readonly Sample[]): Promise<PushRows> {
+    const read = this.#nextRead(name);
+    const first = read.samples.length;
+    for (const sample of due) read.samples.push(sample);
+    const previousMs = await read.result;
     const startAgesMs = new Uint32Array(batch.values.length);
-    if (due.length > 0 && this.#reads < READS_IN_FLIGHT_MAX) {
-      const samples = samplesOfSeries(batch, due);
-      const startsMs = samples.map(({ at }) => startMs(batch, at));
-      this.#reads++;
-      const newestMs = await this.#peerSamples?.(name, withZeros(batch, samples), minOf(startsMs));
-      this.#reads--;
-      for (const [index, { at }] of samples.entries()) {
-        // At the same time, the real sample wins when replicas are merged.
-        const isClear = (newestMs?.[index] ?? Infinity) <= (startsMs[index] as number);
-        if (isClear) startAgesMs[at] = batch.startAgesMs?.[at] ?? 0;
-      }
+    for (const [index, { at, timeMs, ageMs }] of due.entries()) {
+      // At the same time, the real sample wins when replicas are merged.
+      if ((previousMs?.[first + index] ?? Infinity) <= timeMs - ageMs) startAgesMs[at] = ageMs;
     }
     const frame = encodePushFrame({ ...batch, startAgesMs });
     return frameRows(batch.isFailover ? asFailoverFrame(frame) : frame);
   }
+
+  #nextRead(name: string): Read {
+    const open = this.#nextReads.get(name);
+    if (open !== undefined && open.samples.length < SHARED_SAMPLES_MAX) return open;
+    const samples: Sample[] = [];
+    const read = { samples, result: this.#readAfterIo(name, samples) };
+    this.#nextReads.set(name, read);
+    return read;
+  }
+
+  async #readAfterIo(name: string, samples: readonly Sample[]): Read["result"] {
+    await new Promise<void>((resolve) => afterIo(this.#clock, resolve));
+    if (this.#nextReads.get(name)?.samples === samples) this.#nextReads.delete(name);
+    if (this.#reads >= READS_IN_FLIGHT_MAX) return undefined;
+    const fromMs = minOf(samples.map(({ timeMs, ageMs }) => timeMs - ageMs));
+    this.#reads++;
+    const result = await this.#peerSamples?.(name, batchOf(samples), fromMs);
+    this.#reads--;
+    return result;
+  }
 }
 
-/** The sample's own time if it has no start. */
-function startMs({ timestampsMs, startAgesMs }: SeriesBatch, at: number): number {
-  return Number(timestampsMs[at]) - (startAgesMs?.[at] ?? 0);
-}
-
-/** The rows that may get a zero for all that this ingester knows: usually only the first after a counter's start. */
-function rowsDue(tenant: Tenant | undefined, batch: SeriesBatch): number[] {
-  const { seriesCount, ids, sampleOffsets, startAgesMs, labels } = batch;
+/** Those that may get a zero for all that this ingester knows: usually only the first after a counter's start. */
+function samplesDue(tenant: Tenant | undefined, batch: SeriesBatch): Sample[] {
+  const { seriesCount, ids, sampleOffsets, timestampsMs, startAgesMs } = batch;
   const last = tenant && decodeLastSamples(tenant.head.lastSamples(ids), seriesCount);
   const blocksEndMs = tenant?.blocks.endMs ?? -Infinity;
-  const due: number[] = [];
+  const due: Sample[] = [];
   for (let row = 0; row < seriesCount; row++) {
     const fromMs = Math.max(blocksEndMs, Number(last?.[row]?.time ?? -Infinity) + 1);
     for (let at = sampleOffsets[row] as number; at < (sampleOffsets[row + 1] as number); at++) {
-      if (!startAgesMs?.[at] || startMs(batch, at) < fromMs) continue;
-      due.push(row);
-      break;
+      const [timeMs, ageMs] = [Number(timestampsMs[at]), startAgesMs?.[at] ?? 0];
+      if (ageMs === 0 || timeMs - ageMs < fromMs) continue;
+      due.push({ id: ids.subarray(16 * row, 16 * row + 16), at, timeMs, ageMs });
     }
   }
-  if (due.length === 0 || tenant === undefined || labels?.bytes.length) return due;
-  // Unknown series are sent again, with their labels.
-  const refs = tenant.head.scan.reader.refsOfIds(new Uint32Array(new Uint8Array(ids).buffer));
-  return due.filter((row) => refs[row] !== -1);
+  return due;
 }
 
-interface Sample {
-  readonly id: Uint8Array;
-  /** Index in the batch. */
-  readonly at: number;
-}
-
-/** All samples of the series of these rows. A series may have several rows. */
-function samplesOfSeries(batch: SeriesBatch, rows: readonly number[]): Sample[] {
-  const { seriesCount, sampleOffsets } = batch;
-  const ids = Buffer.from(batch.ids);
-  const keyOf = (row: number): string => ids.toString("latin1", 16 * row, 16 * row + 16);
-  const wanted = new Set(rows.map(keyOf));
-  const samples: Sample[] = [];
-  for (let row = 0; row < seriesCount; row++) {
-    if (!wanted.has(keyOf(row))) continue;
-    for (let at = sampleOffsets[row] as number; at < (sampleOffsets[row + 1] as number); at++) {
-      samples.push({ id: ids.subarray(16 * row, 16 * row + 16), at });
-    }
-  }
-  return samples;
-}
-
-/**
- * A row for the zero of each sample, then one for each sample. Peers that have appended this push already leave these out of
- * their response.
- */
-function withZeros(batch: SeriesBatch, samples: readonly Sample[]): SeriesBatch {
-  const count = samples.length;
-  const allBits = new BigInt64Array(
-    batch.values.buffer,
-    batch.values.byteOffset,
-    batch.values.length,
-  );
-  const [timestampsMs, bits] = [new BigInt64Array(2 * count), new BigInt64Array(2 * count)];
-  for (const [index, { at }] of samples.entries()) {
-    timestampsMs[index] = BigInt(startMs(batch, at));
-    timestampsMs[count + index] = batch.timestampsMs[at] as bigint;
-    bits[count + index] = allBits[at] as bigint;
-  }
-  const ids = Buffer.concat(samples.map(({ id }) => id));
+/** A row for each sample, without its value. */
+function batchOf(samples: readonly Sample[]): SeriesBatch {
   return {
-    seriesCount: 2 * count,
-    ids: Buffer.concat([ids, ids]),
-    sampleOffsets: new Uint32Array(2 * count + 1).map((_, row) => row),
-    timestampsMs,
-    values: new Float64Array(bits.buffer),
+    seriesCount: samples.length,
+    ids: Buffer.concat(samples.map(({ id }) => id)),
+    sampleOffsets: new Uint32Array(samples.length + 1).map((_, row) => row),
+    timestampsMs: BigInt64Array.from(samples, ({ timeMs }) => BigInt(timeMs)),
+    values: new Float64Array(samples.length),
+    startAgesMs: Uint32Array.from(samples, ({ ageMs }) => ageMs),
   };
 }

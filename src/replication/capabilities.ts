@@ -32,7 +32,7 @@ export const CAPABILITIES = [
   "repair-v2",
   // Queries the sidecars of the ring.
   "sidecars",
-  // Accepts push frames with start timestamps.
+  // Accepts frames with start timestamps, in pushes and in reads of last samples.
   "starts",
 ] as const;
 

@@ -1,4 +1,4 @@
-/** A quorum read, by an ingester, of the newest samples that its peers have of some series. */
+/** A quorum read, by an ingester, of the samples that its peers have just before given ones. */
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Member, RingView } from "../ring/ring-view.ts";
@@ -10,8 +10,8 @@ import { hasCapability } from "./capabilities.ts";
 import { planReads, ReadQuorum } from "./completeness.ts";
 
 /**
- * For each row, the time of the series' newest sample that is not in the batch; -Infinity if there is none. Undefined unless
- * the result is complete from `minTimeMs` on. Never rejects.
+ * Each row has one sample with a start. Gives the time of the series' last sample before that one, if it is after the start;
+ * otherwise an earlier time or -Infinity. Undefined unless the result is complete from `minTimeMs` on. Never rejects.
  */
 export type PeerSamples = (
   tenant: string,
@@ -61,7 +61,7 @@ export function peerSamples(deps: PeerSamplesDependencies): PeerSamples {
       const { instance } = member;
       // The head checks its own samples when it appends.
       if (instance.id === ownId) return true;
-      if (isUnreachable(instance.id) || !hasCapability(instance, "last-other")) return false;
+      if (isUnreachable(instance.id) || !hasCapability(instance, "starts")) return false;
       const response = await clientFor(member).lastSamples(tenant, frame, late.signal);
       const samples = decodeLastSamples(response, batch.seriesCount);
       samples?.forEach((sample, row) => {

@@ -31,7 +31,8 @@ export interface IngesterClient extends IngesterReads {
   ): Promise<PushResponse>;
   /**
    * For each row of a push frame: the series' last sample that is not one of the frame's, which an earlier attempt
-   * may have stored. Stores nothing. See last-samples.ts.
+   * may have stored. If the frame has starts: the time of the last sample before the row's. Stores nothing. See
+   * last-samples.ts.
    */
   lastSamples(tenant: string, frame: Uint8Array, signal?: AbortSignal): Promise<BigInt64Array>;
   /** Statistics of the tenant's head. */

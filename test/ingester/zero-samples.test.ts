@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
+import type { SeriesBatch } from "../../src/rpc/ingester.ts";
+import { encodeLastSamples } from "../../src/rpc/last-samples.ts";
 import { counted, storedIn, T } from "../distributor/start-fixture.ts";
 import { type MixedSeries, mixedBatch, pushMixed } from "./histogram-fixture.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -21,9 +23,8 @@ const BOTH = {
 };
 
 /** Its start is the time of FIRST. */
-async function pushSecond({ ingester }: IngesterFixture): Promise<void> {
-  const batch = { ...mixedBatch(SECOND), startAgesMs: Uint32Array.of(15, 15) };
-  assert.deepEqual((await ingester.push("t", batch)).rejected, []);
+async function pushSecond(fixture: IngesterFixture): Promise<void> {
+  await pushChecked(fixture, { ...mixedBatch(SECOND), startAgesMs: Uint32Array.of(15, 15) });
 }
 
 for (const [source, checkpointBytes] of [
@@ -121,7 +122,13 @@ const WITHOUT_ZERO = [
 
 async function pushAged(cluster: RepairCluster, id: string, series: MixedSeries): Promise<void> {
   const batch = { ...mixedBatch(series), startAgesMs: Uint32Array.of(17_000) };
-  assert.deepEqual((await cluster.node(id).fixture.ingester.push("t", batch)).rejected, []);
+  await pushChecked(cluster.node(id).fixture, batch);
+}
+
+/** The read of the peers needs the clock to run. */
+async function pushChecked(fixture: IngesterFixture, batch: SeriesBatch): Promise<void> {
+  const pushed = fixture.ingester.push("t", batch);
+  await fixture.during(pushed.then(({ rejected }) => assert.deepEqual(rejected, [])));
 }
 
 const ABSENCES: Record<string, (cluster: RepairCluster) => Promise<void>> = {
@@ -226,7 +233,7 @@ test("every replica stores a zero that is due, also just after a rolling restart
   const batch = { ...mixedBatch({ f, h }), startAgesMs: new Uint32Array(4).fill(17_000) };
   for (const id of "abc") {
     const { fixture } = cluster.node(id);
-    await fixture.ingester.push("t", batch);
+    await pushChecked(fixture, batch);
     const expected = [
       [13_000, 0],
       [30_000, 5],
@@ -247,7 +254,10 @@ test("if peers hang, samples are stored in order and without a zero", async (t) 
   }
   const { fixture } = cluster.node("a");
   await pushMixed(fixture, { f: [[T, 1]] });
-  const first = pushAged(cluster, "a", RESET);
+  const first = fixture.ingester.push("t", {
+    ...mixedBatch(RESET),
+    startAgesMs: Uint32Array.of(17_000),
+  });
   const second = fixture.ingester.push("t", mixedBatch({ f: [[T + 45_000, 6]] }));
   await cluster.clock.advance(1000);
   await first;
@@ -257,4 +267,77 @@ test("if peers hang, samples are stored in order and without a zero", async (t) 
     [30_000, 5],
     [45_000, 6],
   ]);
+});
+
+test("a replica stores the zero although its peers have appended the next push already", async () => {
+  const cluster = await RepairCluster.start();
+  const next = { f: [[T + 45_000, 6]], h: [[T + 45_000, counted(6)]] } as const;
+  const pushes = [
+    { ...mixedBatch({ ...RESET, h: [[T + 30_000, counted(5)]] }), ageMs: 17_000 },
+    { ...mixedBatch(next), ageMs: 32_000 },
+  ].map((batch) => ({ ...batch, startAgesMs: new Uint32Array(2).fill(batch.ageMs) }));
+  for (const id of "abc") {
+    const { fixture } = cluster.node(id);
+    for (const batch of pushes) await pushChecked(fixture, batch);
+    const expected = [
+      [13_000, 0],
+      [30_000, 5],
+      [45_000, 6],
+    ];
+    assert.deepEqual(await storedIn([fixture]), {
+      f: expected,
+      h: expected.map(([atMs, value]) => [atMs, `h${value}`]),
+    });
+  }
+});
+
+test("a peer's later sample does not hide the one that rules out the zero", async () => {
+  const cluster = await RepairCluster.start();
+  for (const id of "bc") {
+    await pushMixed(cluster.node(id).fixture, LAST);
+    await pushMixed(cluster.node(id).fixture, { f: [[T + 45_000, 6]] });
+  }
+  await pushAged(cluster, "a", RESET);
+  assert.deepEqual(await storedIn([cluster.node("a").fixture]), { f: [[30_000, 5]] });
+});
+
+test("a burst of pushes shares one read of the peers, and each gets its own result", async (t) => {
+  const cluster = await RepairCluster.start();
+  for (const id of "bc") await pushMixed(cluster.node(id).fixture, { f7: [[T + 15_000, 9]] });
+  const reads = t.mock.method(cluster.node("b").fixture.ingester, "lastSamples");
+  const names = Array.from({ length: 300 }, (_, at) => `f${at}`);
+  const { fixture } = cluster.node("a");
+  const pushes = names.map((name) => {
+    const batch = mixedBatch({ [name]: [[T + 30_000, 5]] });
+    return fixture.ingester.push("t", { ...batch, startAgesMs: Uint32Array.of(17_000) });
+  });
+  await fixture.during(Promise.all(pushes).then(() => undefined));
+  const stored = await storedIn([fixture]);
+  assert.deepEqual(
+    names.filter((name) => stored[name]?.length !== 2),
+    ["f7"],
+  );
+  assert.equal(reads.mock.callCount(), 1);
+});
+
+test("a push that waits for the peers is not acknowledged after the flush on shutdown", async (t) => {
+  const cluster = await RepairCluster.start();
+  const { fixture } = cluster.node("a");
+  await pushMixed(fixture, { f: [[T, 1]] });
+  const response = Promise.withResolvers<BigInt64Array>();
+  for (const id of "bc") {
+    t.mock.method(cluster.node(id).fixture.ingester, "lastSamples", () => response.promise);
+  }
+  const batch = { ...mixedBatch(RESET), startAgesMs: Uint32Array.of(17_000) };
+  const refused = assert.rejects(fixture.ingester.push("t", batch), { code: "stopping" });
+  await cluster.clock.advance(1);
+  // The peers respond when the head has been cut, and the WAL is still open.
+  const flush = fixture.ingester.flush.bind(fixture.ingester);
+  t.mock.method(fixture.ingester, "flush", async () => {
+    await flush();
+    response.resolve(encodeLastSamples([undefined]));
+    await refused.catch(() => undefined);
+  });
+  await fixture.during(fixture.ingester.stop({ flush: true }));
+  await refused;
 });

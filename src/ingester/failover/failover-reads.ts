@@ -61,6 +61,7 @@ export class FailoverReads {
   async lastSamples(tenant: Tenant | undefined, batch: SeriesBatch): Promise<BigInt64Array> {
     if (tenant === undefined) return encodeLastSamples(Array.from({ length: batch.seriesCount }));
     const last = decodeLastSamples(tenant.head.lastSamples(batch.ids), batch.seriesCount) ?? [];
+    if (batch.startAgesMs) return await this.#previousTimes(tenant, batch, last);
     const bits = bitsOf(batch.values);
     const mayBeFlushed = overlapsBlocks(tenant, batch, this.#rule);
     const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
@@ -78,6 +79,47 @@ export class FailoverReads {
       for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
     });
     return encodeLastSamples(last);
+  }
+
+  /** For each row, the time of the last sample before the row's own. It is exact only if it is after the row's start. */
+  async #previousTimes(
+    tenant: Tenant,
+    batch: SeriesBatch,
+    last: readonly (LastSample | undefined)[],
+  ): Promise<BigInt64Array> {
+    const ids = idWords(batch);
+    const refs = tenant.head.scan.reader.refsOfIds(ids);
+    const blocksEndMs = tenant.blocks.endMs;
+    const rows = last.map((one, row) => {
+      const at = batch.sampleOffsets[row] ?? 0;
+      const timeMs = Number(batch.timestampsMs[at] ?? 0);
+      const startMs = timeMs - (batch.startAgesMs?.[at] ?? 0);
+      // If the head has the series but no last sample, that is on disk.
+      const isKnown = startMs >= blocksEndMs && (one ? one.time < timeMs : refs[row] === -1);
+      return { row, startMs, timeMs, isKnown, previous: one?.time };
+    });
+    const idOf = (row = 0): Uint32Array => ids.subarray(4 * row, 4 * row + 4);
+    const unknown = rows.filter(({ isKnown }) => !isKnown);
+    const lookups = Array.from(
+      Map.groupBy(unknown, ({ row }) => idOf(row).join()).values(),
+      (own) => ({
+        id: idOf(own[0]?.row),
+        minTimeMs: minOf(own.map(({ startMs }) => startMs)),
+        maxTimeMs: maxOf(own.map(({ timeMs }) => timeMs)),
+        own,
+      }),
+    );
+    await this.#samples.read(tenant, lookups, ({ own }, { times }) => {
+      for (const one of own) {
+        const timeMs = times.findLast((stored) => stored < one.timeMs);
+        one.previous = timeMs === undefined ? undefined : BigInt(timeMs);
+      }
+    });
+    return encodeLastSamples(
+      rows.map(({ previous: time }) =>
+        time === undefined ? undefined : { time, bits: 0n, message: undefined },
+      ),
+    );
   }
 
   /**
