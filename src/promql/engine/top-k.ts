@@ -16,26 +16,34 @@ export function bestK(
   sign: 1 | -1,
 ): number[] {
   // The worst of the chosen is on top; NaN is worse than everything, itself included.
-  const isWorse = (a: number, b: number): boolean => {
-    const value = list.valueAt(a, step);
-    return Number.isNaN(value) || value * sign < list.valueAt(b, step) * sign;
-  };
-  const heap: number[] = [];
+  const heap: Ranked[] = [];
   let worst = 0;
   for (let i = 0; i < group.length; i++) {
     const series = group[i]!;
-    if (!list.isPresent(series, step)) continue;
+    const { values, present } = list.pageOf(series);
+    const at = list.offsetOf(series) + step;
+    const rank = values[at]! * sign;
+    if ((heap.length >= k && !isBetter(rank, worst, 1)) || present[at] === 0) continue;
     if (heap.length < k) {
-      heap.push(series);
+      heap.push({ series, rank });
       rise(heap, isWorse);
     } else {
-      if (!isBetter(list.valueAt(series, step), worst, sign)) continue;
-      heap[0] = series;
+      heap[0] = { series, rank };
       sink(heap, isWorse);
     }
-    worst = list.valueAt(heap[0]!, step);
+    worst = heap[0]!.rank;
   }
-  return sortGo(heap, (a, b) => isWorse(b, a));
+  return sortGo(heap, (a, b) => isWorse(b, a)).map(({ series }) => series);
+}
+
+interface Ranked {
+  readonly series: number;
+  /** Its value times the sign: greater is better. */
+  readonly rank: number;
+}
+
+function isWorse(a: Ranked, b: Ranked): boolean {
+  return Number.isNaN(a.rank) || a.rank < b.rank;
 }
 
 /** Whether the best k are the same however the group is ordered: the one behind them is no match for the last of them. */
