@@ -11,7 +11,8 @@ import { after, before, describe, test } from "node:test";
 import fc from "fast-check";
 import { DATA_MIDDLE_MS, GENERATED } from "../test/promql/generator/grammar.ts";
 import { print, type QueryNode, shrink, some } from "../test/promql/generator/query-node.ts";
-import { PromqlPair, type Times } from "./harness/promql-pair.ts";
+import { isTolerated, referenceLacks } from "./harness/later-fixes.ts";
+import { PromqlPair, type Reply, type Times } from "./harness/promql-pair.ts";
 import { replyDifference } from "./harness/reply-difference.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
 
@@ -48,6 +49,36 @@ function meetsBugOfPrometheus(part: QueryNode): boolean {
   return /scalar|time/.test(parameter) && /@|vector\(/.test(parameter + aggregated);
 }
 
+interface Replies {
+  readonly ours: Reply;
+  readonly theirs: Reply;
+}
+
+/** Whether this very part of a query merges series, where the reference fails. */
+function isLaterFix(part: QueryNode, { ours, theirs }: Replies): boolean {
+  return (
+    referenceLacks("equal label sets that do not overlap in time are merged") &&
+    /^(-|label_replace|label_join)/.test(part.text) &&
+    theirs.body.error === "vector cannot contain metrics with the same labelset" &&
+    ours.status === 200
+  );
+}
+
+/** Looks for the innermost parts that differ. Each must be a later fix. */
+async function isExplainedByFixes(
+  pair: PromqlPair,
+  part: QueryNode,
+  at: Times,
+): Promise<boolean | undefined> {
+  const inner: (boolean | undefined)[] = [];
+  for (const child of part.children) inner.push(await isExplainedByFixes(pair, child, at));
+  if (inner.includes(false)) return false;
+  if (inner.includes(true)) return true;
+  if (part.type === "range" || part.type === "counters") return undefined;
+  const replies = await pair.ask(part, at);
+  return replyDifference(part, replies) === undefined ? undefined : isLaterFix(part, replies);
+}
+
 interface Question {
   readonly times: Times;
   readonly node: QueryNode;
@@ -65,13 +96,16 @@ describe("generated queries have the same answers", { skip: unlessInstalled("pro
   test(`SEED=${SEED} RUNS=${RUNS}`, async () => {
     const waiting = fc.sample(questions, { numRuns: RUNS, seed: SEED });
     let explained = 0;
+    let fixed = 0;
     const differing: Question[] = [];
     let answered = 0;
     const worker = async (): Promise<void> => {
       for (let one = waiting.pop(); one !== undefined; one = waiting.pop()) {
         const replies = await pair.ask(one.node, one.times);
-        if (replyDifference(one.node, replies) !== undefined) {
+        const isKept = isTolerated(replies.ours.body, replies.theirs.body);
+        if (!isKept && replyDifference(one.node, replies) !== undefined) {
           if (some(one.node, meetsBugOfPrometheus)) explained++;
+          else if (await isExplainedByFixes(pair, one.node, one.times)) fixed++;
           else differing.push(one);
         }
         const result = replies.theirs.body.data?.result;
@@ -84,6 +118,7 @@ describe("generated queries have the same answers", { skip: unlessInstalled("pro
     assert.equal(differing.length, 0, `${differing.length} differ\n\n${shown.join("\n\n")}`);
     assert.ok(answered > RUNS / 3, `only ${answered} answers of Prometheus have data`);
     assert.ok(explained <= RUNS / 100, `${explained} differences are too many to be all known`);
+    assert.ok(fixed <= RUNS / 50, `${fixed} differences are too many to be all later fixes`);
   });
 });
 

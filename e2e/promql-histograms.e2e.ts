@@ -9,9 +9,14 @@ import {
   SCRAPE_MS,
   SCRAPES,
 } from "../test/promql/generator/histogram-data.ts";
-import { assertNearPoints, numberedPoints } from "../test/promql/near-points.ts";
+import {
+  assertNearPoints,
+  type NumberedPoints,
+  numberedPoints,
+} from "../test/promql/near-points.ts";
 import type { Answer } from "../test/promql/script-runner.ts";
 import { temporaryFolder } from "./harness/folder.ts";
+import { comparableNotes, referenceLacks } from "./harness/later-fixes.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { Prometheus } from "./harness/prometheus.ts";
 import { encodeBody, WRITE_HEADERS } from "./harness/remote-write.ts";
@@ -47,28 +52,98 @@ test("queries over native histograms agree with Prometheus", {
     assert.equal(written.statusCode, 204, await written.body.text());
   }
   const endMs = startMs + SCRAPES * SCRAPE_MS;
+  const ask = async (query: string): Promise<[ours: Answer, theirs: Answer]> => {
+    const range = { start: `${startMs / 1000 + 7}`, end: `${endMs / 1000}`, step: "21" };
+    const path = `/api/v1/query_range?${new URLSearchParams({ query, ...range }).toString()}`;
+    const { body } = await muninn.request(`/prometheus${path}`, { tenant: TENANT });
+    const theirs = await (await request(`${prometheus.url}${path}`)).body.text();
+    assert.ok(
+      [body, theirs].every((text) => text.includes('"data"')),
+      `${query}: ${body} ${theirs}`,
+    );
+    return [JSON.parse(body) as Answer, JSON.parse(theirs) as Answer];
+  };
   let filled = 0;
   for (const generated of new Set(fc.sample(histogramQuery, { seed: SEED, numRuns: 600 }))) {
     // Prometheus 3.5 skips the buckets of a query's first selector if only counts and sums are used, and then misses resets.
     const query = `nothing or (${generated})`;
-    const range = { start: `${startMs / 1000 + 7}`, end: `${endMs / 1000}`, step: "21" };
-    const path = `/api/v1/query_range?${new URLSearchParams({ query, ...range }).toString()}`;
-    const ours = JSON.parse(
-      (await muninn.request(`/prometheus${path}`, { tenant: TENANT })).body,
-    ) as Partial<Answer>;
-    const theirs = (await (
-      await request(`${prometheus.url}${path}`)
-    ).body.json()) as Partial<Answer>;
-    assert.ok(
-      ours.data !== undefined && theirs.data !== undefined,
-      `${query}: ${JSON.stringify(ours)}`,
-    );
-    const wanted = numberedPoints(theirs.data);
-    assertNearPoints(numberedPoints(ours.data), wanted, query);
-    const notesOf = ({ warnings = [], infos = [] }: Partial<Answer>) =>
-      new Set([...warnings, ...infos]);
-    assert.deepEqual(notesOf(ours), notesOf(theirs), query);
+    const [ours, theirs] = await ask(query);
+    if (
+      referenceLacks("custom bounds are reconciled") &&
+      (await meetsOtherBounds(query, ours, ask))
+    )
+      continue;
+    const corrected = await stepsStoppedAtZero(query, ask);
+    const [got, all] = [numberedPoints(ours.data), numberedPoints(theirs.data)];
+    const isExcused = (key: string): boolean =>
+      corrected.has(stepOf(key)) ||
+      [0, 1].some((i) => isCorrectedNaN(query, got.get(key)?.[i], all.get(key)?.[i]));
+    const compared = (points: NumberedPoints): NumberedPoints =>
+      new Map([...points].filter(([key]) => !isExcused(key)));
+    const wanted = compared(all);
+    assertNearPoints(compared(got), wanted, query);
+    assert.deepEqual(...comparableNotes(query, ours, theirs), query);
     if (wanted.size > 0) filled++;
   }
   assert.ok(filled > 250, `${filled} results have points`);
 });
+
+type Ask = (query: string) => Promise<[ours: Answer, theirs: Answer]>;
+
+function stepOf(key: string): string {
+  return key.slice(key.lastIndexOf(" "));
+}
+
+/** Of a float, or the count or sum of a histogram: whether the reference has NaN for lack of a fix. */
+function isCorrectedNaN(
+  query: string,
+  ours: number | undefined,
+  theirs: number | undefined,
+): boolean {
+  if (ours === undefined || Number.isNaN(ours) || !Number.isNaN(theirs)) return false;
+  if (query.includes("histogram_fraction(-3") && query.includes("custom")) {
+    return referenceLacks("histogram_fraction takes in a bucket without a lower bound");
+  }
+  const isInfiniteMean = query.includes("avg") && !Number.isFinite(ours);
+  return isInfiniteMean && referenceLacks("the mean of infinite histograms is infinite");
+}
+
+/** The arguments of these functions in a query. */
+function argumentsOf(names: string, query: string): string[] {
+  return [...query.matchAll(new RegExp(`\\b(?:${names})\\(`, "g"))].map(({ 0: call, index }) => {
+    const from = index + call.length;
+    let to = from;
+    for (let depth = 1; depth > 0; to++)
+      depth += Number(query[to] === "(") - Number(query[to] === ")");
+    return query.slice(from, to - 1);
+  });
+}
+
+/** `resets` reconciles without saying so; a sum of the same range says it. */
+async function meetsOtherBounds(query: string, ours: Answer, ask: Ask): Promise<boolean> {
+  const answers = [ours];
+  for (const range of argumentsOf("resets", query))
+    answers.push((await ask(`sum_over_time(${range})`))[0]);
+  return answers.some(({ infos = [] }) => infos.some((text) => text.includes("were reconciled")));
+}
+
+/** The steps at which a rate in the query is extrapolated less than by the reference. Fails if one differs in another way. */
+async function stepsStoppedAtZero(query: string, ask: Ask): Promise<Set<string>> {
+  const steps = new Set<string>();
+  if (!referenceLacks("histogram rates stop at a count of zero")) return steps;
+  for (const range of argumentsOf("rate|increase", query)) {
+    const [ours, theirs] = await ask(`nothing or histogram_count(increase(${range}))`);
+    const wanted = numberedPoints(theirs.data);
+    for (const [key, [count = 0]] of numberedPoints(ours.data)) {
+      const share = count / (wanted.get(key)?.[0] ?? count);
+      if (!(Math.abs(share - 1) > 1e-12)) continue;
+      // Extrapolation towards the start is at most 1.1 intervals, of at least 2.1 in all.
+      assert.ok(
+        share < 1 && share > 1 / 2.1,
+        `increase(${range}) at ${key}: ${share} times as much`,
+      );
+      steps.add(stepOf(key));
+    }
+  }
+  return steps;
+}

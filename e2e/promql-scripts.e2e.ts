@@ -3,10 +3,10 @@
  * the query API of a running Muninn, with the limits, chunks and workers that are between the two.
  */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import path from "node:path";
 import { after, before, describe, test } from "node:test";
-import { parseScript } from "../test/promql/script.ts";
+import { readScript, upstreamScripts } from "../test/promql/upstream-scripts.ts";
 import { PROMQL_SCRIPTS } from "../test/testkit/corpora.ts";
 import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
@@ -34,7 +34,7 @@ if (PROMQL_SCRIPTS.skip) test("Prometheus' scripts over HTTP", { skip: PROMQL_SC
 
 for (const isDelayed of [false, true]) {
   const own = scriptsOf(OWN).filter((file) => file.includes("delayed") === isDelayed);
-  const files = isDelayed && !PROMQL_SCRIPTS.skip ? [...own, ...scriptsOf(UPSTREAM)] : own;
+  const files = isDelayed ? [...own, ...upstreamScripts()] : own;
   describe(`PromQL scripts, names dropped ${isDelayed ? "late" : "early"}`, () => {
     let folder: TemporaryFolder;
     let muninn: Muninn;
@@ -53,7 +53,7 @@ for (const isDelayed of [false, true]) {
       const isUpstream = path.dirname(file) === UPSTREAM;
       test(isUpstream ? `Prometheus' ${name}` : name, async () => {
         const client = new ScriptClient(muninn, isUpstream ? `upstream-${name}` : name);
-        const commands = parseScript(readFileSync(file, "utf8"));
+        const commands = readScript(file);
         const { evals, problems } = await client.run(commands, ({ startMs, endMs }) => {
           // The API refuses a range that ends before it begins; the engine gives nothing.
           return endMs < startMs;

@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# Unpacks the programs that tests and benchmarks compare Muninn with: Prometheus and promtool 3.5, and VictoriaMetrics.
+# Unpacks the programs that tests and benchmarks compare Muninn with: Prometheus and promtool, and VictoriaMetrics.
 # They come from Debian testing or unstable and go to ~/.cache/muninn/peers/bin, where e2e/harness/requirements.ts looks first.
+# Of Debian's versions of Prometheus it takes the oldest that the tests accept, so that the reference changes as late as it can.
 # Needs Debian's apt but not root, and changes nothing else on the system.
 set -euo pipefail
 
-reference=3.5
+oldest=3.5
 bin=${XDG_CACHE_HOME:-$HOME/.cache}/muninn/peers/bin
 
 is_reference() {
-  [[ $("$bin/$1" --version 2>&1) == *"version $reference."* ]]
+  [[ $("$bin/$1" --version 2>&1) =~ version\ ([0-9]+\.[0-9]+) ]] && dpkg --compare-versions "${BASH_REMATCH[1]}" ge "$oldest"
 }
 
 is_complete() {
@@ -43,10 +44,19 @@ dpkg -x debian-archive-keyring_*.deb keys
 keyring=$work/keys$keyring
 
 use_suites testing unstable
-version=$(apt-cache "${options[@]}" madison promtool | awk -v prefix="$reference." 'index($3, prefix) == 1 && !found++ { print $3 }')
+versions_of() {
+  apt-cache "${options[@]}" madison "$1" | awk '{ print $3 }'
+}
+
+# While a new version is being built, one of the two packages can be ahead.
+version=
+for candidate in $(versions_of promtool | grep -Fxf <(versions_of prometheus)); do
+  dpkg --compare-versions "$candidate" ge "$oldest" || continue
+  if [ -z "$version" ] || dpkg --compare-versions "$candidate" lt "$version"; then version=$candidate; fi
+done
 if [ -z "$version" ]; then
-  echo "error: Debian testing and unstable no longer have Prometheus $reference." >&2
-  echo "Put prometheus and promtool of a $reference release (https://prometheus.io/download/) and victoria-metrics into $bin." >&2
+  echo "error: Debian testing and unstable have no prometheus and promtool of version $oldest or later." >&2
+  echo "Put those of such a release (https://prometheus.io/download/) and victoria-metrics into $bin." >&2
   exit 1
 fi
 apt-get -qq "${options[@]}" download "prometheus=$version" "promtool=$version" victoria-metrics
@@ -58,7 +68,7 @@ done
 dpkg-deb -f victoria-metrics_*.deb Version > "$bin/victoria-metrics.version"
 
 if ! is_complete; then
-  echo "error: the programs in $bin do not run on this system, or are not Prometheus $reference" >&2
+  echo "error: the programs in $bin do not run on this system, or are older than Prometheus $oldest" >&2
   exit 1
 fi
 echo "Prometheus $version and VictoriaMetrics are in $bin"

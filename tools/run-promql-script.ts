@@ -6,12 +6,11 @@
  * A bare name, such as `functions`, is one of Prometheus' scripts (`PROMQL_SCRIPTS`). Metric names
  * are dropped late, as those scripts expect, unless `--early-names` is given.
  */
-import { readFileSync } from "node:fs";
 import path from "node:path";
 import { parseArgs } from "node:util";
 import { xxhashLoaded } from "../src/promql/engine/xxhash64.ts";
-import { parseScript } from "../test/promql/script.ts";
 import { runScript } from "../test/promql/script-runner.ts";
+import { readScript } from "../test/promql/upstream-scripts.ts";
 import { PROMQL_SCRIPTS } from "../test/testkit/corpora.ts";
 
 const { values, positionals } = parseArgs({
@@ -23,7 +22,7 @@ await xxhashLoaded;
 let [passed, evals] = [0, 0];
 for (const name of positionals) {
   const file = name.endsWith(".test") ? name : path.join(PROMQL_SCRIPTS.folder, `${name}.test`);
-  const commands = parseScript(readFileSync(file, "utf8"));
+  const commands = readScript(file);
   runScript(commands, { delayedNameRemoval: !values["early-names"] }, ({ command, problem }) => {
     evals++;
     if (problem === undefined) passed++;

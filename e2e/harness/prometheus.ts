@@ -45,7 +45,7 @@ export class Prometheus implements AsyncDisposable {
 
   static async start(options: PrometheusOptions): Promise<Prometheus> {
     const command = findProgram("prometheus");
-    if (command === undefined) throw new Error("no Prometheus 3.5: run tools/install-peers.sh");
+    if (command === undefined) throw new Error("no Prometheus: run tools/install-peers.sh");
     const port = await freePort();
     const configuration = join(options.folder, "prometheus.yml");
     await writeFile(

@@ -23,6 +23,7 @@ export interface Reply {
     readonly data?: QueryResult;
     readonly errorType?: string;
     readonly error?: string;
+    readonly warnings?: readonly string[];
   };
 }
 

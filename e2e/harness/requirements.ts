@@ -8,6 +8,7 @@ import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { whyNoNamespaces } from "./cluster-network.ts";
 
+/** The oldest that the tests can compare with. */
 const REFERENCE_VERSION = "3.5";
 const REFERENCE_PROGRAMS: readonly string[] = ["prometheus", "promtool"];
 
@@ -15,12 +16,22 @@ const REFERENCE_PROGRAMS: readonly string[] = ["prometheus", "promtool"];
 const CACHE = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
 process.env["PATH"] = [join(CACHE, "muninn/peers/bin"), process.env["PATH"]].join(delimiter);
 
-/** Path of a program on PATH. Prometheus and promtool count only in the reference version. */
+/** Path of a program on PATH. Prometheus and promtool count only from the reference version on. */
 export function findProgram(name: string): string | undefined {
   const path = firstOnPath(name);
   if (path === undefined || !REFERENCE_PROGRAMS.includes(name)) return path;
-  const { stdout, stderr } = spawnSync(path, ["--version"], { encoding: "utf8" });
-  return `${stdout}${stderr}`.includes(`version ${REFERENCE_VERSION}.`) ? path : undefined;
+  return isAtLeast(name, REFERENCE_VERSION) ? path : undefined;
+}
+
+const versions = new Map<string, string>();
+
+/** Whether Prometheus or promtool is installed in a version such as "3.8", or a later one. */
+export function isAtLeast(name: string, version: string): boolean {
+  if (!versions.has(name)) {
+    const { stdout, stderr } = spawnSync(name, ["--version"], { encoding: "utf8" });
+    versions.set(name, /version (\d+\.\d+)/.exec(`${stdout}${stderr}`)?.[1] ?? "0");
+  }
+  return (versions.get(name) ?? "0").localeCompare(version, "en", { numeric: true }) >= 0;
 }
 
 function firstOnPath(name: string): string | undefined {
@@ -41,7 +52,7 @@ export function unlessInstalled(...programs: readonly string[]): string | false 
   const missing = programs.filter((name) => findProgram(name) === undefined);
   const names = missing.map((name) =>
     REFERENCE_PROGRAMS.includes(name)
-      ? `${name} ${REFERENCE_VERSION} (run tools/install-peers.sh)`
+      ? `${name} ${REFERENCE_VERSION} or later (run tools/install-peers.sh)`
       : name,
   );
   return skipUnless(missing.length === 0, `not installed: ${names.join(", ")}`);

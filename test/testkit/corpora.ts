@@ -16,8 +16,8 @@ function corpus(variable: string, defaultFolder: string): Corpus {
   return { folder, skip: !existsSync(folder) && `corpus absent: set ${variable} to its folder` };
 }
 
-/** The `.test` files of Prometheus' promqltest. */
-export const PROMQL_SCRIPTS = corpus("PROMQL_SCRIPTS", "promqltest");
+/** The `.test` files of promqltest in Prometheus 3.14. */
+export const PROMQL_SCRIPTS = corpus("PROMQL_SCRIPTS", "promqltest-3.14");
 /** A second recording of the memberlist sessions in test/gossip/testdata. */
 export const MEMBERLIST_TRANSCRIPTS = corpus("MEMBERLIST_TRANSCRIPTS", "testdata/memberlist");
 /** Configuration files of Mimir's users, as `*.yaml`. */
