@@ -365,6 +365,7 @@ function warnOfQuantiles(evaluator: EvalContext, call: Call, quantiles: Float64A
 }
 
 const COUNTER_SUFFIXES = ["_total", "_sum", "_count", "_bucket"];
+const COUNTER_TYPES = ["counter", "histogram"];
 
 /** To be told of each series. Neighbours mostly are of one metric, about which nothing has to be said twice. */
 function gaugeNotice(
@@ -383,8 +384,10 @@ function gaugeNotice(
   return (labels) => {
     const metric = table.symbols.text(table.valueSymbol(labels, table.metricName)) || (fixed ?? "");
     if (metric === known) return;
+    const hasSuffix = COUNTER_SUFFIXES.some((suffix) => metric.endsWith(suffix));
+    if (!hasSuffix && COUNTER_TYPES.includes(table.value(labels, "__type__"))) return;
     known = metric;
-    if (COUNTER_SUFFIXES.some((suffix) => metric.endsWith(suffix))) return;
+    if (hasSuffix) return;
     evaluator.annotations.inform(
       `metric might not be a counter, name does not end in _total/_sum/_count/_bucket: ${quoteGo(metric)}`,
       at,
