@@ -124,7 +124,9 @@ async function meetsOtherBounds(query: string, ours: Answer, ask: Ask): Promise<
   const answers = [ours];
   for (const range of argumentsOf("resets", query))
     answers.push((await ask(`sum_over_time(${range})`))[0]);
-  return answers.some(({ infos = [] }) => infos.some((text) => text.includes("were reconciled")));
+  return answers.some(({ infos = [] }: Partial<Answer>) =>
+    infos.some((text) => text.includes("were reconciled")),
+  );
 }
 
 /** The steps at which a rate in the query is extrapolated less than by the reference. Fails if one differs in another way. */

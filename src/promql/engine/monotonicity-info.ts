@@ -43,7 +43,7 @@ export function repairsText(repairs: Repairs): string {
 function twoDigits(value: number): string {
   if (!Number.isFinite(value)) return formatShort(value);
   // Go rounds a tie to even, and toPrecision away from zero.
-  const isEvenTie = /^\d\.[02468]50+e/.test(value.toExponential(30));
+  const isEvenTie = /^\d\.[02468]50+e/.test(value.toExponential(20));
   const rounded = Number((isEvenTie ? value * 0.999 : value).toPrecision(2));
   return rounded < 100 ? formatShort(rounded) : rounded.toExponential().replace(/\+(\d)$/, "+0$1");
 }
