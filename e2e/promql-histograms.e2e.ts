@@ -76,8 +76,7 @@ test("queries over native histograms agree with Prometheus", {
     const corrected = await stepsStoppedAtZero(query, ask);
     const [got, all] = [numberedPoints(ours.data), numberedPoints(theirs.data)];
     const isExcused = (key: string): boolean =>
-      corrected.has(stepOf(key)) ||
-      [0, 1].some((i) => isCorrectedNaN(query, got.get(key)?.[i], all.get(key)?.[i]));
+      corrected.has(stepOf(key)) || isCorrectedNaN(query, got.get(key) ?? [], all.get(key) ?? []);
     const compared = (points: NumberedPoints): NumberedPoints =>
       new Map([...points].filter(([key]) => !isExcused(key)));
     const wanted = compared(all);
@@ -94,17 +93,21 @@ function stepOf(key: string): string {
   return key.slice(key.lastIndexOf(" "));
 }
 
-/** Of a float, or the count or sum of a histogram: whether the reference has NaN for lack of a fix. */
+/** Whether the numbers of a point have NaN in the reference for lack of a fix. */
 function isCorrectedNaN(
   query: string,
-  ours: number | undefined,
-  theirs: number | undefined,
+  ours: readonly number[],
+  theirs: readonly number[],
 ): boolean {
-  if (ours === undefined || Number.isNaN(ours) || !Number.isNaN(theirs)) return false;
+  if (!theirs.some(Number.isNaN)) return false;
   if (query.includes("histogram_fraction(-3") && query.includes("custom")) {
-    return referenceLacks("histogram_fraction takes in a bucket without a lower bound");
+    return (
+      ours.some(Number.isFinite) &&
+      referenceLacks("histogram_fraction takes in a bucket without a lower bound")
+    );
   }
-  const isInfiniteMean = query.includes("avg") && !Number.isFinite(ours);
+  const isInfiniteMean =
+    query.includes("avg") && ours.some((value) => Math.abs(value) === Infinity);
   return isInfiniteMean && referenceLacks("the mean of infinite histograms is infinite");
 }
 

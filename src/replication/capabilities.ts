@@ -24,8 +24,6 @@ export const CAPABILITIES = [
   "joined",
   // Tells distributors the last samples of a push's series. The name "last-samples" is retired.
   "last-other",
-  // Gives the query results of Prometheus 3.14, not of 3.5.
-  "promql-3.14",
   // Serves its samples to ingesters that catch up.
   "repair",
   // Serves and repairs exemplars and metadata too.

@@ -112,9 +112,13 @@ export function evaluateRangeFunction(
     emitResult(full, dropName);
   };
   const isCounter = info.range?.counter !== undefined;
-  // Annotations can take a fixed name from the selector.
+  // Annotations can take a fixed name from the selector. A name that is not a counter's needs the type label.
   const dropsMetadata =
-    !keepsName && !delayed && input.kind === "matrix-selector" && hasFixedName(input.selector);
+    !keepsName &&
+    !delayed &&
+    input.kind === "matrix-selector" &&
+    hasFixedName(input.selector) &&
+    (!isCounterFunction || hasCounterSuffix(input.selector.metric));
   overColumns(evaluator, input, grid, each, { isCounter, windowUse: use, dropsMetadata });
 }
 
@@ -367,6 +371,10 @@ function warnOfQuantiles(evaluator: EvalContext, call: Call, quantiles: Float64A
 const COUNTER_SUFFIXES = ["_total", "_sum", "_count", "_bucket"];
 const COUNTER_TYPES = ["counter", "histogram"];
 
+function hasCounterSuffix(metric: string): boolean {
+  return COUNTER_SUFFIXES.some((suffix) => metric.endsWith(suffix));
+}
+
 /** To be told of each series. Neighbours mostly are of one metric, about which nothing has to be said twice. */
 function gaugeNotice(
   evaluator: EvalContext,
@@ -384,7 +392,7 @@ function gaugeNotice(
   return (labels) => {
     const metric = table.symbols.text(table.valueSymbol(labels, table.metricName)) || (fixed ?? "");
     if (metric === known) return;
-    const hasSuffix = COUNTER_SUFFIXES.some((suffix) => metric.endsWith(suffix));
+    const hasSuffix = hasCounterSuffix(metric);
     if (!hasSuffix && COUNTER_TYPES.includes(table.value(labels, "__type__"))) return;
     known = metric;
     if (hasSuffix) return;
