@@ -27,7 +27,7 @@ export function blockFacts(index: BucketIndex): BlockFacts {
   const marked = new Set(deletionMarks.map(({ ulid }) => ulid));
   const isKept = ({ ulid }: IndexedBlock): boolean => !replaced.has(ulid);
   const facts = [
-    ...blocks.filter(isKept).map((block) => factOf(block, marked.has(block.ulid))),
+    ...blocks.filter(isKept).map((block) => factOf(block, marked.has(block.ulid), replaced)),
     ...damagedBlocks.map(({ ulid, range }) => ({ ...rangeOf(range), text: `${ulid} damaged` })),
   ].sort((left, right) => (left.text < right.text ? -1 : 1));
   const found = { facts, removed: hiddenBlocks.filter(isKept).map(rangeOf) };
@@ -39,11 +39,18 @@ export function overlaps(left: ChosenRange, right: ChosenRange): boolean {
   return left.minTimeMs <= right.maxTimeMs && left.maxTimeMs >= right.minTimeMs;
 }
 
-function factOf(block: IndexedBlock, isMarked: boolean): Fact {
+function factOf(block: IndexedBlock, isMarked: boolean, replaced: ReadonlySet<string>): Fact {
   const { ulid, minTimeMs, maxTimeMs, uploadedAtMs, tombstones } = block;
   const uploaded = Math.floor(uploadedAtMs / 1000);
   const parts = [ulid, minTimeMs, maxTimeMs, uploaded, groupOf(block), tombstonesId(tombstones)];
-  return { ...rangeOf(block), text: `${parts.join(" ")} ${isMarked}` };
+  // Releases compare the same blocks differently, and the outcome decides which of them a query reads.
+  const lineage = [block.unrelated, block.lacks].map((ulids = []) =>
+    ulids
+      .filter((other) => !replaced.has(other))
+      .sort()
+      .join("+"),
+  );
+  return { ...rangeOf(block), text: [...parts, isMarked, ...lineage].join(" ") };
 }
 
 function rangeOf(range: DamagedBlock["range"]): ChosenRange {

@@ -78,6 +78,9 @@ test("no cached result survives a change to the blocks of its range, at any age"
     { blocks: [block(1), block(2)] },
     { blocks: [block(1), block(3, { source: "compactor", compactionLevel: 2 })] },
     { blocks: [block(4, { resolutionMs: HOUR_MS })] },
+    { blocks: [block(1), block(4, { resolutionMs: HOUR_MS, unrelated: [] })] },
+    { blocks: [block(1), block(4, { resolutionMs: HOUR_MS, unrelated: [ulid(1)] })] },
+    { blocks: [block(1), block(4, { resolutionMs: HOUR_MS, unrelated: [], lacks: [ulid(1)] })] },
     { blocks: [block(1)], ...marked() },
     { blocks: [block(1, { labels: { site: "eu" } })] },
     { blocks: [block(1, { uploadedAtMs: 5000 })] },
@@ -111,6 +114,16 @@ test("cached results survive time, other ranges' blocks and the removal of repla
     assert.ok(await frontend.survives(() => (frontend.index = index)));
   }
   assert.ok(await frontend.survivesFor(24 * 60));
+});
+
+test("cached results survive the removal of a replaced block that a copy was compared with", async () => {
+  const frontend = new Frontend(100);
+  const merged = block(2, { source: "compactor" });
+  const copy = (unrelated: string[]): IndexedBlock =>
+    block(4, { resolutionMs: HOUR_MS, unrelated });
+  frontend.index = { blocks: [block(1), merged, copy([ulid(2), ulid(1)])], ...marked([ulid(2)]) };
+  const blocks = [merged, copy([ulid(2)])];
+  assert.ok(await frontend.survives(() => (frontend.index = { blocks })));
 });
 
 test("what the bucket has lost is not cached while ingesters may still serve it", async () => {
