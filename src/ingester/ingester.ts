@@ -22,7 +22,7 @@ import {
   type UserStats,
 } from "../storage/label-statistics.ts";
 import { LateLog, oldBeforeMs } from "../storage/late-log.ts";
-import type { LateSamples } from "../storage/late-samples.ts";
+import { type LateSamples, mergeLateSamples } from "../storage/late-samples.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import type { AppendLimits } from "../tsdb/head/head.ts";
 import type { HeadChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
@@ -468,7 +468,7 @@ export class Ingester implements LocalIngester {
 
   async lateSamples(tenant: string): Promise<LateSamples> {
     this.#mustRead();
-    return this.#lateLog.of(tenant);
+    return mergeLateSamples([this.#lateLog.of(tenant), this.#tenants.removedHours.of(tenant)]);
   }
 
   async allUserStats(): Promise<UserStats[]> {

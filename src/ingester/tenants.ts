@@ -8,6 +8,7 @@ import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
+import { LateLog } from "../storage/late-log.ts";
 import { DataRemover, type TenantRemoval } from "../tsdb/data-remover.ts";
 import { Head } from "../tsdb/head/head.ts";
 import { HeadChunkFiles } from "../tsdb/head-chunks/head-chunk-files.ts";
@@ -68,6 +69,8 @@ export interface Tenant {
  */
 export class Tenants {
   readonly walPairing: WalPairing;
+  /** The hours of removed blocks. If the bucket has lost such a block, results change without any change to its index. */
+  readonly removedHours: LateLog;
   readonly #options: IngesterOptions;
   readonly #deps: TenantsDependencies;
   /** Compiled regular expressions hold nothing of a tenant's data, so all heads share them. */
@@ -85,6 +88,7 @@ export class Tenants {
     this.#deps = deps;
     this.#remover = new DataRemover(deps);
     this.walPairing = new WalPairing(options, deps);
+    this.removedHours = new LateLog(deps.clock);
     this.#patterns = new PatternCache();
   }
 

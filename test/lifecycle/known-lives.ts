@@ -87,6 +87,16 @@ export const KNOWN_LIVES: Record<string, Life> = {
     meddle("move out"),
     CATCH_UP,
   ]),
+  "a recent block that is removed by hand leaves the cache when the ingester drops it": life(
+    [
+      { do: "push", keys: ["a"], hoursAgo: [1] },
+      { do: "flush" },
+      { do: "clean" },
+      meddle("move out"),
+      ...[2, 8, 8, 8, 8].map((hours): Step => ({ do: "wait", minutes: hours * 60 })),
+    ],
+    { hour: 10 },
+  ),
   "a hidden block that a querier still reads is not cached": life([
     ...INDEXED,
     ...BACK_UNSEEN,
