@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { WalPairing } from "../../src/ingester/wal-pairing.ts";
+import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
+import { SILENT } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -85,4 +89,33 @@ test("a WAL can be moved, and replaced once the head chunks are gone", async () 
   const after = await second.read("t");
   await second.during(second.ingester.stop());
   assert.deepEqual(await (await IngesterFixture.start(anew)).read("t"), after);
+});
+
+test("golden bytes of the WAL ID", async () => {
+  const files = new MemoryFileSystem();
+  const golden = { "/wal/~wal-id": "5f0c2a9e41d7b863\n", "/tsdb/~wal-id": "5f0c2a9e41d7b863 42\n" };
+  const stored = async (): Promise<Record<string, string>> => {
+    const texts: Record<string, string> = {};
+    for (const path of Object.keys(golden)) {
+      texts[path] = new TextDecoder().decode(await files.readFile(`/data${path}`));
+    }
+    return texts;
+  };
+  const clock = new TestClock(1_700_000_000_000);
+  const first = await IngesterFixture.start({ files, clock, ingester: { checkpointBytes: 1 } });
+  assert.match(Object.values(await stored()).join(""), /^([0-9a-f]{16})\n\1 0\n$/);
+  await pushMinutes(first, "m", clock.nowMs());
+  await first.during(first.ingester.stop());
+  for (const [path, text] of Object.entries(golden)) {
+    await files.writeFileAtomic(`/data${path}`, new TextEncoder().encode(text));
+  }
+  await assert.rejects(IngesterFixture.start({ files, clock }), /outdated copy.*segment 42:/);
+
+  await files.remove("/data/tsdb/~wal-id");
+  const options = {
+    tsdbDirectory: "/data/tsdb",
+    wal: { ...DEFAULT_WAL_OPTIONS, directory: "/data/wal" },
+  };
+  await new WalPairing(options, { files, random: new SeededRandom(1), logger: SILENT }).record(42);
+  assert.deepEqual(await stored(), golden);
 });
