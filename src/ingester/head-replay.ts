@@ -1,5 +1,5 @@
 import { CorruptionError } from "../base/errors.ts";
-import { TRIM_ENTRY } from "../tsdb/head/head.ts";
+import { isStateRecord, TRIM_ENTRY } from "../tsdb/head/head.ts";
 import type { WalPosition } from "../tsdb/wal/wal.ts";
 import { NO_TENANT, RECORD } from "./record-types.ts";
 import type { Tenant, Tenants } from "./tenants.ts";
@@ -15,6 +15,10 @@ export interface HeadReplayReport {
   readonly lostSamples: number;
   /** ULIDs of all blocks that the log names. */
   readonly blocks: ReadonlySet<string>;
+  /** The log has a checkpoint from its begin to its end. */
+  readonly hasCheckpoint: boolean;
+  /** The first segment with states that no checkpoint's end follows. */
+  readonly unfinishedFromSegment: number | undefined;
 }
 
 /**
@@ -28,13 +32,22 @@ export class HeadReplay {
   readonly #queues = new Map<string, QueuedRecord[]>();
   readonly #opening: Promise<void>[] = [];
   readonly #blocks = new Set<string>();
+  readonly #statesBeforeSegment: number;
+  /** Of the first checkpoint that begins in the log. */
+  #beginSegment = Infinity;
+  /** States from before it, whose pairs may have gone with a deleted segment. */
+  #unreadStates: WalPosition | undefined;
   #checkpointComplete = false;
+  #hasCheckpoint = false;
+  #unfinishedFromSegment: number | undefined;
   #rows = 0;
   /** Rows passed over since the last complete checkpoint, and before any. */
   #skippedBefore = 0;
   #skippedAfter = 0;
 
-  constructor(tenants: Tenants, walDirectory: string) {
+  /** States in `statesBeforeSegment` and later are skipped. */
+  constructor(tenants: Tenants, walDirectory: string, statesBeforeSegment = Infinity) {
+    this.#statesBeforeSegment = statesBeforeSegment;
     this.#tenants = tenants;
     this.#walDirectory = walDirectory;
   }
@@ -45,7 +58,11 @@ export class HeadReplay {
     payload: Uint8Array,
     position: WalPosition,
   ): void => {
-    if (tenant === NO_TENANT) return this.#checkpoint(type);
+    if (tenant === NO_TENANT) return this.#checkpoint(type, position);
+    if (type === RECORD.entries && isStateRecord(payload)) {
+      if (position.segment >= this.#statesBeforeSegment) return;
+      this.#unfinishedFromSegment ??= position.segment;
+    }
     const open = this.#tenants.get(tenant);
     const queue = this.#queues.get(tenant);
     if (open && !queue) return this.#apply(open, { type, payload, position });
@@ -66,8 +83,11 @@ export class HeadReplay {
     this.#opening.push(open());
   }
 
-  #checkpoint(type: number): void {
+  #checkpoint(type: number, { segment }: WalPosition): void {
+    if (type === RECORD.checkpointBegin) this.#beginSegment = Math.min(this.#beginSegment, segment);
     if (type !== RECORD.checkpointEnd) return;
+    this.#hasCheckpoint = this.#beginSegment <= segment;
+    this.#unfinishedFromSegment = undefined;
     this.#checkpointComplete = true;
     this.#skippedBefore += this.#skippedAfter;
     this.#skippedAfter = 0;
@@ -76,9 +96,14 @@ export class HeadReplay {
   #apply(tenant: Tenant, record: QueuedRecord): void {
     const { head } = tenant;
     switch (record.type) {
-      case RECORD.entries:
-        this.#must(head.replayEntries(record.payload), "entries", record.position);
+      case RECORD.entries: {
+        const done = head.replayEntries(record.payload);
+        const isOfCutCheckpoint =
+          isStateRecord(record.payload) && record.position.segment < this.#beginSegment;
+        if (done === undefined && isOfCutCheckpoint) this.#unreadStates ??= record.position;
+        else this.#must(done, "entries", record.position);
         return;
+      }
       case RECORD.rows:
         this.#rows += this.#must(head.replayRows(record.payload), "rows", record.position);
         this.#skippedAfter += head.takeSkippedRows();
@@ -104,10 +129,18 @@ export class HeadReplay {
   /** Waits for tenants that were opened on the way. Call when the log is read. */
   async finish(): Promise<HeadReplayReport> {
     await Promise.all(this.#opening);
+    if (this.#unreadStates && !this.#hasCheckpoint)
+      this.#must(undefined, "entries", this.#unreadStates);
     const covered = this.#checkpointComplete ? this.#skippedBefore : 0;
     const skipped = this.#skippedBefore + this.#skippedAfter;
     const samples = this.#rows - skipped;
-    return { samples, lostSamples: skipped - covered, blocks: this.#blocks };
+    return {
+      samples,
+      lostSamples: skipped - covered,
+      blocks: this.#blocks,
+      hasCheckpoint: this.#hasCheckpoint,
+      unfinishedFromSegment: this.#unfinishedFromSegment,
+    };
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Logger } from "../base/logger.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
-import { HeadReplay } from "./head-replay.ts";
+import { HeadReplay, type HeadReplayReport } from "./head-replay.ts";
 import { RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
 
@@ -32,7 +32,17 @@ export async function recoverTenants(
       logger.info({ ...progress, percent }, "replaying the write-ahead log");
     },
   });
-  const { samples, lostSamples, blocks } = await replay.finish();
+  let replayed = await replay.finish();
+  const segment = replayed.unfinishedFromSegment;
+  // Chunks are synced only at a checkpoint's end, so its states may refer to chunks that never reached the disk.
+  if (segment !== undefined && (await hasEverySample(wal, replayed))) {
+    logger.info({ segment }, "a checkpoint was interrupted; replaying the log without it");
+    for (const { head } of tenants.all()) head.clear();
+    const again = new HeadReplay(tenants, directory, segment);
+    await wal.replayAgain(again.visit, { onProgress });
+    replayed = await again.finish();
+  }
+  const { samples, lostSamples, blocks } = replayed;
   await pair();
   logger.info({ ...report, samples }, "write-ahead log replayed");
   if (lostSamples > 0) {
@@ -59,4 +69,10 @@ export async function recoverTenants(
     await tenants.closeEmpty(tenant.name, "start");
   }
   return report;
+}
+
+/** Whether the log is complete without its unfinished checkpoints. If not, their states may be all that is left of a series. */
+async function hasEverySample(wal: Wal, { hasCheckpoint }: HeadReplayReport): Promise<boolean> {
+  const [first] = await wal.segments();
+  return (hasCheckpoint || first?.segment === 1) && !(await wal.hasGap());
 }

@@ -55,6 +55,11 @@ export class Wal {
     return report;
   }
 
+  /** Visits the same records once more. Only between `replay` and the first append. */
+  async replayAgain(visitor: RecordVisitor, options: ReplayOptions): Promise<void> {
+    await new Replay(this.#options, this.#deps, visitor, options).run();
+  }
+
   /**
    * Copies the payload before it returns. Resolves once the record is written (with sync "commit": synced). Rejects
    * with "wal-blocked" or "wal-overloaded"; after a "wal-blocked" rejection of an append that was waiting, the record
@@ -135,6 +140,12 @@ export class Wal {
       found.push({ segment: parsed.segment, ...(await this.#size(path)) });
     }
     return found;
+  }
+
+  /** Whether a part of the log was quarantined. */
+  async hasGap(): Promise<boolean> {
+    const names = await this.#deps.files.list(this.#options.directory);
+    return names.some((name) => parseSegmentName(name)?.isCorrupt);
   }
 
   /** Writes and syncs everything; throws "wal-blocked" if the disk does not take it. */

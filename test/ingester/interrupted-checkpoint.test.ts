@@ -1,0 +1,53 @@
+/** Every disk that a kill or a power cut can leave between the first start and the end of a checkpoint. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { IngesterFixture } from "./ingester-fixture.ts";
+
+const NOW_MS = 1_700_000_000_000;
+
+/** Enough to close chunks, which wait in memory for their write. */
+const SAMPLES = Array.from({ length: 300 }, (_, i): [number, number] => [
+  NOW_MS - 300_000 + i * 1000,
+  i,
+]);
+
+for (const [kind, segmentBytes] of [
+  ["one segment", 2 ** 20],
+  ["several segments", 100],
+] as const) {
+  test(`no crash during checkpoints of ${kind} loses samples or stops a start`, async () => {
+    const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+    const options = { clock, wal: { segmentBytes }, ingester: { checkpointBytes: 1 } };
+    let acknowledged: Awaited<ReturnType<IngesterFixture["read"]>> = {};
+    const crashes: { disk: MemoryFileSystem; at: string; wanted: typeof acknowledged }[] = [];
+    const stop = files.failWrites(({ kind: operation, path }) => {
+      for (const disk of [files.copy(), files.crash(new SeededRandom(crashes.length))]) {
+        crashes.push({ disk, at: `${crashes.length}: ${operation} ${path}`, wanted: acknowledged });
+      }
+      return undefined;
+    });
+    const first = await IngesterFixture.start({ ...options, files });
+    for (const name of ["m", "n"]) {
+      await first.push("t", [{ labels: { __name__: name }, samples: SAMPLES }]);
+      acknowledged = await first.read("t");
+      await first.maintain();
+    }
+    stop();
+    await first.during(first.ingester.stop());
+    const removed = crashes.filter(({ at }) => at.includes("remove /data/wal/"));
+    assert.ok(new Set(removed.map(({ wanted }) => wanted)).size === 2, "two checkpoints ended");
+
+    for (const { disk, at, wanted } of crashes) {
+      // The second start meets the same checkpoint, and the files that the first one left.
+      for (const seed of [2, 3]) {
+        const again = await IngesterFixture.start({ ...options, files: disk, seed });
+        const read = await again.read("t");
+        for (const name of Object.keys(wanted)) assert.deepEqual(read[name], wanted[name], at);
+        await again.during(again.ingester.stop());
+      }
+    }
+  });
+}
