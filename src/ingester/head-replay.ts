@@ -37,6 +37,8 @@ export class HeadReplay {
   #beginSegment = Infinity;
   /** States from before it, whose pairs may have gone with a deleted segment. */
   #unreadStates: WalPosition | undefined;
+  /** Later states. Only a quarantine can have taken their pairs. */
+  #unreadCheckpoint: WalPosition | undefined;
   #checkpointComplete = false;
   #hasCheckpoint = false;
   #unfinishedFromSegment: number | undefined;
@@ -98,10 +100,11 @@ export class HeadReplay {
     switch (record.type) {
       case RECORD.entries: {
         const done = head.replayEntries(record.payload);
-        const isOfCutCheckpoint =
-          isStateRecord(record.payload) && record.position.segment < this.#beginSegment;
-        if (done === undefined && isOfCutCheckpoint) this.#unreadStates ??= record.position;
-        else this.#must(done, "entries", record.position);
+        if (done !== undefined || !isStateRecord(record.payload)) {
+          this.#must(done, "entries", record.position);
+        } else if (record.position.segment < this.#beginSegment) {
+          this.#unreadStates ??= record.position;
+        } else this.#unreadCheckpoint ??= record.position;
         return;
       }
       case RECORD.rows:
@@ -127,10 +130,10 @@ export class HeadReplay {
   }
 
   /** Waits for tenants that were opened on the way. Call when the log is read. */
-  async finish(): Promise<HeadReplayReport> {
+  async finish({ hasGap }: { readonly hasGap: boolean }): Promise<HeadReplayReport> {
     await Promise.all(this.#opening);
-    if (this.#unreadStates && !this.#hasCheckpoint)
-      this.#must(undefined, "entries", this.#unreadStates);
+    const unread = this.#unreadCheckpoint ?? (this.#hasCheckpoint ? undefined : this.#unreadStates);
+    if (unread !== undefined && !hasGap) this.#must(undefined, "entries", unread);
     const covered = this.#checkpointComplete ? this.#skippedBefore : 0;
     const skipped = this.#skippedBefore + this.#skippedAfter;
     const samples = this.#rows - skipped;

@@ -32,15 +32,16 @@ export async function recoverTenants(
       logger.info({ ...progress, percent }, "replaying the write-ahead log");
     },
   });
-  let replayed = await replay.finish();
+  const hasGap = await wal.hasGap();
+  let replayed = await replay.finish({ hasGap });
   const segment = replayed.unfinishedFromSegment;
   // Chunks are synced only at a checkpoint's end, so its states may refer to chunks that never reached the disk.
-  if (segment !== undefined && (await hasEverySample(wal, replayed))) {
+  if (segment !== undefined && !hasGap && (await hasEverySample(wal, replayed))) {
     logger.info({ segment }, "a checkpoint was interrupted; replaying the log without it");
     for (const { head } of tenants.all()) head.clear();
     const again = new HeadReplay(tenants, directory, segment);
     await wal.replayAgain(again.visit, { onProgress });
-    replayed = await again.finish();
+    replayed = await again.finish({ hasGap });
   }
   const { samples, lostSamples, blocks } = replayed;
   await pair();
@@ -74,5 +75,5 @@ export async function recoverTenants(
 /** Whether the log is complete without its unfinished checkpoints. If not, their states may be all that is left of a series. */
 async function hasEverySample(wal: Wal, { hasCheckpoint }: HeadReplayReport): Promise<boolean> {
   const [first] = await wal.segments();
-  return (hasCheckpoint || first?.segment === 1) && !(await wal.hasGap());
+  return hasCheckpoint || first?.segment === 1;
 }

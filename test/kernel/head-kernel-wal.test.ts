@@ -439,24 +439,13 @@ describe("damaged records", () => {
       ...id,
       ...canonicalBytes([["a", text]]),
     ];
-    const series = (ref: number[], ...pairs: number[]): number[] => [
-      2,
-      ...ref,
-      ...filled(16, 1),
-      pairs.length,
-      ...pairs,
-    ];
+    const series = (ref: number[]): number[] => [2, ...ref, ...filled(16, 1), 0];
     const cases: Record<string, number[]> = {
       "an unknown tag": [9],
       "a pair id of 2^53": pair([...filled(7, 0x80), 0x10], "x"),
       "a varint over 10 bytes": pair(filled(11, 0x80), "x"),
       "a ref of 2^53": series([...filled(7, 0x80), 0x10]),
       "a removal of ref 2^53": [4, ...filled(7, 0x80), 0x10],
-      "a pair in the place of one that has series": [
-        ...pair([0], "x"),
-        ...series([0], 0),
-        ...pair([1], "x"),
-      ],
     };
     for (const [what, payload] of Object.entries(cases)) {
       const head = new LoggedHead();

@@ -1,5 +1,6 @@
 /** One run: a cluster comes up, suffers what its plan says under load, is left in peace, and is then held to its promises. */
 
+import { setImmediate } from "node:timers/promises";
 import { OpError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { restartSafety } from "../../src/replication/restart-safety.ts";
@@ -43,6 +44,8 @@ export function run(seed: number, logger: Logger): Promise<RunReport> {
 }
 
 export async function runPlan(plan: RunPlan, logger: Logger): Promise<RunReport> {
+  // Virtual time advances by turns of the event loop, so a run must always start in the same phase of it.
+  await setImmediate();
   return await new Simulation(plan, logger).run();
 }
 

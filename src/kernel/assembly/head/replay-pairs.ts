@@ -17,8 +17,8 @@ import { findByWalId, PAIRS, reindex } from "./wal-ids";
 import { POSTINGS, POSTINGS_COUNT } from "../../layout/head-reads";
 
 /**
- * Defines a pair; defining it twice is fine. A pair that the head dropped can come back under another WAL id.
- * Returns false if it still has series then, which no valid WAL says.
+ * Defines a pair; defining it twice is fine. A pair that the head dropped can come back under another WAL id. If the records
+ * of that removal were quarantined it still has series here, and they keep it.
  */
 export function definePair(
   walId: u64,
@@ -26,25 +26,23 @@ export function definePair(
   nameLength: usize,
   valueAt: usize,
   valueLength: usize,
-): bool {
+): void {
   const nameId = internName(nameAt, nameLength);
   const hash = pairHash(load<u32>(nameRecord(nameId), NAME_HASH), valueAt, valueLength);
   const known = findPairHashed(nameId, valueAt, valueLength, hash);
   const holder = walId < nextPairWalId() ? findByWalId(PAIRS, walId) : -1;
   if (holder >= 0) {
-    if (holder == known || hasSeries(holder)) return true;
+    if (holder == known || hasSeries(holder)) return;
     // A tenant that was empty at a restart begins its ids again in the same WAL.
     store<u64>(pairRecord(holder), NO_WAL_ID, PAIR_WAL_ID);
   }
   if (known < 0) {
     addPair(walId, nameId, valueAt, valueLength, hash);
-    return true;
+    return;
   }
-  if (hasSeries(known)) return false;
   store<u64>(pairRecord(known), walId, PAIR_WAL_ID);
   skipPairWalIds(walId + 1);
   reindex(PAIRS, known);
-  return true;
 }
 
 function hasSeries(pairId: u32): bool {

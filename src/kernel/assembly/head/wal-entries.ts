@@ -40,7 +40,7 @@ import {
 import * as R from "../base/reader";
 import { Reader } from "../base/reader";
 import * as S from "./series";
-import { findByWalId, PAIRS, SERIES, WAL_IDS_MAX } from "./wal-ids";
+import { findByWalId, PAIRS, reindex, SERIES, WAL_IDS_MAX } from "./wal-ids";
 import { hasZeros, holdsZero, noteZeros } from "./zero-samples";
 import { openChunkBytes, openChunkIsWhole, releaseOpenChunk, sealOpenChunk } from "../chunk/xor-append";
 
@@ -77,7 +77,8 @@ function readPair(reader: Reader): bool {
   const name = R.sliceAddress;
   const valueLength = R.readSlice(reader);
   if (R.failed(reader) || walId >= WAL_IDS_MAX) return false;
-  return definePair(walId, name, nameLength, R.sliceAddress, valueLength);
+  definePair(walId, name, nameLength, R.sliceAddress, valueLength);
+  return true;
 }
 
 const MALFORMED: i64 = -1;
@@ -95,7 +96,8 @@ function readSeries(reader: Reader): i64 {
   if (R.failed(reader) || walId >= WAL_IDS_MAX || pairCount > 0xffff || <usize>pairCount > R.left(reader)) {
     return MALFORMED;
   }
-  const known = walId < S.nextSeriesWalId() ? findByWalId(SERIES, walId) : -1;
+  let known = walId < S.nextSeriesWalId() ? findByWalId(SERIES, walId) : -1;
+  if (known < 0) known = renumberSeries(walId, load<u64>(id), load<u64>(id, 8));
   const pairs = allocArea(<usize>pairCount << 2);
   let defined = true;
   for (let i: u32 = 0; i < pairCount; i++) {
@@ -109,6 +111,16 @@ function readSeries(reader: Reader): i64 {
     return broken ? MALFORMED : defined ? <i64>known : NOT_YET;
   }
   return createFromPairs(walId, load<u64>(id), load<u64>(id, 8), pairs, pairCount);
+}
+
+/** A series whose removal was quarantined is still here when it comes back under another WAL id. -1: there is none. */
+function renumberSeries(walId: u64, h1: u64, h2: u64): i32 {
+  const ref = S.findSeries(h1, h2);
+  if (ref < 0) return -1;
+  store<u64>(S.recordOf(ref), walId, S.WAL_ID);
+  S.skipSeriesWalIds(walId + 1);
+  reindex(SERIES, ref);
+  return ref;
 }
 
 /** Entry: u8 ENTRY_REMOVE, varint ref. A ref that is not there is fine: its definition was in a deleted segment. */

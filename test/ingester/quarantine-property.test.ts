@@ -1,0 +1,78 @@
+/** Quarantine takes records out of the middle of the WAL, so later records meet a head that their writer never had. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { TestClock } from "../testkit/test-clock.ts";
+import { IngesterFixture } from "./ingester-fixture.ts";
+
+const PODS = 6;
+const step = fc.oneof(
+  { weight: 3, arbitrary: fc.subarray([...Array(PODS).keys()], { minLength: 1 }) },
+  {
+    weight: 2,
+    arbitrary: fc.constantFrom("flush" as const, "restart" as const, "checkpoint" as const),
+  },
+);
+
+test("after a quarantine the ingester starts, keeps series apart and has all that it stores later", async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(step, { minLength: 2, maxLength: 6 }),
+      fc.array(step, { minLength: 1, maxLength: 4 }),
+      fc.tuple(fc.nat(), fc.nat()),
+      fc.constantFrom(100, 2 ** 20),
+      async (before, after, [segment, offset], segmentBytes) => {
+        const clock = new TestClock();
+        const wal = { onCorruption: "quarantine", segmentBytes } as const;
+        const options = { clock, wal, ingester: { checkpointBytes: 1 } };
+        let fixture = await IngesterFixture.start(options);
+        const { files } = fixture;
+        let seed = 1;
+        const restart = async (whileDown?: () => Promise<void>): Promise<void> => {
+          await fixture.during(fixture.ingester.stop());
+          await whileDown?.();
+          fixture = await IngesterFixture.start({ ...options, files, seed: ++seed });
+        };
+        const push = async (pods: readonly number[]): Promise<void> => {
+          await clock.advance(1000);
+          const series = pods.map((pod) => ({
+            labels: { __name__: "m", pod: `p${pod}` },
+            samples: [[clock.nowMs(), pod] as const],
+          }));
+          assert.deepEqual((await fixture.push("t", series)).rejected, []);
+        };
+        for (const one of [[0], ...before, "restart" as const, ...after]) {
+          if (one === "restart") await restart();
+          else if (one === "checkpoint") await fixture.maintain();
+          else await (one === "flush" ? fixture.flush() : push(one));
+        }
+        await restart(async () => {
+          const names = (await files.list("/data/wal")).filter((name) => /^\d+$/.test(name));
+          const path = `/data/wal/${names[segment % names.length]}`;
+          files.corrupt(path, offset % (await files.stat(path)).sizeBytes, 0xff);
+        });
+        await push([...Array(PODS).keys()]);
+        const newestMs = clock.nowMs();
+        const stored = await fixture.read("t");
+        assert.equal(fixture.ingester.status.tenants[0]?.seriesCount, PODS);
+        assert.equal(Object.keys(stored).length, PODS);
+        for (const [labels, samples] of Object.entries(stored)) {
+          for (const [, value] of samples) assert.match(labels, new RegExp(`p${value}`));
+          assert.equal(samples.at(-1)?.[0], newestMs);
+        }
+        await restart();
+        assert.deepEqual(await fixture.read("t"), stored);
+        await fixture.flush();
+        assert.deepEqual(await fixture.read("t"), stored);
+        await fixture.during(fixture.ingester.stop());
+      },
+    ),
+    {
+      numRuns: 50,
+      examples: [
+        [["restart", "flush", [5]], [[0, 5], [4]], [569_544_589, 0], 2 ** 20],
+        [[[4], "restart", "checkpoint"], [[0]], [350_643_631, 0], 100],
+      ],
+    },
+  );
+});
