@@ -1,5 +1,6 @@
 /** Whatever has cost a replica samples, a result is complete or says that it is not. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { cp, readdir, readFile, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -229,6 +230,42 @@ for (const how of ["a snapshot", "a power cut"]) {
     await untilSafe([a, b, c]);
     await b.stop();
     await assertComplete([a, c], 2 * SERIES);
+  });
+}
+
+const ROLLBACKS: Record<string, (node: ClusterNode, snapshot: string) => Promise<unknown>> = {
+  "a snapshot is copied over its files": async ({ dataDirectory }, snapshot) =>
+    execFileSync("cp", ["-R", `${snapshot}/.`, dataDirectory]),
+  "its WAL is truncated between two records": async (node, snapshot) => {
+    const earlier = (await segments({ dataDirectory: snapshot })).at(-1) ?? "";
+    await truncate((await segments(node)).at(-1) ?? "", (await stat(earlier)).size);
+  },
+};
+
+for (const [how, rollBack] of Object.entries(ROLLBACKS)) {
+  test(`a killed ingester does not vouch if ${how}, although it has a witness`, async () => {
+    await using folder = await temporaryFolder("snapshot");
+    // As a rule, no heartbeat records the second push.
+    const flags = ["-ingester.ring.heartbeat-period=5s", "-ingester.ring.heartbeat-timeout=1m"];
+    await using cluster = await Cluster.start({
+      all: 3,
+      flags: [...flags, "-ingester.repair.enabled=false"],
+    });
+    const [a, b, c] = three(cluster);
+    await c.stop();
+    await push(a);
+    await cp(a.dataDirectory, folder.path, { recursive: true });
+    await push(a);
+    await a.kill();
+    await rollBack(a, folder.path);
+    await a.start();
+    await c.start();
+    await b.kill();
+    for (const { muninn } of [a, c]) {
+      const { count, warning } = await samples(muninn);
+      assert.equal(count, SERIES);
+      assert.match(warning, /may be missing: all-1 .*no response from all-2/);
+    }
   });
 }
 

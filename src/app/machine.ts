@@ -1,7 +1,7 @@
 /** What the program stands on. `run.ts` brings the real one; tests bring parts of their own. */
 
 import type { Clock } from "../base/clock.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem, VolumeFiles } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Network } from "../base/network.ts";
@@ -34,7 +34,7 @@ export interface Machine {
   /** Absent: unknown. */
   readonly diskSpace?: (path: string) => Promise<DiskSpace>;
   /** See sys/volume-id.ts. Absent: unknown. */
-  readonly volumeId?: (directory: string) => Promise<string | undefined>;
+  readonly volumeId?: (paths: VolumeFiles) => Promise<string | undefined>;
   readonly logger: Logger;
   /** Keeps other processes out of the data directory until it is released; rejects if one is in. */
   readonly lockDirectory: (path: string) => Promise<DataDirLock>;

@@ -8,7 +8,7 @@
 import { pause } from "../base/turns.ts";
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Cluster } from "../cluster/cluster.ts";
-import { instanceId } from "../cluster/ring-names.ts";
+import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
 import { instanceAddress, Rings } from "../cluster/rings.ts";
 import type { Config } from "../config/config.ts";
 import { Overrides } from "../config/overrides.ts";
@@ -132,7 +132,10 @@ export const modules: readonly Module<Parts>[] = [
       const { config, machine, registry } = context;
       const { limits, bucket, rings, rpc } = parts;
       const cuts = machine.openCutThread();
-      const part: Ingester = new Ingester(ingesterOptions(config), {
+      const isSingleProcess = parts.cluster.isSingleProcess;
+      // Only other replicas could make up for a log that is too short.
+      const endFile = isSingleProcess ? undefined : volumeFiles(config).changingFile;
+      const part: Ingester = new Ingester(ingesterOptions(config, endFile), {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "ingester" }),
@@ -161,7 +164,6 @@ export const modules: readonly Module<Parts>[] = [
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
       const member = rings.ingesterMember();
-      const isSingleProcess = parts.cluster.isSingleProcess;
       const own = { rings, member, ingester: part, isSingleProcess };
       const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
       const lifecycler: Lifecycler = new Lifecycler(options, {

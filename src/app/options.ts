@@ -57,7 +57,7 @@ export function distributorOptions(
   };
 }
 
-export function ingesterOptions({ ingester, tsdb }: Config): IngesterOptions {
+export function ingesterOptions({ ingester, tsdb }: Config, endFile?: string): IngesterOptions {
   const { wal } = ingester;
   return {
     ...DEFAULT_INGESTER_OPTIONS,
@@ -65,6 +65,7 @@ export function ingesterOptions({ ingester, tsdb }: Config): IngesterOptions {
     wal: {
       ...DEFAULT_WAL_OPTIONS,
       directory: wal.dir,
+      endFile,
       segmentBytes: wal.segmentSizeBytes,
       sync: wal.sync,
       syncIntervalMs: wal.syncIntervalMs,

@@ -52,3 +52,12 @@ export interface FileHandle {
   sync(): Promise<void>;
   close(): Promise<void>;
 }
+
+/** What identifies the state of a volume (sys/volume-id.ts). */
+export interface VolumeFiles {
+  readonly directory: string;
+  /** A file that the process never changes. */
+  readonly constantFile: string;
+  /** A file that the process overwrites in place with every write to the directory. */
+  readonly changingFile: string;
+}

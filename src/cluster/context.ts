@@ -1,7 +1,7 @@
 /** What cluster bootstrap needs from the process that it runs in. */
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
-import type { FileSystem } from "../base/file-system.ts";
+import type { FileSystem, VolumeFiles } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Network } from "../base/network.ts";
 import type { Random } from "../base/random.ts";
@@ -17,7 +17,7 @@ export interface Context {
     readonly fileSystem: FileSystem;
     readonly network: Network;
     readonly hostName: string;
-    readonly volumeId?: (directory: string) => Promise<string | undefined>;
+    readonly volumeId?: (paths: VolumeFiles) => Promise<string | undefined>;
     readonly logger: Logger;
   };
   readonly registry: Registry;

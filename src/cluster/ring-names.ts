@@ -1,4 +1,5 @@
 /** The keys of the rings in gossip, and the name and token file of this instance. */
+import type { VolumeFiles } from "../base/file-system.ts";
 import type { Config } from "../config/config.ts";
 
 /** Keys in the key-value store: Mimir's, where it has the ring. */
@@ -21,4 +22,10 @@ export function tokensFile({ ring, tsdb }: Config): string {
 export function instanceId(name: RingName, config: Config, hostName: string): string {
   const own = name === "ingester" || name === "sidecar" ? "" : config[`${name}Ring`].instanceId;
   return own || config.ring.instanceId || config.memberlist.nodeName || hostName;
+}
+
+export function volumeFiles({ ingester, tsdb }: Config): VolumeFiles {
+  const directory = ingester.wal.dir;
+  // Outside the WAL's directory, so that it also shows when only that was restored.
+  return { directory, constantFile: `${directory}/~wal-id`, changingFile: `${tsdb.dir}/~wal-end` };
 }

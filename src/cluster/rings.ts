@@ -22,7 +22,7 @@ import { RingWatch } from "../ring/ring-watch.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Context } from "./context.ts";
 import { interfaceChoice, interfaceHost } from "./interfaces.ts";
-import { instanceId, RING_KEYS, type RingName, tokensFile } from "./ring-names.ts";
+import { instanceId, RING_KEYS, type RingName, tokensFile, volumeFiles } from "./ring-names.ts";
 import { SeedWatch } from "./seed-watch.ts";
 
 /** A tenant's shard takes some kilobytes for each instance in it. */
@@ -291,7 +291,7 @@ export class Rings {
         notify: (instance) => this.#cluster.notify(RING_KEYS[name], instance),
         exchangeWith: (id) => this.#cluster.fetchFrom(id),
         startedAtMs: (id) => this.#cluster.startedAtMs(id),
-        volumeId: async () => await machine.volumeId?.(config.ingester.wal.dir),
+        volumeId: async () => await machine.volumeId?.(volumeFiles(config)),
       },
     );
   }

@@ -91,7 +91,6 @@ export class Ingester implements LocalIngester {
   readonly #admission: PushAdmission;
   readonly #lateLog: LateLog;
   #series = 0;
-  #isWalCutShort = false;
   readonly #turns: Turns;
   readonly #seriesLimit: SeriesLimit;
   readonly #failover: FailoverReads;
@@ -133,8 +132,7 @@ export class Ingester implements LocalIngester {
       this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
       const onProgress = (progress: ReplayProgress): void => void (this.#replay = progress);
       const recovery = { ...this.#deps, wal: this.#wal, directory, onProgress };
-      const { tornBytes, segments } = await recoverTenants(this.#tenants, recovery);
-      this.#isWalCutShort = tornBytes > 0 || segments === 0;
+      await recoverTenants(this.#tenants, recovery);
       await this.#tenants.finishRecovery(bare);
       this.#replay = undefined;
       await this.#startMaintenance(this.#wal);
@@ -259,7 +257,10 @@ export class Ingester implements LocalIngester {
   get localData(): LocalData {
     const parts = { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping };
     const admit = this.#deps.admitPush;
-    const wal = () => ({ isCutShort: this.#isWalCutShort, blocked: this.#wal?.blocked?.message });
+    const wal = () => ({
+      isCutShort: this.#wal?.isCutShort === true,
+      blocked: this.#wal?.blocked?.message,
+    });
     return { ...parts, mustRun: () => this.#mustRun(), wal, admit };
   }
 

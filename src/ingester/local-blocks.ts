@@ -23,11 +23,13 @@ import { openLocalBlock, readTombstones } from "../tsdb/block/local-block.ts";
 import { formatTombstones, joinedRanges } from "../tsdb/block/tombstones.ts";
 import type { BlockRemoval, DataRemover } from "../tsdb/data-remover.ts";
 import { type BlockFolder, DAMAGED, UNFINISHED } from "../tsdb/own-data.ts";
+import type { BlockInventory } from "./block-inventory.ts";
 
 interface Dependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
   readonly remover: DataRemover;
+  readonly inventory: BlockInventory;
   /** `isUploaded`: the bucket has the corrupt samples. */
   readonly onDataLoss?: ((isUploaded: boolean) => Promise<void>) | undefined;
 }
@@ -58,6 +60,7 @@ export class LocalBlocks {
   readonly #files: FileSystem;
   readonly #logger: Logger;
   readonly #remover: DataRemover;
+  readonly #inventory: BlockInventory;
   /** New tombstones reopen a block, which must not be removed meanwhile. */
   readonly #changes = new Serial();
   /** Oldest first. */
@@ -73,6 +76,7 @@ export class LocalBlocks {
     this.#files = deps.files;
     this.#logger = deps.logger;
     this.#remover = deps.remover;
+    this.#inventory = deps.inventory;
   }
 
   /** `directory`: that of the tenant; `found`: the blocks in it. */
@@ -152,6 +156,7 @@ export class LocalBlocks {
       await this.#files.rename(this.unfinishedDirectory(ulid), this.directory(ulid));
     }
     await this.sync();
+    await this.#inventory.add(this.#tenant, ulid);
     await this.#open(ulid);
   }
 
@@ -173,6 +178,7 @@ export class LocalBlocks {
     const directory = this.directory(ulid);
     try {
       await this.#open(ulid);
+      await this.#inventory.add(this.#tenant, ulid);
     } catch (err) {
       const lacksFile = (err as { code?: unknown }).code === "ENOENT";
       if (!(err instanceof CorruptionError || lacksFile)) throw err;
@@ -186,6 +192,7 @@ export class LocalBlocks {
           : "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
       );
       await deps.onDataLoss?.(isUploaded);
+      await this.#inventory.remove(this.#tenant, [ulid]);
       if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
       this.#hasDamaged = true;
     }
@@ -268,6 +275,7 @@ export class LocalBlocks {
   async #drop(ulid: string, why: BlockRemoval): Promise<void> {
     const held = this.#held.find((other) => other.ulid === ulid);
     if (held === undefined) return;
+    await this.#inventory.remove(this.#tenant, [ulid]);
     this.#held = this.#held.filter((other) => other !== held);
     held.isRemoved = true;
     if (held.readers === 0) await held.close();

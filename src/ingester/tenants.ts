@@ -21,6 +21,7 @@ import {
   readTenantFolder,
   type TenantFolder,
 } from "../tsdb/own-data.ts";
+import { BlockInventory } from "./block-inventory.ts";
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
@@ -80,6 +81,7 @@ export class Tenants {
   /** Folders that are being removed: a head is not opened in one. */
   readonly #removing = new Map<string, Promise<void>>();
   readonly #remover: DataRemover;
+  readonly #inventory: BlockInventory;
   #isRecovered = false;
   #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
@@ -87,6 +89,7 @@ export class Tenants {
     this.#options = options;
     this.#deps = deps;
     this.#remover = new DataRemover(deps);
+    this.#inventory = new BlockInventory(options, deps);
     this.walPairing = new WalPairing(options, deps);
     this.removedHours = new LateLog(deps.clock);
     this.#patterns = new PatternCache();
@@ -130,6 +133,7 @@ export class Tenants {
       if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
       else await this.mustOpen(name);
     });
+    await this.#inventory.check((name, ulid) => this.#open.get(name)?.blocks.has(ulid) === true);
     return bare;
   }
 
@@ -253,6 +257,7 @@ export class Tenants {
       files,
       logger: logger.child({ user: name }),
       remover: this.#remover,
+      inventory: this.#inventory,
       onDataLoss: this.#deps.onDataLoss,
     });
     const tenant = {
@@ -341,6 +346,7 @@ export class Tenants {
   async #removeFolder(name: string, tenant: Tenant | undefined, why: TenantRemoval): Promise<void> {
     await tenant?.head.reads.finished();
     await tenant?.head.files.close();
+    await this.#inventory.remove(name, tenant?.blocks.metas.map(({ ulid }) => ulid) ?? []);
     await tenant?.blocks.close();
     await this.#remover.removeTenant(name, `${this.#options.tsdbDirectory}/${name}`, why);
   }

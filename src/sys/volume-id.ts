@@ -1,14 +1,22 @@
 import { readFile, stat } from "node:fs/promises";
+import type { VolumeFiles } from "../base/file-system.ts";
 
 /**
- * Identifies a directory for as long as its unsynced writes survive. It changes with a reboot, and when the directory is replaced
- * by a copy. Undefined where the kernel has no boot id.
+ * Identifies a directory for as long as its unsynced writes survive and no earlier copy is put back. Undefined where the kernel
+ * has no boot id.
+ *
+ * No tool can set a change time. So one that restores all files changes that of the constant file, and one that restores only
+ * what differs either replaces the changing file or leaves its modification time before its change time.
  */
-export async function volumeId(directory: string): Promise<string | undefined> {
+export async function volumeId(paths: VolumeFiles): Promise<string | undefined> {
   try {
     const boot = await readFile("/proc/sys/kernel/random/boot_id", "utf8");
-    const { dev, ino, birthtimeNs } = await stat(directory, { bigint: true });
-    return `${boot.trim()}/${dev}/${ino}/${birthtimeNs}`;
+    const { dev, ino, birthtimeNs } = await stat(paths.directory, { bigint: true });
+    const constant = await stat(paths.constantFile, { bigint: true });
+    const changing = await stat(paths.changingFile, { bigint: true });
+    const isRestored = changing.mtimeNs !== changing.ctimeNs;
+    const files = [constant.ctimeNs, changing.ino, changing.birthtimeNs, Number(isRestored)];
+    return [boot.trim(), dev, ino, birthtimeNs, ...files].join("/");
   } catch {
     return undefined;
   }

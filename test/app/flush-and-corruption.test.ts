@@ -59,8 +59,13 @@ test("a flush on shutdown that fails is not repeated", async () => {
   assert.equal(await pushAndStop(newStorage(), true), 1);
 });
 
-for (const isUploaded of [true, false]) {
-  test(`a corrupt local block ${isUploaded ? "is read from the bucket" : "warns if it was not uploaded"}`, async () => {
+for (const [damage, isUploaded] of [
+  ["corrupt", true],
+  ["corrupt", false],
+  ["deleted", true],
+  ["deleted", false],
+] as const) {
+  test(`a ${damage} local block ${isUploaded ? "is read from the bucket" : "warns if it was not uploaded"}`, async () => {
     const storage = newStorage();
     const { disk, clock } = storage;
     // Ingesters alone answer for recent times once they have run for hours.
@@ -69,7 +74,8 @@ for (const isUploaded of [true, false]) {
     await pushAndStop(storage, !isUploaded);
     const folder = `${DEFAULTS.tsdb.dir}/${TENANT}`;
     const block = (await disk.list(folder)).find(({ length }) => length === 26);
-    disk.corrupt(`${folder}/${block}/meta.json`, 0, 1);
+    if (damage === "corrupt") disk.corrupt(`${folder}/${block}/meta.json`, 0, 1);
+    else await disk.removeDirectory(`${folder}/${block}`);
     for (let restart = 0; restart < 2; restart++) {
       const { app, server } = await start(storage);
       const { body } = await during(clock, query(server));

@@ -44,6 +44,11 @@ export class SegmentFile {
     return this.#segment;
   }
 
+  /** Where the log ends once the bytes before `position` are written. */
+  endAt(position: number): LogEnd {
+    return { segment: this.#segment, endBytes: position - this.#origin };
+  }
+
   /** A new file with a synced header, for bytes from `position` on. */
   async create(segment: number, position: number): Promise<void> {
     const file = await this.#files.open(this.#path(segment), "write");

@@ -3,6 +3,7 @@ import { type Clock, every, type Timer } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { EndMark } from "./end-mark.ts";
 import {
   DEFINITION,
   encodeDefinition,
@@ -27,6 +28,7 @@ export interface WalWriterDependencies {
   readonly files: FileSystem;
   readonly logger: Logger;
   readonly metrics: WalMetrics;
+  readonly endMark?: EndMark | undefined;
 }
 
 /** A segment that begins at a position of the pending bytes and is not made yet. */
@@ -85,6 +87,7 @@ export class WalWriter {
   readonly #pending = new PendingBytes({ blockBytes: BLOCK_BYTES, spareBlocksMax: SPARE_BLOCKS });
   readonly #tenants = new TenantNumbers();
   readonly #file: SegmentFile;
+  readonly #endMark: EndMark | undefined;
   readonly #syncTimer: Timer | undefined;
 
   /** The append side: the segment of the next record, and the position that its byte 0 would have. */
@@ -114,6 +117,7 @@ export class WalWriter {
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#metrics = deps.metrics;
+    this.#endMark = deps.endMark;
     this.#file = new SegmentFile(options.directory, deps, end);
     this.#segment = end.segment + 1;
     if (options.sync === "interval") {
@@ -202,6 +206,7 @@ export class WalWriter {
     // What is still in memory gets one more chance, in a new segment.
     if (this.#syncFailure !== undefined && this.#options.sync !== "none") await this.#write();
     await this.#file.close();
+    await this.#endMark?.close();
     if (this.#blocked !== undefined) throw this.#blocked;
   }
 
@@ -273,6 +278,9 @@ export class WalWriter {
     this.#group = undefined;
     this.#groupInFlight = group;
     await this.#writeUntil(this.#pending.filled);
+    if (this.#endMark !== undefined && this.#file.isOpen) {
+      await this.#endMark.write(this.#file.endAt(this.#pending.written));
+    }
     if (this.#options.sync === "commit") await this.#sync();
     else if (this.#options.sync === "none") this.#pending.release(this.#pending.written);
     else this.#syncSoon();

@@ -1,6 +1,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { OpError } from "../../base/errors.ts";
 import { DataRemover } from "../data-remover.ts";
+import { EndMark } from "./end-mark.ts";
 import { parseSegmentName, segmentName } from "./format.ts";
 import type { WalOptions } from "./options.ts";
 import {
@@ -35,6 +36,7 @@ export class Wal {
   readonly #options: WalOptions;
   readonly #deps: WalDependencies;
   #writer: WalWriter | undefined;
+  #isCutShort = false;
 
   private constructor(options: WalOptions, deps: WalDependencies) {
     this.#options = options;
@@ -51,13 +53,23 @@ export class Wal {
     assert(this.#writer === undefined, "the log is replayed once");
     const replay = new Replay(this.#options, this.#deps, visitor, options);
     const { report, end } = await replay.run();
-    this.#writer = new WalWriter(this.#options, this.#deps, end);
+    const { endFile } = this.#options;
+    const endMark = endFile === undefined ? undefined : new EndMark(endFile, this.#deps);
+    const isShorter = (await endMark?.isBeyond(end)) === true;
+    this.#isCutShort = isShorter || report.tornBytes > 0 || report.segments === 0;
+    await endMark?.write(end);
+    this.#writer = new WalWriter(this.#options, { ...this.#deps, endMark }, end);
     return report;
   }
 
   /** Visits the same records once more. Only between `replay` and the first append. */
   async replayAgain(visitor: RecordVisitor, options: ReplayOptions): Promise<void> {
     await new Replay(this.#options, this.#deps, visitor, options).run();
+  }
+
+  /** Whether the replay found the log empty, torn, or shorter than it was. */
+  get isCutShort(): boolean {
+    return this.#isCutShort;
   }
 
   /**

@@ -42,6 +42,29 @@ async function offsets(machine: WalMachine): Promise<number[]> {
   return [...records.map(({ offsetBytes }) => offsetBytes), sizeBytes];
 }
 
+const SHORTENINGS: Record<string, (machine: WalMachine, lastBytes: number) => Promise<void>> = {
+  "truncated between two records": async (machine, lastBytes) => {
+    const whole = await machine.files.readFile(segmentPath(2));
+    await overwrite(machine, segmentPath(2), whole.subarray(0, lastBytes));
+  },
+  "without its last segment": (machine) => machine.files.remove(segmentPath(2)),
+};
+
+for (const [how, shorten] of Object.entries(SHORTENINGS)) {
+  test(`the end mark reveals a log ${how}, once`, async () => {
+    const options = { endFile: `${WAL_DIRECTORY}/~end` };
+    const machine = await written(options);
+    const { wal } = await machine.start(options);
+    assert.equal(wal.isCutShort, false);
+    await wal.append("t", 1, toBytes("kept"));
+    const { offsetBytes } = wal.position();
+    await wal.append("t", 1, toBytes("lost"));
+    await shorten(machine, offsetBytes);
+    assert.equal((await machine.start(options)).wal.isCutShort, true);
+    assert.equal((await machine.start(options)).wal.isCutShort, false);
+  });
+}
+
 test("a torn last record is cut off, wherever it was torn", async () => {
   const whole = await (await written()).files.readFile(segmentPath(1));
   const [last, end] = (await offsets(await written())).slice(-2) as [number, number];

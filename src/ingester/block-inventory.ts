@@ -1,0 +1,71 @@
+/**
+ * The local blocks that must exist, as one empty file `~block-ULID-TENANT` each. Nothing else remembers a block once the WAL is
+ * truncated, so a deleted one would go unnoticed. An entry is added after its block and removed before it.
+ */
+import type { Clock } from "../base/clock.ts";
+import type { FileSystem } from "../base/file-system.ts";
+import type { Logger } from "../base/logger.ts";
+import { ulidTimeMs } from "../base/ulid.ts";
+import { isUlid } from "../blocks/layout.ts";
+import { readShipped } from "../blocks/shipper.ts";
+import { discardFile } from "../tsdb/data-remover.ts";
+import type { IngesterOptions } from "./options.ts";
+
+/** No tenant's name begins with "~". */
+const ENTRY = /^~block-(.{26})-(.+)$/;
+
+type Options = Pick<IngesterOptions, "tsdbDirectory" | "retentionPeriodMs">;
+
+interface Dependencies {
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
+}
+
+export class BlockInventory {
+  readonly #options: Options;
+  readonly #deps: Dependencies;
+
+  constructor(options: Options, deps: Dependencies) {
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  /** Never rejects: a full disk must not stop queries, and the next start adds the entry. */
+  async add(tenant: string, ulid: string): Promise<void> {
+    const { files, logger } = this.#deps;
+    try {
+      await (await files.open(this.#path(tenant, ulid), "write")).close();
+    } catch (err) {
+      logger.warn({ err, user: tenant, block: ulid }, "failed to record a local block");
+    }
+  }
+
+  async remove(tenant: string, ulids: readonly string[]): Promise<void> {
+    const { files } = this.#deps;
+    for (const ulid of ulids) await discardFile(files, this.#path(tenant, ulid));
+    if (ulids.length > 0) await files.syncDirectory(this.#options.tsdbDirectory);
+  }
+
+  /** Reports each recorded block that is gone as a loss. Call when all blocks are open. */
+  async check(isOpen: (tenant: string, ulid: string) => boolean): Promise<void> {
+    const { files, clock, logger, onDataLoss } = this.#deps;
+    const { tsdbDirectory, retentionPeriodMs } = this.#options;
+    for (const name of await files.list(tsdbDirectory)) {
+      const [, ulid = "", tenant = ""] = ENTRY.exec(name) ?? [];
+      if (!isUlid(ulid) || isOpen(tenant, ulid)) continue;
+      // An earlier release applies the retention without removing entries.
+      if (retentionPeriodMs === 0 || ulidTimeMs(ulid) > clock.nowMs() - retentionPeriodMs) {
+        const isUploaded = (await readShipped(`${tsdbDirectory}/${tenant}`, this.#deps)).has(ulid);
+        logger.error({ user: tenant, block: ulid, isUploaded }, "a local block is missing");
+        await onDataLoss?.(isUploaded);
+      }
+      await this.remove(tenant, [ulid]);
+    }
+  }
+
+  #path(tenant: string, ulid: string): string {
+    return `${this.#options.tsdbDirectory}/~block-${ulid}-${tenant}`;
+  }
+}
