@@ -128,10 +128,10 @@ export class Ingester implements LocalIngester {
     try {
       await this.#shipping?.missedDeletions.noteDowntime();
       const bare = await this.#tenants.openAll();
-      const { directory } = this.#options.wal;
+      const { directory, onCorruption } = this.#options.wal;
       this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
       const onProgress = (progress: ReplayProgress): void => void (this.#replay = progress);
-      const recovery = { ...this.#deps, wal: this.#wal, directory, onProgress };
+      const recovery = { ...this.#deps, wal: this.#wal, directory, onCorruption, onProgress };
       await recoverTenants(this.#tenants, recovery);
       await this.#tenants.finishRecovery(bare);
       this.#replay = undefined;

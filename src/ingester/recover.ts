@@ -1,6 +1,9 @@
+import { CorruptionError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { WalMetrics } from "../tsdb/wal/metrics.ts";
+import type { WalOptions } from "../tsdb/wal/options.ts";
 import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
+import { Checkpoint } from "./checkpoint.ts";
 import { HeadReplay, type HeadReplayReport } from "./head-replay.ts";
 import { RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
@@ -8,6 +11,7 @@ import type { Tenants } from "./tenants.ts";
 export interface Recovery {
   readonly wal: Wal;
   readonly directory: string;
+  readonly onCorruption: WalOptions["onCorruption"];
   readonly logger: Logger;
   readonly walMetrics: WalMetrics;
   readonly onProgress: (progress: ReplayProgress) => void;
@@ -15,10 +19,8 @@ export interface Recovery {
 }
 
 /** Rebuilds the heads from the log, settles interrupted cuts, and closes tenants that hold nothing. */
-export async function recoverTenants(
-  tenants: Tenants,
-  { wal, directory, logger, walMetrics, onProgress, onDataLoss }: Recovery,
-): Promise<ReplayReport> {
+export async function recoverTenants(tenants: Tenants, recovery: Recovery): Promise<ReplayReport> {
+  const { wal, directory, logger, walMetrics, onProgress, onDataLoss } = recovery;
   const pair = await tenants.walPairing.check([...tenants.all()].map(({ head }) => head.files));
   const replay = new HeadReplay(tenants, directory);
   let loggedPercent = 0;
@@ -53,6 +55,7 @@ export async function recoverTenants(
       "the write-ahead log has samples for unknown series; a segment is missing or was quarantined",
     );
   }
+  const hasLostChunks = await dropMissingChunks(tenants, recovery);
   for (const tenant of [...tenants.all()]) {
     await tenant.blocks.settle(blocks);
     const isEmpty = tenant.head.seriesCount === 0 && tenant.blocks.isEmpty;
@@ -69,6 +72,8 @@ export async function recoverTenants(
     });
     await tenants.closeEmpty(tenant.name, "start");
   }
+  // Otherwise the log keeps referring to file numbers that are now used again.
+  if (hasLostChunks) await new Checkpoint({ growthBytes: 0 }, wal, tenants).write(async () => {});
   return report;
 }
 
@@ -76,4 +81,28 @@ export async function recoverTenants(
 async function hasEverySample(wal: Wal, { hasCheckpoint }: HeadReplayReport): Promise<boolean> {
   const [first] = await wal.segments();
   return hasCheckpoint || first?.segment === 1;
+}
+
+/** Whether a checkpoint refers to head chunks that are gone. That is corruption, so it throws unless it may quarantine. */
+async function dropMissingChunks(tenants: Tenants, recovery: Recovery): Promise<boolean> {
+  const { logger, walMetrics, onCorruption, onDataLoss } = recovery;
+  const damaged = [...tenants.all()]
+    .map(({ name, head }) => ({ name, files: head.files, chunks: head.dropMissingChunks() }))
+    .filter(({ chunks }) => chunks > 0);
+  const [first] = damaged;
+  if (first === undefined) return false;
+  walMetrics.corruptions.inc();
+  for (const { name, chunks } of damaged) {
+    logger.error({ user: name, chunks }, "head chunks are missing; only other replicas have them");
+  }
+  if (onCorruption === "fail") {
+    // They may have the numbers of missing files.
+    for (const { files } of damaged) await files.abandon();
+    throw new CorruptionError(
+      `${first.chunks} head chunks are missing; restore the files, or start once with -ingester.wal.on-corruption=quarantine to continue without them`,
+      { file: first.files.directory, offsetBytes: 0 },
+    );
+  }
+  await onDataLoss?.();
+  return true;
 }

@@ -36,7 +36,13 @@ export interface FixtureOptions {
   readonly bucket?: Bucket;
   readonly deps?: Pick<
     IngesterDependencies,
-    "deletedTenants" | "perMetric" | "wasmInstancesMax" | "seriesMax" | "ring" | "turns"
+    | "deletedTenants"
+    | "perMetric"
+    | "wasmInstancesMax"
+    | "seriesMax"
+    | "ring"
+    | "turns"
+    | "onDataLoss"
   >;
   readonly wal?: Partial<WalOptions>;
   readonly ingester?: Partial<IngesterOptions>;

@@ -3,7 +3,7 @@
 export { showAggregates } from "./query/aggregates";
 export { exponentialBound } from "./query/bucket-bounds";
 export { bufferAddress, bufferLength, newBuffer, resetBuffer } from "./base/buffer";
-export { framesAddress, framesLength, resetFrames, setFramePosition } from "./head/closed-chunks";
+export { dropMissingChunks, framesAddress, framesLength, resetFrames, setFramePosition, setMissingFromFile } from "./head/closed-chunks";
 export {
   columnCount,
   columnTimes,

@@ -55,6 +55,8 @@ export interface HeadExports {
   trimSlice(fromRef: number, toRef: number): number;
   purgeSlice(fromPair: number, refsMax: number): number;
   finishTruncate(removed: number, used: number, firstFile: number, files: number): void;
+  setMissingFromFile(file: number): void;
+  dropMissingChunks(sizes: number, firstFile: number, files: number): number;
   closeIdleSlice(before: bigint, fromRef: number, toRef: number): number;
   closingSliceEnd(fromRef: number, toRef: number): number;
   putLastHistograms(ids: number, count: number, firstIndex: number, out: number): void;

@@ -425,6 +425,17 @@ export class HeadKernel {
     return this.#memory.bytes.slice(used, used + files);
   }
 
+  /** Chunks that a checkpoint places in this file or a later one are missing. */
+  setMissingFromFile(file: number): void {
+    this.#kernel.setMissingFromFile(file);
+  }
+
+  /** Forgets the chunks that are not in the files from `firstFile` on, which have these sizes; how many. */
+  dropMissingChunks(firstFile: number, sizes: Uint32Array): number {
+    const at = this.#memory.put(new Uint8Array(sizes.buffer));
+    return this.#kernel.dropMissingChunks(at, firstFile, sizes.length);
+  }
+
   /** Closes open chunks of series [fromRef, toRef) without a sample since the time; how many. They are in `frames`. */
   closeIdleSlice(beforeMs: number, slice: RefSlice, place: FramePlace): number {
     this.#beginFrames(place);

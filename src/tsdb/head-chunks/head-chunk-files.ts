@@ -59,6 +59,8 @@ const BLOCK_BYTES = 64 * 1024;
  * bytes stay in memory and the write is tried again, at the same offset, until it succeeds.
  */
 export class HeadChunkFiles {
+  /** The number of the first file of this process. */
+  readonly firstNewFile: number;
   readonly #directory: string;
   readonly #options: HeadChunkOptions;
   readonly #deps: HeadChunkDependencies;
@@ -94,6 +96,7 @@ export class HeadChunkFiles {
     this.#deps = deps;
     this.#known = known;
     this.#file = Math.max(0, maxOf(known.keys())) + 1;
+    this.firstNewFile = this.#file;
     this.#current = this.#newFile();
     this.#source = {
       writtenBytes: (file) => this.#mustKnow(file).writtenBytes,
@@ -128,6 +131,10 @@ export class HeadChunkFiles {
       known.set(file, { sizeBytes, writtenBytes: sizeBytes, maxTimeMs: undefined, origin: 0 });
     }
     return new HeadChunkFiles(directory, options, deps, known);
+  }
+
+  get directory(): string {
+    return this.#directory;
   }
 
   /** The file that the next frame goes to. It changes only at the end of an `append`. */
@@ -236,6 +243,22 @@ export class HeadChunkFiles {
     return [...this.#known]
       .map(([file, { sizeBytes, maxTimeMs }]) => ({ file, sizeBytes, maxTimeMs }))
       .sort((left, right) => left.file - right.file);
+  }
+
+  /** By file number, from the oldest file on; 0 for a number without a file. */
+  sizes(): { readonly firstFile: number; readonly sizes: Uint32Array } {
+    const firstFile = this.files()[0]?.file ?? this.#file;
+    const sizes = new Uint32Array(this.#file - firstFile + 1);
+    for (const [file, { sizeBytes }] of this.#known) sizes[file - firstFile] = sizeBytes;
+    return { firstFile, sizes };
+  }
+
+  /** Closes, and deletes the files of this process. Only for a start that fails: the next replay writes them again. */
+  async abandon(): Promise<void> {
+    await this.close();
+    for (const { file } of this.files().filter(({ file }) => file >= this.firstNewFile)) {
+      await new DataRemover(this.#deps).removeHeadChunks(this.path(file));
+    }
   }
 
   path(file: number): string {

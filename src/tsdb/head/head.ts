@@ -215,6 +215,7 @@ export class Head {
   }
 
   replayEntries(payload: Uint8Array): number | undefined {
+    this.#kernel.setMissingFromFile(this.#files.firstNewFile);
     const entries = this.#kernel.replayEntries(payload, this.#place());
     this.#files.append(this.#kernel.frames);
     const is = (record: Uint8Array): boolean => Buffer.compare(payload, record) === 0;
@@ -382,6 +383,12 @@ export class Head {
       await pause();
     }
     return closed;
+  }
+
+  /** After a replay: forgets the closed chunks that are not in their files, and returns how many. */
+  dropMissingChunks(): number {
+    const { firstFile, sizes } = this.#files.sizes();
+    return this.#kernel.dropMissingChunks(firstFile, sizes);
   }
 
   /** After a replay: cleans the index of what it removed, and deletes the files that no series refers to. */

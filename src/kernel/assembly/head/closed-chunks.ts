@@ -35,7 +35,10 @@ const FRAME_CRC_BYTES: usize = 4;
 export const OUT_OF_ORDER_CHUNK: u8 = 1;
 /** Goes when the block is durable, see cut.ts. */
 export const CUT_CHUNK: u8 = 2;
+/** Only during a replay: its file was gone at the start. */
+const MISSING_CHUNK: u8 = 4;
 
+let missingFromFile: u32 = u32.MAX_VALUE;
 let frames: usize = 0;
 let frameFile: u32 = 0;
 let frameOffset: u32 = 0;
@@ -43,6 +46,11 @@ let frameOffset: u32 = 0;
 export function setFramePosition(file: u32, offset: u32): void {
   frameFile = file;
   frameOffset = offset;
+}
+
+/** Restored chunks in this file or a later one are missing, even if the replay writes a file with that number. */
+export function setMissingFromFile(file: u32): void {
+  missingFromFile = file;
 }
 
 export function framesAddress(): usize {
@@ -147,6 +155,29 @@ export function restoreClosed(record: usize, source: usize, count: u32): void {
   memory.copy(area, source, <usize>count * CLOSED_BYTES);
   store<u32>(record, <u32>area, S.CLOSED);
   store<u32>(record, count, S.CLOSED_COUNT);
+  for (let closed = area; closed < area + <usize>count * CLOSED_BYTES; closed += CLOSED_BYTES) {
+    if (load<u32>(closed, FILE) >= missingFromFile) store<u8>(closed, load<u8>(closed, CHUNK_FLAGS) | MISSING_CHUNK, CHUNK_FLAGS);
+  }
+}
+
+/** Forgets the chunks that are not in their files, whose u32 sizes are at `sizes`. Returns how many. */
+export function dropMissingChunks(sizes: usize, firstFile: u32, files: u32): u32 {
+  let dropped: u32 = 0;
+  const end = S.seriesEnd();
+  for (let ref = S.nextLive(0, end); ref < end; ref = S.nextLive(ref + 1, end)) {
+    const record = S.recordOf(ref);
+    const count: u32 = load<u32>(record, S.CLOSED_COUNT);
+    for (let i: u32 = 0; i < count; i++) {
+      const closed = <usize>load<u32>(record, S.CLOSED) + <usize>i * CLOSED_BYTES;
+      const index = load<u32>(closed, FILE) - firstFile;
+      const frameEnd = load<u32>(closed, DATA_OFFSET) + closedLength(closed) + <u32>FRAME_CRC_BYTES;
+      if (index < files && frameEnd <= load<u32>(sizes + <usize>index * 4)) continue;
+      store<u8>(closed, load<u8>(closed, CHUNK_FLAGS) | MISSING_CHUNK, CHUNK_FLAGS);
+    }
+    dropFlagged(record, MISSING_CHUNK);
+    dropped += count - load<u32>(record, S.CLOSED_COUNT);
+  }
+  return dropped;
 }
 
 export function releaseClosed(record: usize): void {
@@ -171,12 +202,16 @@ export function markCut(record: usize, before: i64): u32 {
 
 /** Forgets the closed chunks that `markCut` has marked. */
 export function dropCut(record: usize): void {
+  dropFlagged(record, CUT_CHUNK);
+}
+
+function dropFlagged(record: usize, flag: u8): void {
   const count: u32 = load<u32>(record, S.CLOSED_COUNT);
   const at = <usize>load<u32>(record, S.CLOSED);
   let kept: u32 = 0;
   for (let i: u32 = 0; i < count; i++) {
     const from = at + <usize>i * CLOSED_BYTES;
-    if (load<u8>(from, CHUNK_FLAGS) & CUT_CHUNK) continue;
+    if (load<u8>(from, CHUNK_FLAGS) & flag) continue;
     if (kept != i) memory.copy(at + <usize>kept * CLOSED_BYTES, from, CLOSED_BYTES);
     kept++;
   }
