@@ -91,9 +91,10 @@ async function confirmRing(
   { watch, clock, exchangeWith, startedAtMs }: ArrivalDependencies,
 ): Promise<boolean> {
   const { members, spansZones } = watch.view;
-  // A peer that is starting too still shows the entry of the process before it.
+  // A peer that is starting too still shows the entry of the process before it. Earlier releases tell neither their
+  // start nor whether they are verified.
   const isWitness = (peer: Instance | undefined): boolean =>
-    peer !== undefined && hasKeptUp(peer) && peer.heartbeatMs >= startedAtMs(peer.id);
+    peer !== undefined && hasKeptUp(peer) && peer.heartbeatMs >= (startedAtMs(peer.id) || Infinity);
   const peers = members
     .map(({ instance }) => instance)
     .filter(({ id, hasData }) => hasData && id !== own.id)

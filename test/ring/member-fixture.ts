@@ -37,7 +37,7 @@ export class RingNode {
   /** Those that acknowledge it when it asks. */
   readonly reaches = new Set<string>();
   isCut = false;
-  peersStartedAtMs = 0;
+  peersStartedAtMs = 1;
   volumeId: string | undefined;
 
   constructor(

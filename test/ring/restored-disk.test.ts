@@ -146,6 +146,10 @@ const KILLS: Record<string, [isVerified: boolean, (scene: Scene, node: RingNode)
     false,
     ({ witness }) => witness.member.setState({ stalledMs: 1 }),
   ],
+  "with a peer of a release that does not say when it started": [
+    false,
+    (_, node) => (node.peersStartedAtMs = 0),
+  ],
   "with a peer that is starting too": [
     false,
     ({ clock }, node) => (node.peersStartedAtMs = clock.nowMs() + 1),
