@@ -30,7 +30,8 @@ test("a kill during a checkpoint, before the head chunks are written, loses noth
   await push(first, "pending", 2);
   const before = await first.read("t");
   let killed: MemoryFileSystem | undefined;
-  const chunkFiles = must(first.ingester.localData.tenants.get("t"), "it has samples").head.files;
+  const chunkFiles = must(first.ingester.localData.tenants.getLive("t"), "it has samples").head
+    .files;
   t.mock.method(chunkFiles, "sync", async () => void (killed = files.copy()));
   await first.maintain();
   let disk = must(killed, "a checkpoint syncs the head chunks");
