@@ -42,7 +42,7 @@ export class BlockInventory {
     }
   }
 
-  async remove(tenant: string, ulids: readonly string[]): Promise<void> {
+  async forget(tenant: string, ulids: readonly string[]): Promise<void> {
     const { files } = this.#deps;
     for (const ulid of ulids) await discardFile(files, this.#path(tenant, ulid));
     if (ulids.length > 0) await files.syncDirectory(this.#options.tsdbDirectory);
@@ -61,7 +61,7 @@ export class BlockInventory {
         logger.error({ user: tenant, block: ulid, isUploaded }, "a local block is missing");
         await onDataLoss?.(isUploaded);
       }
-      await this.remove(tenant, [ulid]);
+      await this.forget(tenant, [ulid]);
     }
   }
 

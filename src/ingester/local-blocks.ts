@@ -192,7 +192,7 @@ export class LocalBlocks {
           : "a local block is corrupt: queries skip it and it is not uploaded; other replicas have its samples",
       );
       await deps.onDataLoss?.(isUploaded);
-      await this.#inventory.remove(this.#tenant, [ulid]);
+      await this.#inventory.forget(this.#tenant, [ulid]);
       if (movedTo !== undefined) await this.#files.rename(directory, movedTo);
       this.#hasDamaged = true;
     }
@@ -275,7 +275,7 @@ export class LocalBlocks {
   async #drop(ulid: string, why: BlockRemoval): Promise<void> {
     const held = this.#held.find((other) => other.ulid === ulid);
     if (held === undefined) return;
-    await this.#inventory.remove(this.#tenant, [ulid]);
+    await this.#inventory.forget(this.#tenant, [ulid]);
     this.#held = this.#held.filter((other) => other !== held);
     held.isRemoved = true;
     if (held.readers === 0) await held.close();

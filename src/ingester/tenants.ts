@@ -346,7 +346,7 @@ export class Tenants {
   async #removeFolder(name: string, tenant: Tenant | undefined, why: TenantRemoval): Promise<void> {
     await tenant?.head.reads.finished();
     await tenant?.head.files.close();
-    await this.#inventory.remove(name, tenant?.blocks.metas.map(({ ulid }) => ulid) ?? []);
+    await this.#inventory.forget(name, tenant?.blocks.metas.map(({ ulid }) => ulid) ?? []);
     await tenant?.blocks.close();
     await this.#remover.removeTenant(name, `${this.#options.tsdbDirectory}/${name}`, why);
   }
