@@ -107,17 +107,19 @@ test("a float staleness marker keeps the type of a histogram series; other float
 
 test("a read of the newest sample gives the histogram, not its sum", async () => {
   const fixture = await IngesterFixture.start();
-  await pushMixed(fixture, {
-    h: [
-      [1000, counts(5)],
-      [2000, counts(1)],
-    ],
-  });
-  const chunks = (await readChunks(fixture, { minTimeMs: 0, maxTimeMs: 5000 }, true))["h"]!;
-  assert.deepEqual(
-    meanings({ h: chunks.flatMap(decodeStored) }),
-    meanings({ h: [[2000, counts(1)]] }),
-  );
+  const newest = async () => {
+    const chunks = (await readChunks(fixture, { minTimeMs: 0, maxTimeMs: 5000 }, true))["h"]!;
+    return meanings({ h: chunks.flatMap(decodeStored) });
+  };
+  const before: MixedSample = [1000, counts(5)];
+  const reset: MixedSample = [2000, counts(1)];
+  const after: MixedSample = [3000, counts(2)];
+  // The reset begins a chunk, and shows as one only beside the chunk before.
+  await pushMixed(fixture, { h: [before, reset] });
+  assert.deepEqual(await newest(), meanings({ h: [before, reset] }));
+  // Otherwise the open chunk is enough.
+  await pushMixed(fixture, { h: [after] });
+  assert.deepEqual(await newest(), meanings({ h: [reset, after] }));
 });
 
 test("after an HA failover the overlap is dropped, but not a gauge's fall or a later reset", async () => {
