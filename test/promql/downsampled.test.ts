@@ -114,6 +114,21 @@ test("anchored and smoothed selectors read raw samples as long as there are any"
   }
 });
 
+test("without raw samples, an anchored range begins at its edge, not at the window before", async () => {
+  const steady = await DownsampledStore.of([
+    Array.from({ length: 2880 }, (_, i): Sample => [START + 7 + i * 30_000, i * 30]),
+  ]);
+  const options = { ...graph(1, 97 * MINUTE), startMs: START + 12 * HOUR };
+  for (const range of ["5m", "17m", "6h"]) {
+    for (const finestMs of [5 * MINUTE, HOUR]) {
+      const query = `rate(m[${range}] anchored)`;
+      const [row = assert.fail()] = rowsOf(await steady.ask(query, options, { finestMs }));
+      const isNear = row.every((value = 0) => Math.abs(value - 1) < 0.01);
+      assert.ok(isNear, `${query}, ${finestMs}: ${row.join()}`);
+    }
+  }
+});
+
 test("a graph of a gauge has no holes and is near the samples, whatever the steps", async () => {
   for (const stepMs of [6 * HOUR, 5 * HOUR + 7 * MINUTE, 25 * MINUTE]) {
     const options = graph(10, stepMs);

@@ -35,7 +35,9 @@ export function overExtendedRange(
   assert(isWindowFunction(name), "the function takes a modifier");
   const { selector, rangeMs } = input;
   const windows = { ...windowEnds(selector, grid), rangeMs, evalStartMs: 0, evalStepMs: 0 };
-  const view = rangeView(windowUse(name, selector), windows);
+  // A downsampled counter gets a sample at the first millisecond of each window. Here that is the edge itself.
+  const closed = { ...windows, rangeMs: rangeMs + 1 };
+  const view = { ...rangeView(windowUse(name, selector), windows), windows: closed };
   const isCounter = functionInfo(name).range?.counter !== undefined;
   overEdges(context, { fn: name, selector, rangeMs, load: { ...view, isCounter } }, grid, use);
 }
