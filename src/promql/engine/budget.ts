@@ -105,6 +105,11 @@ export class QueryBudget {
     this.hold(samples);
   }
 
+  /** Counts towards the process's budget only, from the next `hold` on. A negative number releases. */
+  holdOverhead(bytes: number): void {
+    this.#objectBytes += bytes;
+  }
+
   /** The query's LabelTable has grown to this size. It also has the labels of series that only stream through. */
   holdLabelTable(totalBytes: number): void {
     this.#labelTableBytes = totalBytes;

@@ -1,6 +1,6 @@
 /** A filtering comparison can hide an ambiguous match, by dropping all but one of the results. */
 import { type Binary, isComparison } from "../syntax/ast.ts";
-import type { Annotations } from "./annotations.ts";
+import type { EvalContext } from "./eval-context.ts";
 import type { Row } from "./rows.ts";
 
 export function ambiguousMatch({ matching }: Binary): string {
@@ -17,7 +17,7 @@ export function canHideMatches({ op, returnBool, matching }: Binary): boolean {
 
 /** Warns if two pairs of one match group have the same `resultKey` and a step in common, whatever their values. */
 export function warnOfHiddenMatches<Side extends Row>(
-  annotations: Annotations,
+  { annotations, budget }: Pick<EvalContext, "annotations" | "budget">,
   expr: Binary,
   { manys, ones }: { readonly manys: readonly Side[]; readonly ones: readonly Side[] },
   resultKey: (many: Side, one: Side) => string | number,
@@ -26,6 +26,7 @@ export function warnOfHiddenMatches<Side extends Row>(
   for (const one of ones) {
     const matched = new Map<string | number, Uint8Array>();
     for (const many of manys) {
+      budget.checkStop();
       const key = isOneToOne ? "" : resultKey(many, one);
       const before = matched.get(key);
       if (before?.some((isTaken, s) => isTaken & many.present[s]! & one.present[s]!)) {

@@ -54,8 +54,10 @@ export class HistogramTotals {
       second: part?.second,
       third: part?.values,
     });
-    const grownBytes = this.#kernel.sumBytes - bytesBefore;
+    // Up to half is for rounding errors. The tenant's limits leave that out, so a sum that fitted without it still fits.
+    const grownBytes = (this.#kernel.sumBytes - bytesBefore) / 2;
     this.#heldBytes += grownBytes;
+    this.#budget.holdOverhead(grownBytes);
     this.#budget.holdHistogramBytes(grownBytes);
     const reported = reportedNotes(this.#context.plan, this.#expr, notes);
     addHistogramNotes(this.#context, reported, row.labels, this.#input);
@@ -64,6 +66,7 @@ export class HistogramTotals {
 
   /** Puts the totals into their groups, which hold them in the budget from then on. */
   finish(): void {
+    this.#budget.holdOverhead(-this.#heldBytes);
     this.#budget.holdHistogramBytes(-this.#heldBytes);
     for (const [group, sums] of this.#sums) {
       const { histograms, counts, rests, remainders } = this.#kernel.takeSums(

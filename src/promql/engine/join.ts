@@ -114,7 +114,7 @@ class Join {
       manys: copiesOf(this.#manys, manys.of(group)),
       ones: copiesOf(this.#ones, ones.of(group)),
     };
-    warnOfHiddenMatches(this.#context.annotations, this.#expr, sides, (many, one) =>
+    warnOfHiddenMatches(this.#context, this.#expr, sides, (many, one) =>
       this.#resultLabels(many.labels, one.labels),
     );
   }

@@ -160,8 +160,11 @@ function dropSteps(
 }
 
 function warnOfQuantiles(context: EvalContext, { scalars, at }: Estimate): void {
-  for (const q of new Set(scalars[0])) {
-    if (q >= 0 && q <= 1) continue;
+  let previous: number | undefined;
+  for (const q of scalars[0] ?? []) {
+    if ((q >= 0 && q <= 1) || Object.is(q, previous)) continue;
+    previous = q;
+    context.budget.checkStop();
     context.annotations.warn(`quantile value should be between 0 and 1, got ${formatShort(q)}`, at);
   }
 }

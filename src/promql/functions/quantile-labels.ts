@@ -5,7 +5,7 @@ import { formatShort } from "../syntax/go-text.ts";
 
 /** Passes on each series with the quantile in `label`. A quantile that changes from step to step gives a series for each value. */
 export function withQuantileLabel(
-  { budget, labels: table }: EvalContext,
+  { budget, labels: table }: Pick<EvalContext, "budget" | "labels">,
   label: string,
   quantiles: Float64Array,
   emit: Emit,
@@ -15,16 +15,22 @@ export function withQuantileLabel(
       `invalid quantile label name in histogram_quantiles(): ${label.toWellFormed()}`,
     );
   }
-  const stepsByQuantile = Map.groupBy(quantiles.keys(), (step) => quantiles[step]!);
-  const parts = Array.from(stepsByQuantile, ([q, steps]) => ({ text: quantileText(q), steps }));
   const present = new Uint8Array(quantiles.length);
+  const pending = new Uint8Array(quantiles.length);
   return (series) => {
-    for (const { text, steps } of parts) {
+    pending.set(series.present);
+    for (let first = pending.indexOf(1); first >= 0; first = pending.indexOf(1, first)) {
       budget.checkStop();
+      // Adding 0 makes 0 of -0.
+      const quantile = quantiles[first]! + 0;
       present.fill(0);
-      for (const step of steps) present[step] = series.present[step]!;
-      if (!present.includes(1)) continue;
-      emit({ ...series, labels: table.with(series.labels, label, text), present });
+      for (let s = first; s < pending.length; s++) {
+        if (pending[s] === 0 || !Object.is(quantiles[s]! + 0, quantile)) continue;
+        present[s] = 1;
+        pending[s] = 0;
+      }
+      const labels = table.with(series.labels, label, quantileText(quantile));
+      emit({ ...series, labels, present });
     }
   };
 }
