@@ -119,3 +119,32 @@ export const histogramQuery = fc.oneof(
   overSubquery,
   aggregated(applied(perSeries)),
 );
+
+const shift = fc.constantFrom("", "", " offset 40s", " offset -step()", " @ end()");
+
+const extended = fc.oneof(
+  fc
+    .tuple(oneOf("rate increase delta"), selector, range, oneOf("anchored smoothed"), shift)
+    .map(([name, input, width, edges, at]) => `${name}(${input}[${width}] ${edges}${at})`),
+  fc
+    .tuple(oneOf("resets changes"), selector, range, shift)
+    .map(([name, input, width, at]) => `${name}(${input}[${width}] anchored${at})`),
+  fc.tuple(selector, shift).map(([input, at]) => `${input} smoothed${at}`),
+  fc.tuple(selector, shift).map(([input, at]) => `first_over_time(${input}[step() * 3]${at})`),
+);
+
+const trimmed = fc
+  .tuple(fc.oneof(perSeries, extended), oneOf("</ >/"), oneOf("-1 0 0.7 3 (time()-start())/100"))
+  .map(([input, op, limit]) => `(${input}) ${op} ${limit}`);
+
+const newerVector = fc.oneof(extended, trimmed, aggregated(fc.oneof(extended, trimmed)));
+
+/** With what PromQL has gained since Prometheus 3.5. */
+export const newerHistogramQuery = fc.oneof(
+  { weight: 2, arbitrary: newerVector },
+  applied(newerVector),
+  newerVector.map((inner) => `histogram_quantiles(${inner}, "q", 0.21, 0.97)`),
+  fc
+    .tuple(newerVector, oneOf("+ * / </"), oneOf("fill(2) fill_left(1) fill_right(3)"), vector)
+    .map(([left, op, fill, right]) => `(${left}) ${op} ${fill} (${right})`),
+);
