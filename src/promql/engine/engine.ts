@@ -167,7 +167,10 @@ function evaluateData(evaluator: Evaluator): ResultData {
   const { expr, grid } = plan;
   const timeMs = grid.startMs;
   if (plan.greedyOffset !== undefined) {
-    evaluator.annotations.tolerate("put the whole offset in parentheses", plan.greedyOffset);
+    evaluator.annotations.warn(
+      "the arithmetic after offset -(...) is read as part of the offset, unlike in Prometheus 3.14: put the offset or the selector in parentheses",
+      plan.greedyOffset,
+    );
   }
   switch (valueType(expr)) {
     case "scalar": {

@@ -2,7 +2,7 @@ import { maxOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
-import type { DurationExpr, Expr, VectorSelector } from "../syntax/ast.ts";
+import type { Expr, VectorSelector } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { folded } from "./fold.ts";
 import { type Grid, queryGrid } from "./grid.ts";
@@ -61,7 +61,7 @@ export interface QueryPlan {
   /** `@ start()` or `@ end()` stands in it: the same steps of a query with other bounds answer something else. */
   readonly usesBounds: boolean;
   /** To be warned of. */
-  readonly greedyOffset: DurationExpr | undefined;
+  readonly greedyOffset: Expr | undefined;
   readonly grid: Grid;
   /** What has to be read from the storage before the evaluation. */
   readonly selectors: readonly SelectorPlan[];

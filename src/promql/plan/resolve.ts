@@ -91,10 +91,10 @@ export function usesBounds(expr: Expr): boolean {
   return (at !== undefined && at.kind !== "time") || inputsOf(expr).some(usesBounds);
 }
 
-/** An offset that is read as in Prometheus 3.5, because the query is invalid otherwise. */
-export function greedyOffset(expr: Expr): DurationExpr | undefined {
+/** The first selector or subquery with an offset that Prometheus 3.14 would end earlier. */
+export function greedyOffset(expr: Expr): Expr | undefined {
   const node = expr.kind === "matrix-selector" ? expr.selector : expr;
-  if ("offsetExpr" in node && node.offsetExpr?.isGreedy === true) return node.offsetExpr;
+  if ("offsetExpr" in node && node.offsetExpr?.isGreedy === true) return expr;
   return inputsOf(expr).map(greedyOffset).find(Boolean);
 }
 

@@ -22,6 +22,15 @@ export function callsFunction(node: DurationNode | undefined, name: "step" | "ra
   return node.op === name || callsFunction(node.left, name) || callsFunction(node.right, name);
 }
 
+export function isDurationCall({ op }: DurationExpr): boolean {
+  return op.length > 1;
+}
+
+export function hasFunction(node: DurationNode | undefined): boolean {
+  if (node?.kind !== "duration") return false;
+  return isDurationCall(node) || hasFunction(node.left) || hasFunction(node.right);
+}
+
 /** The value of an expression, cut to milliseconds, or what is wrong with it. Only an offset may be negative or zero. */
 export function durationMs(
   expr: DurationExpr,

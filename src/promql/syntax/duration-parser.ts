@@ -5,6 +5,7 @@ import {
   DURATION_SECONDS_MAX,
   type DurationNode,
   durationMs,
+  hasFunction,
 } from "./duration-expr.ts";
 import { readDuration, readNumber } from "./number-literal.ts";
 import { levelOf, POWER_LEVEL, SIGN_LEVEL } from "./precedence.ts";
@@ -26,7 +27,7 @@ export class DurationParser {
   readonly #tokens: TokenStream;
   readonly #isGreedy: boolean;
   #problem: string | undefined;
-  /** An operator followed `offset -(…)`. */
+  /** An operator after `offset -(…)` was read as part of the offset. */
   isAmbiguous = false;
 
   /** `isGreedy`: the `* 2` of `offset -(1m) * 2` is part of the offset, as in Prometheus 3.5. */
@@ -62,13 +63,18 @@ export class DurationParser {
       return this.#inRange(signedNumber(type, readLiteral(this.#tokens), from));
     }
     if (next === "identifier") return signed(type, this.#call(), from);
-    if (next === "(" && !this.#isGreedy) {
-      const offset = signed(type, this.#operand(), from);
-      this.isAmbiguous ||= isDurationOperator(this.#tokens.peek().type);
-      return offset;
+    if (next !== "(") {
+      return this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1), from));
     }
-    const offset = this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1), from));
-    return next === "(" && offset.kind === "duration" ? { ...offset, isGreedy: true } : offset;
+    const first = this.#operand();
+    const following = this.#tokens.peek().type;
+    if (!this.#isGreedy || !isDurationOperator(following) || hasFunction(first)) {
+      return signed(type, first, from);
+    }
+    this.isAmbiguous = true;
+    const offset = this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1, first), from));
+    if (hasFunction(offset)) this.#tokens.fail(from, "release 0.2.0 has no functions in offsets");
+    return offset.kind === "duration" ? { ...offset, isGreedy: true } : offset;
   }
 
   #inRange(literal: NumberLiteral): NumberLiteral {

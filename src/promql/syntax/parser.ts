@@ -38,7 +38,7 @@ const trees = new LRUCache<string, Expr>({
 });
 
 /**
- * PromQL text to a checked tree. Throws OpError "bad-data" with the message and the position that Prometheus 3.5 gives for the same text
+ * PromQL text to a checked tree. Throws OpError "bad-data" with the message and the position that Prometheus gives for the same text
  * (test/promql/syntax-errors.test.ts).
  */
 export function parseExpr(input: string, options: ParseOptions = DEFAULT_PARSE_OPTIONS): Expr {
@@ -52,18 +52,14 @@ export function parseExpr(input: string, options: ParseOptions = DEFAULT_PARSE_O
   return tree;
 }
 
+/** `m offset -(1m) * 2` doubles the offset in release 0.2.0, and the value in Prometheus 3.14. The former holds wherever it is valid. */
 function parse(input: string, options: ParseOptions): Expr {
-  const parser = new Parser(input, options);
+  const greedy = new Parser(input, options, true);
   try {
-    return checked(parser, input);
+    return checked(greedy, input);
   } catch (error) {
-    if (!parser.hasAmbiguousOffset) throw error;
-    // `rate(m[5m] offset -(1m) * 2)` is a type error since Prometheus 3.6, and was valid before.
-    try {
-      return checked(new Parser(input, options, true), input);
-    } catch {
-      throw error;
-    }
+    if (!greedy.hasAmbiguousOffset) throw error;
+    return checked(new Parser(input, options), input);
   }
 }
 

@@ -20,6 +20,7 @@ import type {
   Subquery,
   VectorSelector,
 } from "./ast.ts";
+import { hasFunction, isDurationCall } from "./duration-expr.ts";
 import { formatFloat, formatShort, quoteGo } from "./go-text.ts";
 
 const LINE_MAX_BYTES = 100;
@@ -226,7 +227,7 @@ function offsetText({ offsetExpr, offsetMs }: VectorSelector | Subquery): string
   return ` offset ${durationExprText(whole)}`;
 }
 
-/** `step()`, `-step()` or `-(…)`: an operator after it is no part of the offset. */
+/** `step()`, `-step()` or `-(…)`: an offset without further parentheses. */
 function isOneTerm(offset: DurationExpr): boolean {
   if (offset.inParens) return false;
   if (isDurationCall(offset)) return true;
@@ -243,12 +244,9 @@ function leftOperand({ left, op }: Binary): Expr {
     last = last.kind === "binary" ? last.right : last.expr;
   }
   const offset = last.kind === "vector-selector" ? last.offsetExpr : undefined;
-  const isOpen = offset !== undefined && !isOneTerm(offset) && "+-*/%^".includes(op);
+  const isClosed = offset === undefined || (isOneTerm(offset) && hasFunction(offset));
+  const isOpen = !isClosed && "+-*/%^".includes(op);
   return isOpen ? { kind: "paren", expr: left, from: left.from, to: left.to } : left;
-}
-
-function isDurationCall({ op }: DurationExpr): boolean {
-  return op.length > 1;
 }
 
 function durationExprText(expr: DurationExpr | NumberLiteral): string {
@@ -284,6 +282,8 @@ const UNITS = [
 ] as const;
 
 export function durationText(durationMs: number): string {
+  // `offset NaN` is valid.
+  if (Number.isNaN(durationMs)) return "NaN";
   let leftMs = Math.round(Math.abs(durationMs));
   if (leftMs === 0) return "0s";
   let text = durationMs < 0 ? "-" : "";
