@@ -7,7 +7,6 @@ import { minOf } from "../base/arrays.ts";
 import { afterIo, type Clock } from "../base/clock.ts";
 import type { PeerSamples } from "../replication/peer-samples.ts";
 import type { SeriesBatch } from "../rpc/ingester.ts";
-import { decodeLastSamples } from "../rpc/last-samples.ts";
 import { asFailoverFrame, encodePushFrame } from "../wire/push-frame.ts";
 import { frameRows, type PushRows } from "./push-rows.ts";
 import type { Tenant } from "./tenants.ts";
@@ -18,7 +17,9 @@ const SHARED_SAMPLES_MAX = 4096;
 
 /** One that may get a zero. */
 interface Sample {
-  readonly id: Uint8Array;
+  /** Those of its batch. */
+  readonly ids: Uint8Array;
+  readonly row: number;
   /** Index in its batch. */
   readonly at: number;
   readonly timeMs: number;
@@ -54,7 +55,7 @@ export class StartCheck {
     const batch = mayGetZero ? rows.batch() : undefined;
     const due = batch ? samplesDue(tenant, batch) : [];
     if (before === undefined && due.length === 0) return undefined;
-    const checked = batch && due.length > 0 ? this.#checked(name, batch, due) : rows;
+    const checked = batch && due.length > 0 ? this.#checked(name, rows, batch, due) : rows;
     const turn = Promise.resolve(before).then(() => checked);
     this.#waiting.set(name, turn);
     const end = (): void => void (this.#waiting.get(name) === turn && this.#waiting.delete(name));
@@ -62,16 +63,23 @@ export class StartCheck {
     return turn;
   }
 
-  async #checked(name: string, batch: SeriesBatch, due: readonly Sample[]): Promise<PushRows> {
+  async #checked(
+    name: string,
+    rows: PushRows,
+    batch: SeriesBatch,
+    due: readonly Sample[],
+  ): Promise<PushRows> {
     const read = this.#nextRead(name);
     const first = read.samples.length;
     for (const sample of due) read.samples.push(sample);
     const previousMs = await read.result;
+    // At the same time, the real sample wins when replicas are merged.
+    const allowed = due.filter(
+      ({ timeMs, ageMs }, index) => (previousMs?.[first + index] ?? Infinity) <= timeMs - ageMs,
+    );
+    if (allowed.length === due.length) return rows;
     const startAgesMs = new Uint32Array(batch.values.length);
-    for (const [index, { at, timeMs, ageMs }] of due.entries()) {
-      // At the same time, the real sample wins when replicas are merged.
-      if ((previousMs?.[first + index] ?? Infinity) <= timeMs - ageMs) startAgesMs[at] = ageMs;
-    }
+    for (const { at, ageMs } of allowed) startAgesMs[at] = ageMs;
     const frame = encodePushFrame({ ...batch, startAgesMs });
     return frameRows(batch.isFailover ? asFailoverFrame(frame) : frame);
   }
@@ -100,15 +108,18 @@ export class StartCheck {
 /** Those that may get a zero for all that this ingester knows: usually only the first after a counter's start. */
 function samplesDue(tenant: Tenant | undefined, batch: SeriesBatch): Sample[] {
   const { seriesCount, ids, sampleOffsets, timestampsMs, startAgesMs } = batch;
-  const last = tenant && decodeLastSamples(tenant.head.lastSamples(ids), seriesCount);
+  const lastMs = tenant?.head.scan.reader.timesBefore(
+    ids,
+    new Float64Array(seriesCount).fill(Infinity),
+  );
   const blocksEndMs = tenant?.blocks.endMs ?? -Infinity;
   const due: Sample[] = [];
   for (let row = 0; row < seriesCount; row++) {
-    const fromMs = Math.max(blocksEndMs, Number(last?.[row]?.time ?? -Infinity) + 1);
+    const fromMs = Math.max(blocksEndMs, (lastMs?.[row] ?? -Infinity) + 1);
     for (let at = sampleOffsets[row] as number; at < (sampleOffsets[row + 1] as number); at++) {
       const [timeMs, ageMs] = [Number(timestampsMs[at]), startAgesMs?.[at] ?? 0];
       if (ageMs === 0 || timeMs - ageMs < fromMs) continue;
-      due.push({ id: ids.subarray(16 * row, 16 * row + 16), at, timeMs, ageMs });
+      due.push({ ids, row, at, timeMs, ageMs });
     }
   }
   return due;
@@ -116,12 +127,19 @@ function samplesDue(tenant: Tenant | undefined, batch: SeriesBatch): Sample[] {
 
 /** A row for each sample, without its value. */
 function batchOf(samples: readonly Sample[]): SeriesBatch {
-  return {
-    seriesCount: samples.length,
-    ids: Buffer.concat(samples.map(({ id }) => id)),
-    sampleOffsets: new Uint32Array(samples.length + 1).map((_, row) => row),
-    timestampsMs: BigInt64Array.from(samples, ({ timeMs }) => BigInt(timeMs)),
-    values: new Float64Array(samples.length),
-    startAgesMs: Uint32Array.from(samples, ({ ageMs }) => ageMs),
+  const seriesCount = samples.length;
+  const batch = {
+    seriesCount,
+    ids: new Uint8Array(16 * seriesCount),
+    sampleOffsets: new Uint32Array(seriesCount + 1).map((_, row) => row),
+    timestampsMs: new BigInt64Array(seriesCount),
+    values: new Float64Array(seriesCount),
+    startAgesMs: new Uint32Array(seriesCount),
   };
+  samples.forEach(({ ids, row, timeMs, ageMs }, index) => {
+    for (let at = 0; at < 16; at++) batch.ids[16 * index + at] = ids[16 * row + at] as number;
+    batch.timestampsMs[index] = BigInt(timeMs);
+    batch.startAgesMs[index] = ageMs;
+  });
+  return batch;
 }

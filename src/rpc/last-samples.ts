@@ -18,10 +18,15 @@ export function decodeLastSamples(
   result: BigInt64Array,
   rowCount: number,
 ): (LastSample | undefined)[] | undefined {
-  const found = Array.from({ length: rowCount }, (_, row): LastSample | undefined => {
-    const [time, bits] = [result[2 * row] ?? NO_SAMPLE, result[2 * row + 1] ?? 0n];
-    return time === NO_SAMPLE ? undefined : { time, bits, message: undefined };
-  });
+  const found: (LastSample | undefined)[] = [];
+  for (let row = 0; row < rowCount; row++) {
+    const time = result[2 * row] ?? NO_SAMPLE;
+    found.push(
+      time === NO_SAMPLE
+        ? undefined
+        : { time, bits: result[2 * row + 1] ?? 0n, message: undefined },
+    );
+  }
   let at = 2 * rowCount;
   while (at < result.length) {
     const [row = -1n, time = 0n, bits = 0n, length = 0n] = result.subarray(at, at + 4);
@@ -48,6 +53,15 @@ export function encodeLastSamples(samples: readonly (LastSample | undefined)[]):
     new Uint8Array(result.buffer).set(one.message, 8 * (at + 4));
     at += wordsOf(one);
   }
+  return result;
+}
+
+/** The response to a frame with starts, which has no values. -Infinity: no sample. */
+export function encodeTimes(timesMs: Float64Array): BigInt64Array {
+  const result = new BigInt64Array(2 * timesMs.length);
+  timesMs.forEach((timeMs, row) => {
+    result[2 * row] = timeMs === -Infinity ? NO_SAMPLE : BigInt(timeMs);
+  });
   return result;
 }
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import type { SeriesBatch } from "../../src/rpc/ingester.ts";
-import { encodeLastSamples } from "../../src/rpc/last-samples.ts";
+import { decodeLastSamples, encodeLastSamples } from "../../src/rpc/last-samples.ts";
+import { encodePushFrame } from "../../src/wire/push-frame.ts";
 import { counted, storedIn, T } from "../distributor/start-fixture.ts";
 import { type MixedSeries, mixedBatch, pushMixed } from "./histogram-fixture.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -299,6 +300,60 @@ test("a peer's later sample does not hide the one that rules out the zero", asyn
   }
   await pushAged(cluster, "a", RESET);
   assert.deepEqual(await storedIn([cluster.node("a").fixture]), { f: [[30_000, 5]] });
+});
+
+for (const [type, valueOf] of [
+  ["float", (count: number) => count],
+  ["histogram", counted],
+] as const) {
+  test(`a peer's ${type} in a closed out-of-order chunk rules out the zero`, async () => {
+    const cluster = await RepairCluster.start({ limits: { outOfOrderTimeWindowMs: 10_800_000 } });
+    // A backlog that fills whole chunks, and one older sample after it.
+    const timesMs = [...Array.from({ length: 480 }, (_, at) => T + 14_521 + at), T + 1];
+    for (const id of "bc") {
+      const { fixture } = cluster.node(id);
+      await pushMixed(fixture, { f: [[T, valueOf(1)]], ahead: [[T + 7_200_000, 1]] });
+      for (const timeMs of timesMs) {
+        assert.deepEqual(await pushMixed(fixture, { f: [[timeMs, valueOf(2)]] }), []);
+      }
+    }
+    await pushAged(cluster, "a", { f: [[T + 30_000, valueOf(5)]] });
+    const { f } = await storedIn([cluster.node("a").fixture]);
+    assert.deepEqual(
+      f?.map(([atMs]) => atMs),
+      [30_000],
+    );
+    // The read before an HA failover finds it too.
+    const { fixture } = cluster.node("b");
+    const frame = encodePushFrame(mixedBatch(RESET));
+    const response = fixture.ingester.lastSamples("t", frame);
+    await fixture.during(response.then(() => undefined));
+    assert.equal(decodeLastSamples(await response, 1)?.[0]?.time, BigInt(T + 15_000));
+  });
+}
+
+test("a peer finds the time before any given one, wherever its samples are", async () => {
+  const random = new SeededRandom(1);
+  const below = (end: number): number => random.uint32() % end;
+  const fixture = await IngesterFixture.start({ limits: { outOfOrderTimeWindowMs: 3_600_000 } });
+  const stored = new Map(["f", "h", "mixed", "late"].map((name) => [name, new Set<number>()]));
+  for (let step = 0; step < 400; step++) {
+    if (step === 300) await fixture.flush();
+    for (const [name, timesMs] of stored) {
+      const timeMs = T + 10 * step - (name === "late" && below(2) === 0 ? 10 * below(50) + 5 : 0);
+      const isHistogram = name === "h" || (name === "mixed" && step % 14 < 7);
+      await pushMixed(fixture, { [name]: [[timeMs, isHistogram ? counted(1) : 1]] });
+      timesMs.add(timeMs);
+      const askedMs = T + 10 * step + 10 - 5 * below(step % 2 === 0 ? 6 : 100);
+      const batch = { ...mixedBatch({ [name]: [[askedMs, 0]] }), startAgesMs: Uint32Array.of(30) };
+      const response = fixture.ingester.lastSamples("t", encodePushFrame(batch));
+      await fixture.during(response.then(() => undefined));
+      const [found] = decodeLastSamples(await response, 1) ?? [];
+      // Times up to the start need not be exact.
+      const expected = Math.max(askedMs - 30, ...[...timesMs].filter((one) => one < askedMs));
+      assert.equal(Math.max(askedMs - 30, Number(found?.time ?? 0)), expected, `${name} ${step}`);
+    }
+  }
 });
 
 test("a burst of pushes shares one read of the peers, and each gets its own result", async (t) => {

@@ -9,6 +9,7 @@ import type { SeriesBatch } from "../../rpc/ingester.ts";
 import {
   decodeLastSamples,
   encodeLastSamples,
+  encodeTimes,
   type LastSample,
   sampleColumns,
 } from "../../rpc/last-samples.ts";
@@ -59,9 +60,10 @@ export class FailoverReads {
 
   /** See IngesterClient. */
   async lastSamples(tenant: Tenant | undefined, batch: SeriesBatch): Promise<BigInt64Array> {
-    if (tenant === undefined) return encodeLastSamples(Array.from({ length: batch.seriesCount }));
-    const last = decodeLastSamples(tenant.head.lastSamples(batch.ids), batch.seriesCount) ?? [];
-    if (batch.startAgesMs) return await this.#previousTimes(tenant, batch, last);
+    const { seriesCount } = batch;
+    if (tenant === undefined) return encodeTimes(new Float64Array(seriesCount).fill(-Infinity));
+    if (batch.startAgesMs) return encodeTimes(await this.#previousTimes(tenant, batch));
+    const last = decodeLastSamples(tenant.head.lastSamples(batch.ids), seriesCount) ?? [];
     const bits = bitsOf(batch.values);
     const mayBeFlushed = overlapsBlocks(tenant, batch, this.#rule);
     const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
@@ -82,24 +84,21 @@ export class FailoverReads {
   }
 
   /** For each row, the time of the last sample before the row's own. It is exact only if it is after the row's start. */
-  async #previousTimes(
-    tenant: Tenant,
-    batch: SeriesBatch,
-    last: readonly (LastSample | undefined)[],
-  ): Promise<BigInt64Array> {
-    const ids = idWords(batch);
-    const refs = tenant.head.scan.reader.refsOfIds(ids);
+  async #previousTimes(tenant: Tenant, batch: SeriesBatch): Promise<Float64Array> {
+    const { seriesCount, sampleOffsets, timestampsMs, startAgesMs } = batch;
+    const timesMs = new Float64Array(seriesCount).map((_, row) =>
+      Number(timestampsMs[sampleOffsets[row] ?? 0] ?? 0),
+    );
+    const previousMs = tenant.head.scan.reader.timesBefore(batch.ids, timesMs);
     const blocksEndMs = tenant.blocks.endMs;
-    const rows = last.map((one, row) => {
-      const at = batch.sampleOffsets[row] ?? 0;
-      const timeMs = Number(batch.timestampsMs[at] ?? 0);
-      const startMs = timeMs - (batch.startAgesMs?.[at] ?? 0);
-      // If the head has the series but no last sample, that is on disk.
-      const isKnown = startMs >= blocksEndMs && (one ? one.time < timeMs : refs[row] === -1);
-      return { row, startMs, timeMs, isKnown, previous: one?.time };
+    const unknown: { row: number; startMs: number; timeMs: number }[] = [];
+    timesMs.forEach((timeMs, row) => {
+      const startMs = timeMs - (startAgesMs?.[sampleOffsets[row] ?? 0] ?? 0);
+      const isKnown = startMs >= blocksEndMs && !Number.isNaN(previousMs[row]);
+      if (!isKnown) unknown.push({ row, startMs, timeMs });
     });
+    const ids = idWords(batch);
     const idOf = (row = 0): Uint32Array => ids.subarray(4 * row, 4 * row + 4);
-    const unknown = rows.filter(({ isKnown }) => !isKnown);
     const lookups = Array.from(
       Map.groupBy(unknown, ({ row }) => idOf(row).join()).values(),
       (own) => ({
@@ -110,16 +109,11 @@ export class FailoverReads {
       }),
     );
     await this.#samples.read(tenant, lookups, ({ own }, { times }) => {
-      for (const one of own) {
-        const timeMs = times.findLast((stored) => stored < one.timeMs);
-        one.previous = timeMs === undefined ? undefined : BigInt(timeMs);
+      for (const { row, timeMs } of own) {
+        previousMs[row] = times.findLast((stored) => stored < timeMs) ?? -Infinity;
       }
     });
-    return encodeLastSamples(
-      rows.map(({ previous: time }) =>
-        time === undefined ? undefined : { time, bits: 0n, message: undefined },
-      ),
-    );
+    return previousMs;
   }
 
   /**

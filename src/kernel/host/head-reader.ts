@@ -56,6 +56,7 @@ export interface ReaderExports {
   listIds(fromRef: number, toRef: number, out: number): number;
   findRefs(ids: number, count: number): void;
   findLastSamples(ids: number, count: number): void;
+  findTimesBefore(ids: number, times: number, count: number): void;
   seriesLive(): number;
   seriesEnd(): number;
   nameCount(): number;
@@ -178,6 +179,24 @@ export class HeadReader {
       samples.set(this.#memory.slice(at, slice.length), from);
     }
     return new BigInt64Array(samples.buffer);
+  }
+
+  /**
+   * For SeriesIds of 16 bytes each: the time of the last sample before the given time, or -Infinity. NaN if only the series' chunks
+   * can tell, which is never so for a time after its newest sample.
+   */
+  timesBefore(ids: Uint8Array, timesMs: Float64Array): Float64Array {
+    const found = new Float64Array(timesMs);
+    for (let from = 0; from < found.length; from += SLICE_IDS) {
+      const count = Math.min(SLICE_IDS, found.length - from);
+      const times = new Uint8Array(found.buffer, 8 * from, 8 * count);
+      const at = this.#memory.input(24 * count);
+      this.#memory.bytes.set(ids.subarray(16 * from, 16 * (from + count)), at);
+      this.#memory.bytes.set(times, at + 16 * count);
+      this.#kernel.findTimesBefore(at, at + 16 * count, count);
+      times.set(this.#memory.slice(at + 16 * count, times.length));
+    }
+    return found;
   }
 
   /** A name stays when its last series has gone. */

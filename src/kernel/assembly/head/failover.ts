@@ -9,7 +9,7 @@ import { lastRecord, sampleCount } from "../chunk/histogram-state";
 import * as H from "../histogram/record";
 import { lateHistogram } from "./out-of-order-histograms";
 import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
-import { hasLateHistograms, lateCount, lateSamples, newestLate, OOO_SAMPLE } from "./out-of-order";
+import { hasLateHistograms, lateCount, lateSamples, newestLate, newestTime, OOO_SAMPLE } from "./out-of-order";
 import { intervalNear, isCoveredAmong, SKEW_DEFAULT_MS, SKEW_MAX_MS, skewMs } from "./overlap";
 import * as S from "./series";
 import { findInOpenChunk, OPEN_TIMES, OPEN_TIMES_MAX } from "../chunk/xor-append";
@@ -71,9 +71,7 @@ function isBehindLate(record: usize, late: usize, time: i64, value: u64, histogr
  */
 export function checkCovered(record: usize, seriesIndex: u32, time: i64, histograms: u32): bool {
   const last = load<i64>(record, S.LAST_TIME);
-  const late = newestLate(record);
-  const newest = late != 0 ? load<i64>(late) : maxClosedTime(record, last);
-  if (time >= newest || time == last || hasLateSample(record, time)) return true;
+  if (time >= newestTime(record) || time == last || hasLateSample(record, time)) return true;
   const count = time < last ? listOpenTimes(record) : 0;
   if (count >= INTERVAL_SAMPLES_MIN && isCoveredAmong(OPEN_TIMES, count, <f64>time)) {
     if (time >= load<i64>(record, S.OPEN_MIN_TIME) || load<u32>(record, S.CLOSED_COUNT) == 0) return true;
@@ -99,7 +97,7 @@ function countOf(histogram: usize): f64 {
 }
 
 /** Fills OPEN_TIMES with the first times of the open chunk, and returns their number. */
-function listOpenTimes(record: usize): u32 {
+export function listOpenTimes(record: usize): u32 {
   if (load<u32>(record, S.OPEN_CHUNK) == 0) return 0;
   const state = openHistograms(record);
   if (state != 0) findOpenHistogram(record, i64.MAX_VALUE);

@@ -54,6 +54,12 @@ export function newestLate(record: usize): usize {
   return load<i64>(at) >= maxClosedTime(record, load<i64>(record, S.LAST_TIME)) && load<i64>(at) > load<i64>(record, S.LAST_TIME) ? at : 0;
 }
 
+/** Of all the series' samples in the head; i64.MIN_VALUE if it has none. */
+export function newestTime(record: usize): i64 {
+  const late = newestLate(record);
+  return late != 0 ? load<i64>(late) : maxClosedTime(record, load<i64>(record, S.LAST_TIME));
+}
+
 export function hasLateHistograms(record: usize): bool {
   return lateCount(record) != 0 && load<u8>(load<u32>(record, S.OUT_OF_ORDER), HOLDS_HISTOGRAMS) != 0;
 }

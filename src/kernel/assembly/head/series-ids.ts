@@ -1,12 +1,15 @@
 /** Between refs and SeriesIds, many at a time. */
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/buffer";
 import { HEADER, HEADER_GAUGE, lastRecord } from "../chunk/histogram-state";
+import { OPEN_TIMES } from "../chunk/xor-append";
+import { maxClosedTime } from "./closed-chunks";
+import { listOpenTimes } from "./failover";
 import { writeHistogram } from "../histogram/message";
 import * as H from "../histogram/record";
 import { lateHistogram } from "./out-of-order-histograms";
 import { hasRoom } from "../base/memory";
 import { endsInHistogram, openHistograms } from "./open-histograms";
-import { hasLateHistograms, lateCount, lateSamples, newestLate } from "./out-of-order";
+import { hasLateHistograms, lateCount, lateSamples, newestLate, newestTime } from "./out-of-order";
 import { findSeries, ID_HIGH, LAST_TIME, LAST_VALUE, recordOf, tryRecord } from "./series";
 import { ID_AND_REF_BYTES } from "../../layout/head-reads";
 
@@ -33,7 +36,39 @@ export function findRefs(ids: usize, count: u32): void {
   }
 }
 
-/** Replaces each of `count` ids by the time and value of its last sample. The time is i64.MIN_VALUE if there is none, or it is a histogram. */
+/** Replaces each of `count` f64 times by that of the last sample before it of the id's series: see `HeadReader.timesBefore`. */
+export function findTimesBefore(ids: usize, times: usize, count: u32): void {
+  for (let i: usize = 0; i < <usize>count; i++) {
+    const ref = findSeries(load<u64>(ids + (i << 4)), load<u64>(ids + (i << 4), 8));
+    const at = times + (i << 3);
+    store<f64>(at, ref < 0 ? -Infinity : timeBefore(recordOf(ref), load<f64>(at)));
+  }
+}
+
+function timeBefore(record: usize, time: f64): f64 {
+  const newest = newestTime(record);
+  if (newest == i64.MIN_VALUE) return -Infinity;
+  if (<f64>newest < time) return <f64>newest;
+  const count = lateCount(record) == 0 ? listOpenTimes(record) : 0;
+  const closed = maxClosedTime(record, i64.MIN_VALUE);
+  let before: f64 = closed == i64.MIN_VALUE ? -Infinity : <f64>closed;
+  for (let i: usize = 0; i < <usize>count && before < time; i++) {
+    const open = load<f64>(OPEN_TIMES + (i << 3));
+    if (open >= time) return before;
+    before = max<f64>(before, open);
+  }
+  return NaN;
+}
+
+/** False if the newest sample came late, whether or not its buffer has been closed since. */
+function endsInOrder(record: usize): bool {
+  return newestTime(record) == load<i64>(record, LAST_TIME);
+}
+
+/**
+ * Replaces each of `count` ids by the time and value of its last sample. The time is i64.MIN_VALUE if there is none, or it is a
+ * histogram or in a closed chunk.
+ */
 export function findLastSamples(ids: usize, count: u32): void {
   for (let i: usize = 0; i < <usize>count; i++) {
     const id = ids + (i << 4);
@@ -43,7 +78,7 @@ export function findLastSamples(ids: usize, count: u32): void {
       memory.copy(id, late, 16);
       continue;
     }
-    const isFloat = ref >= 0 && late == 0 && !endsInHistogram(recordOf(ref));
+    const isFloat = ref >= 0 && endsInOrder(recordOf(ref)) && !endsInHistogram(recordOf(ref));
     store<i64>(id, !isFloat ? i64.MIN_VALUE : load<i64>(recordOf(ref), LAST_TIME));
     store<u64>(id, !isFloat ? 0 : load<u64>(recordOf(ref), LAST_VALUE), 8);
   }
@@ -63,7 +98,7 @@ export function putLastHistograms(ids: usize, count: u32, firstIndex: u32, out: 
     const record = recordOf(ref);
     const late = newestLate(record);
     const state = openHistograms(record);
-    if (late != 0 ? !hasLateHistograms(record) : state == 0) continue;
+    if (late != 0 ? !hasLateHistograms(record) : state == 0 || !endsInOrder(record)) continue;
     const start = bufferLength(out);
     if (start >= LAST_HISTOGRAMS_BYTES_MAX || !hasRoom(2 * <u64>start)) return;
     const last = late != 0 ? lateHistogram(lateSamples(record), lateCount(record) - 1) : lastOfChunk(state);

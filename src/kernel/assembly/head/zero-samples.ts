@@ -7,12 +7,11 @@
  * stored, and merging chunks prefers the one that is not a zero (chunk/columns.ts, query/float-histogram-decode.ts, tsdb/block/sample-codec.ts).
  */
 import { bufferAddress, bufferLength, newBuffer, reserve, setBufferLength } from "../base/buffer";
-import { maxClosedTime } from "./closed-chunks";
 import { appendHistogram } from "./histograms";
 import { writeHistogram } from "../histogram/message";
 import * as H from "../histogram/record";
 import { endsInHistogram, findOpenHistogram } from "./open-histograms";
-import { newestLate, SAME } from "./out-of-order";
+import { newestTime, SAME } from "./out-of-order";
 import * as S from "./series";
 import { putHistogramRow } from "./wal-rows";
 import { findInOpenChunk } from "../chunk/xor-append";
@@ -34,8 +33,7 @@ export function claimZero(record: usize, start: i64, time: i64, value: u64, hist
   const last = load<i64>(record, S.LAST_TIME);
   if (start <= last || start < earliestStart || start >= time || value == H.STALE_SUM) return false;
   if (histogram != 0 && <u32>load<u8>(histogram, H.HINT) == H.HINT_GAUGE) return false;
-  const late = newestLate(record);
-  if (start <= (late != 0 ? load<i64>(late) : maxClosedTime(record, last))) return false;
+  if (start <= newestTime(record)) return false;
   noteZeros(record);
   return true;
 }
