@@ -10,6 +10,16 @@ interface QueuedRecord {
   readonly position: WalPosition;
 }
 
+/** WAL segments, without `to`. */
+export interface SegmentRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+export function hasSegment({ from, to }: SegmentRange, segment: number): boolean {
+  return segment >= from && segment < to;
+}
+
 export interface HeadReplayReport {
   readonly samples: number;
   readonly lostSamples: number;
@@ -17,8 +27,8 @@ export interface HeadReplayReport {
   readonly blocks: ReadonlySet<string>;
   /** The log has a checkpoint from its begin to its end. */
   readonly hasCheckpoint: boolean;
-  /** The first segment with states that no checkpoint's end follows. */
-  readonly unfinishedFromSegment: number | undefined;
+  /** Checkpoints without an end record, each from its first states until the next one begins. */
+  readonly unended: readonly SegmentRange[];
 }
 
 /**
@@ -32,7 +42,8 @@ export class HeadReplay {
   readonly #queues = new Map<string, QueuedRecord[]>();
   readonly #opening: Promise<void>[] = [];
   readonly #blocks = new Set<string>();
-  readonly #statesBeforeSegment: number;
+  readonly #skipped: readonly SegmentRange[];
+  readonly #unended: SegmentRange[] = [];
   /** Of the first checkpoint that begins in the log. */
   #beginSegment = Infinity;
   /** States from before it, whose pairs may have gone with a deleted segment. */
@@ -41,15 +52,16 @@ export class HeadReplay {
   #unreadCheckpoint: WalPosition | undefined;
   #checkpointComplete = false;
   #hasCheckpoint = false;
-  #unfinishedFromSegment: number | undefined;
+  /** Of the first states of the checkpoint under way. */
+  #statesSegment: number | undefined;
   #rows = 0;
   /** Rows passed over since the last complete checkpoint, and before any. */
   #skippedBefore = 0;
   #skippedAfter = 0;
 
-  /** States in `statesBeforeSegment` and later are skipped. */
-  constructor(tenants: Tenants, walDirectory: string, statesBeforeSegment = Infinity) {
-    this.#statesBeforeSegment = statesBeforeSegment;
+  /** States in the `skipped` segments are not applied. */
+  constructor(tenants: Tenants, walDirectory: string, skipped: readonly SegmentRange[] = []) {
+    this.#skipped = skipped;
     this.#tenants = tenants;
     this.#walDirectory = walDirectory;
   }
@@ -62,8 +74,8 @@ export class HeadReplay {
   ): void => {
     if (tenant === NO_TENANT) return this.#checkpoint(type, position);
     if (type === RECORD.entries && isStateRecord(payload)) {
-      if (position.segment >= this.#statesBeforeSegment) return;
-      this.#unfinishedFromSegment ??= position.segment;
+      if (this.#skipped.some((range) => hasSegment(range, position.segment))) return;
+      this.#statesSegment ??= position.segment;
     }
     const open = this.#tenants.get(tenant);
     const queue = this.#queues.get(tenant);
@@ -86,13 +98,21 @@ export class HeadReplay {
   }
 
   #checkpoint(type: number, { segment }: WalPosition): void {
-    if (type === RECORD.checkpointBegin) this.#beginSegment = Math.min(this.#beginSegment, segment);
+    if (type === RECORD.checkpointBegin) {
+      this.#beginSegment = Math.min(this.#beginSegment, segment);
+      this.#noteUnended(segment);
+    }
     if (type !== RECORD.checkpointEnd) return;
     this.#hasCheckpoint = this.#beginSegment <= segment;
-    this.#unfinishedFromSegment = undefined;
+    this.#statesSegment = undefined;
     this.#checkpointComplete = true;
     this.#skippedBefore += this.#skippedAfter;
     this.#skippedAfter = 0;
+  }
+
+  #noteUnended(to: number): void {
+    if (this.#statesSegment !== undefined) this.#unended.push({ from: this.#statesSegment, to });
+    this.#statesSegment = undefined;
   }
 
   #apply(tenant: Tenant, record: QueuedRecord): void {
@@ -132,6 +152,7 @@ export class HeadReplay {
   /** Waits for tenants that were opened on the way. Call when the log is read. */
   async finish({ hasGap }: { readonly hasGap: boolean }): Promise<HeadReplayReport> {
     await Promise.all(this.#opening);
+    this.#noteUnended(Infinity);
     const unread = this.#unreadCheckpoint ?? (this.#hasCheckpoint ? undefined : this.#unreadStates);
     if (unread !== undefined && !hasGap) this.#must(undefined, "entries", unread);
     const covered = this.#checkpointComplete ? this.#skippedBefore : 0;
@@ -142,7 +163,7 @@ export class HeadReplay {
       lostSamples: skipped - covered,
       blocks: this.#blocks,
       hasCheckpoint: this.#hasCheckpoint,
-      unfinishedFromSegment: this.#unfinishedFromSegment,
+      unended: this.#unended,
     };
   }
 }

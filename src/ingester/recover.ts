@@ -4,7 +4,7 @@ import type { WalMetrics } from "../tsdb/wal/metrics.ts";
 import type { WalOptions } from "../tsdb/wal/options.ts";
 import type { ReplayProgress, ReplayReport, Wal } from "../tsdb/wal/wal.ts";
 import { Checkpoint } from "./checkpoint.ts";
-import { HeadReplay, type HeadReplayReport } from "./head-replay.ts";
+import { HeadReplay, type HeadReplayReport, hasSegment, type SegmentRange } from "./head-replay.ts";
 import { RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
 
@@ -34,14 +34,16 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
       logger.info({ ...progress, percent }, "replaying the write-ahead log");
     },
   });
-  const hasGap = await wal.hasGap();
+  const gaps = await wal.quarantinedSegments();
+  const hasGap = gaps.length > 0;
   let replayed = await replay.finish({ hasGap });
-  const segment = replayed.unfinishedFromSegment;
+  const unfinished = await unfinishedCheckpoints(wal, replayed, gaps);
   // Chunks are synced only at a checkpoint's end, so its states may refer to chunks that never reached the disk.
-  if (segment !== undefined && !hasGap && (await hasEverySample(wal, replayed))) {
+  if (unfinished.length > 0) {
+    const segment = unfinished[0]?.from;
     logger.info({ segment }, "a checkpoint was interrupted; replaying the log without it");
     for (const { head } of tenants.all()) head.clear();
-    const again = new HeadReplay(tenants, directory, segment);
+    const again = new HeadReplay(tenants, directory, unfinished);
     await wal.replayAgain(again.visit, { onProgress });
     replayed = await again.finish({ hasGap });
   }
@@ -77,10 +79,15 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   return report;
 }
 
-/** Whether the log is complete without its unfinished checkpoints. If not, their states may be all that is left of a series. */
-async function hasEverySample(wal: Wal, { hasCheckpoint }: HeadReplayReport): Promise<boolean> {
+/** A checkpoint whose end record may have been quarantined counts as finished if the log has nothing else to start from. */
+async function unfinishedCheckpoints(
+  wal: Wal,
+  { unended, hasCheckpoint }: HeadReplayReport,
+  gaps: readonly number[],
+): Promise<readonly SegmentRange[]> {
   const [first] = await wal.segments();
-  return hasCheckpoint || first?.segment === 1;
+  if (hasCheckpoint || first?.segment === 1) return unended;
+  return unended.filter((range) => !gaps.some((segment) => hasSegment(range, segment)));
 }
 
 /** Whether a checkpoint refers to head chunks that are gone. That is corruption, so it throws unless it may quarantine. */

@@ -51,3 +51,50 @@ for (const [kind, segmentBytes] of [
     }
   });
 }
+
+// The quarantine takes the last record of one segment.
+for (const [taken, hasCheckpoint, segmentFromEnd] of [
+  ["samples", false, 2],
+  ["samples after a checkpoint", true, 2],
+  ["the end of a checkpoint", true, 3],
+] as const) {
+  test(`no crash during a checkpoint loses more after a quarantine of ${taken}`, async () => {
+    const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
+    const wal = { onCorruption: "quarantine" } as const;
+    const options = { clock, wal, ingester: { checkpointBytes: 1 } };
+    let fixture = await IngesterFixture.start({ ...options, files });
+    const push = (name: string) =>
+      fixture.push("t", [{ labels: { __name__: name }, samples: SAMPLES }]);
+    await push("a");
+    if (hasCheckpoint) await fixture.maintain();
+    await push("b");
+    await fixture.during(fixture.ingester.stop());
+    fixture = await IngesterFixture.start({ ...options, files });
+    await push("c");
+    await fixture.during(fixture.ingester.stop());
+    const segments = (await files.list("/data/wal")).filter((name) => /^\d+$/.test(name));
+    const path = `/data/wal/${segments.at(-segmentFromEnd)}`;
+    files.corrupt(path, (await files.stat(path)).sizeBytes - 1, 0xff);
+
+    fixture = await IngesterFixture.start({ ...options, files });
+    assert.ok((await files.stat(`${path}.corrupt`)).sizeBytes > 0);
+    await push("d");
+    const wanted = await fixture.read("t");
+    for (const name of ["a", "c", "d"]) assert.equal(wanted[`__name__=${name}`]?.length, 300);
+    const crashes: { disk: MemoryFileSystem; at: string }[] = [];
+    const stop = files.failWrites(({ kind, path: written }) => {
+      crashes.push({ disk: files.copy(), at: `${kind} ${written}` });
+      return undefined;
+    });
+    await fixture.maintain();
+    stop();
+    await fixture.during(fixture.ingester.stop());
+    assert.ok(crashes.some(({ at }) => at === `remove ${path}.corrupt`));
+
+    for (const { disk, at } of crashes) {
+      const again = await IngesterFixture.start({ ...options, files: disk, seed: 2 });
+      assert.deepEqual(await again.read("t"), wanted, at);
+      await again.during(again.ingester.stop());
+    }
+  });
+}

@@ -154,10 +154,12 @@ export class Wal {
     return found;
   }
 
-  /** Whether a part of the log was quarantined. */
-  async hasGap(): Promise<boolean> {
+  /** The segments of which a part was quarantined. */
+  async quarantinedSegments(): Promise<number[]> {
     const names = await this.#deps.files.list(this.#options.directory);
-    return names.some((name) => parseSegmentName(name)?.isCorrupt);
+    return names
+      .map(parseSegmentName)
+      .flatMap((parsed) => (parsed?.isCorrupt ? parsed.segment : []));
   }
 
   /** Writes and syncs everything; throws "wal-blocked" if the disk does not take it. */
