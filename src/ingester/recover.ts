@@ -106,7 +106,7 @@ async function dropMissingChunks(tenants: Tenants, recovery: Recovery): Promise<
     // They may have the numbers of missing files.
     for (const { files } of damaged) await files.abandon();
     throw new CorruptionError(
-      `${first.chunks} head chunks are missing; restore the files, or start once with -ingester.wal.on-corruption=quarantine to continue without them`,
+      `${first.chunks} head chunks are missing; check -blocks-storage.tsdb.dir and its volume, restore the files, or start once with -ingester.wal.on-corruption=quarantine to continue without them`,
       { file: first.files.directory, offsetBytes: 0 },
     );
   }
