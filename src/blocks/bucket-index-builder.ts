@@ -52,6 +52,8 @@ export interface BuildOptions {
   readonly signal?: AbortSignal | undefined;
   /** An earlier index, in place of `previous`, which tells a block that lost its meta.json from an unfinished upload. */
   readonly indexed?: BucketIndex | "unreadable" | undefined;
+  /** Ignores the lineage in `previous`. */
+  readonly comparesAll?: boolean;
   /** In place of the marks in `previous`, which may have been removed and written again since. */
   readonly markOf?: (block: ListedBlock) => Promise<DeletionMark | "unreadable" | undefined>;
 }
@@ -64,7 +66,7 @@ export async function buildBucketIndex(
   bucket: Bucket,
   tenant: string,
   previous: BucketIndex | undefined,
-  { nowMs, signal, indexed = previous, markOf }: BuildOptions,
+  { nowMs, signal, indexed = previous, markOf, comparesAll }: BuildOptions,
 ): Promise<BuiltBucketIndex> {
   const { blocks: listed, ...listing } = await listTenant(bucket, tenant, signal);
   const all = [...listed.values()];
@@ -110,7 +112,7 @@ export async function buildBucketIndex(
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
   const blocks = await withLineage(
     found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
-    new Set(unknown.map(({ ulid }) => ulid)),
+    new Set((comparesAll ? all : unknown).map(({ ulid }) => ulid)),
     (ulid) => readDescent(bucket, tenant, listed.get(ulid) as ListedBlock, signal),
   );
   const hasDownsampledInRoot = blocks.some(({ ulid, resolutionMs }) => {

@@ -67,6 +67,8 @@ interface Entry {
   /** `index` is empty because that deletion was under way. */
   isDeleting: boolean;
   index: BucketIndex | undefined;
+  /** None of the lineage in `index` is taken from a compactor's. */
+  hasOwnLineage: boolean;
   /** When `index` was right, by our own clock. */
   loadedAtMs: number;
   /** Those that `index` has the blocks of. */
@@ -195,6 +197,7 @@ export class BucketIndexes {
       deletedAtMs: this.#deps.deletedTenants?.deletedAtMs(tenant),
       isDeleting: false,
       index: undefined,
+      hasOwnLineage: false,
       loadedAtMs: 0,
       changes: "",
       triedAtMs: 0,
@@ -256,17 +259,22 @@ export class BucketIndexes {
     const hasChanges = (written?.updatedAtMs ?? 0) > this.#changes.sinceMs + CLOCK_MARGIN_MS;
     if (isComplete && hasChanges && this.#isCurrent(tenant, entry, written, nowMs)) {
       entry.complaint = undefined;
+      entry.hasOwnLineage = false;
       return written;
     }
     const indexed = union(written, entry.index);
     const previous = entry.index ?? written;
+    // An index that nobody renews may be that of a release that compares blocks differently.
+    const isStale = written === undefined || this.#isStale(written, nowMs);
     const { bucket } = this.#deps;
     const built = await buildBucketIndex(bucket, tenant, previous, {
       nowMs,
       indexed,
+      comparesAll: isStale && !entry.hasOwnLineage,
       // A mark may have been removed and written again, with another time or other successors.
       markOf: (block) => this.#markOf(entry, block),
     });
+    entry.hasOwnLineage ||= isStale;
     for (const ulid of entry.marks.keys()) {
       if (!built.listed.get(ulid)?.marks.has(DELETION_MARK_FILE)) entry.marks.delete(ulid);
     }
@@ -297,10 +305,14 @@ export class BucketIndexes {
     }
   }
 
-  #isCurrent(tenant: string, entry: Entry, { updatedAtMs }: BucketIndex, nowMs: number): boolean {
+  #isStale({ updatedAtMs }: BucketIndex, nowMs: number): boolean {
     // An index from the future would look current for as long as its writer's clock was ahead.
-    if (Math.abs(nowMs - updatedAtMs) < this.#options.stalePeriodMaxMs) return true;
-    const since = new Date(updatedAtMs).toISOString();
+    return Math.abs(nowMs - updatedAtMs) >= this.#options.stalePeriodMaxMs;
+  }
+
+  #isCurrent(tenant: string, entry: Entry, index: BucketIndex, nowMs: number): boolean {
+    if (!this.#isStale(index, nowMs)) return true;
+    const since = new Date(index.updatedAtMs).toISOString();
     this.#complain(tenant, entry, `no compactor has written the bucket index since ${since}`);
     return false;
   }

@@ -140,3 +140,21 @@ test("after an idle night, getSoon gives the index that queries will read", asyn
   assert.equal((await indexes.getSoon("t"))?.blocks.length, 1);
   assert.equal(await indexes.getSoon("t", { mayBeStale: false }), undefined);
 });
+
+test("a listing compares blocks itself, whatever the stale index of an earlier release says", async () => {
+  for (const isLoadedBefore of [false, true]) {
+    const { bucket, indexes, clock } = fixture();
+    await putMeta(bucket, "t", ulid(1));
+    await putMeta(bucket, "t", ulid(2), { thanos: { downsample: { resolution: 5 * MINUTE_MS } } });
+    const { index } = await buildBucketIndex(bucket, "t", undefined, { nowMs: clock.nowMs() });
+    const blocks = index.blocks.map((block) =>
+      block.resolutionMs > 0 ? { ...block, unrelated: [] } : block,
+    );
+    await writeBucketIndex(bucket, "t", { ...index, blocks });
+    await clock.advance(30 * MINUTE_MS);
+    if (isLoadedBefore) await indexes.reload("t");
+    await clock.advance(31 * MINUTE_MS);
+    const copy = (await indexes.reload("t")).blocks.find(({ resolutionMs }) => resolutionMs > 0);
+    assert.deepEqual(copy?.unrelated, [ulid(1)]);
+  }
+});
