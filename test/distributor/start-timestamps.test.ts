@@ -269,6 +269,42 @@ test("a standby's row does not cost it the zero when it takes over", async () =>
   ]);
 });
 
+test("after a failover, a retry keeps the samples before a zero that its first attempt stored", async (t) => {
+  await using cluster = await StartCluster.of(3);
+  const from = (replica: string, atMs: number, value: number, startMs: number): SentSeries[] =>
+    both(atMs, value, startMs).map((one) => ({
+      ...one,
+      labels: { ...one.labels, cluster: "c", __replica__: replica },
+    }));
+  await cluster.send(...from("a", 15_000, 10, 0), ...from("a", 30_000, 20, 0));
+  await cluster.clock.advance(60_000);
+  const push = [
+    ...from("b", 45_000, 30, 0),
+    ...from("b", 60_000, 2, 50_000),
+    ...from("b", 75_000, 1, 70_000),
+  ];
+  const down = (): Promise<never> => Promise.reject(new OpError("unavailable", "down"));
+  const [second, third] = [cluster.ingester("i-001"), cluster.ingester("i-002")];
+  const { mock } = t.mock.method(second.ingester, "pushFrame", down);
+  t.mock.method(third.ingester, "pushFrame", down);
+  t.mock.method(third.ingester, "lastSamples", down);
+  assert.ok((await cluster.send(...push)) >= 500);
+  await cluster.clock.advance(100);
+  mock.restore();
+  assert.equal(await cluster.send(...push), 200);
+  const expected = inBoth(
+    [0, 0],
+    [15_000, 10],
+    [30_000, 20],
+    [45_000, 30],
+    [50_000, 0],
+    [60_000, 2],
+    [70_000, 0],
+    [75_000, 1],
+  );
+  assert.deepEqual(await storedIn([second]), expected);
+});
+
 test("ingesters without the capability get the samples without their starts", async (t) => {
   await using cluster = await StartCluster.of(3);
   const older = CAPABILITIES.filter((name) => name !== "starts");

@@ -77,7 +77,9 @@ export class FailoverReads {
     });
     await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
       const stored = bitsOf(samples.values);
-      const at = samples.times.findLastIndex((timeMs, i) => pushed.get(timeMs) !== stored[i]);
+      const isPushed = Array.from(samples.times, (timeMs, i) => pushed.get(timeMs) === stored[i]);
+      // An earlier attempt may have stored zeros between its samples. Forwarded, one would make the push's own samples overlap.
+      const at = isPushed.findLastIndex((is, i) => !is && !(isPushed[i - 1] && isPushed[i + 1]));
       for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
     });
     return encodeLastSamples(last);
