@@ -25,6 +25,9 @@ test("one line", () => {
     ["a AND b", "a and b"],
     ["a offset 7m @ 10", "a @ 10.000 offset 7m"],
     ["a[90s] @ start() offset -8d", "a[1m30s] @ start() offset -8d"],
+    // Prometheus prints `a[0s]`, which it cannot parse.
+    ["a[1e-4]", "a[0.0001]"],
+    ["a[0.0009:1m]", "a[0.0001:1m]"],
     ["rate(a[5m])[1h:] offset 2w", "rate(a[5m])[1h:] offset 2w"],
     ['b{z="1", a!~"x|y", }', 'b{a!~"x|y",z="1"}'],
     ['{__name__="a"}'],

@@ -209,7 +209,9 @@ export function subqueryText(subquery: Subquery): string {
 }
 
 function rangeText({ rangeExpr, rangeMs }: MatrixSelector | Subquery): string {
-  return rangeExpr === undefined ? durationText(rangeMs) : durationExprText(rangeExpr);
+  if (rangeExpr !== undefined) return durationExprText(rangeExpr);
+  // All ranges below a millisecond mean the same, and `[0s]` is a syntax error.
+  return rangeMs === 0 ? "0.0001" : durationText(rangeMs);
 }
 
 function modifierText({ modifier }: VectorSelector): string {
