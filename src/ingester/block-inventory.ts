@@ -1,11 +1,12 @@
 /**
- * The local blocks that must exist, as one empty file `~block-ULID-TENANT` each. Nothing else remembers a block once the WAL is
- * truncated, so a deleted one would go unnoticed. An entry is added after its block and removed before it.
+ * The local blocks that must exist, as one file each (docs/formats/block-entries.md). Nothing else remembers a block once the WAL
+ * is truncated, so a deleted one would go unnoticed. An entry is added after its block and removed before it.
  */
 import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { isUlid } from "../blocks/layout.ts";
 import { readShipped } from "../blocks/shipper.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
@@ -13,6 +14,8 @@ import type { IngesterOptions } from "./options.ts";
 
 /** No tenant's name begins with "~". */
 const ENTRY = /^~block-(.{26})-(.+)$/;
+/** How long releases 06bb0de and 2eccfe18 keep a block after its upload, at least. */
+const KEPT_MS = 2 * 3_600_000;
 
 type Options = Pick<IngesterOptions, "tsdbDirectory" | "retentionPeriodMs">;
 
@@ -20,6 +23,7 @@ interface Dependencies {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly deletedTenants?: Pick<DeletedTenants, "deletedAtMs">;
   readonly onDataLoss?: (isUploaded?: boolean) => Promise<void>;
 }
 
@@ -33,10 +37,11 @@ export class BlockInventory {
   }
 
   /** Never rejects: a full disk must not stop queries, and the next start adds the entry. */
-  async add(tenant: string, ulid: string): Promise<void> {
+  async add(tenant: string, ulid: string, maxTimeMs: number): Promise<void> {
     const { files, logger } = this.#deps;
     try {
-      await (await files.open(this.#path(tenant, ulid), "write")).close();
+      const file = await files.open(this.#path(tenant, ulid), "write");
+      await file.write(new TextEncoder().encode(`${maxTimeMs}\n`), 0).finally(() => file.close());
     } catch (err) {
       logger.warn({ err, user: tenant, block: ulid }, "failed to record a local block");
     }
@@ -50,19 +55,35 @@ export class BlockInventory {
 
   /** Reports each recorded block that is gone as a loss. Call when all blocks are open. */
   async check(isOpen: (tenant: string, ulid: string) => boolean): Promise<void> {
-    const { files, clock, logger, onDataLoss } = this.#deps;
-    const { tsdbDirectory, retentionPeriodMs } = this.#options;
+    const { files, logger, onDataLoss } = this.#deps;
+    const { tsdbDirectory } = this.#options;
     for (const name of await files.list(tsdbDirectory)) {
       const [, ulid = "", tenant = ""] = ENTRY.exec(name) ?? [];
       if (!isUlid(ulid) || isOpen(tenant, ulid)) continue;
-      // An earlier release applies the retention without removing entries.
-      if (retentionPeriodMs === 0 || ulidTimeMs(ulid) > clock.nowMs() - retentionPeriodMs) {
+      if (await this.#wasRemovable(tenant, ulid)) {
+        logger.warn(
+          { user: tenant, block: ulid },
+          "a local block with expired or deleted samples is gone",
+        );
+      } else {
         const isUploaded = (await readShipped(`${tsdbDirectory}/${tenant}`, this.#deps)).has(ulid);
         logger.error({ user: tenant, block: ulid, isUploaded }, "a local block is missing");
         await onDataLoss?.(isUploaded);
       }
       await this.forget(tenant, [ulid]);
     }
+  }
+
+  /** Whether an earlier release may have removed the block during a rollback. It leaves the entry. */
+  async #wasRemovable(tenant: string, ulid: string): Promise<boolean> {
+    const { files, clock, deletedTenants } = this.#deps;
+    const { retentionPeriodMs } = this.#options;
+    const createdMs = ulidTimeMs(ulid);
+    if (createdMs <= (deletedTenants?.deletedAtMs(tenant) ?? -1)) return true;
+    if (retentionPeriodMs === 0 || createdMs > clock.nowMs() - KEPT_MS) return false;
+    const text = new TextDecoder().decode(await files.readFile(this.#path(tenant, ulid)));
+    const maxTimeMs = /^-?\d+\n$/.test(text) ? Number(text) : createdMs;
+    return maxTimeMs <= clock.nowMs() - retentionPeriodMs;
   }
 
   #path(tenant: string, ulid: string): string {

@@ -156,7 +156,6 @@ export class LocalBlocks {
       await this.#files.rename(this.unfinishedDirectory(ulid), this.directory(ulid));
     }
     await this.sync();
-    await this.#inventory.add(this.#tenant, ulid);
     await this.#open(ulid);
   }
 
@@ -166,6 +165,7 @@ export class LocalBlocks {
 
   async #open(ulid: string): Promise<void> {
     const opened = await openLocalBlock(this.#files, this.directory(ulid));
+    await this.#inventory.add(this.#tenant, ulid, opened.block.meta.maxTimeMs);
     const others = this.#held.filter((held) => held.ulid !== ulid);
     this.#held = [...others, { ulid, ...opened, readers: 0, isRemoved: false }].sort(
       // One cut may write several blocks in the same millisecond, so names alone do not tell.
@@ -178,7 +178,6 @@ export class LocalBlocks {
     const directory = this.directory(ulid);
     try {
       await this.#open(ulid);
-      await this.#inventory.add(this.#tenant, ulid);
     } catch (err) {
       const lacksFile = (err as { code?: unknown }).code === "ENOENT";
       if (!(err instanceof CorruptionError || lacksFile)) throw err;

@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { isUlid } from "../../src/blocks/layout.ts";
+import { SILENT } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+import { IngesterFixture } from "./ingester-fixture.ts";
+
+const HOUR_MS = 3_600_000;
+const NOW_MS = 1_700_000_000_000;
+const TSDB = "/data/tsdb";
+
+/** A stopped ingester with one block, of a sample of that age. */
+async function withBlock(ageMs: number): Promise<{ files: MemoryFileSystem; ulid: string }> {
+  const fixture = await IngesterFixture.start({ clock: new TestClock(NOW_MS) });
+  await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[NOW_MS - ageMs, 1]] }]);
+  await fixture.flush();
+  await fixture.during(fixture.ingester.stop());
+  const { files } = fixture;
+  return { files, ulid: must((await files.list(`${TSDB}/t`)).find(isUlid), "it has flushed") };
+}
+
+async function lossesAtStart(
+  files: MemoryFileSystem,
+  afterMs: number,
+  deletedAtMs?: number,
+): Promise<number> {
+  const clock = new TestClock(NOW_MS + afterMs);
+  const deletedTenants = new DeletedTenants({ bucket: new MemoryBucket(), clock, logger: SILENT });
+  if (deletedAtMs !== undefined) await deletedTenants.record("t", deletedAtMs);
+  let losses = 0;
+  const deps = { deletedTenants, onDataLoss: async () => void losses++ };
+  await IngesterFixture.start({ files, clock, deps });
+  return losses;
+}
+
+// An earlier release removes blocks without their entries. The retention period is 13 hours.
+for (const [what, ageHours, afterHours, deletedHours, losses] of [
+  ["within its retention", 1, 3, undefined, 1],
+  ["past its retention", 0, 14, undefined, 0],
+  ["of late samples, past their retention", 11, 3, undefined, 0],
+  ["of old samples, too young to have been removed", 20, 1, undefined, 1],
+  ["of a tenant that was deleted since", 0, 1, 0.5, 0],
+  ["of a tenant that was deleted before", 0, 1, -1, 1],
+] as const) {
+  test(`a missing block ${what} is ${losses === 0 ? "no" : "a"} loss`, async () => {
+    const { files, ulid } = await withBlock(ageHours * HOUR_MS);
+    await files.removeDirectory(`${TSDB}/t/${ulid}`);
+    const deletedAtMs = deletedHours && NOW_MS + deletedHours * HOUR_MS;
+    assert.equal(await lossesAtStart(files, afterHours * HOUR_MS, deletedAtMs), losses);
+    assert.ok(!(await files.list(TSDB)).some((name) => name.includes(ulid)));
+  });
+}
+
+test("golden bytes of a block's entry", async () => {
+  const { files, ulid } = await withBlock(1);
+  const written = await files.readFile(`${TSDB}/~block-${ulid}-t`);
+  assert.equal(new TextDecoder().decode(written), "1700000000000\n");
+  for (const [text, losses] of [
+    ["1700000000000\n", 1],
+    ["1699900000000\n", 0],
+    ["", 1],
+  ] as const) {
+    const disk = files.copy();
+    const entry = `${TSDB}/~block-01HF7YAT000000000000000000-team-a`;
+    await disk.writeFileAtomic(entry, new TextEncoder().encode(text));
+    assert.equal(await lossesAtStart(disk, 3 * HOUR_MS), losses);
+  }
+});
