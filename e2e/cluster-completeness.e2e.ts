@@ -1,7 +1,7 @@
 /** Whatever has cost a replica samples, a result is complete or says that it is not. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cp, readdir, readFile, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import protobuf from "protobufjs";
@@ -233,12 +233,23 @@ for (const how of ["a snapshot", "a power cut"]) {
   });
 }
 
+async function truncateWal(node: ClusterNode, snapshot: string): Promise<void> {
+  const earlier = (await segments({ dataDirectory: snapshot })).at(-1) ?? "";
+  await truncate((await segments(node)).at(-1) ?? "", (await stat(earlier)).size);
+}
+
 const ROLLBACKS: Record<string, (node: ClusterNode, snapshot: string) => Promise<unknown>> = {
   "a snapshot is copied over its files": async ({ dataDirectory }, snapshot) =>
     execFileSync("cp", ["-R", `${snapshot}/.`, dataDirectory]),
-  "its WAL is truncated between two records": async (node, snapshot) => {
-    const earlier = (await segments({ dataDirectory: snapshot })).at(-1) ?? "";
-    await truncate((await segments(node)).at(-1) ?? "", (await stat(earlier)).size);
+  "its WAL is truncated between two records": truncateWal,
+  "its WAL is truncated and the next start fails after the replay": async (node, snapshot) => {
+    await truncateWal(node, snapshot);
+    const exemplars = join(node.dataDirectory, "tsdb", "~exemplars");
+    await rename(exemplars, `${exemplars}.away`);
+    await writeFile(exemplars, "");
+    await assert.rejects(node.start(), /~exemplars/);
+    await rm(exemplars);
+    await rename(`${exemplars}.away`, exemplars);
   },
 };
 
@@ -268,6 +279,25 @@ for (const [how, rollBack] of Object.entries(ROLLBACKS)) {
     }
   });
 }
+
+test("uploaded blocks that are deleted on two members are read before the index lists them", async () => {
+  await using cluster = await Cluster.start({ all: 3, flags: ["-ingester.repair.enabled=false"] });
+  const [a, b, c] = three(cluster);
+  await c.stop();
+  await push(a);
+  await c.start();
+  await assertComplete([a, b, c], SERIES);
+  for (const node of [a, b]) {
+    await node.muninn.flush();
+    await node.stop();
+    const folder = join(node.dataDirectory, "tsdb", TENANT);
+    for (const name of await readdir(folder)) {
+      if (name.length === 26) await rm(join(folder, name), { recursive: true });
+    }
+    await node.start();
+  }
+  await assertComplete([a, b, c], SERIES);
+});
 
 test("with one member dead, the others vouch after a restart and after a kill", async () => {
   await using cluster = await Cluster.start({ all: 3 });

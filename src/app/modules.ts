@@ -198,11 +198,11 @@ export const modules: readonly Module<Parts>[] = [
   module(
     "ingesterRing",
     ["ingester", "extrasStore", "repair", "http"],
-    (_context, { ingester: { lifecycler }, http }) => {
+    (_context, { ingester: { ingester, lifecycler }, http }) => {
       http.routes((app) => registerLifecycleRoutes(app, lifecycler));
       return {
         part: lifecycler,
-        start: () => lifecycler.ready(),
+        start: () => lifecycler.ready().then(ingester.confirmWalGap),
         stop: () => lifecycler.leave(),
         progress: () => lifecycler.progress,
       };

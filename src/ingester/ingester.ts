@@ -256,13 +256,14 @@ export class Ingester implements LocalIngester {
 
   get localData(): LocalData {
     const parts = { tenants: this.#tenants, lateLog: this.#lateLog, shipping: this.#shipping };
-    const admit = this.#deps.admitPush;
     const wal = () => ({
       isCutShort: this.#wal?.isCutShort === true,
       blocked: this.#wal?.blocked?.message,
     });
-    return { ...parts, mustRun: () => this.#mustRun(), wal, admit };
+    return { ...parts, mustRun: () => this.#mustRun(), wal, admit: this.#deps.admitPush };
   }
+
+  readonly confirmWalGap = async (): Promise<void> => await this.#wal?.confirmGap();
 
   /** What the gauges show at a scrape. */
   get gauges(): IngesterGauges {

@@ -36,6 +36,7 @@ export class Wal {
   readonly #options: WalOptions;
   readonly #deps: WalDependencies;
   #writer: WalWriter | undefined;
+  #endMark: EndMark | undefined;
   #isCutShort = false;
 
   private constructor(options: WalOptions, deps: WalDependencies) {
@@ -58,6 +59,7 @@ export class Wal {
     const isShorter = (await endMark?.isBeyond(end)) === true;
     this.#isCutShort = isShorter || report.tornBytes > 0 || report.segments === 0;
     await endMark?.write(end);
+    this.#endMark = endMark;
     this.#writer = new WalWriter(this.#options, { ...this.#deps, endMark }, end);
     return report;
   }
@@ -70,6 +72,11 @@ export class Wal {
   /** Whether the replay found the log empty, torn, or shorter than it was. */
   get isCutShort(): boolean {
     return this.#isCutShort;
+  }
+
+  /** Call when the other replicas know of `isCutShort`. Until then, the next start finds a shortened log again. */
+  async confirmGap(): Promise<void> {
+    await this.#endMark?.release();
   }
 
   /**

@@ -51,7 +51,7 @@ const SHORTENINGS: Record<string, (machine: WalMachine, lastBytes: number) => Pr
 };
 
 for (const [how, shorten] of Object.entries(SHORTENINGS)) {
-  test(`the end mark reveals a log ${how}, once`, async () => {
+  test(`the end mark reveals a log ${how}, until the gap is confirmed`, async () => {
     const options = { endFile: `${WAL_DIRECTORY}/~end` };
     const machine = await written(options);
     const { wal } = await machine.start(options);
@@ -60,10 +60,32 @@ for (const [how, shorten] of Object.entries(SHORTENINGS)) {
     const { offsetBytes } = wal.position();
     await wal.append("t", 1, toBytes("lost"));
     await shorten(machine, offsetBytes);
-    assert.equal((await machine.start(options)).wal.isCutShort, true);
+    for (let start = 0; start < 3; start++) {
+      const again = (await machine.start(options)).wal;
+      assert.equal(again.isCutShort, true);
+      await again.append("t", 1, toBytes("in a later segment"));
+      if (start === 2) await again.confirmGap();
+    }
     assert.equal((await machine.start(options)).wal.isCutShort, false);
   });
 }
+
+test("golden bytes of the end mark", async () => {
+  const options = { endFile: `${WAL_DIRECTORY}/~end` };
+  const machine = await written(options);
+  const mark = async (): Promise<string> =>
+    fromBytes(await machine.files.readFile(options.endFile));
+  const { sizeBytes } = await machine.files.stat(segmentPath(1));
+  const end = `0000000001 0000000${sizeBytes}\n`;
+  assert.equal(await mark(), end);
+  await overwrite(machine, options.endFile, toBytes("0000000042 0000081920\n"));
+  const { wal } = await machine.start(options);
+  assert.equal(await mark(), "9999999999 9999999999\n");
+  await wal.confirmGap();
+  assert.equal(await mark(), end);
+  await overwrite(machine, options.endFile, toBytes("0000000042"));
+  assert.equal((await machine.start(options)).wal.isCutShort, false);
+});
 
 test("a torn last record is cut off, wherever it was torn", async () => {
   const whole = await (await written()).files.readFile(segmentPath(1));
