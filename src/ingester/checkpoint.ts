@@ -1,3 +1,4 @@
+import { maxOf } from "../base/arrays.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import { NO_TENANT, RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
@@ -46,7 +47,10 @@ export class Checkpoint {
     await this.#wal.append(NO_TENANT, RECORD.checkpointEnd, new Uint8Array(0));
     // Beginning another segment syncs the one before it.
     await this.#wal.cutSegment();
-    await this.#tenants.walPairing.record(first);
+    const lastFiles = [...this.#tenants.all()].map(
+      ({ head }) => head.files.files().at(-1)?.file ?? 0,
+    );
+    await this.#tenants.walPairing.record(first, maxOf(lastFiles));
     await this.#wal.deleteSegmentsBefore(first);
     this.#lastBytes = bytes;
   }

@@ -83,6 +83,7 @@ export class Tenants {
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   #isRecovered = false;
+  #lastChunkFile = 0;
   #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
   constructor(options: IngesterOptions, deps: TenantsDependencies) {
@@ -128,6 +129,7 @@ export class Tenants {
    */
   async openAll(): Promise<string[]> {
     const names = await this.#onDisk();
+    this.#lastChunkFile = await this.walPairing.loadLastChunkFile();
     const bare: string[] = [];
     await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name) => {
       if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
@@ -241,6 +243,7 @@ export class Tenants {
       `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),
       { files, clock, logger: logger.child({ user: name }), metrics: chunkMetrics },
+      this.#lastChunkFile,
     );
     const head = this.#allocateHead(chunkFiles);
     if (head === undefined) {
@@ -346,8 +349,9 @@ export class Tenants {
   async #removeFolder(name: string, tenant: Tenant | undefined, why: TenantRemoval): Promise<void> {
     await tenant?.head.reads.finished();
     await tenant?.head.files.close();
-    await this.#inventory.forget(name, tenant?.blocks.metas.map(({ ulid }) => ulid) ?? []);
+    const ulids = tenant?.blocks.metas.map(({ ulid }) => ulid) ?? [];
     await tenant?.blocks.close();
+    await this.#inventory.forget(name, ulids);
     await this.#remover.removeTenant(name, `${this.#options.tsdbDirectory}/${name}`, why);
   }
 

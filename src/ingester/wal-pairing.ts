@@ -16,7 +16,7 @@ import { parseSegmentName } from "../tsdb/wal/format.ts";
 import type { IngesterOptions } from "./options.ts";
 
 const FILE = "~wal-id";
-const LINE = /^([0-9a-f]{16})(?: (\d+))?\n$/;
+const LINE = /^([0-9a-f]{16})(?: (\d+))?(?: (\d{1,9}))?\n$/;
 
 interface Dependencies {
   readonly files: FileSystem;
@@ -29,12 +29,19 @@ export class WalPairing {
   readonly #walFile: string;
   readonly #tsdbFile: string;
   readonly #deps: Dependencies;
+  #lastChunkFile = 0;
 
   constructor(options: Pick<IngesterOptions, "wal" | "tsdbDirectory">, deps: Dependencies) {
     this.#walDirectory = options.wal.directory;
     this.#walFile = `${options.wal.directory}/${FILE}`;
     this.#tsdbFile = `${options.tsdbDirectory}/${FILE}`;
     this.#deps = deps;
+  }
+
+  /** The last checkpoint refers to no head-chunk file with a higher number. Call before any head is opened. */
+  async loadLastChunkFile(): Promise<number> {
+    this.#lastChunkFile = Number(LINE.exec(await this.#read(this.#tsdbFile))?.[3] ?? 0);
+    return this.#lastChunkFile;
   }
 
   /**
@@ -62,10 +69,11 @@ export class WalPairing {
   }
 
   /** From now on, the head chunks need a log that reaches this segment. */
-  async record(segment: number): Promise<void> {
+  async record(segment: number, lastChunkFile = this.#lastChunkFile): Promise<void> {
     const id = (await this.#walId()) ?? this.#newId();
     await this.#write(this.#walFile, `${id}\n`);
-    await this.#write(this.#tsdbFile, `${id} ${segment}\n`);
+    const fields = lastChunkFile > 0 ? [id, segment, lastChunkFile] : [id, segment];
+    await this.#write(this.#tsdbFile, `${fields.join(" ")}\n`);
   }
 
   /** `id` is undefined for the directory of an earlier release. */

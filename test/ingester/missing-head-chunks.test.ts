@@ -61,6 +61,8 @@ for (const [damage, apply] of Object.entries(DAMAGES)) {
     const before = await first.read("t");
     await first.during(first.ingester.stop());
     await apply(files);
+    // As after an upgrade: nothing records which file numbers were used.
+    await files.remove("/data/tsdb/~wal-id");
     for (let attempt = 0; attempt < 2; attempt++) {
       await assert.rejects(start(files), /chunks_head.* missing.*on-corruption=quarantine/);
     }
@@ -78,3 +80,23 @@ for (const [damage, apply] of Object.entries(DAMAGES)) {
     }
   });
 }
+
+test("deleted head chunks are still missed after a kill during the replay", async () => {
+  const files = new MemoryFileSystem();
+  const first = await start(files);
+  await push(first, "m", 1);
+  await first.maintain();
+  await push(first, "n", 2);
+  await push(first, "o", 3);
+  await first.during(first.ingester.stop());
+  await files.removeDirectory(CHUNKS);
+  let killed: MemoryFileSystem | undefined;
+  const onDataLoss = async (): Promise<void> => {
+    await must(second.ingester.localData.tenants.get("t"), "it is open").head.files.flush();
+    killed = files.copy();
+  };
+  const wal = { onCorruption: "quarantine" } as const;
+  const second = new IngesterFixture({ files, clock: first.clock, deps: { onDataLoss }, wal });
+  await second.during(second.ingester.start());
+  await assert.rejects(start(must(killed, "the loss is noticed")), /chunks_head.* missing/);
+});

@@ -93,7 +93,10 @@ test("a WAL can be moved, and replaced once the head chunks are gone", async () 
 
 test("golden bytes of the WAL ID", async () => {
   const files = new MemoryFileSystem();
-  const golden = { "/wal/~wal-id": "5f0c2a9e41d7b863\n", "/tsdb/~wal-id": "5f0c2a9e41d7b863 42\n" };
+  const golden = {
+    "/wal/~wal-id": "5f0c2a9e41d7b863\n",
+    "/tsdb/~wal-id": "5f0c2a9e41d7b863 42 7\n",
+  };
   const stored = async (): Promise<Record<string, string>> => {
     const texts: Record<string, string> = {};
     for (const path of Object.keys(golden)) {
@@ -116,6 +119,9 @@ test("golden bytes of the WAL ID", async () => {
     tsdbDirectory: "/data/tsdb",
     wal: { ...DEFAULT_WAL_OPTIONS, directory: "/data/wal" },
   };
-  await new WalPairing(options, { files, random: new SeededRandom(1), logger: SILENT }).record(42);
+  await new WalPairing(options, { files, random: new SeededRandom(1), logger: SILENT }).record(
+    42,
+    7,
+  );
   assert.deepEqual(await stored(), golden);
 });

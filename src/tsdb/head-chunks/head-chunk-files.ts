@@ -89,13 +89,14 @@ export class HeadChunkFiles {
     options: HeadChunkOptions,
     deps: HeadChunkDependencies,
     known: Map<number, KnownFile>,
+    lastUsedFile: number,
   ) {
     assert(options.fileSizeBytes <= 2 ** 30, "a file is at most 1 GiB: offsets in it are 32 bits");
     this.#directory = directory;
     this.#options = options;
     this.#deps = deps;
     this.#known = known;
-    this.#file = Math.max(0, maxOf(known.keys())) + 1;
+    this.#file = Math.max(lastUsedFile, maxOf(known.keys())) + 1;
     this.firstNewFile = this.#file;
     this.#current = this.#newFile();
     this.#source = {
@@ -116,11 +117,12 @@ export class HeadChunkFiles {
     };
   }
 
-  /** Makes the folder if it is missing, and finds the files of earlier processes. */
+  /** Makes the folder if it is missing, and finds the files of earlier processes. New files get numbers after `lastUsedFile`. */
   static async open(
     directory: string,
     options: HeadChunkOptions,
     deps: HeadChunkDependencies,
+    lastUsedFile = 0,
   ): Promise<HeadChunkFiles> {
     await deps.files.makeDirectory(directory);
     const known = new Map<number, KnownFile>();
@@ -130,7 +132,7 @@ export class HeadChunkFiles {
       const { sizeBytes } = await deps.files.stat(`${directory}/${name}`);
       known.set(file, { sizeBytes, writtenBytes: sizeBytes, maxTimeMs: undefined, origin: 0 });
     }
-    return new HeadChunkFiles(directory, options, deps, known);
+    return new HeadChunkFiles(directory, options, deps, known, lastUsedFile);
   }
 
   get directory(): string {
