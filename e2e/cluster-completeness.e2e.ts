@@ -281,7 +281,9 @@ for (const [how, rollBack] of Object.entries(ROLLBACKS)) {
 }
 
 test("uploaded blocks that are deleted on two members are read before the index lists them", async () => {
-  await using cluster = await Cluster.start({ all: 3, flags: ["-ingester.repair.enabled=false"] });
+  await using bucket = await temporaryFolder("bucket");
+  const flags = ["-ingester.repair.enabled=false", `-blocks-storage.filesystem.dir=${bucket.path}`];
+  await using cluster = await Cluster.start({ all: 3, flags });
   const [a, b, c] = three(cluster);
   await c.stop();
   await push(a);

@@ -41,7 +41,11 @@ export class BlockInventory {
     const { files, logger } = this.#deps;
     try {
       const file = await files.open(this.#path(tenant, ulid), "write");
-      await file.write(new TextEncoder().encode(`${maxTimeMs}\n`), 0).finally(() => file.close());
+      try {
+        await file.write(new TextEncoder().encode(`${maxTimeMs}\n`), 0);
+      } finally {
+        await file.close();
+      }
     } catch (err) {
       logger.warn({ err, user: tenant, block: ulid }, "failed to record a local block");
     }

@@ -92,7 +92,7 @@ test("deleted head chunks are still missed after a kill during the replay", asyn
   await files.removeDirectory(CHUNKS);
   let killed: MemoryFileSystem | undefined;
   const onDataLoss = async (): Promise<void> => {
-    await must(second.ingester.localData.tenants.get("t"), "it is open").head.files.flush();
+    await must(second.ingester.localData.tenants.getLive("t"), "it is open").head.files.flush();
     killed = files.copy();
   };
   const wal = { onCorruption: "quarantine" } as const;
