@@ -65,7 +65,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
       await tenant.head.finishReplay();
       continue;
     }
-    // Its next head begins its ids at 0. Without this record, 06bb0de would give new series the old labels after a rollback.
+    // After a rollback, 06bb0de begins the ids of its next head at 0, and without this record would give new series the old labels.
     await wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0)).catch((err: unknown) => {
       logger.warn(
         { user: tenant.name, err },

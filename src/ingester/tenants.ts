@@ -1,3 +1,4 @@
+import { LRUCache } from "lru-cache";
 import type { Clock } from "../base/clock.ts";
 import { CorruptionError, OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
@@ -7,6 +8,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
+import type { WalIds } from "../kernel/host/head-exports.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
 import { LateLog } from "../storage/late-log.ts";
 import { DataRemover, type TenantRemoval } from "../tsdb/data-remover.ts";
@@ -45,6 +47,8 @@ export interface TenantsDependencies {
 const HEADS_SHARE_OF_INSTANCES = 0.75;
 const INSTANCES_RESERVED = 32;
 
+const CLOSED_TENANTS_MAX = 10_000;
+
 /** After a head could not be allocated, new tenants are refused this long without a try: each one blocks for seconds. */
 const ALLOCATION_RETRY_MS = 10 * 60_000;
 
@@ -80,6 +84,8 @@ export class Tenants {
   readonly #opening = new Map<string, Promise<Tenant>>();
   /** Folders that are being removed: a head is not opened in one. */
   readonly #removing = new Map<string, Promise<void>>();
+  /** Of closed tenants. If ids began again, a quarantine of the closing would put later rows into the old series. */
+  readonly #walIds = new LRUCache<string, WalIds>({ max: CLOSED_TENANTS_MAX });
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   #isRecovered = false;
@@ -245,7 +251,7 @@ export class Tenants {
       { files, clock, logger: logger.child({ user: name }), metrics: chunkMetrics },
       this.#lastChunkFile,
     );
-    const head = this.#allocateHead(chunkFiles);
+    const head = this.#allocateHead(chunkFiles, this.#walIds.get(name));
     if (head === undefined) {
       // An empty folder would take a head at the next start.
       if (this.#isRecovered && !hasSamples(found)) {
@@ -275,13 +281,14 @@ export class Tenants {
     return tenant;
   }
 
-  #allocateHead(chunkFiles: HeadChunkFiles): Head | undefined {
+  #allocateHead(chunkFiles: HeadChunkFiles, walIds: WalIds | undefined): Head | undefined {
     if (this.#isOutOfMemory()) return undefined;
     const { random, clock, logger } = this.#deps;
     const options = {
       chunkRangeMs: this.#options.chunkRangeMs,
       seed: (BigInt(random.uint32()) << 32n) | BigInt(random.uint32()),
       memoryBytesMax: this.#options.headMemoryBytesMax,
+      walIds,
     };
     try {
       return new Head(options, chunkFiles, this.#patterns);
@@ -337,6 +344,7 @@ export class Tenants {
   async #close(name: string, why: TenantRemoval): Promise<void> {
     const tenant = this.#open.get(name);
     this.#open.delete(name);
+    if (tenant) this.#walIds.set(name, tenant.head.scan.reader.nextWalIds);
     const removing = this.#removeFolder(name, tenant, why);
     this.#removing.set(name, removing);
     try {

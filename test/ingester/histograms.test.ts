@@ -306,3 +306,18 @@ test("a frame with histograms is stored, and refused as a whole if one is invali
   await push(counts(1));
   assert.deepEqual(await readMixed(fixture), meanings({ f: [[1000, 1]], h: [[1000, counts(1)]] }));
 });
+
+test("after an HA failover, a sample just after a closed chunk of late samples is overlap", async () => {
+  const fixture = await IngesterFixture.start({
+    limits: { outOfOrderTimeWindowMs: 3 * 3_600_000 },
+  });
+  await pushMixed(fixture, { newest: [[7_200_000, 1]] });
+  const late = Array.from({ length: 120 }, (_, i): MixedSample => [15_000 * (i + 1), i + 1]);
+  // One more closes the full chunk.
+  const first: MixedSample = [1000, 0.5];
+  await pushMixed(fixture, { c: [...late, first] });
+  const next: MixedSample = [1_815_100, 121];
+  assert.deepEqual(await pushMixed(fixture, { c: [[1_800_100, 119.5], next] }, true), []);
+  const stored = await readMixed(fixture);
+  assert.deepEqual(stored["c"], meanings({ c: [first, ...late, next] })["c"]);
+});

@@ -70,8 +70,20 @@ export interface HeadExports {
   memoryUsed(): number;
   setSoftLimit(bytes: number): void;
   noteTimes(lastTime: bigint, firstTime: bigint): void;
-  nextSeriesWalId(): bigint;
-  nextPairWalId(): bigint;
   skipSeriesWalIds(next: bigint): void;
   skipPairWalIds(next: bigint): void;
+}
+
+/** The next unused WAL ids. */
+export interface WalIds {
+  readonly series: bigint;
+  readonly pairs: bigint;
+}
+
+export interface HeadKernelOptions {
+  readonly chunkRangeMs: number;
+  readonly seed: bigint;
+  readonly memoryBytesMax?: number;
+  /** Those of the head that this one follows. Absent: they begin at 0. */
+  readonly walIds?: WalIds | undefined;
 }

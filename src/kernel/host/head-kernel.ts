@@ -1,6 +1,6 @@
 import * as Report from "../layout/head-report.ts";
 import { type CutSeries, copyCutSeries } from "./cut-columns.ts";
-import type { HeadExports } from "./head-exports.ts";
+import type { HeadExports, HeadKernelOptions, WalIds } from "./head-exports.ts";
 import {
   type AreaExports,
   asBytes,
@@ -122,10 +122,11 @@ export class HeadKernel {
   readonly #memory = new HeadMemory(this.#kernel);
   readonly #log: number;
 
-  constructor(options: { chunkRangeMs: number; seed: bigint; memoryBytesMax?: number }) {
+  constructor(options: HeadKernelOptions) {
     this.#kernel.setSoftLimit(toUint32(options.memoryBytesMax ?? Infinity));
     this.#kernel.initHead(BigInt(options.chunkRangeMs));
     this.#kernel.setIndexSeed(options.seed);
+    if (options.walIds) this.continueWalIds(options.walIds);
     this.#log = this.#kernel.newBuffer();
     this.reader = new HeadReader(this.#kernel, this.#memory);
   }
@@ -144,10 +145,9 @@ export class HeadKernel {
     this.#kernel.noteTimes(source.#kernel.maxTime(), INT64_MAX);
   }
 
-  /** Continues the WAL ids of the head that this one replaces. */
-  inheritWalIds(source: HeadKernel): void {
-    this.#kernel.skipSeriesWalIds(source.#kernel.nextSeriesWalId());
-    this.#kernel.skipPairWalIds(source.#kernel.nextPairWalId());
+  continueWalIds({ series, pairs }: WalIds): void {
+    this.#kernel.skipSeriesWalIds(series);
+    this.#kernel.skipPairWalIds(pairs);
   }
 
   /** False after a write outside of a buffer: a bug. For the fuzzer. */

@@ -3,6 +3,7 @@ import { copyText, stringsOf, type TextColumn } from "../../base/text-column.ts"
 import { finish, inSteps, type Work } from "../../base/work.ts";
 import * as Reads from "../layout/head-reads.ts";
 import { type CollectedPiece, type CollectedSeries, joinPieces } from "./collected-series.ts";
+import type { WalIds } from "./head-exports.ts";
 import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
 import { PairBatch } from "./pair-batch.ts";
 
@@ -50,6 +51,8 @@ const SLICE_IDS = 32_768;
 const RESULT_BYTES_MAX = 2 ** 31;
 
 export interface ReaderExports {
+  nextSeriesWalId(): bigint;
+  nextPairWalId(): bigint;
   census(since: bigint, fromRef: number, toRef: number, out: number): void;
   listActive(since: bigint, fromRef: number, toRef: number, out: number): number;
   listTokens(name: number, nameLength: number, fromRef: number, toRef: number, out: number): number;
@@ -105,6 +108,10 @@ export class HeadReader {
   constructor(kernel: ReaderExports, memory: HeadMemory) {
     this.#kernel = kernel;
     this.#memory = memory;
+  }
+
+  get nextWalIds(): WalIds {
+    return { series: this.#kernel.nextSeriesWalId(), pairs: this.#kernel.nextPairWalId() };
   }
 
   /** A series is active if its last sample is not before `sinceMs`. */

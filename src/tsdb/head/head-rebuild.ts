@@ -43,7 +43,7 @@ export class HeadRebuild {
     this.#remaining = this.#countRemaining();
     if (this.#remaining > 0) return false;
     assert(this.target.seriesCount === this.#source.seriesCount, "a rebuilt head has all series");
-    this.target.inheritWalIds(this.#source);
+    this.target.continueWalIds(this.#source.reader.nextWalIds);
     return true;
   }
 

@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
 import { finish, perform, type Work } from "../../base/work.ts";
 import type { CutSeries } from "../../kernel/host/cut-columns.ts";
+import type { HeadKernelOptions } from "../../kernel/host/head-exports.ts";
 import {
   type AppendOptions,
   type AppendReport,
@@ -43,6 +44,7 @@ export interface HeadOptions {
   readonly seed: bigint;
   /** Kernel memory beyond which new samples are refused; a WebAssembly memory ends at 4 GiB. */
   readonly memoryBytesMax: number;
+  readonly walIds?: HeadKernelOptions["walIds"];
 }
 
 /** Old samples of a head on their way into blocks: see `Head.cut`. */
@@ -411,7 +413,8 @@ export class Head {
 
   /** Back to an empty head. */
   clear(): void {
-    this.#replaceKernel(new HeadKernel(this.#options));
+    const walIds = this.#kernel.reader.nextWalIds;
+    this.#replaceKernel(new HeadKernel({ ...this.#options, walIds }));
   }
 
   /** Reads keep to the kernel that they began with: one that a rebuild has replaced stays as it was. */

@@ -45,9 +45,12 @@ export function isBehind(record: usize, time: i64, value: u64, histogram: usize)
   const last = load<i64>(record, S.LAST_TIME);
   const late = newestLate(record);
   if (late != 0) return isBehindLate(record, late, time, value, histogram);
-  if (time <= maxClosedTime(record, last)) return true;
-  if (last == i64.MIN_VALUE) return false;
+  const newest = maxClosedTime(record, last);
+  if (time <= newest) return true;
   const state = openHistograms(record);
+  // The newest value is in a closed chunk and cannot be compared. So close to it, the sample is the same scrape.
+  if (newest > last || (state == 0 && endsInHistogram(record))) return <u64>(time - newest) < <u64>SKEW_DEFAULT_MS;
+  if (last == i64.MIN_VALUE) return false;
   const isLower =
     histogram != 0
       ? state != 0 && hasLowerCount(histogram, lastRecord(state))

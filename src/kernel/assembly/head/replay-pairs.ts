@@ -33,7 +33,7 @@ export function definePair(
   const holder = walId < nextPairWalId() ? findByWalId(PAIRS, walId) : -1;
   if (holder >= 0) {
     if (holder == known || hasSeries(holder)) return;
-    // A tenant that was empty at a restart begins its ids again in the same WAL.
+    // In WALs of earlier releases, a tenant that was empty at a restart begins its ids again.
     store<u64>(pairRecord(holder), NO_WAL_ID, PAIR_WAL_ID);
   }
   if (known < 0) {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
 
@@ -75,4 +76,34 @@ test("after a quarantine the ingester starts, keeps series apart and has all tha
       ],
     },
   );
+});
+
+test("rows of a reopened tenant do not land in its old series when the reopening is quarantined", async () => {
+  const clock = new TestClock(1_700_000_000_000);
+  const options = {
+    clock,
+    bucket: new MemoryBucket(clock),
+    wal: { onCorruption: "quarantine" as const },
+    ingester: { retentionPeriodMs: 3_600_000, closeIdleTimeoutMs: 3_600_000 },
+  };
+  const sample = (name: string, value: number) => [
+    { labels: { __name__: name }, samples: [[clock.nowMs(), value] as const] },
+  ];
+  const first = await IngesterFixture.start(options);
+  const { files } = first;
+  await first.push("t", sample("old", 1));
+  const { sizeBytes } = await files.stat("/data/wal/00000001");
+  await first.flush();
+  await clock.advance(5 * 3_600_000);
+  assert.equal(first.ingester.status.tenants.length, 0);
+  await first.push("t", sample("new", 2));
+  await first.during(first.ingester.stop());
+  const second = await IngesterFixture.start({ ...options, files, seed: 2 });
+  await second.push("t", sample("new", 2));
+  await second.during(second.ingester.stop());
+  files.corrupt("/data/wal/00000001", sizeBytes + 2, 0xff);
+  const third = await IngesterFixture.start({ ...options, files, seed: 3 });
+  const old = await third.read("t", { name: "__name__", value: "old" });
+  assert.deepEqual(Object.values(old), [[[1_700_000_000_000, "1"]]]);
+  await third.during(third.ingester.stop());
 });
