@@ -2,7 +2,7 @@
  * The command line: `muninn [flags]`, or `muninn <command> …` (commands.ts). Problems go to standard error and end the program
  * with status 1; what was asked for (help, version, configuration) goes to standard output; else the program runs.
  */
-import { decodeText } from "../config/file-text.ts";
+import { decodeText } from "../base/file-text.ts";
 import { helpText } from "../config/help.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { printConfig } from "../config/print.ts";

@@ -17,8 +17,8 @@ import {
   type YAMLMap,
 } from "yaml";
 import { pushAll } from "../base/arrays.ts";
+import { findIndentingTab, findOddSpace, type Oddity } from "../base/file-text.ts";
 import { maskReferences, unmaskReferences } from "./expand-env.ts";
-import { findIndentingTab, findOddSpace, type Oddity } from "./file-text.ts";
 
 const DEPTH_MAX = 32;
 

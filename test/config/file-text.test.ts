@@ -1,7 +1,7 @@
 /** Files as editors and other systems save them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeText } from "../../src/config/file-text.ts";
+import { decodeText } from "../../src/base/file-text.ts";
 import { type LoadResult, loadConfig } from "../../src/config/load.ts";
 
 const plain = "# A comment\nserver:\n  http_listen_port: 9009\n  log_level: warn\n";

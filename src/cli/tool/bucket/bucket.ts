@@ -1,9 +1,9 @@
 /** `muninn tool bucket`: looks at blocks in object storage and marks them, without a server. */
 
 import { errorMessage, OpError } from "../../../base/errors.ts";
+import { decodeText } from "../../../base/file-text.ts";
 import type { Logger } from "../../../base/logger.ts";
 import type { Config } from "../../../config/config.ts";
-import { decodeText } from "../../../config/file-text.ts";
 import { loadConfig } from "../../../config/load.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";

@@ -1,9 +1,9 @@
 /** `muninn tool config check`: what a server would make of its flags and files. It only reads those files. */
 import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage } from "../../../base/errors.ts";
+import { decodeText } from "../../../base/file-text.ts";
 import type { Classified } from "../../../config/classify.ts";
 import type { Config } from "../../../config/config.ts";
-import { decodeText } from "../../../config/file-text.ts";
 import { loadConfig } from "../../../config/load.ts";
 import { type NamedText, readRuntimeFiles, runtimeDefaults } from "../../../config/runtime-file.ts";
 import { realPath } from "../../../sys/real-path.ts";
