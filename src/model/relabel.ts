@@ -122,11 +122,11 @@ function isLabelName(name: string, scheme: Scheme): boolean {
 }
 
 /** Go maps one character to one character, whatever its neighbours: no final sigma, and "ß" stays. */
-function toLower(text: string): string {
+export function toLower(text: string): string {
   return Array.from(text, (one) => Array.from(one.toLowerCase())[0]).join("");
 }
 
-function toUpper(text: string): string {
+export function toUpper(text: string): string {
   return Array.from(text, (one) => {
     const upper = one.toUpperCase();
     return upper.length === one.length ? upper : one;

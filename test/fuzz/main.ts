@@ -17,6 +17,7 @@ import { Lz4Target } from "./lz4-target.ts";
 import { OtlpTarget } from "./otlp-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
+import { TemplateTarget } from "./template-target.ts";
 import { Xor2Target } from "./xor2-target.ts";
 
 const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
@@ -31,8 +32,9 @@ const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   "histogram-message": HistogramMessageTarget,
   "histogram-wal": HistogramWalTarget,
   extras: ExtrasTarget,
+  template: TemplateTarget,
 };
-const SLOW = ["gossip", "otlp", "histogram-wal"];
+const SLOW = ["gossip", "otlp", "histogram-wal", "template"];
 
 const { values } = parseArgs({
   options: {

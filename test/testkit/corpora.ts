@@ -22,3 +22,5 @@ export const PROMQL_SCRIPTS = corpus("PROMQL_SCRIPTS", "promqltest-3.14");
 export const MEMBERLIST_TRANSCRIPTS = corpus("MEMBERLIST_TRANSCRIPTS", "testdata/memberlist");
 /** Configuration files of Mimir's users, as `*.yaml`. */
 export const MIMIR_CONFIGS = corpus("MIMIR_CONFIGS", "testdata/mimir-configs");
+/** Public Prometheus rule files, as `*.yaml`. */
+export const RULE_FILES = corpus("RULE_FILES", "testdata/rules");

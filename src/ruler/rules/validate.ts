@@ -3,6 +3,7 @@ import { OpError } from "../../base/errors.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Limits } from "../../model/limits.ts";
 import { type ParseOptions, parseExpr } from "../../promql/syntax/parser.ts";
+import { templateProblem } from "../template/template.ts";
 import type { Rule, RuleGroup } from "./types.ts";
 
 export interface ValidationOptions {
@@ -68,7 +69,7 @@ function ruleFaults(rule: Rule, options: ValidationOptions): GroupFault[] {
   if (rule.name === "") add(rule.kind, "one of 'record' or 'alert' must be set");
   const exprCause = exprProblem(rule.expr, options);
   if (exprCause !== undefined) add("expr", exprCause);
-  if (rule.kind === "alert") return faults;
+  if (rule.kind === "alert") return faults.concat(templateFaults(rule));
   for (const [key, isSet] of [
     ["annotations", rule.annotations.length > 0],
     ["for", rule.forMs !== 0],
@@ -82,6 +83,16 @@ function ruleFaults(rule: Rule, options: ValidationOptions): GroupFault[] {
     add("record", "invalid recording rule name (name_validation_scheme is legacy)");
   }
   return faults;
+}
+
+function templateFaults(rule: Rule): GroupFault[] {
+  return (["labels", "annotations"] as const).flatMap((key) =>
+    rule[key].flatMap(({ name, value }) => {
+      const problem = templateProblem(rule.name, value);
+      if (problem === undefined) return [];
+      return [{ path: [key, name], cause: `${key.slice(0, -1)} ${quoted(name)}: ${problem}` }];
+    }),
+  );
 }
 
 function exprProblem(expr: string, options: ValidationOptions): string | undefined {

@@ -202,6 +202,11 @@ test("problems name the place, group, rule and cause", () => {
       'f:19:11: group "full", rule 2 ("d"): invalid field \'annotations\'',
     ],
     ["job:up:sum", "up{}", 'f:7:15: group "full", rule 1 ("up{}"): the name of a recording'],
+    [
+      "$labels.job",
+      "$label.job",
+      `f:19:20: ${down}: annotation "summary": template: __alert_Down:1: undefined variable "$label"`,
+    ],
     ["limit: 10", "limit: -1", 'f:5:8: group "full": limit must be a whole number'],
     ["limit: 10", "concurrency: 2", 'f:5:1: group "full": unknown key "concurrency"; a group can'],
     ["query_offset: 2m", "query_offset: 1m", 'f:3:19: group "full": query_offset and evaluation_'],
