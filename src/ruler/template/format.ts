@@ -115,14 +115,14 @@ function joined<Item>(
 
 function typed(value: Value, spec: Spec): string {
   if (value === undefined) return "<nil>";
-  const flags = spec.flags;
-  return `${typeName(value)}=${formatBasic(basicOf(value), { ...spec, flags, verb: "v" }, true) ?? format(value, PLAIN)}`;
+  const text = formatBasic(basicOf(value), { ...spec, verb: "v" }, true) ?? format(value, PLAIN);
+  return `${typeName(value)}=${text}`;
 }
 
 function format(value: Value, spec: Spec): string {
   const { verb, flags } = spec;
+  if (value === undefined && "vT".includes(verb)) return pad("<nil>", spec);
   if (verb === "T") return formatString(typeName(value), { ...spec, verb: "s" }) ?? "";
-  if (value === undefined && verb === "v") return pad("<nil>", spec);
   const isGoSyntax = verb === "v" && flags.includes("#");
   const text = "vsxXq".includes(verb) && !isGoSyntax ? stringerText(value) : undefined;
   if (text === undefined && typeof value === "object") {

@@ -1,0 +1,39 @@
+/** An alert as Alertmanager's v2 API takes it. */
+import type { Labels } from "../../model/labels.ts";
+import type { Relabel } from "../../model/relabel.ts";
+import type { QueuedAlert } from "./queue.ts";
+import type { Notification } from "./types.ts";
+
+/** As long as the ruler repeats a resolved alert. */
+const RESOLVED_LIFE_MS = 15 * 60_000;
+
+export interface Labelling {
+  readonly externalLabels: Labels;
+  readonly relabel: Relabel;
+}
+
+/** Undefined: relabelling drops it. */
+export function encodeAlert(
+  alert: Notification,
+  { externalLabels, relabel }: Labelling,
+  now: { readonly wallMs: number; readonly monotonicMs: number },
+): QueuedAlert | undefined {
+  const labels = new Map<string, string>();
+  for (const { name, value } of alert.labels.concat(externalLabels)) {
+    if (value !== "" && !labels.has(name)) labels.set(name, value);
+  }
+  if (!relabel(labels) || labels.size === 0) return undefined;
+  const identity = {
+    labels: Object.fromEntries(labels),
+    startsAt: new Date(alert.startsAtMs).toISOString(),
+  };
+  const json = JSON.stringify({
+    ...identity,
+    annotations: Object.fromEntries(alert.annotations.map(({ name, value }) => [name, value])),
+    endsAt: new Date(alert.endsAtMs).toISOString(),
+    ...(alert.generatorUrl !== "" && { generatorURL: alert.generatorUrl }),
+  });
+  // Delivered after its end, a firing alert would resolve what another ruler now keeps firing.
+  const lifeMs = alert.endsAtMs > now.wallMs ? alert.endsAtMs - now.wallMs : RESOLVED_LIFE_MS;
+  return { key: JSON.stringify(identity), json, expiresAtMs: now.monotonicMs + lifeMs };
+}

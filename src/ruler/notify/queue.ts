@@ -1,0 +1,78 @@
+/** The alerts that one Alertmanager has not accepted yet, oldest first. */
+
+export interface QueuedAlert {
+  /** Labels and start time. A later state of the same alert replaces an earlier one. */
+  readonly key: string;
+  readonly json: string;
+  /** On the monotonic clock. */
+  readonly expiresAtMs: number;
+}
+
+export type DropReason = "queue-full" | "expired" | "rejected" | "no-alertmanager" | "shutdown";
+
+/** Characters of JSON. The queues of one tenant share their strings. */
+const QUEUE_SIZE_MAX = 32 << 20;
+const BATCH_SIZE_MAX = 1 << 20;
+
+export class AlertQueue {
+  readonly #alerts = new Map<string, QueuedAlert>();
+  readonly #capacity: number;
+  readonly #onDrop: (reason: DropReason, count: number) => void;
+  #size = 0;
+
+  constructor(capacity: number, onDrop: (reason: DropReason, count: number) => void) {
+    this.#capacity = capacity;
+    this.#onDrop = onDrop;
+  }
+
+  get length(): number {
+    return this.#alerts.size;
+  }
+
+  add(alerts: readonly QueuedAlert[]): void {
+    for (const alert of alerts) {
+      this.#size += alert.json.length - (this.#alerts.get(alert.key)?.json.length ?? 0);
+      this.#alerts.set(alert.key, alert);
+    }
+    const lengthBefore = this.length;
+    for (const oldest of this.#alerts.values()) {
+      if (this.length <= this.#capacity && this.#size <= QUEUE_SIZE_MAX) break;
+      this.#delete(oldest);
+    }
+    this.#onDrop("queue-full", lengthBefore - this.length);
+  }
+
+  /** They stay queued until `remove`, so that a failed request cannot reorder states. */
+  nextBatch(countMax: number, nowMs: number): QueuedAlert[] {
+    const batch: QueuedAlert[] = [];
+    const lengthBefore = this.length;
+    let size = 0;
+    for (const alert of this.#alerts.values()) {
+      if (batch.length >= countMax || size >= BATCH_SIZE_MAX) break;
+      if (alert.expiresAtMs <= nowMs) this.#delete(alert);
+      else {
+        batch.push(alert);
+        size += alert.json.length;
+      }
+    }
+    this.#onDrop("expired", lengthBefore - this.length);
+    return batch;
+  }
+
+  /** Leaves those that were replaced in the meantime. */
+  remove(alerts: readonly QueuedAlert[]): void {
+    for (const alert of alerts) if (this.#alerts.get(alert.key) === alert) this.#delete(alert);
+  }
+
+  takeAll(): QueuedAlert[] {
+    const all = [...this.#alerts.values()];
+    this.#alerts.clear();
+    this.#size = 0;
+    return all;
+  }
+
+  #delete(alert: QueuedAlert): void {
+    this.#alerts.delete(alert.key);
+    this.#size -= alert.json.length;
+  }
+}

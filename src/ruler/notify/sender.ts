@@ -1,0 +1,141 @@
+/** Delivers one tenant's alerts to one Alertmanager, one request at a time, with retries. */
+import type { Timer } from "../../base/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { PostResponse } from "../../sys/http-poster.ts";
+import type { AlertmanagerClient } from "./client.ts";
+import type { NotifierMetrics } from "./metrics.ts";
+import { AlertQueue, type DropReason, type QueuedAlert } from "./queue.ts";
+import type { NotifierDependencies, NotifierOptions } from "./types.ts";
+
+export interface SenderContext extends Pick<NotifierDependencies, "clock" | "random" | "logger"> {
+  readonly tenant: string;
+  readonly options: NotifierOptions;
+  readonly metrics: NotifierMetrics;
+  readonly client: () => AlertmanagerClient;
+  readonly onDrop: (reason: DropReason, count: number) => void;
+  readonly onProgress: () => void;
+}
+
+const BACKOFF_MIN_MS = 250;
+const BACKOFF_MAX_MS = 10_000;
+const BODY_SHOWN_MAX = 300;
+/** These are about the alerts. Other statuses can change: a restart, a corrected password. */
+const REJECTED = new Set([400, 413, 422]);
+
+export class Sender {
+  readonly #url: string;
+  readonly #credentials: string | undefined;
+  readonly #context: SenderContext;
+  readonly #queue: AlertQueue;
+  readonly #labels: { readonly user: string; readonly alertmanager: string };
+  /** At most one of the two is set. */
+  #request: AbortController | undefined;
+  #timer: Timer | undefined;
+  #failures = 0;
+  #batchSize: number;
+  #isClosed = false;
+
+  constructor(url: string, credentials: string | undefined, context: SenderContext) {
+    this.#url = url;
+    this.#credentials = credentials;
+    this.#context = context;
+    this.#queue = new AlertQueue(context.options.queueCapacity, context.onDrop);
+    this.#batchSize = context.options.maxBatchSize;
+    this.#labels = { user: context.tenant, alertmanager: url };
+    context.metrics.sent.inc(this.#labels, 0);
+    context.metrics.errors.inc(this.#labels, 0);
+  }
+
+  get length(): number {
+    return this.#queue.length;
+  }
+
+  add(alerts: readonly QueuedAlert[]): void {
+    this.#queue.add(alerts);
+    if (this.#timer === undefined) this.sendNow();
+  }
+
+  /** Ends a backoff. */
+  sendNow(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    if (this.#request !== undefined) return;
+    const batch = this.#queue.nextBatch(this.#batchSize, this.#context.clock.monotonicMs());
+    if (batch.length > 0) void this.#deliver(batch);
+    else this.#batchSize = this.#context.options.maxBatchSize;
+  }
+
+  /** Returns the alerts that were not delivered. */
+  close(): QueuedAlert[] {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#request?.abort(new Error("the request was cancelled"));
+    this.#context.metrics.sent.remove(this.#labels);
+    this.#context.metrics.errors.remove(this.#labels);
+    return this.#queue.takeAll();
+  }
+
+  async #deliver(batch: readonly QueuedAlert[]): Promise<void> {
+    const { clock, metrics, tenant, logger, onDrop, onProgress } = this.#context;
+    const startMs = clock.monotonicMs();
+    const { status, body } = await this.#post(batch);
+    this.#request = undefined;
+    if (this.#isClosed) return;
+    metrics.latencySeconds.observe({ user: tenant }, (clock.monotonicMs() - startMs) / 1000);
+    metrics.sent.inc(this.#labels, batch.length);
+    const isAccepted = status >= 200 && status < 300;
+    if (!isAccepted) metrics.errors.inc(this.#labels, batch.length);
+    const shown = body.slice(0, BODY_SHOWN_MAX).trim();
+    const reason = status === 0 ? shown : `status ${status}: ${shown}`;
+    const fields = { alertmanager: this.#url, alerts: batch.length, reason };
+    if (isAccepted) {
+      if (this.#failures > 0)
+        logger.info({ alertmanager: this.#url }, "Alertmanager accepts alerts again");
+      this.#failures = 0;
+      this.#queue.remove(batch);
+    } else if (status === 413 && batch.length > 1) {
+      this.#batchSize = Math.ceil(batch.length / 2);
+    } else if (REJECTED.has(status)) {
+      logger.warn(fields, "Alertmanager rejected alerts");
+      this.#queue.remove(batch);
+      onDrop("rejected", batch.length);
+    } else {
+      if (this.#failures % 20 === 0) logger.warn(fields, "cannot send alerts; retrying");
+      this.#backOff();
+    }
+    if (this.#timer === undefined) this.sendNow();
+    onProgress();
+  }
+
+  #backOff(): void {
+    const { clock, random, onProgress } = this.#context;
+    const delayMs = Math.min(BACKOFF_MIN_MS * 2 ** this.#failures++, BACKOFF_MAX_MS);
+    this.#timer = clock.after(delayMs * (0.5 + random.float() / 2), () => {
+      this.sendNow();
+      onProgress();
+    });
+  }
+
+  /** Status 0: no response came, and the body says why. */
+  async #post(batch: readonly QueuedAlert[]): Promise<PostResponse> {
+    const { clock, options, tenant, client } = this.#context;
+    const request = new AbortController();
+    this.#request = request;
+    const timeout = clock.after(options.timeoutMs, () =>
+      request.abort(new Error(`no response within notification_timeout (${options.timeoutMs} ms)`)),
+    );
+    try {
+      return await client().post({
+        url: this.#url,
+        credentials: this.#credentials,
+        tenant,
+        body: `[${batch.map(({ json }) => json).join(",")}]`,
+        signal: request.signal,
+      });
+    } catch (error) {
+      return { status: 0, body: errorMessage(error) };
+    } finally {
+      timeout.cancel();
+    }
+  }
+}

@@ -1,0 +1,144 @@
+/** One tenant's Alertmanagers, following the tenant's current settings. */
+import { compileRelabel } from "../../model/relabel.ts";
+import type { AlertmanagerClient } from "./client.ts";
+import { notifierConfigProblems, targetsOf } from "./config.ts";
+import { Destination, distinct } from "./destination.ts";
+import type { Discovery } from "./discovery.ts";
+import { encodeAlert, type Labelling } from "./payload.ts";
+import type { DropReason } from "./queue.ts";
+import type { SenderContext } from "./sender.ts";
+import type { AlertmanagerClientConfig, Notification, TenantNotifierConfig } from "./types.ts";
+
+export interface SharedParts
+  extends Pick<SenderContext, "clock" | "random" | "logger" | "options" | "metrics"> {
+  readonly discovery: Discovery;
+  readonly clientFor: (config: AlertmanagerClientConfig) => AlertmanagerClient;
+}
+
+const DROP_LOG_INTERVAL_MS = 60_000;
+
+export class TenantNotifier {
+  readonly #shared: SharedParts;
+  readonly #context: SenderContext;
+  readonly #user: { readonly user: string };
+  /** By the JSON of their targets. */
+  readonly #destinations = new Map<string, Destination>();
+  readonly #onEmpty = new Set<() => void>();
+  readonly #dropLoggedAtMs = new Map<DropReason, number>();
+  #configJson = "";
+  /** Of the last valid settings. */
+  #labelling: Labelling | undefined;
+  #clientConfig: AlertmanagerClientConfig = {};
+
+  constructor(tenant: string, shared: SharedParts) {
+    this.#shared = shared;
+    this.#user = { user: tenant };
+    this.#context = {
+      ...shared,
+      tenant,
+      logger: shared.logger.child({ tenant }),
+      client: () => shared.clientFor(this.#clientConfig),
+      onDrop: (reason, count) => this.#dropped(reason, count),
+      onProgress: () => this.#progress(),
+    };
+    shared.metrics.dropped.inc(this.#user, 0);
+    shared.metrics.queueCapacity.set(this.#user, shared.options.queueCapacity);
+  }
+
+  send(alerts: readonly Notification[]): void {
+    const { clock, options, tenant } = this.#context;
+    this.#configure(options.tenantConfig(tenant));
+    const labelling = this.#labelling;
+    if (labelling === undefined) this.#dropped("no-alertmanager", alerts.length);
+    else if (this.#destinations.size > 0) {
+      const now = { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
+      const encoded = alerts.flatMap((alert) => encodeAlert(alert, labelling, now) ?? []);
+      for (const destination of this.#destinations.values()) destination.add(encoded);
+    }
+    this.#progress();
+  }
+
+  /** Resolves when the queues are empty, or after the drain timeout. */
+  drain(): Promise<void> {
+    const { clock, options } = this.#context;
+    return new Promise((resolve) => {
+      const finish = (): void => {
+        timer.cancel();
+        this.#onEmpty.delete(finish);
+        resolve();
+      };
+      const timer = clock.after(options.drainTimeoutMs, finish);
+      this.#onEmpty.add(finish);
+      for (const destination of this.#destinations.values()) destination.sendNow();
+      this.#progress();
+    });
+  }
+
+  close(): void {
+    const left = [...this.#destinations.values()].flatMap((destination) => destination.close());
+    this.#destinations.clear();
+    this.#dropped("shutdown", distinct(left).length);
+    this.#progress();
+    const { dropped, latencySeconds, queueLength, queueCapacity, discovered } =
+      this.#shared.metrics;
+    for (const metric of [dropped, latencySeconds, queueLength, queueCapacity, discovered]) {
+      metric.remove(this.#user);
+    }
+  }
+
+  #configure(config: TenantNotifierConfig): void {
+    const json = JSON.stringify(config);
+    if (json === this.#configJson) return;
+    this.#configJson = json;
+    const { logger } = this.#context;
+    const problems = notifierConfigProblems(config);
+    if (problems.length > 0) {
+      logger.error(
+        { problems },
+        "invalid Alertmanager settings; earlier ones, if any, stay in use",
+      );
+      return;
+    }
+    this.#clientConfig = config.client;
+    this.#labelling = {
+      externalLabels: config.externalLabels,
+      relabel: compileRelabel(config.alertRelabelConfigs, config.nameValidationScheme),
+    };
+    const targets = new Map(
+      targetsOf(config.alertmanagerUrl).map((one) => [JSON.stringify(one), one]),
+    );
+    if (targets.size === 0) logger.info({}, "alerts are not sent: alertmanager_url is not set");
+    const removed = [...this.#destinations].filter(([key]) => !targets.has(key));
+    const left = distinct(removed.flatMap(([, destination]) => destination.close()));
+    for (const [key] of removed) this.#destinations.delete(key);
+    const added = [...targets].filter(([key]) => !this.#destinations.has(key));
+    for (const [key, target] of added) {
+      const destination = new Destination(target, this.#shared.discovery, this.#context);
+      this.#destinations.set(key, destination);
+      destination.add(left);
+    }
+    if (added.length === 0) this.#dropped("no-alertmanager", left.length);
+  }
+
+  #progress(): void {
+    let [length, alertmanagers] = [0, 0];
+    for (const destination of this.#destinations.values()) {
+      length = Math.max(length, destination.length);
+      alertmanagers += destination.alertmanagers;
+    }
+    this.#shared.metrics.queueLength.set(this.#user, length);
+    this.#shared.metrics.discovered.set(this.#user, alertmanagers);
+    if (length === 0) for (const finish of this.#onEmpty) finish();
+  }
+
+  #dropped(reason: DropReason, count: number): void {
+    if (count === 0) return;
+    const { clock, logger, metrics } = this.#context;
+    metrics.dropped.inc(this.#user, count);
+    const nowMs = clock.monotonicMs();
+    const loggedAtMs = this.#dropLoggedAtMs.get(reason);
+    if (loggedAtMs !== undefined && nowMs - loggedAtMs < DROP_LOG_INTERVAL_MS) return;
+    this.#dropLoggedAtMs.set(reason, nowMs);
+    logger.warn({ reason, alerts: count }, "dropped alert notifications");
+  }
+}

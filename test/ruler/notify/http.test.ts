@@ -1,0 +1,184 @@
+/** The notifier with its real HTTP client, against servers on loopback. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer, type IncomingMessage, type RequestListener } from "node:http";
+import { createServer as createTlsServer, type ServerOptions } from "node:https";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import type { TLSSocket } from "node:tls";
+import type { AlertmanagerClientConfig } from "../../../src/ruler/notify/types.ts";
+import { UndiciPoster } from "../../../src/sys/http-poster.ts";
+import { pemFile } from "../../testkit/client-tls.ts";
+import { Rig } from "./rig.ts";
+
+interface Seen {
+  readonly request: IncomingMessage;
+  readonly body: string;
+}
+
+async function serve(
+  t: TestContext,
+  respond: (seen: Seen) => [status: number, body: string] = () => [200, ""],
+  tls?: ServerOptions,
+): Promise<{ address: string; seen: Seen[] }> {
+  const seen: Seen[] = [];
+  const listener: RequestListener = (request, response) =>
+    void text(request).then((body) => {
+      seen.push({ request, body });
+      const [status, answer] = respond({ request, body });
+      response.writeHead(status).end(answer);
+    });
+  const server = tls === undefined ? createServer(listener) : createTlsServer(tls, listener);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, seen };
+}
+
+function rigFor(t: TestContext, alertmanagerUrl: string, client: AlertmanagerClientConfig): Rig {
+  const http = new UndiciPoster();
+  t.after(() => http.close());
+  return new Rig(http, { alertmanagerUrl, client });
+}
+
+/** Sends one alert and waits for the end of the first attempt. */
+async function attempt(rig: Rig): Promise<void> {
+  const before = await rig.metric("sent_total");
+  rig.send("1");
+  await rig.clock.advance(1_000);
+  while ((await rig.metric("sent_total")) === before) await setTimeout(2);
+}
+
+function basic(pair: string): string {
+  return `Basic ${Buffer.from(pair).toString("base64")}`;
+}
+
+test("the request has Alertmanager's v2 form, the tenant and the URL's credentials", async (t) => {
+  const { address, seen } = await serve(t);
+  const rig = rigFor(t, `http://user:p%40ss@${address}/alertmanager/`, {});
+  const annotations = [{ name: "__proto__", value: 'é "x"\n' }];
+  rig.notifier.send("team-a", [
+    rig.alert("A", { annotations, endsAtMs: 1e3, generatorUrl: "http://g/" }),
+  ]);
+  await rig.notifier.stop();
+  const [{ request, body }] = seen as [Seen];
+  assert.equal(`${request.method} ${request.url}`, "POST /alertmanager/api/v2/alerts");
+  const { authorization, "x-scope-orgid": tenant, "content-type": type } = request.headers;
+  assert.deepEqual(
+    [authorization, tenant, type],
+    [basic("user:p@ss"), "team-a", "application/json"],
+  );
+  assert.deepEqual(JSON.parse(body), [
+    {
+      labels: { alertname: "A" },
+      annotations: { ["__proto__"]: 'é "x"\n' },
+      startsAt: "1970-01-01T00:00:00.000Z",
+      endsAt: "1970-01-01T00:00:01.000Z",
+      generatorURL: "http://g/",
+    },
+  ]);
+});
+
+test("basic authentication overrides the URL, and a token file is read again", async (t) => {
+  const { address, seen } = await serve(t);
+  const client = { basicAuthUsername: "a", basicAuthPassword: "b" };
+  const overridden = rigFor(t, `http://u:hidden@${address}`, client);
+  await attempt(overridden);
+  assert.doesNotMatch(await overridden.registry.metrics(), /hidden/);
+  await attempt(rigFor(t, `http://${address}`, { bearerToken: "fixed" }));
+  const rig = rigFor(t, `http://${address}`, { bearerTokenFile: "/token" });
+  for (const token of ["one\n", "two\r\n"]) {
+    await rig.fileSystem.writeFileAtomic("/token", Buffer.from(token));
+    await attempt(rig);
+  }
+  assert.deepEqual(
+    seen.map(({ request }) => request.headers.authorization),
+    [basic("a:b"), "Bearer fixed", "Bearer one", "Bearer two"],
+  );
+});
+
+test("an OAuth2 token is kept until it expires or is refused", async (t) => {
+  let issued = 0;
+  const issuer = await serve(t, ({ body }) =>
+    body.includes("client_secret=s")
+      ? [200, JSON.stringify({ access_token: `t${++issued}`, expires_in: 60 })]
+      : [401, '{"error":"invalid_client"}'],
+  );
+  const { address, seen } = await serve(t, ({ request }) => [
+    request.headers.authorization === "Bearer t2" ? 401 : 200,
+    "",
+  ]);
+  const oauth2 = {
+    clientId: "c d",
+    clientSecret: "s",
+    tokenUrl: `http://${issuer.address}/token`,
+    scopes: ["x", "y"],
+    endpointParams: { audience: "am" },
+  };
+  const rig = rigFor(t, `http://${address}`, { oauth2 });
+  await attempt(rig);
+  await attempt(rig);
+  await rig.clock.advance(50_000);
+  await attempt(rig);
+  await attempt(rig);
+  const tokens = seen.slice(0, 4).map(({ request }) => request.headers.authorization);
+  assert.deepEqual(tokens, ["Bearer t1", "Bearer t1", "Bearer t2", "Bearer t3"]);
+  assert.equal(issuer.seen[0]?.request.headers.authorization, basic("c%20d:s"));
+  assert.equal(issuer.seen[0].body, "grant_type=client_credentials&scope=x+y&audience=am");
+
+  const wrong = rigFor(t, `http://${address}`, { oauth2: { ...oauth2, clientSecret: "w" } });
+  await attempt(wrong);
+  assert.match(String(wrong.logger.lines[0]?.fields["reason"]), /status 401 .*invalid_client/);
+});
+
+test("TLS with a private authority, a client certificate and a server name", async (t) => {
+  const pem = (name: string): Buffer => readFileSync(pemFile(name));
+  const ciphers: string[] = [];
+  const { address } = await serve(
+    t,
+    ({ request }) => {
+      ciphers.push((request.socket as TLSSocket).getCipher().standardName);
+      return [200, ""];
+    },
+    {
+      ca: pem("ca"),
+      cert: pem("server"),
+      key: pem("server.key"),
+      requestCert: true,
+      maxVersion: "TLSv1.2",
+    },
+  );
+  const good = { tlsCaPath: "/ca", tlsCertPath: "/client", tlsKeyPath: "/client.key" };
+  const suite = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256";
+  for (const [change, expected] of [
+    [{}, /^$/],
+    [{ tlsServerName: "ingester.test" }, /^$/],
+    [{ tlsCaPath: "", tlsInsecureSkipVerify: true }, /^$/],
+    [{ tlsCipherSuites: `${suite},TLS_RSA_WITH_AES_128_CBC_SHA` }, /^$/],
+    [{ tlsServerName: "other.test" }, /altnames/],
+    [{ tlsCaPath: "" }, /certificate/],
+    [{ tlsEnabled: false }, /handshake failure/],
+    [{ tlsCaPath: "/missing" }, /^tls_ca_path: /],
+    [{ tlsCertPath: "", tlsKeyPath: "" }, /handshake failure/],
+    [{ tlsMinVersion: "VersionTLS13" }, /protocol version/],
+  ] as const) {
+    const rig = rigFor(t, `https://${address}`, { ...good, ...change });
+    for (const name of ["ca", "client", "client.key"]) {
+      await rig.fileSystem.writeFileAtomic(`/${name}`, pem(name));
+    }
+    await attempt(rig);
+    assert.match((rig.logger.lines[0]?.fields["reason"] ?? "") as string, expected);
+  }
+  assert.deepEqual([ciphers.length, ciphers[3]], [4, suite]);
+});
+
+test("requests go through the proxy", async (t) => {
+  const [proxy, target] = [await serve(t), await serve(t)];
+  await attempt(rigFor(t, `http://${target.address}`, { proxyUrl: `http://u:p@${proxy.address}` }));
+  const [{ request }] = proxy.seen as [Seen];
+  assert.equal(request.url, `http://${target.address}/api/v2/alerts`);
+  assert.equal(request.headers["proxy-authorization"], basic("u:p"));
+  assert.equal(target.seen.length, 0);
+});
