@@ -12,7 +12,7 @@ export interface HttpByteClient {
 }
 
 export interface HttpRequest {
-  readonly method: "GET" | "POST";
+  readonly method: "GET" | "POST" | "DELETE";
   readonly url: string;
   /** The Accept header. */
   readonly accept: string;
@@ -20,6 +20,8 @@ export interface HttpRequest {
   readonly form?: Readonly<Record<string, string>>;
   /** In place of `form`: one that is encoded already, and may repeat a name. */
   readonly encodedForm?: string;
+  /** In place of a form; its type goes in `headers`. */
+  readonly text?: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** PEM texts; `ca` replaces the authorities that Node knows. */
   readonly tls?: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
@@ -56,6 +58,7 @@ export class UndiciClient implements HttpClient, HttpByteClient {
     accept,
     form,
     encodedForm,
+    text,
     headers,
     tls,
     timeoutMs,
@@ -73,7 +76,7 @@ export class UndiciClient implements HttpClient, HttpByteClient {
           ...(sent === undefined ? {} : { "content-type": FORM_TYPE }),
         },
         ...(dispatcher && { dispatcher }),
-        body: sent ?? null,
+        body: sent ?? text ?? null,
         signal: AbortSignal.timeout(timeoutMs),
       });
       return { status: statusCode, body: (await readBytes(body)).toString("utf8") };

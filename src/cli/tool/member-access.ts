@@ -17,6 +17,18 @@ export const ACCESS_HELP = `For members with authentication or TLS:
   --ca-file=PATH       CA certificate for verifying the members
   --cert-file=PATH, --key-file=PATH   a client certificate`;
 
+export const DEFAULT_URL = "http://localhost:8080";
+
+export function checkedUrl(text: string): string {
+  const url = URL.parse(text);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "" || url.hash !== "") {
+    throw new CommandError(
+      `--url=${text}: write it like ${DEFAULT_URL}: the HTTP address of a member, with its path prefix if it has one`,
+    );
+  }
+  return text;
+}
+
 export type AccessValues = { readonly [Name in keyof typeof ACCESS_FLAGS]?: string | undefined };
 
 /** The machine's client, with the credential and the certificates on every request. */
@@ -37,9 +49,12 @@ export async function memberClient(
   const user = values.user ?? machine.env["MUNINN_USER"] ?? "";
   const authorization =
     user === "" ? `Bearer ${token}` : `Basic ${Buffer.from(`${user}:${token}`).toString("base64")}`;
-  const added = {
-    ...(token === "" ? {} : { headers: { authorization } }),
-    ...(ca === undefined && cert === undefined ? {} : { tls: { ca, cert, key } }),
+  return {
+    request: (request) =>
+      machine.http.request({
+        ...request,
+        ...(token === "" ? {} : { headers: { ...request.headers, authorization } }),
+        ...(ca === undefined && cert === undefined ? {} : { tls: { ca, cert, key } }),
+      }),
   };
-  return { request: (request) => machine.http.request({ ...request, ...added }) };
 }

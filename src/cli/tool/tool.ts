@@ -5,6 +5,7 @@ import { BUCKET_HELP, bucketTool } from "./bucket/bucket.ts";
 import { CONFIG_HELP, configTool } from "./config/config.ts";
 import { CREDENTIAL_HELP, credentialTool } from "./credential.ts";
 import { RING_HELP, ringTool } from "./ring/ring.ts";
+import { RULES_HELP, rulesTool } from "./rules/rules.ts";
 
 const TOOL_HELP = `Usage: muninn tool <name> [flags]
 
@@ -12,6 +13,7 @@ const TOOL_HELP = `Usage: muninn tool <name> [flags]
   block     inspect, dump or rewrite a block on this machine
   bucket    list, verify and mark the blocks in object storage
   config    check configuration and runtime files without starting anything
+  rules     check rule files, or make a tenant's rules match a folder
   credential  generate a token and its hash for -auth.credentials-file
 
 Run a tool with --help for details.`;
@@ -26,6 +28,7 @@ const TOOLS: ReadonlyMap<string, Tool> = new Map([
   ["bucket", { help: BUCKET_HELP, run: bucketTool }],
   ["block", { help: BLOCK_HELP, run: blockTool }],
   ["config", { help: CONFIG_HELP, run: configTool }],
+  ["rules", { help: RULES_HELP, run: rulesTool }],
   ["credential", { help: CREDENTIAL_HELP, run: credentialTool }],
 ]);
 

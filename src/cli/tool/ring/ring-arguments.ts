@@ -1,7 +1,13 @@
 /** The words after `muninn tool ring <verb>`: flags with two dashes, read by node:util. */
 import { parseDuration } from "../../../config/duration.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
-import { ACCESS_FLAGS, type AccessValues, memberClient } from "../member-access.ts";
+import {
+  ACCESS_FLAGS,
+  type AccessValues,
+  checkedUrl,
+  DEFAULT_URL,
+  memberClient,
+} from "../member-access.ts";
 import { parseFlags } from "../words.ts";
 import { RING_NAMES, RingClient, type RingName } from "./ring-client.ts";
 
@@ -16,8 +22,6 @@ export interface RingArguments {
   readonly dryRun: boolean;
   readonly timeoutMs: number;
 }
-
-const DEFAULT_URL = "http://localhost:8080";
 
 const COMMON = {
   ...ACCESS_FLAGS,
@@ -72,16 +76,6 @@ interface Values extends AccessValues {
   readonly force?: boolean;
   readonly "dry-run"?: boolean;
   readonly timeout?: string;
-}
-
-function checkedUrl(text: string): string {
-  const url = URL.parse(text);
-  if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "" || url.hash !== "") {
-    throw new CommandError(
-      `--url=${text}: write it like ${DEFAULT_URL}: the HTTP address of a member, with its path prefix if it has one`,
-    );
-  }
-  return text;
 }
 
 function timeoutOf(text: string): number {

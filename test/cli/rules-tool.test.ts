@@ -1,0 +1,192 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { dirname } from "node:path";
+import { text } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
+import { parse, stringify } from "yaml";
+import type { CommandMachine } from "../../src/cli/command.ts";
+import { tool } from "../../src/cli/tool/tool.ts";
+import { UndiciClient } from "../../src/sys/http-client.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+function group(name: string, expr = "up"): { name: string; rules: object[] } {
+  return { name, rules: [{ record: "r", expr }] };
+}
+
+function file(...groups: object[]): string {
+  return stringify({ groups });
+}
+
+interface Api {
+  readonly url: string;
+  /** Namespace to groups. */
+  readonly stored: Record<string, { name: string }[]>;
+  readonly changes: string[];
+  listing?: [status: number, body: string];
+}
+
+/** Mimir's configuration API for the tenant "t" with the token "secret". It refuses the group "big". */
+async function serve(t: TestContext, stored: Api["stored"]): Promise<Api> {
+  const respond = (method: string, path: string, body: string): [number, string] => {
+    if (method === "GET") return api.listing ?? [200, stringify(stored)];
+    const [namespace = "", deleted] = path.split("/").slice(5).map(decodeURIComponent);
+    const posted = parse(body) as { name: string } | null;
+    if (posted?.name === "big") return [400, "per-user rules per rule group limit exceeded"];
+    const name = posted?.name ?? deleted;
+    const others = (stored[namespace] ?? []).filter((one) => one.name !== name);
+    stored[namespace] = posted === null ? others : [...others, posted];
+    api.changes.push(`${method} ${namespace} ${name}`);
+    return [202, "{}"];
+  };
+  const server = createServer(
+    (request, response) =>
+      void text(request).then((body) => {
+        const { method = "", url = "", headers } = request;
+        const isAllowed =
+          url.startsWith("/prometheus/config/v1/rules") &&
+          headers["x-scope-orgid"] === "t" &&
+          headers.authorization === "Bearer secret";
+        const [status, answer] = isAllowed ? respond(method, url, body) : [401, "no"];
+        response.writeHead(status).end(answer);
+      }),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  const api: Api = {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    stored,
+    changes: [],
+  };
+  return api;
+}
+
+async function run(
+  files: Record<string, string>,
+  words: string[],
+): Promise<{ status: number; text: string }> {
+  const fileSystem = new MemoryFileSystem();
+  await fileSystem.makeDirectory("/r");
+  for (const [name, content] of Object.entries(files)) {
+    await fileSystem.makeDirectory(dirname(`/r/${name}`));
+    await fileSystem.writeFileAtomic(`/r/${name}`, Buffer.from(content));
+  }
+  const lines: string[] = [];
+  const print = (line: string): void => void lines.push(line);
+  const machine: CommandMachine = {
+    clock: new TestClock(),
+    http: new UndiciClient(),
+    fileSystem,
+    env: { MUNINN_TOKEN: "secret" },
+    out: print,
+    err: print,
+  };
+  return { status: await tool(["rules", ...words], machine), text: lines.join("\n") };
+}
+
+function sync(api: Api, files: Record<string, string>, ...flags: string[]): ReturnType<typeof run> {
+  return run(files, ["sync", "/r", `--url=${api.url}`, "--tenant=t", ...flags]);
+}
+
+test("check reads folders and names each problem", async () => {
+  const files = {
+    "a.yaml": file(group("g")),
+    "sub/b.YML": file(group("g")),
+    "..data/a.yaml": "[",
+    "x.md": "",
+  };
+  assert.deepEqual(await run(files, ["check", "/r"]), {
+    status: 0,
+    text: "warning: /r/x.md: skipped: not a .yaml, .yml or .rules file\nThe rules are valid. Files: 2, groups: 2, rules: 2.",
+  });
+  const bad = await run(
+    { ...files, "c.yml": file(group("h", "up +")), "a.yml": file(group("g")) },
+    ["check", "/r", "/none"],
+  );
+  assert.equal(bad.status, 1);
+  assert.match(
+    bad.text,
+    /^\/r\/c.yml:5:15: group "h", rule 1 \("r"\): could not parse expression/m,
+  );
+  assert.match(
+    bad.text,
+    /^\/r\/a.yaml, \/r\/a.yml: namespace "a", group "g" is defined more than once/m,
+  );
+  assert.match(bad.text, /^\/none: .*ENOENT/m);
+  assert.deepEqual(await run({}, ["check", "/r"]), { status: 1, text: "no rule files were found" });
+});
+
+test("check knows the tenant's settings from flags", async () => {
+  const files = { "a.yaml": file(group("g", "limitk(1, up)")) };
+  assert.equal((await run(files, ["check", "/r"])).status, 1);
+  assert.equal((await run(files, ["check", "/r", "--experimental-functions=all"])).status, 0);
+});
+
+test("sync writes what differs, deletes last, and then has nothing to do", async (t) => {
+  const api = await serve(t, {
+    a: [group("same"), group("changed"), group("x/y?")],
+    old: [group("g")],
+  });
+  const files = {
+    "a.yaml": file({ ...group("same"), query_offset: "0s" }, group("changed", "up > 1\n")),
+    "b.yaml": `namespace: team/b\n${file(group("new"))}`,
+  };
+  const dry = await sync(api, files, "--dry-run");
+  assert.match(dry.text, /^would update namespace "a", group "changed"\n/);
+  assert.match(dry.text, /Groups: 1 to create, 1 to update, 2 to delete, 1 unchanged.$/);
+  assert.equal(api.changes.length, 0);
+  assert.equal((await sync(api, files)).status, 0);
+  assert.deepEqual(api.changes, [
+    "POST a changed",
+    "POST team/b new",
+    "DELETE a x/y?",
+    "DELETE old g",
+  ]);
+  assert.deepEqual(api.stored["a"], [group("same"), group("changed", "up > 1\n")]);
+  assert.equal(
+    (await sync(api, files)).text,
+    "Groups: 0 created, 0 updated, 0 deleted, 3 unchanged.",
+  );
+});
+
+test("--namespace leaves the other namespaces alone", async (t) => {
+  const api = await serve(t, { a: [group("old")], other: [group("g")] });
+  await sync(api, { "a.yaml": file(group("g")), "b.yaml": file(group("g")) }, "--namespace=a");
+  assert.deepEqual(api.changes, ["POST a g", "DELETE a old"]);
+});
+
+test("nothing is deleted after an empty or failed read, or a failed write", async (t) => {
+  const api = await serve(t, { a: [group("g")], b: [group("g")] });
+  const good = { "a.yaml": file(group("g")) };
+  for (const [files, flags, expected] of [
+    [{}, [], /all groups would be deleted/],
+    [{ ...good, "z.yaml": "" }, [], /z.yaml has no groups/],
+    [{ ...good, "b.yaml": "groups:\n" }, [], /b.yaml has no groups/],
+    [{ ...good, "b.yaml": file({ name: "g" }) }, [], /has no rules and would be deleted/],
+    [good, ["--namespace=a", "--namespace=b"], /no rules for namespace "b"/],
+    [{ ...good, "b.yaml": "groups: [" }, ["--allow-empty"], /not valid YAML/],
+    [{ ...good, "b.yaml": file(group("big")) }, [], /limit exceeded\nnot deleted, because/],
+  ] as const) {
+    const { status, text } = await sync(api, files, ...flags);
+    assert.match(text, expected);
+    assert.equal(status, 1);
+  }
+  for (const listing of [
+    [500, "down"],
+    [404, "page not found"],
+    [200, "<html>"],
+    [200, ""],
+  ] as const) {
+    api.listing = [...listing];
+    await assert.rejects(sync(api, good), /cannot read the rules at .*nothing was changed/);
+  }
+  api.listing = [200, stringify({ a: [group("g"), group(".")] })];
+  await assert.rejects(sync(api, good), /the name "." cannot be part of a URL/);
+  await assert.rejects(run(good, ["sync", "/r/a.yaml", `--url=${api.url}`]), /is not a folder/);
+  assert.equal(api.changes.length, 0);
+  delete api.listing;
+  assert.equal((await sync(api, {}, "--allow-empty")).status, 0);
+  assert.deepEqual(api.changes, ["DELETE a g", "DELETE b g"]);
+});
