@@ -35,7 +35,7 @@ export function parseRuleGroup(
   input: Input,
   options: RuleParseOptions = {},
 ): ParsedRules<RuleGroup> {
-  const reader = new Reader(input, options);
+  const reader = new Reader(input, options, { tokensMax: GROUP_TOKENS_MAX });
   return reader.result(reader.onlyGroup());
 }
 
@@ -56,7 +56,7 @@ export function parseNamespaceFile(
 
 /** A response of the configuration API. Stored groups are not validated: they may need replacing. */
 export function parseNamespaces(input: Input): ParsedRules<RuleNamespace[]> {
-  const reader = new Reader(input, {}, false);
+  const reader = new Reader(input, {}, { validates: false });
   const document = reader.onlyDocument();
   if (document === undefined) reader.problem(0, "the document is empty");
   const entries = [...reader.entries(document, "the document")];
@@ -86,6 +86,9 @@ const RULE_KEYS = [
   "annotations",
 ] as const;
 const PROBLEMS_MAX = 50;
+/** A rule has about 70. Parsing a tenant's request holds up the main thread. */
+const GROUP_TOKENS_MAX = 100_000;
+const FILE_TOKENS_MAX = 2_000_000;
 /** The stored format has 32 bits for it. */
 const LIMIT_MAX = 2 ** 31 - 1;
 
@@ -99,8 +102,12 @@ class Reader {
   /** The group and rule being read, for messages. */
   #subject = "";
 
-  constructor(input: Input, options: RuleParseOptions, validates = true) {
-    this.#yaml = readYamlTrees(input);
+  constructor(
+    input: Input,
+    options: RuleParseOptions,
+    { validates = true, tokensMax = FILE_TOKENS_MAX } = {},
+  ) {
+    this.#yaml = readYamlTrees(input, tokensMax);
     this.#options = options;
     this.#validates = validates;
     this.documents = this.#yaml.documents;
@@ -246,7 +253,7 @@ class Reader {
   }
 
   #items(tree: Tree | undefined, what: string): readonly Tree[] {
-    if (tree?.kind === "list") return tree.items;
+    if (tree?.kind === "list") return tree.items.filter(({ kind }) => kind !== "null");
     this.#wrongKind(tree, what, "a list");
     return [];
   }

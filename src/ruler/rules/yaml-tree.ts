@@ -3,13 +3,13 @@
  * their spelling, as when Go reads them into strings. The input comes from tenants, so its size and
  * its expansion are bounded.
  */
+import { isUtf8 } from "node:buffer";
 import {
   type Document,
   isAlias,
   isMap,
   isScalar,
   isSeq,
-  Lexer,
   LineCounter,
   type ParsedNode,
   parseAllDocuments,
@@ -17,6 +17,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { decodeText, findIndentingTab, findOddSpace, type Oddity } from "../../base/file-text.ts";
+import { DEPTH_MAX, sizeProblem, withoutGoExtensions } from "./yaml-scan.ts";
 
 export type Tree = Text | List | Mapping | { readonly kind: "null"; readonly offset: number };
 
@@ -45,14 +46,13 @@ export interface YamlTrees {
   /** Invisible characters, which are the likely cause of any other problem. */
   readonly oddities: readonly Oddity[];
   /** "line:column". */
-  place(offset: number): string;
+  readonly place: (offset: number) => string;
 }
 
 /** Bytes of a file; also characters after aliases are expanded, with NODE_SIZE for each node. */
 export const RULE_FILE_BYTES_MAX = 16 << 20;
 const NODE_SIZE = 8;
-const DEPTH_MAX = 32;
-const ERRORS_MAX = 20;
+const ERRORS_MAX = 5;
 
 class TreeError extends Error {
   readonly offset: number;
@@ -63,82 +63,82 @@ class TreeError extends Error {
   }
 }
 
-export function readYamlTrees(input: string | Uint8Array): YamlTrees {
-  const lines = new LineCounter();
-  const place = (offset: number): string => {
-    const { line, col } = lines.linePos(offset);
-    return line === 0 ? "1:1" : `${line}:${col}`;
-  };
-  const failed = (errors: readonly Oddity[], oddities: readonly Oddity[] = []): YamlTrees => ({
+export function readYamlTrees(input: string | Uint8Array, tokensMax: number): YamlTrees {
+  const refused = (message: string): YamlTrees => ({
     documents: [],
-    errors,
-    oddities,
-    place,
+    errors: [{ offset: 0, message }],
+    oddities: [],
+    place: () => "1:1",
   });
   if (input.length > RULE_FILE_BYTES_MAX) {
-    return failed([{ offset: 0, message: `the file is larger than ${RULE_FILE_BYTES_MAX} bytes` }]);
+    return refused(`the file is larger than ${RULE_FILE_BYTES_MAX} bytes`);
   }
   const decoded = typeof input === "string" ? input.replace(/^\ufeff/, "") : decodeText(input);
   // YAML counts a lone CR as a line end; the library does not.
   const text = decoded.replaceAll(/\r\n?/g, "\n");
-  if (hasDeepBrackets(text)) {
-    return failed([{ offset: 0, message: `brackets are nested more than ${DEPTH_MAX} deep` }]);
+  const problem = sizeProblem(text, tokensMax);
+  if (problem !== undefined) return refused(problem);
+  const strict = parse(text);
+  const { place } = strict;
+  // A first byte from 0xFE on is the byte order mark of UTF-16.
+  if (typeof input !== "string" && (input[0] ?? 0) < 0xfe && !isUtf8(input)) {
+    const errors = [{ offset: text.indexOf("\ufffd"), message: "the file is not valid UTF-8" }];
+    return { documents: [], errors, oddities: [], place };
   }
-  const parsed = parse(text, lines);
-  const errors = parsed.flatMap((document) => document.errors).slice(0, ERRORS_MAX);
-  if (errors.length > 0) {
-    const oddities = [findIndentingTab(text), findOddSpace(text, 0, text.length)].filter(
-      (oddity) => oddity !== undefined,
-    );
-    const isOnlyOdd =
-      oddities.length > 0 &&
-      parse(text.replaceAll(/[\t\p{Zs}]/gu, " ")).every((one) => one.errors.length === 0);
-    if (isOnlyOdd) return failed(oddities);
-    const described = errors.map(({ pos, message }) => ({
-      offset: pos[0],
-      message: `not valid YAML: ${message}`,
-    }));
-    return failed(described, oddities);
+  if (strict.errors.length === 0) return build(strict);
+  const parsesAs = (other: string): Parsed | undefined => {
+    if (other === text || sizeProblem(other, tokensMax) !== undefined) return undefined;
+    const parsed = parse(other);
+    return parsed.errors.length === 0 ? parsed : undefined;
+  };
+  const lenient = parsesAs(withoutGoExtensions(text));
+  if (lenient !== undefined) return build(lenient);
+  const oddities = [findIndentingTab(text), findOddSpace(text, 0, text.length)].filter(
+    (oddity) => oddity !== undefined,
+  );
+  if (oddities.length > 0 && parsesAs(text.replaceAll(/[\t\p{Zs}]/gu, " ")) !== undefined) {
+    return { documents: [], errors: oddities, oddities: [], place };
   }
-  const builder = new TreeBuilder(text);
-  try {
-    const documents = parsed
-      .map((document) => builder.build(document.contents, 0, 0))
-      .filter((tree) => tree.kind !== "null");
-    const isLossy = typeof input !== "string" && text.includes("\ufffd") && !isValidText(input);
-    if (isLossy) {
-      return failed([{ offset: text.indexOf("\ufffd"), message: "the file is not valid UTF-8" }]);
-    }
-    return { documents, errors: [], oddities: builder.oddities, place };
-  } catch (error) {
-    if (!(error instanceof TreeError)) throw error;
-    return failed([{ offset: error.offset, message: error.message }], builder.oddities);
-  }
+  return { documents: [], errors: strict.errors, oddities, place };
 }
 
-function parse(text: string, lineCounter?: LineCounter): readonly Document.Parsed[] {
-  return parseAllDocuments(text, {
-    ...(lineCounter && { lineCounter }),
+interface Parsed extends Pick<YamlTrees, "errors" | "place"> {
+  readonly text: string;
+  readonly documents: readonly Document.Parsed[];
+}
+
+function parse(text: string): Parsed {
+  const lineCounter = new LineCounter();
+  const documents: readonly Document.Parsed[] = parseAllDocuments(text, {
+    lineCounter,
     prettyErrors: false,
     schema: "failsafe",
     // The library's own check takes quadratic time.
     uniqueKeys: false,
   });
+  const errors = documents
+    .flatMap((document) => document.errors)
+    // Go needs no space before a comment that follows a quote or a bracket.
+    .filter(({ message }) => !message.startsWith("Comments must be separated"))
+    .slice(0, ERRORS_MAX)
+    .map(({ pos, message }) => ({ offset: pos[0], message: `not valid YAML: ${message}` }));
+  const place = (offset: number): string => {
+    const { line, col } = lineCounter.linePos(offset);
+    return line === 0 ? "1:1" : `${line}:${col}`;
+  };
+  return { text, documents, errors, place };
 }
 
-function isValidText(bytes: Uint8Array): boolean {
-  return (bytes[0] ?? 0) >= 0xfe || Buffer.from(Buffer.from(bytes).toString()).equals(bytes);
-}
-
-/** The library's parser needs stack and much time for deep nesting; its lexer needs neither. */
-function hasDeepBrackets(text: string): boolean {
-  let depth = 0;
-  for (const token of new Lexer().lex(text)) {
-    if (token === "[" || token === "{") depth++;
-    else if (token === "]" || token === "}") depth = Math.max(0, depth - 1);
-    if (depth > DEPTH_MAX) return true;
+function build({ text, documents, place }: Parsed): YamlTrees {
+  const builder = new TreeBuilder(text);
+  const { oddities } = builder;
+  try {
+    const trees = documents.map((document) => builder.build(document.contents, 0, 0));
+    return { documents: trees.filter(({ kind }) => kind !== "null"), errors: [], oddities, place };
+  } catch (error) {
+    if (!(error instanceof TreeError)) throw error;
+    return { documents: [], errors: [error], oddities, place };
   }
-  return false;
 }
 
 class TreeBuilder {

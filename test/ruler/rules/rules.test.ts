@@ -148,6 +148,7 @@ test("anchors, aliases and merge keys are expanded", () => {
 test("expansion and nesting are bounded", () => {
   const levels = Array.from({ length: 40 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}, *a${i}]`);
   assert.match(problemsOf(parseRuleFile(`a0: &a0 x\n${levels.join("\n")}`)), /aliases expanded/);
+  assert.match(problemsOf(parseRuleGroup("]\n".repeat(60_000))), /more than 100000 tokens/);
   assert.match(problemsOf(parseRuleFile("groups: &a [*a]")), /no anchor &a/);
   assert.match(problemsOf(parseRuleFile("[".repeat(100_000))), /nested more than/);
   assert.match(problemsOf(parseRuleFile(`${"- ".repeat(100)}x`)), /nested more than/);
@@ -171,6 +172,29 @@ test("line ends, byte order marks and encodings do not matter", () => {
   }
   const latin1 = Buffer.from(FULL.replace("down", "défaillant"), "latin1");
   assert.match(problemsOf(parseRuleGroup(latin1)), /^19:\d+: the file is not valid UTF-8/);
+});
+
+test("what Go's parser accepts beyond the specification loads too", () => {
+  const rule = (annotations: string): string =>
+    `- alert: A\n  expr: |\n    up # "x\n  annotations: ${annotations}\n`;
+  for (const [annotations, value] of [
+    ['\n    d: "one\n    two\n\nthree"', "one two\nthree"],
+    ["\n    d: 'it''s\n  \\'", "it's \\"],
+    [String.raw`{d: "it\'s \\'"}#comment`, "it's \\'"],
+    ['{\n  d: "a\nb",\n\n}', "a b"],
+  ] as const) {
+    const text = `name: g\nrules:\n${rule(annotations).repeat(50)}`;
+    const { rules } = valueOf(parseRuleGroup(text));
+    assert.equal(rules.length, 50);
+    assert.deepEqual(
+      [rules[49]?.expr, rules[49]?.annotations],
+      ['up # "x\n', [{ name: "d", value }]],
+    );
+    const line = text.split("\n").length;
+    assert.match(problemsOf(parseRuleGroup(`${text}- {x: y}`)), new RegExp(`^${line}:4: `));
+  }
+  assert.match(problemsOf(parseRuleGroup('name: "g\nrules: [a')), /^\d:\d+: .*Missing closing/);
+  assert.match(problemsOf(parseRuleGroup("rules: [a\nname: g\n---\n")), /not valid YAML/);
 });
 
 test("a no-break space or a tab is named", () => {

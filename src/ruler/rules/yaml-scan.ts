@@ -1,0 +1,104 @@
+/** Passes over the tokens of a YAML text, which cost far less than parsing it. */
+import { CST, Lexer } from "yaml";
+
+export const DEPTH_MAX = 32;
+/** Characters that repairs may read again. */
+const RESCAN_MAX = 1 << 20;
+
+interface Token {
+  readonly type: ReturnType<typeof CST.tokenType>;
+  readonly offset: number;
+  readonly text: string;
+}
+
+function* tokensOf(text: string, from: number): Iterable<Token> {
+  let offset = from;
+  let isScalar = false;
+  for (const token of new Lexer().lex(text.slice(from))) {
+    const type: Token["type"] = isScalar ? null : CST.tokenType(token);
+    isScalar = type === "scalar";
+    // The lexer's own marks are not in the text.
+    const source = isScalar || type === "doc-mode" || type === "flow-error-end" ? "" : token;
+    yield { type, offset, text: source };
+    offset += source.length;
+  }
+}
+
+function depthChange({ type }: Token): number {
+  if (type === "flow-map-start" || type === "flow-seq-start") return 1;
+  return type === "flow-map-end" || type === "flow-seq-end" ? -1 : 0;
+}
+
+/** Why parsing would take too much time, memory or stack, if so. */
+export function sizeProblem(text: string, tokensMax: number): string | undefined {
+  let [count, brackets, indicators] = [0, 0, 0];
+  for (const token of tokensOf(text, 0)) {
+    if (++count > tokensMax) return `the YAML has more than ${tokensMax} tokens; split it`;
+    brackets = token.type === "flow-error-end" ? 0 : Math.max(0, brackets + depthChange(token));
+    if (token.type === "seq-item-ind" || token.type === "explicit-key-ind") indicators++;
+    else if (token.type !== "space") indicators = 0;
+    if (brackets + indicators > DEPTH_MAX) return `nested more than ${DEPTH_MAX} deep`;
+  }
+  return undefined;
+}
+
+/**
+ * Rewrites what Go's parser accepts against the specification, and rule files therefore have: lines
+ * of a quoted text or of brackets that are indented too little, and `\'`. Values and line numbers
+ * stay the same.
+ */
+export function withoutGoExtensions(given: string): string {
+  let text = given;
+  for (let from = 0, rescanned = 0; rescanned < RESCAN_MAX; ) {
+    const repair = nextRepair(text, from);
+    if (repair === undefined) break;
+    text = text.slice(0, repair.start) + repair.text + text.slice(repair.end);
+    from = repair.lineStart;
+    rescanned += repair.start - from + repair.text.length + text.length / 64;
+  }
+  return text;
+}
+
+interface Repair {
+  readonly start: number;
+  readonly end: number;
+  readonly text: string;
+  /** The last start of a line outside all quotes and brackets, where the lexer can begin again. */
+  readonly lineStart: number;
+}
+
+function nextRepair(text: string, from: number): Repair | undefined {
+  let [lineStart, brackets, column] = [from, 0, 0];
+  for (const token of tokensOf(text, from)) {
+    const { type, offset: start } = token;
+    if (brackets === 0) column = start - lineStart;
+    if (type === "flow-error-end") {
+      return { start, end: start, text: " ".repeat(column + 1), lineStart };
+    }
+    if (type === "single-quoted-scalar" || type === "double-quoted-scalar") {
+      const end = endOfQuoted(text, start);
+      if (end === undefined) return undefined;
+      let quoted = text.slice(start, end);
+      if (quoted.length > token.text.length) {
+        if (column * quoted.split("\n").length > RESCAN_MAX) return undefined;
+        quoted = quoted.replaceAll("\n", `\n${" ".repeat(column + 1)}`);
+      }
+      if (type === "double-quoted-scalar") {
+        quoted = quoted.replaceAll(/\\./gs, (escape) => (escape === "\\'" ? "'" : escape));
+      }
+      if (quoted !== token.text) return { start, end, text: quoted, lineStart };
+    }
+    brackets = Math.max(0, brackets + depthChange(token));
+    if (brackets === 0 && token.text.endsWith("\n")) lineStart = start + token.text.length;
+  }
+  return undefined;
+}
+
+function endOfQuoted(text: string, start: number): number | undefined {
+  const quote = text[start];
+  for (let at = start + 1; at < text.length; at++) {
+    if (quote === '"' ? text[at] === "\\" : text.startsWith("''", at)) at++;
+    else if (text[at] === quote) return at + 1;
+  }
+  return undefined;
+}
