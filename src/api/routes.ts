@@ -3,7 +3,9 @@
 import type { FastifyInstance, onRequestHookHandler } from "fastify";
 import { QueryEstimates, type QueryEstimatesDependencies } from "../query/estimates.ts";
 import type { QuerierOptions } from "../query/options.ts";
+import type { RulesService } from "../query/rules-service.ts";
 import type { RemoteReadService } from "../query/service.ts";
+import type { ApiRoute } from "./api-route.ts";
 import { ApiServer, type ApiServerDependencies } from "./api-server.ts";
 import { cardinalityRoutes } from "./cardinality-routes.ts";
 import type { ApiDependencies } from "./dependencies.ts";
@@ -14,6 +16,7 @@ import { featuresRoute } from "./features-route.ts";
 import { QueryAdmission } from "./query-admission.ts";
 import { queryRoutes } from "./query-routes.ts";
 import { readRoutes } from "./read-routes.ts";
+import { rulesRoutes } from "./rules-routes.ts";
 import { seriesRoutes } from "./series-routes.ts";
 import { statisticsRoutes } from "./statistics-routes.ts";
 
@@ -22,6 +25,7 @@ export interface QueryRouteDependencies
     QueryEstimatesDependencies,
     Omit<ApiDependencies, "estimates" | "admission"> {
   readonly reader: RemoteReadService;
+  readonly rules: RulesService;
   /** Authentication and readiness checks. */
   readonly onRequest: readonly onRequestHookHandler[];
 }
@@ -37,7 +41,6 @@ export function registerQueryRoutes(
   options: QueryRouteOptions,
   dependencies: QueryRouteDependencies,
 ): void {
-  const server = new ApiServer(options, dependencies);
   const estimates = new QueryEstimates(dependencies);
   const admission = new QueryAdmission({ ...dependencies, estimates });
   const parts = { ...dependencies, estimates, admission };
@@ -50,8 +53,19 @@ export function registerQueryRoutes(
     ...readRoutes(parts),
     ...cardinalityRoutes(parts),
     ...statisticsRoutes(parts),
+    ...rulesRoutes(dependencies.rules),
     ...emptyRoutes(),
   ];
+  registerApiRoutes(app, options, routes, dependencies);
+}
+
+export function registerApiRoutes(
+  app: FastifyInstance,
+  options: QueryRouteOptions,
+  routes: readonly ApiRoute[],
+  dependencies: ApiServerDependencies & Pick<QueryRouteDependencies, "onRequest">,
+): void {
+  const server = new ApiServer(options, dependencies);
   for (const route of routes) {
     const prefixes = new Set([options.prometheusPrefix, ...(route.isAlsoAtRoot ? [""] : [])]);
     for (const prefix of prefixes) {

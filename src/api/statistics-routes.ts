@@ -64,7 +64,7 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
           ingestionRate: samplesPerSecond,
           numSeries: seriesCount,
           APIIngestionRate: samplesPerSecond,
-          // There is no ruler.
+          // Ingesters do not count the samples of rules apart.
           RuleIngestionRate: 0,
           ...estimateMark(warnings),
         };

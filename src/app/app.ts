@@ -13,6 +13,7 @@ import { type BuiltModule, buildModules, inOrderOfNeed, type Overview } from "./
 import { modules, TARGETS } from "./modules.ts";
 import type { Parts } from "./parts.ts";
 import { requestResources } from "./request-resources.ts";
+import { runsRuler } from "./ruler-options.ts";
 
 export class App implements Overview {
   readonly registry: Registry;
@@ -32,10 +33,11 @@ export class App implements Overview {
     warnings: readonly string[] = [],
     explicit: ReadonlySet<string> = new Set(),
   ) {
-    // With only Mimir's idle targets (-target=ruler) the process still answers probes and scrapes.
+    // With only Mimir's idle targets (-target=alertmanager) the process still answers probes and scrapes.
     const wanted = [
       ...config.target.flatMap((target) => TARGETS[target]),
       ...(isOwnGateway(config) ? (["storeGateway"] as const) : []),
+      ...(runsRuler(config) ? (["rulerApi"] as const) : []),
       "pages",
       "traffic",
     ] as const;
@@ -103,6 +105,7 @@ export class App implements Overview {
     return [
       ...this.#warnings,
       ...(this.parts.sidecar?.notices ?? []),
+      ...(this.parts.ruler?.notices ?? []),
       ...(http?.files.failures ?? []),
       ...(bucket?.notice === undefined ? [] : [bucket.notice]),
       ...(blocked === undefined ? [] : [`pushes are rejected: ${blocked}`]),

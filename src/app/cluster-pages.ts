@@ -35,7 +35,9 @@ export function clusterSources({ machine }: Context, parts: ClusterParts): Clust
   const { cluster, rings } = parts;
   const { clock } = machine;
   return {
-    rings: rings.all.map((ring) => watchedRing(ring, cluster.reachability)),
+    rings: rings.all.map((ring) =>
+      watchedRing(ring, ring === rings.ruler ? cluster.rulerReachability : cluster.reachability),
+    ),
     ...(cluster.gossip === undefined
       ? {}
       : { memberlist: memberlistSource(cluster, cluster.gossip, rings, clock) }),
@@ -138,7 +140,7 @@ function userStatsSource({ rings, rpc, limits }: ClusterParts, clock: Clock): Us
           seriesCount,
           ingestionRate: samplesPerSecond,
           apiIngestionRate: samplesPerSecond,
-          // There is no ruler.
+          // Ingesters do not count the samples of rules apart.
           ruleIngestionRate: 0,
         })),
       };

@@ -14,6 +14,7 @@ import type { S3Options } from "../objstore/s3/options.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
 import type { DiskSpace } from "../sys/disk-space.ts";
 import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
+import type { HttpPoster } from "../sys/http-poster.ts";
 
 export interface Machine {
   readonly clock: Clock;
@@ -44,6 +45,8 @@ export interface Machine {
   readonly workshop?: Workshop;
   /** For other programs: the Prometheus beside a sidecar. */
   readonly httpClient: HttpClient & HttpByteClient;
+  /** For Alertmanagers; absent: real connections. */
+  readonly httpPoster?: HttpPoster;
   /** Opens no connection before the first request. */
   readonly openS3: (options: S3Options, logger: Logger) => ClosableBucket;
 }

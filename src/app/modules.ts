@@ -48,6 +48,8 @@ import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
 import { healthyMembers, localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
 import { Rpc } from "./rpc.ts";
+import { rulerApiModule, rulerRingModule } from "./ruler-modules.ts";
+import { isRuleFederationOn } from "./ruler-options.ts";
 import { registerRuntimeInfo } from "./runtime-info.ts";
 import { sidecarModules } from "./sidecar-module.ts";
 import { sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
@@ -124,6 +126,8 @@ export const modules: readonly Module<Parts>[] = [
     const part = new Rpc(context, { cluster, rings, httpMetrics: http.metrics, files: http.files });
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
+
+  rulerRingModule,
 
   module(
     "ingester",
@@ -229,25 +233,11 @@ export const modules: readonly Module<Parts>[] = [
   }),
 
   module(
-    "distributor",
-    [
-      "http",
-      "gate",
-      "limits",
-      "cluster",
-      "rings",
-      "rpc",
-      "distributorRing",
-      "haTracker",
-      "extrasWriter",
-      "ingesterRing?",
-      "ingester?",
-    ],
-    ({ config, machine, registry }, parts) => {
-      const { http, gate, limits, cluster, rings, rpc, ingester, haTracker } = parts;
+    "appender",
+    ["cluster", "rings", "rpc", "ingesterRing?", "ingester?"],
+    ({ config, machine, registry }, { cluster, rings, rpc, ingester }) => {
       const { clock } = machine;
-      const options = distributorOptions(config, rings.ingester.view.options.replicationFactor);
-      const { remoteTimeoutMs } = options;
+      const { remoteTimeoutMs } = config.distributor;
       const metrics = newAppenderMetrics(registry);
       const appender =
         cluster.isSingleProcess && ingester !== undefined
@@ -260,6 +250,20 @@ export const modules: readonly Module<Parts>[] = [
               metrics,
               remoteTimeoutMs,
             });
+      const stop = async (): Promise<void> => {
+        if (appender instanceof ReplicatedAppender) appender.flush();
+      };
+      return { part: appender, stop };
+    },
+  ),
+
+  module(
+    "distributor",
+    ["http", "gate", "limits", "rings", "appender", "distributorRing", "haTracker", "extrasWriter"],
+    ({ config, machine, registry }, parts) => {
+      const { http, gate, limits, rings, appender, haTracker } = parts;
+      const { clock } = machine;
+      const options = distributorOptions(config, rings.ingester.view.options.replicationFactor);
       const part = new Distributor(options, {
         ...machine,
         logger: machine.logger.child({ component: "distributor" }),
@@ -282,11 +286,7 @@ export const modules: readonly Module<Parts>[] = [
           noteGarbage: machine.noteGarbage,
         });
       });
-      const stop = async (): Promise<void> => {
-        part.stop();
-        if (appender instanceof ReplicatedAppender) appender.flush();
-      };
-      return { part, start: async () => part.start(), stop };
+      return { part, start: async () => part.start(), stop: async () => part.stop() };
     },
   ),
 
@@ -295,6 +295,8 @@ export const modules: readonly Module<Parts>[] = [
   ...sidecarModules,
 
   ...queryModules,
+
+  rulerApiModule,
 
   // As long as it is in the ring, frontends of other processes send queries.
   module(
@@ -339,6 +341,10 @@ export const modules: readonly Module<Parts>[] = [
         ...httpOptions(config),
         build: BUILD,
         isSharding: config.queryFrontend.parallelizeShardableQueries,
+        rulerFeatures: {
+          configApi: config.ruler.enabled && config.ruler.enableApi,
+          federation: config.ruler.enabled && isRuleFederationOn(config),
+        },
         formKey: formKey(context, cluster),
       };
       const health = new NodeHealth(context, parts);
@@ -408,5 +414,7 @@ export const TARGETS = {
   "query-frontend": ["queryFrontend", "queryApi", "pages", "traffic"],
   compactor: ["compactor", "pages", "traffic"],
   "store-gateway": ["storeGateway", "pages", "traffic"],
+  // The App adds the ruler, here and to `all`, unless it is turned off.
+  ruler: ["pages", "traffic"],
   sidecar: ["sidecar", "pages", "traffic"],
 } as const satisfies Record<Config["target"][number], readonly (keyof Parts)[]>;

@@ -13,7 +13,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import { instrumented } from "../objstore/instrumented.ts";
 import type { BucketMetrics } from "../objstore/metrics.ts";
 import type { Machine } from "./machine.ts";
-import { openBucket } from "./open-bucket.ts";
+import { openBlocksBucket } from "./open-bucket.ts";
 
 const CHECK_PERIOD_MS = 60_000;
 /** How long a start waits for the first answer. */
@@ -33,23 +33,28 @@ export class ObjectStorage {
   #notice: string | undefined;
 
   constructor(
-    storage: Storage,
+    config: Pick<Config, "storage" | "rulerStorage">,
     limits: Pick<Overrides, "forTenant">,
     machine: Machine,
     metrics: BucketMetrics,
   ) {
-    this.#storage = storage;
+    this.#storage = config.storage;
     this.#clock = machine.clock;
     this.#logger = machine.logger.child({ component: "object-storage" });
     this.#metrics = metrics;
-    const opened = openBucket(storage, limits, { ...machine, logger: this.#logger });
+    const opened = openBlocksBucket(config, limits, { ...machine, logger: this.#logger });
     this.#bucket = opened.bucket;
     this.#close = () => opened.close();
   }
 
   /** The same bucket for all; `component` is the label of its metrics: "store-gateway". */
   bucketFor(component: string): Bucket {
-    return instrumented(this.#bucket, component, this.#metrics, this.#clock);
+    return this.instrumented(this.#bucket, component);
+  }
+
+  /** Counts the operations of another bucket in the same metrics. */
+  instrumented(bucket: Bucket, component: string): Bucket {
+    return instrumented(bucket, component, this.#metrics, this.#clock);
   }
 
   /** What an operator should know, if anything. */

@@ -1,4 +1,5 @@
 /** The bucket that a configuration names, for the server and for tools. */
+import { withoutRuleFolder } from "../blocks/rule-folder.ts";
 import type { Config } from "../config/config.ts";
 import type { Overrides } from "../config/overrides.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -19,14 +20,25 @@ export interface OpenBucket {
   close(): Promise<void>;
 }
 
-/** Nothing is read or sent before the first operation. */
+/** The bucket of the blocks, in which rule storage is not listed as a tenant. */
+export function openBlocksBucket(
+  { storage, rulerStorage }: Pick<Config, "storage" | "rulerStorage">,
+  limits: Pick<Overrides, "forTenant">,
+  machine: BucketMachine,
+): OpenBucket {
+  const opened = openBucket(storage, limits, machine);
+  return { ...opened, bucket: withoutRuleFolder(opened.bucket, rulerStorage.storagePrefix) };
+}
+
+/** Nothing is read or sent before the first operation. `tenantAt`: which part of a key is its tenant. */
 export function openBucket(
   storage: Storage,
   limits: Pick<Overrides, "forTenant">,
   machine: BucketMachine,
+  tenantAt = 0,
 ): OpenBucket {
   if (storage.backend === "s3") {
-    const s3 = machine.openS3(s3Options(storage, limits), machine.logger);
+    const s3 = machine.openS3(s3Options(storage, limits, tenantAt), machine.logger);
     return { bucket: prefixed(s3, storage.storagePrefix), close: () => s3.close() };
   }
   const deps = { ...machine, files: machine.fileSystem };
@@ -37,6 +49,7 @@ export function openBucket(
 export function s3Options(
   { s3, storagePrefix }: Storage,
   limits: Pick<Overrides, "forTenant">,
+  tenantAt = 0,
 ): S3Options {
   const { http, sse } = s3;
   const key = s3.nativeAwsAuthEnabled
@@ -68,7 +81,7 @@ export function s3Options(
     },
     encryptionOf: (objectKey) => {
       const inside = storagePrefix === "" ? objectKey : objectKey.slice(storagePrefix.length + 1);
-      const [tenant = ""] = inside.split("/");
+      const tenant = inside.split("/")[tenantAt] ?? "";
       const { s3SseType, s3SseKmsKeyId, s3SseKmsEncryptionContext } = limits.forTenant(tenant);
       if (s3SseType === "") return common;
       return {

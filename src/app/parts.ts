@@ -25,8 +25,12 @@ import type { RingMember } from "../replication/ring-member.ts";
 import type { Member } from "../ring/ring-view.ts";
 import type { ExemplarMetadataClient, ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
 import type { IngesterReads } from "../rpc/ingester.ts";
+import type { AllRulers } from "../ruler/all-rulers.ts";
+import type { Ruler } from "../ruler/ruler.ts";
+import type { RuleSource } from "../ruler/store/source.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
+import type { Appender } from "../write/appender.ts";
 import type { Caches } from "./caches.ts";
 import type { ObjectStorage } from "./object-storage.ts";
 import type { Rpc } from "./rpc.ts";
@@ -64,6 +68,7 @@ export interface Parts {
   readonly distributorRing: RingMember;
   /** Undefined: pairs are not followed. */
   readonly haTracker: HaTracker | undefined;
+  readonly appender: Appender;
   readonly distributor: Distributor;
   readonly storeGatewayRing: RingMember;
   readonly storeGateway: StoreGatewayComponent;
@@ -81,6 +86,15 @@ export interface Parts {
   /** Answers in place of the querier, where there is one. */
   readonly queryFrontend: QueryFrontend;
   readonly queryApi: undefined;
+  readonly rulerRing: {
+    readonly activate: () => Promise<void>;
+    readonly leave: () => Promise<void>;
+  };
+  readonly ruleSource: RuleSource;
+  readonly ruler: Ruler;
+  /** All rulers of the ring as one. */
+  readonly rulers: AllRulers;
+  readonly rulerApi: undefined;
   readonly sidecar: Sidecar;
   /** All sidecars of the ring. */
   readonly sidecarReads: Pick<WithSidecarsDependencies, "local" | "sidecars" | "clientFor">;

@@ -35,8 +35,15 @@ import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { tenantViews } from "./ring-shares.ts";
+import { rulerModules } from "./ruler-modules.ts";
 
 const module = moduleOf<Parts>();
+
+const RULER_THREAD_IDLE_MS = 15 * 60_000;
+
+function isQuerier({ target }: Config): boolean {
+  return target.includes("all") || target.includes("querier");
+}
 
 export const queryModules: readonly Module<Parts>[] = [
   module(
@@ -109,13 +116,18 @@ export const queryModules: readonly Module<Parts>[] = [
         indexes: bucketIndexes,
         clock: machine.clock,
       });
-      const part = new QuerierComponent(querierOptions(config), {
-        sources: [new WithoutDeleted(withSidecars, deletions)],
-        turns: machine.turns,
-        limits,
-        clock: machine.clock,
-        registry,
-      });
+      // A querier that only the ruler uses has no threads while there are no rules.
+      const onDemand = isQuerier(config) ? {} : { threadIdleMs: RULER_THREAD_IDLE_MS };
+      const part = new QuerierComponent(
+        { ...querierOptions(config), ...onDemand },
+        {
+          sources: [new WithoutDeleted(withSidecars, deletions)],
+          turns: machine.turns,
+          limits,
+          clock: machine.clock,
+          registry,
+        },
+      );
       return { part, stop: () => part.close(), discard: () => part.close() };
     },
   ),
@@ -124,7 +136,7 @@ export const queryModules: readonly Module<Parts>[] = [
     "queriers",
     ["limits", "rings", "rpc", "querier?"],
     ({ config, machine, registry }, { limits, rings, rpc, querier }) => {
-      if (querier !== undefined) return { part: querier };
+      if (querier !== undefined && isQuerier(config)) return { part: querier };
       const part = new SchedulerComponent(querierOptions(config), {
         ring: rings.querier,
         clientOptions: rpc.clientOptions,
@@ -185,6 +197,8 @@ export const queryModules: readonly Module<Parts>[] = [
 
   extrasReaderModule,
 
+  ...rulerModules,
+
   module(
     "queryApi",
     [
@@ -199,6 +213,7 @@ export const queryModules: readonly Module<Parts>[] = [
       "queryOverview",
       "queriers",
       "extrasReader",
+      "rulers",
       "queryFrontend?",
     ],
     ({ config, machine, registry }, parts) => {
@@ -211,6 +226,7 @@ export const queryModules: readonly Module<Parts>[] = [
         querier: parts.queryFrontend ?? queriers.querier,
         reader: queriers.reader,
         extras: parts.extrasReader,
+        rules: parts.rulers,
         limits: federatedLimits(limits),
         overview: parts.queryOverview,
         indexes: parts.bucketIndexes,

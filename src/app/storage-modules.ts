@@ -22,7 +22,7 @@ const module = moduleOf<Parts>();
 /** They stand on nothing but limits. */
 export const bucketModules: readonly Module<Parts>[] = [
   module("bucket", ["limits"], ({ config, machine, registry }, { limits }) => {
-    const part = new ObjectStorage(config.storage, limits, machine, bucketMetrics(registry));
+    const part = new ObjectStorage(config, limits, machine, bucketMetrics(registry));
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 

@@ -44,6 +44,8 @@ export class Cluster {
   /** Undefined in single-process mode. */
   readonly gossip: Gossip | undefined;
   readonly reachability: Reachability | undefined;
+  /** The same by the ids of the ruler ring. */
+  readonly rulerReachability: Reachability | undefined;
   readonly label: string;
   readonly #config: Config["memberlist"];
   readonly #context: Context;
@@ -87,6 +89,7 @@ export class Cluster {
         })
       : undefined;
     this.reachability = this.gossip && new Reachability(this.gossip, machine.clock);
+    this.rulerReachability = this.gossip && new Reachability(this.gossip, machine.clock, "ruler");
     const deps = { store: this.store, files: machine.fileSystem, clock: machine.clock, logger };
     this.#snapshots = isInCluster
       ? snapshotOptions(context).map((ring) => new RingSnapshot(ring, deps))
@@ -362,10 +365,13 @@ function metaOf(context: Context, startedAtMs: number, isSynced: boolean): Uint8
   const { target, ring } = context.config;
   const zone = ring.instanceAvailabilityZone;
   const ingester = ingesterId(context);
+  const isRuler = target.some((name) => name === "all" || name === "ruler");
+  const ruler = instanceId("ruler", context.config, context.machine.hostName);
   const texts = {
     role: target.join(","),
     ...(zone === "" ? {} : { zone }),
     ...(ingester === undefined ? {} : { ingester, started_ms: String(startedAtMs) }),
+    ...(isRuler && ruler !== ingester ? { ruler } : {}),
     ...(isSynced ? { settled: "yes" } : {}),
   };
   return new TextEncoder().encode(JSON.stringify(texts));

@@ -20,14 +20,25 @@ export class Reachability {
   readonly #dead = new LRUCache<string, true>({ max: DEAD_MAX });
   readonly #events: ReachabilityEvent[] = [];
 
-  constructor(gossip: Pick<Gossip, "members" | "onMemberChange">, clock: Clock) {
+  readonly #idOf: (member: Member) => string;
+
+  /** `ring`: whose instance ids members are known by. */
+  constructor(
+    gossip: Pick<Gossip, "members" | "onMemberChange">,
+    clock: Clock,
+    ring: "ingester" | "ruler" = "ingester",
+  ) {
     this.#gossip = gossip;
+    this.#idOf = ({ name, meta }) => {
+      const ids = parseMeta(meta);
+      return ids[ring] ?? ids["ingester"] ?? name;
+    };
     gossip.onMemberChange(({ member }) => {
-      const id = instanceIdOf(member);
+      const id = this.#idOf(member);
       // With random node names, the process that replaces a dead one may have joined already.
       const isDead =
         member.status === "dead" &&
-        !gossip.members.some((other) => other.status === "alive" && instanceIdOf(other) === id);
+        !gossip.members.some((other) => other.status === "alive" && this.#idOf(other) === id);
       if (isDead === this.#dead.has(id)) return;
       if (isDead) this.#dead.set(id, true);
       else this.#dead.delete(id);
@@ -41,12 +52,11 @@ export class Reachability {
     const { members } = this.#gossip;
     const failing = new Map<string, "suspect" | "dead">();
     for (const member of members) {
-      if (member.status === "suspect") failing.set(instanceIdOf(member), "suspect");
+      if (member.status === "suspect") failing.set(this.#idOf(member), "suspect");
     }
     for (const id of this.#dead.keys()) failing.set(id, "dead");
     if (failing.size === 0) return failing;
-    for (const member of members)
-      if (member.status === "alive") failing.delete(instanceIdOf(member));
+    for (const member of members) if (member.status === "alive") failing.delete(this.#idOf(member));
     return failing;
   }
 
@@ -54,8 +64,4 @@ export class Reachability {
   events(): readonly ReachabilityEvent[] {
     return this.#events;
   }
-}
-
-function instanceIdOf({ name, meta }: Member): string {
-  return parseMeta(meta)["ingester"] ?? name;
 }

@@ -9,6 +9,7 @@ export const RING_KEYS = {
   querier: "collectors/querier",
   storeGateway: "collectors/store-gateway",
   compactor: "collectors/compactor",
+  ruler: "rulers/ring",
   sidecar: "collectors/sidecar",
 } as const;
 

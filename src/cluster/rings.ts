@@ -32,6 +32,8 @@ const SERVICE_TOKENS = 1;
 /** For rings that shard work. Any member can do any of it, so shards need not be exactly equal. */
 const SHARDING_TOKENS = 128;
 
+const NO_WAIT = { waitStabilityMinDurationMs: 0, waitStabilityMaxDurationMs: 1 };
+
 /** Replaces the configured id, and adds to the usual metadata. */
 interface OwnEntry {
   readonly id: string;
@@ -44,6 +46,7 @@ export class Rings {
   readonly querier: RingWatch;
   readonly storeGateway: RingWatch;
   readonly compactor: RingWatch;
+  readonly ruler: RingWatch;
   readonly sidecar: RingWatch;
   /** Catches up with the ring of an ingester that has responded to a query. */
   readonly catchUp: RingCatchUp;
@@ -102,6 +105,10 @@ export class Rings {
       ...service,
       heartbeatTimeoutMs: compactorRing.heartbeatTimeoutMs,
     });
+    this.ruler = this.#watch("ruler", {
+      ...service,
+      heartbeatTimeoutMs: context.config.rulerRing.heartbeatTimeoutMs,
+    });
     this.sidecar = this.#watch("sidecar", {
       ...service,
       heartbeatTimeoutMs: context.config.sidecarRing.heartbeatTimeoutMs,
@@ -117,6 +124,7 @@ export class Rings {
       this.querier,
       this.storeGateway,
       this.compactor,
+      this.ruler,
       this.sidecar,
     ];
   }
@@ -227,8 +235,8 @@ export class Rings {
   }
 
   /** The membership of a component whose ring shards work. */
-  shardingMember(name: "storeGateway" | "compactor"): RingMember {
-    const options = this.#context.config[`${name}Ring`];
+  shardingMember(name: "storeGateway" | "compactor" | "ruler"): RingMember {
+    const options = { ...NO_WAIT, ...this.#context.config[`${name}Ring`] };
     const { heartbeatPeriodMs, heartbeatTimeoutMs, waitStabilityMinDurationMs } = options;
     const zoneAware = "zoneAwarenessEnabled" in options && options.zoneAwarenessEnabled;
     return this.#member(name, {

@@ -15,8 +15,8 @@ export function isClusterMember({ target, ring }: Config, isSet: IsSet): boolean
   return target.some((name) => !LONERS.has(name)) || MEMBERSHIP_KEYS.some(isSet);
 }
 
-/** Targets that need nobody. */
-const LONERS: ReadonlySet<string> = new Set(["all", "sidecar"]);
+/** Targets that open no cluster ports unless they are given a cluster. */
+const LONERS: ReadonlySet<string> = new Set(["all", "ruler", "sidecar"]);
 
 /** Setting one of these means to have a cluster; the other keys of gossip only say how. */
 const MEMBERSHIP_KEYS = [

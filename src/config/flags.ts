@@ -5,6 +5,7 @@
 import { closest, configFlags } from "./key-table.ts";
 import { classOfKey, classOfValue } from "./mimir/classes.ts";
 import { mimirFlag, mimirFlags } from "./mimir/names.ts";
+import { toleratedValue } from "./ruler-settings.ts";
 import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
 
 export const printModes = ["full", "diff", "defaults"] as const;
@@ -115,7 +116,7 @@ class CommandLineParser {
       option.kind.form === "list" && before !== undefined ? `${before.text},${value}` : value;
     const parsed = option.kind.parse(text);
     if ("value" in parsed) return void this.#settings.push({ ...given, option, text, ...parsed });
-    const row = classOfValue(key, value);
+    const row = classOfValue(key, value) ?? toleratedValue(key, parsed.problem);
     if (row === undefined) this.#problem(`${name}: ${parsed.problem}`);
     else this.#unhonoured.push({ ...given, row });
   }

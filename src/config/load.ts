@@ -18,8 +18,10 @@ import type { Fault } from "./fault.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
 import { configKeys } from "./key-table.ts";
 import { reconcile } from "./mimir/reconcile.ts";
+import type { Option } from "./option.ts";
 import { readMapping } from "./read-yaml.ts";
-import { type Config, placedOptions } from "./schema.ts";
+import { inheritedByRuler, rulerFaults, turnsRulerOff } from "./ruler-settings.ts";
+import { type Config, placedOptions, schema } from "./schema.ts";
 import { type Setting, type Settings, settle } from "./setting.ts";
 import { configWarnings } from "./warnings.ts";
 import { YamlFile } from "./yaml-file.ts";
@@ -66,8 +68,11 @@ export async function loadConfig(input: LoadInput): Promise<LoadResult> {
     unhonoured: [...file.unhonoured, ...commandLine.unhonoured],
   });
   const classified = classify(given);
-  const { winners, problems } = settle(given.settings);
-  const config = buildConfig(new Map([...winners].map(([option, { value }]) => [option, value])));
+  const { winners, problems } = settle([...given.settings, ...inheritedByRuler(given.settings)]);
+  const values = new Map([...winners].map(([option, { value }]) => [option, value]));
+  const ofRuler = rulerFaults(buildConfig(values), given);
+  if (ofRuler.length > 0 || turnsRulerOff(given)) values.set(schema.ruler.enabled as Option, false);
+  const config = buildConfig(values);
   const found = [...commandLine.problems, ...file.problems, ...refusals(given), ...problems];
   // The checks below compare values; with values missing they would find faults that are not there.
   if (found.length > 0) return { errors: found, classified, partial: config };
@@ -81,7 +86,7 @@ export async function loadConfig(input: LoadInput): Promise<LoadResult> {
   if (errors.length > 0) return { errors, classified, partial: config };
   const warnings = [
     ...file.warnings,
-    ...configWarnings(config, isSet).map((fault) => faultText(fault, byYaml)),
+    ...[...configWarnings(config, isSet), ...ofRuler].map((fault) => faultText(fault, byYaml)),
     ...inertWarnings(placedOptions.flatMap(({ option }) => winners.get(option) ?? [])),
     ...unhonouredWarnings(given),
   ];

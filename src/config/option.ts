@@ -34,7 +34,6 @@ export type Feature =
   | "object storage"
   | "query frontend"
   | "counts by label"
-  | "ruler"
   | "compactor"
   | "active series limit"
   | "ingestion delay";

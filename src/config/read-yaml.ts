@@ -1,10 +1,11 @@
 /** A YAML mapping read against a table of keys: each value parsed by its option, everything else a problem that says where. */
-import { isMap, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
+import { isMap, isScalar, isSeq, type Node, visit, type YAMLMap } from "yaml";
 import type { KeyTable, KnownKey } from "./key-table.ts";
 import type { Kind } from "./kinds.ts";
 import { classOfKey, classOfValue } from "./mimir/classes.ts";
 import type { Option } from "./option.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
+import { toleratedValue } from "./ruler-settings.ts";
 import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
 import { isEmpty, scalarText, type YamlFile } from "./yaml-file.ts";
 
@@ -82,21 +83,28 @@ class MappingReader {
     const name = this.#prefix + path;
     const rank = inherited ? ranks.inheritedKey : ranks.ownKey;
     const given = { key, name, where: this.#file.where(node), rank };
+    const reject = (at: Node, path: string, problem: string): void => {
+      const row = toleratedValue(key, problem);
+      if (row === undefined) this.#file.problem(at, `${name}${path}: ${problem}`);
+      else this.unhonoured.push({ ...given, name: name + path, row });
+    };
     if (option.kind.form === "structure") {
-      const checked = this.#structure(option.kind, node, name);
+      // The ruler's structures hold URLs and passwords; the others hold patterns, where "${1}" is no variable.
+      if (/alertmanager_client|external_labels/.test(key)) this.#expandInside(node, name);
+      const checked = this.#structure(option.kind, node, reject);
       if (checked !== undefined) this.settings.push({ ...given, option, text: "", ...checked });
       return;
     }
     if (option.acceptsListOfOne && isSeq(node) && node.items.length === 0) return;
     const read = this.#valueText(option, node, name);
-    if ("problem" in read) return this.#file.problem(node, `${name}: ${read.problem}`);
+    if ("problem" in read) return reject(node, "", read.problem);
     const text = read.value;
     const parsed = option.kind.parse(text);
     if ("value" in parsed) return void this.settings.push({ ...given, option, text, ...parsed });
     // `key: ${UNSET}` is `key:` to Mimir, which expands variables before it parses the file.
     if (text === "" && isScalar(node) && scalarText(node) !== "") return;
     const row = classOfValue(key, text);
-    if (row === undefined) this.#file.problem(node, `${name}: ${parsed.problem}`);
+    if (row === undefined) reject(node, "", parsed.problem);
     else this.unhonoured.push({ ...given, row });
   }
 
@@ -120,18 +128,29 @@ class MappingReader {
   }
 
   /** Undefined: the problems have been reported, each at its own place inside the value. */
-  #structure(kind: Kind<unknown>, node: Node, name: string): { value: unknown } | undefined {
+  #structure(
+    kind: Kind<unknown>,
+    node: Node,
+    reject: (at: Node, path: string, problem: string) => void,
+  ): { value: unknown } | undefined {
     this.#keepAsText(node, kind.textKeys ?? []);
     const checked = kind.structure?.safeParse(node.toJS(this.#file.document));
     if (checked?.success) return { value: checked.data };
     for (const issue of checked?.error.issues ?? []) {
       const place = ["", ...issue.path].join(".");
-      this.#file.problem(
-        this.#inside(node, issue.path),
-        `${name}${place}: not a ${kind.name}: ${issue.message}`,
-      );
+      reject(this.#inside(node, issue.path), place, `not a ${kind.name}: ${issue.message}`);
     }
     return undefined;
+  }
+
+  #expandInside(node: Node, name: string): void {
+    visit(node, {
+      Scalar: (role, scalar) => {
+        if (role !== "key" && typeof scalar.value === "string") {
+          scalar.value = this.#text(scalar, name);
+        }
+      },
+    });
   }
 
   #keepAsText(list: Node, keys: readonly string[]): void {

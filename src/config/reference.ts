@@ -20,7 +20,8 @@ noted below.
   \`-flag value\` or with two dashes; a boolean flag alone means true.
 - The file is strict. An unknown key, a wrong type, a duplicate key or an invalid combination makes
   the process exit with status 1 and a message with file, line, column and, for a misspelt key, a
-  suggestion. All problems are reported together.
+  suggestion. All problems are reported together. The exception is an invalid value for one of
+  Mimir's ruler settings, which [turns the ruler off](ruler.md#when-the-ruler-is-off).
 - Mimir's keys and flags that are not listed here are ignored or refused: see [Mimir's
   settings](#mimirs-settings). \`muninn tool config check\` validates files without starting a server.
 - Durations: \`500ms\`, \`30s\`, \`1h30m\`, \`2d\`, \`1w\`. Sizes: bytes as a number, or \`64KiB\`, \`100MiB\`,

@@ -17,13 +17,15 @@ import {
   distributorRingOptions,
   querierRingOptions,
   ringOptions,
+  rulerRingOptions,
   sidecarRingOptions,
   storeGatewayRingOptions,
 } from "./options/ring.ts";
+import { rulerOptions } from "./options/ruler.ts";
 import { runtimeConfigOptions } from "./options/runtime-config.ts";
 import { authOptions, logOptions, processOptions, serverOptions } from "./options/server.ts";
 import { sidecarOptions } from "./options/sidecar.ts";
-import { storageOptions } from "./options/storage.ts";
+import { rulerStorageOptions, storageOptions } from "./options/storage.ts";
 import { storeGatewayOptions } from "./options/store-gateway.ts";
 import { distributorOptions, ingesterOptions, tsdbOptions } from "./options/write-path.ts";
 
@@ -46,6 +48,9 @@ export const schema = {
   compactor: compactorOptions,
   compactorRing: compactorRingOptions,
   querierRing: querierRingOptions,
+  ruler: rulerOptions,
+  rulerRing: rulerRingOptions,
+  rulerStorage: rulerStorageOptions,
   sidecar: sidecarOptions,
   sidecarRing: sidecarRingOptions,
   memberlist: memberlistOptions,

@@ -1,6 +1,6 @@
 /** The names that `-target` takes, and the components that each of them starts. */
 import { type Kind, listKind } from "./kinds.ts";
-import { RULES_NOT_EVALUATED } from "./mimir/classes.ts";
+import { NO_ALERTMANAGER } from "./mimir/classes.ts";
 import { good } from "./parsed.ts";
 
 const COMPONENTS = [
@@ -11,6 +11,7 @@ const COMPONENTS = [
   "query-frontend",
   "store-gateway",
   "compactor",
+  "ruler",
   "sidecar",
 ] as const;
 
@@ -20,15 +21,14 @@ export type Target = (typeof COMPONENTS)[number];
 const GROUPS: ReadonlyMap<string, readonly Target[]> = new Map([
   ["write", ["distributor", "ingester"]],
   ["read", ["query-frontend", "querier"]],
-  ["backend", ["store-gateway", "compactor"]],
+  ["backend", ["store-gateway", "compactor", "ruler"]],
 ]);
 
 const KAFKA_ONLY = "this component belongs to Kafka ingest storage, which is not supported";
 
 /** Mimir's targets that start nothing here, each with the reason. */
 export const IDLE_TARGETS: ReadonlyMap<string, string> = new Map([
-  ["ruler", RULES_NOT_EVALUATED],
-  ["alertmanager", RULES_NOT_EVALUATED],
+  ["alertmanager", NO_ALERTMANAGER],
   ["overrides-exporter", "every process exports the limits as metrics"],
   ["query-scheduler", "query frontends schedule queries themselves"],
   ["compactor-scheduler", "compactors share their work through their ring"],

@@ -4,7 +4,7 @@
  */
 import type { FastifyRequest } from "fastify";
 
-export const SCOPES = ["write", "read", "admin"] as const;
+export const SCOPES = ["write", "read", "rules", "admin"] as const;
 export type Scope = (typeof SCOPES)[number];
 
 export interface AccessRule {
@@ -19,6 +19,10 @@ export const ACCESS_RULES = {
   write: { scopes: ["write"], tenants: "header" },
   /** Reads a tenant's data. Must change nothing: other sites may send these requests. */
   read: { scopes: ["read"], tenants: "header" },
+  /** Reads the definitions of a tenant's rules. */
+  "rules-read": { scopes: ["read", "rules"], tenants: "header" },
+  /** Changes a tenant's rules. */
+  rules: { scopes: ["rules"], tenants: "header" },
   /** Manages or deletes a tenant's data. */
   admin: { scopes: ["admin"], tenants: "header" },
   /** A page that shows no tenant's data by itself. */

@@ -12,6 +12,7 @@ import { BLOCK_ERROR_RULES } from "./error-rules/block.ts";
 import { READ_ERROR_RULES } from "./error-rules/read.ts";
 import { RPC_ERROR_RULES } from "./error-rules/rpc.ts";
 import { type ErrorRule, levelOfStatus, type PrometheusErrorType } from "./error-rules/rule.ts";
+import { RULER_ERROR_RULES } from "./error-rules/ruler.ts";
 import { SERVER_ERROR_RULES } from "./error-rules/server.ts";
 import { STORAGE_ERROR_RULES } from "./error-rules/storage.ts";
 import { WRITE_ERROR_RULES } from "./error-rules/write.ts";
@@ -21,6 +22,7 @@ export const ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   ...BLOCK_ERROR_RULES,
   ...READ_ERROR_RULES,
   ...RPC_ERROR_RULES,
+  ...RULER_ERROR_RULES,
   ...SERVER_ERROR_RULES,
   ...STORAGE_ERROR_RULES,
   ...WRITE_ERROR_RULES,

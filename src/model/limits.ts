@@ -5,7 +5,12 @@
  * Defaults and the texts of the reference are in config/options/limits.ts; docs/configuration.md says which of these
  * wait for a feature that is not there yet.
  */
-export interface Limits extends WriteLimits, SeriesLimits, QueryLimits, StorageLimits {}
+export interface Limits
+  extends WriteLimits,
+    SeriesLimits,
+    QueryLimits,
+    RulerLimits,
+    StorageLimits {}
 
 /** Checked by the distributor before anything is stored. */
 export interface WriteLimits extends OtlpLimits {
@@ -133,11 +138,52 @@ export interface QueryLimits {
   readonly activeSeriesResultsMaxSizeBytes: number;
 }
 
-/** What happens to a tenant's blocks and rules. */
-export interface StorageLimits {
+export interface RulerLimits {
   readonly rulerEvaluationDelayDurationMs: number;
   readonly rulerMaxRulesPerRuleGroup: number;
   readonly rulerMaxRuleGroupsPerTenant: number;
+  readonly rulerMaxRulesPerRuleGroupByNamespace: Readonly<Record<string, number>>;
+  readonly rulerMaxRuleGroupsPerTenantByNamespace: Readonly<Record<string, number>>;
+  readonly rulerTenantShardSize: number;
+  readonly rulerRecordingRulesEvaluationEnabled: boolean;
+  readonly rulerAlertingRulesEvaluationEnabled: boolean;
+  readonly rulerProtectedNamespaces: readonly string[];
+  readonly rulerMinRuleEvaluationIntervalMs: number;
+  readonly rulerMaxRuleEvaluationResults: number;
+  readonly rulerAlertmanagerClientConfig: AlertmanagerOverrides;
+  readonly rulerExternalLabels: Readonly<Record<string, string>>;
+  readonly rulerAlertRelabelConfigs: readonly MetricRelabelConfig[];
+  readonly rulerGrafanaDatasourceUid: string;
+}
+
+/** With Mimir's keys. An absent one has the process's value. */
+export interface AlertmanagerOverrides {
+  readonly alertmanager_url?: string;
+  readonly tls_enabled?: boolean;
+  readonly tls_cert_path?: string;
+  readonly tls_key_path?: string;
+  readonly tls_ca_path?: string;
+  readonly tls_server_name?: string;
+  readonly tls_insecure_skip_verify?: boolean;
+  readonly tls_cipher_suites?: string;
+  readonly tls_min_version?: string;
+  readonly basic_auth_username?: string;
+  readonly basic_auth_password?: string;
+  readonly bearer_token?: string;
+  readonly bearer_token_file?: string;
+  readonly proxy_url?: string;
+  readonly oauth2?: {
+    readonly client_id?: string;
+    readonly client_secret?: string;
+    readonly token_url?: string;
+    /** Comma-separated. */
+    readonly scopes?: string;
+    readonly endpoint_params?: Readonly<Record<string, string>>;
+  };
+}
+
+/** What happens to a tenant's blocks. */
+export interface StorageLimits {
   readonly storeGatewayTenantShardSize: number;
   readonly compactorBlocksRetentionPeriodMs: number;
   /** Of blocks of one resolution; 0: as compactorBlocksRetentionPeriodMs. */

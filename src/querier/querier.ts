@@ -14,6 +14,7 @@ import type { Turns } from "../base/turns.ts";
 import type { Share } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
+import { type PackedVector, unpackVector } from "../promql/engine/result-vector.ts";
 import type { QueryAnswer as WorkerResult } from "../promql/engine/worker.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { QueryDeadline } from "../query/deadline.ts";
@@ -39,6 +40,7 @@ import type {
   SeriesResult,
 } from "../query/service.ts";
 import { addSourceRead, newQueryStats, type QueryStats } from "../query/stats.ts";
+import type { VectorRequest, VectorResult, VectorService } from "../query/vector-service.ts";
 import { checkPartialQueryLength, labelsWindow } from "../query/window.ts";
 import { type EncodedSeriesSet, emptySeriesSet, transferList } from "../storage/encoded-series.ts";
 import type {
@@ -65,7 +67,16 @@ export interface QuerierDependencies {
 
 const NO_SERIES = { body: Buffer.from("[]"), truncated: false };
 
-export class Querier implements QueryService {
+/** Who a query is run for. Threads and memory are shared out by `turn`. */
+interface Caller {
+  readonly tenant: string;
+  readonly turn: string;
+  readonly isTyped: boolean;
+}
+
+type Evaluated = QueryResult & { readonly vector?: PackedVector };
+
+export class Querier implements QueryService, VectorService {
   readonly #options: QuerierOptions;
   readonly #deps: QuerierDependencies;
 
@@ -88,32 +99,59 @@ export class Querier implements QueryService {
     const queued = { tenant, signal, timeoutMs: request.timeoutMs, stats, isAdmitted };
     try {
       return await this.#deps.queue.run(queued, (deadline) =>
-        this.#execute(tenant, planned, deadline, stats),
+        this.#execute({ tenant, turn: tenant, isTyped: false }, planned, deadline, stats),
       );
     } finally {
       this.#count(tenant, stats, (request.shard ?? request.given) !== undefined);
     }
   }
 
+  async vector(
+    tenant: string,
+    { query, timeMs, lookbackMs }: VectorRequest,
+    signal: AbortSignal,
+    stats: QueryStats = newQueryStats(),
+  ): Promise<VectorResult> {
+    const window = { startMs: timeMs, endMs: timeMs, stepMs: 0 };
+    const options = { lookbackMs, timeoutMs: undefined, limit: 0, partialResponse: false };
+    const planned = this.#plan(tenant, { query, ...window, ...options });
+    if (!planned.isWithinLookback) return { samples: [], warnings: [] };
+    checkPartialQueryLength(queriedMs(planned), planned.limits);
+    const { clock, turns } = this.#deps;
+    const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
+    deadline.stage = "query execution";
+    // No tenant's name has a space.
+    const caller = { tenant, turn: `${tenant} rules`, isTyped: true };
+    try {
+      const { vector, warnings } = await this.#execute(caller, planned, deadline, stats);
+      assert(vector !== undefined, "a typed job returns a vector");
+      const share = turns.shareOf(caller.turn, deadline.signal);
+      return { samples: await share.run(unpackVector(vector)), warnings };
+    } finally {
+      deadline.close();
+    }
+  }
+
   /** With `auto`, tries the planned resolution and then finer ones, until the result is known to be accurate. */
   async #execute(
-    tenant: string,
+    caller: Caller,
     planned: PlannedQuery,
     deadline: QueryDeadline,
     stats: QueryStats,
-  ): Promise<QueryResult> {
+  ): Promise<Evaluated> {
+    const { tenant, turn } = caller;
     const bounded = planned.plan.selectors.filter(({ hints }) => hints.isBounded);
     // max_query_lookback cuts reads at chunk boundaries, which differ between resolutions.
     if (bounded.some(({ minTimeMs }) => minTimeMs < planned.earliestMs)) {
-      return await this.#execute(tenant, withFinerResolution(planned, 1), deadline, stats);
+      return await this.#execute(caller, withFinerResolution(planned, 1), deadline, stats);
     }
     const { stage } = deadline;
-    const result = await this.#deps.turns.withShare(tenant, deadline.signal, async (share) => {
+    const result = await this.#deps.turns.withShare(turn, deadline.signal, async (share) => {
       const { sets, lacksRaw } = await this.#fetch(tenant, planned, { deadline, share }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
       return await this.#evaluate(
-        tenant,
+        caller,
         { ...planned, options },
         sets,
         { deadline, share },
@@ -127,7 +165,7 @@ export class Querier implements QueryService {
     stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
     stats.resolutionsMs.clear();
     const triedMs = maxOf(bounded.map(({ hints }) => hints.resolutionMaxMs));
-    return await this.#execute(tenant, withFinerResolution(planned, triedMs), deadline, stats);
+    return await this.#execute(caller, withFinerResolution(planned, triedMs), deadline, stats);
   }
 
   explain(tenant: string, original: QueryRequest): Explanation {
@@ -212,18 +250,18 @@ export class Querier implements QueryService {
   }
 
   async #evaluate(
-    tenant: string,
+    { turn, isTyped }: Caller,
     { request, window, limits, options }: PlannedQuery,
     sets: readonly EncodedSeriesSet[],
     { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
     stats: QueryStats,
-  ): Promise<QueryResult | undefined> {
+  ): Promise<Evaluated | undefined> {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
-    const job = jobFor(request, window, sets, limits, options);
+    const job = { ...jobFor(request, window, sets, limits, options), isTyped };
     const within = { share, signal: deadline.signal, stop: job.limits.stop };
     try {
-      const run = threads.runWithin(tenant, job, { ...within, transferOf: queryJobBuffers });
+      const run = threads.runWithin(turn, job, { ...within, transferOf: queryJobBuffers });
       const result = unwrapResult((await run) as WorkerResult);
       if (result === undefined) return undefined;
       stats.peakSamples = result.stats.peakSamples;
@@ -232,9 +270,14 @@ export class Querier implements QueryService {
       const ofSources = new Set(sets.flatMap(({ warnings = [] }) => warnings));
       const warnings = [...ofSources, ...result.warnings];
       // A split or shard returns all annotations; the frontend deduplicates and caps them.
-      const { json: body, infos } = result;
+      const { json: body, infos, vector } = result;
       if (request.whole !== undefined) return { body, warnings, infos };
-      return { body, warnings: toldNotes(warnings), infos: toldNotes(infos) };
+      return {
+        body,
+        warnings: toldNotes(warnings),
+        infos: toldNotes(infos),
+        ...(vector && { vector }),
+      };
     } finally {
       stats.evaluationMs += clock.monotonicMs() - startMs;
     }

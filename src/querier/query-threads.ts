@@ -20,6 +20,8 @@ export interface QueryThreadsOptions {
   readonly file: URL;
   readonly threads: number;
   readonly queueMax: number;
+  /** See WorkerPoolOptions. */
+  readonly idleMs?: number;
 }
 
 interface Within<Job> {
@@ -33,14 +35,15 @@ export class QueryThreads {
   readonly #gate: QueryGate;
   readonly #pool: WorkerPool;
 
-  constructor({ file, threads, queueMax }: QueryThreadsOptions) {
+  constructor(options: QueryThreadsOptions) {
+    const { threads, queueMax } = options;
     this.#gate = new QueryGate({
       concurrentMax: threads,
       guestPlaces: GUEST_THREADS,
       waitingPerTenantMax: queueMax,
       waitingMax: queueMax,
     });
-    this.#pool = openWorkerPool({ file, threads, spareThreads: GUEST_THREADS, queueMax });
+    this.#pool = openWorkerPool({ ...options, spareThreads: GUEST_THREADS });
   }
 
   get threadCount(): number {

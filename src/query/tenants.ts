@@ -7,7 +7,7 @@ import { enabledExperiments } from "./experiments.ts";
 const SEPARATOR = "|";
 
 export function tenantsOf(name: string): readonly string[] {
-  return name.split(SEPARATOR);
+  return [...new Set(name.split(SEPARATOR))];
 }
 
 export function isFederated(name: string): boolean {

@@ -53,6 +53,13 @@ export function sidecarCallMetrics(registry: Registry): CallMetrics {
   });
 }
 
+export function rulerCallMetrics(registry: Registry): CallMetrics {
+  return new CallMetrics(registry, {
+    name: "cortex_ruler_client_request_duration_seconds",
+    help: "Time (in seconds) spent on calls to rulers, by outcome: 2xx, 4xx, 5xx, cancel, or error when there was no response.",
+  });
+}
+
 export function exemplarMetadataCallMetrics(registry: Registry): CallMetrics {
   return new CallMetrics(registry, {
     name: "muninn_exemplars_client_request_duration_seconds",

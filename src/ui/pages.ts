@@ -10,7 +10,7 @@ import { OPERATOR, PUBLIC } from "../http/access.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
 import { type BlocksPagesSources, blocksLinks, registerBlocksPages } from "./blocks-pages.ts";
-import { buildInfo } from "./build-info.ts";
+import { buildInfo, type RulerFeatures } from "./build-info.ts";
 import { type ClusterSources, registerClusterPages } from "./cluster/cluster-pages.ts";
 import { exploreBundle } from "./explore/bundle.ts";
 import { registerExplore } from "./explore/explore-routes.ts";
@@ -38,6 +38,8 @@ export interface PagesOptions {
   readonly build: BuildView;
   /** Whether queries are calculated in shards; absent: no. */
   readonly isSharding?: boolean;
+  /** Absent: none. */
+  readonly rulerFeatures?: RulerFeatures;
   /** Secret of the forms, see FormGuard; needed where there are pages of a cluster or of queries. */
   readonly formKey?: Uint8Array;
 }
@@ -145,10 +147,10 @@ function tenantPaths({ cluster, blocks }: PagesSources): string[] {
 /** Prometheus' status API, at the root and below the Prometheus prefix. */
 function registerPrometheusStatus(
   app: FastifyInstance,
-  { prometheusPrefix, build, isSharding = false }: PagesOptions,
+  { prometheusPrefix, build, isSharding = false, rulerFeatures }: PagesOptions,
   sources: PagesSources,
 ): void {
-  const built = buildInfo(build, isSharding);
+  const built = buildInfo(build, isSharding, rulerFeatures);
   const success = (data: unknown): object => ({ status: "success", data });
   for (const prefix of new Set(["", prometheusPrefix])) {
     app.get(`${prefix}/api/v1/status/buildinfo`, PUBLIC, () => built);

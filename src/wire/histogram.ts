@@ -7,7 +7,7 @@ export interface HistogramSample {
   readonly histogram: Histogram;
 }
 
-const STALE_BITS = 0x7ff0000000000002n;
+export const STALE_BITS = 0x7ff0000000000002n;
 
 const messageType = protobuf.Root.fromJSON({
   nested: {

@@ -34,6 +34,7 @@ test("what the operator set is known by its YAML path, by whatever name, also if
     "blocks_storage.backend",
     "ingester.ring.replication_factor",
     "memberlist.join_members",
+    "ruler_storage.backend",
   ]);
   assert.equal((await good([])).explicit.size, 0);
 });

@@ -44,6 +44,7 @@ function sampleOf({ kind, yaml, default: value }: Option): { text: string; means
 }
 
 function textOf(yaml: string): string {
+  if (yaml === "ruler.grafana_url") return "http://other";
   if (yaml.endsWith("encryption_context")) return '{"team":"other"}';
   return yaml.includes("prefix") && !yaml.includes("storage") ? "/other" : "other";
 }

@@ -215,11 +215,11 @@ test("variables are expanded inside flow collections too", async () => {
 
 test("keys that wait for a feature are told, once for each feature, also when they say the default", async () => {
   const { warnings } = await good({
-    file: "limits: {ruler_max_rules_per_rule_group: 20, ruler_max_rule_groups_per_tenant: 9,\n ingestion_artificial_delay: 0s}",
+    file: "limits: {compactor_max_lookback: 0s, compactor_max_per_block_upload_concurrency: 9,\n ingestion_artificial_delay: 0s}",
   });
   assert.deepEqual(warnings, [
     'read and checked, but without effect until this version has the feature "ingestion delay": limits.ingestion_artificial_delay (m.yaml:2:30)',
-    'read and checked, but without effect until this version has the feature "ruler": limits.ruler_max_rules_per_rule_group (m.yaml:1:42), limits.ruler_max_rule_groups_per_tenant (m.yaml:1:80)',
+    'read and checked, but without effect until this version has the feature "compactor": limits.compactor_max_lookback (m.yaml:1:34), limits.compactor_max_per_block_upload_concurrency (m.yaml:1:82)',
   ]);
 });
 

@@ -46,14 +46,18 @@ function yamlOf(values: Iterable<readonly [key: string, value: unknown]>): strin
   return stringify(root);
 }
 
-const undeclared = [...mimirKeys].filter((key) => configKeys.find(key) === undefined);
+/** One option takes all keys below this one. */
+const STRUCTURE = "limits.ruler_alertmanager_client_config.";
+const unlisted = [...mimirKeys].filter((key) => configKeys.find(key) === undefined);
+const undeclared = unlisted.filter((key) => !key.startsWith(STRUCTURE));
 
 test("every key of Mimir that is not declared is accepted when empty, changes nothing and is listed", async () => {
   assert.ok(mimirKeys.size > 2300 && mimirFlags.size > 2300);
-  const { config, classified } = await good(yamlOf(undeclared.map((key) => [key, ""])));
+  const { config, classified } = await good(yamlOf(unlisted.map((key) => [key, ""])));
   assert.deepEqual(config, defaultConfig());
-  assert.deepEqual(classified.map(({ name }) => name).sort(), undeclared.toSorted());
-  assert.ok(classified.every((one) => one.class === "not applicable" && one.reason !== ""));
+  const listed = classified.filter(({ name }) => `${name}.` !== STRUCTURE);
+  assert.deepEqual(listed.map(({ name }) => name).sort(), undeclared.toSorted());
+  assert.ok(listed.every((one) => one.class === "not applicable" && one.reason !== ""));
 });
 
 test("every flag of Mimir sets an option or has a class, and takes a value if Mimir's does", () => {
@@ -70,13 +74,13 @@ test("every flag of Mimir sets an option or has a class, and takes a value if Mi
 
 test("no row of the table is left over from a key that has been implemented since", () => {
   const values = ["", "true", "false", "x", "consul", "unix", "v1", "v2", "drop"];
-  const keys = [...undeclared, "modules"];
+  const keys = [...unlisted, "modules"];
   const used = new Set(keys.flatMap((key) => values.map((value) => classOfKey(key, () => value))));
   const unused = CLASS_ROWS.filter((row) => !used.has(row) && row.when?.isExact !== true);
   assert.deepEqual(unused, []);
 });
 
-test("ignored settings are listed in one warning; a ruler gets its own", async () => {
+test("ignored settings are listed in one warning; an Alertmanager gets its own", async () => {
   const { warnings } = await good(
     yamlOf([
       ["ruler.rule_path", "/rules"],
@@ -90,11 +94,11 @@ test("ignored settings are listed in one warning; a ruler gets its own", async (
   assert.equal(warnings.length, 2);
   assert.match(
     warnings[0] ?? "",
-    /rules are not evaluated.*Ignored: ruler\.rule_path, alertmanager\.data_dir, -target=alertmanager$/,
+    /has no Alertmanager.*Ignored: alertmanager\.data_dir, -target=alertmanager$/,
   );
   assert.match(
     warnings[1] ?? "",
-    /: distributor\.pool\.health_check_ingesters, ingester\.ring\.kvstore\.consul\.host, -usage-stats\.enabled$/,
+    /: ruler\.rule_path, distributor\.pool\.health_check_ingesters, ingester\.ring\.kvstore\.consul\.host, -usage-stats\.enabled$/,
   );
 });
 
@@ -213,6 +217,7 @@ test("targets", async () => {
   assert.deepEqual(await targets("-target=backend", "-target=ruler"), [
     "store-gateway",
     "compactor",
+    "ruler",
   ]);
   const idle = await good("target: query-scheduler");
   assert.deepEqual(idle.config.target, []);

@@ -350,7 +350,7 @@ test("limits are in doubt while a file is empty or its reload fails", async () =
 });
 
 test("overrides without effect are logged once and not shown as in force", async () => {
-  const text = `${teamA}    ruler_max_rules_per_rule_group: 7
+  const text = `${teamA}    max_active_series_per_user: 7
     alertmanager_max_alerts_count: 1
     subquery_spin_off_enabled: true
     max_query_length: 2d
@@ -363,18 +363,18 @@ multi_kv_config: {primary: memberlist}
   const [inert, rules, ignored, ...others] = warnings(logger);
   assert.match(
     inert ?? "",
-    /"ruler": overrides\.team-a\.ruler_max_rules_per_rule_group \(r\.yaml:4/,
+    /"active series limit": overrides\.team-a\.max_active_series_per_user \(r\.yaml:4/,
   );
-  assert.match(rules ?? "", /rules are not evaluated.*team-a\.alertmanager_max_alerts_count/);
+  assert.match(rules ?? "", /has no Alertmanager.*team-a\.alertmanager_max_alerts_count/);
   assert.match(ignored ?? "", /: overrides\.team-a\.subquery_spin_off_enabled, multi_kv_config/);
   assert.deepEqual(others, []);
   assert.deepEqual(parse(overrides.page("diff")), {
     overrides: { "team-a": { ingestion_rate: 6, max_partial_query_length: "2d" } },
   });
-  assert.match(overrides.page("diff"), /^# warning: .*ruler_max_rules_per_rule_group/m);
-  assert.match(overrides.page("full"), /^ +ruler_max_rules_per_rule_group: 20 # no effect$/m);
+  assert.match(overrides.page("diff"), /^# warning: .*max_active_series_per_user/m);
+  assert.match(overrides.page("full"), /^ +max_active_series_per_user: 0 # no effect$/m);
   const labels = { user: "team-a", limit_name: "ruler_max_rules_per_rule_group" };
-  assert.equal(await metric("cortex_limits_overrides", labels), 20);
+  assert.equal(await metric("cortex_limits_overrides", labels), 500);
   await overrides.stop();
 });
 

@@ -16,7 +16,7 @@ const GROUPS = {
   // Needs Chromium, so `npm run test:e2e` runs these files.
   browser: ["ui-browser"],
   frontend: ["query-frontend", "cache"],
-  ingest: ["distributor", "extras", "ingester", "kernel", "tsdb", "wire"],
+  ingest: ["distributor", "extras", "ingester", "kernel", "tsdb", "wire", "write"],
   query: ["api", "promql", "querier", "query", "storage"],
   ring: ["gossip", "replication", "ring", "rpc", "sim"],
 };

@@ -79,6 +79,7 @@ export function serveQueryApi(
       exemplars: async () => ({ items: [], warnings: [] }),
       metadata: async () => ({ items: [], warnings: [] }),
     },
+    rules: { groups: async () => ({ groups: [], warnings: [] }) },
     metrics: queryApiMetrics(http.registry),
     onRequest: [tenantsHook({ multitenancyEnabled: true, noAuthTenant: "" }, 3)],
     ...parts,

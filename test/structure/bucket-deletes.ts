@@ -1,7 +1,9 @@
-/** Only the compactor's executor marks or deletes in the bucket. */
+/** Only the compactor's executor marks or deletes in the bucket, apart from the ruler's own objects. */
 import { codeOnly, findAll, type SourceFile } from "./source-text.ts";
 
 const EXECUTOR = "src/compactor/deletion/executor.ts";
+/** Each deletes only keys below its own prefix, and marks nothing. */
+const RULER_STORES = ["src/ruler/store/bucket-rules.ts", "src/ruler/store/state-store.ts"];
 /** They implement `Bucket.delete`. */
 const BUCKETS = "src/objstore/";
 
@@ -18,9 +20,8 @@ export function bucketDeleteFaults(files: readonly SourceFile[]): string[] {
     .filter(({ path }) => path.startsWith("src/") && path !== EXECUTOR && !path.startsWith(BUCKETS))
     .flatMap(({ path, text }) => {
       const code = codeOnly(text);
-      const lines = [DELETES, MARKS, MARK_PUTS].flatMap((pattern) =>
-        findAll(code, pattern).map(({ line }) => line),
-      );
+      const patterns = [MARKS, MARK_PUTS, ...(RULER_STORES.includes(path) ? [] : [DELETES])];
+      const lines = patterns.flatMap((pattern) => findAll(code, pattern).map(({ line }) => line));
       return [...new Set(lines)].map(
         (line) =>
           `${path}:${line}: marks or deletes in the bucket: plan an action, and let ${EXECUTOR} apply it`,

@@ -28,6 +28,7 @@ export const LAYERS: Readonly<Record<string, number>> = {
   "store-gateway": 5,
   compactor: 5,
   querier: 5,
+  ruler: 5,
   sidecar: 5,
   "query-frontend": 5,
   api: 5,

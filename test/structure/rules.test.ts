@@ -213,5 +213,9 @@ test("bucket: marks and deletes outside the executor are found", () => {
     check(faults(text), /x.ts:1: marks or deletes in the bucket/);
     check(faults(text, "src/compactor/deletion/executor.ts"), "none");
   }
+  const store = "src/ruler/store/bucket-rules.ts";
+  check(faults("await bucket.delete(key);", store), "none");
+  check(faults("await bucket.delete(key);", "src/ruler/ruler.ts"), /marks or deletes/);
+  check(faults("const bytes = encodeDeletionMark(ulid, mark);", store), /marks or deletes/);
   check(faults("this.#entries.delete(tenant); marks.has(DELETION_MARK_FILE);"), "none");
 });

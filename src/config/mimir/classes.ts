@@ -47,8 +47,11 @@ const refused = rowOf("refused");
 const warned = rowOf("warned");
 const ignored = rowOf("ignored");
 
-export const RULES_NOT_EVALUATED: string =
-  "Muninn has no ruler and no Alertmanager, so recording and alerting rules are not evaluated and no alerts are sent; run them in Prometheus, Grafana or a Thanos ruler";
+export const NO_ALERTMANAGER: string =
+  "Muninn has no Alertmanager; run Prometheus' Alertmanager and name it in ruler.alertmanager_url";
+
+/** A setting whose reason begins with this turns the ruler off. */
+export const RULER_OFF: string = "the ruler is off, so no rules are evaluated: ";
 
 export const CLASS_ROWS: readonly ClassRow[] = [
   refused(
@@ -126,8 +129,42 @@ export const CLASS_ROWS: readonly ClassRow[] = [
   refused("modules", "-help lists the targets", ON),
 
   warned(
-    "ruler.* ruler_storage.* alertmanager.* alertmanager_storage.* limits.ruler_* limits.alertmanager_* api.alertmanager_*",
-    RULES_NOT_EVALUATED,
+    "alertmanager.* alertmanager_storage.* limits.alertmanager_* api.alertmanager_*",
+    NO_ALERTMANAGER,
+  ),
+  warned(
+    "ruler_storage.backend",
+    `${RULER_OFF}this bucket backend is not supported; use s3, filesystem or local`,
+    oneOf("gcs", "azure", "swift"),
+  ),
+  warned(
+    "ruler_storage.s3.session_token",
+    `${RULER_OFF}pass temporary credentials in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN`,
+    SET,
+  ),
+  warned(
+    "ruler_storage.s3.signature_version",
+    `${RULER_OFF}S3 requests are signed with version 4 only; use v4`,
+    oneOf("v2"),
+  ),
+  warned(
+    "ruler_storage.s3.list_objects_version",
+    `${RULER_OFF}buckets are listed with ListObjectsV2; use v2`,
+    oneOf("v1"),
+  ),
+  warned(
+    "ruler.alertmanager_client.oauth2.endpoint_params limits.ruler_alertmanager_client_config.oauth2.endpoint_params",
+    `${RULER_OFF}set OAuth2 endpoint parameters in the file, not by flag`,
+    { say: "not empty", matches: /^(?!$|\{\}$)/ },
+  ),
+  ignored(
+    "ruler.query_frontend.* ruler.distributor.* ruler.ruler_client.*",
+    "rulers evaluate queries in their own process, and write to the ingesters directly",
+  ),
+  ignored(
+    `ruler.* ruler_storage.* limits.ruler_alertmanager_* limits.ruler_*concurrency* limits.ruler_*consistency*
+     limits.ruler_sync_*`,
+    "tunes Mimir's ruler; here the rules of a group run in order, and changes apply at once",
   ),
   warned(
     "distributor.ha_tracker.kvstore.store",
@@ -149,7 +186,7 @@ export const CLASS_ROWS: readonly ClassRow[] = [
      limits.max_label_values_limit limits.cardinality_analysis_max_results
      limits.enforce_out_of_order_window_on_distributor limits.active_series_limit_response_code
      ingester.read_path_*_limit server.*_conn_limit frontend.max_body_size
-     querier.max_query_into_future querier.max_concurrent_remote_read_queries`,
+     limits.ruler_*_by_namespace querier.max_query_into_future querier.max_concurrent_remote_read_queries`,
     "this limit is not enforced",
   ),
   warned(

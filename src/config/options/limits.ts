@@ -6,6 +6,7 @@
 import type { Limits } from "../../model/limits.ts";
 import type { Option } from "../option.ts";
 import { queryLimits } from "./query-limits.ts";
+import { rulerLimits } from "./ruler-limits.ts";
 import { seriesLimits } from "./series-limits.ts";
 import { storageLimits } from "./storage-limits.ts";
 import { writeLimits } from "./write-limits.ts";
@@ -14,5 +15,6 @@ export const limitsOptions = {
   ...writeLimits,
   ...seriesLimits,
   ...queryLimits,
+  ...rulerLimits,
   ...storageLimits,
 } satisfies { readonly [Name in keyof Limits]: Option<Limits[Name]> };

@@ -191,6 +191,13 @@ export const querierRingOptions = {
   ...heartbeatOptions("querier.ring", "querier.ring"),
 };
 
+export const rulerRingOptions = {
+  instanceId: instanceId("ruler.ring", "ruler.ring"),
+  instanceAddr: instanceAddr("ruler.ring", "ruler.ring"),
+  ...interfaceOptions("ruler.ring", "ruler.ring"),
+  ...heartbeatOptions("ruler.ring", "ruler.ring"),
+};
+
 /** Its name in the ring is made of its tenant and external labels. */
 export const sidecarRingOptions = {
   instanceAddr: instanceAddr("sidecar.ring", "sidecar.ring"),

@@ -18,7 +18,7 @@ export const processOptions = {
     yaml: "target",
     default: ["all"],
     basic: true,
-    doc: "Components to run in this process. `all` is every one of them but `sidecar`, which runs next to a Prometheus. `write` is `distributor,ingester`, `read` is `query-frontend,querier`, `backend` is `store-gateway,compactor`. Mimir's other targets are accepted and start nothing.",
+    doc: "Components to run in this process. `all` is every one of them but `sidecar`, which runs next to a Prometheus. `write` is `distributor,ingester`, `read` is `query-frontend,querier`, `backend` is `store-gateway,compactor,ruler`. Mimir's other targets are accepted and start nothing.",
   }),
   dataDir: path({
     yaml: "data_dir",

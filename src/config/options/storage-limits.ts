@@ -27,27 +27,6 @@ const seriesRetention: z.ZodType<readonly SeriesRetention[]> = z.array(
 );
 
 export const storageLimits = {
-  rulerEvaluationDelayDurationMs: duration({
-    yaml: "limits.ruler_evaluation_delay_duration",
-    flag: "ruler.evaluation-delay-duration",
-    default: "1m",
-    waitsFor: "ruler",
-    doc: "Delay of rule evaluation behind the current time.",
-  }),
-  rulerMaxRulesPerRuleGroup: int({
-    yaml: "limits.ruler_max_rules_per_rule_group",
-    flag: "ruler.max-rules-per-rule-group",
-    default: 20,
-    waitsFor: "ruler",
-    doc: "Maximum rules per group. 0 means no limit.",
-  }),
-  rulerMaxRuleGroupsPerTenant: int({
-    yaml: "limits.ruler_max_rule_groups_per_tenant",
-    flag: "ruler.max-rule-groups-per-tenant",
-    default: 70,
-    waitsFor: "ruler",
-    doc: "Maximum number of rule groups. 0 means no limit.",
-  }),
   storeGatewayTenantShardSize: int({
     yaml: "limits.store_gateway_tenant_shard_size",
     flag: "store-gateway.tenant-shard-size",

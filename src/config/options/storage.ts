@@ -1,8 +1,19 @@
 /**
- * The bucket. Mimir lets several stores (blocks, rules) inherit from `common.storage`; here `blocks_storage` is the one that
- * inherits, and the order is Mimir's: common in the file, own in the file, common flag, own flag; the last one set wins.
+ * The bucket. Mimir lets several stores (blocks, rules) inherit from `common.storage`; rule storage does so through
+ * ruler-settings.ts. The order is Mimir's: common in the file, own in the file, common flag, own flag; the last one set wins.
  */
-import { bool, choice, duration, int, path, secret, size, text } from "../option.ts";
+import {
+  bool,
+  choice,
+  duration,
+  flagOfPath,
+  int,
+  type Option,
+  path,
+  secret,
+  size,
+  text,
+} from "../option.ts";
 
 const common = (key: string) => ({
   yaml: `blocks_storage.${key}`,
@@ -148,4 +159,41 @@ export const storageOptions = {
     say: "is not a storage prefix (letters and digits)",
     doc: "Prefix for all objects in the bucket.",
   }),
+};
+
+/** The same options under `ruler_storage`. */
+function forRules<Table extends object>(table: Table): Table {
+  const entries = Object.entries(table).map(([name, entry]: [string, object]) => {
+    if (!("kind" in entry)) return [name, forRules(entry)];
+    const option = entry as Option;
+    const yaml = option.yaml.replace("blocks_storage.", "ruler_storage.");
+    const doc = `As \`${option.yaml}\`.`;
+    return [name, { ...option, yaml, flag: flagOfPath(yaml), inherits: undefined, doc }];
+  });
+  return Object.fromEntries(entries) as Table;
+}
+
+export const rulerStorageOptions = {
+  backend: choice(["filesystem", "s3", "local"], {
+    yaml: "ruler_storage.backend",
+    default: "filesystem",
+    scope: "cluster",
+    doc: "Where rule groups are stored. `local` reads Prometheus rule files. With no directory or bucket name here or in `common.storage`, they are stored in the bucket of the blocks.",
+  }),
+  ...forRules({ s3: storageOptions.s3, storagePrefix: storageOptions.storagePrefix }),
+  filesystem: {
+    dir: path({
+      yaml: "ruler_storage.filesystem.dir",
+      default: "",
+      scope: "cluster",
+      doc: "Directory of the bucket when the backend is `filesystem`. All rulers must share it.",
+    }),
+  },
+  local: {
+    directory: path({
+      yaml: "ruler_storage.local.directory",
+      default: "",
+      doc: "Directory of the `local` backend, with rule files at `<tenant>/<namespace>`. All rulers need the same files.",
+    }),
+  },
 };

@@ -32,6 +32,11 @@ export class SeriesIdHasher {
     this.#length = to;
   }
 
+  /** A copy of the canonical label bytes of the texts since the last `take`. */
+  canonicalBytes(): Uint8Array {
+    return this.#input.slice(0, this.#length);
+  }
+
   /** The id of the texts since the last call, as four little-endian words. Valid until the next call. */
   take(): Uint32Array {
     this.#kernel.murmur3To(this.#id.byteOffset, this.#input.byteOffset, this.#length, 0n);

@@ -8,6 +8,7 @@ import { type ParseOptions, parseExpr } from "../syntax/parser.ts";
 import type { EvaluateLimits } from "./budget.ts";
 import { evaluate, evaluatePart, evaluateRest, type QueryResult } from "./engine.ts";
 import { resultJson } from "./result-json.ts";
+import { type PackedVector, packVector } from "./result-vector.ts";
 
 /**
  * The entry of query worker threads (piscina). A job carries the text of the query, which was parsed and planned by the
@@ -20,6 +21,8 @@ export interface QueryJob extends QueryOptions, ParseOptions {
   readonly limits: EvaluateLimits;
   /** One per selector of the plan, in its order. */
   readonly sets: readonly EncodedSeriesSet[];
+  /** Return `vector` in place of `json`. */
+  readonly isTyped?: boolean;
   /** The sets have one shard of the series, or one slice of the time: the answer is what encodePartAnswer makes. */
   readonly isPart?: boolean;
   /** Such answers, in place of all sets. */
@@ -32,6 +35,7 @@ export interface QuerySuccess {
   readonly ok: true;
   /** The `data` object of the API's answer, UTF-8; of a part what it comes to. Empty: `given` does not say what the answer is. */
   readonly json: Uint8Array;
+  readonly vector?: PackedVector;
   readonly warnings: readonly string[];
   readonly infos: readonly string[];
   readonly stats: {
@@ -69,11 +73,12 @@ export default function runQuery(job: QueryJob): QueryAnswer {
     kernel ??= new QueryKernel();
     const expr = parseExpr(job.query, job);
     const plan = planQuery(expr, job);
-    const { json, warnings, infos, budget } = answered(job, plan, kernel);
+    const { json, vector, warnings, infos, budget } = answered(job, plan, kernel);
     const decodedSamples = kernel.takeDecodedSamples();
     return {
       ok: true,
       json,
+      ...(vector && { vector }),
       warnings,
       infos,
       stats: { peakSamples: budget.peak, decodedSamples },
@@ -87,10 +92,10 @@ export default function runQuery(job: QueryJob): QueryAnswer {
 }
 
 function answered(
-  { query, sets, isPart, given, limits }: QueryJob,
+  { query, sets, isPart, isTyped, given, limits }: QueryJob,
   plan: QueryPlan,
   queryKernel: QueryKernel,
-): Pick<QueryResult, "warnings" | "infos" | "budget"> & { readonly json: Uint8Array } {
+): Pick<QueryResult, "warnings" | "infos" | "budget"> & Pick<QuerySuccess, "json" | "vector"> {
   if (isPart === true) {
     const { table, groups, needsWhole, ...outcome } = evaluatePart(
       query,
@@ -109,6 +114,10 @@ function answered(
       ? evaluate(query, plan, sets, queryKernel, limits)
       : evaluateRest(query, plan, given, queryKernel, limits);
   if (data === undefined) return { json: new Uint8Array(0), ...outcome };
+  if (isTyped === true) {
+    const vector = packVector(data, (bytes) => outcome.budget.checkAnswer(bytes));
+    return { json: new Uint8Array(0), vector, ...outcome };
+  }
   return { json: resultJson(data, (bytes) => outcome.budget.checkAnswer(bytes)), ...outcome };
 }
 

@@ -124,3 +124,8 @@ export function memberHeaders(
     ...(secret === "" ? {} : { [SECRET_HEADER]: secretValue(secret) }),
   };
 }
+
+export const RULER_PATHS = {
+  status: `/rpc/v${PROTOCOL_VERSION}/ruler/status`,
+  sync: `/rpc/v${PROTOCOL_VERSION}/ruler/sync`,
+} as const;

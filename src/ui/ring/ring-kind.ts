@@ -36,6 +36,11 @@ const KINDS: Readonly<Record<string, Omit<RingKind, "one" | "many">>> = {
     hasQuorum: false,
     purpose: "Queriers evaluate queries.",
   },
+  ruler: {
+    title: "Ruler ring",
+    hasQuorum: false,
+    purpose: "Rulers shard rule groups among themselves.",
+  },
   sidecar: {
     title: "Sidecar ring",
     hasQuorum: false,

@@ -26,7 +26,7 @@ async function check(files: Readonly<Record<string, string>>, ...words: readonly
 const main = "runtime_config: {file: r.yaml}\nusage_stats: {enabled: false}\n";
 
 test("it prints the class of each setting of the file, the flags and the runtime file", async () => {
-  const runtime = "overrides:\n  a: {ingestion_rate: 5, ruler_max_rules_per_rule_group: 1}\n";
+  const runtime = "overrides:\n  a: {ingestion_rate: 5, max_active_series_per_user: 1}\n";
   const { code, out } = await check(
     { "m.yaml": main, "r.yaml": runtime },
     "m.yaml",
@@ -43,8 +43,8 @@ test("it prints the class of each setting of the file, the flags and the runtime
 Not applicable:
   no usage statistics are sent:
     usage_stats.enabled (m.yaml:2:24)
-  this version lacks the feature "ruler":
-    overrides.a.ruler_max_rules_per_rule_group (r.yaml:2:58)
+  this version lacks the feature "active series limit":
+    overrides.a.max_active_series_per_user (r.yaml:2:54)
 
 `,
   );

@@ -22,7 +22,7 @@ limits:
     - action: explode
     - regexp: x
   blocked_queries: everything
-# error: 1:9: target: "nothing" is not one of all, distributor, ingester, querier, query-frontend, store-gateway, compactor, sidecar, write, read, backend
+# error: 1:9: target: "nothing" is not one of all, distributor, ingester, querier, query-frontend, store-gateway, compactor, ruler, sidecar, write, read, backend
 # error: 2:23: multitenancy_enabled: "maybe" is not a boolean (true or false)
 # error: 4:21: server.http_listen_port: "eighty" is not a whole number
 # error: 5:29: server.http_server_read_timeout: "30" is not a duration (write it like 30s, 5m or 1h30m)

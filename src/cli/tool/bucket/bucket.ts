@@ -94,16 +94,17 @@ export async function bucketTool(
   const config = await configOf(serverWords, machine);
   const logger = messagesTo(machine.err);
   // The program that answers --help needs none of this.
-  const [{ openBucket }, { systemBucketMachine }, { Overrides }, { Registry }] = await Promise.all([
-    import("../../../app/open-bucket.ts"),
-    import("./system-bucket.ts"),
-    import("../../../config/overrides.ts"),
-    import("prom-client"),
-  ]);
+  const [{ openBlocksBucket }, { systemBucketMachine }, { Overrides }, { Registry }] =
+    await Promise.all([
+      import("../../../app/open-bucket.ts"),
+      import("./system-bucket.ts"),
+      import("../../../config/overrides.ts"),
+      import("prom-client"),
+    ]);
   // A tenant can have a key for encryption of its own.
   const limits = new Overrides(config, { ...machine, logger, registry: new Registry() });
   const bucketMachine = systemBucketMachine(machine, logger);
-  const opened = openBucket(config.storage, limits, bucketMachine);
+  const opened = openBlocksBucket(config, limits, bucketMachine);
   try {
     await limits.start();
     return await run({ bucket: opened.bucket, config, limits, logger }, bucketArguments, machine);

@@ -1,0 +1,138 @@
+/** Three members, each killed in turn: every evaluation is recorded, and every alert is one uninterrupted alert. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { Cluster } from "./harness/cluster.ts";
+import type { ClusterNode } from "./harness/cluster-node.ts";
+import { temporaryFolder } from "./harness/folder.ts";
+import { pollUntil } from "./harness/poll.ts";
+
+const TENANT = "ruled";
+const INTERVAL_MS = 1000;
+const TAKEOVER_MS = 15_000;
+/** With these names, each member owns at least one. */
+const GROUPS = ["a", "b", "c", "d", "e", "f", "g", "h"];
+
+interface Received {
+  readonly atMs: number;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly startsAt: string;
+  readonly endsAt: string;
+}
+
+interface Group {
+  readonly lastEvaluation: string;
+  readonly rules: readonly { readonly alerts?: readonly { readonly activeAt: string }[] }[];
+}
+
+async function groupsAt(node: ClusterNode): Promise<readonly Group[]> {
+  return ((await node.api(TENANT).get("rules")) as { groups: Group[] }).groups;
+}
+
+function evaluatedSince(
+  node: ClusterNode,
+  sinceMs: number,
+  timeoutMs: number,
+): Promise<readonly Group[]> {
+  const probe = async (): Promise<readonly Group[] | undefined> => {
+    const groups = await groupsAt(node);
+    const current = groups.filter(({ lastEvaluation }) => Date.parse(lastEvaluation) > sinceMs);
+    return current.length === GROUPS.length ? groups : undefined;
+  };
+  return pollUntil("every group is evaluated", timeoutMs, probe, 200);
+}
+
+const activeAts = (groups: readonly Group[]) =>
+  groups.map(({ rules }) => rules[1]?.alerts?.[0]?.activeAt);
+
+test("rules and alerts survive kill -9 of each member in turn", async (t) => {
+  const received: Received[] = [];
+  await using alertmanager = createServer((request, response) => {
+    text(request).then(
+      (body) => {
+        for (const alert of JSON.parse(body) as Received[])
+          received.push({ ...alert, atMs: Date.now() });
+        response.end();
+      },
+      () => response.destroy(),
+    );
+  });
+  await once(alertmanager.listen(0, "127.0.0.1"), "listening");
+  await using bucket = await temporaryFolder("ruler-bucket");
+  await using cluster = await Cluster.start({
+    all: 3,
+    flags: [
+      `-common.storage.filesystem.dir=${bucket.path}`,
+      `-ruler.alertmanager-url=http://127.0.0.1:${(alertmanager.address() as AddressInfo).port}`,
+      "-ruler.evaluation-delay-duration=0s",
+      "-ruler.resend-delay=5s",
+    ],
+  });
+  const first = cluster.nodes[0] as ClusterNode;
+  const samples = [{ timestampMs: Date.now(), value: 21 }];
+  assert.equal(
+    (await first.muninn.push(TENANT, [{ labels: { __name__: "input" }, samples }])).status,
+    200,
+  );
+  for (const name of GROUPS) {
+    const rules = [
+      { record: `recorded_${name}`, expr: "input * 2" },
+      { alert: name, expr: `recorded_${name} == 42`, for: "1s" },
+    ];
+    const body = JSON.stringify({ name, interval: `${INTERVAL_MS}ms`, rules });
+    const posted = await first.muninn.request("/prometheus/config/v1/rules/ns", {
+      method: "POST",
+      tenant: TENANT,
+      body,
+    });
+    assert.equal(posted.status, 202, posted.body);
+  }
+  const alerts = () => Map.groupBy(received, ({ labels }) => labels["alertname"]);
+  await pollUntil("every alert fires", 20_000, () =>
+    alerts().size === GROUPS.length ? true : undefined,
+  );
+  const before = activeAts(await groupsAt(first));
+
+  for (const [at, victim] of cluster.nodes.entries()) {
+    const survivor = cluster.nodes[(at + 1) % 3] as ClusterNode;
+    await pollUntil(`${victim.name} owns groups`, 10_000, async () =>
+      (await victim.metric("cortex_ruler_managers_total")) > 0 ? true : undefined,
+    );
+    await victim.kill();
+    const killedMs = Date.now();
+    assert.deepEqual(
+      activeAts(await groupsAt(survivor)),
+      before,
+      "the API responds with a ruler down",
+    );
+    await evaluatedSince(survivor, killedMs, TAKEOVER_MS);
+    const takenMs = Date.now();
+    await victim.start();
+    await cluster.settled();
+    t.diagnostic(
+      `${victim.name}: taken over in ${takenMs - killedMs} ms, back in ${Date.now() - takenMs} ms`,
+    );
+  }
+
+  const endMs = Date.now();
+  assert.deepEqual(activeAts(await evaluatedSince(first, endMs, TAKEOVER_MS)), before);
+  const recorded = await first.api(TENANT).samples('{__name__=~"recorded_.*"}[10m]', endMs);
+  assert.equal(recorded.size, GROUPS.length);
+  for (const [series, points] of recorded) {
+    const times = [...points.keys()];
+    const steps = times.slice(1).map((timeMs, at) => timeMs - (times[at] as number));
+    assert.deepEqual(new Set(steps), new Set([INTERVAL_MS]), series);
+    assert.ok((times.at(-1) as number) > endMs - INTERVAL_MS, series);
+    assert.deepEqual(new Set(points.values()), new Set([42]));
+  }
+  for (const [name, posts] of alerts()) {
+    assert.equal(new Set(posts.map(({ startsAt }) => startsAt)).size, 1, `${name} started once`);
+    for (const [at, { endsAt }] of posts.entries()) {
+      const nextMs = posts[at + 1]?.atMs ?? endMs;
+      assert.ok(Date.parse(endsAt) > nextMs, `${name} neither resolved nor expired`);
+    }
+  }
+});

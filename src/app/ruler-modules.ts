@@ -1,0 +1,200 @@
+/** The ruler of this process, and how any process reaches all rulers. */
+import { ActiveQueries } from "../api/active-queries.ts";
+import { queryApiMetrics } from "../api/metrics.ts";
+import { QueryHistory } from "../api/query-history.ts";
+import { registerApiRoutes } from "../api/routes.ts";
+import { rulesRoutes } from "../api/rules-routes.ts";
+import { instanceId } from "../cluster/ring-names.ts";
+import { instanceAddress } from "../cluster/rings.ts";
+import { RulerPool, rulerRoutes } from "../rpc/http/ruler-calls.ts";
+import type { RulerClient } from "../rpc/ruler.ts";
+import { AllRulers } from "../ruler/all-rulers.ts";
+import { registerConfigRoutes } from "../ruler/api/config-routes.ts";
+import { LiveIo } from "../ruler/eval/rule-io.ts";
+import { TenantMetrics } from "../ruler/metrics.ts";
+import { AlertNotifier } from "../ruler/notify/notifier.ts";
+import { Ruler } from "../ruler/ruler.ts";
+import { RulerRing } from "../ruler/ruler-ring.ts";
+import { BucketRules } from "../ruler/store/bucket-rules.ts";
+import { LocalRules } from "../ruler/store/local-rules.ts";
+import { StateStore } from "../ruler/store/state-store.ts";
+import { UndiciPoster } from "../sys/http-poster.ts";
+import { SeriesAppender } from "../write/series.ts";
+import { type Module, moduleOf } from "./module.ts";
+import { openBucket } from "./open-bucket.ts";
+import { querierOptions } from "./options.ts";
+import type { Parts } from "./parts.ts";
+import {
+  isRuleFederationOn,
+  notifierOptions,
+  ruleBucketOptions,
+  rulerOptions,
+} from "./ruler-options.ts";
+
+const module = moduleOf<Parts>();
+
+/** Base64 makes 255 characters of a file name, or with the rest of a key S3's 1,024. */
+const NAME_BYTES_MAX = { filesystem: 189, s3: 300 };
+const HOUR_MS = 3_600_000;
+
+/**
+ * Comes before the ingester. After a crash, the ring still has this ruler as ACTIVE, and the others
+ * would leave it its groups while it replays the WAL.
+ */
+export const rulerRingModule: Module<Parts> = module(
+  "rulerRing",
+  ["rings", "rpc"],
+  (context, { rings, rpc }) => {
+    const member = rings.shardingMember("ruler");
+    let entered = Promise.resolve();
+    const enter = async (): Promise<void> =>
+      member.enter(instanceAddress(context, "ruler", rpc.address));
+    const leave = (): Promise<void> => member.leave({ unregister: true });
+    return {
+      part: { activate: () => entered.then(() => member.ready()), leave },
+      start: () => {
+        entered = enter();
+        // `activate` reports a failure, which turns only the ruler off.
+        return entered.catch(() => undefined);
+      },
+      stop: leave,
+    };
+  },
+);
+
+export const rulerModules: readonly Module<Parts>[] = [
+  module("ruleSource", ["limits", "bucket"], ({ config, machine }, { limits, bucket }) => {
+    const { backend, local } = config.rulerStorage;
+    if (backend === "local") {
+      return { part: new LocalRules(local.directory, machine.fileSystem, limits) };
+    }
+    const storage = ruleBucketOptions(config);
+    const opened = openBucket(storage, limits, machine, 1);
+    const rules = bucket.instrumented(opened.bucket, "ruler-storage");
+    const part = new BucketRules(rules, machine.clock, NAME_BYTES_MAX[storage.backend]);
+    return { part, stop: () => opened.close(), discard: () => opened.close() };
+  }),
+
+  module(
+    "ruler",
+    [
+      "limits",
+      "bucket",
+      "deletedTenants",
+      "cluster",
+      "rings",
+      "rpc",
+      "appender",
+      "querier",
+      "ruleSource",
+      "rulerRing",
+    ],
+    ({ config, machine, registry }, parts) => {
+      const { limits, cluster, rings, rpc } = parts;
+      const { clock, fileSystem, random, network: dns } = machine;
+      const logger = machine.logger.child({ component: "ruler" });
+      const options = rulerOptions(config, machine.hostName);
+      const metrics = new TenantMetrics(registry);
+      const io = new LiveIo(
+        { ...config.ruler, federationEnabled: isRuleFederationOn(config) },
+        {
+          queries: parts.querier.querier,
+          appender: new SeriesAppender(parts.appender),
+          limits,
+          clock,
+          metrics,
+          oldMembers: () => rings.lackingHistograms,
+        },
+      );
+      const keptMs = Math.max(options.forOutageToleranceMs, options.maxCatchUpMs) + HOUR_MS;
+      const state = new StateStore(options.id, keptMs, {
+        bucket: parts.bucket.bucketFor("ruler"),
+        clock,
+        logger,
+        onFailure: () => metrics.stateFailures.inc(),
+      });
+      const http = machine.httpPoster ?? new UndiciPoster();
+      const notifierParts = { clock, random, logger, dns, http, fileSystem, registry };
+      const notifier = new AlertNotifier(notifierOptions(config, limits), notifierParts);
+      const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
+      const part = new Ruler(options, {
+        io,
+        state,
+        notifier,
+        source: parts.ruleSource,
+        deletedTenants: parts.deletedTenants,
+        limits,
+        clock,
+        logger,
+        metrics,
+        registry,
+        liveRulers: () => ring.live.map(({ instance }) => instance.id),
+        join: parts.rulerRing.activate,
+      });
+      rpc.serve(rulerRoutes(part));
+      const stop = async (): Promise<void> => {
+        await part.stop();
+        await Promise.all([parts.rulerRing.leave(), notifier.stop()]);
+      };
+      return { part, start: () => part.start(), stop };
+    },
+  ),
+
+  module(
+    "rulers",
+    ["cluster", "rings", "rpc", "ruler?"],
+    ({ config, machine, registry }, parts) => {
+      const { cluster, rings, rpc, ruler } = parts;
+      const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
+      const pool = new RulerPool(rpc.clientOptions, { clock: machine.clock, registry });
+      rings.ruler.onChange(() => {
+        pool.retain(new Set(rings.ruler.view.members.map(({ instance }) => instance.id)));
+      });
+      const own = instanceId("ruler", config, machine.hostName);
+      const clients = (): Map<string, RulerClient> => {
+        const all = new Map<string, RulerClient>(ruler && [[own, ruler]]);
+        for (const { instance } of ring.live) {
+          const { id: instanceId, address } = instance;
+          if (!all.has(instanceId)) all.set(instanceId, pool.clientFor({ instanceId, address }));
+        }
+        return all;
+      };
+      const part = new AllRulers({ clients, hasRulers: () => !ring.isEmpty });
+      return { part, stop: () => pool.close() };
+    },
+  ),
+];
+
+/** After `queryApi`, which serves the state of rules where there is one. */
+export const rulerApiModule: Module<Parts> = module(
+  "rulerApi",
+  ["http", "gate", "limits", "deletedTenants", "ruleSource", "ruler", "rulers", "queryApi?"],
+  ({ config, machine, registry }, parts) => {
+    const { http, gate, limits, deletedTenants, ruleSource: source, rulers } = parts;
+    const { prometheusHttpPrefix: prometheusPrefix } = config.server;
+    const options = {
+      prometheusPrefix,
+      enableApi: config.ruler.enableApi,
+      federationEnabled: isRuleFederationOn(config),
+      sourceTenantsMax: config.tenantFederation.maxTenants,
+    };
+    const onChange = (tenant: string): Promise<void> => rulers.sync(tenant);
+    http.routes((app) => {
+      registerConfigRoutes(app, options, {
+        source,
+        limits,
+        deletedTenants,
+        onChange,
+        gate: gate.hook,
+      });
+      if ("queryApi" in parts) return;
+      registerApiRoutes(app, { ...querierOptions(config), prometheusPrefix }, rulesRoutes(rulers), {
+        ...machine,
+        overview: { active: new ActiveQueries(machine), history: new QueryHistory() },
+        metrics: queryApiMetrics(registry),
+        onRequest: [gate.hook, app.requireTenant],
+      });
+    });
+    return { part: undefined };
+  },
+);

@@ -1,0 +1,98 @@
+/** From the configuration to what the ruler's parts take. */
+import { instanceId } from "../cluster/ring-names.ts";
+import type { Config } from "../config/config.ts";
+import type { AlertmanagerOverrides, LimitsSource } from "../model/limits.ts";
+import { labelsOfRecord } from "../ruler/eval/label-sets.ts";
+import type { AlertmanagerClientConfig, NotifierOptions } from "../ruler/notify/types.ts";
+import type { RulerOptions } from "../ruler/ruler.ts";
+import { sourceLink } from "../ruler/source-link.ts";
+
+const LOCAL_POLL_MS_MAX = 5_000;
+const DRAIN_TIMEOUT_MS = 5_000;
+
+export function runsRuler({ target, ruler }: Config): boolean {
+  return ruler.enabled && (target.includes("all") || target.includes("ruler"));
+}
+
+export function isRuleFederationOn({ ruler, tenantFederation }: Config): boolean {
+  return ruler.federationEnabled && tenantFederation.enabled;
+}
+
+/** Rule storage that names no bucket or directory is the bucket of the blocks, which all members share. */
+export function ruleBucketOptions({ rulerStorage, storage }: Config): Config["storage"] {
+  const { backend, s3, filesystem, storagePrefix } = rulerStorage;
+  if (backend !== "local" && (backend === "s3" ? s3.bucketName : filesystem.dir) !== "") {
+    return { backend, s3, filesystem, storagePrefix };
+  }
+  return { ...storage, storagePrefix: storagePrefix || storage.storagePrefix };
+}
+
+export function rulerOptions(config: Config, hostName: string): RulerOptions {
+  const { ruler, rulerStorage, server, auth } = config;
+  const scheme = server.httpTls.certFile === "" ? "http" : "https";
+  const ownUrl = `${scheme}://${hostName}:${server.httpListenPort}${server.pathPrefix}`;
+  const externalUrl = ruler.externalUrl || ownUrl;
+  const links = { ...auth, grafanaUrl: ruler.grafanaUrl, externalUrl };
+  const pollMsMax = rulerStorage.backend === "local" ? LOCAL_POLL_MS_MAX : Infinity;
+  return {
+    ...ruler,
+    id: instanceId("ruler", config, hostName),
+    pollIntervalMs: Math.min(ruler.pollIntervalMs, pollMsMax),
+    externalUrl,
+    linkTo: (plan, expr) => sourceLink(links, plan, expr),
+  };
+}
+
+export function notifierOptions(config: Config, limits: LimitsSource): NotifierOptions {
+  const { ruler } = config;
+  return {
+    refreshIntervalMs: ruler.alertmanagerRefreshIntervalMs,
+    queueCapacity: ruler.notificationQueueCapacity,
+    maxBatchSize: ruler.maxNotificationBatchSize,
+    timeoutMs: ruler.notificationTimeoutMs,
+    drainTimeoutMs: DRAIN_TIMEOUT_MS,
+    tenantConfig: (tenant) => {
+      const own = limits.forTenant(tenant);
+      const overrides = {
+        ...config.limits.rulerAlertmanagerClientConfig,
+        ...own.rulerAlertmanagerClientConfig,
+      };
+      return {
+        alertmanagerUrl: overrides.alertmanager_url || ruler.alertmanagerUrl,
+        client: overridden(ruler.alertmanagerClient, overrides),
+        externalLabels: labelsOfRecord(own.rulerExternalLabels),
+        alertRelabelConfigs: own.rulerAlertRelabelConfigs,
+        nameValidationScheme: own.nameValidationScheme,
+      };
+    },
+  };
+}
+
+function overridden(
+  base: Config["ruler"]["alertmanagerClient"],
+  own: AlertmanagerOverrides,
+): AlertmanagerClientConfig {
+  const { oauth2 = {} } = own;
+  return {
+    tlsEnabled: own.tls_enabled ?? base.tlsEnabled,
+    tlsCertPath: own.tls_cert_path ?? base.tlsCertPath,
+    tlsKeyPath: own.tls_key_path ?? base.tlsKeyPath,
+    tlsCaPath: own.tls_ca_path ?? base.tlsCaPath,
+    tlsServerName: own.tls_server_name ?? base.tlsServerName,
+    tlsInsecureSkipVerify: own.tls_insecure_skip_verify ?? base.tlsInsecureSkipVerify,
+    tlsCipherSuites: own.tls_cipher_suites ?? base.tlsCipherSuites,
+    tlsMinVersion: own.tls_min_version ?? base.tlsMinVersion,
+    basicAuthUsername: own.basic_auth_username ?? base.basicAuthUsername,
+    basicAuthPassword: own.basic_auth_password ?? base.basicAuthPassword,
+    bearerToken: own.bearer_token ?? base.bearerToken,
+    bearerTokenFile: own.bearer_token_file ?? base.bearerTokenFile,
+    proxyUrl: own.proxy_url ?? base.proxyUrl,
+    oauth2: {
+      clientId: oauth2.client_id ?? base.oauth2.clientId,
+      clientSecret: oauth2.client_secret ?? base.oauth2.clientSecret,
+      tokenUrl: oauth2.token_url ?? base.oauth2.tokenUrl,
+      scopes: oauth2.scopes?.split(",").filter((scope) => scope !== "") ?? base.oauth2.scopes,
+      endpointParams: oauth2.endpoint_params ?? base.oauth2.endpointParams,
+    },
+  };
+}

@@ -1,0 +1,31 @@
+/** Rule groups may share the bucket of the blocks, where their folder looks like a tenant's. */
+import type { Bucket, ListOptions } from "../objstore/bucket.ts";
+import { filteredRoot } from "../objstore/filtered.ts";
+import { isUlid } from "./layout.ts";
+
+export const RULES_FOLDER = "rules/";
+
+/**
+ * The same bucket, whose list of tenants lacks the folder of rule storage. A tenant of that name is
+ * listed once it has a block or a mark. `rulePrefix`: the storage prefix of rules.
+ */
+export function withoutRuleFolder(bucket: Bucket, rulePrefix: string): Bucket {
+  const folders = new Set([RULES_FOLDER, `${rulePrefix}/`]);
+  return filteredRoot(
+    bucket,
+    async (key, options) => folders.has(key) && !(await isTenant(bucket, key, options)),
+  );
+}
+
+async function isTenant(bucket: Bucket, folder: string, { signal }: ListOptions): Promise<boolean> {
+  const options = { delimiter: "/", ...(signal && { signal }) } as const;
+  for await (const { key } of bucket.list(folder, options)) {
+    const name = key.slice(folder.length, -1);
+    if (!isUlid(name) && name !== "markers") continue;
+    // The owner of rules may have such a name too, but has only folders below it.
+    for await (const inner of bucket.list(key, options)) {
+      if (!inner.key.endsWith("/")) return true;
+    }
+  }
+  return false;
+}

@@ -1,0 +1,67 @@
+/**
+ * Releases without a ruler accepted any value for Mimir's ruler settings, so none of them may stop
+ * a start: one that cannot be honoured turns the ruler off.
+ */
+import type { Fault } from "./fault.ts";
+import { configKeys } from "./key-table.ts";
+import { RULER_OFF } from "./mimir/classes.ts";
+import { mimirKeys } from "./mimir/names.ts";
+import type { Config } from "./schema.ts";
+import type { Setting, Settings, Unhonoured } from "./setting.ts";
+
+const COMMON = "common.storage.";
+/** Those that were checked before they had an effect. */
+const CHECKED_LIMITS =
+  /^limits\.ruler_(?:evaluation_delay_duration|max_rules?_[a-z_]+(?:group|tenant))$/;
+
+/** The class of an invalid value; undefined if it is an error. */
+export function toleratedValue(key: string, problem: string): Unhonoured["row"] | undefined {
+  if (key.startsWith("limits.ruler_")) {
+    const isMimirs = mimirKeys.has(key) || key === "limits.ruler_alertmanager_client_config";
+    if (!isMimirs || CHECKED_LIMITS.test(key)) return undefined;
+    return { verdict: "warned", reason: `a ruler limit is invalid: ${problem}` };
+  }
+  if (!/^ruler(?:_storage)?\./.test(key) || !mimirKeys.has(key)) return undefined;
+  return { verdict: "warned", reason: `${RULER_OFF}${problem}` };
+}
+
+/** `common.storage` also gives rule storage its values. */
+export function inheritedByRuler(settings: readonly Setting[]): Setting[] {
+  return settings.flatMap((setting) => {
+    if (!setting.key.startsWith(COMMON)) return [];
+    const option = configKeys.find(`ruler_storage.${setting.key.slice(COMMON.length)}`)?.option;
+    return option === undefined ? [] : [{ ...setting, option }];
+  });
+}
+
+export function turnsRulerOff({ unhonoured }: Settings): boolean {
+  return unhonoured.some(({ row }) => row.reason.startsWith(RULER_OFF));
+}
+
+/** Combinations with which the ruler cannot run. */
+export function rulerFaults({ rulerStorage, rulerRing }: Config, given: Settings): Fault[] {
+  const faults: Fault[] = [];
+  const add = (key: string, cause: string): void =>
+    void faults.push({ key, message: RULER_OFF + cause });
+  const { backend, s3, local } = rulerStorage;
+  if (backend === "local" && local.directory === "") {
+    add("ruler_storage.backend", "the local backend needs ruler_storage.local.directory");
+  }
+  if (backend === "s3" && s3.bucketName !== "" && s3.endpoint === "") {
+    add("ruler_storage.s3.bucket_name", "ruler_storage.s3.endpoint is not set");
+  }
+  const isOwn = ({ key }: Setting): boolean => key === "ruler_storage.backend";
+  if (
+    given.unhonoured.some(({ key }) => key === `${COMMON}backend`) &&
+    !given.settings.some(isOwn)
+  ) {
+    add(
+      `${COMMON}backend`,
+      "rule storage inherits an unsupported backend; set ruler_storage.backend",
+    );
+  }
+  if (rulerRing.heartbeatTimeoutMs <= rulerRing.heartbeatPeriodMs) {
+    add("ruler.ring.heartbeat_timeout", "it must be longer than ruler.ring.heartbeat_period");
+  }
+  return faults;
+}

@@ -1,0 +1,89 @@
+/** An instant vector as typed columns, which pass between threads without JSON. */
+import { OpError } from "../../base/errors.ts";
+import type { Work } from "../../base/work.ts";
+import { histogramOfRecord } from "../../kernel/host/histogram-record.ts";
+import type { HistogramRecord } from "../../kernel/host/histogram-row.ts";
+import type { Histogram } from "../../model/histogram.ts";
+import type { Label, Labels } from "../../model/labels.ts";
+import type { ResultData } from "./engine.ts";
+
+export interface PackedVector {
+  /** Each distinct label once. */
+  readonly names: readonly string[];
+  readonly texts: readonly string[];
+  /** Series i has the labels refs[offsets[i] .. offsets[i + 1]]. */
+  readonly refs: Uint32Array;
+  readonly offsets: Uint32Array;
+  readonly values: Float64Array;
+  /** By index, in place of the value. */
+  readonly histograms: ReadonlyMap<number, HistogramRecord>;
+}
+
+export interface Sample {
+  readonly labels: Labels;
+  readonly value: number | Histogram;
+}
+
+/** About what a series takes once it is unpacked, and each of its labels. */
+const SERIES_BYTES = 96;
+const LABEL_BYTES = 12;
+const SERIES_PER_STEP = 512;
+
+/** A scalar becomes one sample without labels. `checkSize` is told the size first, and may throw. */
+export function packVector(data: ResultData, checkSize: (bytes: number) => void): PackedVector {
+  if (data.kind === "scalar") {
+    const columns = { refs: new Uint32Array(0), offsets: new Uint32Array(2) };
+    const values = Float64Array.of(data.value);
+    return { names: [], texts: [], ...columns, values, histograms: new Map() };
+  }
+  if (data.kind !== "vector") {
+    throw new OpError("execution", "rule result is not a vector or scalar");
+  }
+  const names: string[] = [];
+  const texts: string[] = [];
+  const known = new Map<string, Map<string, number>>();
+  const refs: number[] = [];
+  const offsets = new Uint32Array(data.labels.length + 1);
+  let sizeBytes = SERIES_BYTES * data.labels.length;
+  for (const [at, set] of data.labels.entries()) {
+    for (const { name, value } of data.table.toLabels(set)) {
+      const ofName = known.get(name) ?? new Map<string, number>();
+      if (ofName.size === 0) known.set(name, ofName);
+      let ref = ofName.get(value);
+      if (ref === undefined) {
+        ref = names.length;
+        ofName.set(value, ref);
+        names.push(name);
+        texts.push(value.toWellFormed());
+        sizeBytes += name.length + value.length;
+      }
+      refs.push(ref);
+    }
+    offsets[at + 1] = refs.length;
+  }
+  const histograms = new Map<number, HistogramRecord>();
+  for (const [at, record] of data.histograms) {
+    // A view would take its whole buffer along.
+    histograms.set(at, Uint8Array.from(record));
+    sizeBytes += record.length;
+  }
+  checkSize(sizeBytes + LABEL_BYTES * refs.length);
+  const values = data.values.slice(0, data.labels.length);
+  return { names, texts, refs: Uint32Array.from(refs), offsets, values, histograms };
+}
+
+export function* unpackVector(vector: PackedVector): Work<Sample[]> {
+  const { names, texts, refs, offsets, values, histograms } = vector;
+  const pairs: Label[] = [];
+  const samples: Sample[] = [];
+  for (let at = 0; at < values.length; at++) {
+    if (at % SERIES_PER_STEP === SERIES_PER_STEP - 1) yield;
+    const labels: Label[] = [];
+    for (const ref of refs.subarray(offsets[at], offsets[at + 1])) {
+      labels.push((pairs[ref] ??= { name: names[ref]!, value: texts[ref]! }));
+    }
+    const record = histograms.get(at);
+    samples.push({ labels, value: record === undefined ? values[at]! : histogramOfRecord(record) });
+  }
+  return samples;
+}

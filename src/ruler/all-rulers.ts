@@ -1,0 +1,62 @@
+/** All rulers as one, for any process that serves the API. */
+import { errorMessage, OpError } from "../base/errors.ts";
+import type { GroupStatus, RuleFilter, RuleGroups, RulesService } from "../query/rules-service.ts";
+import type { RulerClient, StatusResponse } from "../rpc/ruler.ts";
+
+export interface AllRulersDependencies {
+  /** The live rulers by id, that of this process first. */
+  readonly clients: () => ReadonlyMap<string, RulerClient>;
+  /** False: the cluster has no ruler, so there are no rules. */
+  readonly hasRulers: () => boolean;
+}
+
+export class AllRulers implements RulesService {
+  readonly #deps: AllRulersDependencies;
+
+  constructor(deps: AllRulersDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Groups that no ruler reports are filled in from storage, with a warning. */
+  async groups(tenant: string, filter: RuleFilter, signal: AbortSignal): Promise<RuleGroups> {
+    const clients = [...this.#deps.clients()];
+    if (clients.length === 0 && !this.#deps.hasRulers()) return { groups: [], warnings: [] };
+    const failures: string[] = [];
+    const responses: { readonly client: RulerClient; readonly response: StatusResponse }[] = [];
+    const results = await Promise.allSettled(
+      clients.map(([, client]) => client.status(tenant, { filter }, signal)),
+    );
+    for (const [at, [id, client]] of clients.entries()) {
+      const result = results[at];
+      if (result?.status === "fulfilled") responses.push({ client, response: result.value });
+      else failures.push(`${id}: ${errorMessage(result?.reason)}`);
+    }
+    const [first] = responses;
+    if (first === undefined) {
+      const text = failures.length === 0 ? "no ruler is alive" : failures.join("; ");
+      throw new OpError("ruler-unavailable", `the state of rules is not available: ${text}`);
+    }
+    const found = new Map<string, GroupStatus>();
+    for (const { id, status } of responses.flatMap(({ response }) => response.groups)) {
+      // During a hand-over two rulers may report a group.
+      if (status.lastEvaluation >= (found.get(id)?.lastEvaluation ?? "")) found.set(id, status);
+    }
+    const warnings = [...first.response.problems];
+    if (first.response.ids.some((id) => !found.has(id))) {
+      const rest = await first.client.status(tenant, { filter, known: [...found.keys()] }, signal);
+      for (const { id, status } of rest.groups) found.set(id, status);
+      if (failures.length > 0) {
+        const text = `${rest.groups.length} rule groups are shown as they were last stored, because rulers do not respond`;
+        warnings.push(`${text}: ${failures.join("; ")}`);
+      }
+    }
+    return { groups: [...found.values()], warnings };
+  }
+
+  /** Tells every ruler that the tenant's groups have changed. One that misses it finds out at its next poll. */
+  async sync(tenant: string): Promise<void> {
+    await Promise.allSettled(
+      Array.from(this.#deps.clients().values(), (client) => client.sync(tenant)),
+    );
+  }
+}

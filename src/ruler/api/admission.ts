@@ -1,0 +1,76 @@
+/** Whether a valid group may be stored: the tenant's limits and the caller's rights. */
+import { formatDuration } from "../../base/duration.ts";
+import { OpError } from "../../base/errors.ts";
+import { ALL_TENANTS, type Caller } from "../../http/auth/credentials-file.ts";
+import { parseTenant } from "../../http/tenancy.ts";
+import type { Limits } from "../../model/limits.ts";
+import { FEDERATION_OFF } from "../eval/rule-io.ts";
+import type { RuleGroup } from "../rules/types.ts";
+import { subjectText } from "../rules/validate.ts";
+import type { StoredGroup } from "../store/source.ts";
+
+export interface AdmissionOptions {
+  readonly federationEnabled: boolean;
+  /** 0: unlimited. */
+  readonly sourceTenantsMax: number;
+}
+
+function refusal(group: RuleGroup, cause: string): OpError {
+  return new OpError("rule-group-invalid", `${subjectText(group.name)}: ${cause}`);
+}
+
+/** `caller`: undefined without authentication. */
+export function checkSources(
+  group: RuleGroup,
+  caller: Caller | undefined,
+  options: AdmissionOptions,
+): void {
+  const sources = new Set(group.sourceTenants);
+  if (sources.size === 0) return;
+  if (!options.federationEnabled) throw refusal(group, FEDERATION_OFF);
+  if (options.sourceTenantsMax > 0 && sources.size > options.sourceTenantsMax) {
+    throw refusal(group, `${sources.size} source_tenants exceed -tenant-federation.max-tenants`);
+  }
+  for (const source of sources) {
+    const parsed = parseTenant(source);
+    if (parsed.kind === "invalid") throw refusal(group, `source_tenants: ${parsed.message}`);
+    if (caller === undefined) continue;
+    const isFor = caller.tenants.has(ALL_TENANTS) || caller.tenants.has(source);
+    if (isFor && caller.scopes.has("read")) continue;
+    const text = `the credential "${caller.name}" may not read the source tenant ${JSON.stringify(source)}`;
+    throw new OpError("forbidden", text);
+  }
+}
+
+/** `existing`: all of the tenant's groups. Replacing one is allowed at the limit. */
+export function checkLimits(
+  namespace: string,
+  group: RuleGroup,
+  existing: readonly StoredGroup[],
+  limits: Limits,
+): void {
+  const limitOf = (byNamespace: Readonly<Record<string, number>>, usual: number): number =>
+    Object.hasOwn(byNamespace, namespace) ? (byNamespace[namespace] as number) : usual;
+  const rulesMax = limitOf(
+    limits.rulerMaxRulesPerRuleGroupByNamespace,
+    limits.rulerMaxRulesPerRuleGroup,
+  );
+  if (rulesMax > 0 && group.rules.length > rulesMax) {
+    const text = `per-user rules per rule group limit (limit: ${rulesMax} actual: ${group.rules.length}) exceeded; see -ruler.max-rules-per-rule-group`;
+    throw refusal(group, text);
+  }
+  const groupsMax = limitOf(
+    limits.rulerMaxRuleGroupsPerTenantByNamespace,
+    limits.rulerMaxRuleGroupsPerTenant,
+  );
+  const isNew = !existing.some((one) => one.namespace === namespace && one.name === group.name);
+  if (isNew && groupsMax > 0 && existing.length >= groupsMax) {
+    const text = `per-user rule groups limit (limit: ${groupsMax} actual: ${existing.length + 1}) exceeded; see -ruler.max-rule-groups-per-tenant`;
+    throw refusal(group, text);
+  }
+  const minMs = limits.rulerMinRuleEvaluationIntervalMs;
+  if (group.intervalMs > 0 && group.intervalMs < minMs) {
+    const text = `its interval of ${formatDuration(group.intervalMs)} is less than -ruler.min-rule-evaluation-interval (${formatDuration(minMs)})`;
+    throw refusal(group, text);
+  }
+}

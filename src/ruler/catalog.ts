@@ -1,0 +1,160 @@
+/** The rule groups of all tenants, kept current. Every ruler has all of them, so a takeover reads none. */
+import { type Clock, every, type Timer } from "../base/clock.ts";
+import { errorMessage } from "../base/errors.ts";
+import type { Logger } from "../base/logger.ts";
+import { Serial } from "../base/serial.ts";
+import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
+import type { TenantMetrics } from "./metrics.ts";
+import type { RuleSource, TenantRules } from "./store/source.ts";
+
+export interface CatalogDependencies {
+  readonly source: RuleSource;
+  readonly deletedTenants: Pick<DeletedTenants, "isDeleting" | "onRefresh">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: TenantMetrics;
+  /** `tenant`: the only one whose groups may have changed. */
+  readonly onChange: (tenant?: string) => void;
+  readonly onTenantDeleted: (tenant: string) => Promise<void>;
+}
+
+/** Until the first listing succeeds, no rules run at all. */
+const FIRST_RETRY_MS = 5_000;
+
+export class Catalog {
+  readonly #pollIntervalMs: number;
+  readonly #deps: CatalogDependencies;
+  /** One read at a time, so that an older listing never replaces a newer one. */
+  readonly #reads = new Serial();
+  readonly #waiting = new Map<string, Promise<void>>();
+  readonly #stopped = new AbortController();
+  readonly #tenants = new Map<string, TenantRules>();
+  #isLoaded = false;
+  #failure: string | undefined;
+  #timer: Timer | undefined;
+
+  constructor(pollIntervalMs: number, deps: CatalogDependencies) {
+    this.#pollIntervalMs = pollIntervalMs;
+    this.#deps = deps;
+  }
+
+  get tenants(): ReadonlyMap<string, TenantRules> {
+    return this.#tenants;
+  }
+
+  get isLoaded(): boolean {
+    return this.#isLoaded;
+  }
+
+  /** Why the last listing failed. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  /** Resolves after the first attempt. */
+  async start(): Promise<void> {
+    const { clock, deletedTenants } = this.#deps;
+    deletedTenants.onRefresh(async () => void this.#dropDeleted());
+    await this.#poll("initial");
+    if (this.#stopped.signal.aborted) return;
+    this.#timer = this.#isLoaded
+      ? every(clock, this.#pollIntervalMs, () => this.#poll("periodic"))
+      : this.#retryLater();
+  }
+
+  #retryLater(): Timer {
+    const { clock } = this.#deps;
+    const retries = every(clock, Math.min(FIRST_RETRY_MS, this.#pollIntervalMs), async () => {
+      await this.#poll("initial");
+      if (!this.#isLoaded || this.#stopped.signal.aborted) return;
+      retries.cancel();
+      this.#timer = every(clock, this.#pollIntervalMs, () => this.#poll("periodic"));
+    });
+    return retries;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#stopped.abort();
+  }
+
+  /** Reads one tenant's groups now. Never rejects. Calls that are waiting share one read. */
+  refresh(tenant: string): Promise<void> {
+    const { source, onChange } = this.#deps;
+    const read =
+      this.#waiting.get(tenant) ??
+      this.#read("api-change", async (signal) => {
+        this.#waiting.delete(tenant);
+        await this.#take(tenant, await source.load(tenant, signal));
+        onChange(tenant);
+      });
+    this.#waiting.set(tenant, read);
+    return read;
+  }
+
+  #poll(reason: "initial" | "periodic"): Promise<void> {
+    const { source, onChange } = this.#deps;
+    return this.#read(reason, async (signal) => {
+      const loaded = await source.loadAll(signal);
+      for (const tenant of new Set([...this.#tenants.keys(), ...loaded.keys()])) {
+        await this.#take(tenant, loaded.get(tenant));
+      }
+      this.#isLoaded = true;
+      this.#failure = undefined;
+      onChange();
+    });
+  }
+
+  async #dropDeleted(): Promise<void> {
+    for (const tenant of this.#tenants.keys()) {
+      if (await this.#isDeleting(tenant)) await this.refresh(tenant);
+    }
+  }
+
+  /** If the bucket cannot tell, the rules stay. */
+  #isDeleting(tenant: string): Promise<boolean> {
+    return this.#deps.deletedTenants.isDeleting(tenant).catch(() => false);
+  }
+
+  async #take(tenant: string, rules: TenantRules | undefined): Promise<void> {
+    const { source, logger, onTenantDeleted } = this.#deps;
+    const before = this.#tenants.get(tenant);
+    if (rules === undefined || rules.groups.length + rules.problems.length === 0) {
+      this.#tenants.delete(tenant);
+    } else if (await this.#isDeleting(tenant)) {
+      this.#tenants.delete(tenant);
+      const groups = await source.writer?.remove(tenant);
+      if (groups !== undefined)
+        logger.info({ tenant, groups }, "rules of a deleted tenant deleted");
+      if (groups !== undefined || before !== undefined) await onTenantDeleted(tenant);
+    } else {
+      this.#tenants.set(tenant, rules);
+      const known = new Set(before?.problems.map(({ message }) => message));
+      for (const { message } of rules.problems.filter((one) => !known.has(one.message))) {
+        logger.warn(
+          { tenant, problem: message },
+          "cannot load rules; their last good version stays",
+        );
+      }
+    }
+  }
+
+  #read(reason: string, read: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { clock, logger, metrics } = this.#deps;
+    const { signal } = this.#stopped;
+    return this.#reads.run(async () => {
+      if (signal.aborted) return;
+      const startMs = clock.monotonicMs();
+      metrics.syncs.inc({ reason });
+      try {
+        await read(signal);
+      } catch (err) {
+        if (signal.aborted) return;
+        metrics.failedSyncs.inc();
+        if (this.#failure === undefined) logger.warn({ err }, "cannot read rule storage");
+        this.#failure = errorMessage(err);
+      }
+      metrics.syncDuration.observe((clock.monotonicMs() - startMs) / 1000);
+    });
+  }
+}

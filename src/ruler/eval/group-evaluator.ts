@@ -1,0 +1,339 @@
+/** Evaluates the rules of one group at given times. When, and who is told, is the runner's matter. */
+import type { Clock } from "../../base/clock.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
+import { pause } from "../../base/turns.ts";
+import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import type { Sample } from "../../promql/engine/result-vector.ts";
+import { quoteGo } from "../../promql/syntax/go-text.ts";
+import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
+import type { AlertState } from "../store/state-format.ts";
+import type { Match } from "./alerts.ts";
+import { labelsKey } from "./label-sets.ts";
+import { isTransient, type Point, type RuleIo, reasonOf } from "./rule-io.ts";
+import { type Pace, RuleState, ruleKey } from "./rule-state.ts";
+
+export interface EvaluatorDependencies {
+  readonly io: RuleIo;
+  readonly clock: Clock;
+  readonly externalUrl: string;
+  /** After each evaluation of a rule. `failure`: undefined if it succeeded. */
+  readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
+}
+
+export interface Attempt {
+  readonly timeMs: number;
+  readonly signal: AbortSignal;
+  /** Asked after the transient failure of a rule that was healthy: waits, and says whether to try again. */
+  readonly shouldRetry: () => Promise<boolean>;
+}
+
+/** Other than "done": every rule failed for a transient reason, so the time can be evaluated again. */
+export type GroupOutcome = "done" | "unreadable" | "unwritable";
+
+/** What one attempt at a rule has come to so far. */
+interface Step {
+  isRead: boolean;
+  samples: number;
+  readonly warnings: string[];
+}
+
+const SLICE_MS = 2;
+const LOOKBACK_MS = 5 * 60_000;
+
+export class GroupEvaluator {
+  #plan: GroupPlan;
+  #rules: readonly RuleState[] = [];
+  readonly #deps: EvaluatorDependencies;
+  /** Series of removed rules, which the next evaluation marks stale. */
+  #orphans: readonly Labels[] = [];
+  #changes = 0;
+  #isRestored = false;
+
+  constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
+    this.#plan = plan;
+    this.#deps = deps;
+    this.update(plan);
+  }
+
+  get plan(): GroupPlan {
+    return this.#plan;
+  }
+
+  get rules(): readonly RuleState[] {
+    return this.#rules;
+  }
+
+  /** Differs whenever `alertState` has changed in a way that must be stored. */
+  get alertsVersion(): string {
+    return `${this.#changes}/${this.#rules.reduce((sum, { alerts }) => sum + alerts.version, 0)}`;
+  }
+
+  /** All series that are not marked stale. */
+  get series(): Labels[] {
+    return this.#rules.flatMap(({ series }) => [...series.values()]).concat(this.#orphans);
+  }
+
+  /** Not during an evaluation. */
+  update(plan: GroupPlan): void {
+    const before = Map.groupBy(this.#rules, ({ rule }) => ruleKey(rule));
+    this.#rules = plan.rules.map((rule) => {
+      const state = before.get(ruleKey(rule))?.shift() ?? new RuleState(rule);
+      state.rule = rule;
+      return state;
+    });
+    const removed = [...before.values()].flat();
+    this.#orphans = this.#orphans.concat(removed.flatMap(({ series }) => [...series.values()]));
+    this.#plan = plan;
+    this.#changes++;
+  }
+
+  /** Undefined if there are no alerts. */
+  alertState(evaluatedAtMs: number): AlertState | undefined {
+    const rules = this.#rules
+      .filter(({ rule }) => rule.kind === "alert")
+      .map(({ rule: { name, labels }, alerts }) => ({ name, labels, alerts: alerts.all }));
+    return rules.some(({ alerts }) => alerts.length > 0) ? { evaluatedAtMs, rules } : undefined;
+  }
+
+  /** Takes over the alerts as they were at `timeMs`. Undefined: there were none. */
+  restore(state: AlertState | undefined, timeMs: number): void {
+    const stored = Map.groupBy(state?.rules ?? [], (rule) => ruleKey({ ...rule, kind: "alert" }));
+    for (const one of this.#rules) {
+      if (one.rule.kind !== "alert") continue;
+      one.alerts.restore(stored.get(ruleKey(one.rule))?.shift()?.alerts ?? []);
+      one.alertsAtMs = timeMs;
+      one.series = new Map(one.alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
+    }
+    this.#isRestored = true;
+  }
+
+  /** Learns which series the recording rules wrote at an earlier time, so that they can be marked stale. */
+  async recall(timeMs: number, signal: AbortSignal): Promise<void> {
+    for (const state of this.#rules.filter(({ rule }) => rule.kind === "record")) {
+      // After a failure they end with the lookback instead.
+      const recorded = await this.#peek(state, timeMs, signal).catch(
+        () => new Map<string, Sample>(),
+      );
+      state.series = new Map([...recorded].map(([key, { labels }]) => [key, labels]));
+    }
+  }
+
+  /** Whether the first rule can be read at this time. Changes nothing. */
+  async isReadable(timeMs: number, signal: AbortSignal): Promise<boolean> {
+    try {
+      for (const state of this.#rules.slice(0, 1)) await this.#peek(state, timeMs, signal);
+      return true;
+    } catch (error) {
+      return !isTransient(error);
+    }
+  }
+
+  #peek(state: RuleState, timeMs: number, signal: AbortSignal): Promise<Map<string, Sample>> {
+    const { io } = this.#deps;
+    const { stored, offsetMs } = this.#plan;
+    return io.inTurn(stored.tenant, signal, async () => {
+      const request = { query: state.rule.expr, timeMs: timeMs - offsetMs };
+      return await state.record(
+        (await io.query(stored, request, signal)).samples,
+        this.#pace(signal),
+      );
+    });
+  }
+
+  /** Rules run in order, and each sees what the earlier ones wrote. Rejects only if the signal aborts. */
+  async evaluate(attempt: Attempt): Promise<GroupOutcome> {
+    const outcomes = new Set<GroupOutcome>();
+    for (const state of this.#rules) {
+      if (state.rule.kind === "alert" && attempt.timeMs <= state.alertsAtMs) outcomes.add("done");
+      else outcomes.add(await this.#evaluateRule(state, attempt));
+    }
+    if (outcomes.size > 0 && !outcomes.has("done")) {
+      return outcomes.has("unwritable") ? "unwritable" : "unreadable";
+    }
+    this.#isRestored = true;
+    await this.#markOrphans(attempt.timeMs);
+    return "done";
+  }
+
+  async #evaluateRule(state: RuleState, attempt: Attempt): Promise<GroupOutcome> {
+    const { io, clock, onRule } = this.#deps;
+    const { timeMs, signal } = attempt;
+    for (;;) {
+      const step: Step = { isRead: false, samples: 0, warnings: [] };
+      let startMs = clock.monotonicMs();
+      const failure = await io
+        .inTurn(this.#plan.stored.tenant, signal, async () => {
+          startMs = clock.monotonicMs();
+          await this.#run(state, attempt, step);
+        })
+        .then(
+          () => undefined,
+          (error: unknown) => ({ error }),
+        );
+      signal.throwIfAborted();
+      const isPassing = failure !== undefined && isTransient(failure.error);
+      // A notification does not wait for the write of ALERTS.
+      const hasAlerted = step.isRead && state.rule.kind === "alert";
+      const wasHealthy = state.last?.error === undefined;
+      if (isPassing && !hasAlerted && wasHealthy && (await attempt.shouldRetry())) continue;
+      const { samples, warnings } = step;
+      const error = failure && errorMessage(failure.error);
+      state.last = { timeMs, durationMs: clock.monotonicMs() - startMs, samples, warnings, error };
+      state.isNotifying = hasAlerted || isPassing;
+      onRule(state, failure && reasonOf(failure.error));
+      if (!isPassing || hasAlerted) return "done";
+      return step.isRead ? "unwritable" : "unreadable";
+    }
+  }
+
+  async #run(state: RuleState, attempt: Attempt, step: Step): Promise<void> {
+    const { io } = this.#deps;
+    const { stored, offsetMs, limit } = this.#plan;
+    const { signal } = attempt;
+    const timeMs = attempt.timeMs - offsetMs;
+    const result = await io.query(stored, { query: state.rule.expr, timeMs }, signal);
+    for (const warning of result.warnings) step.warnings.push(warning);
+    let output: Map<string, Sample>;
+    if (state.rule.kind === "alert") {
+      await this.#alert(state, result.samples, attempt, step);
+      output = new Map(state.alerts.samples().map((sample) => [labelsKey(sample.labels), sample]));
+    } else {
+      output = await state.record(result.samples, this.#pace(signal));
+      if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
+    }
+    step.isRead = true;
+    step.samples = output.size;
+    const points: Point[] = [...output.values()];
+    for (const [key, labels] of state.series) {
+      if (!output.has(key)) points.push({ labels, value: "stale" });
+    }
+    const series = new Map<string, Labels>();
+    for (const [key, { labels }] of output) series.set(key, labels);
+    signal.throwIfAborted();
+    try {
+      for (const warning of await io.write(stored.tenant, points, timeMs))
+        step.warnings.push(warning);
+    } catch (error) {
+      // Some samples may be stored, and some stale markers not.
+      if (isTransient(error)) for (const [key, labels] of state.series) series.set(key, labels);
+      throw error;
+    } finally {
+      state.series = series;
+    }
+  }
+
+  async #alert(
+    state: RuleState,
+    samples: readonly Sample[],
+    attempt: Attempt,
+    step: Step,
+  ): Promise<void> {
+    const { io, externalUrl } = this.#deps;
+    const { stored, limit, externalLabels } = this.#plan;
+    const { timeMs, signal } = attempt;
+    const checkLimit = (count: number): void => {
+      if (limit === 0 || count <= limit) return;
+      state.alerts.clear();
+      throw overLimit(limit, count, "alerts");
+    };
+    checkLimit(samples.length);
+    const query = async (expr: string): Promise<readonly Sample[]> =>
+      (await io.query(stored, { query: expr, timeMs }, signal)).samples;
+    const matches = await state.match(
+      samples,
+      { externalLabels, externalUrl, timeMs, query },
+      { pace: this.#pace(signal), warnings: step.warnings },
+    );
+    if (!this.#isRestored && matches.length > 0) await this.#adopt(state, matches, attempt);
+    signal.throwIfAborted();
+    state.alerts.advance(state.rule, matches, timeMs);
+    state.alertsAtMs = timeMs;
+    checkLimit(state.alerts.active.length);
+  }
+
+  /** Without stored state, as after a move from Mimir or Prometheus, alerts continue from ALERTS_FOR_STATE. */
+  async #adopt(state: RuleState, matches: readonly Match[], attempt: Attempt): Promise<void> {
+    const { stored, offsetMs, intervalMs } = this.#plan;
+    const { name, forMs } = state.rule;
+    const request = {
+      query: `ALERTS_FOR_STATE{alertname=${quoteGo(name)}}`,
+      timeMs: attempt.timeMs - offsetMs,
+      lookbackMs: Math.max(LOOKBACK_MS, 2 * intervalMs),
+    };
+    const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
+    const found = await this.#deps.io.query(own, request, attempt.signal).catch(() => undefined);
+    const seconds = new Map(
+      found?.samples.map(({ labels, value }) => [
+        labelsKey(labels.filter((label) => label.name !== METRIC_NAME)),
+        value,
+      ]),
+    );
+    state.alerts.restore(
+      matches.flatMap((match) => {
+        const value = seconds.get(labelsKey(match.labels));
+        const wholeMs = typeof value === "number" ? Math.floor(value) * 1000 : Number.NaN;
+        // The series has whole seconds. If it is ours, the exact time is an evaluation time.
+        const activeAtMs = Math.max(
+          wholeMs,
+          evaluationTimeMs(this.#plan, Math.min(wholeMs + 999, attempt.timeMs)),
+        );
+        if (!(activeAtMs > 0 && activeAtMs <= attempt.timeMs)) return [];
+        const firedAtMs = activeAtMs + Math.ceil(forMs / intervalMs) * intervalMs;
+        return [
+          { ...match, activeAtMs, firedAtMs: firedAtMs <= attempt.timeMs ? firedAtMs : undefined },
+        ];
+      }),
+    );
+  }
+
+  async #markOrphans(timeMs: number): Promise<void> {
+    if (this.#orphans.length === 0) return;
+    const ended = this.#orphans.filter((labels) => {
+      const key = labelsKey(labels);
+      return !this.#rules.some(({ series }) => series.has(key));
+    });
+    this.#orphans = [];
+    await this.#markStale(ended, timeMs - this.#plan.offsetMs);
+  }
+
+  /** Some time after the group was removed: marks its series stale, unless another group continues them. */
+  async retire(lastTimeMs: number, nowMs: number, signal: AbortSignal): Promise<void> {
+    const { io } = this.#deps;
+    const { stored, offsetMs } = this.#plan;
+    const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
+    const lastSampleMs = lastTimeMs - offsetMs;
+    const byName = Map.groupBy(this.series, (labels) => labelValue(labels, METRIC_NAME));
+    for (const [name, series] of byName) {
+      await io.inTurn(stored.tenant, signal, async () => {
+        const query = `{${METRIC_NAME}=${quoteGo(name)}}`;
+        const request = { query, timeMs: nowMs, lookbackMs: nowMs - lastSampleMs };
+        const { samples } = await io.query(own, request, signal);
+        const continued = new Set(samples.map(({ labels }) => labelsKey(labels)));
+        const ended = series.filter((labels) => !continued.has(labelsKey(labels)));
+        await this.#markStale(ended, lastSampleMs + this.#plan.intervalMs);
+      });
+    }
+  }
+
+  /** If it fails, the series end with the lookback instead. */
+  async #markStale(series: readonly Labels[], timeMs: number): Promise<void> {
+    const points = series.map((labels): Point => ({ labels, value: "stale" }));
+    await this.#deps.io.write(this.#plan.stored.tenant, points, timeMs).catch(() => undefined);
+  }
+
+  #pace(signal: AbortSignal): Pace {
+    const { clock } = this.#deps;
+    let sinceMs = clock.monotonicMs();
+    return () => {
+      signal.throwIfAborted();
+      if (clock.monotonicMs() - sinceMs < SLICE_MS) return undefined;
+      return pause(clock).then(() => {
+        sinceMs = clock.monotonicMs();
+      });
+    };
+  }
+}
+
+function overLimit(limit: number, count: number, what: "series" | "alerts"): OpError {
+  return new OpError("execution", `exceeded limit of ${limit} with ${count} ${what}`);
+}

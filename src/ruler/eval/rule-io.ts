@@ -1,0 +1,193 @@
+/** The queries and writes of rules, with the limits that apply to them. */
+import type { Clock } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
+import { QueryGate } from "../../base/query-gate.ts";
+import { answerFor } from "../../http/errors.ts";
+import { parseTenant } from "../../http/tenancy.ts";
+import type { Histogram } from "../../model/histogram.ts";
+import { formatLabels, type Labels } from "../../model/labels.ts";
+import type { Limits, LimitsSource } from "../../model/limits.ts";
+import { newQueryStats } from "../../query/stats.ts";
+import type { VectorRequest, VectorResult, VectorService } from "../../query/vector-service.ts";
+import type { SeriesAppender, TypedSeries } from "../../write/series.ts";
+import type { TenantMetrics } from "../metrics.ts";
+import type { StoredGroup } from "../store/source.ts";
+
+export interface Point {
+  readonly labels: Labels;
+  readonly value: number | Histogram | "stale";
+}
+
+/** All that evaluation needs from outside. */
+export interface RuleIo {
+  query(group: StoredGroup, request: VectorRequest, signal: AbortSignal): Promise<VectorResult>;
+  /** Returns warnings. Rejects if a point was refused; the others may be stored. */
+  write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
+  /** Runs one rule when it is the tenant's turn. */
+  inTurn<Result>(tenant: string, signal: AbortSignal, run: () => Promise<Result>): Promise<Result>;
+}
+
+export interface LiveIoOptions {
+  readonly maxConcurrent: number;
+  readonly federationEnabled: boolean;
+  readonly writeEnabled: boolean;
+}
+
+export interface LiveIoDependencies {
+  readonly queries: VectorService;
+  readonly appender: Pick<SeriesAppender, "append">;
+  readonly limits: LimitsSource;
+  readonly clock: Clock;
+  readonly metrics: TenantMetrics;
+  /** Members that would lose native histograms. */
+  readonly oldMembers: () => readonly string[];
+}
+
+export const FEDERATION_OFF: string =
+  "source_tenants needs -ruler.tenant-federation.enabled and -tenant-federation.enabled";
+
+export class LiveIo implements RuleIo {
+  readonly #options: LiveIoOptions;
+  readonly #deps: LiveIoDependencies;
+  readonly #gate: QueryGate;
+
+  constructor(options: LiveIoOptions, deps: LiveIoDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    // A group waits with one rule at a time, so the number of groups bounds the queue.
+    const unbounded = { waitingPerTenantMax: Infinity, waitingMax: Infinity };
+    this.#gate = new QueryGate({
+      concurrentMax: options.maxConcurrent,
+      guestPlaces: 1,
+      ...unbounded,
+    });
+  }
+
+  async inTurn<Result>(
+    tenant: string,
+    signal: AbortSignal,
+    run: () => Promise<Result>,
+  ): Promise<Result> {
+    const leave = await this.#gate.enter(tenant, signal);
+    return await run().finally(leave);
+  }
+
+  async query(
+    group: StoredGroup,
+    request: VectorRequest,
+    signal: AbortSignal,
+  ): Promise<VectorResult> {
+    const { queries, metrics, clock } = this.#deps;
+    const user = { user: group.tenant };
+    const stats = newQueryStats();
+    const startMs = clock.monotonicMs();
+    metrics.queries.inc(user);
+    try {
+      const result = await queries.vector(this.#sourceOf(group), request, signal, stats);
+      if (stats.fetchedSeries === 0 && !signal.aborted) metrics.emptyQueries.inc(user);
+      return result;
+    } catch (error) {
+      if (!signal.aborted) metrics.failedQueries.inc({ ...user, reason: reasonOf(error) });
+      throw error;
+    } finally {
+      if (!signal.aborted) metrics.querySeconds.inc(user, (clock.monotonicMs() - startMs) / 1000);
+    }
+  }
+
+  #sourceOf({ tenant, group: { sourceTenants } }: StoredGroup): string {
+    if (sourceTenants.length === 0) return tenant;
+    if (!this.#options.federationEnabled) throw new OpError("execution", FEDERATION_OFF);
+    const invalid = sourceTenants.find((name) => parseTenant(name).kind !== "tenant");
+    if (invalid !== undefined) {
+      throw new OpError("execution", `the source tenant ${JSON.stringify(invalid)} is invalid`);
+    }
+    const names = [...new Set(sourceTenants)].sort();
+    // Named twice, a single source is federated too, so its series have __tenant_id__.
+    return (names.length === 1 ? names.concat(names) : names).join("|");
+  }
+
+  async write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]> {
+    if (points.length === 0 || !this.#options.writeEnabled) return [];
+    const { metrics } = this.#deps;
+    metrics.writes.inc({ user: tenant });
+    try {
+      return await this.#append(tenant, points, timeMs);
+    } catch (error) {
+      metrics.failedWrites.inc({ user: tenant, reason: reasonOf(error) });
+      throw error;
+    }
+  }
+
+  async #append(tenant: string, points: readonly Point[], timestampMs: number): Promise<string[]> {
+    const limits = this.#deps.limits.forTenant(tenant);
+    const series: TypedSeries[] = [];
+    let refusal: string | undefined;
+    for (const { labels, value } of points) {
+      const fault = labelsFault(labels, limits) ?? this.#valueFault(value, limits);
+      if (fault === undefined) series.push({ labels, samples: [{ timestampMs, value }] });
+      else if (value !== "stale") refusal ??= `${shown(labels)} is not stored: ${fault}`;
+    }
+    const warnings: string[] = [];
+    for (const { reason, seriesIndex } of await this.#deps.appender.append(
+      tenant,
+      series,
+      limits,
+    )) {
+      const { labels = [], samples = [] } = series[seriesIndex] ?? {};
+      if (samples[0]?.value === "stale") continue;
+      const text = `${shown(labels)} is not stored: err-mimir-${reason}`;
+      // Another rule writes the same series, or the last owner of the group was here first.
+      const isTaken = reason === "sample-duplicate-timestamp" || reason === "sample-out-of-order";
+      if (isTaken) warnings[0] ??= text;
+      else refusal ??= text;
+    }
+    if (refusal !== undefined) throw new OpError("execution", refusal);
+    return warnings;
+  }
+
+  #valueFault(value: Point["value"], limits: Limits): string | undefined {
+    if (typeof value !== "object") return undefined;
+    if (!limits.nativeHistogramsIngestionEnabled)
+      return "native_histograms_ingestion_enabled is false";
+    if (this.#deps.oldMembers().length > 0)
+      return "members without native histograms are in a ring";
+    const buckets = value.positiveBuckets.concat(value.negativeBuckets);
+    if (limits.maxNativeHistogramBuckets > 0 && buckets.length > limits.maxNativeHistogramBuckets) {
+      return `its ${buckets.length} buckets exceed max_native_histogram_buckets`;
+    }
+    const isNegative = value.count < 0 || value.zeroCount < 0 || buckets.some((count) => count < 0);
+    return isNegative ? "the histogram has a negative count" : undefined;
+  }
+}
+
+function labelsFault(labels: Labels, limits: Limits): string | undefined {
+  const exceeds = (size: number, limit: number): boolean => limit > 0 && size > limit;
+  const isLonger = (text: string, limit: number): boolean =>
+    exceeds(3 * text.length, limit) && exceeds(Buffer.byteLength(text), limit);
+  // Room for the name, alertname and alertstate, so that any series that was accepted can be alerted on.
+  if (exceeds(labels.length - 3, limits.maxLabelNamesPerSeries)) {
+    return `its ${labels.length} labels exceed max_label_names_per_series`;
+  }
+  for (const { name, value } of labels) {
+    if (isLonger(name, limits.maxLabelNameLength)) return "a name exceeds max_label_name_length";
+    if (isLonger(value, limits.maxLabelValueLength)) {
+      return `the value of ${name} exceeds max_label_value_length`;
+    }
+  }
+  return labels.length === 0 ? "it has no labels" : undefined;
+}
+
+function shown(labels: Labels): string {
+  return formatLabels(labels).slice(0, 300);
+}
+
+/** Whose fault a failure is, as Mimir's metrics say it. */
+export function reasonOf(error: unknown): "user" | "operator" {
+  const { status } = answerFor(error);
+  return (status >= 500 && status !== 501) || status === 429 ? "operator" : "user";
+}
+
+/** Whether the same evaluation may succeed later. A query that timed out would only do so again. */
+export function isTransient(error: unknown): boolean {
+  return error instanceof OpError && error.code !== "timeout" && reasonOf(error) === "operator";
+}

@@ -1,0 +1,115 @@
+/** One rule of a running group: what it makes of a query's result, and how it last fared. */
+import { OpError } from "../../base/errors.ts";
+import { type Label, type Labels, METRIC_NAME } from "../../model/labels.ts";
+import type { Sample } from "../../promql/engine/result-vector.ts";
+import type { Rule } from "../rules/types.ts";
+import { compileTemplate } from "../template/template.ts";
+import type { AlertTemplate, TemplateContext } from "../template/types.ts";
+import { Alerts, type Match } from "./alerts.ts";
+import { labelsKey, merged, overlaid } from "./label-sets.ts";
+
+export interface Outcome {
+  readonly timeMs: number;
+  readonly durationMs: number;
+  readonly samples: number;
+  readonly warnings: readonly string[];
+  readonly error: string | undefined;
+}
+
+/** Awaited between series, so that a large result does not hold the thread. */
+export type Pace = () => Promise<void> | undefined;
+
+type Templates = readonly (readonly [name: string, template: AlertTemplate])[];
+
+const TEMPLATE_WARNINGS_MAX = 5;
+
+export class RuleState {
+  /** Its labels include the group's. */
+  rule: Rule;
+  /** Empty for a recording rule. */
+  readonly alerts = new Alerts();
+  /** Written by the last successful evaluation, by `labelsKey`. */
+  series: ReadonlyMap<string, Labels> = new Map();
+  /** Undefined before the first evaluation. */
+  last: Outcome | undefined;
+  /** The alerts reflect all evaluations up to this time. */
+  alertsAtMs = -Infinity;
+  /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
+  isNotifying = true;
+  #templates: { readonly rule: Rule; labels: Templates; annotations: Templates } | undefined;
+
+  constructor(rule: Rule) {
+    this.rule = rule;
+  }
+
+  /** The samples that a recording rule writes, by `labelsKey`. */
+  async record(samples: readonly Sample[], pace: Pace): Promise<Map<string, Sample>> {
+    const over = merged(this.rule.labels, [{ name: METRIC_NAME, value: this.rule.name }]);
+    const recorded = new Map<string, Sample>();
+    for (const [at, sample] of samples.entries()) {
+      if (at % 256 === 255) await pace();
+      const labels = overlaid(sample.labels, over);
+      recorded.set(labelsKey(labels), { labels, value: sample.value });
+    }
+    if (recorded.size === samples.length) return recorded;
+    const text = "vector contains metrics with the same labelset after applying rule labels";
+    throw new OpError("execution", text);
+  }
+
+  /** The alerts that an alerting rule's result stands for. Failed templates are added to `warnings`. */
+  async match(
+    samples: readonly Sample[],
+    context: Omit<TemplateContext, "sample">,
+    { pace, warnings }: { readonly pace: Pace; readonly warnings: string[] },
+  ): Promise<Match[]> {
+    if (samples.length === 0) return [];
+    const { rule } = this;
+    if (this.#templates?.rule !== rule) {
+      const compile = (labels: Labels): Templates =>
+        labels.map(({ name, value }) => [name, compileTemplate(rule.name, value)]);
+      this.#templates = {
+        rule,
+        labels: compile(rule.labels),
+        annotations: compile(rule.annotations),
+      };
+    }
+    const templates = this.#templates;
+    const errors = new Set<string>();
+    const expand = async (all: Templates, sample: Sample): Promise<Labels> => {
+      const expanded: Label[] = [];
+      for (const [name, template] of all) {
+        const { text, error } =
+          template.constant === undefined
+            ? await template.expand({ ...context, sample })
+            : { text: template.constant, error: undefined };
+        if (error !== undefined && errors.size < TEMPLATE_WARNINGS_MAX) errors.add(error);
+        expanded.push({ name, value: text.toWellFormed() });
+      }
+      return expanded;
+    };
+    const name = [{ name: "alertname", value: rule.name }];
+    const matches: Match[] = [];
+    for (const sample of samples) {
+      await pace();
+      const own = sample.labels.filter((label) => label.name !== METRIC_NAME);
+      matches.push({
+        labels: overlaid(own, merged(await expand(templates.labels, sample), name)),
+        annotations: await expand(templates.annotations, sample),
+        value: valueText(typeof sample.value === "number" ? sample.value : 0),
+      });
+    }
+    for (const error of errors) warnings.push(`error expanding template: ${error}`);
+    return matches;
+  }
+}
+
+/** State carries over between rules with the same key, in order. */
+export function ruleKey({ kind, name, labels }: Pick<Rule, "kind" | "name" | "labels">): string {
+  return `${kind}:${name.length}:${name}:${labelsKey(labels)}`;
+}
+
+/** Go's `%e` with the fewest digits: "1e+00". */
+function valueText(value: number): string {
+  if (Math.abs(value) === Infinity) return value > 0 ? "+Inf" : "-Inf";
+  return value.toExponential().replace(/e([+-])(\d)$/, "e$10$2");
+}

@@ -1,0 +1,51 @@
+/** Which rulers are alive, and which of them evaluates a group. */
+import { hashText } from "../ring/hash-text.ts";
+import { type Member, takesWrites } from "../ring/ring-view.ts";
+import type { RingWatch } from "../ring/ring-watch.ts";
+
+export class RulerRing {
+  readonly #ring: Pick<RingWatch, "view">;
+  readonly #failing: () => ReadonlyMap<string, "suspect" | "dead"> | undefined;
+
+  /** `failing`: gossip's verdicts, which come long before a heartbeat times out. */
+  constructor(
+    ring: Pick<RingWatch, "view">,
+    failing: () => ReadonlyMap<string, "suspect" | "dead"> | undefined,
+  ) {
+    this.#ring = ring;
+    this.#failing = failing;
+  }
+
+  get isEmpty(): boolean {
+    return this.#ring.view.members.length === 0;
+  }
+
+  /** In the order of their ids. */
+  get live(): readonly Member[] {
+    const failing = this.#failing();
+    return this.#ring.view.members.filter(
+      (member) => takesWrites(member) && failing?.get(member.instance.id) !== "dead",
+    );
+  }
+}
+
+/**
+ * Rendezvous hashing: when a ruler comes or goes, only its own groups move. Returns the owner of each
+ * of a tenant's group ids. `shardSize`: rulers that work for the tenant; 0: all.
+ */
+export function ownersOf(
+  rulers: readonly string[],
+  tenant: string,
+  shardSize: number,
+): (groupId: string) => string | undefined {
+  const shard = shardSize > 0 ? ranked(rulers, tenant).slice(0, shardSize) : rulers;
+  return (groupId) => ranked(shard, groupId)[0];
+}
+
+function ranked(ids: readonly string[], key: string): string[] {
+  const seed = hashText(key);
+  return ids
+    .map((id) => ({ id, rank: hashText(id, seed) }))
+    .sort((a, b) => a.rank - b.rank || (a.id < b.id ? -1 : 1))
+    .map(({ id }) => id);
+}

@@ -1,0 +1,271 @@
+/** Keeps a runner for each group that this ruler owns, as groups, limits and the ring change. */
+import type { Registry } from "prom-client";
+import { every, type Timer } from "../base/clock.ts";
+import { errorMessage, OpError } from "../base/errors.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { LimitsSource } from "../model/limits.ts";
+import type { GroupStatus } from "../query/rules-service.ts";
+import type { RulerClient, StatusRequest, StatusResponse } from "../rpc/ruler.ts";
+import { Catalog, type CatalogDependencies } from "./catalog.ts";
+import { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
+import { registerRulerMetrics } from "./metrics.ts";
+import type { Notifier } from "./notify/types.ts";
+import { type GroupPlan, planGroup } from "./plan.ts";
+import { ownersOf } from "./ruler-ring.ts";
+import { groupStatus, isSelected } from "./status.ts";
+import type { StoredGroup } from "./store/source.ts";
+import type { Progress } from "./store/state-format.ts";
+
+export interface RulerOptions extends RunnerOptions {
+  readonly id: string;
+  readonly evaluationIntervalMs: number;
+  readonly pollIntervalMs: number;
+  readonly enabledTenants: readonly string[];
+  readonly disabledTenants: readonly string[];
+}
+
+export interface RulerDependencies
+  extends RunnerDependencies,
+    Pick<CatalogDependencies, "source" | "deletedTenants"> {
+  readonly notifier: Notifier;
+  readonly limits: LimitsSource;
+  readonly registry: Registry;
+  /** The ids of the rulers that share the work. */
+  readonly liveRulers: () => readonly string[];
+  /** Becomes ACTIVE in the ring. Called once the rules are loaded, so that a ruler without them owns none. */
+  readonly join: () => Promise<void>;
+}
+
+const CHECK_PERIOD_MS = 500;
+const CLEANUP_PERIOD_MS = 3_600_000;
+/** A slow rule storage delays the start of the process by no more than this. */
+const START_WAIT_MS = 2_000;
+const RETIRE_DELAY_MS_MAX = 10 * 60_000;
+
+export class Ruler implements RulerClient {
+  readonly #options: RulerOptions;
+  readonly #deps: RulerDependencies;
+  readonly #catalog: Catalog;
+  /** By tenant and group id. */
+  readonly #runners = new Map<string, Map<string, GroupRunner>>();
+  readonly #ending = new Set<Promise<unknown>>();
+  readonly #timers = new Set<Timer>();
+  readonly #stopped = new AbortController();
+  #joining: Promise<void> | undefined;
+  #joinFailure: string | undefined;
+  /** The rulers and limits by which groups were last assigned. */
+  #basis = "";
+
+  constructor(options: RulerOptions, deps: RulerDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#catalog = new Catalog(options.pollIntervalMs, {
+      ...deps,
+      onChange: (tenant) => this.#onRules(tenant),
+      onTenantDeleted: (tenant) => deps.state.removeTenant(tenant, this.#stopped.signal),
+    });
+    registerRulerMetrics(deps.registry, {
+      groups: () => this.groups,
+      tenants: () =>
+        Array.from(this.#catalog.tenants, ([tenant, { problems }]) => [
+          tenant,
+          problems.length === 0,
+        ]),
+    });
+  }
+
+  /** Those that this ruler evaluates. */
+  get groups(): GroupRunner[] {
+    return [...this.#runners.values()].flatMap((runners) => [...runners.values()]);
+  }
+
+  /** What an operator should know. */
+  get notices(): string[] {
+    const { failure, isLoaded, tenants } = this.#catalog;
+    const bad = [...tenants.values()].reduce((sum, { problems }) => sum + problems.length, 0);
+    const effect = isLoaded ? "the loaded rules still run" : "this ruler evaluates no rules";
+    return [
+      ...(failure === undefined ? [] : [`rule storage cannot be read, ${effect}: ${failure}`]),
+      ...(bad === 0 ? [] : [`${bad} rule files or groups cannot be loaded; the log says why`]),
+      ...(this.#joinFailure === undefined ? [] : [`the ruler is off: ${this.#joinFailure}`]),
+    ];
+  }
+
+  async start(): Promise<void> {
+    const { clock } = this.#deps;
+    const waited = Promise.withResolvers<void>();
+    const timer = clock.after(START_WAIT_MS, waited.resolve);
+    await Promise.race([this.#catalog.start().then(() => this.#joining), waited.promise]);
+    timer.cancel();
+    this.#timers.add(every(clock, CHECK_PERIOD_MS, () => this.#check()));
+    this.#timers.add(every(clock, CLEANUP_PERIOD_MS, () => this.#cleanUp()));
+  }
+
+  /** Stores the progress last, for whoever takes over when this ruler leaves the ring. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#catalog.stop();
+    for (const timer of this.#timers) timer.cancel();
+    await Promise.all([
+      this.#joining,
+      ...this.groups.map((runner) => runner.stop()),
+      ...this.#ending,
+    ]);
+    this.#runners.clear();
+    await this.#deps.state.flush();
+  }
+
+  sync(tenant: string): Promise<void> {
+    return this.#catalog.refresh(tenant);
+  }
+
+  async status(
+    tenant: string,
+    { filter, known }: StatusRequest,
+    signal: AbortSignal,
+  ): Promise<StatusResponse> {
+    const { isLoaded, failure, tenants } = this.#catalog;
+    if (!isLoaded) {
+      const cause = failure === undefined ? "" : `: ${failure}`;
+      throw new OpError("ruler-unavailable", `the ruler has not loaded the rules yet${cause}`);
+    }
+    const selected = this.#groupsOf(tenant).filter((stored) => isSelected(stored, filter));
+    const skipped = new Set(known);
+    const groups = await mapConcurrently(selected, 16, async (stored) => {
+      const { id } = stored;
+      const runner = this.#runners.get(tenant)?.get(id);
+      if (skipped.has(id)) return [];
+      if (runner?.isRestored === true) {
+        return [{ id, status: groupStatus(runner.evaluator, runner.counts.last, filter) }];
+      }
+      return known === undefined
+        ? []
+        : [{ id, status: await this.#storedStatus(stored, filter, signal) }];
+    });
+    return {
+      groups: groups.flat(),
+      ids: selected.map(({ id }) => id),
+      problems: (tenants.get(tenant)?.problems ?? []).map(({ message }) => message),
+    };
+  }
+
+  /** For a group whose owner does not respond: its definition and its stored alerts. */
+  async #storedStatus(
+    stored: StoredGroup,
+    filter: StatusRequest["filter"],
+    signal: AbortSignal,
+  ): Promise<GroupStatus> {
+    const deps = { ...this.#deps, externalUrl: "", onRule: () => undefined };
+    const evaluator = new GroupEvaluator(this.#planOf(stored), deps);
+    if (evaluator.rules.some(({ rule }) => rule.kind === "alert")) {
+      evaluator.restore((await this.#deps.state.readAlerts(stored.id, signal))?.state, 0);
+    }
+    return groupStatus(evaluator, undefined, filter);
+  }
+
+  #groupsOf(tenant: string): readonly StoredGroup[] {
+    const { enabledTenants, disabledTenants } = this.#options;
+    const isEnabled = enabledTenants.length === 0 || enabledTenants.includes(tenant);
+    if (!isEnabled || disabledTenants.includes(tenant)) return [];
+    return this.#catalog.tenants.get(tenant)?.groups ?? [];
+  }
+
+  #planOf(stored: StoredGroup): GroupPlan {
+    const limits = this.#deps.limits.forTenant(stored.tenant);
+    return planGroup(stored, limits, this.#options.evaluationIntervalMs);
+  }
+
+  #onRules(tenant: string | undefined): void {
+    if (this.#stopped.signal.aborted || !this.#catalog.isLoaded) return;
+    this.#joining ??= this.#deps.join().then(
+      () => this.#check(),
+      (err: unknown) => {
+        this.#joinFailure = errorMessage(err);
+        this.#deps.logger.warn({ err }, "the ruler is off: it cannot join its ring");
+      },
+    );
+    this.#assign(tenant);
+  }
+
+  #check(): void {
+    const basis = JSON.stringify([this.#deps.liveRulers(), this.#deps.limits.version]);
+    if (basis === this.#basis || this.#stopped.signal.aborted) return;
+    this.#basis = basis;
+    this.#assign(undefined);
+  }
+
+  /** Starts, updates and stops runners: of one tenant, or of all. */
+  #assign(only: string | undefined): void {
+    const { limits, state, liveRulers } = this.#deps;
+    const rulers = liveRulers();
+    const all = (): Set<string> =>
+      new Set([...this.#catalog.tenants.keys(), ...this.#runners.keys()]);
+    let progress: Promise<Progress> | undefined;
+    for (const tenant of only === undefined ? all() : [only]) {
+      const own = limits.forTenant(tenant);
+      const ownerOf = ownersOf(rulers, tenant, own.rulerTenantShardSize);
+      const groups = new Map(this.#groupsOf(tenant).map((stored) => [stored.id, stored]));
+      const before = this.#runners.get(tenant) ?? new Map<string, GroupRunner>();
+      const runners = new Map<string, GroupRunner>();
+      for (const [id, stored] of groups) {
+        if (ownerOf(id) !== this.#options.id) continue;
+        let runner = before.get(id);
+        if (runner === undefined) {
+          progress ??= state.readProgress(this.#stopped.signal);
+          runner = new GroupRunner(this.#planOf(stored), progress, this.#options, this.#deps);
+        } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {
+          runner.update(this.#planOf(stored));
+        }
+        runners.set(id, runner);
+      }
+      if (runners.size > 0) this.#runners.set(tenant, runners);
+      else this.#runners.delete(tenant);
+      const ended = [...before]
+        .filter(([id]) => !runners.has(id))
+        .map(([id, runner]) => (groups.has(id) ? runner.stop() : this.#remove(runner)));
+      if (ended.length > 0) this.#track(Promise.all(ended).then(() => this.#forgetIfIdle(tenant)));
+    }
+  }
+
+  /** The group no longer exists. Its firing alerts expire in Alertmanager, as in Prometheus. */
+  async #remove(runner: GroupRunner): Promise<void> {
+    const { state, clock } = this.#deps;
+    const { signal } = this.#stopped;
+    const { stored, intervalMs, rules } = runner.plan;
+    await runner.stop();
+    state.setProgress(stored.id, undefined);
+    if (rules.some(({ kind }) => kind === "alert"))
+      await state.writeAlerts(stored.id, undefined, signal);
+    const { last } = runner.counts;
+    if (last === undefined || signal.aborted) return;
+    // By then a renamed group has written the series that it continues.
+    const timer = clock.after(Math.min(2 * intervalMs, RETIRE_DELAY_MS_MAX), () => {
+      this.#timers.delete(timer);
+      // After a failure the series end with the lookback instead.
+      const retired = runner.evaluator
+        .retire(last.timeMs, clock.nowMs(), signal)
+        .catch(() => undefined);
+      this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
+    });
+    this.#timers.add(timer);
+  }
+
+  #forgetIfIdle(tenant: string): void {
+    if (this.#runners.has(tenant)) return;
+    this.#deps.metrics.removeTenant(tenant);
+    void this.#deps.notifier.removeTenant(tenant);
+  }
+
+  #track(work: Promise<unknown>): void {
+    const tracked = work.finally(() => this.#ending.delete(tracked));
+    this.#ending.add(tracked);
+  }
+
+  async #cleanUp(): Promise<void> {
+    const { tenants } = this.#catalog;
+    if (tenants.size === 0 || this.#deps.liveRulers()[0] !== this.#options.id) return;
+    const ids = new Set([...tenants.values()].flatMap(({ groups }) => groups.map(({ id }) => id)));
+    await this.#deps.state.removeOrphans((id) => ids.has(id), this.#stopped.signal);
+  }
+}

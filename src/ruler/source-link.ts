@@ -1,0 +1,33 @@
+/** The source link of an alert: its query in Explore, Muninn's or Grafana's. */
+import type { GroupPlan } from "./plan.ts";
+
+export interface LinkOptions {
+  readonly externalUrl: string;
+  readonly grafanaUrl: string;
+  readonly multitenancyEnabled: boolean;
+}
+
+export function sourceLink(
+  options: LinkOptions,
+  { stored, limits }: GroupPlan,
+  expr: string,
+): string {
+  const base = (url: string): string => url.replace(/\/+$/, "");
+  if (options.grafanaUrl === "") {
+    const parameters = new URLSearchParams({ query: expr });
+    const tenant = stored.group.sourceTenants.join("|") || stored.tenant;
+    if (options.multitenancyEnabled) parameters.set("tenant", tenant);
+    return `${base(options.externalUrl)}/?${parameters}`;
+  }
+  const uid = limits.rulerGrafanaDatasourceUid;
+  const query = {
+    refId: "A",
+    expr,
+    ...(uid !== "" && { datasource: { type: "prometheus", uid } }),
+  };
+  const range = { from: "now-1h", to: "now" };
+  const panes = JSON.stringify({
+    a: { ...(uid !== "" && { datasource: uid }), queries: [query], range },
+  });
+  return `${base(options.grafanaUrl)}/explore?${new URLSearchParams({ schemaVersion: "1", panes })}`;
+}

@@ -1,0 +1,105 @@
+/** A group's state in the form of the rules API. */
+import { printLine } from "../promql/syntax/printer.ts";
+import { parsedQuery } from "../query/planning.ts";
+import type { AlertStatus, GroupStatus, RuleFilter, RuleStatus } from "../query/rules-service.ts";
+import type { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { recordOfLabels } from "./eval/label-sets.ts";
+import type { RuleState } from "./eval/rule-state.ts";
+import type { GroupCounts } from "./metrics.ts";
+import type { GroupPlan } from "./plan.ts";
+import type { Rule } from "./rules/types.ts";
+import type { GroupName } from "./store/source.ts";
+import type { StoredAlert } from "./store/state-format.ts";
+
+/** Go's zero time. */
+const NEVER = "0001-01-01T00:00:00Z";
+
+export function isSelected({ namespace, name }: GroupName, filter: RuleFilter): boolean {
+  return admits(filter.files, namespace) && admits(filter.groups, name);
+}
+
+function admits(names: readonly string[], name: string): boolean {
+  return names.length === 0 || names.includes(name);
+}
+
+export function groupStatus(
+  { plan, rules }: Pick<GroupEvaluator, "plan" | "rules">,
+  last: GroupCounts["last"],
+  filter: RuleFilter,
+): GroupStatus {
+  const { namespace, name, group } = plan.stored;
+  return {
+    name,
+    file: namespace,
+    rules: rules
+      .filter(({ rule }) => filter.type === "" || filter.type === rule.kind)
+      .filter(({ rule }) => admits(filter.rules, rule.name))
+      .map((state) => ruleStatus(state, plan, filter)),
+    interval: plan.intervalMs / 1000,
+    limit: plan.limit,
+    lastEvaluation: timeText(last?.timeMs),
+    evaluationTime: (last?.durationMs ?? 0) / 1000,
+    sourceTenants: group.sourceTenants,
+  };
+}
+
+function ruleStatus(
+  { rule, last, alerts }: RuleState,
+  plan: GroupPlan,
+  filter: RuleFilter,
+): RuleStatus {
+  const common = {
+    name: rule.name,
+    query: queryText(rule, plan),
+    labels: recordOfLabels(rule.labels),
+    health: last === undefined ? "unknown" : last.error === undefined ? "ok" : "err",
+    lastError: last?.error ?? "",
+    lastEvaluation: timeText(last?.timeMs),
+    evaluationTime: (last?.durationMs ?? 0) / 1000,
+    ...(last !== undefined && last.warnings.length > 0 && { warnings: last.warnings }),
+  } as const;
+  if (rule.kind === "record") return { ...common, type: "recording" };
+  const { active } = alerts;
+  const idle = last === undefined ? "unknown" : "inactive";
+  const isFiring = active.some(({ firedAtMs }) => firedAtMs !== undefined);
+  return {
+    state: isFiring ? "firing" : active.length > 0 ? "pending" : idle,
+    ...common,
+    duration: rule.forMs / 1000,
+    keepFiringFor: rule.keepFiringForMs / 1000,
+    annotations: recordOfLabels(rule.annotations),
+    alerts: filter.excludeAlerts ? [] : active.map(alertStatus),
+    type: "alerting",
+  };
+}
+
+function alertStatus(alert: StoredAlert): AlertStatus {
+  const { keepFiringSinceMs } = alert;
+  return {
+    labels: recordOfLabels(alert.labels),
+    annotations: recordOfLabels(alert.annotations),
+    state: alert.firedAtMs === undefined ? "pending" : "firing",
+    activeAt: timeText(alert.activeAtMs),
+    ...(keepFiringSinceMs !== undefined && { keepFiringSince: timeText(keepFiringSinceMs) }),
+    value: alert.value,
+  };
+}
+
+const printed = new WeakMap<Rule, string>();
+
+/** Reprinted, as in Prometheus. A stored expression may be invalid here; its rule shows the error. */
+function queryText(rule: Rule, { limits }: GroupPlan): string {
+  let text = printed.get(rule);
+  if (text !== undefined) return text;
+  try {
+    text = printLine(parsedQuery(rule.expr, limits));
+  } catch {
+    text = rule.expr;
+  }
+  printed.set(rule, text);
+  return text;
+}
+
+function timeText(timeMs: number | undefined): string {
+  return timeMs === undefined ? NEVER : new Date(timeMs).toISOString();
+}

@@ -1,0 +1,138 @@
+/** Prometheus rule files at `<directory>/<tenant>/<namespace>`. */
+import { errorMessage } from "../../base/errors.ts";
+import type { FileSystem } from "../../base/file-system.ts";
+import { parseTenant } from "../../http/tenancy.ts";
+import type { LimitsSource } from "../../model/limits.ts";
+import { parseOptions } from "../../query/planning.ts";
+import { parseRuleFile } from "../rules/parse.ts";
+import { RULE_FILE_BYTES_MAX } from "../rules/yaml-tree.ts";
+import { type RuleSource, type StoredGroup, storedGroup, type TenantRules } from "./source.ts";
+
+interface File {
+  /** What the last poll saw; undefined: no file. */
+  readonly seen: Uint8Array | undefined;
+  /** The version of the limits with which `seen` was parsed; undefined: not yet. */
+  readonly parsedWith: number | undefined;
+  readonly groups: readonly StoredGroup[];
+  readonly problem: string | undefined;
+}
+
+type Files = ReadonlyMap<string, File>;
+
+/**
+ * A change to a known file applies once two polls have seen the same, so that a file caught while it
+ * is rewritten or replaced does not unload its groups and reset their alerts.
+ */
+export class LocalRules implements RuleSource {
+  readonly #directory: string;
+  readonly #files: FileSystem;
+  readonly #limits: LimitsSource;
+  #tenants: ReadonlyMap<string, Files> = new Map();
+
+  constructor(directory: string, files: FileSystem, limits: LimitsSource) {
+    this.#directory = directory;
+    this.#files = files;
+    this.#limits = limits;
+  }
+
+  async loadAll(): Promise<ReadonlyMap<string, TenantRules>> {
+    const listed = await this.#files.list(this.#directory);
+    const names = listed.filter((name) => isVisible(name) && parseTenant(name).kind === "tenant");
+    const tenants = new Map<string, Files>();
+    for (const tenant of new Set([...names, ...this.#tenants.keys()])) {
+      const files = await this.#poll(tenant);
+      if (files.size > 0) tenants.set(tenant, files);
+    }
+    this.#tenants = tenants;
+    return new Map([...tenants].map(([tenant, files]) => [tenant, rulesOf(files)]));
+  }
+
+  /** As of the last poll. */
+  async load(tenant: string): Promise<TenantRules> {
+    return rulesOf(this.#tenants.get(tenant) ?? new Map());
+  }
+
+  async #poll(tenant: string): Promise<Files> {
+    const before = new Map(this.#tenants.get(tenant));
+    before.delete("");
+    let names: string[] = [];
+    try {
+      names = (await this.#files.list(`${this.#directory}/${tenant}`)).filter(isVisible);
+    } catch (error) {
+      if (!isMissing(error)) return before.set("", { ...NO_FILE, problem: errorMessage(error) });
+    }
+    const files = new Map<string, File>();
+    for (const name of new Set([...names, ...before.keys()])) {
+      const file = await this.#pollFile(tenant, name, before.get(name));
+      if (file !== undefined) files.set(name, file);
+    }
+    return files;
+  }
+
+  async #pollFile(
+    tenant: string,
+    name: string,
+    known: File | undefined,
+  ): Promise<File | undefined> {
+    const fileName = `${this.#directory}/${tenant}/${name}`;
+    let seen: Uint8Array | undefined;
+    try {
+      seen = await this.#read(fileName);
+    } catch (error) {
+      const problem = `${fileName}: ${errorMessage(error)}`;
+      return { ...(known ?? NO_FILE), parsedWith: undefined, problem };
+    }
+    if (known !== undefined && !areEqual(known.seen, seen)) {
+      return { ...known, seen, parsedWith: undefined };
+    }
+    if (seen === undefined) return undefined;
+    const parsedWith = this.#limits.version;
+    if (known?.parsedWith === parsedWith) return known;
+    const limits = this.#limits.forTenant(tenant);
+    const { nameValidationScheme } = limits;
+    const options = { fileName, nameValidationScheme, parseOptions: parseOptions(limits) };
+    const parsed = parseRuleFile(seen, options);
+    if (!parsed.ok) {
+      return { seen, parsedWith, groups: known?.groups ?? [], problem: parsed.problems.join("; ") };
+    }
+    const groups = parsed.value.map((group) => storedGroup(tenant, name, group));
+    return { seen, parsedWith, groups, problem: undefined };
+  }
+
+  async #read(path: string): Promise<Uint8Array | undefined> {
+    try {
+      const { isDirectory, sizeBytes } = await this.#files.stat(path);
+      if (isDirectory) return undefined;
+      if (sizeBytes <= RULE_FILE_BYTES_MAX) return await this.#files.readFile(path);
+    } catch (error) {
+      if (isMissing(error)) return undefined;
+      throw error;
+    }
+    throw new Error(`the file is larger than ${RULE_FILE_BYTES_MAX} bytes`);
+  }
+}
+
+const NO_FILE: File = { seen: undefined, parsedWith: undefined, groups: [], problem: undefined };
+
+function rulesOf(files: Files): TenantRules {
+  return {
+    groups: [...files.values()].flatMap(({ groups }) => groups),
+    problems: [...files].flatMap(([namespace, { problem: message }]) =>
+      message === undefined ? [] : [{ namespace, message }],
+    ),
+  };
+}
+
+/** Not an editor's swap or backup file, nor the `..data` of a Kubernetes volume. */
+function isVisible(name: string): boolean {
+  return !name.startsWith(".") && !name.endsWith("~");
+}
+
+function isMissing(error: unknown): boolean {
+  const { code } = error as { code?: string };
+  return code === "ENOENT" || code === "ENOTDIR";
+}
+
+function areEqual(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+  return a === undefined || b === undefined ? a === b : Buffer.compare(a, b) === 0;
+}

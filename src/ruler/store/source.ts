@@ -1,0 +1,52 @@
+/** Where rule groups come from. */
+import { createHash } from "node:crypto";
+import type { RuleGroup } from "../rules/types.ts";
+
+export interface GroupName {
+  readonly tenant: string;
+  readonly namespace: string;
+  readonly name: string;
+}
+
+export interface StoredGroup extends GroupName {
+  /** `groupId` of its name. */
+  readonly id: string;
+  readonly group: RuleGroup;
+}
+
+export interface TenantRules {
+  /** A group that has not changed since the last call is the same object. */
+  readonly groups: readonly StoredGroup[];
+  /** Objects or files that cannot be read now. `groups` has their last good version, if any. */
+  readonly problems: readonly RuleProblem[];
+}
+
+export interface RuleProblem {
+  readonly namespace: string;
+  readonly message: string;
+}
+
+/** A listing that fails rejects: it is never taken for an empty one. */
+export interface RuleSource {
+  loadAll(signal: AbortSignal): Promise<ReadonlyMap<string, TenantRules>>;
+  load(tenant: string, signal: AbortSignal): Promise<TenantRules>;
+  /** Absent: the source is read-only. */
+  readonly writer?: RuleWriter;
+}
+
+export interface RuleWriter {
+  put(tenant: string, namespace: string, group: RuleGroup): Promise<void>;
+  /** Deletes one group, a namespace or all of a tenant's groups. Returns how many there were. */
+  remove(tenant: string, namespace?: string, name?: string): Promise<number>;
+}
+
+/** Names the group in the ring and in stored state, so it must never change. */
+export function groupId({ tenant, namespace, name }: GroupName): string {
+  const hash = createHash("sha256").update(JSON.stringify([namespace, name]));
+  return `${tenant}/${hash.digest("hex").slice(0, 32)}`;
+}
+
+export function storedGroup(tenant: string, namespace: string, group: RuleGroup): StoredGroup {
+  const name = { tenant, namespace, name: group.name };
+  return { ...name, id: groupId(name), group };
+}

@@ -1,0 +1,206 @@
+/**
+ * Alert state and evaluation progress in the bucket of the blocks. No call rejects, and each is
+ * bounded in time: rules go on without the bucket.
+ */
+import type { Clock, Timer } from "../../base/clock.ts";
+import type { Logger } from "../../base/logger.ts";
+import { mapConcurrently } from "../../base/map-concurrently.ts";
+import { QueryGate } from "../../base/query-gate.ts";
+import { Serial } from "../../base/serial.ts";
+import type { Bucket } from "../../objstore/bucket.ts";
+import {
+  type AlertState,
+  decodeAlertState,
+  decodeProgress,
+  encodeAlertState,
+  encodeProgress,
+  type Progress,
+} from "./state-format.ts";
+
+export interface StateStoreDependencies {
+  readonly bucket: Bucket;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly onFailure: () => void;
+}
+
+const ROOT = "__mimir_cluster/muninn-ruler/";
+const ALERTS = `${ROOT}alerts/`;
+const PROGRESS = `${ROOT}progress/`;
+const OBJECT_BYTES_MAX = 256 << 20;
+const READ_TIMEOUT_MS = 30_000;
+/** A notification waits for the write. */
+const WRITE_TIMEOUT_MS = 5_000;
+const CONCURRENCY = 32;
+const FLUSH_MS = 10_000;
+/** Until a group's first progress is stored, its next owner would take it for a new one. */
+const FIRST_FLUSH_MS = 500;
+/** Running groups rewrite their state, so an object this old belongs to none. */
+const ORPHAN_AGE_MS = 14 * 86_400_000;
+const LOG_PERIOD_MS = 60_000;
+
+export class StateStore {
+  readonly #deps: StateStoreDependencies;
+  readonly #ownKey: string;
+  readonly #keptMs: number;
+  /** A group waits for one call at a time, so the number of groups bounds the queue. */
+  readonly #gate = new QueryGate({
+    concurrentMax: CONCURRENCY,
+    waitingPerTenantMax: Infinity,
+    waitingMax: Infinity,
+  });
+  /** Includes groups that have moved on, until their next owner has surely read it. */
+  readonly #progress = new Map<string, number>();
+  readonly #flushes = new Serial();
+  #flush: { readonly timer: Timer; readonly delayMs: number } | undefined;
+  #isOwnRead = false;
+  #loggedMs = -Infinity;
+
+  /** `keptMs`: how long progress is of use. */
+  constructor(rulerId: string, keptMs: number, deps: StateStoreDependencies) {
+    this.#deps = deps;
+    this.#ownKey = `${PROGRESS}${encodeURIComponent(rulerId)}.json`;
+    this.#keptMs = keptMs;
+  }
+
+  /** Undefined: it cannot be read. */
+  readAlerts(
+    id: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly state: AlertState | undefined } | undefined> {
+    return this.#call(`read the alerts of ${id}`, READ_TIMEOUT_MS, signal, async (limited) => {
+      const bytes = await this.#deps.bucket.get(`${ALERTS}${id}.json`, OBJECT_BYTES_MAX, limited);
+      return { state: bytes && decodeAlertState(bytes) };
+    });
+  }
+
+  /** Undefined deletes the state. Returns whether it succeeded. */
+  async writeAlerts(
+    id: string,
+    state: AlertState | undefined,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { bucket } = this.#deps;
+    const key = `${ALERTS}${id}.json`;
+    const write = async (limited: AbortSignal): Promise<true> => {
+      if (state === undefined) await bucket.delete(key);
+      else await bucket.put(key, encodeAlertState(state), limited);
+      return true;
+    };
+    return (
+      (await this.#call(`store the alerts of ${id}`, WRITE_TIMEOUT_MS, signal, write)) ?? false
+    );
+  }
+
+  /** The latest of what all rulers have stored, and of what this one knows. */
+  async readProgress(signal: AbortSignal): Promise<Progress> {
+    const { bucket } = this.#deps;
+    const keys = await this.#call("list progress", READ_TIMEOUT_MS, signal, async (limited) => {
+      const listed = await Array.fromAsync(bucket.list(PROGRESS, { signal: limited }));
+      return listed.map(({ key }) => key);
+    });
+    const latest = new Map(this.#progress);
+    await mapConcurrently(keys ?? [], CONCURRENCY, (key) =>
+      this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
+        const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
+        const isInherited = key === this.#ownKey && !this.#isOwnRead;
+        for (const [id, timeMs] of bytes === undefined ? [] : decodeProgress(bytes)) {
+          latest.set(id, Math.max(timeMs, latest.get(id) ?? 0));
+          if (isInherited && !this.#progress.has(id)) this.#progress.set(id, timeMs);
+        }
+      }),
+    );
+    this.#isOwnRead = true;
+    return latest;
+  }
+
+  /** Stored within seconds. Undefined: the group no longer exists. */
+  setProgress(id: string, timeMs: number | undefined): void {
+    const delayMs = this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS;
+    if (timeMs === undefined) this.#progress.delete(id);
+    else this.#progress.set(id, timeMs);
+    if (this.#flush !== undefined && this.#flush.delayMs <= delayMs) return;
+    this.#flush?.timer.cancel();
+    this.#flush = { delayMs, timer: this.#deps.clock.after(delayMs, () => void this.flush()) };
+  }
+
+  flush(): Promise<void> {
+    const { bucket, clock } = this.#deps;
+    if (this.#flush === undefined) return this.#flushes.idle;
+    this.#flush.timer.cancel();
+    this.#flush = undefined;
+    return this.#flushes.run(() =>
+      this.#call("store progress", WRITE_TIMEOUT_MS, undefined, async (limited) => {
+        for (const [id, timeMs] of this.#progress) {
+          if (timeMs < clock.nowMs() - this.#keptMs) this.#progress.delete(id);
+        }
+        await bucket.put(this.#ownKey, encodeProgress(this.#progress), limited);
+      }),
+    );
+  }
+
+  /** Deletes the alert state of a tenant that is being deleted. */
+  removeTenant(tenant: string, signal: AbortSignal): Promise<void> {
+    return this.#removeWhere(`${ALERTS}${tenant}/`, () => true, signal);
+  }
+
+  /** Deletes what rulers and groups that no longer exist have left. */
+  async removeOrphans(exists: (id: string) => boolean, signal: AbortSignal): Promise<void> {
+    const beforeMs = this.#deps.clock.nowMs() - Math.max(ORPHAN_AGE_MS, this.#keptMs);
+    const isOrphan = (name: string, modifiedMs: number): boolean =>
+      modifiedMs < beforeMs && !exists(name);
+    await this.#removeWhere(ALERTS, isOrphan, signal);
+    const uselessMs = this.#deps.clock.nowMs() - 2 * this.#keptMs;
+    await this.#removeWhere(PROGRESS, (_, modifiedMs) => modifiedMs < uselessMs, signal);
+  }
+
+  #removeWhere(
+    prefix: string,
+    isDoomed: (name: string, modifiedMs: number) => boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { bucket } = this.#deps;
+    return this.#call(`clean up ${prefix}`, READ_TIMEOUT_MS, signal, async (limited) => {
+      for await (const { key, attributes } of bucket.list(prefix, { signal: limited })) {
+        if (attributes === undefined || !key.endsWith(".json")) continue;
+        const name = key.slice(prefix.length, -".json".length);
+        if (isDoomed(name, attributes.modifiedMs)) await bucket.delete(key);
+      }
+    });
+  }
+
+  async #call<Result>(
+    what: string,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    run: (signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result | undefined> {
+    const { clock, logger, onFailure } = this.#deps;
+    if (signal?.aborted === true) return undefined;
+    const limit = new AbortController();
+    const ended = Promise.withResolvers<never>();
+    const end = (): void => {
+      limit.abort(new Error(`no response within ${timeoutMs} ms`));
+      ended.reject(limit.signal.reason);
+    };
+    const timer = clock.after(timeoutMs, end);
+    signal?.addEventListener("abort", end);
+    const gated = async (): Promise<Result> => {
+      const leave = await this.#gate.enter("", limit.signal);
+      return await run(limit.signal).finally(leave);
+    };
+    try {
+      return await Promise.race([gated(), ended.promise]);
+    } catch (err) {
+      if (signal?.aborted) return undefined;
+      onFailure();
+      if (clock.monotonicMs() - this.#loggedMs < LOG_PERIOD_MS) return undefined;
+      this.#loggedMs = clock.monotonicMs();
+      logger.warn({ err }, `cannot ${what}; rules are evaluated, but a failover may reset alerts`);
+      return undefined;
+    } finally {
+      timer.cancel();
+      signal?.removeEventListener("abort", end);
+    }
+  }
+}

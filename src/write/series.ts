@@ -1,0 +1,125 @@
+/** Appends typed series, such as the results of recording rules, without a remote write body in between. */
+import { assert } from "../base/assert.ts";
+import { RingKeyHasher, SeriesIdHasher } from "../kernel/host/series-id.ts";
+import type { Histogram } from "../model/histogram.ts";
+import type { Labels } from "../model/labels.ts";
+import type { Limits } from "../model/limits.ts";
+import type { RejectedSamples } from "../rpc/ingester.ts";
+import { encodeHistogram, STALE_BITS } from "../wire/histogram.ts";
+import type { Appender } from "./appender.ts";
+import type { WriteBatch } from "./batch.ts";
+import { type ByteColumn, selectBytes } from "./rows.ts";
+
+export interface TypedSeries {
+  /** With distinct names. Labels with empty values are dropped. */
+  readonly labels: Labels;
+  /** In time order. "stale" is a staleness marker, whose bits a number may not keep. */
+  readonly samples: readonly {
+    readonly timestampMs: number;
+    readonly value: number | Histogram | "stale";
+  }[];
+}
+
+interface Row {
+  readonly labels: Uint8Array;
+  readonly id: Uint32Array;
+  readonly samples: TypedSeries["samples"];
+  readonly messages: readonly Uint8Array[];
+}
+
+const BATCH_BYTES_MAX = 128 * 1024;
+/** About what a series or a sample takes in a push frame, without labels or histograms. */
+const ITEM_BYTES = 26;
+const NO_MESSAGE = new Uint8Array(0);
+
+/** It does not relabel, validate or rate-limit as a distributor does. The ingesters' limits apply. */
+export class SeriesAppender {
+  readonly #appender: Appender;
+  readonly #ids = new SeriesIdHasher();
+  readonly #tokens = new RingKeyHasher();
+
+  constructor(appender: Appender) {
+    this.#appender = appender;
+  }
+
+  /** As `Appender.append`, in batches of bounded size. Rejections refer to positions in `series`. */
+  async append(
+    tenant: string,
+    series: readonly TypedSeries[],
+    limits: Limits,
+  ): Promise<RejectedSamples[]> {
+    const rejected: RejectedSamples[] = [];
+    for (let next = 0; next < series.length; ) {
+      const first = next;
+      const rows: Row[] = [];
+      for (let sizeBytes = 0; next < series.length && sizeBytes < BATCH_BYTES_MAX; next++) {
+        const row = this.#rowOf(series[next] as TypedSeries);
+        rows.push(row);
+        sizeBytes += ITEM_BYTES + row.labels.length;
+        for (const { length } of row.messages) sizeBytes += ITEM_BYTES + length;
+      }
+      for (const one of await this.#appender.append(this.#batchOf(tenant, rows), limits)) {
+        rejected.push({ ...one, seriesIndex: first + one.seriesIndex });
+      }
+    }
+    return rejected;
+  }
+
+  #rowOf({ labels, samples }: TypedSeries): Row {
+    const pairs = labels
+      .filter(({ value }) => value !== "")
+      .map(({ name, value }) => [Buffer.from(name), Buffer.from(value)] as const)
+      .sort(([a], [b]) => a.compare(b));
+    assert(pairs.length > 0, "a series has a label");
+    assert(
+      pairs.every(([name], at) => pairs[at - 1]?.[0].equals(name) !== true),
+      "the label names of a series are distinct",
+    );
+    for (const text of pairs.flat()) this.#ids.text(text, 0, text.length);
+    return {
+      labels: this.#ids.canonicalBytes(),
+      id: this.#ids.take().slice(),
+      samples,
+      messages: samples.map(({ value }) =>
+        typeof value === "object" ? encodeHistogram(value) : NO_MESSAGE,
+      ),
+    };
+  }
+
+  #batchOf(tenant: string, rows: readonly Row[]): WriteBatch {
+    const samples = rows.flatMap((row) => row.samples);
+    const ids = new Uint32Array(4 * rows.length);
+    for (const [at, { id }] of rows.entries()) ids.set(id, 4 * at);
+    const values = new Float64Array(samples.length);
+    const bits = new BigUint64Array(values.buffer);
+    for (const [at, { value }] of samples.entries()) {
+      if (typeof value === "number") values[at] = value;
+      else if (value === "stale" || value.isStale === true) bits[at] = STALE_BITS;
+      else values[at] = value.sum;
+    }
+    const tokenOf = this.#tokens.forTenant(tenant);
+    const labels = columnOf(rows.map((row) => row.labels));
+    const histograms = columnOf(rows.flatMap((row) => row.messages));
+    return {
+      tenant,
+      seriesCount: rows.length,
+      ids: new Uint8Array(ids.buffer),
+      tokens: Uint32Array.from(rows, (_, at) => tokenOf(ids, 4 * at)),
+      sampleOffsets: offsetsOf(rows.map((row) => row.samples)),
+      timestampsMs: BigInt64Array.from(samples, ({ timestampMs }) => BigInt(timestampMs)),
+      values,
+      histograms: histograms.bytes.length === 0 ? undefined : histograms,
+      labelsOf: (wanted) => selectBytes(labels, wanted),
+    };
+  }
+}
+
+function columnOf(parts: readonly Uint8Array[]): ByteColumn {
+  return { bytes: Buffer.concat(parts), offsets: offsetsOf(parts) };
+}
+
+function offsetsOf(parts: readonly { readonly length: number }[]): Uint32Array {
+  const offsets = new Uint32Array(parts.length + 1);
+  for (const [at, { length }] of parts.entries()) offsets[at + 1] = (offsets[at] ?? 0) + length;
+  return offsets;
+}

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { notifierOptions, ruleBucketOptions } from "../../src/app/ruler-options.ts";
+import { isClusterMember } from "../../src/config/cluster-checks.ts";
+import { type Loaded, loadConfig } from "../../src/config/load.ts";
+import { mimirFlags } from "../../src/config/mimir/names.ts";
+import { printConfig } from "../../src/config/print.ts";
+
+async function load(file: string, ...flags: readonly string[]): Promise<Loaded> {
+  const argv = ["-config.file=m.yaml", "-config.expand-env", ...flags];
+  const loaded = await loadConfig({
+    argv,
+    readFile: async () => file,
+    env: { PASSWORD: "hunter2" },
+  });
+  assert.ok("config" in loaded, "errors" in loaded ? loaded.errors.join("\n") : "");
+  return loaded;
+}
+
+test("ruler settings that cannot be honoured turn the ruler off, with a warning that names them", async () => {
+  for (const [file, name] of [
+    ["ruler_storage: {backend: gcs}", "ruler_storage.backend"],
+    ["ruler_storage: {backend: local}", "ruler_storage.backend"],
+    ["ruler_storage: {backend: s3, s3: {bucket_name: b}}", "ruler_storage.s3.bucket_name"],
+    [
+      "common: {storage: {backend: gcs}}\nblocks_storage: {backend: filesystem}",
+      "common.storage.backend",
+    ],
+    ["ruler: {evaluation_interval: soon}", "ruler.evaluation_interval"],
+    ["ruler: {external_url: {a: b}}", "ruler.external_url"],
+    ["ruler: {ring: {heartbeat_period: 2m}}", "ruler.ring.heartbeat_timeout"],
+  ] as const) {
+    const { config, warnings } = await load(file);
+    assert.equal(config.ruler.enabled, false, file);
+    assert.ok(
+      warnings.some((text) => text.includes("the ruler is off") && text.includes(name)),
+      warnings.join("\n"),
+    );
+  }
+  const { config } = await load(
+    "ruler: {rule_path: /r, ring: {kvstore: {store: etcd}}, query_frontend: {address: q:9095}}",
+  );
+  assert.equal(config.ruler.enabled, true);
+});
+
+test("no value of one of Mimir's ruler flags stops a start, unless it did before", async () => {
+  const checked =
+    /^ruler\.(?:evaluation-delay-duration|max-rules-per-rule-group|max-rule-groups-per-tenant)$/;
+  for (const flag of [...mimirFlags.keys()].filter(
+    (name) => name.startsWith("ruler") && !checked.test(name),
+  )) {
+    await load("", `-${flag}=-1 ?`);
+  }
+  const { warnings } = await load("limits: {ruler_alertmanager_client_config: {tls_enabled: [1]}}");
+  assert.match(warnings.join(), /a ruler limit is invalid/);
+});
+
+test("rule storage inherits from common.storage, and is otherwise the bucket of the blocks", async () => {
+  const placeOf = async (file: string) => {
+    const { backend, s3, filesystem, storagePrefix } = ruleBucketOptions((await load(file)).config);
+    return [backend === "s3" ? `${s3.endpoint}/${s3.bucketName}` : filesystem.dir, storagePrefix];
+  };
+  const common = "common: {storage: {backend: s3, s3: {endpoint: e}}}\n";
+  const blocks = "blocks_storage: {storage_prefix: blocks, s3: {bucket_name: b}}\n";
+  assert.deepEqual(await placeOf("data_dir: /d"), ["/d/blocks", ""]);
+  assert.deepEqual(await placeOf("ruler_storage: {filesystem: {dir: /r}}"), ["/r", ""]);
+  assert.deepEqual(await placeOf(common + blocks), ["e/b", "blocks"]);
+  assert.deepEqual(await placeOf(`${common + blocks}ruler_storage: {s3: {bucket_name: r}}`), [
+    "e/r",
+    "",
+  ]);
+});
+
+test("the limit overrides the Alertmanager settings of the process, and secrets are not printed", async () => {
+  const { config } = await load(
+    `limits:\n  ruler_alertmanager_client_config:\n    alertmanager_url: http://b\n    basic_auth_password: \${PASSWORD}`,
+    "-ruler.alertmanager-url=http://me:hunter2@a",
+    "-ruler.alertmanager-client.basic-auth-username=me",
+  );
+  const limits = { forTenant: () => config.limits, version: 1 };
+  const { alertmanagerUrl, client } = notifierOptions(config, limits).tenantConfig("t");
+  assert.deepEqual(
+    [alertmanagerUrl, client.basicAuthUsername, client.basicAuthPassword],
+    ["http://b", "me", "hunter2"],
+  );
+  assert.doesNotMatch(printConfig(config, "full"), /hunter2/);
+});
+
+test("-target=ruler opens no cluster ports unless it is given a cluster", async () => {
+  const { config } = await load("", "-target=ruler");
+  assert.equal(
+    isClusterMember(config, () => false),
+    false,
+  );
+});

@@ -1,0 +1,252 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { tenantDeletionMark } from "../../src/blocks/layout.ts";
+import { ALL, everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const secondsOf = (world: World, series: string) => world.samples(series).map(([second]) => second);
+const startsOf = (world: World) => [
+  ...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs))),
+];
+const resolved = (world: World) =>
+  world.sent.filter(({ endsAtMs, second }) => secondOf(endsAtMs) <= second);
+
+async function withRules(rules: readonly object[]): Promise<World> {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  await world.start("a");
+  await world.put(rules);
+  return world;
+}
+
+async function replace(world: World, atSecond: number, untilSecond: number): Promise<void> {
+  await world.until(atSecond);
+  world.kill("a");
+  await world.until(untilSecond);
+  world.live.delete("a");
+  await world.start("b");
+}
+
+test("the next owner makes up missed evaluations, with the stale markers", async () => {
+  const world = await withRules([{ record: "r", expr: "some" }]);
+  world.scripts.set("some", (second) => [
+    sample({ n: "all" }),
+    ...(second <= 40 ? [sample({ n: "early" })] : []),
+  ]);
+  await replace(world, 45, 75);
+  await world.until(100);
+  assert.deepEqual(secondsOf(world, 'r{n="all"}'), everyTen(10, 100));
+  assert.deepEqual(world.samples('r{n="early"}').at(-1), [50, "stale"]);
+});
+
+test("catching up is bounded, and begins once senders had time for their backlog", async () => {
+  const world = await withRules([
+    { record: "r", expr: "up" },
+    { alert: "A", expr: "up", for: "40m" },
+  ]);
+  await replace(world, 105, 3005);
+  await world.until(3120);
+  assert.deepEqual(secondsOf(world, "r"), everyTen(10, 100));
+  await world.until(3130);
+  assert.deepEqual(secondsOf(world, "r"), [...everyTen(10, 100), ...everyTen(1320, 3130)]);
+  assert.deepEqual(world.sent, [], "the time that was not evaluated does not count towards `for`");
+});
+
+test("pending alerts keep activeAt, firing ones startsAt, and keep_firing_for its timer", async () => {
+  const world = await withRules([
+    { alert: "Pending", expr: "up", for: "80s" },
+    {
+      alert: "Kept",
+      expr: "brief",
+      keep_firing_for: "70s",
+      annotations: { value: "{{ $value }}" },
+    },
+  ]);
+  world.scripts.set("brief", (second) => (second <= 20 ? [sample({}, 7)] : []));
+  await replace(world, 45, 58);
+  await world.until(120);
+  const of = (name: string) => world.sent.filter(({ labels }) => labels[0]?.value === name);
+  assert.deepEqual(
+    of("Pending").map(({ second, startsAtMs }) => [second, secondOf(startsAtMs)]),
+    [[90, 90]],
+  );
+  assert.ok(
+    of("Kept").every(
+      ({ startsAtMs, annotations }) => secondOf(startsAtMs) === 10 && annotations[0]?.value === "7",
+    ),
+  );
+  assert.deepEqual(
+    resolved(world).map(({ endsAtMs }) => secondOf(endsAtMs)),
+    [100],
+  );
+});
+
+test("an alert that ended during an outage is resolved at the time when it ended", async () => {
+  const world = await withRules([{ alert: "A", expr: "brief" }]);
+  world.scripts.set("brief", (second) => (second <= 50 ? [sample({})] : []));
+  await replace(world, 45, 72);
+  await world.until(73);
+  assert.deepEqual(
+    resolved(world).map(({ endsAtMs }) => secondOf(endsAtMs)),
+    [60],
+  );
+  assert.deepEqual(world.samples('ALERTS{alertname="A", alertstate="firing"}').at(-1), [
+    60,
+    "stale",
+  ]);
+});
+
+test("alerts older than the outage tolerance are dropped", async () => {
+  const world = await withRules([{ alert: "A", expr: "up" }]);
+  await replace(world, 45, 5005);
+  await world.until(5200);
+  assert.ok(
+    world.sent.every(({ second, startsAtMs }) => second < 45 || secondOf(startsAtMs) > 3000),
+  );
+  assert.equal(startsOf(world).length, 2);
+});
+
+test("without stored state, an alert continues from ALERTS_FOR_STATE", async () => {
+  const world = await withRules([{ alert: "A", expr: "up", for: "1m" }]);
+  const series = sample({ __name__: "ALERTS_FOR_STATE", alertname: "A" }, 1_700_000_400 - 95);
+  world.scripts.set('ALERTS_FOR_STATE{alertname="A"}', () => [series]);
+  await world.until(10);
+  assert.deepEqual(startsOf(world), [-35]);
+});
+
+test("rules run while the bucket is down, and a failed listing unloads none", async () => {
+  const world = await withRules([
+    { record: "r", expr: "up" },
+    { alert: "A", expr: "up" },
+  ]);
+  world.bucket.before = () => Promise.reject(UNAVAILABLE);
+  await world.until(200);
+  assert.deepEqual(secondsOf(world, "r"), everyTen(10, 200));
+  assert.deepEqual(startsOf(world), [10]);
+  assert.match(world.processes.get("a")?.ruler.notices[0] ?? "", /the loaded rules still run/);
+  world.bucket.before = () => undefined;
+  await replace(world, 225, 235);
+  await world.until(300);
+  assert.deepEqual(startsOf(world), [10]);
+});
+
+test("an alert that ended under an owner who could not read its state is not revived", async () => {
+  const world = await withRules([{ alert: "A", expr: "brief" }]);
+  world.scripts.set("brief", (second) => (second <= 20 ? [sample({})] : []));
+  world.bucket.before = ({ operation, key }) =>
+    operation === "get" && key.includes("/alerts/") ? Promise.reject(UNAVAILABLE) : undefined;
+  await world.until(25);
+  await world.stop("a");
+  await world.start("b");
+  await world.until(65);
+  world.bucket.before = () => undefined;
+  await world.stop("b");
+  await world.start("c");
+  await world.until(90);
+  assert.deepEqual(
+    world.sent.map(({ second }) => second),
+    [10],
+  );
+});
+
+test("a ruler that cannot read the rules owns none until it can", async () => {
+  const world = new World();
+  world.bucket.before = () => Promise.reject(UNAVAILABLE);
+  await world.start("a");
+  await world.until(20);
+  assert.equal(world.live.size, 0);
+  world.bucket.before = () => undefined;
+  await world.until(26);
+  assert.equal(world.live.size, 1);
+});
+
+test("the API lists the groups and alerts of a ruler that is down", async () => {
+  const world = await withRules([{ alert: "A", expr: "up" }]);
+  await world.start("b");
+  for (let at = 0; at < 7; at++) await world.put([{ alert: "A", expr: "up" }], { name: `g${at}` });
+  await world.until(25);
+  world.kill("a");
+  const { groups, warnings } = await world.all.groups("t", ALL, new AbortController().signal);
+  assert.deepEqual(
+    groups.map(({ rules }) => rules[0]?.state),
+    Array(8).fill("firing"),
+  );
+  assert.deepEqual(
+    new Set(groups.map(({ rules }) => rules[0]?.health)),
+    new Set(["ok", "unknown"]),
+  );
+  assert.match(warnings.join(), /rule groups are shown as they were last stored.*a: too many/);
+  world.kill("b");
+  await assert.rejects(world.status(), { code: "ruler-unavailable" });
+});
+
+test("deleting a tenant deletes its rules and alert state, and no others", async () => {
+  const world = await withRules([{ alert: "A", expr: "up" }]);
+  await world.put([{ alert: "A", expr: "up" }], {}, "t2");
+  await world.until(15);
+  await world.bucket.put(tenantDeletionMark("t"), new Uint8Array(1));
+  await world.deletedTenants.record("t", world.clock.nowMs());
+  await world.until(30);
+  const keys = (await Array.fromAsync(world.bucket.list(""))).map(({ key }) => key);
+  assert.deepEqual(
+    keys.filter((key) => key.includes("/t/")),
+    [],
+  );
+  assert.equal(keys.filter((key) => key.includes("/t2/")).length, 2);
+  assert.deepEqual(await world.status(), []);
+});
+
+test("a stopped ruler leaves no timer", async () => {
+  const world = await withRules([{ record: "r", expr: "up" }]);
+  await world.until(15);
+  await world.stop("a");
+  assert.equal(world.clock.timersWaiting, 0);
+});
+
+for (const seed of [1, 2, 3]) {
+  test(`rulers come, go and die at random: no gap, and no alert is interrupted (seed ${seed})`, async () => {
+    const random = new SeededRandom(seed);
+    const pick = (count: number): number => random.uint32() % count;
+    const world = new World();
+    world.scripts.set("up", () => [sample({})]);
+    await world.start("r0");
+    const names = ["a", "b", "c", "d", "e", "f"];
+    for (const name of names) {
+      const rules = [
+        { record: name, expr: "up" },
+        { alert: name, expr: "up", for: "50s" },
+      ];
+      await world.put(rules, { name, align_evaluation_time_on_interval: false });
+    }
+    await world.until(1);
+    for (let round = 1; round <= 25; round++) {
+      const id = `r${pick(4)}`;
+      if (!world.live.has(id)) await world.start(id);
+      else if (world.live.size > 1 && pick(2) === 0) await world.stop(id);
+      else if (world.live.size > 1) {
+        world.kill(id);
+        await world.clock.advance(pick(12_000));
+        world.live.delete(id);
+      }
+      await world.clock.advance(pick(25_000));
+    }
+    await world.clock.advance(20_000);
+    for (const name of names) {
+      const times = secondsOf(world, name).map((second) => Math.round(second * 1000));
+      assert.deepEqual(
+        new Set(times.slice(1).map((time, at) => time - (times[at] ?? 0))),
+        new Set([10_000]),
+      );
+      assert.ok((times.at(-1) ?? 0) / 1000 > secondOf(world.clock.nowMs()) - 10.001);
+      const starts = world.sent
+        .filter(({ labels }) => labels[0]?.value === name)
+        .map(({ startsAtMs }) => startsAtMs);
+      assert.deepEqual(
+        [...new Set(starts)].map((ms) => Math.round(secondOf(ms) * 1000)),
+        [(times[0] ?? 0) + 50_000],
+      );
+    }
+    assert.deepEqual(resolved(world), []);
+    assert.ok(new Set(world.queries.map(({ by }) => by)).size > 2);
+  });
+}

@@ -1,0 +1,204 @@
+/** Rulers on virtual time, with one bucket in memory, scripted query results and a record of all they send. */
+import assert from "node:assert/strict";
+import { Registry } from "prom-client";
+import { must } from "../../src/base/assert.ts";
+import { OpError } from "../../src/base/errors.ts";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { formatLabels } from "../../src/model/labels.ts";
+import type { Limits } from "../../src/model/limits.ts";
+import type { Sample } from "../../src/promql/engine/result-vector.ts";
+import type { GroupStatus, RuleFilter } from "../../src/query/rules-service.ts";
+import { AllRulers } from "../../src/ruler/all-rulers.ts";
+import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
+import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
+import { TenantMetrics } from "../../src/ruler/metrics.ts";
+import type { Notification } from "../../src/ruler/notify/types.ts";
+import { Ruler, type RulerOptions } from "../../src/ruler/ruler.ts";
+import { parseRuleGroup } from "../../src/ruler/rules/parse.ts";
+import type { RuleGroup } from "../../src/ruler/rules/types.ts";
+import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
+import { StateStore } from "../../src/ruler/store/state-store.ts";
+import type { TypedSeries } from "../../src/write/series.ts";
+import { MemoryLogger } from "../testkit/loggers.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { TestClock } from "../testkit/test-clock.ts";
+
+/** A multiple of all intervals in these tests. */
+export const START_MS = 1_700_000_400_000;
+export const ALL: RuleFilter = { type: "", files: [], groups: [], rules: [], excludeAlerts: false };
+export const UNAVAILABLE: OpError = new OpError("unavailable", "too many unhealthy instances");
+
+type Value = TypedSeries["samples"][number]["value"];
+/** `second`: the query's time, from the start. */
+type Script = (second: number) => readonly Sample[] | Promise<readonly Sample[]>;
+
+export function sample(labels: Record<string, string>, value = 1): Sample {
+  return { labels: labelsOfRecord(labels), value };
+}
+
+export function groupOf(definition: object): RuleGroup {
+  const parsed = parseRuleGroup(JSON.stringify(definition));
+  assert.ok(parsed.ok, JSON.stringify(parsed));
+  return parsed.value;
+}
+
+export const secondOf = (timeMs: number): number => (timeMs - START_MS) / 1000;
+
+interface Process {
+  readonly ruler: Ruler;
+  readonly registry: Registry;
+  isKilled: boolean;
+}
+
+export class World {
+  readonly clock: TestClock = new TestClock(START_MS);
+  readonly bucket: MemoryBucket = new MemoryBucket(this.clock);
+  readonly logger: MemoryLogger = new MemoryLogger();
+  readonly rules: BucketRules = new BucketRules(this.bucket, this.clock, 300);
+  readonly deletedTenants: DeletedTenants = new DeletedTenants(this);
+  /** By expression. Others return nothing. */
+  readonly scripts = new Map<string, Script>();
+  readonly queries: { tenant: string; query: string; second: number; by: string }[] = [];
+  /** By series and second. The first write wins, as in a head. */
+  readonly written = new Map<string, Map<number, Value>>();
+  readonly sent: (Notification & { readonly second: number })[] = [];
+  /** The ring, as all rulers see it. */
+  readonly live = new Set<string>();
+  readonly processes = new Map<string, Process>();
+  writeFault: OpError | undefined;
+  #limits: Limits = { ...defaultConfig().limits, rulerEvaluationDelayDurationMs: 0 };
+  #version = 1;
+
+  setLimits(changes: Partial<Limits>): void {
+    this.#limits = { ...this.#limits, ...changes };
+    this.#version++;
+  }
+
+  /** Every 10 s, on the multiples of 10 s. */
+  async put(rules: readonly object[], more: object = {}, tenant = "t"): Promise<void> {
+    const usual = { name: "g", interval: "10s", align_evaluation_time_on_interval: true };
+    await this.rules.put(tenant, "ns", groupOf({ ...usual, rules, ...more }));
+    await this.all.sync(tenant);
+  }
+
+  get all(): AllRulers {
+    const down = {
+      status: () => Promise.reject(UNAVAILABLE),
+      sync: () => Promise.reject(UNAVAILABLE),
+    };
+    const clientOf = (id: string) => {
+      const { isKilled, ruler } = must(this.processes.get(id), "it was started");
+      return [id, isKilled ? down : ruler] as const;
+    };
+    return new AllRulers({
+      clients: () => new Map([...this.live].map(clientOf)),
+      hasRulers: () => true,
+    });
+  }
+
+  async status(tenant = "t"): Promise<readonly GroupStatus[]> {
+    return (await this.all.groups(tenant, ALL, new AbortController().signal)).groups;
+  }
+
+  /** Lets time pass until this second from the start. */
+  until(second: number): Promise<void> {
+    return this.clock.advance(START_MS + second * 1000 - this.clock.nowMs());
+  }
+
+  samples(series: string): [second: number, value: Value][] {
+    return [...(this.written.get(series) ?? [])].sort(([a], [b]) => a - b);
+  }
+
+  /** Its timers never run again, and nothing is flushed. It stays in the ring. */
+  kill(id: string): void {
+    must(this.processes.get(id), "it was started").isKilled = true;
+  }
+
+  async stop(id: string): Promise<void> {
+    await this.processes.get(id)?.ruler.stop();
+    this.live.delete(id);
+  }
+
+  async start(
+    id: string,
+    options: Partial<RulerOptions> & { maxConcurrent?: number } = {},
+  ): Promise<Process> {
+    const { bucket, logger, deletedTenants } = this;
+    const registry = new Registry();
+    const metrics = new TenantMetrics(registry);
+    const clock = {
+      nowMs: () => this.clock.nowMs(),
+      monotonicMs: () => this.clock.monotonicMs(),
+      after: (delayMs: number, run: () => void) =>
+        this.clock.after(delayMs, () => (process.isKilled ? undefined : run())),
+    };
+    const version = (): number => this.#version;
+    const limits = {
+      forTenant: () => this.#limits,
+      get version() {
+        return version();
+      },
+    };
+    const io = new LiveIo(
+      { maxConcurrent: options.maxConcurrent ?? 4, federationEnabled: true, writeEnabled: true },
+      {
+        queries: {
+          vector: async (tenant, { query, timeMs }) => {
+            this.queries.push({ tenant, query, second: secondOf(timeMs), by: id });
+            return {
+              samples: (await this.scripts.get(query)?.(secondOf(timeMs))) ?? [],
+              warnings: [],
+            };
+          },
+        },
+        appender: { append: async (_tenant, series) => this.#append(series) },
+        limits,
+        clock,
+        metrics,
+        oldMembers: () => [],
+      },
+    );
+    const send = (_tenant: string, alerts: readonly Notification[]): void => {
+      for (const alert of alerts) this.sent.push({ ...alert, second: secondOf(clock.nowMs()) });
+    };
+    const ruler = new Ruler(
+      { ...defaultConfig().ruler, id, linkTo: (_plan, expr) => expr, ...options },
+      {
+        io,
+        state: new StateStore(id, 7_200_000, { bucket, clock, logger, onFailure: () => undefined }),
+        notifier: { send, removeTenant: async () => undefined, stop: async () => undefined },
+        source: new BucketRules(bucket, clock, 300),
+        deletedTenants,
+        limits,
+        clock,
+        logger,
+        metrics,
+        registry,
+        liveRulers: () => [...this.live].sort(),
+        join: async () => void this.live.add(id),
+      },
+    );
+    const process: Process = { ruler, registry, isKilled: false };
+    this.processes.set(id, process);
+    await ruler.start();
+    return process;
+  }
+
+  #append(series: readonly TypedSeries[]): [] {
+    if (this.writeFault !== undefined) throw this.writeFault;
+    for (const { labels, samples } of series) {
+      const stored = this.written.get(formatLabels(labels)) ?? new Map<number, Value>();
+      this.written.set(formatLabels(labels), stored);
+      for (const { timestampMs, value } of samples) {
+        if (!stored.has(secondOf(timestampMs))) stored.set(secondOf(timestampMs), value);
+      }
+    }
+    return [];
+  }
+}
+
+/** `from`, `from + 10`, … `to`. */
+export function everyTen(from: number, to: number): number[] {
+  return Array.from({ length: (to - from) / 10 + 1 }, (_, at) => from + 10 * at);
+}
