@@ -1,4 +1,4 @@
-# Three Muninn nodes with S3, Redis, Prometheus and Grafana on one machine: see docs/deploy.md.
+# Three Muninn nodes with S3, Redis, Prometheus, Alertmanager and Grafana: see docs/deploy.md.
 # Nothing here asks for a password, so ports are published on loopback only.
 name: muninn
 
@@ -21,6 +21,10 @@ x-node: &node
     - -blocks-storage.s3.bucket-name=muninn
     - -query-frontend.results-cache.backend=redis
     - -query-frontend.results-cache.redis.endpoint=redis:6379
+    - -ruler-storage.backend=local
+    - -ruler-storage.local.directory=/etc/muninn/rules
+    - -ruler.alertmanager-url=http://alertmanager:9093
+    - -ruler.external.url=http://localhost:8080
   environment: *s3-credentials
   networks:
     default:
@@ -94,6 +98,12 @@ services:
       - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ../monitoring/alerts.yaml:/etc/prometheus/alerts.yaml:ro
       - prometheus:/prometheus
+    restart: unless-stopped
+
+  alertmanager:
+    image: prom/alertmanager:v0.28.1
+    ports: ["127.0.0.1:9093:9093"]
+    volumes: ["./alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro"]
     restart: unless-stopped
 
   grafana:

@@ -465,3 +465,103 @@ tests:
             value: 1
           - labels: '{job="muninn", instance="c"}'
             value: 1
+
+  - name: MuninnRulesNotLoaded
+    interval: 1m
+    input_series:
+      - series: cortex_ruler_config_last_reload_successful{job="muninn", user="a"}
+        values: 0x20
+      - series: cortex_ruler_config_last_reload_successful{job="muninn", user="b"}
+        values: 1x14 0x5
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnRulesNotLoaded", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - labels: '{job="muninn", user="a"}'
+            value: 1
+
+  - name: MuninnRulerStorageFailing
+    interval: 1m
+    input_series:
+      - series: muninn_ruler_sync_rules_failed_total{job="muninn", instance="a"}
+        values: 0+1x20
+      - series: muninn_ruler_state_failures_total{job="muninn", instance="b"}
+        values: 0 1x19
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnRulerStorageFailing", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - labels: '{job="muninn", instance="a"}'
+            value: 1
+
+  - name: MuninnRuleEvaluationsFailing
+    interval: 1m
+    input_series:
+      - series: cortex_prometheus_rule_evaluation_failures_total{job="muninn", user="a", rule_group="f;g", reason="user"}
+        values: 0+1x20
+      - series: cortex_prometheus_rule_evaluations_total{job="muninn", user="a", rule_group="f;g"}
+        values: 0+10x20
+      - series: cortex_prometheus_rule_evaluation_failures_total{job="muninn", user="a", rule_group="f;h", reason="user"}
+        values: 0x20
+      - series: cortex_prometheus_rule_evaluations_total{job="muninn", user="a", rule_group="f;h"}
+        values: 0+10x20
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnRuleEvaluationsFailing", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - labels: '{job="muninn", user="a", rule_group="f;g"}'
+            value: 1
+
+  - name: MuninnRuleEvaluationsMissed
+    interval: 1m
+    input_series:
+      - series: cortex_prometheus_rule_group_iterations_missed_total{job="muninn", user="a", rule_group="f;g"}
+        values: 0+1x20
+      - series: cortex_prometheus_rule_group_iterations_missed_total{job="muninn", user="a", rule_group="f;h"}
+        values: 0 9x19
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnRuleEvaluationsMissed", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - labels: '{job="muninn", user="a", rule_group="f;g"}'
+            value: 1
+
+  - name: MuninnNotificationsFailing
+    interval: 1m
+    input_series:
+      - series: cortex_prometheus_notifications_errors_total{job="muninn", user="a", alertmanager="x"}
+        values: 0+9x20
+      - series: cortex_prometheus_notifications_sent_total{job="muninn", user="a", alertmanager="x"}
+        values: 0+10x20
+      - series: cortex_prometheus_notifications_errors_total{job="muninn", user="a", alertmanager="y"}
+        values: 0+1x20
+      - series: cortex_prometheus_notifications_sent_total{job="muninn", user="a", alertmanager="y"}
+        values: 0+10x20
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnNotificationsFailing", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - labels: '{job="muninn", alertmanager="x"}'
+            value: 1
+
+  - name: MuninnNotificationsLost
+    interval: 1m
+    input_series:
+      - series: cortex_prometheus_notifications_dropped_total{job="muninn", user="a"}
+        values: 0+1x20
+      - series: cortex_prometheus_notifications_queue_length{job="muninn", user="b"}
+        values: 1x20
+      - series: cortex_prometheus_notifications_alertmanagers_discovered{job="muninn", user="b"}
+        values: 0x20
+      - series: cortex_prometheus_notifications_queue_length{job="muninn", user="c"}
+        values: 0x20
+      - series: cortex_prometheus_notifications_alertmanagers_discovered{job="muninn", user="c"}
+        values: 0x20
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnNotificationsLost", alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - labels: '{job="muninn", user="a"}'
+            value: 1
+          - labels: '{job="muninn", user="b"}'
+            value: 1

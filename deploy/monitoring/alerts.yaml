@@ -275,3 +275,70 @@ groups:
         annotations:
           summary: "A block written by {{ $labels.instance }} did not match its sources."
           runbook: docs/runbook.md#muninnblockverificationfailed
+
+  - name: muninn-rules
+    rules:
+      - alert: MuninnRulesNotLoaded
+        expr: min by (namespace, job, user) (cortex_ruler_config_last_reload_successful{job=~".*muninn.*"}) == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Some rules of tenant {{ $labels.user }} cannot be loaded."
+          runbook: docs/runbook.md#muninnrulesnotloaded
+
+      - alert: MuninnRulerStorageFailing
+        expr: |
+          rate(muninn_ruler_sync_rules_failed_total{job=~".*muninn.*"}[5m]) > 0
+            or rate(muninn_ruler_state_failures_total{job=~".*muninn.*"}[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The ruler on {{ $labels.instance }} cannot read rules or keep alert state."
+          runbook: docs/runbook.md#muninnrulerstoragefailing
+
+      - alert: MuninnRuleEvaluationsFailing
+        expr: |
+          sum by (namespace, job, user, rule_group) (rate(cortex_prometheus_rule_evaluation_failures_total{job=~".*muninn.*"}[5m]))
+            / sum by (namespace, job, user, rule_group) (rate(cortex_prometheus_rule_evaluations_total{job=~".*muninn.*"}[5m])) > 0.01
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the evaluations in group {{ $labels.rule_group }} of tenant {{ $labels.user }} fail."
+          runbook: docs/runbook.md#muninnruleevaluationsfailing
+
+      - alert: MuninnRuleEvaluationsMissed
+        expr: sum by (namespace, job, user, rule_group) (rate(cortex_prometheus_rule_group_iterations_missed_total{job=~".*muninn.*"}[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.rule_group }} of tenant {{ $labels.user }} keeps missing evaluations."
+          runbook: docs/runbook.md#muninnruleevaluationsmissed
+
+      - alert: MuninnNotificationsFailing
+        expr: |
+          sum by (namespace, job, alertmanager) (rate(cortex_prometheus_notifications_errors_total{job=~".*muninn.*"}[5m]))
+            / sum by (namespace, job, alertmanager) (rate(cortex_prometheus_notifications_sent_total{job=~".*muninn.*"}[5m])) > 0.5
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Most requests to {{ $labels.alertmanager }} fail."
+          runbook: docs/runbook.md#muninnnotificationsfailing
+
+      - alert: MuninnNotificationsLost
+        expr: |
+          sum by (namespace, job, user) (rate(cortex_prometheus_notifications_dropped_total{job=~".*muninn.*"}[5m])) > 0
+            or max by (namespace, job, user) (
+              cortex_prometheus_notifications_queue_length{job=~".*muninn.*"} > 0
+                and cortex_prometheus_notifications_alertmanagers_discovered{job=~".*muninn.*"} == 0
+            )
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Alerts of tenant {{ $labels.user }} do not reach an Alertmanager."
+          runbook: docs/runbook.md#muninnnotificationslost

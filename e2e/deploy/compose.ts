@@ -6,6 +6,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { parse, stringify } from "yaml";
 import { Containers } from "../harness/containers.ts";
 import { freePort } from "../harness/free-port.ts";
@@ -97,6 +98,11 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
     folder,
   );
 
+  const alertmanager = stack.use(await mockAlertmanager());
+  containers.addresses.set("alertmanager:9093", alertmanager.address);
+  // The browser's address of a node, which only appears in links.
+  containers.addresses.set("localhost:8080", "localhost:8080");
+
   for (const { hostname } of nodes) await containers.addHost(hostname);
   for (const { hostname, command, environment, volumes = [] } of nodes) {
     const mounts = volumes.map(
@@ -169,6 +175,12 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
       500,
     );
   }
+  await pollUntil(
+    "the example alert to reach Alertmanager",
+    120_000,
+    async () => alertmanager.summaries.some((text) => /^\d nodes are up/.test(text)) || undefined,
+    500,
+  );
   const { providers } = (await provisioned("dashboards")) as {
     providers: { options: { path: string } }[];
   };
@@ -187,6 +199,27 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
     ),
     /cmdstat_m?get/,
   );
+}
+
+async function mockAlertmanager(): Promise<Disposable & { address: string; summaries: string[] }> {
+  const summaries: string[] = [];
+  const server = createServer((incoming, outgoing) => {
+    void json(incoming).then(
+      (alerts) => {
+        for (const { annotations } of alerts as { annotations: { summary: string } }[]) {
+          summaries.push(annotations.summary);
+        }
+        outgoing.end();
+      },
+      () => outgoing.destroy(),
+    );
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  return {
+    address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    summaries,
+    [Symbol.dispose]: () => server.close().closeAllConnections(),
+  };
 }
 
 /** The name that all nodes share. */

@@ -1,0 +1,5 @@
+# Shows alerts at http://localhost:9093 and notifies nobody. Add a receiver to change that.
+route:
+  receiver: nobody
+receivers:
+  - name: nobody
