@@ -109,12 +109,10 @@ test("rules and alerts survive kill -9 of each member in turn", async (t) => {
       "the API responds with a ruler down",
     );
     await evaluatedSince(survivor, killedMs, TAKEOVER_MS);
-    const takenMs = Date.now();
+    t.diagnostic(`${victim.name}: taken over in ${Date.now() - killedMs} ms`);
+    if (victim === cluster.nodes.at(-1)) break;
     await victim.start();
     await cluster.settled();
-    t.diagnostic(
-      `${victim.name}: taken over in ${takenMs - killedMs} ms, back in ${Date.now() - takenMs} ms`,
-    );
   }
 
   const endMs = Date.now();

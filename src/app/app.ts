@@ -13,7 +13,6 @@ import { type BuiltModule, buildModules, inOrderOfNeed, type Overview } from "./
 import { modules, TARGETS } from "./modules.ts";
 import type { Parts } from "./parts.ts";
 import { requestResources } from "./request-resources.ts";
-import { runsRuler } from "./ruler-options.ts";
 
 export class App implements Overview {
   readonly registry: Registry;
@@ -35,9 +34,10 @@ export class App implements Overview {
   ) {
     // With only Mimir's idle targets (-target=alertmanager) the process still answers probes and scrapes.
     const wanted = [
-      ...config.target.flatMap((target) => TARGETS[target]),
+      ...config.target
+        .flatMap((target) => TARGETS[target])
+        .filter((name) => name !== "rulerApi" || config.ruler.enabled),
       ...(isOwnGateway(config) ? (["storeGateway"] as const) : []),
-      ...(runsRuler(config) ? (["rulerApi"] as const) : []),
       "pages",
       "traffic",
     ] as const;

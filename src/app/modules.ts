@@ -405,6 +405,7 @@ export const TARGETS = {
     "querierRing",
     "queryFrontend",
     "queryApi",
+    "rulerApi",
     "pages",
     "traffic",
   ],
@@ -414,7 +415,6 @@ export const TARGETS = {
   "query-frontend": ["queryFrontend", "queryApi", "pages", "traffic"],
   compactor: ["compactor", "pages", "traffic"],
   "store-gateway": ["storeGateway", "pages", "traffic"],
-  // The App adds the ruler, here and to `all`, unless it is turned off.
-  ruler: ["pages", "traffic"],
+  ruler: ["rulerApi", "pages", "traffic"],
   sidecar: ["sidecar", "pages", "traffic"],
 } as const satisfies Record<Config["target"][number], readonly (keyof Parts)[]>;

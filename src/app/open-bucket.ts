@@ -1,4 +1,5 @@
 /** The bucket that a configuration names, for the server and for tools. */
+import { join, relative, sep } from "node:path";
 import { withoutRuleFolder } from "../blocks/rule-folder.ts";
 import type { Config } from "../config/config.ts";
 import type { Overrides } from "../config/overrides.ts";
@@ -27,7 +28,18 @@ export function openBlocksBucket(
   machine: BucketMachine,
 ): OpenBucket {
   const opened = openBucket(storage, limits, machine);
-  return { ...opened, bucket: withoutRuleFolder(opened.bucket, rulerStorage.storagePrefix) };
+  return {
+    ...opened,
+    bucket: withoutRuleFolder(opened.bucket, ruleFolderIn(storage, rulerStorage)),
+  };
+}
+
+/** The top-level folder of rule storage, were it in this bucket. */
+export function ruleFolderIn(storage: Storage, rules: Config["rulerStorage"]): string {
+  const directory = rules.backend === "local" ? rules.local.directory : rules.filesystem.dir;
+  if (storage.backend === "s3" || directory === "") return rules.storagePrefix;
+  const root = join(storage.filesystem.dir, storage.storagePrefix);
+  return relative(root, join(directory, rules.storagePrefix)).split(sep)[0] ?? "";
 }
 
 /** Nothing is read or sent before the first operation. `tenantAt`: which part of a key is its tenant. */

@@ -25,6 +25,7 @@ import { openBucket } from "./open-bucket.ts";
 import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import {
+  areRulesShared,
   isRuleFederationOn,
   notifierOptions,
   ruleBucketOptions,
@@ -89,7 +90,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       "ruleSource",
       "rulerRing",
     ],
-    ({ config, machine, registry }, parts) => {
+    ({ config, explicit, machine, registry }, parts) => {
       const { limits, cluster, rings, rpc } = parts;
       const { clock, fileSystem, random, network: dns } = machine;
       const logger = machine.logger.child({ component: "ruler" });
@@ -117,6 +118,8 @@ export const rulerModules: readonly Module<Parts>[] = [
       const notifierParts = { clock, random, logger, dns, http, fileSystem, registry };
       const notifier = new AlertNotifier(notifierOptions(config, limits), notifierParts);
       const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
+      // A group that only this ruler can see must not be left to another.
+      const isShared = areRulesShared(config, explicit);
       const part = new Ruler(options, {
         io,
         state,
@@ -128,7 +131,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         logger,
         metrics,
         registry,
-        liveRulers: () => ring.live.map(({ instance }) => instance.id),
+        liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : [options.id]),
         join: parts.rulerRing.activate,
       });
       rpc.serve(rulerRoutes(part));
@@ -136,7 +139,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         await part.stop();
         await Promise.all([parts.rulerRing.leave(), notifier.stop()]);
       };
-      return { part, start: () => part.start(), stop };
+      return { part, start: async () => part.start(), stop };
     },
   ),
 

@@ -10,10 +10,6 @@ import { sourceLink } from "../ruler/source-link.ts";
 const LOCAL_POLL_MS_MAX = 5_000;
 const DRAIN_TIMEOUT_MS = 5_000;
 
-export function runsRuler({ target, ruler }: Config): boolean {
-  return ruler.enabled && (target.includes("all") || target.includes("ruler"));
-}
-
 export function isRuleFederationOn({ ruler, tenantFederation }: Config): boolean {
   return ruler.federationEnabled && tenantFederation.enabled;
 }
@@ -25,6 +21,16 @@ export function ruleBucketOptions({ rulerStorage, storage }: Config): Config["st
     return { backend, s3, filesystem, storagePrefix };
   }
   return { ...storage, storagePrefix: storagePrefix || storage.storagePrefix };
+}
+
+/** False for the default directory under `data_dir`, which other rulers probably do not see. */
+export function areRulesShared(
+  { rulerStorage, storage }: Config,
+  explicit: ReadonlySet<string>,
+): boolean {
+  const { backend, s3, filesystem } = rulerStorage;
+  const hasOwn = backend === "local" || (backend === "s3" ? s3.bucketName : filesystem.dir) !== "";
+  return hasOwn || storage.backend === "s3" || explicit.has("blocks_storage.filesystem.dir");
 }
 
 export function rulerOptions(config: Config, hostName: string): RulerOptions {

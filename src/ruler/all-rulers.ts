@@ -42,6 +42,11 @@ export class AllRulers implements RulesService {
       if (status.lastEvaluation >= (found.get(id)?.lastEvaluation ?? "")) found.set(id, status);
     }
     const warnings = [...first.response.problems];
+    if (new Set(responses.map(({ response }) => response.ids.toSorted().join())).size > 1) {
+      warnings.push(
+        "rulers see different rule groups; if this lasts, they do not share ruler_storage",
+      );
+    }
     if (first.response.ids.some((id) => !found.has(id))) {
       const rest = await first.client.status(tenant, { filter, known: [...found.keys()] }, signal);
       for (const { id, status } of rest.groups) found.set(id, status);

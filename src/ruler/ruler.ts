@@ -39,8 +39,8 @@ export interface RulerDependencies
 
 const CHECK_PERIOD_MS = 500;
 const CLEANUP_PERIOD_MS = 3_600_000;
-/** A slow rule storage delays the start of the process by no more than this. */
-const START_WAIT_MS = 2_000;
+/** For so long after the start, the API waits for the rules instead of failing. */
+const FIRST_LOAD_WAIT_MS = 2_000;
 const RETIRE_DELAY_MS_MAX = 10 * 60_000;
 
 export class Ruler implements RulerClient {
@@ -52,6 +52,7 @@ export class Ruler implements RulerClient {
   readonly #ending = new Set<Promise<unknown>>();
   readonly #timers = new Set<Timer>();
   readonly #stopped = new AbortController();
+  #firstLoad: Promise<void> | undefined;
   #joining: Promise<void> | undefined;
   #joinFailure: string | undefined;
   /** The rulers and limits by which groups were last assigned. */
@@ -92,12 +93,14 @@ export class Ruler implements RulerClient {
     ];
   }
 
-  async start(): Promise<void> {
+  /** Does not wait for rule storage, which must not hold up pushes and queries. */
+  start(): void {
     const { clock } = this.#deps;
     const waited = Promise.withResolvers<void>();
-    const timer = clock.after(START_WAIT_MS, waited.resolve);
-    await Promise.race([this.#catalog.start().then(() => this.#joining), waited.promise]);
-    timer.cancel();
+    const timer = clock.after(FIRST_LOAD_WAIT_MS, waited.resolve);
+    this.#timers.add(timer);
+    const loaded = this.#catalog.start().finally(() => timer.cancel());
+    this.#firstLoad = Promise.race([loaded, waited.promise]);
     this.#timers.add(every(clock, CHECK_PERIOD_MS, () => this.#check()));
     this.#timers.add(every(clock, CLEANUP_PERIOD_MS, () => this.#cleanUp()));
   }
@@ -125,6 +128,7 @@ export class Ruler implements RulerClient {
     { filter, known }: StatusRequest,
     signal: AbortSignal,
   ): Promise<StatusResponse> {
+    await this.#firstLoad;
     const { isLoaded, failure, tenants } = this.#catalog;
     if (!isLoaded) {
       const cause = failure === undefined ? "" : `: ${failure}`;

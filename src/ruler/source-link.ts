@@ -17,7 +17,7 @@ export function sourceLink(
     const parameters = new URLSearchParams({ query: expr });
     const tenant = stored.group.sourceTenants.join("|") || stored.tenant;
     if (options.multitenancyEnabled) parameters.set("tenant", tenant);
-    return `${base(options.externalUrl)}/?${parameters}`;
+    return `${base(options.externalUrl)}/?${parameters.toString()}`;
   }
   const uid = limits.rulerGrafanaDatasourceUid;
   const query = {
@@ -29,5 +29,5 @@ export function sourceLink(
   const panes = JSON.stringify({
     a: { ...(uid !== "" && { datasource: uid }), queries: [query], range },
   });
-  return `${base(options.grafanaUrl)}/explore?${new URLSearchParams({ schemaVersion: "1", panes })}`;
+  return `${base(options.grafanaUrl)}/explore?${new URLSearchParams({ schemaVersion: "1", panes }).toString()}`;
 }

@@ -13,6 +13,7 @@ export interface MemberOptions {
   readonly network: SimNetwork;
   readonly join?: string[];
   readonly replicationFactor?: number;
+  readonly explicit?: readonly string[];
   readonly multitenancy?: boolean;
   readonly queryFrontend?: Partial<Config["queryFrontend"]>;
 }
@@ -36,7 +37,7 @@ export function member(id: string, target: Config["target"], options: MemberOpti
     auth: { ...auth, multitenancyEnabled: multitenancy },
   };
   const machine = { clock, network: network.host(id), hostName: id };
-  return newApp({ config, machine });
+  return newApp({ config, machine, explicit: options.explicit ?? [] });
 }
 
 export function newNetwork(): { readonly clock: TestClock; readonly network: SimNetwork } {

@@ -11,7 +11,7 @@ import { exemplar, metadata } from "../extras/fixture.ts";
 import { putBlock } from "../testkit/bucket-block.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
-import { during, get, newApp, push } from "./app-fixture.ts";
+import { during, get, newApp, push, until } from "./app-fixture.ts";
 
 /** Read before the program is built, or only in a situation that this test does not make. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
@@ -21,6 +21,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "limits.outOfOrderBlocksExternalLabelEnabled": "block-cutter.ts, when late samples make a block",
   "limits.compactorTenantShardSize": "ownership.ts, when there are several compactors",
   "limits.maxQueriersPerTenant": "querier-pool.ts, when a frontend asks the queriers of others",
+  "rulerStorage.local.directory": "ruler-modules.ts, with the local backend",
   "limits.metricRelabelingEnabled": "relabelling.ts, when the tenant has rules",
   "limits.compactorBlockUploadEnabled": "block-uploads.ts, when a block is uploaded",
   "limits.compactorBlockUploadMaxBlockSizeBytes": "upload-meta.ts, when a block is uploaded",
@@ -63,6 +64,7 @@ test("every option is read by the program, unless it says that it waits for a fe
   await runMember(seen);
   await runWithS3(seen);
   await runSidecar(seen);
+  await runRuler(seen);
   const unread = placedOptions
     .filter(({ option }) => option.waitsFor === undefined && option.noEffect === undefined)
     .filter(({ place }) => !seen.has(place.join(".")))
@@ -141,6 +143,24 @@ async function runWithS3(seen: Set<string>): Promise<void> {
   await app.start();
   await clock.advance(120_000);
   await app.stop();
+}
+
+/** What only rules read: their own bucket, their limits, and a firing alert. */
+async function runRuler(seen: Set<string>): Promise<void> {
+  const config = withPort(defaultConfig());
+  const { s3 } = config.rulerStorage;
+  const encrypted = { ...s3, bucketName: "rules", sse: { ...s3.sse, type: "SSE-KMS" as const } };
+  const rulerStorage = { ...config.rulerStorage, backend: "s3" as const, s3: encrypted };
+  const ruler = { ...config.ruler, grafanaUrl: "http://grafana.test" };
+  const { app, server, clock } = newApp({
+    config: noting({ ...config, ruler, rulerStorage }, [], seen),
+  });
+  await app.start();
+  const payload = "{name: g, interval: 1s, rules: [{record: r, expr: '1'}, {alert: A, expr: '1'}]}";
+  const url = "/prometheus/config/v1/rules/ns";
+  assert.equal((await server.app.inject({ method: "POST", url, payload })).statusCode, 202);
+  await until(clock, () => seen.has("limits.rulerAlertRelabelConfigs"));
+  await during(clock, app.stop());
 }
 
 async function runSidecar(seen: Set<string>): Promise<void> {

@@ -23,22 +23,24 @@ const EXPECTED: readonly (readonly [RegExp, Access])[] = [
   [/\/status\/(config|flags|runtimeinfo)$/, "operator"],
   [/^\/api\/v1\/(push|write)$|^\/api\/v1\/upload\//, "write"],
   [/\/otlp\/v1\/metrics$/, "write"],
-  [/\/admin\/tsdb\/|^\/compactor\/delete_tenant/, "admin"],
+  [/\/admin\/tsdb\/|^\/(compactor|ruler)\/delete_tenant/, "admin"],
+  [/^\/prometheus\/config\/v1\/rules/, "rules"],
   [/^(\/prometheus)?\/api\/v1\//, "read"],
 ];
 
 const CREDENTIALS: readonly TestCredential[] = [
-  ...["write", "read", "admin"].flatMap((scope) => [
+  ...["write", "read", "rules", "admin"].flatMap((scope) => [
     { name: `${scope}-a`, tenants: ["a"], scopes: [scope] },
     { name: `${scope}-all`, tenants: ["*"], scopes: [scope] },
   ]),
-  { name: "owner-ab", tenants: ["a", "b"], scopes: ["write", "read", "admin"] },
+  { name: "owner-ab", tenants: ["a", "b"], scopes: ["write", "read", "rules", "admin"] },
   { name: "person", tenants: ["a"], scopes: ["read"], hash: passwordHash("secret") },
 ];
 
 /** Who gets in, by the header X-Scope-OrgID. */
 function admitted(access: Access, tenant: string): readonly string[] {
   if (access === "operator") return ["admin-all"];
+  if (access === "rules-read") return [...admitted("read", tenant), ...admitted("rules", tenant)];
   if (access === "monitor") return ["read-all", "admin-all"];
   if (access === "page")
     return ["read-a", "read-all", "admin-a", "admin-all", "owner-ab", "person"];
@@ -117,14 +119,16 @@ test("every route lets in exactly the credentials with its scope and tenants", a
   }
   for (const route of routes) {
     const where = `${route.method} ${route.url}`;
-    const access = EXPECTED.find(([pattern]) => pattern.test(route.url))?.[1] ?? "operator";
+    const ofPath = EXPECTED.find(([pattern]) => pattern.test(route.url))?.[1] ?? "operator";
+    const isRead = ["GET", "HEAD"].includes(route.method);
+    const access = ofPath === "rules" && isRead ? "rules-read" : ofPath;
     assert.equal(route.access, access, `${where} must declare config.access (src/http/access.ts)`);
     for (const headers of [{}, bearer("nobody"), basic("read-a", tokenOf("admin-all"))]) {
       const status = await statusOf(route, { ...headers, "x-scope-orgid": "a" });
       assert.equal(status, access === "public" ? PASSED : 401, where);
     }
     if (access === "public") continue;
-    const isForTenant = ["write", "read", "admin"].includes(access);
+    const isForTenant = ["write", "read", "rules", "rules-read", "admin"].includes(access);
     for (const tenant of isForTenant ? ["a", "b", "a|b", "a|c"] : ["a"]) {
       for (const { name } of CREDENTIALS) {
         const asToken = tenant === "b" ? basic(name, tokenOf(name)) : bearer(name);

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { TARGETS } from "../../src/app/modules.ts";
 import { must } from "../../src/base/assert.ts";
 import { targetsKind } from "../../src/config/targets.ts";
+import { takesWrites } from "../../src/ring/ring-view.ts";
 import { during, get, push, until } from "./app-fixture.ts";
 import { member, newNetwork } from "./member-fixture.ts";
 
@@ -22,8 +23,9 @@ for (const target of Object.keys(TARGETS) as (keyof typeof TARGETS)[]) {
     const { parts } = app;
     assert.equal(parts.ingester !== undefined, target === "all" || target === "ingester");
     assert.equal(parts.distributor !== undefined, target === "all" || target === "distributor");
-    assert.equal(parts.querier !== undefined, target === "all" || target === "querier");
-    const isAlone = target === "all" || target === "sidecar";
+    assert.equal(parts.querier !== undefined, ["all", "querier", "ruler"].includes(target));
+    assert.equal(parts.ruler !== undefined, target === "all" || target === "ruler");
+    const isAlone = ["all", "ruler", "sidecar"].includes(target);
     assert.equal(parts.cluster?.isSingleProcess, isAlone);
     assert.equal(parts.rpc?.address === undefined, isAlone, "alone it needs no port");
     const hasPage = async (path: string): Promise<boolean> =>
@@ -86,7 +88,8 @@ test("write, read and backend make a cluster, and a target that starts nothing i
   const start = (id: string, target: string) => {
     const parsed = targetsKind().parse(target);
     assert.ok("value" in parsed);
-    return member(id, parsed.value, { clock, network, join, replicationFactor: 1 });
+    const explicit = ["memberlist.join_members"];
+    return member(id, parsed.value, { clock, network, join, explicit, replicationFactor: 1 });
   };
   const [write, read] = [start("10.0.0.1", "write"), start("10.0.0.2", "read")];
   const [backend, ruler] = [start("10.0.0.3", "backend"), start("10.0.0.4", "ruler")];
@@ -105,5 +108,19 @@ test("write, read and backend make a cluster, and a target that starts nothing i
   assert.equal((await get(backend.server, "/store-gateway/tenants")).status, 200);
   assert.equal((await get(ruler.server, "/ready")).status, 200);
   assert.equal((await get(ruler.server, query)).status, 404);
+
+  await until(clock, () => rings.ruler.view.members.filter(takesWrites).length === 2);
+  const payload = "{name: g, rules: [{record: r, expr: up}]}";
+  const url = "/prometheus/config/v1/rules/ns";
+  const posted = ruler.server.app.inject({ method: "POST", url, payload });
+  assert.equal((await during(clock, posted)).statusCode, 202);
+  // These members share no storage, so the ruler that took the group must evaluate it.
+  await until(clock, () => ruler.app.parts.ruler?.groups[0]?.isRestored === true);
+  const listed = JSON.parse(
+    (await during(clock, get(read.server, "/prometheus/api/v1/rules"))).body,
+  );
+  assert.equal(listed.data.groups[0].name, "g");
+  assert.match(listed.warnings[0], /do not share ruler_storage/);
+  assert.equal((await during(clock, get(ruler.server, "/prometheus/api/v1/alerts"))).status, 200);
   await during(clock, Promise.all(all.map(({ app }) => app.stop())));
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ruleFolderIn } from "../../src/app/open-bucket.ts";
 import { notifierOptions, ruleBucketOptions } from "../../src/app/ruler-options.ts";
 import { isClusterMember } from "../../src/config/cluster-checks.ts";
 import { type Loaded, loadConfig } from "../../src/config/load.ts";
@@ -69,6 +70,18 @@ test("rule storage inherits from common.storage, and is otherwise the bucket of 
     "e/r",
     "",
   ]);
+});
+
+test("the folder of rule storage inside the bucket of the blocks is known", async () => {
+  const folderOf = async (rules: string) => {
+    const { config } = await load(
+      `blocks_storage: {filesystem: {dir: /b}}\nruler_storage: ${rules}`,
+    );
+    return ruleFolderIn(config.storage, config.rulerStorage);
+  };
+  assert.equal(await folderOf("{filesystem: {dir: /b/ruler/x}}"), "ruler");
+  assert.equal(await folderOf("{storage_prefix: mine}"), "mine");
+  assert.equal(await folderOf("{backend: local, local: {directory: /b/files/}}"), "files");
 });
 
 test("the limit overrides the Alertmanager settings of the process, and secrets are not printed", async () => {

@@ -246,7 +246,11 @@ test("rules read and write floats, native histograms and other tenants, and aler
     (await data(`query?query=${query}&time=${clock.nowMs() / 1000}`)).result;
   const valuesOf = async (name: string) =>
     (await result(name)).map(
-      ({ metric, value, histogram: shape }: Record<string, [number, unknown]>) => [
+      ({
+        metric,
+        value,
+        histogram: shape,
+      }: { metric: object } & Record<"value" | "histogram", unknown[] | undefined>) => [
         { ...metric, __name__: "" },
         (value ?? shape)?.[1],
       ],

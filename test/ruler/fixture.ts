@@ -181,7 +181,8 @@ export class World {
     );
     const process: Process = { ruler, registry, isKilled: false };
     this.processes.set(id, process);
-    await ruler.start();
+    ruler.start();
+    await this.clock.advance(0);
     return process;
   }
 

@@ -158,6 +158,8 @@ test("rule storage is not listed as a tenant, but a tenant of its name is", asyn
   assert.deepEqual(await listTenants(withoutRuleFolder(bucket, "ruler")), ["t"]);
   await bucket.put("rules/01HYYYYYYYYYYYYYYYYYYYYYYY/meta.json", empty);
   assert.deepEqual(await listTenants(withoutRuleFolder(bucket, "ruler")), ["rules", "t"]);
+  await bucket.put(`ruler/downsampled/${ulid}/meta.json`, empty);
+  assert.deepEqual(await listTenants(withoutRuleFolder(bucket, "ruler")), ["ruler", "rules", "t"]);
 });
 
 test("local: changes apply once stable; a bad file keeps its last version and spares the others", async () => {
