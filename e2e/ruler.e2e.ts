@@ -69,6 +69,8 @@ test("rules and alerts survive kill -9 of each member in turn", async (t) => {
       `-ruler.alertmanager-url=http://127.0.0.1:${(alertmanager.address() as AddressInfo).port}`,
       "-ruler.evaluation-delay-duration=0s",
       "-ruler.resend-delay=5s",
+      // A start waits for gossip in each ring. Failure detection does not depend on this.
+      "-memberlist.gossip-interval=40ms",
     ],
   });
   const first = cluster.nodes[0] as ClusterNode;

@@ -217,7 +217,10 @@ test("a fault in the file is named with its line, and no secret is repeated", ()
   check(`    hash: hunter2\n${rest}`, /^line 3: credentials\[0\].hash: is not a hash(?!.*hunter2)/);
   check(`    hash: ${passwordHash("x").replace("ln=4", "ln=30")}\n${rest}`, /is not a hash/);
   check(`${hash}    tenants: [a|b]\n    scopes: [read]`, /^line 4: .*multiple org IDs/);
-  check(`${hash}    tenants: [a]\n    scopes: [raed]`, /^line 5: .*"write"\|"read"\|"admin"/);
+  check(
+    `${hash}    tenants: [a]\n    scopes: [raed]`,
+    /^line 5: .*"write"\|"read"\|"rules"\|"admin"/,
+  );
   check(`${hash}    scopes: [read]`, /^line 2: credentials\[0\].tenants/);
   check(`${hash}${rest}    expires: never`, /"expires"/);
   check(`${hash}${rest}  - name: b\n${hash}${rest}`, /^line 7: .*the same token/);

@@ -15,7 +15,7 @@ The token works as a bearer token, and as the password of the user NAME.
 
   --name=NAME            appears in the audit log; the user name for basic authentication
   --tenants=A,B          the tenants it may use; '*' is all of them
-  --scopes=LIST          any of write, read, admin; none includes another
+  --scopes=LIST          any of write, read, rules, admin; none includes another
   --file=PATH            add the entry to this credentials file, creating it if needed, and print only the token
   --password-file=PATH   keep a password that clients already use instead of a token (basic authentication only)`;
 
