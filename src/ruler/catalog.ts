@@ -123,7 +123,11 @@ export class Catalog {
       this.#tenants.delete(tenant);
     } else if (await this.#isDeleting(tenant)) {
       this.#tenants.delete(tenant);
-      const groups = await source.writer?.remove(tenant);
+      const groups = await source.writer?.remove(tenant).catch((err: unknown) => {
+        // Rule storage may be read-only, which must not fail the load of other tenants.
+        logger.warn({ tenant, err }, "cannot delete the rules of a deleted tenant; they do not run");
+        return undefined;
+      });
       if (groups !== undefined)
         logger.info({ tenant, groups }, "rules of a deleted tenant deleted");
       if (groups !== undefined || before !== undefined) await onTenantDeleted(tenant);

@@ -62,6 +62,8 @@ export class GroupRunner {
   /** Everything up to this time has been evaluated or given up. */
   #doneMs: number;
   #behindSinceMs: number | undefined;
+  /** Since when every evaluation has failed for a transient reason, on the monotonic clock. */
+  #failingSinceMs: number | undefined;
   #lastOutcome: GroupOutcome = "done";
   #stored = { version: "", atMs: -Infinity, hasAlerts: false };
   #wake: (() => void) | undefined;
@@ -122,7 +124,7 @@ export class GroupRunner {
 
   async #restore(progress: Progress): Promise<void> {
     const { state, clock } = this.#deps;
-    const { forOutageToleranceMs, forGracePeriodMs } = this.#options;
+    const { forOutageToleranceMs } = this.#options;
     const { signal } = this.#stopped;
     const { plan } = this.evaluator;
     const { id } = plan.stored;
@@ -146,15 +148,27 @@ export class GroupRunner {
     if (lastMs === -Infinity) return state.setProgress(id, this.#doneMs);
     this.#doneMs = lastMs;
     this.#notify();
-    if (outageMs > plan.offsetMs + OUTAGE_MS) {
-      // Senders could not deliver either. Rules would take the samples that they still hold for absent.
-      const untilMs = clock.monotonicMs() + Math.min(forGracePeriodMs, outageMs / 4);
-      while (clock.monotonicMs() < untilMs && !signal.aborted) {
-        await this.#sleep(Math.min(untilMs - clock.monotonicMs(), SLEEP_MS_MAX));
-        this.#notify();
-      }
-    }
+    if (outageMs > plan.offsetMs + OUTAGE_MS) await this.#awaitSenders(outageMs);
     await this.evaluator.recall(evaluationTimeMs(plan, lastMs), signal);
+  }
+
+  /** Senders could not deliver either. Rules would take the samples that they still hold for absent. */
+  async #awaitSenders(outageMs: number): Promise<void> {
+    const { clock } = this.#deps;
+    const untilMs = clock.monotonicMs() + Math.min(this.#options.forGracePeriodMs, outageMs / 4);
+    while (clock.monotonicMs() < untilMs && !this.#stopped.signal.aborted) {
+      await this.#sleep(Math.min(untilMs - clock.monotonicMs(), SLEEP_MS_MAX));
+      this.#notify();
+    }
+    this.#behindSinceMs = undefined;
+  }
+
+  /** Storage responds again. An outage shorter than the offset hides no sample from a query. */
+  async #endOutage(): Promise<void> {
+    if (this.#failingSinceMs === undefined) return;
+    const outageMs = this.#deps.clock.monotonicMs() - this.#failingSinceMs;
+    this.#failingSinceMs = undefined;
+    if (outageMs > this.#plan.offsetMs) await this.#awaitSenders(outageMs);
   }
 
   #applyPlan(nowMs: number): void {
@@ -202,11 +216,11 @@ export class GroupRunner {
     const { signal } = this.#stopped;
     const { plan } = this.evaluator;
     const latestMs = evaluationTimeMs(plan, clock.nowMs());
+    const isReadableAgain =
+      this.#lastOutcome === "unreadable" && (await this.evaluator.isReadable(latestMs, signal));
+    if (isReadableAgain) await this.#endOutage();
     // If the present can be read and this time cannot, waiting for it would only delay alerts.
-    const isLastTry =
-      this.#lastOutcome === "unreadable" &&
-      timeMs < latestMs &&
-      (await this.evaluator.isReadable(latestMs, signal));
+    const isLastTry = isReadableAgain && timeMs < latestMs;
     const startMs = clock.monotonicMs();
     const shouldRetry = async (): Promise<boolean> => {
       if (clock.nowMs() + RETRY_MS > timeMs + RETRY_BUDGET_MS) return false;
@@ -216,6 +230,7 @@ export class GroupRunner {
     this.#lastOutcome = await this.evaluator.evaluate({ timeMs, signal, shouldRetry });
     const durationMs = clock.monotonicMs() - startMs;
     if (this.#lastOutcome !== "done" && !(isLastTry && this.#lastOutcome === "unreadable")) {
+      this.#failingSinceMs ??= startMs;
       this.#notify();
       return await this.#sleep(Math.min(plan.intervalMs, HELD_RETRY_MS));
     }
@@ -226,6 +241,8 @@ export class GroupRunner {
     metrics.groupDuration.observe({ user: plan.stored.tenant }, durationMs / 1000);
     if (await this.#storeAlerts(timeMs)) state.setProgress(plan.stored.id, timeMs);
     this.#notify();
+    // Only a write shows that writes work again.
+    await this.#endOutage();
     // Rules that fail at once do no I/O, so catching up would hold the thread.
     if (timeMs < latestMs) await this.#sleep(0);
   }

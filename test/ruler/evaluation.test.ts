@@ -215,14 +215,14 @@ test("a rule's own failure sends nothing; while storage is down alerts stay aliv
     ),
   );
   fault = undefined;
-  await world.until(410);
+  await world.until(510);
   assert.deepEqual(
     world.samples("r").map(([second]) => second),
-    everyTen(10, 410),
+    everyTen(10, 510),
   );
   fault = new OpError("execution", "many-to-many matching not allowed");
   const count = world.sent.length;
-  await world.until(600);
+  await world.until(700);
   assert.equal(world.sent.length, count);
   assert.equal((await world.status())[0]?.rules[1]?.state, "firing");
 });
@@ -236,10 +236,10 @@ test("failed writes are made up, and do not hold back notifications", async () =
   await world.until(55);
   assert.equal(world.sent[0]?.second, 10);
   world.writeFault = undefined;
-  await world.until(70);
+  await world.until(80);
   assert.deepEqual(
     world.samples("r").map(([second]) => second),
-    everyTen(10, 70),
+    everyTen(10, 80),
   );
 });
 

@@ -250,3 +250,49 @@ for (const seed of [1, 2, 3]) {
     assert.ok(new Set(world.queries.map(({ by }) => by)).size > 2);
   });
 }
+
+for (const [fault, endSecond] of [
+  ["reads", 400],
+  ["writes", 400],
+  ["reads", 2400],
+] as const) {
+  test(`after ${fault} failed for ${endSecond} s, catching up waits for senders' backlogs`, async () => {
+    const world = await withRules([{ record: "r", expr: "sent" }]);
+    if (fault === "reads") await world.put([{ alert: "A", expr: "sent" }], { name: "h" });
+    const isAfter = (second: number): boolean => secondOf(world.clock.nowMs()) > second;
+    world.scripts.set("sent", (second) => {
+      if (fault === "reads" && isAfter(25) && !isAfter(endSecond)) throw UNAVAILABLE;
+      return second <= 30 || isAfter(endSecond + 30) ? [sample({})] : [];
+    });
+    await world.until(25);
+    world.writeFault = UNAVAILABLE;
+    await world.until(endSecond);
+    world.writeFault = undefined;
+    await world.until(endSecond + 200);
+    const samples = world.samples("r");
+    assert.deepEqual(new Set(samples.map(([, value]) => value)), new Set([1]));
+    const fromSecond = Math.max(10, endSecond + 200 - 1800);
+    assert.deepEqual(
+      secondsOf(world, "r").filter((second) => second >= fromSecond),
+      everyTen(fromSecond, endSecond + 200),
+    );
+    assert.deepEqual(resolved(world), []);
+  });
+}
+
+test("a deleted tenant whose rules cannot be deleted stops no other tenant's rules", async () => {
+  const world = new World();
+  world.scripts.set("up", () => [sample({})]);
+  await world.put([{ record: "gone", expr: "up" }]);
+  await world.put([{ record: "r", expr: "up" }], {}, "t2");
+  await world.bucket.put(tenantDeletionMark("t"), new Uint8Array(1));
+  await world.deletedTenants.record("t", world.clock.nowMs());
+  world.bucket.before = ({ operation }) =>
+    operation === "delete" ? Promise.reject(UNAVAILABLE) : undefined;
+  await world.start("a");
+  await world.until(30);
+  assert.deepEqual([...world.written.keys()], ["r"]);
+  world.bucket.before = () => undefined;
+  await world.until(130);
+  assert.deepEqual(await Array.fromAsync(world.bucket.list("rules/t/")), []);
+});
