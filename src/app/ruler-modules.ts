@@ -12,6 +12,7 @@ import { AllRulers } from "../ruler/all-rulers.ts";
 import { registerConfigRoutes } from "../ruler/api/config-routes.ts";
 import { LiveIo } from "../ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../ruler/metrics.ts";
+import { notifierConfigProblems } from "../ruler/notify/config.ts";
 import { AlertNotifier } from "../ruler/notify/notifier.ts";
 import { Ruler } from "../ruler/ruler.ts";
 import { RulerRing } from "../ruler/ruler-ring.ts";
@@ -116,7 +117,13 @@ export const rulerModules: readonly Module<Parts>[] = [
       });
       const http = machine.httpPoster ?? new UndiciPoster();
       const notifierParts = { clock, random, logger, dns, http, fileSystem, registry };
-      const notifier = new AlertNotifier(notifierOptions(config, limits), notifierParts);
+      const notifying = notifierOptions(config, limits);
+      const notifier = new AlertNotifier(notifying, notifierParts);
+      // No tenant has this name, so it has the default settings.
+      const problems = notifierConfigProblems(notifying.tenantConfig(""));
+      if (problems.length > 0) {
+        logger.warn({ problems }, "invalid Alertmanager settings; no alerts are sent with them");
+      }
       const ring = new RulerRing(rings.ruler, () => cluster.rulerReachability?.failing());
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);

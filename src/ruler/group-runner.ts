@@ -62,7 +62,7 @@ export class GroupRunner {
   /** Everything up to this time has been evaluated or given up. */
   #doneMs: number;
   #behindSinceMs: number | undefined;
-  /** Since when every evaluation has failed for a transient reason, on the monotonic clock. */
+  /** Since when storage has failed every evaluation, on the monotonic clock. */
   #failingSinceMs: number | undefined;
   #lastOutcome: GroupOutcome = "done";
   #stored = { version: "", atMs: -Infinity, hasAlerts: false };
@@ -216,11 +216,10 @@ export class GroupRunner {
     const { signal } = this.#stopped;
     const { plan } = this.evaluator;
     const latestMs = evaluationTimeMs(plan, clock.nowMs());
-    const isReadableAgain =
-      this.#lastOutcome === "unreadable" && (await this.evaluator.isReadable(latestMs, signal));
+    const isReadableAgain = await this.evaluator.isReadableAgain(latestMs, signal);
     if (isReadableAgain) await this.#endOutage();
     // If the present can be read and this time cannot, waiting for it would only delay alerts.
-    const isLastTry = isReadableAgain && timeMs < latestMs;
+    const isLastTry = isReadableAgain && this.#lastOutcome === "unreadable" && timeMs < latestMs;
     const startMs = clock.monotonicMs();
     const shouldRetry = async (): Promise<boolean> => {
       if (clock.nowMs() + RETRY_MS > timeMs + RETRY_BUDGET_MS) return false;
@@ -229,8 +228,9 @@ export class GroupRunner {
     };
     this.#lastOutcome = await this.evaluator.evaluate({ timeMs, signal, shouldRetry });
     const durationMs = clock.monotonicMs() - startMs;
+    const isFailing = this.#lastOutcome !== "done" || this.evaluator.hasUnreadableRule;
+    if (isFailing) this.#failingSinceMs ??= startMs;
     if (this.#lastOutcome !== "done" && !(isLastTry && this.#lastOutcome === "unreadable")) {
-      this.#failingSinceMs ??= startMs;
       this.#notify();
       return await this.#sleep(Math.min(plan.intervalMs, HELD_RETRY_MS));
     }
@@ -242,7 +242,7 @@ export class GroupRunner {
     if (await this.#storeAlerts(timeMs)) state.setProgress(plan.stored.id, timeMs);
     this.#notify();
     // Only a write shows that writes work again.
-    await this.#endOutage();
+    if (!isFailing) await this.#endOutage();
     // Rules that fail at once do no I/O, so catching up would hold the thread.
     if (timeMs < latestMs) await this.#sleep(0);
   }

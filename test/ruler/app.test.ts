@@ -47,7 +47,7 @@ async function start(flags: readonly string[] = [], disk = new MemoryFileSystem(
     close: async () => undefined,
   };
   const machine = { clock: new TestClock(START_MS), httpPoster };
-  const { app, server, clock } = newApp({ config: loaded.config, disk, machine });
+  const { app, server, clock, logger } = newApp({ config: loaded.config, disk, machine });
   await during(clock, app.start());
   const call = async (
     method: string,
@@ -83,6 +83,7 @@ async function start(flags: readonly string[] = [], disk = new MemoryFileSystem(
     app,
     server,
     clock,
+    logger,
     posts,
     call,
     data,
@@ -130,6 +131,24 @@ test("groups are stored, read back unchanged and deleted, as Grafana and mimirto
   assert.equal((await call("DELETE", `${CONFIG}/n%2Fs`)).status, 404);
   assert.equal((await call("POST", "/ruler/delete_tenant_config")).status, 200);
   assert.equal((await call("GET", "/ruler/ring")).status, 200);
+  await stop();
+});
+
+test("a group that no URL can name is refused", async () => {
+  const { call, stop } = await start();
+  for (const name of [".", ".."]) {
+    const posted = await call("POST", `${CONFIG}/n`, { name, rules: [{ record: "r", expr: "1" }] });
+    assert.equal(posted.status, 400);
+    assert.match(posted.text, /must not be "\." or "\.\."/);
+  }
+  assert.equal((await call("GET", CONFIG)).text, "{}\n");
+  await stop();
+});
+
+test("invalid Alertmanager settings are reported at the start, not with the first alert", async () => {
+  const { logger, stop } = await start(["-ruler.alertmanager-url=alertmanager:9093"]);
+  const warnings = logger.lines.filter(({ level }) => level === "warn");
+  assert.match(JSON.stringify(warnings), /alertmanager_url: URL 1 is not valid/);
   await stop();
 });
 

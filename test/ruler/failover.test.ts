@@ -296,3 +296,19 @@ test("a deleted tenant whose rules cannot be deleted stops no other tenant's rul
   await world.until(130);
   assert.deepEqual(await Array.fromAsync(world.bucket.list("rules/t/")), []);
 });
+
+test("a group that was only partly unreadable also waits for senders' backlogs", async () => {
+  const world = await withRules([
+    { alert: "Watchdog", expr: "up" },
+    { alert: "A", expr: "sent" },
+  ]);
+  world.scripts.set("sent", () => {
+    const second = secondOf(world.clock.nowMs());
+    if (second > 25 && second <= 400) throw UNAVAILABLE;
+    return second > 400 && second <= 430 ? [] : [sample({})];
+  });
+  await world.until(600);
+  assert.deepEqual(resolved(world), []);
+  assert.deepEqual(startsOf(world), [10]);
+  assert.equal((await world.status())[0]?.rules[1]?.health, "ok");
+});

@@ -140,6 +140,11 @@ class ConfigApi {
     });
     if (!parsed.ok) throw new OpError("rule-group-invalid", parsed.problems.join("\n"));
     const group = parsed.value;
+    // Clients resolve these in a URL, so deleting the group could delete its namespace.
+    if ([namespace, group.name].some((name) => name === "." || name === "..")) {
+      const text = 'the name of a namespace or group must not be "." or ".."';
+      throw new OpError("rule-group-invalid", text);
+    }
     checkSources(group, caller, this.#options);
     await this.#change(tenant, async (writer) => {
       if (await deletedTenants.isDeleting(tenant)) {

@@ -46,6 +46,8 @@ export class GroupEvaluator {
   readonly #deps: EvaluatorDependencies;
   /** Series of removed rules, which the next evaluation marks stale. */
   #orphans: readonly Labels[] = [];
+  /** The first rule that the last evaluation could not read. */
+  #unreadable: RuleState | undefined;
   #changes = 0;
   #isRestored = false;
 
@@ -61,6 +63,10 @@ export class GroupEvaluator {
 
   get rules(): readonly RuleState[] {
     return this.#rules;
+  }
+
+  get hasUnreadableRule(): boolean {
+    return this.#unreadable !== undefined;
   }
 
   /** Differs whenever `alertState` has changed in a way that must be stored. */
@@ -118,10 +124,11 @@ export class GroupEvaluator {
     }
   }
 
-  /** Whether the first rule can be read at this time. Changes nothing. */
-  async isReadable(timeMs: number, signal: AbortSignal): Promise<boolean> {
+  /** Whether a rule that could not be read can be read at this time. Changes nothing. */
+  async isReadableAgain(timeMs: number, signal: AbortSignal): Promise<boolean> {
+    if (this.#unreadable === undefined) return false;
     try {
-      for (const state of this.#rules.slice(0, 1)) await this.#peek(state, timeMs, signal);
+      await this.#peek(this.#unreadable, timeMs, signal);
       return true;
     } catch (error) {
       return !isTransient(error);
@@ -143,9 +150,12 @@ export class GroupEvaluator {
   /** Rules run in order, and each sees what the earlier ones wrote. Rejects only if the signal aborts. */
   async evaluate(attempt: Attempt): Promise<GroupOutcome> {
     const outcomes = new Set<GroupOutcome>();
+    this.#unreadable = undefined;
     for (const state of this.#rules) {
-      if (state.rule.kind === "alert" && attempt.timeMs <= state.alertsAtMs) outcomes.add("done");
-      else outcomes.add(await this.#evaluateRule(state, attempt));
+      const isDone = state.rule.kind === "alert" && attempt.timeMs <= state.alertsAtMs;
+      const outcome = isDone ? "done" : await this.#evaluateRule(state, attempt);
+      if (outcome === "unreadable") this.#unreadable ??= state;
+      outcomes.add(outcome);
     }
     if (outcomes.size > 0 && !outcomes.has("done")) {
       return outcomes.has("unwritable") ? "unwritable" : "unreadable";
