@@ -9,7 +9,7 @@ import { prefixed } from "../objstore/prefixed.ts";
 import type { S3Encryption, S3Options } from "../objstore/s3/options.ts";
 import type { Machine } from "./machine.ts";
 
-type Storage = Config["storage"];
+export type Storage = Config["storage"] & Pick<S3Options, "section">;
 
 export type BucketMachine = Pick<
   Machine,
@@ -59,7 +59,7 @@ export function openBucket(
 }
 
 export function s3Options(
-  { s3, storagePrefix }: Storage,
+  { s3, storagePrefix, section }: Storage,
   limits: Pick<Overrides, "forTenant">,
   tenantAt = 0,
 ): S3Options {
@@ -70,6 +70,7 @@ export function s3Options(
   const common: S3Encryption | undefined = sse.type === "" ? undefined : { ...sse, type: sse.type };
   return {
     ...key,
+    section,
     endpoint: s3.endpoint,
     region: s3.region,
     bucketName: s3.bucketName,

@@ -6,6 +6,7 @@ import { labelsOfRecord } from "../ruler/eval/label-sets.ts";
 import type { AlertmanagerClientConfig, NotifierOptions } from "../ruler/notify/types.ts";
 import type { RulerOptions } from "../ruler/ruler.ts";
 import { sourceLink } from "../ruler/source-link.ts";
+import type { Storage } from "./open-bucket.ts";
 
 const LOCAL_POLL_MS_MAX = 5_000;
 const DRAIN_TIMEOUT_MS = 5_000;
@@ -15,10 +16,10 @@ export function isRuleFederationOn({ ruler, tenantFederation }: Config): boolean
 }
 
 /** Rule storage that names no bucket or directory is the bucket of the blocks, which all members share. */
-export function ruleBucketOptions({ rulerStorage, storage }: Config): Config["storage"] {
+export function ruleBucketOptions({ rulerStorage, storage }: Config): Storage {
   const { backend, s3, filesystem, storagePrefix } = rulerStorage;
   if (backend !== "local" && (backend === "s3" ? s3.bucketName : filesystem.dir) !== "") {
-    return { backend, s3, filesystem, storagePrefix };
+    return { backend, s3, filesystem, storagePrefix, section: "ruler_storage" };
   }
   return { ...storage, storagePrefix: storagePrefix || storage.storagePrefix };
 }

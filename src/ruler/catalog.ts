@@ -125,7 +125,10 @@ export class Catalog {
       this.#tenants.delete(tenant);
       const groups = await source.writer?.remove(tenant).catch((err: unknown) => {
         // Rule storage may be read-only, which must not fail the load of other tenants.
-        logger.warn({ tenant, err }, "cannot delete the rules of a deleted tenant; they do not run");
+        logger.warn(
+          { tenant, err },
+          "cannot delete the rules of a deleted tenant; they do not run",
+        );
         return undefined;
       });
       if (groups !== undefined)

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ruleFolderIn } from "../../src/app/open-bucket.ts";
+import { ruleFolderIn, s3Options } from "../../src/app/open-bucket.ts";
 import { notifierOptions, ruleBucketOptions } from "../../src/app/ruler-options.ts";
 import { isClusterMember } from "../../src/config/cluster-checks.ts";
 import { type Loaded, loadConfig } from "../../src/config/load.ts";
 import { mimirFlags } from "../../src/config/mimir/names.ts";
 import { printConfig } from "../../src/config/print.ts";
+import { S3Requests } from "../../src/objstore/s3/requests.ts";
 
 async function load(file: string, ...flags: readonly string[]): Promise<Loaded> {
   const argv = ["-config.file=m.yaml", "-config.expand-env", ...flags];
@@ -54,6 +55,22 @@ test("no value of one of Mimir's ruler flags stops a start, unless it did before
   }
   const { warnings } = await load("limits: {ruler_alertmanager_client_config: {tls_enabled: [1]}}");
   assert.match(warnings.join(), /a ruler limit is invalid/);
+});
+
+test("an S3 error of rule storage names the settings that it uses", async () => {
+  const blocks = "blocks_storage: {backend: s3, s3: {endpoint: e, bucket_name: b}}\n";
+  const own = "ruler_storage: {backend: s3, s3: {endpoint: e, bucket_name: r}}";
+  for (const [file, expected] of [
+    [blocks, /check blocks_storage\.s3\.bucket_name/],
+    [blocks + own, /check ruler_storage\.s3\.bucket_name/],
+  ] as const) {
+    const { config } = await load(file);
+    const options = s3Options(ruleBucketOptions(config), { forTenant: () => config.limits });
+    // Explaining an error needs no connection.
+    const requests = new S3Requests("bucket", options, undefined as never, undefined as never);
+    const error = Object.assign(new Error("none"), { name: "NoSuchBucket", $metadata: {} });
+    assert.match(String(requests.explained("listing", error)), expected);
+  }
 });
 
 test("rule storage inherits from common.storage, and is otherwise the bucket of the blocks", async () => {

@@ -1,4 +1,6 @@
 export interface S3Options {
+  /** For messages: the section of the configuration with these options, if not `blocks_storage`. */
+  readonly section?: string | undefined;
   /** Host or host:port; with http:// or https:// in front, that counts. Empty: Amazon's for the region. */
   readonly endpoint: string;
   /** Empty: see `regionOf`; the server may then name another. */

@@ -87,7 +87,11 @@ export class S3Requests {
   explained(doing: string, error: unknown): unknown {
     if (!isForeign(error)) return error;
     const failure = failureOf(error);
-    if (failure.kind === "refused") return refused(this.#bucket, doing, failure.reason, error);
+    if (failure.kind === "refused") {
+      const { section = "blocks_storage" } = this.#options;
+      const reason = failure.reason.replaceAll("blocks_storage.", `${section}.`);
+      return refused(this.#bucket, doing, reason, error);
+    }
     if (failure.kind === "transient") {
       return unavailable(this.#bucket, doing, new Error(failureText(error), { cause: error }));
     }
