@@ -90,8 +90,10 @@ async function stateOf(api: Api, alertmanager: string, sender: string) {
     })),
     rules: sorted(groups, ({ name }) => ({ name }))
       .flatMap(({ rules }) => rules)
-      .map(({ alerts = [], evaluationTime: _, lastEvaluation: __, ...rule }) => ({
+      .map(({ alerts = [], ...rule }) => ({
         ...rule,
+        evaluationTime: "a duration",
+        lastEvaluation: "a time",
         // Prometheus omits these where Mimir has empty values.
         labels: rule["labels"] ?? {},
         lastError: rule["lastError"] ?? "",

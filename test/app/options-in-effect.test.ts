@@ -159,7 +159,7 @@ async function runRuler(seen: Set<string>): Promise<void> {
   const payload = "{name: g, interval: 1s, rules: [{record: r, expr: '1'}, {alert: A, expr: '1'}]}";
   const url = "/prometheus/config/v1/rules/ns";
   assert.equal((await server.app.inject({ method: "POST", url, payload })).statusCode, 202);
-  await until(clock, () => seen.has("limits.rulerAlertRelabelConfigs"));
+  await until(clock, () => seen.has("limits.rulerGrafanaDatasourceUid"));
   await during(clock, app.stop());
 }
 
