@@ -43,6 +43,8 @@ import { repair } from "./programs/repair.ts";
 import { replication } from "./programs/replication.ts";
 import { restart } from "./programs/restart.ts";
 import { ringLookup } from "./programs/ring-lookup.ts";
+import { ruleGroups } from "./programs/rule-groups.ts";
+import { rules } from "./programs/rules.ts";
 import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
@@ -82,6 +84,8 @@ const PROGRAMS = [
   frontendHop,
   shards,
   query90d,
+  rules,
+  ruleGroups,
   blocks,
   compaction,
 ];

@@ -48,6 +48,8 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "frontend-hop": ["hop-querier", "hop-cpu"],
   shards: ["shards-whole", "shards", "shards-apart"],
   "query-90d": ["query-90d-raw-cpu", "query-90d-cpu"],
+  rules: ["rules-cpu"],
+  "rule-groups": ["rule-groups-missed", "rule-groups-late", "rule-groups-p99-ratio"],
   compaction: ["merge-speed", "merge-memory"],
 };
 
