@@ -147,7 +147,7 @@ test("muninn dev-cluster: starts, takes a push, answers a query, and ends with S
     for (const [, pid] of program.output.matchAll(/^\S+-\d +http:\S+ +\d+ +\d+ +(\d+)$/gm)) {
       pids.push(Number(pid));
     }
-    assert.equal(pids.length, 8, program.output);
+    assert.equal(pids.length, 9, program.output);
     const push = urlAfter("push", program.output);
     const timestampMs = Date.now();
     const { statusCode, body } = await request(push, {
@@ -159,6 +159,17 @@ test("muninn dev-cluster: starts, takes a push, answers a query, and ends with S
     const api = new Api(urlAfter("query", program.output), "demo");
     const found = await api.instant("tried", timestampMs);
     assert.match(JSON.stringify(found.result), /"7"/);
+
+    const rules = [{ alert: "Tried", expr: "tried == 7" }];
+    const stored = await request(`${urlAfter("rules", program.output)}/demo`, {
+      method: "POST",
+      headers: { "x-scope-orgid": "demo" },
+      body: JSON.stringify({ name: "g", interval: "1s", query_offset: "0s", rules }),
+    });
+    assert.equal(stored.statusCode, 202, await stored.body.text());
+    await pollUntil("a firing alert", 30_000, async () =>
+      JSON.stringify(await api.get("alerts")).includes('"firing"') ? true : undefined,
+    );
 
     const exit = await program.stop("SIGINT");
     assert.deepEqual(exit, { code: 0, signal: null }, program.output);

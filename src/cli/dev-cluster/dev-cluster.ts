@@ -27,6 +27,7 @@ Starts a cluster on this machine: one process per component, all on 127.0.0.1, o
   --queriers=1              queriers
   --store-gateways=1        store-gateways, which serve blocks from object storage
   --compactors=1            compactors
+  --rulers=1                rulers, which evaluate recording and alerting rules
   --all=N                   N processes with all components instead of the above
   --zones=0                 spread the ingesters over this many zones
   --replication-factor=3    replicas of each series (with fewer than 3 ingesters: 1)
@@ -81,6 +82,7 @@ export function parseDevCluster(argv: readonly string[]): DevClusterOptions {
     queriers: countOf("queriers", values.queriers ?? "1"),
     storeGateways: countOf("store-gateways", values["store-gateways"] ?? "1"),
     compactors: countOf("compactors", values.compactors ?? "1"),
+    rulers: countOf("rulers", values.rulers ?? "1"),
     all: countOf("all", values.all ?? "0"),
     zones: countOf("zones", values.zones ?? "0"),
     replicationFactor: factor === undefined ? undefined : countOf("replication-factor", factor),
@@ -110,6 +112,7 @@ const PARTS = [
   "queriers",
   "store-gateways",
   "compactors",
+  "rulers",
 ] as const;
 
 const OPTIONS = {
@@ -119,6 +122,7 @@ const OPTIONS = {
   queriers: { type: "string" },
   "store-gateways": { type: "string" },
   compactors: { type: "string" },
+  rulers: { type: "string" },
   all: { type: "string" },
   zones: { type: "string" },
   "replication-factor": { type: "string" },

@@ -16,6 +16,7 @@ export interface ClusterShape {
   readonly ingesters: number;
   readonly storeGateways: number;
   readonly compactors: number;
+  readonly rulers: number;
   /** So many processes with all components, in place of the others. */
   readonly all: number;
   /** 0: none. */
@@ -51,6 +52,7 @@ type Target =
   | "ingester"
   | "store-gateway"
   | "compactor"
+  | "ruler"
   | "all";
 
 /** Nothing of a development cluster is open to other machines. */
@@ -85,7 +87,7 @@ interface NodeName {
 /** Distributors first: the usual port is where one pushes to. */
 export function nodesOf(shape: ClusterShape): NodeName[] {
   const { all, distributors, queryFrontends, queriers } = shape;
-  const { ingesters, storeGateways, compactors } = shape;
+  const { ingesters, storeGateways, compactors, rulers } = shape;
   if (all > 0) return named("all", "muninn", all);
   return [
     ...named("distributor", "distributor", distributors),
@@ -94,6 +96,7 @@ export function nodesOf(shape: ClusterShape): NodeName[] {
     ...named("ingester", "ingester", ingesters),
     ...named("store-gateway", "store-gateway", storeGateways),
     ...named("compactor", "compactor", compactors),
+    ...named("ruler", "ruler", rulers),
   ];
 }
 

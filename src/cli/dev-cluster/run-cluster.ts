@@ -106,6 +106,9 @@ function summaryLines(nodes: readonly NodeProcess[]): string[] {
     "",
     `push      ${urlOf("distributor")}/api/v1/push   (header X-Scope-OrgID: demo)`,
     `query     ${urlOf("query-frontend", "querier")}/prometheus   (the same header; for Grafana, too)`,
+    ...(nodes.some(({ plan }) => plan.target === "ruler" || plan.target === "all")
+      ? [`rules     ${urlOf("ruler")}/prometheus/config/v1/rules   (the same header)`]
+      : []),
     `ring      ${urlOf("distributor")}/ingester/ring`,
     `members   ${urlOf("distributor")}/memberlist`,
     `tools     muninn tool ring status --url=${urlOf("distributor")}`,

@@ -43,6 +43,7 @@ test("by default: three ingesters and one of everything else, each with its own 
       ["ingester-3", "ingester"],
       ["store-gateway-1", "store-gateway"],
       ["compactor-1", "compactor"],
+      ["ruler-1", "ruler"],
     ].map(([name, target], index) => ({
       name,
       target,
@@ -101,6 +102,7 @@ test("every shape gives flags that load, names and ports that are used once, and
     queriers: fc.integer({ min: 1, max: 3 }),
     storeGateways: fc.integer({ min: 0, max: 2 }),
     compactors: fc.integer({ min: 0, max: 2 }),
+    rulers: fc.integer({ min: 0, max: 2 }),
     all: fc.integer({ min: 0, max: 4 }),
     zones: fc.integer({ min: 0, max: 3 }),
   });

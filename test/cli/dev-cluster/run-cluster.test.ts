@@ -24,6 +24,7 @@ async function start(context: TestContext, { restart = false, extraFlags = [] }:
       ingesters: 1,
       storeGateways: 0,
       compactors: 0,
+      rulers: 0,
       all: 0,
       zones: 0,
     },
