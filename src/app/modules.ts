@@ -331,6 +331,8 @@ export const modules: readonly Module<Parts>[] = [
       "storeGateway?",
       "compactor?",
       "queryOverview?",
+      "rulers?",
+      "ruler?",
       "ingester?",
       "distributor?",
     ],
@@ -364,6 +366,12 @@ export const modules: readonly Module<Parts>[] = [
           usage,
           cluster: clusterSources(context, parts),
           blocks: blocksSources(context.machine.clock, parts),
+          rules: parts.rulers && {
+            rules: parts.rulers,
+            tenants: () => parts.ruler?.tenants,
+            onlyTenant: config.auth.multitenancyEnabled ? undefined : config.auth.noAuthTenant,
+            nowMs: () => context.machine.clock.nowMs(),
+          },
           queries: parts.queryOverview && {
             ...parts.queryOverview,
             multitenancyEnabled: config.auth.multitenancyEnabled,

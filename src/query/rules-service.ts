@@ -43,6 +43,8 @@ export interface RuleStatus {
   readonly evaluationTime: number;
   /** Of the last evaluation's query and write. Absent: none. */
   readonly warnings?: readonly string[];
+  /** The last query has selectors, and none of them matched a series. */
+  readonly matchesNoSeries?: true;
   /** This and the rest: alerting rules only. */
   readonly state?: "unknown" | "inactive" | "pending" | "firing";
   readonly duration?: number;

@@ -81,6 +81,16 @@ export class Ruler implements RulerClient {
     return [...this.#runners.values()].flatMap((runners) => [...runners.values()]);
   }
 
+  /** All tenants with rules, whoever evaluates them. Undefined until they are loaded. */
+  get tenants(): { tenant: string; groups: number; problems: number }[] | undefined {
+    if (!this.#catalog.isLoaded) return undefined;
+    return Array.from(this.#catalog.tenants, ([tenant, { problems }]) => ({
+      tenant,
+      groups: this.#groupsOf(tenant).length,
+      problems: problems.length,
+    }));
+  }
+
   /** What an operator should know. */
   get notices(): string[] {
     const { failure, isLoaded, tenants } = this.#catalog;

@@ -1,4 +1,5 @@
 /** A group's state in the form of the rules API. */
+import { type Expr, inputsOf } from "../promql/syntax/ast.ts";
 import { printLine } from "../promql/syntax/printer.ts";
 import { parsedQuery } from "../query/planning.ts";
 import type { AlertStatus, GroupStatus, RuleFilter, RuleStatus } from "../query/rules-service.ts";
@@ -48,15 +49,17 @@ function ruleStatus(
   plan: GroupPlan,
   filter: RuleFilter,
 ): RuleStatus {
+  const { text, hasSelector } = queryOf(rule, plan);
   const common = {
     name: rule.name,
-    query: queryText(rule, plan),
+    query: text,
     labels: recordOfLabels(rule.labels),
     health: last === undefined ? "unknown" : last.error === undefined ? "ok" : "err",
     lastError: last?.error ?? "",
     lastEvaluation: timeText(last?.timeMs),
     evaluationTime: (last?.durationMs ?? 0) / 1000,
     ...(last !== undefined && last.warnings.length > 0 && { warnings: last.warnings }),
+    ...(hasSelector && last?.fetchedSeries === 0 && { matchesNoSeries: true as const }),
   } as const;
   if (rule.kind === "record") return { ...common, type: "recording" };
   const { active } = alerts;
@@ -85,19 +88,30 @@ function alertStatus(alert: StoredAlert): AlertStatus {
   };
 }
 
-const printed = new WeakMap<Rule, string>();
+interface Query {
+  readonly text: string;
+  readonly hasSelector: boolean;
+}
+
+const printed = new WeakMap<Rule, Query>();
 
 /** Reprinted, as in Prometheus. A stored expression may be invalid here; its rule shows the error. */
-function queryText(rule: Rule, { limits }: GroupPlan): string {
-  let text = printed.get(rule);
-  if (text !== undefined) return text;
+function queryOf(rule: Rule, { limits }: GroupPlan): Query {
+  let query = printed.get(rule);
+  if (query !== undefined) return query;
   try {
-    text = printLine(parsedQuery(rule.expr, limits));
+    const expr = parsedQuery(rule.expr, limits);
+    query = { text: printLine(expr), hasSelector: selects(expr) };
   } catch {
-    text = rule.expr;
+    query = { text: rule.expr, hasSelector: false };
   }
-  printed.set(rule, text);
-  return text;
+  printed.set(rule, query);
+  return query;
+}
+
+function selects(expr: Expr): boolean {
+  const { kind } = expr;
+  return kind === "vector-selector" || kind === "matrix-selector" || inputsOf(expr).some(selects);
 }
 
 function timeText(timeMs: number | undefined): string {

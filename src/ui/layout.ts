@@ -5,6 +5,7 @@ import { isOperator } from "../http/auth/credentials-file.ts";
 import { type Html, html } from "./html.ts";
 import { withRelativeLinks } from "./links.ts";
 import { ACTIVE_PATH } from "./queries/tabs.ts";
+import { RULES_PATH } from "./rules/rules-source.ts";
 
 /** Nothing from elsewhere, no inline script or style, no framing: injected markup could do nothing. */
 const CONTENT_SECURITY_POLICY = [
@@ -27,6 +28,7 @@ export interface PageFrame {
   readonly blocksPath?: string | undefined;
   /** The process answers queries: the first page is the one for them. */
   readonly hasQueries?: boolean;
+  readonly hasRules?: boolean;
 }
 
 export interface Page {
@@ -88,9 +90,11 @@ ${[...(isLive ? ["live.js"] : []), ...scripts].map(
 `.text;
 }
 
-function navigation({ pathPrefix, ringPath, blocksPath, hasQueries }: PageFrame): Html[] {
+function navigation(frame: PageFrame): Html[] {
+  const { pathPrefix, ringPath, blocksPath, hasQueries, hasRules } = frame;
   const links: readonly (readonly [path: string, text: string])[] = [
     ...(hasQueries === true ? [["/", "Explore"] as const, [ACTIVE_PATH, "Queries"] as const] : []),
+    ...(hasRules === true ? [[RULES_PATH, "Rules"] as const] : []),
     ["/status", "Status"],
     ...(ringPath === undefined ? [] : [[ringPath, "Ring"] as const]),
     ...(blocksPath === undefined ? [] : [[blocksPath, "Blocks"] as const]),

@@ -19,6 +19,8 @@ import { metricsText } from "./metrics-text.ts";
 import { registerQueriesPages } from "./queries/queries-pages.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
 import { ringPaths } from "./ring/ring-source.ts";
+import { registerRulesPage } from "./rules/rules-page.ts";
+import type { RulesPageSource } from "./rules/rules-source.ts";
 import { servicesPage } from "./services-page.ts";
 import { statusJson, statusPage } from "./status-page.ts";
 import { registerTenantsPage } from "./tenants/tenants-page.ts";
@@ -75,6 +77,8 @@ export interface PagesSources {
   readonly blocks?: BlocksPagesSources | undefined;
   /** Absent: this process answers no queries. */
   readonly queries?: QueriesPagesSource | undefined;
+  /** Absent: this process does not serve the state of rules. */
+  readonly rules?: RulesPageSource | undefined;
 }
 
 export function registerPages(
@@ -89,6 +93,7 @@ export function registerPages(
     ringPath: ring === undefined ? undefined : ringPaths(ring.name)[0],
     blocksPath: sources.blocks && blocksLinks(sources.blocks)[0]?.[0],
     hasQueries: sources.queries !== undefined,
+    hasRules: sources.rules !== undefined,
   };
   registerAssets(app);
   registerStatus(app, frame, sources);
@@ -96,6 +101,7 @@ export function registerPages(
   const forms = () => ({ frame, formKey: must(options.formKey, "forms need a key") });
   if (sources.cluster !== undefined) registerClusterPages(app, forms(), sources.cluster);
   if (sources.queries !== undefined) registerQueriesPages(app, forms(), sources.queries);
+  if (sources.rules !== undefined) registerRulesPage(app, frame, sources.rules);
   if (sources.blocks !== undefined) registerBlocksPages(app, frame, sources.blocks);
 
   const { targets = ["all"] } = sources;

@@ -23,6 +23,8 @@ export interface TableOptions<Row> {
   readonly rowKey: (row: Row) => string;
   /** Gets the row's key too: rows light up what has the same elsewhere on the page. */
   readonly rowAttribute?: "data-instance" | "data-block";
+  /** Rows to skip, after sorting. */
+  readonly rowsFrom?: number;
   /** Absent: all. */
   readonly rowsMax?: number;
   /** Those of the request: other parameters stay when the order changes. */
@@ -33,7 +35,7 @@ export function sortedTable<Row>(rows: readonly Row[], options: TableOptions<Row
   const { columns, rowKey, parameters } = options;
   const order = orderOf(columns, parameters);
   const sorted = order === undefined ? rows : [...rows].sort(comparison(order));
-  const shown = sorted.slice(0, options.rowsMax);
+  const shown = sorted.slice(options.rowsFrom).slice(0, options.rowsMax);
   return html`<div class="scroll"><table>
 <thead><tr>${columns.map((column) => heading(column, order, parameters))}</tr></thead>
 <tbody>${shown.map((row) => {

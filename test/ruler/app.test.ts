@@ -94,6 +94,25 @@ async function start(flags: readonly string[] = [], disk = new MemoryFileSystem(
   };
 }
 
+test("the page lists the tenant, and the rules whose selectors match no series", async () => {
+  const { call, groups, toNextTen, stop } = await start();
+  const rules = [
+    { record: "one", expr: "vector(1)" },
+    { alert: "Quiet", expr: "one > 1" },
+    { alert: "Misspelt", expr: "sum(rate(onne[5m])) > 1" },
+  ];
+  await call("POST", `${CONFIG}/ns`, { ...GROUP, rules });
+  await toNextTen();
+  assert.deepEqual(
+    (await groups())[0]?.rules.map(({ matchesNoSeries }) => matchesNoSeries),
+    [undefined, undefined, true],
+  );
+  assert.match((await call("GET", "/ruler/rules")).text, /href="\?tenant=t"/);
+  const { text } = await call("GET", "/ruler/rules?tenant=t&show=unmatched");
+  assert.deepEqual(text.match(/Quiet|Misspelt/g), ["Misspelt"]);
+  await stop();
+});
+
 test("groups are stored, read back unchanged and deleted, as Grafana and mimirtool expect", async () => {
   const { call, data, stop } = await start();
   assert.equal((await data("status/buildinfo")).features.ruler_config_api, "true");

@@ -34,6 +34,9 @@ const PATHS = [
   `/store-gateway/tenant/team-a/blocks?range=7d&block=${ulidOf(3)}`,
   "/compactor/tenants",
   "/compactor/tenant/team-a/planned_jobs",
+  "/ruler/rules",
+  "/ruler/rules?tenant=team-a",
+  "/ruler/rules?tenant=team-a&namespace=shop&group=latency",
 ];
 
 describe("pages in Chromium", { skip: unlessBrowser }, () => {

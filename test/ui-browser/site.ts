@@ -5,6 +5,7 @@ import type { ClusterSources } from "../../src/ui/cluster/cluster-pages.ts";
 import type { PagesSources } from "../../src/ui/pages.ts";
 import { fakeBlocksPages } from "../ui/blocks-fixture.ts";
 import { clusterPages } from "../ui/cluster-fixture.ts";
+import { fakeRules } from "../ui/rules-fixture.ts";
 
 export interface Site {
   readonly url: string;
@@ -15,7 +16,11 @@ export async function servePages(
   cluster: Partial<ClusterSources>,
   sources: Partial<PagesSources> = {},
 ): Promise<Site> {
-  const { server } = clusterPages(cluster, { blocks: fakeBlocksPages(), ...sources });
+  const { server } = clusterPages(cluster, {
+    blocks: fakeBlocksPages(),
+    rules: fakeRules(),
+    ...sources,
+  });
   const { port } = await server.listen();
   return {
     url: `http://127.0.0.1:${port}`,

@@ -34,6 +34,7 @@ export type GroupOutcome = "done" | "unreadable" | "unwritable";
 interface Step {
   isRead: boolean;
   samples: number;
+  fetchedSeries?: number;
   readonly warnings: string[];
 }
 
@@ -186,9 +187,10 @@ export class GroupEvaluator {
       const hasAlerted = step.isRead && state.rule.kind === "alert";
       const wasHealthy = state.last?.error === undefined;
       if (isPassing && !hasAlerted && wasHealthy && (await attempt.shouldRetry())) continue;
-      const { samples, warnings } = step;
+      const { samples, fetchedSeries, warnings } = step;
       const error = failure && errorMessage(failure.error);
-      state.last = { timeMs, durationMs: clock.monotonicMs() - startMs, samples, warnings, error };
+      const durationMs = clock.monotonicMs() - startMs;
+      state.last = { timeMs, durationMs, samples, fetchedSeries, warnings, error };
       state.isNotifying = hasAlerted || isPassing;
       onRule(state, failure && reasonOf(failure.error));
       if (!isPassing || hasAlerted) return "done";
@@ -202,6 +204,7 @@ export class GroupEvaluator {
     const { signal } = attempt;
     const timeMs = attempt.timeMs - offsetMs;
     const result = await io.query(stored, { query: state.rule.expr, timeMs }, signal);
+    step.fetchedSeries = result.fetchedSeries;
     for (const warning of result.warnings) step.warnings.push(warning);
     let output: Map<string, Sample>;
     if (state.rule.kind === "alert") {

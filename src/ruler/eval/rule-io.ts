@@ -18,9 +18,13 @@ export interface Point {
   readonly value: number | Histogram | "stale";
 }
 
+export interface RuleResult extends VectorResult {
+  readonly fetchedSeries: number;
+}
+
 /** All that evaluation needs from outside. */
 export interface RuleIo {
-  query(group: StoredGroup, request: VectorRequest, signal: AbortSignal): Promise<VectorResult>;
+  query(group: StoredGroup, request: VectorRequest, signal: AbortSignal): Promise<RuleResult>;
   /** Returns warnings. Rejects if a point was refused; the others may be stored. */
   write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
   /** Runs one rule when it is the tenant's turn. */
@@ -76,7 +80,7 @@ export class LiveIo implements RuleIo {
     group: StoredGroup,
     request: VectorRequest,
     signal: AbortSignal,
-  ): Promise<VectorResult> {
+  ): Promise<RuleResult> {
     const { queries, metrics, clock } = this.#deps;
     const user = { user: group.tenant };
     const stats = newQueryStats();
@@ -85,7 +89,7 @@ export class LiveIo implements RuleIo {
     try {
       const result = await queries.vector(this.#sourceOf(group), request, signal, stats);
       if (stats.fetchedSeries === 0 && !signal.aborted) metrics.emptyQueries.inc(user);
-      return result;
+      return { ...result, fetchedSeries: stats.fetchedSeries };
     } catch (error) {
       if (!signal.aborted) metrics.failedQueries.inc({ ...user, reason: reasonOf(error) });
       throw error;

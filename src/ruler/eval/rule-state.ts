@@ -12,6 +12,8 @@ export interface Outcome {
   readonly timeMs: number;
   readonly durationMs: number;
   readonly samples: number;
+  /** Undefined if the query failed. */
+  readonly fetchedSeries: number | undefined;
   readonly warnings: readonly string[];
   readonly error: string | undefined;
 }

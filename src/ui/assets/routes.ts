@@ -9,6 +9,7 @@ import { CLUSTER_STYLE } from "./cluster-style.ts";
 import { LIVE_SCRIPT } from "./live-script.ts";
 import { QUERIES_STYLE } from "./queries-style.ts";
 import { RING_SCRIPT } from "./ring-script.ts";
+import { RULES_STYLE } from "./rules-style.ts";
 import { SCHEME_SCRIPT } from "./scheme-script.ts";
 import { STYLE } from "./style.ts";
 
@@ -16,7 +17,7 @@ const ASSETS: readonly { readonly name: string; readonly type: string; readonly 
   {
     name: "style.css",
     type: "text/css",
-    text: STYLE + CLUSTER_STYLE + BLOCKS_STYLE + QUERIES_STYLE,
+    text: STYLE + CLUSTER_STYLE + BLOCKS_STYLE + QUERIES_STYLE + RULES_STYLE,
   },
   { name: "scheme.js", type: "text/javascript", text: SCHEME_SCRIPT },
   { name: "address.js", type: "text/javascript", text: ADDRESS_SCRIPT },

@@ -1,6 +1,5 @@
 import type { FastifyRequest } from "fastify";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
-import type { QueriesPagesSource } from "./queries-source.ts";
 
 /**
  * Whose queries a request may see and end. One without `X-Scope-OrgID` is the operator's: all. One that a gateway has given the header sees
@@ -8,7 +7,7 @@ import type { QueriesPagesSource } from "./queries-source.ts";
  */
 export function visibleTenants(
   request: FastifyRequest,
-  { multitenancyEnabled }: QueriesPagesSource,
+  { multitenancyEnabled }: { readonly multitenancyEnabled: boolean },
 ): (tenant: string) => boolean {
   const header = request.headers[TENANT_HEADER];
   if (header === undefined || !multitenancyEnabled) return () => true;
