@@ -1,8 +1,9 @@
 /** Appends typed series, such as the results of recording rules, without a remote write body in between. */
 import { assert } from "../base/assert.ts";
+import { compareText } from "../base/text-order.ts";
 import { RingKeyHasher, SeriesIdHasher } from "../kernel/host/series-id.ts";
 import type { Histogram } from "../model/histogram.ts";
-import type { Labels } from "../model/labels.ts";
+import type { Label, Labels } from "../model/labels.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { encodeHistogram, STALE_BITS } from "../wire/histogram.ts";
@@ -66,16 +67,16 @@ export class SeriesAppender {
   }
 
   #rowOf({ labels, samples }: TypedSeries): Row {
-    const pairs = labels
-      .filter(({ value }) => value !== "")
-      .map(({ name, value }) => [Buffer.from(name), Buffer.from(value)] as const)
-      .sort(([a], [b]) => a.compare(b));
+    const pairs = labels.filter(({ value }) => value !== "");
     assert(pairs.length > 0, "a series has a label");
-    assert(
-      pairs.every(([name], at) => pairs[at - 1]?.[0].equals(name) !== true),
-      "the label names of a series are distinct",
-    );
-    for (const text of pairs.flat()) this.#ids.text(text, 0, text.length);
+    if (!pairs.every(isAscending)) {
+      pairs.sort((a, b) => compareText(a.name, b.name));
+      assert(pairs.every(isAscending), "the label names of a series are distinct");
+    }
+    for (const { name, value } of pairs) {
+      this.#ids.string(name);
+      this.#ids.string(value);
+    }
     return {
       labels: this.#ids.canonicalBytes(),
       id: this.#ids.take().slice(),
@@ -112,6 +113,10 @@ export class SeriesAppender {
       labelsOf: (wanted) => selectBytes(labels, wanted),
     };
   }
+}
+
+function isAscending({ name }: Label, at: number, all: Labels): boolean {
+  return at === 0 || compareText((all[at - 1] as Label).name, name) < 0;
 }
 
 function columnOf(parts: readonly Uint8Array[]): ByteColumn {

@@ -44,6 +44,20 @@ test("a typed series gets the id, token and labels that remote write gives it", 
   assert.deepEqual(typed.labelsOf(Uint32Array.of(0)), pushed.labels);
 });
 
+test("so do unsorted labels of any length and alphabet, as the hasher's buffer fills", async () => {
+  for (const value of ["x".repeat(127), "x".repeat(128), "x\u0080", `${"x".repeat(100)}é`]) {
+    const labels = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`l${at}`, value]));
+    const body = writeBody(namedSeries("m", labels, [[NOW, 1]]));
+    const pushed = rowsOf(newKernel().decode("t", body, { ...LIMITS, labelsMax: 50 }));
+    const typed = await batchOf({
+      labels: labelsOf({ __name__: "m", ...labels }).toReversed(),
+      samples: [{ timestampMs: NOW, value: 1 }],
+    });
+    assert.deepEqual(typed.ids, pushed.ids);
+    assert.deepEqual(typed.labelsOf(Uint32Array.of(0)), pushed.labels);
+  }
+});
+
 test("histograms and staleness markers keep their form", async () => {
   const value = histogram();
   const batch = await batchOf({

@@ -32,9 +32,29 @@ export class SeriesIdHasher {
     this.#length = to;
   }
 
+  /** As `text`. Short ASCII, which most labels are, is copied without a buffer in between. */
+  string(text: string): void {
+    const input = this.#input;
+    const from = this.#length + 1;
+    let at = 0;
+    if (text.length < 128 && from + text.length <= input.length) {
+      for (; at < text.length && text.charCodeAt(at) < 128; at++) {
+        input[from + at] = text.charCodeAt(at);
+      }
+      if (at === text.length) {
+        input[from - 1] = at;
+        this.#length = from + at;
+        return;
+      }
+    }
+    const bytes = Buffer.from(text);
+    this.text(bytes, 0, bytes.length);
+  }
+
   /** A copy of the canonical label bytes of the texts since the last `take`. */
   canonicalBytes(): Uint8Array {
-    return this.#input.slice(0, this.#length);
+    // From Node's pool: an ArrayBuffer for each series costs more than its hash.
+    return Buffer.from(this.#input.subarray(0, this.#length));
   }
 
   /** The id of the texts since the last call, as four little-endian words. Valid until the next call. */
