@@ -9,9 +9,8 @@ import { type Answer, type Summary, summaryOf } from "./answers.ts";
 import { scaled } from "./program.ts";
 import { MINUTE_MS, type Question } from "./questions.ts";
 
-const WARM_UPS = 5;
-/** Slow queries are warm after fewer runs. */
-const WARM_UP_MS = 1500;
+/** Long enough for V8 to compile a small query's code. */
+const WARM_UP_MS = 1000;
 /** CPU is counted in ticks of 10 ms. */
 const BATCH_MS = 300;
 
@@ -32,9 +31,9 @@ export async function measureQuery(
   { batches, scale }: { readonly batches: number; readonly scale: number },
 ): Promise<Measured> {
   const url = urlOf(server, question, load);
-  const warmUntilMs = performance.now() + WARM_UP_MS;
+  const warmUntilMs = performance.now() + scaled(WARM_UP_MS, scale, 1);
   let [answer, tookMs] = ["", 0];
-  for (let i = 0; i <= WARM_UPS && performance.now() < warmUntilMs; i++) {
+  while (answer === "" || performance.now() < warmUntilMs) {
     const began = performance.now();
     answer = await ask(server, url);
     tookMs = performance.now() - began;
