@@ -6,7 +6,6 @@ import type { Logger } from "../../src/base/logger.ts";
 import { restartSafety } from "../../src/replication/restart-safety.ts";
 import { stateOf } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
-import type { Member } from "../../src/ring/ring-view.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { convergenceFaults, isConverged } from "./convergence.ts";
@@ -305,14 +304,14 @@ class Simulation {
     this.#faults.push(...convergenceFaults(this.#cluster));
   }
 
-  /** The ring keeps a dead ingester while one that crashed or lost data has yet to be compared with it. */
+  /** The ring keeps a dead ingester while a crash or a loss of another has yet to be repaired from it. */
   #forgetGone(): void {
     const { nodes, ingesters } = this.#cluster;
     const ring = ingesters[0]?.process?.rings.ingester;
-    const hasGap = ({ instance }: Member): boolean =>
-      Boolean(stateOf(instance).unverifiedMs) ||
-      ring?.view.losses.some(({ id, isRepaired }) => id === instance.id && !isRepaired) === true;
-    if (ring?.view.members.some(hasGap) !== true) return;
+    const hasGap =
+      ring?.view.members.some(({ instance }) => stateOf(instance).unverifiedMs) ||
+      ring?.view.losses.some(({ isRepaired }) => !isRepaired);
+    if (hasGap !== true) return;
     const names = new Set(nodes.filter(({ state }) => state !== "gone").map(({ name }) => name));
     for (const { instance } of ring?.view.members ?? []) {
       if (!names.has(instance.id)) ring?.forget(instance.id);
