@@ -89,7 +89,6 @@ export class Tenants {
   readonly #remover: DataRemover;
   readonly #inventory: BlockInventory;
   #isRecovered = false;
-  #lastChunkFile = 0;
   #allocationFailure: { readonly atMs: number; readonly tenants: number } | undefined;
 
   constructor(options: IngesterOptions, deps: TenantsDependencies) {
@@ -135,7 +134,7 @@ export class Tenants {
    */
   async openAll(): Promise<string[]> {
     const names = await this.#onDisk();
-    this.#lastChunkFile = await this.walPairing.loadLastChunkFile();
+    await this.walPairing.loadLastChunkFile();
     const bare: string[] = [];
     await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name) => {
       if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
@@ -249,7 +248,7 @@ export class Tenants {
       `${directory}/${HEAD_CHUNKS_DIRECTORY}`,
       headChunkOptions(this.#options.headChunkWriteBufferBytes),
       { files, clock, logger: logger.child({ user: name }), metrics: chunkMetrics },
-      this.#lastChunkFile,
+      this.walPairing.lastChunkFile,
     );
     const head = this.#allocateHead(chunkFiles, this.#walIds.get(name));
     if (head === undefined) {

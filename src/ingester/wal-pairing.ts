@@ -38,10 +38,14 @@ export class WalPairing {
     this.#deps = deps;
   }
 
-  /** The last checkpoint refers to no head-chunk file with a higher number. Call before any head is opened. */
-  async loadLastChunkFile(): Promise<number> {
-    this.#lastChunkFile = Number(LINE.exec(await this.#read(this.#tsdbFile))?.[3] ?? 0);
+  /** The last checkpoint refers to no head-chunk file with a higher number. */
+  get lastChunkFile(): number {
     return this.#lastChunkFile;
+  }
+
+  /** Call before any head is opened. */
+  async loadLastChunkFile(): Promise<void> {
+    this.#lastChunkFile = Number(LINE.exec(await this.#read(this.#tsdbFile))?.[3] ?? 0);
   }
 
   /**
@@ -70,6 +74,7 @@ export class WalPairing {
 
   /** From now on, the head chunks need a log that reaches this segment. */
   async record(segment: number, lastChunkFile = this.#lastChunkFile): Promise<void> {
+    this.#lastChunkFile = lastChunkFile;
     const id = (await this.#walId()) ?? this.#newId();
     await this.#write(this.#walFile, `${id}\n`);
     const fields = lastChunkFile > 0 ? [id, segment, lastChunkFile] : [id, segment];

@@ -107,3 +107,40 @@ test("rows of a reopened tenant do not land in its old series when the reopening
   assert.deepEqual(Object.values(old), [[[1_700_000_000_000, "1"]]]);
   await third.during(third.ingester.stop());
 });
+
+test("a reopened tenant's chunks do not pass for its old ones when the closing is quarantined", async () => {
+  const clock = new TestClock(1_700_000_000_000);
+  const options = {
+    clock,
+    bucket: new MemoryBucket(clock),
+    wal: { onCorruption: "quarantine" as const },
+    ingester: {
+      retentionPeriodMs: 3_600_000,
+      closeIdleTimeoutMs: 3_600_000,
+      checkpointBytes: 2000,
+    },
+  };
+  const series = (name: string) => {
+    const samples = Array.from({ length: 600 }, (_, i): [number, number] => [
+      clock.nowMs() - 600_000 + i * 1000,
+      1,
+    ]);
+    return [{ labels: { __name__: name }, samples }];
+  };
+  const first = await IngesterFixture.start(options);
+  const { files } = first;
+  await first.push("t", series("old"));
+  await first.maintain();
+  const afterCheckpoint = "/data/wal/00000003";
+  const { sizeBytes } = await files.stat(afterCheckpoint);
+  await first.flush();
+  await clock.advance(5 * 3_600_000);
+  assert.equal(first.ingester.status.tenants.length, 0);
+  await first.push("t", series("new"));
+  await first.during(first.ingester.stop());
+  files.corrupt(afterCheckpoint, sizeBytes + 2, 0xff);
+  const second = await IngesterFixture.start({ ...options, files, seed: 2 });
+  await second.flush();
+  assert.equal((await second.read("t"))["__name__=old"]?.length, 120, "the open chunk");
+  await second.during(second.ingester.stop());
+});
