@@ -60,11 +60,7 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
   const hasLostChunks = await dropMissingChunks(tenants, recovery);
   for (const tenant of [...tenants.all()]) {
     await tenant.blocks.settle(blocks);
-    const isEmpty = tenant.head.seriesCount === 0 && tenant.blocks.isEmpty;
-    if (!isEmpty) {
-      await tenant.head.finishReplay();
-      continue;
-    }
+    if (tenant.head.seriesCount > 0 || !tenant.blocks.isEmpty) continue;
     // After a rollback, 06bb0de begins the ids of its next head at 0, and without this record would give new series the old labels.
     await wal.append(tenant.name, RECORD.tenantClosed, new Uint8Array(0)).catch((err: unknown) => {
       logger.warn(
@@ -74,8 +70,19 @@ export async function recoverTenants(tenants: Tenants, recovery: Recovery): Prom
     });
     await tenants.closeEmpty(tenant.name, "start");
   }
+  const checkpoint = () => new Checkpoint({ growthBytes: 0 }, wal, tenants).write(async () => {});
   // Otherwise the log keeps referring to file numbers that are now used again.
-  if (hasLostChunks) await new Checkpoint({ growthBytes: 0 }, wal, tenants).write(async () => {});
+  if (hasLostChunks) await checkpoint();
+  else if (unfinished.length > 0) {
+    // Earlier releases apply the skipped states, whose chunk files are about to be deleted. A full disk must not stop queries.
+    await checkpoint().catch((err: unknown) => {
+      logger.warn(
+        { err },
+        "failed to replace an interrupted checkpoint; do not roll back before the next one is written",
+      );
+    });
+  }
+  for (const { head } of tenants.all()) await head.finishReplay();
   return report;
 }
 

@@ -1,6 +1,7 @@
 /** Every disk that a kill or a power cut can leave between the first start and the end of a checkpoint. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -98,3 +99,43 @@ for (const [taken, hasCheckpoint, segmentFromEnd] of [
     }
   });
 }
+
+/** The disk of a process that was killed in a checkpoint, after its head chunks were written. */
+async function interrupted(t: TestContext): Promise<MemoryFileSystem> {
+  const clock = new TestClock(NOW_MS);
+  const first = await IngesterFixture.start({ clock, ingester: { checkpointBytes: 1 } });
+  await first.push("t", [{ labels: { __name__: "m" }, samples: SAMPLES }]);
+  const { files } = must(first.ingester.localData.tenants.getLive("t"), "it has samples").head;
+  await files.flush();
+  let killed: MemoryFileSystem | undefined;
+  t.mock.method(files, "sync", async () => void (killed = first.files.copy()));
+  await first.maintain();
+  await first.during(first.ingester.stop());
+  return must(killed, "a checkpoint syncs the head chunks");
+}
+
+// Earlier releases apply its states, so a rollback needs their chunks.
+test("the chunks of an interrupted checkpoint stay as long as it is in the WAL", async (t) => {
+  const files = await interrupted(t);
+  const [chunks, states] = ["/data/tsdb/t/chunks_head/000001", "/data/wal/00000002"];
+  const removed: string[] = [];
+  files.failWrites(({ kind, path }) => {
+    if (kind === "remove" && (path === chunks || path === states)) removed.push(path);
+    return undefined;
+  });
+  const again = await IngesterFixture.start({ files, clock: new TestClock(NOW_MS), seed: 2 });
+  assert.deepEqual(removed, [states, chunks]);
+  assert.equal((await again.read("t"))["__name__=m"]?.length, SAMPLES.length);
+  await again.during(again.ingester.stop());
+});
+
+test("a full disk does not stop the start after an interrupted checkpoint", async (t) => {
+  const files = await interrupted(t);
+  const stop = files.failWrites(({ kind }) => (kind === "write" ? { code: "ENOSPC" } : undefined));
+  const again = await IngesterFixture.start({ files, clock: new TestClock(NOW_MS), seed: 2 });
+  assert.equal((await again.read("t"))["__name__=m"]?.length, SAMPLES.length);
+  assert.ok((await files.list("/data/wal")).includes("00000001"), "no checkpoint has ended");
+  stop();
+  await again.clock.advance(60_000);
+  await again.during(again.ingester.stop());
+});
