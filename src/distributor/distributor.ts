@@ -7,6 +7,7 @@ import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { type Appender, FINAL_REFUSALS } from "../write/appender.ts";
 import { renumbered, selectRows } from "../write/batch.ts";
+import { withLaterSamples } from "../write/later-samples.ts";
 import { appendInPieces, isLarge } from "../write/pieces.ts";
 import { countExtras, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
@@ -147,17 +148,21 @@ export class Distributor {
   }
 
   #appendGroup(
-    { batch: whole, report, limits, share }: Intake,
+    intake: Intake,
     { kept, isFailover }: RowGroup,
   ): Promise<readonly RejectedSamples[]> {
+    const { batch: whole, report, limits, share } = intake;
+    const appender = isFailover
+      ? withLaterSamples(this.#deps.appender, intake, this.#options.frameBytesMax)
+      : this.#deps.appender;
     const batch = isFailover ? { ...whole, isFailover } : whole;
     if (share === undefined && !isLarge(batch, report.counts, this.#options)) {
-      const { appender } = this.#deps;
       if (kept === undefined) return appender.append(batch, limits);
       return appender.append(selectRows(batch, kept), limits).then((all) => renumbered(all, kept));
     }
     const labels = (share && batch.labels) ?? batch.labelsOf(batch.tokens.map((_, row) => row));
-    return appendInPieces({ batch, limits, labels, kept, share }, this.#options, this.#deps);
+    const deps = { appender, clock: this.#deps.clock };
+    return appendInPieces({ batch, limits, labels, kept, share }, this.#options, deps);
   }
 
   /** Nothing counts as stored: a 5xx, so that the sender retries, unless that cannot help. */

@@ -12,6 +12,8 @@ export interface WriteBatch extends SeriesBatch {
    * costs more than the rest of a push. Throws an OpError if the sender has to retry.
    */
   readonly labelsOf: (rows: Uint32Array) => ByteColumn;
+  /** For the lookup after an HA failover: the same rows, with the later samples of their request (later-samples.ts). */
+  readonly lookupRows?: SeriesBatch;
 }
 
 /** `rows` ascend. */

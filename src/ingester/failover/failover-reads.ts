@@ -77,7 +77,9 @@ export class FailoverReads {
     });
     await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
       const stored = bitsOf(samples.values);
-      const isPushed = Array.from(samples.times, (timeMs, i) => pushed.get(timeMs) === stored[i]);
+      const isPushed = Array.from(samples.times, (timeMs, i) =>
+        pushed.get(timeMs)?.some((at) => bits[at] === stored[i]),
+      );
       // An earlier attempt may have stored zeros between its samples. Forwarded, one would make the push's own samples overlap.
       const at = isPushed.findLastIndex((is, i) => !is && !(isPushed[i - 1] && isPushed[i + 1]));
       for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
@@ -174,21 +176,20 @@ function idWords({ ids, seriesCount }: SeriesBatch): Uint32Array {
 
 interface PushedSeries extends Lookup {
   readonly rows: readonly number[];
-  /** Value bits by time. */
-  readonly pushed: ReadonlyMap<number, bigint>;
+  /** Its samples' indices in the batch, by time. Rows may have different values at one time. */
+  readonly pushed: ReadonlyMap<number, readonly number[]>;
 }
 
 /** The series that have a wanted row, each with all its rows. */
 function seriesAmong(batch: SeriesBatch, isWanted: (row: number) => boolean): PushedSeries[] {
   const allRows = Array.from({ length: batch.seriesCount }, (_, row) => row);
   if (!allRows.some(isWanted)) return [];
-  const bits = bitsOf(batch.values);
   const ids = idWords(batch);
   const idOf = (row: number): Uint32Array => ids.subarray(4 * row, 4 * row + 4);
   return [...Map.groupBy(allRows, (row) => idOf(row).join()).values()].flatMap((rows) => {
     const samples = rows.some(isWanted) ? rows.flatMap((row) => samplesOf(batch, row)) : [];
     if (samples.length === 0) return [];
-    const pushed = new Map(samples.map((at) => [Number(batch.timestampsMs[at]), bits[at] ?? 0n]));
+    const pushed = Map.groupBy(samples, (at) => Number(batch.timestampsMs[at]));
     const minTimeMs = minOf([...pushed.keys()]) - CONTEXT_MS;
     return { id: idOf(rows[0] ?? 0), minTimeMs, maxTimeMs: Number.MAX_SAFE_INTEGER, rows, pushed };
   });

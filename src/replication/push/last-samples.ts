@@ -45,7 +45,9 @@ export function shareLastSamples(
   const lastOf = new Map<Target, readonly (LastSample | undefined)[]>();
 
   const lookUp = async (target: Target): Promise<void> => {
-    const frame = withoutStarts(frameOf(target.rows));
+    const frame = batch.lookupRows
+      ? encodePushFrame(batch.lookupRows, target.rows)
+      : withoutStarts(frameOf(target.rows));
     const response = await step(deps, (signal) =>
       clientFor(target.member).lastSamples(batch.tenant, frame, signal),
     );
