@@ -305,6 +305,28 @@ test("after a failover, a retry keeps the samples before a zero that its first a
   assert.deepEqual(await storedIn([second]), expected);
 });
 
+test("after a failover, a retry keeps a negative value just after its zero", async (t) => {
+  await using cluster = await StartCluster.of(3);
+  const from = (replica: string, atMs: number, value: number, startMs: number): SentSeries => {
+    const one = row("f", atMs, value, startMs);
+    return { ...one, labels: { ...one.labels, cluster: "c", __replica__: replica } };
+  };
+  await cluster.send(from("a", 15_000, -10, 0), from("a", 30_000, -20, 0));
+  await cluster.clock.advance(60_000);
+  const push = from("b", 60_000, -2, 59_500);
+  const down = (): Promise<never> => Promise.reject(new OpError("unavailable", "down"));
+  const [second, third] = [cluster.ingester("i-001"), cluster.ingester("i-002")];
+  const { mock } = t.mock.method(second.ingester, "pushFrame", down);
+  t.mock.method(third.ingester, "pushFrame", down);
+  t.mock.method(third.ingester, "lastSamples", down);
+  assert.ok((await cluster.send(push)) >= 500);
+  await cluster.clock.advance(100);
+  mock.restore();
+  assert.equal(await cluster.send(push), 200);
+  const expected = inBoth([0, 0], [15_000, -10], [30_000, -20], [59_500, 0], [60_000, -2]);
+  assert.deepEqual((await storedIn([second]))["f"], expected["f"]);
+});
+
 test("ingesters without the capability get the samples without their starts", async (t) => {
   await using cluster = await StartCluster.of(3);
   const older = CAPABILITIES.filter((name) => name !== "starts");

@@ -80,8 +80,9 @@ export class FailoverReads {
       const isPushed = Array.from(samples.times, (timeMs, i) =>
         pushed.get(timeMs)?.some((at) => bits[at] === stored[i]),
       );
-      // An earlier attempt may have stored zeros between its samples. Forwarded, one would make the push's own samples overlap.
-      const at = isPushed.findLastIndex((is, i) => !is && !(isPushed[i - 1] && isPushed[i + 1]));
+      // An earlier attempt may have stored zeros before its samples. Forwarded, one would make the push's own samples overlap.
+      const isItsZero = (i: number) => isPushed[i + 1] && (isPushed[i - 1] || stored[i] === 0n);
+      const at = isPushed.findLastIndex((is, i) => !is && !isItsZero(i));
       for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
     });
     return encodeLastSamples(last);
