@@ -38,7 +38,7 @@ export class WalPairing {
     this.#deps = deps;
   }
 
-  /** The last checkpoint refers to no head-chunk file with a higher number. */
+  /** No checkpoint refers to a head-chunk file with a higher number. */
   get lastChunkFile(): number {
     return this.#lastChunkFile;
   }
@@ -73,7 +73,9 @@ export class WalPairing {
   }
 
   /** From now on, the head chunks need a log that reaches this segment. */
-  async record(segment: number, lastChunkFile = this.#lastChunkFile): Promise<void> {
+  async record(segment: number, newestChunkFile = 0): Promise<void> {
+    // It never falls: a checkpoint may have no tenants, and an older one may still be in the log.
+    const lastChunkFile = Math.max(this.#lastChunkFile, newestChunkFile);
     this.#lastChunkFile = lastChunkFile;
     const id = (await this.#walId()) ?? this.#newId();
     await this.#write(this.#walFile, `${id}\n`);

@@ -147,3 +147,20 @@ for (const isFinished of [true, false]) {
     assert.deepEqual(await node.names("gone"), isFinished ? ["newer"] : []);
   });
 }
+
+test("after a checkpoint without tenants, a new tenant's closed chunks survive a restart", async () => {
+  const bucket = new MemoryBucket();
+  const node = await start(bucket);
+  await node.push("gone", "m");
+  await deleteTenant(bucket, node.deletedTenants);
+  await node.fixture.maintain();
+  assert.deepEqual(await node.files.list("/data/tsdb"), ["~wal-id"]);
+
+  const samples = Array.from({ length: 300 }, (_, i): [number, number] => [START + i, i]);
+  await node.fixture.push("new", [{ labels: { __name__: "m" }, samples }]);
+  const expected = { "__name__=m": samples.map(([timeMs, value]) => [timeMs, `${value}`]) };
+  assert.deepEqual(await node.fixture.read("new"), expected);
+  await node.fixture.during(node.fixture.ingester.stop());
+  const again = await start(bucket, node.files);
+  assert.deepEqual(await again.fixture.read("new"), expected);
+});
