@@ -125,12 +125,20 @@ export function incompleteness(plan: ReadPlan, unread: Iterable<Member>): string
   );
 }
 
+function lostGaps({ gaps }: ReadPlan): Gap[] {
+  return gaps.filter(({ cause }) => cause === "lost");
+}
+
+/** With every replica read, an unverified one hides nothing that any disk still holds. */
+function unverifiedGaps({ gaps }: ReadPlan, absent: readonly Replica[]): Gap[] {
+  return absent.length === 0 ? [] : gaps.filter(({ cause }) => cause === "unverified");
+}
+
 function gapWarning(plan: ReadPlan, absent: readonly Replica[]): string | undefined {
   const unitsOf = (replicas: readonly Replica[]): Set<string> =>
     new Set(replicas.map((replica) => unitOf(plan, replica)));
-  const lost = plan.gaps.filter(({ cause }) => cause === "lost");
-  // With every replica read, an unverified one hides nothing that any disk still holds.
-  const unverified = plan.gaps.filter(({ cause }) => cause === "unverified" && absent.length > 0);
+  const lost = lostGaps(plan);
+  const unverified = unverifiedGaps(plan, absent);
   const gaps = [lost, [...lost, ...unverified]].find(
     (some) => some.length > 0 && unitsOf([...some, ...absent]).size > plan.tolerated,
   );
@@ -147,10 +155,10 @@ function gapWarning(plan: ReadPlan, absent: readonly Replica[]): string | undefi
   return `samples from before ${until} may be missing: ${reasons.filter(Boolean).join(", and ")}`;
 }
 
-/** The instances with under-replicated samples of which every copy may be absent or lost. */
+/** The instances with under-replicated samples of which every copy may be absent or in a gap. */
 export function exposedIds(plan: ReadPlan, absent: readonly Replica[]): string[] {
   if (plan.underReplicated.length === 0) return [];
-  const lacking = [...absent, ...plan.gaps.filter(({ cause }) => cause === "lost")];
+  const lacking = [...absent, ...lostGaps(plan), ...unverifiedGaps(plan, absent)];
   const ids = new Set(lacking.map(({ id }) => id));
   const zones = new Set(lacking.map(({ zone }) => zone));
   const exposed = plan.underReplicated.filter(

@@ -25,6 +25,16 @@ test("an unverified replica matters only while another is not read, and only for
   assert.equal(incompleteness(planReads(view, 0, NOW_MS + HOUR_MS), [second]), undefined);
 });
 
+test("an unverified replica counts against the smaller quorum of earlier samples too", () => {
+  const view = ringOf({ unverifiedMs: NOW_MS });
+  const [, second] = view.members as [Member, Member];
+  // The replication factor has gone from 3 to 5.
+  const earlier = { id: second.instance.id, copies: 2, zones: 1, untilMs: NOW_MS };
+  const plan = { ...planReads(view), tolerated: 2, underReplicated: [earlier] };
+  assert.equal(incompleteness(plan, []), undefined);
+  assert.match(incompleteness(plan, [second]) ?? "", /fewer copies, and those on i-001/);
+});
+
 test("an ingester is not forgotten while another is unverified", () => {
   const reason = (view: RingView) => reasonToKeep(view, view.members[1] as Member);
   assert.equal(reason(ringOf()), undefined);
