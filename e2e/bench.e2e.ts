@@ -19,7 +19,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   ingest: ["ingest-cpu", "ingest-rate", "wal-bytes"],
   senders: ["senders-cpu", "senders-busiest-thread"],
   "cluster-size": ["cluster-cpu-3", "cluster-cpu-growth"],
-  "ordinary-load": ["ordinary-members", "ordinary-p99", "ordinary-growth", "ordinary-idle"],
+  "ordinary-load": ["ordinary-members", "ordinary-p99", "ordinary-cpu-4", "ordinary-idle"],
   "remote-write-2": ["remote-write-2-cpu"],
   otlp: ["otlp-cpu", "otlp-json-cpu"],
   "histogram-ingest": ["histogram-ingest-cpu", "histogram-memory"],

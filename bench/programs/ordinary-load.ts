@@ -55,15 +55,17 @@ export const ordinaryLoad: BenchProgram = {
       table.add(name, P50, quantile(latenciesMs, 0.5));
       table.add(name, P99, quantile(latenciesMs, 0.99));
     };
+    const peers = new Map<string, Cost>();
     for (const kind of withPrometheusOnly(servers, [])) {
       await using server = await Server.start(kind);
       const cost = await costOf(load, server, server.writeUrl);
       table.add(kind.name, SINGLE, cost.cpuPerMillion);
-      if (kind !== MUNINN) report(kind.name, cost);
+      if (kind !== MUNINN) peers.set(kind.name, cost);
     }
     {
       await using cluster = await Cluster.start({ members: 3, flags: FLAGS });
       report(MUNINN.name, await costOf(load, cluster, cluster.writeUrls));
+      for (const [name, cost] of peers) report(name, cost);
       const [before, idleMs] = [cluster.cpuSeconds(), IDLE_MS * Math.min(1, Math.sqrt(scale))];
       await delay(idleMs);
       table.add(MUNINN.name, IDLE, (100 * (cluster.cpuSeconds() - before)) / 3 / (idleMs / 1000));
