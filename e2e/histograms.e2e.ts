@@ -67,7 +67,7 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
     const found: string[] = [];
     for (const tenant of JSON.stringify(question).includes(CUSTOM) ? ["v2"] : TENANTS) {
       const ours = await ask(`${muninn.url}/prometheus`, question, tenant);
-      const text = responseDifference(ours, theirs);
+      const text = responseDifference(question.parameters["query"] ?? "", ours, theirs);
       if (text !== undefined) found.push(`${tenant} ${JSON.stringify(question)} ${text}`);
     }
     return found;
@@ -198,7 +198,7 @@ function questions(startMs: number, endMs: number, seed: number): Question[] {
 async function ask(base: string, { path, parameters }: Question, tenant = "none") {
   const url = `${base}/api/v1/${path}?${new URLSearchParams(parameters).toString()}`;
   const { body } = await request(url, { headers: { "x-scope-orgid": tenant } });
-  return (await body.json()) as Parameters<typeof responseDifference>[0];
+  return (await body.json()) as Parameters<typeof responseDifference>[1];
 }
 
 async function exemplarsOf(api: Api, endMs: number): Promise<Map<string, unknown>> {

@@ -81,7 +81,13 @@ for (const [fixture, when] of [
       await checkAll(muninn, "flushed");
       assert.equal((await muninn.stop()).code, 0);
     }
-    const { write_quorums: quorums, progress_ms: progressMs, ...identity } = await readTokens();
+    const {
+      write_quorums: quorums,
+      progress_ms: progressMs,
+      volume_id: volumeId,
+      ...identity
+    } = await readTokens();
+    assert.equal(typeof volumeId, "string");
     assert.deepEqual(identity, tokens);
     assert.ok(progressMs > (earlierProgressMs ?? tokens.registered_at_ms));
     assert.match(quorums, /^1\/1@\d+$/);

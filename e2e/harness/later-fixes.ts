@@ -53,7 +53,8 @@ export function comparableNotes(
     own = own.filter((text) => !text.includes("were reconciled") || others.includes(text));
   }
   if (referenceLacks("annotations leave out empty metric names")) {
-    const named = /((?:bucket label|NaN observations|classic and native).*) for metric name "\w*"/;
+    const named =
+      /((?:bucket label|NaN observations|classic and native).*) for metric name "[^"]*"/;
     others = others.map((text) => text.replace(named, "$1"));
   }
   return [new Set(own), new Set(others)];

@@ -1,5 +1,6 @@
 /** Generated queries over the series of exposition.ts, and what it means for two responses to agree. */
 import fc from "fast-check";
+import { comparableNotes, referenceLacks } from "../harness/later-fixes.ts";
 import { labelKey, parseValue } from "../harness/query.ts";
 
 const one = <Value>(...values: Value[]) => fc.constantFrom(...values);
@@ -43,13 +44,32 @@ const vector = fc.oneof(
   shape`${selector} ${one("-", "==", "!=", "== bool")} ${selector}${offset}`,
 );
 
-export const QUERIES = fc.oneof(
+const ALL_QUERIES = fc.oneof(
   vector,
   shape`histogram_${one("count", "sum", "avg", "stddev", "stdvar")}(${vector})`,
   shape`histogram_quantile(${one("0", "0.31", "0.77", "0.993", "1")}, ${vector})`,
   shape`histogram_fraction(${one("-Inf", "-1", "0", "0.2")}, ${one("0.7", "3", "+Inf")}, ${vector})`,
   shape`${one("abs", "timestamp", "absent")}(${leaf})`,
 );
+
+/** promql-histograms.e2e.ts compares those that meet a later fix, on fixed samples and point by point. */
+export const QUERIES = ALL_QUERIES.filter((query) => !meetsLaterFix(query));
+
+function meetsLaterFix(query: string): boolean {
+  if (
+    /\b(rate|increase)\(app_/.test(query) &&
+    referenceLacks("histogram rates stop at a count of zero")
+  )
+    return true;
+  if (!query.includes("app_custom")) return false;
+  if (
+    query.includes("histogram_fraction") &&
+    referenceLacks("histogram_fraction takes in a bucket without a lower bound")
+  )
+    return true;
+  const combines = /\b(sum|avg|irate|i?delta|resets)|\+ on| - /.test(query);
+  return combines && referenceLacks("custom bounds are reconciled");
+}
 
 /** A sum may be taken in another order. */
 const TOLERANCE = 1e-9;
@@ -63,13 +83,18 @@ interface Response {
 }
 
 /** Where two responses differ, with both values; undefined if they agree. */
-export function responseDifference(ours: Response, theirs: Response): string | undefined {
-  return difference(comparable(ours), comparable(theirs), "");
+export function responseDifference(
+  query: string,
+  ours: Response,
+  theirs: Response,
+): string | undefined {
+  const [own, others] = comparableNotes(query, ours, theirs);
+  return difference(comparable(ours, own), comparable(theirs, others), "");
 }
 
-function comparable({ status, errorType, warnings = [], infos = [], data }: Response) {
+function comparable({ status, errorType, data }: Response, annotations: ReadonlySet<string>) {
   const series = data?.result.map(({ metric, ...points }) => [labelKey(metric), points]) ?? [];
-  const notes = [...warnings, ...infos].sort().join("\n");
+  const notes = [...annotations].sort().join("\n");
   return { status, errorType, notes, series: Object.fromEntries(series) as object };
 }
 
