@@ -1,7 +1,10 @@
 /** Configuration as a user meets it: flags, the file, mistakes in both, and the blueprint's own mimir.yaml. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { text as readText } from "node:stream/consumers";
 import { test } from "node:test";
 import { type TemporaryFolder, temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
@@ -38,6 +41,15 @@ test("-version and -help", async () => {
   assert.equal(help.code, 0);
   assert.match(help.output, /-config\.file/);
   assert.match(help.output, /-server\.http-listen-port/);
+});
+
+test("output into a pipe that was closed, as by `head`, is no error", async () => {
+  for (const words of [["-help-all"], ["tool", "--help"]]) {
+    const child = spawn(process.execPath, [join(ROOT, "bin/muninn.js"), ...words]);
+    child.stdout.destroy();
+    const [errors, [code]] = await Promise.all([readText(child.stderr), once(child, "exit")]);
+    assert.deepEqual({ errors, code }, { errors: "", code: 0 });
+  }
 });
 
 test("-print.config shows flag over file over default", async () => {

@@ -12,6 +12,10 @@ import { isCommand, runCommand } from "./commands.ts";
 import { versionText } from "./version.ts";
 
 async function main(): Promise<void> {
+  // A reader such as `head` may leave early. A command that changes data must still finish.
+  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.code !== "EPIPE") throw error;
+  });
   const argv = process.argv.slice(2);
   if (isCommand(argv)) {
     process.exitCode = await runCommand(argv);
