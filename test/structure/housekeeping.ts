@@ -36,18 +36,33 @@ export function noteFaults(files: readonly SourceFile[]): string[] {
   );
 }
 
-/** Relative links of Markdown pages that lead to no file. `exists` is asked with paths from the root. */
+/** Relative links of Markdown pages that lead to no file, or to no heading of one of the pages. `exists` is asked with paths from the root. */
 export function linkFaults(
   pages: readonly SourceFile[],
   exists: (path: string) => boolean,
 ): string[] {
+  const anchors = new Map(pages.map(({ path, text }) => [path, anchorsOf(text)]));
   return pages.flatMap((page) =>
     findAll(page.text, /\]\(([^)\s]+)\)/g).flatMap(({ line, text }) => {
-      const target = text.split("#")[0] ?? "";
-      if (target === "" || /^[a-z]+:/.test(target)) return [];
-      const path = posix.join(posix.dirname(page.path), target);
-      return exists(path) ? [] : [`${page.path}:${line}: the link to ${text} leads nowhere`];
+      const [target = "", anchor] = text.split("#");
+      if (/^[a-z]+:/.test(target)) return [];
+      const path = target === "" ? page.path : posix.join(posix.dirname(page.path), target);
+      const hasFile = target === "" || exists(path);
+      const hasAnchor = anchor === undefined || (anchors.get(path)?.includes(anchor) ?? true);
+      return hasFile && hasAnchor
+        ? []
+        : [`${page.path}:${line}: the link to ${text} leads nowhere`];
     }),
+  );
+}
+
+/** As GitHub makes them from headings. */
+function anchorsOf(markdown: string): string[] {
+  return findAll(markdown, /^#+ (.+)$/gm).map(({ text }) =>
+    text
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N}_ -]/gu, "")
+      .replaceAll(" ", "-"),
   );
 }
 

@@ -142,7 +142,8 @@ test("links: relative ones lead to a file", () => {
   const exists = (path: string): boolean => path === "docs/a.md";
   const of = (text: string): string[] => linkFaults([{ path: "docs/x.md", text }], exists);
   check(of("see [a](a.md) and [b](a.md#part)"), "none");
-  check(of("[a](../docs/a.md), [web](https://a.b/c.md), [here](#part)"), "none");
+  check(of("[a](../docs/a.md), [web](https://a.b/c.md), [here](#a-part)\n## A `part`"), "none");
+  check(of("[here](#part)\n## Another part"), /x\.md:1: the link to #part leads nowhere/);
   check(of("\n[b](b.md)"), /x\.md:2: the link to b\.md leads nowhere/);
 });
 
