@@ -59,7 +59,7 @@ export async function arrive(
     seeds !== undefined &&
     last !== undefined &&
     (isStopped(last) || isSameVolume) &&
-    (await confirmRing(last, deps));
+    (await confirmRing(last, isSameVolume, deps));
   const arrival = { address, persisted, quorum: quorumOf(watch.view), seeds, isIntact };
   const found = oldName();
   if (persisted === undefined || found === undefined) return arrival;
@@ -84,10 +84,12 @@ export async function arrive(
 
 /**
  * Whether our ring has the latest entry of this disk, and so would show that it is an older snapshot. It does after an
- * exchange with one witness, or with all peers that could share a sample with it.
+ * exchange with all peers that could share a sample with it. One witness is enough only on the same volume, because it
+ * cannot tell a dead peer from one that ran with this disk across a partition.
  */
 async function confirmRing(
   own: Instance,
+  isSameVolume: boolean,
   { watch, clock, exchangeWith, startedAtMs }: ArrivalDependencies,
 ): Promise<boolean> {
   const { members, spansZones } = watch.view;
@@ -107,7 +109,8 @@ async function confirmRing(
   void mapConcurrently(peers, EXCHANGES_MAX, async (peer) => {
     if (isOver || !(await exchangeWith(peer.id))) return;
     unreached.delete(peer);
-    if (unreached.size === 0 || isWitness(watch.descriptor.get(peer.id))) resolve(true);
+    const isWitnessed = isSameVolume && isWitness(watch.descriptor.get(peer.id));
+    if (unreached.size === 0 || isWitnessed) resolve(true);
   }).then(() => resolve(false));
   const isCurrent = await promise;
   isOver = true;

@@ -173,6 +173,29 @@ for (const [how, [isVerified, change]] of Object.entries(KILLS)) {
   });
 }
 
+// The witness cannot tell a dead peer from one that ran with this disk across a partition, before it was restored.
+for (const [volumeId, isPeerUp, isVerified] of [
+  ["original", false, true],
+  ["restored", false, false],
+  ["restored", true, true],
+] as const) {
+  test(`with a peer ${isPeerUp ? "up" : "dead"}, a clean restart on the ${volumeId} volume ${isVerified ? "vouches" : "is unverified"}`, async () => {
+    const scene = await Scene.start();
+    scene.prepare = (node) => {
+      node.volumeId = "original";
+      node.reaches.add("a");
+    };
+    await scene.restart("b");
+    await scene.stop();
+    scene.prepare = (node) => {
+      node.volumeId = volumeId;
+      if (isPeerUp) node.reaches.add("a");
+    };
+    await scene.restart("b", scene.node.disk.copy());
+    assert.equal(stateOf(scene.node.self).unverifiedMs === undefined, isVerified);
+  });
+}
+
 test("progress that could not be written to the disk is not published", async (t) => {
   const scene = await Scene.start();
   t.mock.method(scene.node.disk, "writeFileAtomic", () => Promise.reject(new Error("ENOSPC")));
