@@ -36,6 +36,8 @@ import { instanceId, RING_KEYS, tokensFile } from "./ring-names.ts";
 
 /** How long to wait for an urgent change to reach the other members. */
 const NOTIFY_TIMEOUT_MS = 3_000;
+/** Time for the others to apply a direct message. A process waits for it twice for each of its roles when it stops. */
+const NOTIFY_GRACE_MS = 250;
 const NOTIFY_CONCURRENCY = 64;
 /** Bootstrap retry intervals: during startup, and afterwards in the background. */
 const RETRY_MS_MAX = 500;
@@ -114,9 +116,10 @@ export class Cluster {
    */
   async announce(ringKey: string, instance: Instance): Promise<void> {
     if (this.gossip === undefined || this.gossip.liveCount < 2) return;
+    const hasSamples = ringKey === RING_KEYS.ingester || ringKey === RING_KEYS.sidecar;
     await Promise.all([
       this.notify(ringKey, instance),
-      this.store.waitUntilSent(NOTIFY_TIMEOUT_MS),
+      this.store.waitUntilSent(hasSamples ? NOTIFY_TIMEOUT_MS : NOTIFY_GRACE_MS),
     ]);
   }
 

@@ -135,6 +135,18 @@ test("what is announced is known to every member, each time: gossip alone passes
   await during(processes.clock, Promise.all(all.map((cluster) => cluster.stop())));
 });
 
+test("rings without samples do not wait for gossip, or a stop would take seconds for each role", async () => {
+  const processes = new Processes();
+  const all = await sixMembers(processes);
+  const key = "collectors/querier";
+  const startMs = processes.clock.monotonicMs();
+  all[0].store.update(key, RING_VALUE, () => ringOf([ONE]));
+  await during(processes.clock, all[0].announce(key, ONE));
+  assert.ok(processes.clock.monotonicMs() - startMs <= 300);
+  assert.ok(all.every(({ store }) => store.get(key, RING_VALUE).has(ONE.id)));
+  await during(processes.clock, Promise.all(all.map((cluster) => cluster.stop())));
+});
+
 test("a member that cannot be reached holds up an announcement for 3 s at most, and not for the others", async () => {
   const processes = new Processes();
   const all = await sixMembers(processes);
