@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { crc32c, RangeChecksums } from "../../src/kernel/host/crc32c.ts";
+import { crc32c, firstDamaged, RangeChecksums } from "../../src/kernel/host/crc32c.ts";
 
 /** Bit by bit, from the definition. */
 function twin(bytes: Uint8Array, seed = 0): number {
@@ -72,5 +72,47 @@ test("ranges of several buffers, in any order and between other checksums", () =
         assert.equal(ranges[which]?.of(begin, begin + length) ?? crc32c(bytes), twin(bytes));
       }
     }),
+  );
+});
+
+test("records are checked together, and the first damaged one is named", () => {
+  const noise = Uint8Array.from({ length: 500_000 }, (_, index) => (index * 2654435761) >>> 13);
+  const record = fc.record({
+    gap: fc.oneof(fc.nat(30), fc.nat(2000)),
+    length: fc.oneof(
+      { weight: 4, arbitrary: fc.nat(5) },
+      { weight: 8, arbitrary: fc.nat(9000) },
+      { weight: 1, arbitrary: fc.integer({ min: 65_520, max: 65_540 }) },
+    ),
+    times: fc.constantFrom(1, 1, 1, 2),
+  });
+  const flips = fc.uniqueArray(fc.nat(), { maxLength: 3 });
+  const records = fc.array(record, { minLength: 1, maxLength: 25, size: "max" });
+  fc.assert(
+    fc.property(records, flips, fc.nat(7), (given, places, bit) => {
+      // A view that does not begin with its buffer.
+      const bytes = noise.slice().subarray(3);
+      const view = new DataView(bytes.buffer, bytes.byteOffset);
+      const [begins, ends]: [number[], number[]] = [[], []];
+      for (const { gap, length, times } of given) {
+        const begin = (ends.at(-1) ?? 0) + gap;
+        if (begin + length + 4 > bytes.length) break;
+        view.setUint32(begin + length, crc32c(bytes.subarray(begin, begin + length)));
+        for (let i = 0; i < times; i++) {
+          begins.push(begin);
+          ends.push(begin + length + 4);
+        }
+      }
+      const all = { bytes, begins, ends, count: begins.length };
+      assert.equal(firstDamaged(all), -1);
+      const flipped = new Set(places.map((place) => place % (ends.at(-1) as number)));
+      for (const at of flipped) bytes[at] = (bytes[at] as number) ^ (1 << bit);
+      const before = bytes.slice();
+      const isHit = (begin: number, i: number): boolean =>
+        [...flipped].some((at) => at >= begin && at < (ends[i] as number));
+      assert.equal(firstDamaged(all), begins.findIndex(isHit));
+      assert.equal(Buffer.compare(bytes, before), 0);
+    }),
+    { numRuns: 300 },
   );
 });

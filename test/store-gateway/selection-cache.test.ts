@@ -42,3 +42,29 @@ test("limits hold for a cached selection", async () => {
     await assert.rejects(gateway.select("t", { ...request, limits }), { code });
   }
 });
+
+test("chunks beyond the range are neither verified nor kept, although they are read", async () => {
+  const { gateway, bucket } = newGateway({ isCached: false });
+  await putBlock(bucket, BLOCK, fixtures(40));
+  const everything = { ...EVERYTHING, matchers: UP, blocks: [BLOCK.ulid] };
+  const request = { ...everything, minTimeMs: CHUNK_MS, maxTimeMs: CHUNK_MS + 1000 };
+  const { answer: all } = await gateway.select("t", everything);
+  const key = `t/${BLOCK.ulid}/chunks/000001`;
+  const segment = Buffer.from((await bucket.get(key, 2 ** 20)) as Uint8Array);
+  // The first chunk of a series in the middle.
+  const chunk = all.chunkOffsets[10] as number;
+  const offset = all.chunkByteOffsets[chunk] as number;
+  const at = segment.indexOf(
+    all.data.subarray(offset, offset + (all.chunkByteLengths[chunk] as number)),
+  );
+  segment.writeUInt8(segment.readUInt8(at) ^ 1, at);
+  await bucket.put(key, new Uint8Array(segment));
+  for (const source of ["bucket", "bucket", "cache"]) {
+    const { answer, cost } = await gateway.select("t", request);
+    const wantedBytes = answer.chunkByteLengths.reduce((sum, length) => sum + length, 0);
+    assert.deepEqual([answer.chunkByteLengths.length, answer.data.length], [20, wantedBytes]);
+    assert.ok(source === "cache" ? cost.bytes === 0 : cost.bytes > 2 * wantedBytes);
+  }
+  const { failures } = await gateway.select("t", everything);
+  assert.match(failures[0]?.message ?? "", /the checksum of a chunk is wrong/);
+});

@@ -1,3 +1,4 @@
+import { BugError } from "../../base/assert.ts";
 import { instantiateKernel } from "./module.ts";
 
 /**
@@ -11,11 +12,24 @@ interface Crc32cExports {
 
 const SCRATCH_BYTES = 65536;
 const WINDOW_BYTES = 8192;
+const CHECKSUM_BYTES = 4;
+/** Records at most this far apart, as by a length and padding, are copied together. */
+const JOINED_GAP_BYTES = 24;
+const ALL_ONES = 0xffff_ffff;
+
+/** Record i is bytes[begins[i] .. ends[i]]: its content, then the CRC-32C of that, big-endian. */
+export interface Records {
+  readonly bytes: Uint8Array;
+  readonly begins: ArrayLike<number>;
+  readonly ends: ArrayLike<number>;
+  readonly count: number;
+}
 
 class Crc32cKernel {
   readonly #kernel = instantiateKernel<Crc32cExports>();
   readonly #scratchAt: number;
   readonly #scratch: Uint8Array;
+  readonly #words: DataView;
 
   /** Whose bytes the scratch block holds (0: nobody's), and which of them. */
   #owner = 0;
@@ -27,6 +41,54 @@ class Crc32cKernel {
     // The first call takes all memory there is to take; nothing grows it after that, so the view stays valid.
     this.#kernel.crc32c(this.#scratchAt, 0, 0);
     this.#scratch = new Uint8Array(this.#kernel.memory.buffer, this.#scratchAt, SCRATCH_BYTES);
+    this.#words = new DataView(this.#kernel.memory.buffer, this.#scratchAt, SCRATCH_BYTES);
+  }
+
+  /**
+   * Long inputs cost a fifth per byte, so the records are checked as one. With its first four bytes inverted, and its CRC inverted and
+   * little-endian, an intact record is a multiple of the polynomial. So is a row of such records with zeros between them.
+   */
+  areIntact({ bytes, begins, ends, count }: Records): boolean {
+    this.#owner = 0;
+    let filled = 0;
+    for (let from = 0, to = 1; from < count; from = to++) {
+      const begin = begins[from] as number;
+      let end = ends[from] as number;
+      if (filled + end - begin > SCRATCH_BYTES) {
+        if (!this.#isMultiple(filled)) return false;
+        filled = 0;
+      }
+      // The scratch block is free now, which this needs.
+      if (end - begin > SCRATCH_BYTES) {
+        if (!isIntact(bytes, begin, end)) return false;
+        continue;
+      }
+      for (; to < count; end = ends[to++] as number) {
+        const gap = (begins[to] as number) - end;
+        const fits = filled + (ends[to] as number) - begin <= SCRATCH_BYTES;
+        if (gap < 0 || gap > JOINED_GAP_BYTES || !fits) break;
+      }
+      this.#scratch.set(bytes.subarray(begin, end), filled);
+      const shift = filled - begin;
+      for (let i = from; i < to; i++) {
+        const recordEnd = (ends[i] as number) + shift;
+        this.#makeMultiple(filled, (begins[i] as number) + shift, recordEnd);
+        filled = recordEnd;
+      }
+    }
+    return this.#isMultiple(filled);
+  }
+
+  #makeMultiple(gapBegin: number, begin: number, end: number): void {
+    const words = this.#words;
+    for (let at = gapBegin; at < begin; at++) words.setUint8(at, 0);
+    words.setInt32(end - CHECKSUM_BYTES, ~words.getInt32(end - CHECKSUM_BYTES), true);
+    words.setInt32(begin, ~words.getInt32(begin, true), true);
+  }
+
+  /** The seed and the result are inverted: this is from remainder 0 to remainder 0. */
+  #isMultiple(length: number): boolean {
+    return this.#kernel.crc32c(this.#scratchAt, length, ALL_ONES) >>> 0 === ALL_ONES;
   }
 
   computeRange(owner: number, bytes: Uint8Array, begin: number, end: number): number {
@@ -66,6 +128,25 @@ let owners = 0;
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   kernel ??= new Crc32cKernel();
   return kernel.compute(bytes, seed);
+}
+
+/**
+ * The index of the first record whose checksum is wrong, or -1. Damage to one record is found exactly when its own checksum shows it;
+ * damage to several is missed once in 2^32 times, as with one checksum over all.
+ */
+export function firstDamaged(records: Records): number {
+  kernel ??= new Crc32cKernel();
+  if (kernel.areIntact(records)) return -1;
+  const { bytes, begins, ends, count } = records;
+  for (let i = 0; i < count; i++) {
+    if (!isIntact(bytes, begins[i] as number, ends[i] as number)) return i;
+  }
+  throw new BugError("records that fail their checksums together pass them one by one");
+}
+
+function isIntact(bytes: Uint8Array, begin: number, end: number): boolean {
+  const stored = new DataView(bytes.buffer, bytes.byteOffset).getUint32(end - CHECKSUM_BYTES);
+  return crc32c(bytes.subarray(begin, end - CHECKSUM_BYTES)) === stored;
 }
 
 /** For many small neighbouring ranges of bytes that do not change: one copy into the kernel serves several. */

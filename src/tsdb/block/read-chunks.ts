@@ -6,19 +6,20 @@ import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { checkAddressable } from "../../storage/select-limits.ts";
 import { sortTextsInSteps } from "../cut/sort-texts.ts";
 import { SEGMENT_REFS, segmentFile } from "./block-files.ts";
-import { grown } from "./columns.ts";
 import { readFrames } from "./read-frames.ts";
 import type { ReadContext } from "./read-ranges.ts";
 import type { SectionReader } from "./section-reader.ts";
 
 /** The index does not say how long a chunk is. Beyond this, a chunk is read again, whole. */
 const CHUNK_BYTES_GUESSED = 4096;
-/** Twice what 120 samples take, mostly. Memory that is not written to costs nothing. */
-const CHUNK_BYTES_EXPECTED = 512;
+/** Room for all chunks is guessed from the first ones, up to this size each. Memory that is not written to costs nothing. */
+const CHUNK_BYTES_EXPECTED_MAX = 2048;
 /** For the memory budget: a chunk and its entries in the columns. */
 const CHUNK_BYTES_TYPICAL = 256;
 const STEP_CHUNKS = 32_768;
-const CHECKSUM_BYTES = 4;
+/** A checksum, and the length and encoding of the next chunk. */
+const FRAMING_BYTES_MAX = 9;
+const RUN_BYTES_MAX = 256 * 1024;
 /** 65,535 samples of the worst kind take a tenth of this. What claims more is damaged, and memory is not given for it. */
 const CHUNK_BYTES_LIMIT = 16 * 1024 * 1024;
 
@@ -44,7 +45,7 @@ export async function readChunks(
 ): Promise<ReadChunks> {
   const order = await perform(ascending(refs), options.share);
   await options.share?.reserve(CHUNK_BYTES_TYPICAL * refs.length);
-  const result = new ChunkColumns(refs, order, options);
+  const result = new ChunkColumns(refs.length, options);
   for (let from = 0; from < order.length; ) {
     const segment = Math.floor((refs[order[from] as number] as number) / SEGMENT_REFS);
     // The first ref of the next segment.
@@ -90,77 +91,90 @@ async function readSegment(
   const frames = {
     begins,
     end: source.sizeBytes,
-    trailerBytes: 1 + CHECKSUM_BYTES,
+    what: "a chunk",
+    // The encoding.
+    uncountedBytes: 1,
     guessBytes: Math.min(chunkBytesMax, CHUNK_BYTES_GUESSED),
     limitBytes: CHUNK_BYTES_LIMIT,
   };
   await readFrames(
     source,
     frames,
-    (i, reader, length) => result.add(order[i] as number, reader, length),
+    (i, reader, end) => result.add(order[i] as number, reader, end),
     { signal, share, onVisited: (bytes) => result.release(bytes) },
   );
 }
 
+/** Takes the wanted chunks out of what was read, and nothing that lies between them but the framing of neighbours. */
 class ChunkColumns {
   readonly #encodings: Uint8Array;
   readonly #offsets: Uint32Array;
   readonly #lengths: Uint32Array;
-  readonly #isDense: boolean;
   readonly #onBytes: ChunkReadOptions["onBytes"];
-  #data: Uint8Array = new Uint8Array(0);
+  #data = new Uint8Array(0);
   #dataBytes = 0;
+  #chunkCount = 0;
   #chunkBytes = 0;
+  /** Neighbours in `#runSource` that are yet to be copied, in one piece, to the end of the data. */
+  #runSource: Uint8Array | undefined;
+  #runBegin = 0;
+  #runEnd = 0;
 
-  constructor(refs: Float64Array, order: Uint32Array, { onBytes }: ChunkReadOptions) {
-    this.#encodings = new Uint8Array(refs.length);
-    this.#offsets = new Uint32Array(refs.length);
-    this.#lengths = new Uint32Array(refs.length);
-    const first = refs[order[0] ?? 0] ?? 0;
-    const last = refs[order.at(-1) ?? 0] ?? 0;
-    this.#isDense = last - first <= CHUNK_BYTES_EXPECTED * refs.length;
+  constructor(count: number, { onBytes }: ChunkReadOptions) {
+    this.#encodings = new Uint8Array(count);
+    this.#offsets = new Uint32Array(count);
+    this.#lengths = new Uint32Array(count);
     this.#onBytes = onBytes;
   }
 
-  /** The reader stands at the encoding, `length` bytes of data follow. */
-  add(chunk: number, reader: SectionReader, length: number): void {
-    const begin = reader.at;
+  /** The reader stands at the encoding, and the data ends at `end`. */
+  add(chunk: number, reader: SectionReader, end: number): void {
     const encoding = reader.byte();
-    reader.at += length;
-    reader.checksum(begin, "a chunk");
+    const { bytes, at: begin } = reader;
     // These numbers mean something else in memory, so the chunk would be misread.
     if (encoding === CHUNK_ENCODING.raw || encoding === CHUNK_ENCODING.windows) {
-      reader.fail(`a chunk has unsupported encoding ${encoding}`, begin);
+      reader.fail(`a chunk has unsupported encoding ${encoding}`, begin - 1);
     }
+    const gap = begin - this.#runEnd;
+    const isNeighbour = bytes === this.#runSource && gap >= 0 && gap <= FRAMING_BYTES_MAX;
+    if (!isNeighbour || end - this.#runBegin > RUN_BYTES_MAX) {
+      this.#copyRun();
+      this.#runSource = bytes;
+      this.#runBegin = begin;
+    }
+    this.#runEnd = end;
     this.#encodings[chunk] = encoding;
-    this.#lengths[chunk] = length;
-    this.#offsets[chunk] = this.#place(reader.bytes, begin + 1, length);
-    this.#chunkBytes += length;
+    this.#lengths[chunk] = end - begin;
+    this.#offsets[chunk] = this.#dataBytes + begin - this.#runBegin;
+    this.#chunkCount++;
+    this.#chunkBytes += end - begin;
     this.#onBytes?.(this.#chunkBytes);
   }
 
-  /** Where the bytes are in the data of the answer: what was read first stays as it is if most of it is wanted, all else is copied. */
-  #place(bytes: Uint8Array, at: number, length: number): number {
-    if (this.#dataBytes === 0 && this.#isDense) {
-      this.#data = bytes;
-      this.#dataBytes = bytes.length;
-    }
-    if (bytes === this.#data) return at;
-    const offset = this.#dataBytes;
-    checkAddressable(offset + length, "chunks");
-    if (offset + length > this.#data.length) {
-      const sizeBytes = Math.max(offset + length, CHUNK_BYTES_EXPECTED * this.#lengths.length);
-      this.#data = grown(this.#data as Uint8Array<ArrayBuffer>, sizeBytes);
-    }
-    this.#data.set(bytes.subarray(at, at + length), offset);
-    this.#dataBytes = offset + length;
-    return offset;
+  #copyRun(): void {
+    if (this.#runSource === undefined) return;
+    const sizeBytes = this.#dataBytes + this.#runEnd - this.#runBegin;
+    checkAddressable(sizeBytes, "chunks");
+    if (sizeBytes > this.#data.length) this.#grow(sizeBytes);
+    this.#data.set(this.#runSource.subarray(this.#runBegin, this.#runEnd), this.#dataBytes);
+    this.#dataBytes = sizeBytes;
+    this.#runSource = undefined;
   }
 
-  /** Frees what was read and copied from. Left to the collector, it causes a major collection every few queries. */
+  #grow(neededBytes: number): void {
+    const old = this.#data;
+    const chunksLeft = this.#lengths.length - this.#chunkCount;
+    const eachBytes = Math.min((2 * neededBytes) / this.#chunkCount, CHUNK_BYTES_EXPECTED_MAX);
+    const restBytes = chunksLeft === 0 ? 0 : Math.max(old.length, eachBytes * chunksLeft);
+    this.#data = new Uint8Array(Math.min(neededBytes + Math.ceil(restBytes), 2 ** 32 - 1));
+    this.#data.set(old.subarray(0, this.#dataBytes));
+    freeLargeBytes([old]);
+  }
+
+  /** Frees what was read. Left to the collector, it causes a major collection every few queries. */
   release(bytes: Uint8Array): void {
-    const isWholeBuffer = bytes.byteLength === bytes.buffer.byteLength;
-    if (isWholeBuffer && bytes !== this.#data) freeLargeBytes([bytes]);
+    this.#copyRun();
+    if (bytes.byteLength === bytes.buffer.byteLength) freeLargeBytes([bytes]);
   }
 
   finish(): ReadChunks {

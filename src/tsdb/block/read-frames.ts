@@ -1,34 +1,40 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { inSteps, perform } from "../../base/work.ts";
-import { type ReadOptions, readParts } from "./read-ranges.ts";
+import { firstDamaged } from "../../kernel/host/crc32c.ts";
+import { type ReadOptions, type ReadPart, readParts } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 
+const CHECKSUM_BYTES = 4;
+
 /**
- * Series entries and chunks begin with their length, and whoever refers to them does not know it: what is read first is a guess.
+ * Series entries and chunks are a length, content and the checksum of that content. The length comes first, and whoever refers to them
+ * does not know it: what is read first is a guess.
  */
 export interface Frames {
   /** Where they begin in the file, ascending. */
   readonly begins: Float64Array;
   /** No frame reaches beyond. */
   readonly end: number;
-  /** What follows a frame's content and is not in its length. */
-  readonly trailerBytes: number;
+  /** For messages: "a chunk". */
+  readonly what: string;
+  /** Bytes of the content that its length does not count. */
+  readonly uncountedBytes: number;
   readonly guessBytes: number;
   /** What claims to be longer is damaged, and memory is not given for it. */
   readonly limitBytes: number;
 }
 
 /**
- * Calls `visit` for each frame, in any order, with a reader that stands behind the frame's length and has all of the frame. Readers are
- * shared by neighbours.
+ * Calls `visit` for each frame, in any order, after its checksum is verified. The reader stands at the content, and is shared by
+ * neighbours.
  */
 export async function readFrames(
   source: ByteSource,
   frames: Frames,
-  visit: (index: number, reader: SectionReader, contentBytes: number) => void,
+  visit: (index: number, reader: SectionReader, contentEnd: number) => void,
   context: ReadOptions = {},
 ): Promise<void> {
-  const { begins, end, trailerBytes, guessBytes, limitBytes } = frames;
+  const { begins, end, uncountedBytes, guessBytes, limitBytes } = frames;
   const ends = new Float64Array(begins.length);
   const guessing = inSteps(begins.length, 65_536, (from, to) => {
     for (let i = from; i < to; i++) {
@@ -40,43 +46,38 @@ export async function readFrames(
   });
   await perform(guessing, context.share);
   const long: { readonly index: number; readonly end: number }[] = [];
-  await readParts(
-    source,
-    { begins, ends, count: begins.length },
-    ({ bytes, begin, from, to }) => {
-      const reader = new SectionReader(bytes, source.name, begin);
-      for (let i = from; i < to; i++) {
-        reader.at = (begins[i] as number) - begin;
-        const contentBytes = reader.uvarint();
-        const frameEnd = reader.at + contentBytes + trailerBytes;
-        if (frameEnd <= bytes.length) {
-          visit(i, reader, contentBytes);
-          continue;
-        }
-        if (begin + frameEnd > end || contentBytes > limitBytes) {
-          reader.fail(`invalid content length of ${contentBytes} bytes`);
-        }
-        long.push({ index: i, end: begin + frameEnd });
-      }
-    },
-    context,
-  );
+  const visitPart = ({ bytes, begin, from, to }: ReadPart, indices?: readonly number[]): void => {
+    const reader = new SectionReader(bytes, source.name, begin);
+    const whole = { indices: [] as number[], begins: [] as number[], ends: [] as number[] };
+    for (let i = from; i < to; i++) {
+      const index = indices?.[i] ?? i;
+      reader.at = (begins[index] as number) - begin;
+      const length = reader.uvarint();
+      const frameEnd = reader.at + length + uncountedBytes + CHECKSUM_BYTES;
+      if (frameEnd <= bytes.length) {
+        whole.indices.push(index);
+        whole.begins.push(reader.at);
+        whole.ends.push(frameEnd);
+      } else if (indices !== undefined || begin + frameEnd > end || length > limitBytes) {
+        reader.fail(`invalid content length of ${length} bytes`);
+      } else long.push({ index, end: begin + frameEnd });
+    }
+    const count = whole.indices.length;
+    const damaged = firstDamaged({ bytes, begins: whole.begins, ends: whole.ends, count });
+    if (damaged >= 0) reader.fail(`the checksum of ${frames.what} is wrong`, whole.begins[damaged]);
+    for (let i = 0; i < count; i++) {
+      reader.at = whole.begins[i] as number;
+      visit(whole.indices[i] as number, reader, (whole.ends[i] as number) - CHECKSUM_BYTES);
+    }
+  };
+  await readParts(source, { begins, ends, count: begins.length }, visitPart, context);
   if (long.length === 0) return;
   long.sort((a, b) => a.index - b.index);
-  await readParts(
-    source,
-    {
-      begins: long.map(({ index }) => begins[index] as number),
-      ends: long.map((frame) => frame.end),
-      count: long.length,
-    },
-    ({ bytes, begin, from, to }) => {
-      const reader = new SectionReader(bytes, source.name, begin);
-      for (const { index } of long.slice(from, to)) {
-        reader.at = (begins[index] as number) - begin;
-        visit(index, reader, reader.uvarint());
-      }
-    },
-    context,
-  );
+  const indices = long.map(({ index }) => index);
+  const ranges = {
+    begins: indices.map((index) => begins[index] as number),
+    ends: long.map((frame) => frame.end),
+    count: long.length,
+  };
+  await readParts(source, ranges, (part) => visitPart(part, indices), context);
 }

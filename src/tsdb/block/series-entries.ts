@@ -10,7 +10,6 @@ import { SectionReader } from "./section-reader.ts";
 import type { OpenIndex } from "./select-series.ts";
 import { remainingRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
 
-const CHECKSUM_BYTES = 4;
 /** Few entries are longer than the guess. A million chunks need less than the limit. */
 const FRAME_SIZES = { guessBytes: 512, limitBytes: 16 * 1024 * 1024 };
 const SERIES_AT_ONCE = 8192;
@@ -128,10 +127,12 @@ async function readBatch(
   // Requests may be answered in any order, series have to stay in theirs.
   const readers: SectionReader[] = [];
   const places = new Uint32Array(refs.length);
+  const ends = new Uint32Array(refs.length);
   await readFrames(
     index,
-    { begins, end: toc.labelIndices, trailerBytes: CHECKSUM_BYTES, ...FRAME_SIZES },
-    (i, reader) => {
+    { begins, end: toc.labelIndices, what: "a series", uncountedBytes: 0, ...FRAME_SIZES },
+    (i, reader, end) => {
+      ends[i] = end;
       readers[i] = reader;
       places[i] = reader.at;
     },
@@ -141,7 +142,7 @@ async function readBatch(
     for (let i = from; i < to; i++) {
       const reader = readers[i] as SectionReader;
       reader.at = places[i] as number;
-      decoder.add(refs[i] as number, reader);
+      decoder.add(refs[i] as number, reader, ends[i] as number);
     }
   });
   await perform(decoding, context.share);
@@ -181,14 +182,14 @@ class EntryDecoder {
     }
   }
 
-  /** The reader stands behind the length. */
-  add(ref: number, reader: SectionReader): void {
+  /** The reader stands at the entry's content, which ends at `end`. */
+  add(ref: number, reader: SectionReader, end: number): void {
     if (this.isFull) return;
     const begin = reader.at;
     const series = this.#seriesCount;
     const labelsEnd = this.#addLabels(reader, this.#labelOffsets[series] as number);
     this.#addChunks(reader, this.#filter.tombstones?.get(ref));
-    reader.checksum(begin, "a series");
+    if (reader.at !== end) reader.fail("the length of a series is wrong", begin);
     if (this.#chunkCount === this.#chunkOffsets[series]) return;
     if (series === this.#refs.length) {
       this.#refs = grown(this.#refs, series + 1);
