@@ -28,6 +28,8 @@ export interface EncodedSeriesSet {
   readonly chunkByteOffsets: Uint32Array;
   readonly chunkByteLengths: Uint32Array;
   readonly data: Uint8Array;
+  /** The SeriesId of each series, which stands for all its labels. Only between ingesters and the merge of their results. */
+  readonly seriesIds?: Uint8Array;
   /** What whoever reads the answer has to know: why it may be incomplete. */
   readonly warnings?: readonly string[];
 }

@@ -12,14 +12,14 @@ import { checkSelectLimits } from "./select-limits.ts";
 
 /** What to ask each of several holders: replicas of a series are found by their labels, so all labels are wanted. */
 export function withEveryLabel(request: SelectRequest): SelectRequest {
-  const { labelsWanted: _, ...everyLabel } = request;
+  const { labelsWanted: _, labelsWithIds: __, ...everyLabel } = request;
   return everyLabel;
 }
 
 const STEP_CHUNKS = 262_144;
 const STEP_TEXTS = 4096;
 
-/** The sets must carry all labels, unless only one has series. They are given away. */
+/** The sets must all carry every label or all carry ids, unless only one has series. They are given away. */
 export async function mergeSelected(
   sets: readonly EncodedSeriesSet[],
   { limits, share }: Pick<SelectRequest, "limits" | "share">,

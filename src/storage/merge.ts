@@ -3,15 +3,17 @@
  * store-gateway, to the same request. Nothing is decoded.
  *
  * Invariants of the result:
- *   - series with equal labels in any of the sets are one series, which stands where it was first met;
+ *   - series with equal labels (or ids) in any of the sets are one series, which stands where it was first met;
  *   - its chunks are sorted by minimum time, and chunks with the same minimum time keep the order of the sets;
  *   - a chunk that repeats one of another set byte for byte (same times, same encoding) is dropped: that is what
  *     replicas mostly hold. What is left may overlap; the reader merges it sample by sample.
  *
- * Every set must carry all labels of its series: with labels left out, two different series could look equal.
+ * With labels left out, two different series could look equal. So every set must carry all labels, or every set `seriesIds`.
  */
 import { Buffer } from "node:buffer";
+import { assert } from "../base/assert.ts";
 import { finish, inSteps, type Work } from "../base/work.ts";
+import { SERIES_ID_BYTES } from "../kernel/host/series-id.ts";
 import { type EncodedSeriesSet, emptySeriesSet, sizeBytesOf } from "./encoded-series.ts";
 import { mergeChunks, type SeriesMembers } from "./merge-chunks.ts";
 import { PROBES_MAX, SymbolTable } from "./symbol-table.ts";
@@ -20,6 +22,14 @@ const STEP_ITEMS = 4096;
 const STEP_BYTES = 2 ** 21;
 /** The hash tables and member lists, for each series of each set. */
 const MEMBER_BYTES = 64;
+const LABEL_COLUMNS = [
+  "seriesIds",
+  "labels",
+  "labelOffsets",
+  "symbolOffsets",
+  "symbolBytes",
+] as const;
+const NO_IDS = new Uint8Array(0);
 
 /** May return one of the sets as it is; the caller gives all of them away. */
 export function mergeSeriesSets(sets: readonly EncodedSeriesSet[]): EncodedSeriesSet {
@@ -102,8 +112,8 @@ function sum(values: readonly number[]): number {
 
 /** The same series in the same order, as blocks of neighbouring times have them while no series comes or goes. */
 function* haveSameLabels(a: EncodedSeriesSet, b: EncodedSeriesSet): Work<boolean> {
-  for (const column of ["labels", "labelOffsets", "symbolOffsets", "symbolBytes"] as const) {
-    const [left, right] = [asBuffer(a[column]), asBuffer(b[column])];
+  for (const column of LABEL_COLUMNS) {
+    const [left, right] = [asBuffer(a[column] ?? NO_IDS), asBuffer(b[column] ?? NO_IDS)];
     if (left.length !== right.length) return false;
     for (let from = 0; from < left.length; from += STEP_BYTES) {
       if (from > 0) yield;
@@ -126,6 +136,10 @@ function* mergeSeries(
   const memberCount = sets.reduce((sum, set) => sum + set.seriesCount, 0);
   const labelCount = sets.reduce((sum, set) => sum + set.labels.length, 0);
   const table = new LabelTable(memberCount, labelCount);
+  const withIds = sets.filter(({ seriesIds }) => seriesIds !== undefined).length;
+  assert(withIds === 0 || withIds === sets.length, "all merged sets have ids, or none");
+  const ids =
+    withIds === 0 ? undefined : new SymbolTable(memberCount, SERIES_ID_BYTES * memberCount);
   const mergedOf = new Uint32Array(memberCount);
   let member = 0;
   for (const [setIndex, set] of sets.entries()) {
@@ -136,8 +150,16 @@ function* mergeSeries(
       continue;
     }
     yield* inSteps(set.seriesCount, STEP_ITEMS, (from, to) => {
-      for (let index = from; index < to; index++)
-        mergedOf[member++] = table.intern(set, index, mapped);
+      for (let index = from; index < to; index++) {
+        if (ids === undefined) {
+          mergedOf[member++] = table.intern(set, index, mapped);
+          continue;
+        }
+        const idAt = SERIES_ID_BYTES * index;
+        const merged = ids.intern(set.seriesIds as Uint8Array, idAt, idAt + SERIES_ID_BYTES);
+        if (merged === table.count) table.append(set, index, mapped);
+        mergedOf[member++] = merged;
+      }
     });
     yield;
   }
@@ -219,6 +241,17 @@ class LabelTable {
     if (found !== undefined) return found;
     this.#others.set(key, this.count);
     return this.#add(start, pairs);
+  }
+
+  /** As a new series, even if another has these labels. */
+  append(set: EncodedSeriesSet, index: number, globalOf: Uint32Array): void {
+    const start = this.#labelOffsets[this.count] as number;
+    const from = 2 * (set.labelOffsets[index] as number);
+    const to = 2 * (set.labelOffsets[index + 1] as number);
+    for (let i = from; i < to; i++) {
+      this.#labels[2 * start + i - from] = globalOf[set.labels[i] as number] as number;
+    }
+    this.#add(start, (to - from) / 2);
   }
 
   #add(start: number, pairs: number): number {

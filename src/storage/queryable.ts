@@ -23,6 +23,11 @@ export interface SelectRequest {
    * The answer then may hold two series with equal labels: they are still two series.
    */
   readonly labelsWanted?: readonly string[];
+  /**
+   * In place of `labelsWanted`, for a result that will be merged with those of replicas. It has either `seriesIds` and these labels,
+   * or all labels, as from a release that does not know this field.
+   */
+  readonly labelsWithIds?: readonly string[] | undefined;
   /** Only series of this shard. Limits are those of the shard then. Absent: all series. */
   readonly shard?: SeriesShard | undefined;
   /**

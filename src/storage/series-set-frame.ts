@@ -4,7 +4,7 @@
  *
  *     frame     header columns checksum
  *     header    0  8  magic "MUNINSET"
- *               8  2  version (1)
+ *               8  2  version: 1, or 2 with the column of series ids
  *              10  2  zero
  *              12  4  S, series           16  4  Y, symbols     20  4  L, label pairs
  *              24  4  C, chunks           28  4  B, bytes of symbols
@@ -17,10 +17,12 @@
  */
 import { finish, inSteps, type Work } from "../base/work.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
+import { SERIES_ID_BYTES } from "../kernel/host/series-id.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "./encoded-series.ts";
 
 const MAGIC = new TextEncoder().encode("MUNINSET");
 const VERSION = 1;
+const VERSION_WITH_IDS = 2;
 const HEADER_BYTES = 40;
 const CHECKSUM_BYTES = 4;
 const ALIGNMENT_BYTES = 8;
@@ -35,6 +37,7 @@ interface Counts {
   readonly chunks: number;
   readonly symbolBytes: number;
   readonly dataBytes: number;
+  readonly hasIds: boolean;
 }
 
 type ColumnName = Exclude<keyof EncodedSeriesSet, "seriesCount" | "warnings">;
@@ -57,6 +60,11 @@ const COLUMNS: readonly Column[] = [
   { name: "chunkEncodings", elementBytes: 1, length: (counts) => counts.chunks },
   { name: "symbolBytes", elementBytes: 1, length: (counts) => counts.symbolBytes },
   { name: "data", elementBytes: 1, length: (counts) => counts.dataBytes },
+  {
+    name: "seriesIds",
+    elementBytes: 1,
+    length: ({ hasIds, series }) => (hasIds ? SERIES_ID_BYTES * series : 0),
+  },
 ];
 
 export type DecodedSeriesSet =
@@ -158,6 +166,7 @@ function countsOf(set: EncodedSeriesSet): Counts {
     chunks: set.chunkOffsets[set.seriesCount] ?? 0,
     symbolBytes: set.symbolOffsets.at(-1) ?? 0,
     dataBytes: Math.min(set.data.length, usedBytesOf(set)),
+    hasIds: set.seriesIds !== undefined,
   };
 }
 
@@ -185,7 +194,9 @@ function* partsOf(set: EncodedSeriesSet, counts: Counts): Generator<Uint8Array, 
   // Readers fetch chunks together with what lies between them, which is not sent.
   const hasGaps = counts.dataBytes < set.data.length;
   for (const { name, elementBytes, length } of COLUMNS) {
-    const { buffer, byteOffset } = set[name];
+    const column = set[name];
+    if (column === undefined) continue;
+    const { buffer, byteOffset } = column;
     const sizeBytes = elementBytes * length(counts);
     if (hasGaps && name === "chunkByteOffsets") yield packedOffsets(set, counts);
     else if (hasGaps && name === "data") yield* packedData(set, counts);
@@ -225,7 +236,7 @@ function encodeHeader(counts: Counts): Uint8Array {
   const bytes = new Uint8Array(HEADER_BYTES);
   const view = new DataView(bytes.buffer);
   bytes.set(MAGIC);
-  view.setUint16(8, VERSION, true);
+  view.setUint16(8, counts.hasIds ? VERSION_WITH_IDS : VERSION, true);
   view.setUint32(12, counts.series, true);
   view.setUint32(16, counts.symbols, true);
   view.setUint32(20, counts.labelPairs, true);
@@ -243,8 +254,8 @@ function readHeader(bytes: Uint8Array): Counts | string {
   if (!MAGIC.every((byte, i) => bytes[i] === byte)) return "it does not begin with MUNINSET";
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   const version = view.getUint16(8, true);
-  if (version !== VERSION) {
-    return `unsupported format version ${version}, this release reads version ${VERSION}`;
+  if (version !== VERSION && version !== VERSION_WITH_IDS) {
+    return `unsupported format version ${version}, this release reads versions ${VERSION} and ${VERSION_WITH_IDS}`;
   }
   const counts = {
     series: view.getUint32(12, true),
@@ -253,6 +264,7 @@ function readHeader(bytes: Uint8Array): Counts | string {
     chunks: view.getUint32(24, true),
     symbolBytes: view.getUint32(28, true),
     dataBytes: view.getUint32(32, true),
+    hasIds: version === VERSION_WITH_IDS,
   };
   const sizeBytes = sizeOf(counts);
   if (sizeBytes === bytes.length) return counts;
@@ -295,6 +307,7 @@ function viewsOf(bytes: Uint8Array<ArrayBuffer>, counts: Counts): EncodedSeriesS
     chunkEncodings: u8("chunkEncodings"),
     symbolBytes: u8("symbolBytes"),
     data: u8("data"),
+    ...(counts.hasIds && { seriesIds: u8("seriesIds") }),
   };
 }
 

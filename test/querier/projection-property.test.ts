@@ -3,20 +3,23 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Registry } from "prom-client";
+import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { finish } from "../../src/base/work.ts";
 import { BlocksReader } from "../../src/querier/sources/blocks/blocks-reader.ts";
 import { blocksReadMetrics } from "../../src/querier/sources/blocks/metrics.ts";
 import { mergedQueryable } from "../../src/querier/sources/merged-queryable.ts";
 import { TieredQueryable } from "../../src/querier/sources/tiered-queryable.ts";
+import type { IngesterReads } from "../../src/rpc/ingester.ts";
 import type { StoreGatewayClient } from "../../src/rpc/store-gateway.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { withEveryLabel } from "../../src/storage/merge-answers.ts";
 import { projectLabels } from "../../src/storage/project-labels.ts";
-import type { SelectRequest } from "../../src/storage/queryable.ts";
+import type { Queryable, SelectRequest } from "../../src/storage/queryable.ts";
 import { decodeSeriesSet, encodeSeriesSet } from "../../src/storage/series-set-frame.ts";
 import { shardOfSeries, withSeries } from "../../src/storage/series-shard.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
+import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { newGateway } from "../store-gateway/gateway-fixture.ts";
 import { putBlock } from "../testkit/bucket-block.ts";
 import { labelsOf, MemoryQueryable } from "../testkit/memory-queryable.ts";
@@ -24,7 +27,7 @@ import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { cutChunks, seriesSet } from "../testkit/series-set.ts";
 import { columnsOf } from "../testkit/xor.ts";
 import { indexed } from "./blocks/fixture.ts";
-import { SELECT_ALL } from "./ring-fixture.ts";
+import { ringFixture, SELECT_ALL } from "./ring-fixture.ts";
 
 type LabelRecord = Record<string, string>;
 
@@ -39,6 +42,18 @@ const held = fc.uniqueArray(fc.record({ labels: labelRecord, times }), {
   maxLength: 5,
   selector: ({ labels }) => JSON.stringify(labels),
 });
+
+/** "older": of a release that does not know `labelsWithIds`. "cut": its samples are in a local block. */
+const replicaKind = fc.constantFrom("head", "head", "head", "older", "cut");
+const ring = fc.record({
+  series: held,
+  kinds: fc.tuple(replicaKind, replicaKind, replicaKind),
+  /** By sample time, the replica that lacks it; 3: none. */
+  lacking: fc.array(fc.nat(3), { minLength: END_MS, maxLength: END_MS }),
+  minimizeRequests: fc.boolean(),
+});
+
+type Ring = typeof ring extends fc.Arbitrary<infer Value> ? Value : never;
 
 const scenario = fc.record({
   blocks: fc.array(
@@ -79,7 +94,40 @@ function sent(set: EncodedSeriesSet): EncodedSeriesSet {
   return decoded.set;
 }
 
-async function storeOf(given: Scenario): Promise<TieredQueryable> {
+/** Three real ingesters, of which any two have all samples. */
+async function ringOf(given: Ring, stack: AsyncDisposableStack): Promise<Queryable> {
+  const clients = new Map<string, IngesterReads>();
+  for (const [replica, kind] of given.kinds.entries()) {
+    const fixture = await IngesterFixture.start();
+    const { ingester } = fixture;
+    stack.defer(() => fixture.during(ingester.stop()));
+    const series = given.series
+      .map(({ labels, times }) => ({
+        labels,
+        samples: samplesAt(times.filter((timeMs) => given.lacking[timeMs] !== replica)),
+      }))
+      .filter(({ samples }) => samples.length > 0);
+    if (series.length > 0) await fixture.push("t", replica === 1 ? series.toReversed() : series);
+    if (kind === "cut") await fixture.flush();
+    const unused = () => Promise.reject(new OpError("unavailable", "only select is served"));
+    clients.set(String(replica), {
+      ...{ labelNames: unused, labelValues: unused, series: unused, lateSamples: unused },
+      select: async (tenant, request) => {
+        const asked = kind === "older" ? { ...request, labelsWithIds: undefined } : request;
+        return sent(await ingester.select(tenant, asked));
+      },
+    });
+  }
+  return ringFixture(
+    [...clients.keys()].map((id) => ({ id })),
+    {
+      queryable: { minimizeRequests: given.minimizeRequests },
+      deps: { clientFor: ({ instance }) => must(clients.get(instance.id), "a client") },
+    },
+  ).queryable;
+}
+
+async function storeOf(given: Scenario, replicas?: Queryable): Promise<TieredQueryable> {
   const { gateway, bucket } = newGateway();
   for (const [i, { series, external }] of given.blocks.entries()) {
     const fixtures = series.map((one) => ({
@@ -116,7 +164,7 @@ async function storeOf(given: Scenario): Promise<TieredQueryable> {
     return new ProjectingIngester({ t });
   });
   return new TieredQueryable({
-    ingesters: mergedQueryable(ingesters),
+    ingesters: replicas ?? mergedQueryable(ingesters),
     completeSinceMs: () => given.completeSinceMs,
     retainedSinceMs: () => Infinity,
     freshSinceMs: () => Infinity,
@@ -188,6 +236,59 @@ test("series stay whole and apart, whichever labels are wanted", async () => {
     }),
     { numRuns: Number(process.env["PROJECTION_RUNS"] ?? 40) },
   );
+});
+
+test("series stay whole and apart through three replicas, alone and with blocks", async () => {
+  await fc.assert(
+    fc.asyncProperty(scenario, ring, async (others, given) => {
+      await using stack = new AsyncDisposableStack();
+      const replicas = await ringOf(given, stack);
+      const store = await storeOf(others, replicas);
+      const { labelsWanted, shard } = others;
+      const all = { ...others, replicas: [given.series] };
+      for (const [from, length] of [[0, END_MS] as const, ...others.ranges]) {
+        const range = { minTimeMs: from, maxTimeMs: from + length };
+        const request = { ...SELECT_ALL, ...range, labelsWanted, shard };
+        const set = await replicas.select("t", request);
+        assert.equal(set.seriesIds, undefined);
+        assert.deepEqual(found(set, request), expected({ ...all, blocks: [] }, request));
+        const unprojected = await replicas.select("t", withEveryLabel(request));
+        assert.deepEqual(set.chunkOffsets, unprojected.chunkOffsets);
+        assert.deepEqual(found(await store.select("t", request), request), expected(all, request));
+      }
+    }),
+    { numRuns: Number(process.env["PROJECTION_RUNS"] ?? 40) },
+  );
+});
+
+test("heads send only the wanted labels, also where a result has several pieces", async () => {
+  const series = Array.from({ length: 12_000 }, (_, i) => ({
+    labels: { a: "1", b: `long-${i}` },
+    times: [i % END_MS, END_MS],
+  }));
+  const lacking = Array.from({ length: END_MS }, (_, timeMs) => timeMs % 4);
+  await using stack = new AsyncDisposableStack();
+  const kinds: Ring["kinds"] = ["head", "head", "head"];
+  const replicas = await ringOf({ series, kinds, lacking, minimizeRequests: true }, stack);
+  const request = { ...SELECT_ALL, minTimeMs: 0, maxTimeMs: END_MS, labelsWanted: ["a"] };
+  const set = await replicas.select("t", request);
+  assert.equal(Buffer.from(set.symbolBytes).length, "a1".length);
+  assert.deepEqual(
+    found(set, request),
+    lines(
+      series.map(({ times }) => ["a=1", times]),
+      request,
+    ),
+  );
+});
+
+test("replicas whose series differ only in unwanted labels are not taken for equal", async () => {
+  const series = [0, 1].map((i) => ({ labels: { a: "1", b: String(i) }, times: [i] }));
+  const given = { series, lacking: [0, 1], minimizeRequests: false };
+  await using stack = new AsyncDisposableStack();
+  const replicas = await ringOf({ ...given, kinds: ["head", "head", "head"] }, stack);
+  const request = { ...SELECT_ALL, minTimeMs: 0, maxTimeMs: END_MS, labelsWanted: ["a"] };
+  assert.deepEqual(found(await replicas.select("t", request), request), ["a=1 0", "a=1 1"]);
 });
 
 test("blocks that are the only source send only the wanted labels", async () => {

@@ -154,6 +154,19 @@ test("golden bytes (docs/formats/series-set-frame.md)", () => {
   assert.equal(Buffer.from(encodeSeriesSet(TWO_CHUNKS)).toString("hex"), golden.replace(/\s/g, ""));
 });
 
+test("golden bytes of version 2, with series ids", () => {
+  const set = { ...seriesSet([{ labels: {}, chunks: [] }]), seriesIds: new Uint8Array(16).fill(7) };
+  const golden = `
+    4d554e494e534554 0200 0000  01000000 00000000 00000000 00000000 00000000 00000000 00000000
+    00000000 00000000
+    00000000 00000000
+    00000000 00000000
+    07070707070707070707070707070707
+    9f8ab1e7`.replace(/\s/g, "");
+  assert.equal(Buffer.from(encodeSeriesSet(set)).toString("hex"), golden);
+  assert.deepEqual(decoded(Buffer.from(golden, "hex")), set);
+});
+
 test("damage anywhere is noticed", () => {
   const bytes = encodeSeriesSet(TWO_CHUNKS);
   for (let at = 0; at < bytes.length; at++) {
@@ -173,8 +186,8 @@ test("a sender that is wrong is told apart, by column and place", () => {
     /begin with MUNINSET/,
   );
   assert.match(
-    faultAfter((view) => view.setUint16(8, 2, true)),
-    /version 2.*reads version 1/,
+    faultAfter((view) => view.setUint16(8, 3, true)),
+    /version 3.*reads versions 1 and 2/,
   );
   assert.match(
     faultAfter((view) => view.setUint32(12, 2 ** 32 - 1, true)),

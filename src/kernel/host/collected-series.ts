@@ -2,6 +2,7 @@
 import { freeBytes } from "../../base/free-bytes.ts";
 import { copyText } from "../../base/text-column.ts";
 import type { Work } from "../../base/work.ts";
+import { SERIES_ID_BYTES } from "./series-id.ts";
 
 /** Columns of storage/encoded-series.ts, but for closed chunks, whose bytes lie in file `chunkFiles[c]` (0 = in data). */
 export interface CollectedSeries {
@@ -18,6 +19,7 @@ export interface CollectedSeries {
   readonly chunkByteOffsets: Uint32Array;
   readonly chunkByteLengths: Uint32Array;
   readonly data: Uint8Array;
+  readonly seriesIds?: Uint8Array;
 }
 
 /** Complete in itself, with a symbol table of its own. */
@@ -49,7 +51,7 @@ export function* joinPieces(
 function* allocate(pieces: readonly CollectedPiece[]): Work<CollectedSeries> {
   function* column<Array>(Type: new (length: number) => Array, name: Column): Work<Array> {
     yield;
-    const total = pieces.reduce((sum, { series }) => sum + series[name].length, 0);
+    const total = pieces.reduce((sum, { series }) => sum + (series[name]?.length ?? 0), 0);
     const isOffsets = name === "labelOffsets" || name === "chunkOffsets";
     return new Type(isOffsets ? seriesCount + 1 : total);
   }
@@ -68,6 +70,9 @@ function* allocate(pieces: readonly CollectedPiece[]): Work<CollectedSeries> {
     chunkByteOffsets: yield* column(Uint32Array, "chunkByteOffsets"),
     chunkByteLengths: yield* column(Uint32Array, "chunkByteLengths"),
     data: yield* column(Uint8Array, "data"),
+    ...(pieces.some(({ series }) => series.seriesIds !== undefined) && {
+      seriesIds: yield* column(Uint8Array, "seriesIds"),
+    }),
   };
 }
 
@@ -99,6 +104,9 @@ class Joiner {
     const { seriesCount, ...columns } = piece.series;
     this.#addLabels(piece.series, this.#addSymbols(piece));
     this.#addChunks(piece.series);
+    if (columns.seriesIds !== undefined) {
+      this.#all.seriesIds?.set(columns.seriesIds, SERIES_ID_BYTES * this.#series);
+    }
     this.#series += seriesCount;
     freeBytes(Object.values(columns));
   }

@@ -18,6 +18,7 @@ export interface CollectRequest extends TimeRange {
   /** Of each series the newest sample in the time is enough; others may be there too. */
   readonly newestOnly?: boolean;
   readonly labelsWanted?: readonly string[];
+  readonly withIds?: boolean;
   /** Of a power of two, 256 at most. */
   readonly shard?: { readonly index: number; readonly count: number } | undefined;
   readonly seriesMax: number;
@@ -81,6 +82,7 @@ export interface ReaderExports {
     shardIndex: number,
     shardCount: number,
     wanted: number,
+    withIds: number,
     seriesMax: number,
     chunksMax: number,
     bytesMax: number,
@@ -328,6 +330,7 @@ export class HeadReader {
         request.shard?.count ?? 1,
         // A request for no label at all still needs a map to say so.
         labelsWanted ? at + 4 * count : 0,
+        request.withIds === true ? 1 : 0,
         toUint32(request.seriesMax),
         toUint32(request.chunksMax),
         request.chunkBytesMax,
@@ -404,8 +407,10 @@ export class HeadReader {
         return bytes;
       };
       const labelOffsets = new Uint32Array(column(Reads.COLUMN_LABEL_OFFSETS));
+      const hasIds = this.#kernel.columnLength(Reads.COLUMN_SERIES_IDS) > 0;
       const series = {
         seriesCount: labelOffsets.length - 1,
+        ...(hasIds && { seriesIds: new Uint8Array(column(Reads.COLUMN_SERIES_IDS)) }),
         symbolBytes: new Uint8Array(column(Reads.COLUMN_SYMBOL_BYTES)),
         symbolOffsets: new Uint32Array(column(Reads.COLUMN_SYMBOL_OFFSETS)),
         labelOffsets,

@@ -5,7 +5,7 @@ interface HashExports {
   murmur3To(target: number, at: number, length: number, seed: bigint): void;
 }
 
-const ID_BYTES = 16;
+export const SERIES_ID_BYTES = 16;
 const VARINT_BYTES_MAX = 5;
 
 /** Computes SeriesIds: the MurmurHash3-128 of canonical label bytes, as the intake does. */
@@ -66,10 +66,10 @@ export class SeriesIdHasher {
 
   #grow(sizeBytes: number): void {
     const pending = this.#input.slice(0, this.#length);
-    const at = this.#kernel.inputArea(ID_BYTES + sizeBytes);
+    const at = this.#kernel.inputArea(SERIES_ID_BYTES + sizeBytes);
     const { buffer } = this.#kernel.memory;
     this.#id = new Uint32Array(buffer, at, 4);
-    this.#input = new Uint8Array(buffer, at + ID_BYTES, sizeBytes);
+    this.#input = new Uint8Array(buffer, at + SERIES_ID_BYTES, sizeBytes);
     this.#input.set(pending);
   }
 }
@@ -81,8 +81,8 @@ export class RingKeyHasher {
   /** The function takes an id as four words at an index. It is valid until the next call. */
   forTenant(tenant: string): (words: Uint32Array, at: number) => number {
     const name = new TextEncoder().encode(tenant);
-    const hashAt = this.#kernel.inputArea(2 * ID_BYTES + name.length);
-    const nameAt = hashAt + ID_BYTES;
+    const hashAt = this.#kernel.inputArea(2 * SERIES_ID_BYTES + name.length);
+    const nameAt = hashAt + SERIES_ID_BYTES;
     const { buffer } = this.#kernel.memory;
     new Uint8Array(buffer).set(name, nameAt);
     const view = new DataView(buffer);
@@ -90,7 +90,7 @@ export class RingKeyHasher {
       for (let word = 0; word < 4; word++) {
         view.setUint32(nameAt + name.length + 4 * word, words[at + word] as number, true);
       }
-      this.#kernel.murmur3To(hashAt, nameAt, name.length + ID_BYTES, 0n);
+      this.#kernel.murmur3To(hashAt, nameAt, name.length + SERIES_ID_BYTES, 0n);
       return view.getUint32(hashAt, true);
     };
   }

@@ -14,7 +14,8 @@ export const COLUMN_BYTE_OFFSETS: u32 = 9; // u32
 export const COLUMN_BYTE_LENGTHS: u32 = 10; // u32
 export const COLUMN_DATA: u32 = 11; // bytes
 export const COLUMN_SYMBOL_KEYS: u32 = 12; // u32, 2 * pair id or 2 * name id + 1
-export const COLUMNS: usize = 13;
+export const COLUMN_SERIES_IDS: u32 = 13; // 16 bytes each, if asked for
+export const COLUMNS: usize = 14;
 
 // Failures of `collect`.
 export const TOO_MANY_SERIES: i32 = -1;

@@ -43,6 +43,7 @@ const selectRequest = z.object({
   minTimeMs: z.number(),
   maxTimeMs: z.number(),
   labelsWanted: z.array(z.string()).optional(),
+  labelsWithIds: z.array(z.string()).optional(),
   shard: queryShard.optional(),
   hints: z
     .object({
@@ -142,11 +143,12 @@ function matchFields(request: MatchRequest): object {
 
 /** `more`, here and below: additional keys for store-gateways and sidecars. */
 export function encodeSelectRequest(request: SelectRequest, more: object = {}): string {
-  const { labelsWanted, shard, hints, limits } = request;
+  const { labelsWanted, labelsWithIds, shard, hints, limits } = request;
   return JSON.stringify({
     matchers: matchersOf(request.matchers),
     ...timesOf(request),
     labelsWanted,
+    labelsWithIds,
     shard,
     hints,
     limits: {

@@ -62,6 +62,7 @@ function* collect(
     newestOnly: request.hints?.newestOnly === true,
     shard: request.shard,
     ...(request.labelsWanted ? { labelsWanted: request.labelsWanted } : {}),
+    ...(request.labelsWithIds ? { labelsWanted: request.labelsWithIds, withIds: true } : {}),
     ...request.limits,
   });
   if (typeof series === "string") throw limitError(series, request.limits);

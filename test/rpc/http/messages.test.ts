@@ -48,6 +48,7 @@ const selectRequest = fc.record(
     minTimeMs: timeMs,
     maxTimeMs: timeMs,
     labelsWanted: fc.array(text),
+    labelsWithIds: fc.array(text),
     shard: fc.constantFrom({ index: 0, count: 1 }, { index: 15, count: 16 }),
     hints: fc.record(
       {

@@ -45,6 +45,7 @@ import {
   COLUMN_LABEL_OFFSETS,
   COLUMN_MAX_TIMES,
   COLUMN_MIN_TIMES,
+  COLUMN_SERIES_IDS,
   COLUMN_SYMBOL_BYTES,
   COLUMN_SYMBOL_KEYS,
   COLUMN_SYMBOL_OFFSETS,
@@ -83,7 +84,7 @@ export function columnLength(index: u32): usize {
 /**
  * Collects the series `refs` (count of them) with samples in [minTime, maxTime]. `newestOnly` 1: only the newest sample of a series has to
  * be there; others may. `shardCount` above 1: only series of shard `shardIndex`. `wanted` is a byte per name id (1 = give this label), or 0 for
- * all labels. Limits of 0 are no limits.
+ * all labels. `withIds` 1: also the SeriesIds. Limits of 0 are no limits.
  * Returns how many refs it has dealt with, or TOO_MANY_…
  */
 export function collect(
@@ -95,6 +96,7 @@ export function collect(
   shardIndex: u32,
   shardCount: u32,
   wanted: usize,
+  withIds: u32,
   seriesMax: u32,
   chunksMax: u32,
   bytesMax: f64,
@@ -111,6 +113,7 @@ export function collect(
     if (chunksMax != 0 && chunks > chunksMax) return TOO_MANY_CHUNKS;
     if (bytesMax != 0 && <f64>bytes > bytesMax) return TOO_MANY_BYTES;
     putLabels(record, wanted);
+    if (withIds != 0) putId(record);
     putU32(column(COLUMN_CHUNK_OFFSETS), chunks);
     if (resultBytes() >= PIECE_BYTES) return <i32>(i + 1);
   }
@@ -370,6 +373,14 @@ function swap4(at: usize, index: u32): void {
   const kept = load<u32>(slot);
   store<u32>(slot, load<u32>(slot, 4));
   store<u32>(slot, kept, 4);
+}
+
+function putId(record: usize): void {
+  const ids = column(COLUMN_SERIES_IDS);
+  const at = reserve(ids, 16);
+  store<u64>(at, load<u64>(record));
+  store<u64>(at, load<u64>(record, S.ID_HIGH), 8);
+  setBufferLength(ids, <usize>kept << 4);
 }
 
 function putLabels(record: usize, wanted: usize): void {

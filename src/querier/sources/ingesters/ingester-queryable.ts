@@ -14,14 +14,10 @@ import type { ShardRequest } from "../../../ring/shuffle-shard.ts";
 import type { IngesterReads } from "../../../rpc/ingester.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { type LateSamples, mergeLateSamples } from "../../../storage/late-samples.ts";
-import {
-  mergeSelected,
-  mergeSeries,
-  mergeTexts,
-  withEveryLabel,
-} from "../../../storage/merge-answers.ts";
+import { mergeSeries, mergeTexts } from "../../../storage/merge-answers.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../../../storage/queryable.ts";
 import type { IngesterReadMetrics } from "../../metrics.ts";
+import { mergeReplicas, replicaRequest } from "./merge-replicas.ts";
 
 export interface IngesterQueryableOptions extends QuorumReadOptions {
   /** False: read all ingesters, not only the tenant's shard. */
@@ -98,13 +94,13 @@ export class IngesterQueryable implements IngesterReads {
   }
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
-    const everyLabel = withEveryLabel(request);
+    const forReplica = replicaRequest(request);
     const read = { tenant, method: "Distributor.QueryStream", ...boundsOf(request) };
     const { results, isAlone, warning } = await this.#read(read, (source, signal, alone) =>
-      source.select(tenant, { ...(alone ? request : everyLabel), signal }),
+      source.select(tenant, { ...(alone ? request : forReplica), signal }),
     );
     const [only] = results;
-    const set = isAlone && only !== undefined ? only : await mergeSelected(results, request);
+    const set = isAlone && only !== undefined ? only : await mergeReplicas(results, request);
     return warning === undefined ? set : { ...set, warnings: [warning] };
   }
 
