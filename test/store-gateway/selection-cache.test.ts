@@ -67,4 +67,5 @@ test("chunks beyond the range are neither verified nor kept, although they are r
   }
   const { failures } = await gateway.select("t", everything);
   assert.match(failures[0]?.message ?? "", /the checksum of a chunk is wrong/);
+  assert.ok(failures[0]?.message.includes(BLOCK.ulid));
 });

@@ -12,7 +12,8 @@ import type { SectionReader } from "./section-reader.ts";
 
 /** The index does not say how long a chunk is. Beyond this, a chunk is read again, whole. */
 const CHUNK_BYTES_GUESSED = 4096;
-/** Room for all chunks is guessed from the first ones, up to this size each. Memory that is not written to costs nothing. */
+/** Room for all chunks is estimated from at least this many. Unused room is not free: V8 counts it, and collects sooner. */
+const SAMPLE_CHUNKS = 256;
 const CHUNK_BYTES_EXPECTED_MAX = 2048;
 /** For the memory budget: a chunk and its entries in the columns. */
 const CHUNK_BYTES_TYPICAL = 256;
@@ -164,8 +165,10 @@ class ChunkColumns {
   #grow(neededBytes: number): void {
     const old = this.#data;
     const chunksLeft = this.#lengths.length - this.#chunkCount;
-    const eachBytes = Math.min((2 * neededBytes) / this.#chunkCount, CHUNK_BYTES_EXPECTED_MAX);
-    const restBytes = chunksLeft === 0 ? 0 : Math.max(old.length, eachBytes * chunksLeft);
+    const eachBytes = Math.min((1.25 * neededBytes) / this.#chunkCount, CHUNK_BYTES_EXPECTED_MAX);
+    const aheadChunks =
+      this.#chunkCount < SAMPLE_CHUNKS ? Math.min(chunksLeft, SAMPLE_CHUNKS) : chunksLeft;
+    const restBytes = chunksLeft === 0 ? 0 : Math.max(old.length / 2, eachBytes * aheadChunks);
     this.#data = new Uint8Array(Math.min(neededBytes + Math.ceil(restBytes), 2 ** 32 - 1));
     this.#data.set(old.subarray(0, this.#dataBytes));
     freeLargeBytes([old]);
@@ -182,7 +185,6 @@ class ChunkColumns {
       chunkEncodings: this.#encodings,
       chunkByteOffsets: this.#offsets,
       chunkByteLengths: this.#lengths,
-      // What is behind has never been written to, and takes no memory.
       data: this.#data.subarray(0, this.#dataBytes),
     };
   }
