@@ -103,7 +103,12 @@ test("records are checked together, and the first damaged one is named", () => {
           ends.push(begin + length + 4);
         }
       }
-      const all = { bytes, begins, ends, count: begins.length };
+      const all = {
+        bytes,
+        begins: Uint32Array.from(begins),
+        ends: Uint32Array.from(ends),
+        count: begins.length,
+      };
       assert.equal(firstDamaged(all), -1);
       const flipped = new Set(places.map((place) => place % (ends.at(-1) as number)));
       for (const at of flipped) bytes[at] = (bytes[at] as number) ^ (1 << bit);

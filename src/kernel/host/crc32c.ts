@@ -20,8 +20,8 @@ const ALL_ONES = 0xffff_ffff;
 /** Record i is bytes[begins[i] .. ends[i]]: its content, then the CRC-32C of that, big-endian. */
 export interface Records {
   readonly bytes: Uint8Array;
-  readonly begins: ArrayLike<number>;
-  readonly ends: ArrayLike<number>;
+  readonly begins: Uint32Array;
+  readonly ends: Uint32Array;
   readonly count: number;
 }
 

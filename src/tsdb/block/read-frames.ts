@@ -1,7 +1,7 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { inSteps, perform } from "../../base/work.ts";
 import { firstDamaged } from "../../kernel/host/crc32c.ts";
-import { type ReadOptions, type ReadPart, readParts } from "./read-ranges.ts";
+import { type ReadOptions, type ReadPart, readParts, STEP_RANGES } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 
 const CHECKSUM_BYTES = 4;
@@ -46,23 +46,25 @@ export async function readFrames(
   });
   await perform(guessing, context.share);
   const long: { readonly index: number; readonly end: number }[] = [];
+  const column = (): Uint32Array => new Uint32Array(Math.min(STEP_RANGES, begins.length));
+  // The frames of one step that were read to their end.
+  const whole = { indices: column(), begins: column(), ends: column() };
   const visitPart = ({ bytes, begin, from, to }: ReadPart, indices?: readonly number[]): void => {
     const reader = new SectionReader(bytes, source.name, begin);
-    const whole = { indices: [] as number[], begins: [] as number[], ends: [] as number[] };
+    let count = 0;
     for (let i = from; i < to; i++) {
       const index = indices?.[i] ?? i;
       reader.at = (begins[index] as number) - begin;
       const length = reader.uvarint();
       const frameEnd = reader.at + length + uncountedBytes + CHECKSUM_BYTES;
       if (frameEnd <= bytes.length) {
-        whole.indices.push(index);
-        whole.begins.push(reader.at);
-        whole.ends.push(frameEnd);
+        whole.indices[count] = index;
+        whole.begins[count] = reader.at;
+        whole.ends[count++] = frameEnd;
       } else if (indices !== undefined || begin + frameEnd > end || length > limitBytes) {
         reader.fail(`invalid content length of ${length} bytes`);
       } else long.push({ index, end: begin + frameEnd });
     }
-    const count = whole.indices.length;
     const damaged = firstDamaged({ bytes, begins: whole.begins, ends: whole.ends, count });
     if (damaged >= 0) reader.fail(`the checksum of ${frames.what} is wrong`, whole.begins[damaged]);
     for (let i = 0; i < count; i++) {

@@ -7,7 +7,7 @@ const READ_BYTES_MAX = 16 * 1024 * 1024;
 const READS_AT_ONCE = 8;
 
 /** Ranges, and bytes of them, that are visited in one step. */
-const STEP_RANGES = 256;
+export const STEP_RANGES = 256;
 const STEP_BYTES = 128 * 1024;
 
 /** Whose read it is. Without a share, nothing pauses but the reads themselves. */
