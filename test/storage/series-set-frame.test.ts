@@ -167,6 +167,18 @@ test("golden bytes of version 2, with series ids", () => {
   assert.deepEqual(decoded(Buffer.from(golden, "hex")), set);
 });
 
+test("series ids arrive with any set, and the checksum covers them", () => {
+  fc.assert(
+    fc.property(sets, (plain) => {
+      const seriesIds = Uint8Array.from({ length: 16 * plain.seriesCount }, (_, i) => i + 1);
+      const frame = encodeSeriesSet({ ...plain, seriesIds });
+      assert.deepEqual(decoded(frame.slice()), { ...decoded(encodeSeriesSet(plain)), seriesIds });
+      frame[frame.length - 5]! ^= 1;
+      assert.equal(decodeSeriesSet(frame).kind, "malformed");
+    }),
+  );
+});
+
 test("damage anywhere is noticed", () => {
   const bytes = encodeSeriesSet(TWO_CHUNKS);
   for (let at = 0; at < bytes.length; at++) {
