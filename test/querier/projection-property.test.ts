@@ -53,7 +53,12 @@ const ring = fc.record({
   minimizeRequests: fc.boolean(),
 });
 
-type Ring = typeof ring extends fc.Arbitrary<infer Value> ? Value : never;
+interface Ring {
+  readonly series: readonly { readonly labels: LabelRecord; readonly times: number[] }[];
+  readonly kinds: readonly ("head" | "older" | "cut")[];
+  readonly lacking: readonly number[];
+  readonly minimizeRequests: boolean;
+}
 
 const scenario = fc.record({
   blocks: fc.array(
