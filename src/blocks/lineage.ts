@@ -2,6 +2,9 @@
  * Blocks of different resolutions that cover the same time usually hold the same samples, so a query reads only one of them. A
  * backfill does not. Only their sources and ancestors tell the two cases apart, and those are too long for the bucket index: the
  * index records the outcome of the comparison instead.
+ *
+ * A copy is hidden only by its raw block, by a block made from that, or by their copies. Sources decide only where a block has no
+ * record. In doubt both are read.
  */
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
@@ -33,6 +36,8 @@ export async function withLineage(
   descentOf: (ulid: string) => Promise<Descent | undefined>,
   comparesAll = false,
 ): Promise<IndexedBlock[]> {
+  const pairs = overlappingPairs(blocks);
+  const sourcesBeside = finerSources(pairs, descentOf);
   const mayHaveBeenCut = async ({ fine, coarse }: Pair): Promise<boolean> => {
     if (!added.has(fine.ulid) && !added.has(coarse.ulid)) {
       return coarse.lacks?.includes(fine.ulid) ?? false;
@@ -56,19 +61,26 @@ export async function withLineage(
     const ofFine = new Set(fineMeta?.compaction.sources);
     const ofCoarse = new Set(coarseMeta?.compaction.sources);
     if (!fineMeta || !coarseMeta || ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
-    // Thanos merges copies, so a shorter block is expected to lack the sources of other times. Ours are never merged.
-    const isAsLong = fine.minTimeMs <= coarse.minTimeMs && fine.maxTimeMs >= coarse.maxTimeMs;
-    const needsAll = isAsLong || coarse.copyOf !== undefined;
-    if (ofFine.isDisjointFrom(ofCoarse) || (needsAll && !ofCoarse.isSubsetOf(ofFine))) {
-      return "unrelated";
+    if (ofFine.isDisjointFrom(ofCoarse)) return "unrelated";
+    // Thanos merges copies, so several finer blocks may stand for one together. Ours are never merged.
+    const hasAll =
+      ofCoarse.isSubsetOf(ofFine) ||
+      (coarse.copyOf === undefined && ofCoarse.isSubsetOf(await sourcesBeside({ fine, coarse })));
+    if (!hasAll) return "unrelated";
+    const relation = ofFine.isSubsetOf(ofCoarse) ? "covers" : "lacks";
+    const { copyOf } = coarse;
+    if (copyOf !== undefined && versionsOf(fine, fineMeta).includes(copyOf)) return relation;
+    // Earlier releases rewrote blocks without a record.
+    const isEdited = isEditedSince(fineMeta, coarseMeta);
+    if (copyOf !== undefined && coarseMeta.origin !== undefined) {
+      // An earlier version, or another one, may lack what was merged or restored into the copy's raw block.
+      return isEdited && fineMeta.origin === undefined ? relation : "unrelated";
     }
-    if (!ofFine.isSubsetOf(ofCoarse)) return "lacks";
-    const hasSameSources = ofFine.size === ofCoarse.size;
-    return hasSameSources && areStrangers({ ...fine, ...fineMeta }, { ...coarse, ...coarseMeta })
-      ? "unrelated"
-      : "covers";
+    const hasSameSources = relation === "covers" && ofFine.size === ofCoarse.size;
+    // A copy that does not name its raw block still has that block's time range.
+    const isLikely = copyOf === undefined && haveSameRange(fine, coarse);
+    return !hasSameSources || isEdited || isLikely ? relation : "unrelated";
   };
-  const pairs = overlappingPairs(blocks);
   const compared = await mapConcurrently(pairs, COMPARISONS_MAX, async (pair) => ({
     ...pair,
     relation: await relationOf(pair),
@@ -85,26 +97,43 @@ export async function withLineage(
   });
 }
 
-/** Whether the copy was made neither from the finer block nor from another version of it. */
-function areStrangers(fine: IndexedBlock & Descent, coarse: IndexedBlock & Descent): boolean {
-  // Earlier releases rewrote blocks without a record of their ancestors.
-  const isEditedSince = fine.compaction.hints?.some(
+/** Reads, once, the sources of all blocks that overlap a pair's copy and have the resolution of its finer block. */
+function finerSources(
+  pairs: readonly Pair[],
+  descentOf: (ulid: string) => Promise<Descent | undefined>,
+): (pair: Pair) => Promise<Set<string>> {
+  const keyOf = ({ fine, coarse }: Pair): string => `${coarse.ulid} ${fine.resolutionMs}`;
+  const peers = Map.groupBy(pairs, keyOf);
+  const known = new Map<string, Promise<Set<string>>>();
+  const read = async (key: string): Promise<Set<string>> => {
+    const sources: (readonly string[])[] = [];
+    for (const { fine } of peers.get(key) ?? []) {
+      sources.push((await descentOf(fine.ulid))?.compaction.sources ?? []);
+    }
+    return new Set(sources.flat());
+  };
+  return (pair) => {
+    const key = keyOf(pair);
+    const sources = known.get(key) ?? read(key);
+    known.set(key, sources);
+    return sources;
+  };
+}
+
+function isEditedSince(fine: Descent, coarse: Descent): boolean {
+  return (fine.compaction.hints ?? []).some(
     (hint) => hint.startsWith(EDIT_HINT) && !coarse.compaction.hints?.includes(hint),
   );
-  if (isEditedSince) return false;
-  // A copy that does not name its raw block still has that block's time range.
-  if (coarse.copyOf === undefined) return !haveSameRange(fine, coarse);
-  return familyOf(fine).isDisjointFrom(familyOf(coarse));
 }
 
 function haveSameRange(left: IndexedBlock, right: IndexedBlock): boolean {
   return left.minTimeMs === right.minTimeMs && left.maxTimeMs === right.maxTimeMs;
 }
 
-function familyOf({ ulid, copyOf, compaction, origin }: IndexedBlock & Descent): Set<string> {
+/** The block's raw block, and what it is known to be made from. */
+function versionsOf({ ulid, copyOf }: IndexedBlock, { compaction, origin }: Descent): string[] {
   const parents = compaction.parents?.map((parent) => parent.ulid) ?? [];
-  const { ancestors = [], replaces = [] } = origin ?? {};
-  return new Set([ulid, copyOf ?? ulid, ...parents, ...ancestors, ...replaces]);
+  return [copyOf ?? ulid, ...parents, ...(origin?.ancestors ?? [])];
 }
 
 function isCopy({ fine, coarse }: Pair): boolean {
@@ -137,21 +166,22 @@ export function outdatedCopies(blocks: readonly IndexedBlock[]): ReadonlySet<Ind
 /** Splits blocks into sets within which one resolution can stand in for another. */
 export function byLineage(blocks: readonly IndexedBlock[]): (readonly IndexedBlock[])[] {
   if (blocks.every(({ unrelated = [] }) => unrelated.length === 0)) return [blocks];
-  const parents = new Map<IndexedBlock, IndexedBlock>();
-  const rootOf = (block: IndexedBlock): IndexedBlock => {
-    let root = block;
-    for (let up = parents.get(root); up !== undefined; up = parents.get(root)) root = up;
-    return root;
-  };
-  const pairs = overlappingPairs(blocks);
-  // A copy stays with its own finer block. Tied to another version too, it would join blocks that are unrelated.
-  const withOwnFiner = new Set(pairs.filter(isCopy).map(({ coarse }) => coarse));
-  for (const { fine, coarse } of pairs) {
-    if (withOwnFiner.has(coarse) && !isCopy({ fine, coarse })) continue;
-    if (coarse.unrelated?.includes(fine.ulid) || rootOf(fine) === rootOf(coarse)) continue;
-    parents.set(rootOf(fine), rootOf(coarse));
+  const sets = new Map(blocks.map((block) => [block, [block]]));
+  const areApart = (left: readonly IndexedBlock[], right: readonly IndexedBlock[]): boolean =>
+    left.some(({ unrelated }) => unrelated && right.some(({ ulid }) => unrelated.includes(ulid)));
+  const related = overlappingPairs(blocks).filter(
+    ({ fine, coarse }) => !coarse.unrelated?.includes(fine.ulid),
+  );
+  // A copy goes with its own finer block first. No third block may join two that are unrelated.
+  for (const { fine, coarse } of [...related.filter(isCopy), ...related]) {
+    const [own, other] = [sets.get(coarse) ?? [], sets.get(fine) ?? []];
+    if (own === other || areApart(own, other) || areApart(other, own)) continue;
+    for (const block of other) {
+      own.push(block);
+      sets.set(block, own);
+    }
   }
-  return [...Map.groupBy(blocks, rootOf).values()];
+  return [...new Set(sets.values())];
 }
 
 /** Of the same group and different resolutions. */

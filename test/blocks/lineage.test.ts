@@ -77,7 +77,7 @@ test("sources are read again only to compare a new block", async () => {
   assert.deepEqual(coarse?.unrelated?.map(nameOf), ["R2", "R3"]);
 });
 
-test("a copy with a record gives way only to a version of its raw block", async () => {
+test("a copy with a record gives way only to a later version of its raw block", async () => {
   const [raw, expired, source] = [block("R1"), block("R8").ulid, block("R9").ulid];
   const { compaction } = await sourcesOf(raw.ulid);
   const madeOf = (...ancestors: string[]): Descent => ({
@@ -89,8 +89,10 @@ test("a copy with a record gives way only to a version of its raw block", async 
     [{ compaction }, copy, "M1,R1"],
     [madeOf(block("R7").ulid), copy, "M1,R1"],
     [madeOf(expired), copy, "R1"],
-    [madeOf(source), copy, "R1"],
-    [{ compaction }, madeOf(expired, raw.ulid), "R1"],
+    // Another version of their common source may lack what was restored to the copy's.
+    [madeOf(source), copy, "M1,R1"],
+    // So may an input of the copy's raw block: the other inputs can have had the same sources.
+    [{ compaction }, madeOf(expired, raw.ulid), "M1,R1"],
     [{ compaction: { ...compaction, parents: [{ ...DAY, ulid: expired }] } }, copy, "R1"],
     [{ compaction: { ...compaction, hints: [`muninn:without:${source}`] } }, copy, "R1"],
     // Copies of 2eccfe18 name their raw block, but have no other record.
@@ -162,6 +164,23 @@ test("a copy does not tie its own finer block to an unrelated one", async () => 
   ] as const) {
     const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
     const plan = planBlocks(index, DAY, { resolutionMaxMs });
+    const names = plan.blocks.map((one) => nameOf(one.block.ulid));
+    assert.equal(names.sort().join(), read);
+  }
+});
+
+test("shorter blocks stand for a merged copy only if they have all of its sources together", async () => {
+  const halfMs = DAY.maxTimeMs / 2;
+  const first = { ...block("R1"), maxTimeMs: halfMs };
+  const second = { ...block("R2"), minTimeMs: halfMs };
+  for (const [stored, read] of [
+    [[first, second, block("M12")], "R1"],
+    [[first, second, block("M123")], "M123,R1"],
+    [[first, { ...block("M1"), maxTimeMs: halfMs }, block("M12"), block("H12")], "M12,R1"],
+  ] as const) {
+    const blocks = await withLineage(stored, new Set(), sourcesOf);
+    const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
+    const plan = planBlocks(index, { minTimeMs: 0, maxTimeMs: 1000 }, { resolutionMaxMs: 0 });
     const names = plan.blocks.map((one) => nameOf(one.block.ulid));
     assert.equal(names.sort().join(), read);
   }

@@ -1,7 +1,12 @@
 /** Chooses the blocks that a query reads from the bucket index. */
 import { maxOf } from "../../../base/arrays.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "../../../blocks/bucket-index.ts";
-import { type ChosenBlock, type ChosenRange, chooseBlocks } from "../../../blocks/choose-blocks.ts";
+import {
+  type ChosenBlock,
+  type ChosenRange,
+  chooseBlocks,
+  groupOf,
+} from "../../../blocks/choose-blocks.ts";
 import { byLineage, isUncutCopy, outdatedCopies } from "../../../blocks/lineage.ts";
 import { shardNamed } from "../../../blocks/own-labels.ts";
 import { successionOf } from "../../../blocks/successors.ts";
@@ -84,7 +89,10 @@ function withCopies(
   return chosen.map((one) => {
     const fine = one.block;
     if (fine.maxTimeMs > copiesUntilMs || fine.tombstones !== undefined) return one;
-    const copy = copies.get(fine.ulid)?.find((coarse) => isUncutCopy({ fine, coarse }));
+    // A block can come back under its ULID with other external labels.
+    const copy = copies
+      .get(fine.ulid)
+      ?.find((coarse) => isUncutCopy({ fine, coarse }) && groupOf(coarse) === groupOf(fine));
     return copy === undefined ? one : { ...one, block: copy };
   });
 }
