@@ -42,18 +42,10 @@ export function redundantBlocks(
     if (!covers(by, block) || found.has(by.ulid) || found.has(block.ulid)) return;
     found.set(block.ulid, { ulid: block.ulid, successor: by.ulid, edits, evidence });
   };
-  for (const twins of Map.groupBy(blocks, recipeOf).values()) {
-    // Any choice would do, as long as every compactor makes the same one.
-    const [first, ...others] = twins.sort((left, right) => (left.ulid < right.ulid ? -1 : 1)) as [
-      BlockMeta,
-      ...BlockMeta[],
-    ];
-    for (const other of others)
-      add(other, first, `${first.ulid} was made from the same blocks in the same way`);
-  }
   const copies = new Map(
     blocks.filter((block) => resolutionOf(block) > 0).map((block) => [block.ulid, block]),
   );
+  const present = new Set(blocks.map(({ ulid }) => ulid));
   for (const copy of copies.values()) {
     if (copy.origin === undefined) continue;
     const { replaces, ancestors, edits } = copy.origin;
@@ -61,10 +53,11 @@ export function redundantBlocks(
       const older = copies.get(ulid);
       if (older === undefined) continue;
       if (!ancestors.includes(ulid)) {
-        // A copy of other data was only compared, and the edits excused what is missing.
+        // Unless it can be made again, it may have the only copy of what the edits cut.
         const parents = [copyOf(older), older.origin?.ancestors[0]];
-        const isOutdated = ancestors.some((one) => parents.includes(one));
-        const excused = isOutdated ? NO_EDITS_APPLIED : lostBy(older, edits);
+        const hasParent = ancestors.some((one) => parents.includes(one) && present.has(one));
+        const isRemade = hasParent && wishes.retention.isDownsampled;
+        const excused = isRemade ? NO_EDITS_APPLIED : lostBy(older, edits);
         if (withdrawnEdit(excused, older, wishes, nowMs) === undefined) {
           add(older, copy, `downsampled again into ${copy.ulid}`, excused);
         }
@@ -77,6 +70,17 @@ export function redundantBlocks(
       } else if (wishes.isExpiryPaused !== true)
         add(copy, older, `it was cut from ${ulid}, which has been restored`);
     }
+  }
+  // A copy that gave way to a replaced twin would be made again, without end.
+  const staying = blocks.filter(({ ulid }) => !found.has(ulid));
+  for (const twins of Map.groupBy(staying, recipeOf).values()) {
+    // Any choice would do, as long as every compactor makes the same one.
+    const [first, ...others] = twins.sort((left, right) => (left.ulid < right.ulid ? -1 : 1)) as [
+      BlockMeta,
+      ...BlockMeta[],
+    ];
+    for (const other of others)
+      add(other, first, `${first.ulid} was made from the same blocks in the same way`);
   }
   return [...found.values()];
 }

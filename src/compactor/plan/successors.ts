@@ -75,8 +75,13 @@ export class Successors {
       );
   }
 
-  /** The copy is of this block or of one that it was made from, so it has nothing that the block has not lost on purpose. */
+  /**
+   * The copy is of this block or of one that it was made from, so it has nothing that the block has not lost on purpose. One that
+   * has outlived a copy of a later version may be back from a backup, with samples that were lost by mistake.
+   */
   isOutdatedBy(copy: BlockMeta, block: BlockMeta): boolean {
+    const others = this.olderCopies(block, resolutionOf(copy));
+    if (others.some((other) => isOfLaterVersion(other, copy))) return false;
     const versions = new Set<string | undefined>([block.ulid, ...(block.origin?.ancestors ?? [])]);
     const isOfAncestor = versions.has(copyOf(copy)) || versions.has(copy.origin?.ancestors[0]);
     return isOfAncestor && shareSource(copy, block) && this.#lacksOnlyUnwanted(block, copy);
@@ -119,6 +124,15 @@ function rawOf(block: BlockMeta): string | undefined {
 
 function versionsOf(block: BlockMeta): string[] {
   return [rawOf(block) ?? block.ulid, ...(block.origin?.ancestors ?? [])];
+}
+
+function isOfLaterVersion(copy: BlockMeta, other: BlockMeta): boolean {
+  const [parent, ...earlier] = copy.origin?.ancestors ?? [];
+  const isOfEarlier = (own: string | undefined, theirs: string | undefined): boolean =>
+    theirs !== undefined && theirs !== own && earlier.includes(theirs);
+  return (
+    isOfEarlier(copyOf(copy), copyOf(other)) || isOfEarlier(parent, other.origin?.ancestors[0])
+  );
 }
 
 function shareSource(left: BlockMeta, right: BlockMeta): boolean {

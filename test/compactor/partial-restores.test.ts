@@ -1,0 +1,242 @@
+/** Only some of a day's blocks come back from a backup. They must neither hide other blocks nor be taken for redundant. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { planBlocks } from "../../src/querier/sources/blocks/plan-blocks.ts";
+import { RESOLUTIONS_MS } from "../../src/tsdb/block/block-meta.ts";
+import { queryFixture } from "../querier/query-fixture.ts";
+import { cutChunks } from "../testkit/series-set.ts";
+import { columnsOf } from "../testkit/xor.ts";
+import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { deleteSeries } from "./observed-round.ts";
+import { compactAndClean, DAY, listing, uploadHours } from "./small-day.ts";
+import { editMeta, putAll, saved, settle } from "./stored-data.ts";
+
+const WRONG_RULE = [{ selector: '{job="a"}', periodMs: DAY_MS }];
+
+function newTenant(): TestTenant {
+  const tenant = new TestTenant();
+  tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
+  tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  return tenant;
+}
+
+function uploadJob(tenant: TestTenant, job: string, hour: number): Promise<string> {
+  const fromMs = hour * HOUR_MS;
+  const chunks = cutChunks(columnsOf([[START_MS + fromMs, 1]]));
+  const series = [{ labels: { __name__: "up", job }, chunks }];
+  return tenant.upload(series, { fromMs, toMs: fromMs + 2 * HOUR_MS });
+}
+
+async function backUp(tenant: TestTenant, resolutionMs: number): Promise<Map<string, Uint8Array>> {
+  const block = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === resolutionMs);
+  return await saved(tenant, `t/${resolutionMs === 0 ? "" : "downsampled/"}${block?.ulid}/`);
+}
+
+async function jobsRead(tenant: TestTenant): Promise<string> {
+  return (
+    await blocksQueryable(tenant).labelValues(TENANT, "job", { ...DAY, matcherSets: [] })
+  ).join();
+}
+
+const CUTS: Record<string, (tenant: TestTenant) => Promise<void>> = {
+  "a corrected rule": async (tenant) => {
+    tenant.limits = { ...tenant.limits, compactorSeriesRetention: WRONG_RULE };
+    await settle(tenant, 3);
+    tenant.limits = { ...tenant.limits, compactorSeriesRetention: [] };
+  },
+  "a finished deletion": async (tenant) => {
+    await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+    await settle(tenant, 4);
+  },
+};
+
+for (const [name, cut] of Object.entries(CUTS)) {
+  for (const lateBlocks of [0, 2]) {
+    test(`restored copies keep what ${name} cut from their raw block (late blocks: ${lateBlocks})`, async () => {
+      const tenant = newTenant();
+      await uploadHours(tenant);
+      await tenant.compactUntil(3);
+      const backup = await saved(tenant, "t/downsampled/");
+      await cut(tenant);
+      assert.equal(await jobsRead(tenant), "b");
+      await putAll(tenant, backup);
+      for (let i = 0; i < lateBlocks; i++) {
+        await uploadJob(tenant, "b", 2);
+        await tenant.compactUntil(0);
+      }
+      tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+      await settle(tenant, 3);
+      assert.equal(await jobsRead(tenant), "a,b");
+      tenant.limits = { ...tenant.limits, compactorRetention5mMs: DAY_MS };
+      await settle(tenant, 3);
+      assert.equal(await jobsRead(tenant), "a,b");
+    });
+  }
+
+  test(`a restored 1 h copy keeps what ${name} cut from its 5 m copy`, async () => {
+    const tenant = newTenant();
+    tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+    await uploadHours(tenant);
+    await tenant.compactUntil(3);
+    await settle(tenant, 2);
+    const backup = await backUp(tenant, RESOLUTIONS_MS.hour);
+    await cut(tenant);
+    tenant.limits = { ...tenant.limits, compactorRetention5mMs: DAY_MS };
+    await settle(tenant, 2);
+    assert.equal(await jobsRead(tenant), "b");
+    await putAll(tenant, backup);
+    await settle(tenant, 3);
+    assert.equal(await jobsRead(tenant), "a,b");
+  });
+}
+
+test("with downsampling off, restored copies outlive the raw block restored with them", async () => {
+  const tenant = newTenant();
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  const backup = new Map([
+    ...(await backUp(tenant, 0)),
+    ...(await saved(tenant, "t/downsampled/")),
+  ]);
+  await CUTS["a corrected rule"]?.(tenant);
+  tenant.limits = {
+    ...tenant.limits,
+    compactorDownsamplingEnabled: false,
+    compactorRetentionRawMs: DAY_MS,
+  };
+  await settle(tenant, 2);
+  await putAll(tenant, backup);
+  await settle(tenant, 3);
+  assert.equal(await jobsRead(tenant), "a,b");
+});
+
+test("a restored block that a wrong rule had cut does not hide the copies of the repaired day", async () => {
+  const tenant = newTenant();
+  const { limits } = tenant;
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  tenant.limits = { ...limits, compactorSeriesRetention: WRONG_RULE };
+  await compactAndClean(tenant);
+  const backup = await backUp(tenant, 0);
+  tenant.limits = limits;
+  await settle(tenant, 2);
+  tenant.limits = { ...limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 2);
+  assert.equal(await jobsRead(tenant), "a,b");
+  tenant.limits = limits;
+  await putAll(tenant, backup);
+  await settle(tenant, 2);
+  assert.equal(await jobsRead(tenant), "a,b");
+});
+
+/** A day of four blocks, of which only copies without a record are left, as Thanos writes them. */
+async function thanosDay() {
+  const tenant = newTenant();
+  const { limits } = tenant;
+  const backups = new Map<string, Map<string, Uint8Array>>();
+  for (const [job, hour] of Object.entries({ a: 0, b: 2, c: 4, d: 6 })) {
+    backups.set(job, await saved(tenant, `t/${await uploadJob(tenant, job, hour)}/`));
+  }
+  await tenant.compactUntil(3);
+  tenant.limits = { ...limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 2);
+  for (const { ulid } of await tenant.blocks()) {
+    await editMeta(tenant, `downsampled/${ulid}`, (meta) => {
+      Object.assign(meta, { muninn: undefined, compaction: { ...meta.compaction, hints: [] } });
+    });
+  }
+  tenant.limits = limits;
+  const restore = (job: string) => putAll(tenant, backups.get(job) ?? new Map());
+  return { tenant, restore };
+}
+
+for (const other of ["restored", "backfilled"]) {
+  test(`a restored block, merged with a ${other} one, does not hide Thanos' copy of the time between them`, async () => {
+    const { tenant, restore } = await thanosDay();
+    await restore("a");
+    await (other === "restored" ? restore("c") : uploadJob(tenant, "c", 3));
+    await tenant.compactUntil(0);
+    const between = {
+      ...DAY,
+      minTimeMs: START_MS + 2 * HOUR_MS,
+      maxTimeMs: START_MS + 3 * HOUR_MS - 1,
+    };
+    const jobs = await blocksQueryable(tenant).labelValues(TENANT, "job", {
+      ...between,
+      matcherSets: [],
+    });
+    assert.ok(jobs.includes("b"), jobs.join());
+  });
+}
+
+test("a block that comes back with other external labels does not give way to its earlier copies", async () => {
+  const tenant = newTenant();
+  const { limits } = tenant;
+  const ulid = await uploadHours(tenant);
+  const backup = await saved(tenant, `t/${ulid}/`);
+  await editMeta(tenant, ulid, (meta) => {
+    meta.thanos.labels = { site: "eu" };
+  });
+  await tenant.compactUntil(3);
+  tenant.limits = { ...limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 2);
+  tenant.limits = limits;
+  await putAll(tenant, backup);
+  for (const days of [0, 2]) {
+    if (days > 0) await settle(tenant, days);
+    const { index } = await listing(tenant);
+    const { blocks } = planBlocks(index, DAY, {
+      resolutionMaxMs: HOUR_MS,
+      copiesUntilMs: Infinity,
+    });
+    assert.deepEqual(blocks.map(({ block }) => block.labels["site"] ?? "").sort(), ["", "eu"]);
+  }
+});
+
+for (const [restored, left] of [
+  ["raw", "fiveMinutes"],
+  ["raw", "hour"],
+  ["fiveMinutes", "hour"],
+] as const) {
+  test(`a restored ${restored} block and a later ${left} copy count each sample once`, async () => {
+    const tenant = newTenant();
+    const { limits } = tenant;
+    await uploadHours(tenant);
+    await tenant.compactUntil(3);
+    const backup = await backUp(tenant, RESOLUTIONS_MS[restored]);
+    await uploadJob(tenant, "c", 0);
+    await settle(tenant, 2);
+    tenant.limits = {
+      ...limits,
+      compactorRetentionRawMs: DAY_MS,
+      compactorRetention5mMs: left === "hour" ? DAY_MS : 0,
+    };
+    await settle(tenant, 3);
+    tenant.limits = limits;
+    await putAll(tenant, backup);
+    await tenant.compactor().clean();
+    const { blocks } = planBlocks((await listing(tenant)).index, DAY, { resolutionMaxMs: 0 });
+    assert.deepEqual(
+      new Set(blocks.map(({ block }) => block.resolutionMs)),
+      new Set([RESOLUTIONS_MS[restored], RESOLUTIONS_MS[left]]),
+    );
+    for (const days of [0, 2]) {
+      if (days > 0) await settle(tenant, days);
+      await using api = queryFixture([blocksQueryable(tenant)]);
+      for (const resolution of ["0s", "auto", "5m", "1h"]) {
+        const rest = `time=${START_MS / 1000 + 4 * 3600}&max_source_resolution=${resolution}`;
+        const total = async (name: string): Promise<number> => {
+          const { body } = await api.get(`query?query=sum(${name}(up[6h]))&${rest}`);
+          return Number(body.data.result[0].value[1]);
+        };
+        const when = `${resolution} after ${days} days`;
+        // Two series count from 0 to 119, and the late one has a single 1.
+        assert.equal(await total("count_over_time"), 2 * 120 + 1, when);
+        assert.equal(await total("sum_over_time"), 2 * 7140 + 1, when);
+        // It is extrapolated by half a scrape interval, or by up to half a 5 m window.
+        const increase = (await total("increase")) / 2;
+        assert.ok(increase >= 119 && increase <= 119 + 2.5, `${when}: ${increase}`);
+      }
+    }
+  });
+}
