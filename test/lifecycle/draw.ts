@@ -6,6 +6,7 @@ import {
   type Key,
   type Life,
   READERS,
+  type Resolution,
   type RunStep,
   SELECTORS,
   type Selector,
@@ -108,7 +109,46 @@ export function drawLife(seed: number): Life {
     steps,
   };
   if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...disagreement(dice));
+  if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...partialRestore(dice));
   return life;
+}
+
+/** Days change after a backup. Some of its resolutions come back, and the finer ones expire. */
+function partialRestore(dice: Dice): Step[] {
+  const some = (...steps: Step[]): Step[] => steps.filter(() => dice.chance(0.5));
+  const set = (change: Partial<Settings>): Step => ({ do: "settings", change });
+  const backUp = (): Step => ({ do: "back up", afterRest: dice.chance(0.8) });
+  const late = (): Step => ({ ...block(dice), endsHoursAgo: dice.between(72, 80) });
+  const rest: Step = { do: "rest" };
+  const wrongRule = set({ series: [[selector(dice), 2]] });
+  const destroy: Step[] = [{ do: "wait", minutes: 8 * 24 * 60 }, rest];
+  const changes = dice.oneOf<Step[]>([
+    [wrongRule, rest, ...destroy, { do: "undo settings" }],
+    [wrongRule, backUp(), { do: "undo settings" }, rest],
+    [deleteSeries(dice), rest, ...(dice.chance(0.5) ? destroy : [])],
+    [late(), backUp(), late(), rest],
+  ]);
+  const resolutions = dice.oneOf<Resolution[]>([
+    ["raw"],
+    ["fiveMinutes"],
+    ["hour"],
+    ["fiveMinutes", "hour"],
+    ["raw", "hour"],
+    ["raw", "fiveMinutes", "hour"],
+  ]);
+  return [
+    set({ downsampling: true }),
+    backUp(),
+    ...changes,
+    ...(dice.chance(0.4) ? [set({ raw: 2 }), rest, ...some({ do: "undo settings" })] : []),
+    { do: "restore backup", pick: dice.between(0, 99), resolutions },
+    ...some(
+      ...dice.oneOf([[run(dice)], [{ do: "copy again", pick: dice.between(0, 99) } as const]]),
+    ),
+    ...some(rest),
+    set({ raw: 2, fiveMinutes: dice.oneOf([0, 2]), hour: 0 }),
+    rest,
+  ];
 }
 
 /** A block changes back and forth while readers have different indexes. */

@@ -1,5 +1,5 @@
 /** Short lives that once lost data or gave a wrong answer, by what must happen instead. */
-import type { BlockStep, Life, Meddling, Reader, Step } from "./steps.ts";
+import type { BlockStep, Life, Meddling, Reader, Resolution, Step } from "./steps.ts";
 
 const YEAR_HOURS = 365 * 24;
 const ROUND: Step = { do: "round" };
@@ -22,6 +22,21 @@ const WRONG_SERIES_RULE: Step[] = [
   ROUND,
   { do: "undo settings" },
 ];
+
+const BACK_UP: Step = { do: "back up", afterRest: true };
+const RAW_EXPIRES: Step[] = [{ do: "settings", change: { raw: 2 } }, REST];
+const DELAYS_END: Step[] = [{ do: "wait", minutes: 8 * 24 * 60 }, REST];
+/** The wrong rule is noticed after the delay. */
+const CUT_FOR_GOOD: Step[] = [
+  { do: "settings", change: { series: [['m{k="b"}', 2]] } },
+  REST,
+  ...DELAYS_END,
+  { do: "undo settings" },
+];
+
+function restore(...resolutions: Resolution[]): Step {
+  return { do: "restore backup", pick: 0, resolutions };
+}
 
 const PUT_BACK: Step = { do: "put back" };
 const NEW_PANEL: Step = { do: "new panel" };
@@ -278,6 +293,35 @@ export const KNOWN_LIVES: Record<string, Life> = {
   ),
   "a block that Thanos rewrote hides no other block's downsampled copy": life(
     [block({ keys: ["a"] }), block({ keys: ["b"], hours: 30, source: "bucket.rewrite" })],
+    { settings: { downsampling: true } },
+  ),
+  "restored copies are read once the raw block that was cut has expired": life(
+    [block(), BACK_UP, ...CUT_FOR_GOOD, restore("fiveMinutes", "hour"), REST, ...RAW_EXPIRES],
+    { settings: { downsampling: true } },
+  ),
+  "a block that is restored with a replaced copy is not downsampled without end": life(
+    [
+      block(),
+      BACK_UP,
+      block({ keys: ["h"] }),
+      REST,
+      ...RAW_EXPIRES,
+      ...DELAYS_END,
+      restore("raw", "fiveMinutes"),
+    ],
+    { settings: { downsampling: true } },
+  ),
+  "a restored block does not hide the copies of its merge with a block of the same sources": life(
+    [
+      block({ keys: ["a"], sharesSources: true }),
+      block({ keys: ["b"], sharesSources: true }),
+      REST,
+      ...RAW_EXPIRES,
+      ...DELAYS_END,
+      { do: "undo settings" },
+      { do: "copy again", pick: 0 },
+      { do: "wait", minutes: 100 },
+    ],
     { settings: { downsampling: true } },
   ),
   "another program's folder is untouched": life([{ do: "plant", what: "uploads" }]),

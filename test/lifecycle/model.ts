@@ -8,6 +8,8 @@ import {
   DAY_MS,
   HOUR_MS,
   MINUTE_MS,
+  RESOLUTIONS,
+  type Resolution,
   SELECTORS,
   type Selector,
   type Series,
@@ -21,6 +23,8 @@ export const SKEW_MS = 5 * MINUTE_MS;
 const IGNORE_MARK_DELAY_MS = HOUR_MS;
 const SYNC_INTERVAL_MS = 15 * MINUTE_MS;
 const INDEX_STALE_MS = HOUR_MS;
+/** From the end of a day, with time for a rest to end. */
+const DOWNSAMPLED_AFTER_MS = 8 * HOUR_MS;
 
 /** Where the samples of a slot lie in its hour. */
 export const SAMPLE_OFFSETS_MS = [10 * MINUTE_MS, 41 * MINUTE_MS, 43 * MINUTE_MS] as const;
@@ -65,7 +69,11 @@ interface Copy extends Slot {
   deleted: "no" | "maybe" | "yes";
   /** Its block was lost, and the sources are yet to be unmarked. */
   isDisplaced: boolean;
+  /** It was restored without these resolutions, and is read only once they have expired. */
+  readonly lacks: readonly Level[];
 }
+
+export type SavedSlot = Slot & Pick<Copy, "blockEndMs">;
 
 export function slotKey({ k, site, hourMs }: Slot): string {
   return `m{k="${k}",site="${site}"} at ${new Date(hourMs).toISOString().slice(0, 13)}`;
@@ -103,7 +111,7 @@ export class Model {
     return [...this.#pending.keys()];
   }
 
-  write(slots: readonly Slot[], { isPushed = false, endMs = 0 }): void {
+  write(slots: readonly Slot[], { isPushed = false, endMs = 0, lacks = [] as Level[] }): void {
     for (const slot of slots) {
       this.#copies.push({
         ...slot,
@@ -114,20 +122,39 @@ export class Model {
         pending: new Set(this.pendingDeletions.filter((deletion) => covers(deletion, slot))),
         deleted: "no",
         isDisplaced: false,
+        lacks,
       });
     }
   }
 
   /** The same block is back. Whether it revives what a finished request deleted is not specified. */
-  writeAgain(slots: readonly Slot[], endMs: number): void {
+  writeAgain(slots: readonly Slot[], endMs: number, finest: Resolution = "raw"): void {
+    const lacks = LEVELS.slice(0, RESOLUTIONS.indexOf(finest));
     const deleted = new Set(this.#copies.filter((copy) => copy.deleted !== "no").map(slotKey));
     const first = this.#copies.length;
-    this.write(slots, { endMs });
+    this.write(slots, { endMs, lacks });
     for (const copy of this.#copies.slice(first)) {
       if (deleted.has(slotKey(copy))) copy.deleted = "maybe";
       // The block may still be marked in the index, and is marked again at once if a rule expires it.
       copy.isDisplaced = true;
+      for (const level of lacks) {
+        Object.assign(copy.expiry[level], { mayBeHiddenFromMs: 0, mayBeDestroyed: true });
+      }
     }
+  }
+
+  /** Just after a rest: the slots that the bucket has at every resolution. */
+  atAllResolutions(): SavedSlot[] {
+    const { downsampling, hour } = this.#settings;
+    const nowMs = this.#nowMs();
+    return this.#copies.filter(
+      (copy) =>
+        downsampling &&
+        copy.blockEndMs + DOWNSAMPLED_AFTER_MS <= nowMs &&
+        !isOver(hour, nowMs + SKEW_MS - copy.hourMs) &&
+        this.#verdict(copy, "all") === "must" &&
+        LEVELS.every((level) => copy.expiry[level].mayBeHiddenFromMs === Number.POSITIVE_INFINITY),
+    );
   }
 
   change(settings: Settings): void {
@@ -160,7 +187,11 @@ export class Model {
     for (const copy of this.#copies) {
       if (!copy.pending.delete(deletion)) continue;
       if (how === "finished") copy.deleted = copy.writtenAtMs >= concurrentMs ? "maybe" : "yes";
-      else if (this.#pending.get(deletion) && copy.deleted === "no") copy.deleted = "maybe";
+      else if (this.#pending.get(deletion)) {
+        if (copy.deleted === "no") copy.deleted = "maybe";
+        // A block whose coarser copy was emptied has lost the proof for its retention mark.
+        copy.expiry.raw.mustBeHidden = copy.expiry.fiveMinutes.mustBeHidden = false;
+      }
     }
     this.#pending.delete(deletion);
   }
@@ -284,6 +315,7 @@ export class Model {
     const expiries = [copy.expiry.all, copy.expiry[level]];
     if (copy.pending.size > 0 || copy.deleted === "yes") return "must not";
     if (expiries.some(({ mustBeHidden }) => mustBeHidden)) return "must not";
+    if (copy.lacks.some((finer) => !copy.expiry[finer].mustBeHidden)) return "may";
     const isKnown = copy.isPushed || copy.writtenAtMs < this.#knownUntilMs;
     const mayBeHidden = expiries.some((expiry) => expiry.mayBeHiddenFromMs <= this.#nowMs());
     return !isKnown || mayBeHidden || copy.isDisplaced || copy.deleted === "maybe" ? "may" : "must";

@@ -2,6 +2,7 @@
 import { errorMessage } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SILENT } from "../testkit/loggers.ts";
+import { Backups } from "./backups.ts";
 import { checkQueries } from "./check.ts";
 import { CHANGE_DELAY_MS, SKEW_MS } from "./model.ts";
 import { oneThread } from "./one-thread.ts";
@@ -62,6 +63,7 @@ class Run {
   readonly #logger: Logger;
   readonly #writers: Writers;
   readonly #operator: Operator;
+  readonly #backups: Backups;
   readonly #earlierSettings: Settings[] = [];
   #paused: { readonly on: number; readonly cleans: boolean } | undefined;
 
@@ -70,6 +72,7 @@ class Run {
     this.#logger = logger;
     this.#writers = new Writers(world);
     this.#operator = new Operator(world, this.#writers);
+    this.#backups = new Backups(world);
   }
 
   async take(step: Step): Promise<void> {
@@ -151,6 +154,7 @@ class Run {
         return await this.#operator.abandonDeletions();
       case "delete tenant":
         this.#writers.forgetBlocks();
+        this.#backups.forget();
         return await this.#operator.deleteTenant(step.on ?? 0);
       case "unmark":
         return await this.#operator.unmark();
@@ -164,6 +168,12 @@ class Run {
         return await this.#operator.loseSuccessor(step.pick);
       case "restore sources":
         return await this.#operator.restoreSources(step.pick);
+      case "back up":
+        if (step.afterRest) await this.take({ do: "rest" });
+        return this.#operator.hasDamage ? undefined : await this.#backups.take(step.afterRest);
+      case "restore backup":
+        if (this.#operator.hasDamage) return;
+        return await this.#backups.restore(step.pick, step.resolutions);
       case "repair":
         return await this.#operator.repair();
       case "meddle":

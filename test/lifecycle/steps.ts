@@ -88,6 +88,10 @@ export const READERS = ["queryFrontend", "querier", "storeGateway"] as const;
 export type Reader = (typeof READERS)[number];
 export type Foreign = "uploads" | "root block" | "in tenant" | "excluded tenant";
 
+/** Finest first. */
+export const RESOLUTIONS = ["raw", "fiveMinutes", "hour"] as const;
+export type Resolution = (typeof RESOLUTIONS)[number];
+
 /** `pick` chooses among the blocks that qualify, modulo their number. */
 export type Step =
   | BlockStep
@@ -113,6 +117,13 @@ export type Step =
   | { readonly do: "damage bucket index" }
   | { readonly do: "lose successor"; readonly pick: number }
   | { readonly do: "restore sources"; readonly pick: number }
+  /** Of the unmarked blocks. Only after a rest does the model know which samples it has. */
+  | { readonly do: "back up"; readonly afterRest: boolean }
+  | {
+      readonly do: "restore backup";
+      readonly pick: number;
+      readonly resolutions: readonly Resolution[];
+    }
   | { readonly do: "repair" }
   /** Both end with a cleanup, whose index the readers that do not lag load at once. */
   | { readonly do: "meddle"; readonly how: Meddling; readonly pick: number }
