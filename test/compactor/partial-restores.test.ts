@@ -34,7 +34,7 @@ async function backUp(tenant: TestTenant, resolutionMs: number): Promise<Map<str
 
 async function jobsRead(tenant: TestTenant): Promise<string> {
   return (
-    await blocksQueryable(tenant).labelValues(TENANT, "job", { ...DAY, matcherSets: [] })
+    await blocksQueryable(tenant).labelValues(TENANT, "job", { ...DAY, matcherSets: [], limit: 0 })
   ).join();
 }
 
@@ -164,6 +164,7 @@ for (const other of ["restored", "backfilled"]) {
     const jobs = await blocksQueryable(tenant).labelValues(TENANT, "job", {
       ...between,
       matcherSets: [],
+      limit: 0,
     });
     assert.ok(jobs.includes("b"), jobs.join());
   });
