@@ -7,17 +7,21 @@
  * same samples and sends the same alerts, which is why two owners do no harm.
  */
 import { maxOf, minOf } from "../base/arrays.ts";
-import type { Clock } from "../base/clock.ts";
+import { type Clock, every } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
-import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
-import { senderWaitMs } from "./eval/backlog.ts";
-import { type Attempt, CATCH_UP_BUDGET_MS, GroupEvaluator } from "./eval/group-evaluator.ts";
+import type { GroupProgress } from "../rpc/ruler.ts";
+import { Gaps } from "./eval/gaps.ts";
+import {
+  type Attempt,
+  CATCH_UP_BUDGET_MS,
+  GroupEvaluator,
+  type InputsOf,
+} from "./eval/group-evaluator.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
-import type { Rule } from "./rules/types.ts";
 import type { Progress } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
 
@@ -38,8 +42,7 @@ export interface RunnerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
-  /** The rules whose series a rule may read, in any group. */
-  readonly inputsOf: (reader: Rule, plan: GroupPlan) => readonly RuleProgress[];
+  readonly inputsOf: InputsOf;
 }
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
@@ -115,16 +118,20 @@ export class GroupRunner {
     return this.ended;
   }
 
-  /** Undefined until it knows where the last owner stopped. */
-  get progress(): GroupProgress | undefined {
+  /** Undefined until it knows where the last owner stopped. `names`: only these rules. */
+  progress(names?: ReadonlySet<string>): GroupProgress | undefined {
     if (!this.#isRestored) return undefined;
     const { plan, rules } = this.evaluator;
     const nextMs = evaluationTimeMs(plan, this.#doneMs) + plan.intervalMs;
     return {
       id: plan.stored.id,
-      rules: rules.map(({ rule, backlog }) =>
-        backlog.progress(rule.name, nextMs, this.#deps.clock),
-      ),
+      rules: rules
+        .filter(({ rule }) => names?.has(rule.name) ?? true)
+        .map(({ rule, backlog, gaps }) => ({
+          name: rule.name,
+          missedMs: Math.max(0, gaps.outputMs),
+          ...backlog.progress(nextMs, this.#deps.clock),
+        })),
     };
   }
 
@@ -150,8 +157,10 @@ export class GroupRunner {
     const { plan } = this.evaluator;
     const { id } = plan.stored;
     const startMs = clock.monotonicMs();
-    const hasAlertRules = plan.rules.some(({ kind }) => kind === "alert");
-    const read = hasAlertRules ? await state.readAlerts(id, signal) : { state: undefined };
+    // Recording rules alone have state only in a write outage, which holds their progress back.
+    const isBehind = clock.nowMs() - (progress.get(id) ?? Infinity) > plan.intervalMs + OUTAGE_MS;
+    const mayHaveState = isBehind || plan.rules.some(({ kind }) => kind === "alert");
+    const read = mayHaveState ? await state.readAlerts(id, signal) : { state: undefined };
     const alerts = read?.state;
     signal.throwIfAborted();
     const nowMs = clock.nowMs();
@@ -171,21 +180,18 @@ export class GroupRunner {
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     if (lastMs === -Infinity) return state.setProgress(id, this.#doneMs);
     this.#doneMs = doneMs;
-    for (const { backlog } of this.evaluator.rules) backlog.beginCatchUp(doneMs);
-    this.#notify();
-    if (outageMs > plan.offsetMs + OUTAGE_MS) await this.#awaitSenders(outageMs);
-    await this.evaluator.recall(evaluationTimeMs(plan, this.#doneMs), signal);
-  }
-
-  /** Senders could not deliver either. Rules would take the samples that they still hold for absent. */
-  async #awaitSenders(outageMs: number): Promise<void> {
-    const { clock } = this.#deps;
-    const untilMs = clock.monotonicMs() + senderWaitMs(outageMs, this.#options.forGracePeriodMs);
-    for (const { backlog } of this.evaluator.rules) backlog.sendersUntilMs = untilMs;
-    while (clock.monotonicMs() < untilMs && !this.#stopped.signal.aborted) {
-      await this.#sleep(Math.min(untilMs - clock.monotonicMs(), SLEEP_MS_MAX));
-      this.#notify();
+    // Senders may not have delivered either. Rules would take the samples that they hold for absent.
+    const sinceMs = doneMs + plan.intervalMs;
+    const isOutage = nowMs - sinceMs > plan.offsetMs + OUTAGE_MS;
+    const unwritableSinceMs = isCurrent ? alerts?.unwritableSinceMs : undefined;
+    const dueMs = nowMs + this.#options.forGracePeriodMs;
+    for (const one of this.evaluator.rules) {
+      one.recallMs = evaluationTimeMs(plan, doneMs);
+      if (unwritableSinceMs !== undefined)
+        one.backlog.inherit("unwritable", unwritableSinceMs, dueMs);
+      else if (isOutage) one.backlog.inherit("unreadable", sinceMs, dueMs);
     }
+    this.#notify();
   }
 
   #applyPlan(nowMs: number): void {
@@ -207,7 +213,7 @@ export class GroupRunner {
       this.#countedMs.late = this.#countedMs.missed = -Infinity;
       for (const state of rules) {
         state.alertsAtMs = -Infinity;
-        state.backlog.forgetGaps();
+        state.gaps = new Gaps();
       }
     }
     const nextMs = evaluationTimeMs(plan, this.#doneMs) + intervalMs;
@@ -224,7 +230,9 @@ export class GroupRunner {
     const skippedMs = latestMs - reachMs - nextMs;
     if (skippedMs <= 0) return nextMs;
     this.#doneMs = nextMs + skippedMs - intervalMs;
-    for (const { backlog } of rules) backlog.missedMs = this.#doneMs;
+    for (const state of rules) {
+      this.evaluator.giveUp(state, nextMs, this.#doneMs, isHopeless ? "slow" : "old");
+    }
     // A slow group is late, not down: its pending alerts must still come to fire.
     if (!isHopeless && this.counts.iterations === 0) {
       for (const { alerts, alertsAtMs } of rules) {
@@ -242,7 +250,7 @@ export class GroupRunner {
     const { clock, metrics } = this.#deps;
     const attempt = this.#attempt(timeMs);
     const startMs = clock.monotonicMs();
-    await this.evaluator.evaluate(attempt);
+    await this.#keepingAlertsAlive(this.evaluator.evaluate(attempt));
     const durationMs = clock.monotonicMs() - startMs;
     this.#doneMs = timeMs;
     this.counts.iterations++;
@@ -256,9 +264,16 @@ export class GroupRunner {
   async #makeUp(): Promise<void> {
     const timeMs = evaluationTimeMs(this.evaluator.plan, this.#doneMs);
     const { evaluations } = this.counts;
-    await this.evaluator.makeUp(this.#attempt(timeMs));
+    await this.#keepingAlertsAlive(this.evaluator.makeUp(this.#attempt(timeMs)));
     // A rule that waits for its input comes here at every poll.
     if (this.counts.evaluations > evaluations) await this.#publish(timeMs);
+  }
+
+  /** Slow queries must not let alerts expire. Changes wait until they are stored. */
+  #keepingAlertsAlive(work: Promise<void>): Promise<void> {
+    const periodMs = Math.max(this.#plan.intervalMs, this.#options.resendDelayMs);
+    const timer = every(this.#deps.clock, periodMs, () => this.#notify("repeats"));
+    return work.finally(() => timer.cancel());
   }
 
   #attempt(timeMs: number): Attempt {
@@ -277,25 +292,23 @@ export class GroupRunner {
   async #publish(timeMs: number): Promise<void> {
     const { plan, behind } = this.evaluator;
     const owedMs = minOf(behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
-    if (await this.#storeAlerts()) {
-      this.#deps.state.setProgress(plan.stored.id, Math.min(timeMs, owedMs - plan.intervalMs));
-    }
+    const progressMs = Math.min(timeMs, owedMs - plan.intervalMs);
+    if (await this.#storeAlerts(progressMs))
+      this.#deps.state.setProgress(plan.stored.id, progressMs);
     this.#notify();
   }
 
   /** Whether the bucket has the alerts as they are. */
-  async #storeAlerts(): Promise<boolean> {
+  async #storeAlerts(progressMs: number): Promise<boolean> {
     const { alertsVersion: version, plan, rules, behind } = this.evaluator;
-    const alerting = rules.filter(({ rule }) => rule.kind === "alert");
-    // The latest, so that a next owner repeats no time with the alerts of a later one.
-    const timeMs =
-      alerting.length > 0 ? maxOf(alerting.map((one) => one.alertsAtMs)) : this.#doneMs;
-    if (timeMs === -Infinity) return true;
+    // The latest, so that a next owner repeats no time with the alerts of a later one, and does
+    // not take alerts that are far behind the progress for outdated.
+    const timeMs = Math.max(progressMs, maxOf(rules.map(({ alertsAtMs }) => alertsAtMs)));
     const before = this.#stored;
     if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
     const state = this.evaluator.alertState(timeMs);
     // While progress is held back, only this time keeps a next owner from repeating ended alerts.
-    const isKept = before.hasAlerts && behind.length > 0;
+    const isKept = (before.hasAlerts && behind.length > 0) || state.unwritableSinceMs !== undefined;
     const alerts = isKept || state.rules.some((one) => one.alerts.length > 0) ? state : undefined;
     if (alerts !== undefined || before.hasAlerts) {
       // A write that fails may still have happened.
@@ -309,7 +322,7 @@ export class GroupRunner {
   }
 
   /** Firing alerts stay alive in Alertmanager while rules cannot be evaluated, within the outage tolerance. */
-  #notify(): void {
+  #notify(which: "all" | "repeats" = "all"): void {
     if (this.#stopped.signal.aborted) return;
     const { resendDelayMs, forOutageToleranceMs, linkTo } = this.#options;
     const { plan, rules } = this.evaluator;
@@ -317,7 +330,7 @@ export class GroupRunner {
     const validUntilMs = timeMs + 4 * Math.max(plan.intervalMs, resendDelayMs);
     for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
       const isTooOld = timeMs - alertsAtMs > forOutageToleranceMs + 2 * plan.intervalMs;
-      const due = isNotifying && !isTooOld ? alerts.takeDue(timeMs, resendDelayMs) : [];
+      const due = isNotifying && !isTooOld ? alerts.takeDue(timeMs, resendDelayMs, which) : [];
       if (due.length === 0) continue;
       const generatorUrl = linkTo(plan, rule.expr);
       const notifications = due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({

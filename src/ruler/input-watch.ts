@@ -1,8 +1,10 @@
 /** How far the rules whose series a rule reads have come, whichever ruler runs them. */
 import type { Clock } from "../base/clock.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
-import { OTHER_GROUP_POLL_MS, OTHER_GROUP_POLL_MS_MAX } from "./eval/backlog.ts";
+import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
+import { BRIDGED_MS } from "./eval/gaps.ts";
 import { namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
+import { LOOKBACK_MS } from "./eval/rule-io.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 
@@ -16,14 +18,18 @@ export interface InputWatchDependencies {
   readonly clock: Clock;
   readonly assignmentOf: (tenant: string) => Assignment | undefined;
   /** Of a group that this ruler runs and has restored. */
-  readonly ownProgress: (tenant: string, groupId: string) => GroupProgress | undefined;
+  readonly ownProgress: (
+    tenant: string,
+    groupId: string,
+    names: ReadonlySet<string>,
+  ) => GroupProgress | undefined;
   /** Asks another ruler. */
   readonly progressOf: (ruler: string, tenant: string) => Promise<readonly GroupProgress[]>;
 }
 
 /** The rules of one group that a rule reads. */
 interface Source {
-  readonly id: string;
+  readonly plan: GroupPlan;
   readonly owner: string | undefined;
   readonly names: ReadonlySet<string>;
 }
@@ -40,8 +46,9 @@ interface Report {
   atMs: number;
 }
 
-/** A report is only read by the poll after the one that asked for it. */
-const REPORT_KEPT_MS = 4 * OTHER_GROUP_POLL_MS_MAX;
+/** Renewed this often, a report shows a reader that is on time that it need not wait. */
+const REPORT_FRESH_MS = BRIDGED_MS / 3;
+const REPORT_KEPT_MS = 2 * BRIDGED_MS;
 
 export class InputWatch {
   readonly #id: string;
@@ -55,25 +62,46 @@ export class InputWatch {
     this.#deps = deps;
   }
 
-  /** Never blocks: an input whose owner has not reported it yet counts as owing everything. */
-  inputsOf(reader: Rule, plan: GroupPlan): RuleProgress[] {
+  /**
+   * Never blocks: an input whose owner has not reported it yet counts as owing everything. The
+   * reader lacks an input if that has an `owedMs` before `timeMs`.
+   */
+  inputsOf(
+    reader: Rule,
+    plan: GroupPlan,
+    { timeMs, isLate }: { readonly timeMs: number; readonly isLate: boolean },
+  ): RuleProgress[] {
+    const { clock, ownProgress } = this.#deps;
     const { tenant: own, group } = plan.stored;
     return (group.sourceTenants.length > 0 ? group.sourceTenants : [own]).flatMap((tenant) =>
-      this.#sourcesOf(reader, plan, tenant).flatMap(({ id, owner, names }): RuleProgress[] => {
+      this.#sourcesOf(reader, plan, tenant).flatMap(({ plan: source, owner, names }) => {
+        const { id } = source.stored;
+        const peer = owner === this.#id ? undefined : owner;
         const progress =
-          owner === this.#id || owner === undefined
-            ? this.#deps.ownProgress(tenant, id)
-            : this.#reportOf(owner, tenant).groups.get(id);
-        return (
+          peer === undefined
+            ? ownProgress(tenant, id, names)
+            : this.#reportOf(peer, tenant).groups.get(id);
+        // The reader meets a sample this much later than it is written.
+        const lagMs = plan.offsetMs - source.offsetMs;
+        // On time, any sample will do that the lookback still finds.
+        const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
+        const slackMs = isLate ? 0 : Math.max(0, Math.min(BRIDGED_MS, spareMs));
+        const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
+        const inputs = (
           progress?.rules.filter(({ name }) => names.has(name)) ??
-          Array.from(names, (name) => ({
-            name,
-            owedMs: 0,
-            missedMs: 0,
-            pauseMs: 0,
-            isStuck: false,
-          }))
-        );
+          Array.from(names, (name) => ({ name, ...unknown }))
+        ).map((input) => ({
+          ...input,
+          owedMs: input.owedMs + Math.max(0, lagMs) + slackMs,
+          // A gap lies in the past, whatever the clock of the input's owner says.
+          missedMs:
+            input.missedMs > 0 ? Math.min(input.missedMs, clock.nowMs() - 1) + lagMs : -Infinity,
+        }));
+        const isBehind = inputs.some(({ owedMs }) => owedMs < timeMs);
+        if (peer !== undefined) {
+          this.#renew(peer, tenant, isBehind ? OTHER_GROUP_POLL_MS / 2 : REPORT_FRESH_MS);
+        }
+        return inputs;
       }),
     );
   }
@@ -93,24 +121,29 @@ export class InputWatch {
     const known = byReader.get(reader);
     if (known !== undefined) return known;
     const plans = namesReadBy(reader, limits)?.flatMap((name) => [...(writers.get(name) ?? [])]);
-    const sources = [...new Set(plans ?? assignment.plans())].flatMap(
-      ({ stored: { id }, rules }) => {
-        const read = rules.filter((one) => readsFrom(reader, one, limits));
-        if (read.length === 0) return [];
-        return { id, owner: assignment.ownerOf(id), names: new Set(read.map(({ name }) => name)) };
-      },
-    );
+    const sources = [...new Set(plans ?? assignment.plans())].flatMap((plan) => {
+      const read = plan.rules.filter((one) => readsFrom(reader, one, limits));
+      if (read.length === 0) return [];
+      const owner = assignment.ownerOf(plan.stored.id);
+      return { plan, owner, names: new Set(read.map(({ name }) => name)) };
+    });
     byReader.set(reader, sources);
     return sources;
   }
 
-  /** The last one, which is renewed in the background. An old report only understates progress. */
+  /** The last one. An old report only understates progress. */
   #reportOf(ruler: string, tenant: string): Report {
-    const { clock, progressOf } = this.#deps;
     const key = JSON.stringify([ruler, tenant]);
     const report = this.#reports.get(key) ?? { groups: new Map(), atMs: -Infinity };
-    if (clock.monotonicMs() - report.atMs < OTHER_GROUP_POLL_MS / 2) return report;
     this.#reports.set(key, report);
+    return report;
+  }
+
+  /** In the background. */
+  #renew(ruler: string, tenant: string, ageMaxMs: number): void {
+    const { clock, progressOf } = this.#deps;
+    const report = this.#reportOf(ruler, tenant);
+    if (clock.monotonicMs() - report.atMs < ageMaxMs) return;
     report.atMs = Infinity;
     void progressOf(ruler, tenant)
       // Its readers show that they wait, and the call's metrics count the failure.
@@ -120,7 +153,6 @@ export class InputWatch {
         report.atMs = clock.monotonicMs();
         return undefined;
       });
-    return report;
   }
 }
 

@@ -75,7 +75,7 @@ export class Ruler implements RulerClient {
     this.#inputs = new InputWatch(options.id, {
       ...deps,
       assignmentOf: (tenant) => this.#assignments.get(tenant),
-      ownProgress: (tenant, id) => this.#runners.get(tenant)?.get(id)?.progress,
+      ownProgress: (tenant, id, names) => this.#runners.get(tenant)?.get(id)?.progress(names),
     });
     registerRulerMetrics(deps.registry, {
       groups: () => this.groups,
@@ -154,7 +154,7 @@ export class Ruler implements RulerClient {
   }
 
   async progress(tenant: string): Promise<readonly GroupProgress[]> {
-    return [...(this.#runners.get(tenant)?.values() ?? [])].flatMap((one) => one.progress ?? []);
+    return [...(this.#runners.get(tenant)?.values() ?? [])].flatMap((one) => one.progress() ?? []);
   }
 
   async status(
@@ -267,7 +267,7 @@ export class Ruler implements RulerClient {
           progress ??= state.readProgress(this.#stopped.signal);
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
-            inputsOf: (reader, plan) => this.#inputs.inputsOf(reader, plan),
+            inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
           });
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {
           runner.update(this.#planOf(stored));

@@ -67,9 +67,13 @@ export class World {
   readonly sent: (Notification & { readonly second: number })[] = [];
   /** The ring, as all rulers see it. */
   readonly live = new Set<string>();
+  /** Rulers that see another ring. */
+  readonly views = new Map<string, readonly string[]>();
   readonly processes = new Map<string, Process>();
   progressCalls = 0;
   writeFault: OpError | undefined;
+  /** Drops samples that are older than the last of their series, as a head does. */
+  dropsOutOfOrder = false;
   isIncomplete = (): boolean => false;
   /** What storage says while `isIncomplete`. */
   warning = "samples may be missing";
@@ -189,7 +193,7 @@ export class World {
         logger,
         metrics,
         registry,
-        liveRulers: () => [...this.live].sort(),
+        liveRulers: () => this.views.get(id) ?? [...this.live].sort(),
         progressOf: async (peer, tenant) => {
           this.progressCalls++;
           const other = this.processes.get(peer);
@@ -212,6 +216,8 @@ export class World {
       const stored = this.written.get(formatLabels(labels)) ?? new Map<number, Value>();
       this.written.set(formatLabels(labels), stored);
       for (const { timestampMs, value } of samples) {
+        if (this.dropsOutOfOrder && secondOf(timestampMs) < ([...stored.keys()].at(-1) ?? 0))
+          continue;
         if (!stored.has(secondOf(timestampMs))) stored.set(secondOf(timestampMs), value);
       }
     }

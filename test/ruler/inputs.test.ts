@@ -67,14 +67,14 @@ function assertUnbroken(world: World): void {
   assert.deepEqual(seconds(world, "total"), seconds(world, "r").slice(1));
 }
 
-test("a late group waits for its input on another ruler, and asks nothing once on time", async () => {
+test("a late group waits for its input on another ruler, and on time asks once an evaluation", async () => {
   const { world, input, reader } = await afterOutage();
   await startBoth(world, input, reader);
   await world.until(970);
   assertUnbroken(world);
   const asked = world.progressCalls;
   await world.until(1210);
-  assert.equal(world.progressCalls, asked);
+  assert.equal(world.progressCalls - asked, 4);
 });
 
 test("it waits while the owner of its input dies and the next one waits for senders", async () => {
@@ -95,8 +95,9 @@ test("it waits for an input that storage fails for a moment", async () => {
     return [sample({})];
   });
   await world.start(reader);
-  await world.until(970);
+  await world.until(1090);
   assertUnbroken(world);
+  assert.equal(seconds(world, "r").at(-1), 1080);
 });
 
 test("a federated group waits for the rules of its source tenant", async () => {
@@ -225,13 +226,13 @@ test("one time that its input cannot read keeps no alert from starting", async (
 
 test("a group that waits tries a bucket that is down once an interval", async () => {
   const { world, input, reader } = await afterOutage();
-  await startBoth(world, input, reader);
-  world.kill(input);
   const tried: number[] = [];
   world.bucket.put = async (key) => {
     if (key.includes("alerts")) tried.push(now(world));
     throw UNAVAILABLE;
   };
+  await startBoth(world, input, reader);
+  world.kill(input);
   await world.until(970);
   assert.deepEqual(
     tried.filter((second) => second > 880),

@@ -12,13 +12,20 @@ export type Match = Pick<StoredAlert, "labels" | "annotations" | "value">;
 /** How long a resolved alert is sent again. */
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
+function isKeptFiring(alert: StoredAlert, keepFiringForMs: number, timeMs: number): boolean {
+  const sinceMs = alert.keepFiringSinceMs ?? timeMs;
+  return alert.firedAtMs !== undefined && keepFiringForMs > 0 && timeMs - sinceMs < keepFiringForMs;
+}
+
 export class Alerts {
   /** Grows with each change that a next owner must know of. Values and annotations are not such. */
   version = 0;
   readonly #alerts = new Map<string, StoredAlert>();
   readonly #sentAtMs = new WeakMap<StoredAlert, number>();
-  /** Those that a blind evaluation has kept, and no query has returned since. */
-  readonly #held = new WeakSet<StoredAlert>();
+  /** Those that the last result lacked, until `end` or `hold` says what that means. */
+  #absent = new Set<StoredAlert>();
+  /** The first of the latest evaluations that were all incomplete. */
+  #holdingSinceMs: number | undefined;
 
   get all(): readonly StoredAlert[] {
     return [...this.#alerts.values()];
@@ -29,18 +36,8 @@ export class Alerts {
     return this.all.filter(({ resolvedAtMs }) => resolvedAtMs === undefined);
   }
 
-  /** For the rule's limit. Alerts that might have ended long ago must not cost it all the others. */
-  get count(): number {
-    return this.active.filter((alert) => !this.#held.has(alert)).length;
-  }
-
   restore(alerts: readonly StoredAlert[]): void {
     for (const alert of alerts) this.#alerts.set(labelsKey(alert.labels), { ...alert });
-  }
-
-  /** Before a blind evaluation, whatever comes of it. */
-  hold(): void {
-    for (const alert of this.#alerts.values()) this.#held.add(alert);
   }
 
   /** Time that was not evaluated does not count towards `for`. */
@@ -53,10 +50,10 @@ export class Alerts {
   }
 
   /**
-   * Throws an OpError for duplicates, which change nothing. Repeating a time changes nothing either.
-   * `isBlind`: the query may have lacked samples, so firing alerts do not end.
+   * Starts and continues alerts, and ends none. Throws an OpError for duplicates, which change
+   * nothing. Repeating a time changes nothing either.
    */
-  advance(rule: Rule, matches: readonly Match[], timeMs: number, isBlind = false): void {
+  advance(rule: Rule, matches: readonly Match[], timeMs: number): void {
     const present = new Map(matches.map((match) => [labelsKey(match.labels), match]));
     if (present.size < matches.length) {
       const text = "vector contains metrics with the same labelset after applying alert labels";
@@ -66,23 +63,61 @@ export class Alerts {
       const known = this.#alerts.get(key);
       if (known !== undefined && known.resolvedAtMs === undefined) {
         Object.assign(known, match);
-        this.#held.delete(known);
+        this.#setHeld(known, undefined);
         this.#set(known, "keepFiringSinceMs", undefined);
       } else {
         this.#alerts.set(key, { ...match, activeAtMs: timeMs });
         this.version++;
       }
     }
+    this.#absent = new Set();
     for (const [key, alert] of this.#alerts) {
       if (present.has(key)) {
         // A firing alert is pending again if `for` was raised.
         const isDue = timeMs - alert.activeAtMs >= rule.forMs || rule.forMs === 0;
         this.#set(alert, "firedAtMs", isDue ? (alert.firedAtMs ?? timeMs) : undefined);
-      } else if (!this.#outlives(rule, alert, timeMs, isBlind)) {
-        this.#alerts.delete(key);
-        this.version++;
+      } else if (alert.resolvedAtMs === undefined) this.#absent.add(alert);
+      // A long catch-up sends nothing before its end.
+      else if (timeMs - alert.resolvedAtMs > RESOLVED_KEPT_MS && this.#sentAtMs.has(alert)) {
+        this.#forget(alert);
       }
     }
+  }
+
+  /** In place of `advance`, for a result that confirms no alert. */
+  ignoreResult(): void {
+    this.#absent = new Set(this.active);
+  }
+
+  /** The pending and firing alerts that `end` would leave. */
+  remaining({ keepFiringForMs }: Rule, timeMs: number): StoredAlert[] {
+    return this.active.filter(
+      (alert) => !this.#absent.has(alert) || isKeptFiring(alert, keepFiringForMs, timeMs),
+    );
+  }
+
+  /** The last result was complete, so the alerts that it lacked are over. */
+  end({ keepFiringForMs }: Rule, timeMs: number): void {
+    this.#holdingSinceMs = undefined;
+    for (const alert of this.#absent) {
+      if (alert.firedAtMs === undefined) this.#forget(alert);
+      else if (isKeptFiring(alert, keepFiringForMs, timeMs)) {
+        this.#set(alert, "keepFiringSinceMs", alert.keepFiringSinceMs ?? timeMs);
+      } else this.#set(alert, "resolvedAtMs", timeMs);
+    }
+    this.#absent.clear();
+  }
+
+  /** The last result may have lacked samples, so the alerts that it lacked stay. */
+  hold(timeMs: number): void {
+    this.#holdingSinceMs ??= timeMs;
+    for (const alert of this.#absent) {
+      // Or in a long hold, any two spikes would add up to `for`.
+      const isNew = alert.firedAtMs === undefined && alert.activeAtMs > this.#holdingSinceMs;
+      if (isNew) this.#forget(alert);
+      else this.#setHeld(alert, true);
+    }
+    this.#absent.clear();
   }
 
   /** Those that would start no alert. */
@@ -94,11 +129,12 @@ export class Alerts {
   clear(): void {
     if (this.#alerts.size > 0) this.version++;
     this.#alerts.clear();
+    this.#absent.clear();
   }
 
   /** The samples of ALERTS and ALERTS_FOR_STATE. */
-  samples(): Sample[] {
-    return this.active.flatMap(({ labels, firedAtMs, activeAtMs }) => {
+  samples(alerts: readonly StoredAlert[] = this.active): Sample[] {
+    return alerts.flatMap(({ labels, firedAtMs, activeAtMs }) => {
       const state = { name: "alertstate", value: firedAtMs === undefined ? "pending" : "firing" };
       const named = (value: string): Labels => overlaid(labels, [{ name: METRIC_NAME, value }]);
       return [
@@ -109,8 +145,9 @@ export class Alerts {
   }
 
   /** Those that have fired, resolved or not been sent for the resend delay. They count as sent. */
-  takeDue(timeMs: number, resendDelayMs: number): StoredAlert[] {
+  takeDue(timeMs: number, resendDelayMs: number, which: "all" | "repeats"): StoredAlert[] {
     const due = this.all.filter((alert) => {
+      if (which === "repeats" && !this.#sentAtMs.has(alert)) return false;
       const sentAtMs = this.#sentAtMs.get(alert) ?? -Infinity;
       const isClockBack = sentAtMs > timeMs;
       return alert.firedAtMs !== undefined && (sentAtMs + resendDelayMs < timeMs || isClockBack);
@@ -119,18 +156,15 @@ export class Alerts {
     return due;
   }
 
-  /** For an alert that the query no longer returns. False: it is to be forgotten. */
-  #outlives(rule: Rule, alert: StoredAlert, timeMs: number, isBlind: boolean): boolean {
-    if (alert.firedAtMs === undefined) return false;
-    if (alert.resolvedAtMs !== undefined) return timeMs - alert.resolvedAtMs <= RESOLVED_KEPT_MS;
-    if (isBlind) return true;
-    if (rule.keepFiringForMs > 0) {
-      const sinceMs = alert.keepFiringSinceMs ?? timeMs;
-      this.#set(alert, "keepFiringSinceMs", sinceMs);
-      if (timeMs - sinceMs < rule.keepFiringForMs) return true;
-    }
-    this.#set(alert, "resolvedAtMs", timeMs);
-    return true;
+  #forget({ labels }: StoredAlert): void {
+    this.#alerts.delete(labelsKey(labels));
+    this.version++;
+  }
+
+  #setHeld(alert: StoredAlert, isHeld: true | undefined): void {
+    if (alert.isHeld === isHeld) return;
+    alert.isHeld = isHeld;
+    this.version++;
   }
 
   #set(

@@ -16,15 +16,14 @@ export function doubtOf({ mayLackSamples, warnings }: VectorResult): string | un
 }
 
 /** After an outage, senders get this long to deliver the samples that they still hold. */
-export function senderWaitMs(outageMs: number, forGracePeriodMs: number): number {
+function senderWaitMs(outageMs: number, forGracePeriodMs: number): number {
   return Math.min(forGracePeriodMs, outageMs / 4);
 }
 
 /** Twice the time that a group may take to catch up. A rule that is stuck must not stop other groups. */
 const OTHER_GROUP_WAIT_MS_MAX = 2 * 60_000;
-const LONG_GAP_MS = 2 * 60_000;
 export const OTHER_GROUP_POLL_MS = 250;
-export const OTHER_GROUP_POLL_MS_MAX = 4_000;
+const OTHER_GROUP_POLL_MS_MAX = 4_000;
 
 /** An eighth of the wait. Doubling would slow down groups that catch up in step, each waiting for the other's poll. */
 function pollDelayMs(waitedMs: number): number {
@@ -32,21 +31,23 @@ function pollDelayMs(waitedMs: number): number {
   return Math.min(polls * OTHER_GROUP_POLL_MS, OTHER_GROUP_POLL_MS_MAX);
 }
 
+interface Outage {
+  /** Since which evaluation time storage has failed the rule, or no ruler has run it. */
+  readonly sinceMs: number;
+  /** How it last failed. */
+  readonly kind: "unreadable" | "unwritable";
+  /** After this time, readers no longer wait for the rule. */
+  readonly stuckAtMs: number;
+}
+
 export class Backlog {
   /** The first evaluation time that is not done. Undefined: the rule is in step with its group. */
   owedMs: number | undefined;
-  /** Since which evaluation time storage has failed the rule, and how it last did. */
-  outage: { readonly sinceMs: number; readonly kind: "unreadable" | "unwritable" } | undefined;
+  outage: Outage | undefined;
   /** The same for writes alone. Reads may fail and recover meanwhile. */
   unwritableSinceMs: number | undefined;
-  /** The last evaluation time that was too old to be made up, or that lacked an input. */
-  missedMs = -Infinity;
-  /** The end of a long gap in an input, which evaluations that are on time may still meet. */
-  inputGapEndMs = -Infinity;
-  /** The last run of times that were left out, to the time after it. */
-  #leftOut = { fromMs: 0, toMs: 0 };
-  /** The last time of a long run. It is a gap for readers only: the rule's own inputs may be whole. */
-  #unreadMs = -Infinity;
+  /** Storage has recovered from it, but no evaluation has succeeded after the wait for senders. */
+  #recovering: Outage | undefined;
   /** On the monotonic clock. */
   resumeAtMs = -Infinity;
   /** Since when results may have lacked samples, on the monotonic clock. */
@@ -59,34 +60,24 @@ export class Backlog {
   #otherGroupSinceMs: number | undefined;
   /** The same for the present evaluation time alone. */
   #pollingSinceMs: number | undefined;
-  /** Where the present catch-up began. */
-  #lateFromMs: number | undefined;
-  /** Since when every evaluation has followed a gap, on the monotonic clock. */
-  #holdingSinceMs: number | undefined;
 
   /** `nextMs`: the next evaluation time of its group. */
-  progress(name: string, nextMs: number, clock: Clock): RuleProgress {
+  progress(nextMs: number, clock: Clock): Pick<RuleProgress, "owedMs" | "pauseMs" | "isStuck"> {
     return {
-      name,
       owedMs: this.owedMs ?? nextMs,
-      missedMs: Math.max(0, this.missedMs, this.#unreadMs),
       pauseMs: Math.max(0, this.sendersUntilMs - clock.monotonicMs()),
-      isStuck: clock.nowMs() - (this.outage?.sinceMs ?? Infinity) > OTHER_GROUP_WAIT_MS_MAX,
+      isStuck: clock.nowMs() > (this.outage?.stuckAtMs ?? Infinity),
     };
   }
 
-  /**
-   * The input that the evaluation at `timeMs` must wait for, if any. No rule waits
-   * for one that is as far on, so none wait for each other. A rule that goes on inherits their gaps.
-   */
+  /** Which of the inputs that are behind it waits for, if any. */
   awaitedOf(
-    inputs: readonly RuleProgress[],
-    timeMs: number,
+    behind: readonly RuleProgress[],
     clock: Clock,
     forGracePeriodMs: number,
   ): RuleProgress | undefined {
     const nowMs = clock.monotonicMs();
-    const awaited = inputs.filter(({ owedMs, isStuck }) => owedMs < timeMs && !isStuck);
+    const awaited = behind.filter(({ isStuck }) => !isStuck);
     if (awaited.length > 0) {
       this.#otherGroupSinceMs ??= nowMs;
       for (const { pauseMs } of awaited) {
@@ -102,40 +93,12 @@ export class Backlog {
       }
     }
     this.#pollingSinceMs = undefined;
-    // A gap that grows as the rule follows its input is never far ahead of `timeMs`.
-    this.#lateFromMs ??= timeMs;
-    for (const { owedMs, missedMs } of inputs) {
-      const lackedMs = owedMs < timeMs ? timeMs : Math.min(missedMs, timeMs);
-      this.missedMs = Math.max(this.missedMs, lackedMs);
-      // Not the short gaps of a group that is always slow, or alerts would never resolve.
-      if (missedMs - this.#lateFromMs <= LONG_GAP_MS) continue;
-      // The clock of the input's owner may be ahead.
-      this.inputGapEndMs = Math.max(this.inputGapEndMs, Math.min(missedMs, clock.nowMs()));
-    }
     return undefined;
-  }
-
-  /** `doneMs`: where the last owner stopped. With a long interval, a whole gap fits before the next time. */
-  beginCatchUp(doneMs: number): void {
-    this.#lateFromMs = doneMs;
   }
 
   /** The rule has reached the latest evaluation time. */
   endCatchUp(): void {
-    this.#otherGroupSinceMs = this.#lateFromMs = undefined;
-  }
-
-  /** After the clock was set back. */
-  forgetGaps(): void {
-    this.missedMs = this.inputGapEndMs = this.#unreadMs = -Infinity;
-    this.#lateFromMs = undefined;
-  }
-
-  /** For a time that cannot be read. The lookback bridges a short gap, so readers need not know of it. */
-  leaveOut(timeMs: number, intervalMs: number): void {
-    const fromMs = this.#leftOut.toMs === timeMs ? this.#leftOut.fromMs : timeMs;
-    this.#leftOut = { fromMs, toMs: timeMs + intervalMs };
-    if (timeMs + intervalMs - fromMs > LONG_GAP_MS) this.#unreadMs = timeMs;
+    this.#otherGroupSinceMs = undefined;
   }
 
   /** The wait counts towards the grace period, or each rule of a chain would add its own. */
@@ -155,34 +118,40 @@ export class Backlog {
   }
 
   /** Storage has failed the evaluation at `timeMs`. */
-  fail(kind: "unreadable" | "unwritable", timeMs: number, latestMs: number): void {
-    // Reads that have recovered did not end the outage for senders.
-    const sinceMs = this.outage?.sinceMs ?? this.unwritableSinceMs ?? latestMs;
-    this.outage = { sinceMs, kind };
+  fail(kind: Outage["kind"], timeMs: number, latestMs: number): void {
+    const sinceMs = (this.outage ?? this.#recovering)?.sinceMs ?? latestMs;
+    const stuckAtMs =
+      this.outage?.stuckAtMs ?? (this.unwritableSinceMs ?? latestMs) + OTHER_GROUP_WAIT_MS_MAX;
+    this.outage = { sinceMs, kind, stuckAtMs };
     // If the evaluation is late, writes may have been failing ever since its time.
     if (kind === "unwritable") this.unwritableSinceMs ??= Math.min(sinceMs, timeMs);
+  }
+
+  /** Continues an outage of the last owner. Storage has until `dueMs` to start, as after a restart of everything. */
+  inherit(kind: Outage["kind"], sinceMs: number, dueMs: number): void {
+    this.outage = { sinceMs, kind, stuckAtMs: dueMs + OTHER_GROUP_WAIT_MS_MAX };
+    if (kind === "unwritable") this.unwritableSinceMs = sinceMs;
+  }
+
+  /** An evaluation has been read and written. */
+  succeed(): void {
+    this.unwritableSinceMs = this.#recovering = undefined;
+  }
+
+  /** What a next owner must know: a write outage lasts until senders have delivered its backlog. */
+  get undeliveredSinceMs(): number | undefined {
+    const { kind, sinceMs } = this.#recovering ?? {};
+    return this.unwritableSinceMs ?? (kind === "unwritable" ? sinceMs : undefined);
   }
 
   /** An outage shorter than the offset hides no sample from a query. */
   endOutage(clock: Clock, offsetMs: number, forGracePeriodMs: number): void {
     if (this.outage === undefined) return;
     const outageMs = clock.nowMs() - this.outage.sinceMs;
+    this.#recovering = this.outage;
     this.outage = undefined;
     if (outageMs <= offsetMs) return;
     this.resumeAtMs = clock.monotonicMs() + senderWaitMs(outageMs, forGracePeriodMs);
     this.sendersUntilMs = this.resumeAtMs;
-  }
-
-  /** Whether gaps keep alerts firing. A group that is always late may meet one at every evaluation. */
-  holdsAlerts(followsGap: boolean, clock: Clock, toleranceMs: number): boolean {
-    const nowMs = clock.monotonicMs();
-    this.#holdingSinceMs = followsGap ? (this.#holdingSinceMs ?? nowMs) : undefined;
-    return this.#holdingSinceMs !== undefined && nowMs - this.#holdingSinceMs <= toleranceMs;
-  }
-
-  /** Whether a query at this time may lack samples, because writes have been failing since before. */
-  isBlind(queryTimeMs: number, toleranceMs: number): boolean {
-    const sinceMs = queryTimeMs - (this.unwritableSinceMs ?? Infinity);
-    return sinceMs >= 0 && sinceMs <= toleranceMs;
   }
 }

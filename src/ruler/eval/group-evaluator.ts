@@ -1,4 +1,5 @@
 /** Evaluates the rules of one group at given times. When, and who is told, is the runner's matter. */
+import { minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
@@ -11,16 +12,10 @@ import type { Rule } from "../rules/types.ts";
 import type { AlertState } from "../store/state-format.ts";
 import { adoptedAlerts } from "./adopted-alerts.ts";
 import { doubtOf } from "./backlog.ts";
+import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
 import { readsFrom } from "./rule-inputs.ts";
-import {
-  isTransient,
-  LOOKBACK_MS,
-  type Point,
-  type RuleIo,
-  type RuleResult,
-  reasonOf,
-} from "./rule-io.ts";
+import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { type Pace, RuleState, ruleKey } from "./rule-state.ts";
 
 export interface EvaluatorDependencies {
@@ -36,9 +31,15 @@ export interface EvaluatorDependencies {
   readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
-  /** The rules whose series a rule may read, in any group. */
-  readonly inputsOf?: (reader: Rule, plan: GroupPlan) => readonly RuleProgress[];
+  readonly inputsOf?: InputsOf;
 }
+
+/** The rules whose series a rule may read, in any group, with their times as the reader's. */
+export type InputsOf = (
+  reader: Rule,
+  plan: GroupPlan,
+  evaluation: { readonly timeMs: number; readonly isLate: boolean },
+) => readonly RuleProgress[];
 
 export interface Attempt {
   readonly timeMs: number;
@@ -60,8 +61,6 @@ interface Step {
   samples: number;
   fetchedSeries?: number;
   readonly warnings: string[];
-  /** Fails the rule once its alerts are written. */
-  error?: OpError;
 }
 
 /** A group that is still behind after this time cannot catch up, and skips to the present. */
@@ -99,7 +98,12 @@ export class GroupEvaluator {
 
   /** Differs whenever `alertState` has changed in a way that must be stored. */
   get alertsVersion(): string {
-    return `${this.#changes}/${this.#rules.reduce((sum, { alerts }) => sum + alerts.version, 0)}`;
+    const rules = this.#rules.map(({ alerts, gaps }) => `${alerts.version}:${gaps.inputMs}`);
+    return `${this.#changes}/${this.#unwritableSinceMs}/${rules.join()}`;
+  }
+
+  get #unwritableSinceMs(): number {
+    return minOf(this.#rules.map(({ backlog }) => backlog.undeliveredSinceMs ?? Infinity));
   }
 
   /** All series that are not marked stale. */
@@ -124,13 +128,18 @@ export class GroupEvaluator {
   alertState(evaluatedAtMs: number): AlertState {
     const rules = this.#rules
       .filter(({ rule }) => rule.kind === "alert")
-      .map(({ rule: { name, labels }, alerts, alertsAtMs }) => ({
+      .map(({ rule: { name, labels }, alerts, alertsAtMs, gaps }) => ({
         name,
         labels,
         alerts: alerts.all,
         ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
+        ...(gaps.affect(Math.max(0, alertsAtMs)) && {
+          gapMs: gaps.inputMs,
+          heldSinceMs: gaps.metSinceMs,
+        }),
       }));
-    return { evaluatedAtMs, rules };
+    const unwritableSinceMs = this.#unwritableSinceMs;
+    return { evaluatedAtMs, ...(unwritableSinceMs < Infinity && { unwritableSinceMs }), rules };
   }
 
   /**
@@ -141,23 +150,27 @@ export class GroupEvaluator {
     const stored = Map.groupBy(state?.rules ?? [], (rule) => ruleKey({ ...rule, kind: "alert" }));
     for (const one of this.#rules) {
       if (one.rule.kind !== "alert") continue;
-      const { alerts = [], evaluatedAtMs = timeMs } = stored.get(ruleKey(one.rule))?.shift() ?? {};
-      one.alerts.restore(alerts);
+      const {
+        alerts = [],
+        evaluatedAtMs = timeMs,
+        gapMs = -Infinity,
+        heldSinceMs,
+      } = stored.get(ruleKey(one.rule))?.shift() ?? {};
+      const isTooOld = timeMs - evaluatedAtMs > this.#deps.options.forOutageToleranceMs;
+      one.alerts.restore(isTooOld ? [] : alerts);
+      one.gaps.lackInput(gapMs);
+      one.gaps.metSinceMs = heldSinceMs;
       one.alertsAtMs = Math.min(timeMs, Math.max(evaluatedAtMs, doneMs));
       one.series = new Map(one.alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
     }
     this.#isRestored = true;
   }
 
-  /** Learns which series the recording rules wrote at an earlier time, so that they can be marked stale. */
-  async recall(timeMs: number, signal: AbortSignal): Promise<void> {
-    for (const state of this.#rules.filter(({ rule }) => rule.kind === "record")) {
-      // After a failure they end with the lookback instead.
-      const recorded = await this.#peek(state, timeMs, signal).catch(
-        () => new Map<string, Sample>(),
-      );
-      state.series = new Map([...recorded].map(([key, { labels }]) => [key, labels]));
-    }
+  /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
+  giveUp({ gaps }: RuleState, firstMs: number, lastMs: number, why: "slow" | "old"): void {
+    gaps.leaveOut(firstMs, lastMs, this.#plan.intervalMs);
+    // After so long an outage, what the rule reads has the same gap.
+    if (why === "old" && this.#deps.options.maxCatchUpMs > BRIDGED_MS) gaps.lackInput(lastMs);
   }
 
   /** Whether the rule can be read at present. */
@@ -171,11 +184,14 @@ export class GroupEvaluator {
     }
   }
 
-  #peek(state: RuleState, timeMs: number, signal: AbortSignal): Promise<Map<string, Sample>> {
-    return this.#deps.io.inTurn(this.#plan.stored.tenant, signal, async () => {
-      const { samples } = await this.#query(state, timeMs, signal);
-      return await state.record(samples, this.#pace(signal));
-    });
+  /** Learns which series the last owner wrote, so that they can be marked stale. */
+  async #recall(state: RuleState, timeMs: number, signal: AbortSignal): Promise<void> {
+    // After a failure they end with the lookback instead.
+    const recorded = await this.#query(state, timeMs, signal)
+      .then(({ samples }) => state.record(samples, this.#pace(signal)))
+      .catch(() => new Map<string, Sample>());
+    state.series = new Map([...recorded].map(([key, { labels }]) => [key, labels]));
+    state.recallMs = undefined;
   }
 
   async #query(
@@ -208,16 +224,17 @@ export class GroupEvaluator {
       const owed = ({ backlog }: RuleState): number => backlog.owedMs ?? Infinity;
       const timeMs = open.reduce((least, one) => Math.min(least, owed(one)), attempt.timeMs);
       const isLast = timeMs === attempt.timeMs;
-      const isTooOld = timeMs < attempt.latestMs - reachMs || spentMs > CATCH_UP_BUDGET_MS;
+      const isOld = timeMs < attempt.latestMs - reachMs;
+      const isTooOld = isOld || spentMs > CATCH_UP_BUDGET_MS;
       for (const state of open.filter((one) => isLast || owed(one) === timeMs)) {
         const startMs = clock.monotonicMs();
-        const { missedMs } = state.backlog;
+        const { inputMs } = state.gaps;
         if (isTooOld && !isLast) {
-          state.backlog.missedMs = timeMs;
+          this.giveUp(state, timeMs, timeMs, isOld ? "old" : "slow");
           onBehind(timeMs, "missed");
         } else if (!(await this.#settle(state, { ...attempt, timeMs }, held))) {
           // It has not gone on without an input, which may be there at the next attempt.
-          state.backlog.missedMs = missedMs;
+          state.gaps.inputMs = inputMs;
           held.add(state);
           continue;
         }
@@ -243,10 +260,17 @@ export class GroupEvaluator {
     if (rule.kind === "alert" && timeMs <= state.alertsAtMs) return true;
     const endOutage = () => backlog.endOutage(clock, this.#plan.offsetMs, options.forGracePeriodMs);
     const isPaused = (): boolean => clock.monotonicMs() < backlog.resumeAtMs;
-    if (isPaused() || this.#waitsForInput(state, attempt, held)) return false;
+    if (isPaused()) return false;
+    // Before it waits for its inputs, so that they all wait for senders at the same time.
     if (backlog.outage?.kind === "unreadable" && (await this.#isReadable(state, attempt)))
       endOutage();
     if (isPaused()) return false;
+    const retryAtMs = (): number =>
+      clock.monotonicMs() + Math.min(this.#plan.intervalMs, HELD_RETRY_MS);
+    if (this.#waitsForInput(state, attempt, held)) {
+      if (backlog.outage?.kind === "unreadable") backlog.resumeAtMs = retryAtMs();
+      return false;
+    }
     let outcome = await this.#evaluateRule(state, attempt);
     const failsOnlyThen = async (): Promise<boolean> =>
       outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));
@@ -254,19 +278,19 @@ export class GroupEvaluator {
     if (backlog.outage === undefined && (await failsOnlyThen())) {
       outcome = await this.#evaluateRule(state, attempt);
       if (await failsOnlyThen()) {
-        backlog.leaveOut(timeMs, this.#plan.intervalMs);
+        state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
         onBehind(timeMs, "missed");
         return true;
       }
     }
     if (outcome !== "done") backlog.fail(outcome, timeMs, latestMs);
     else {
-      backlog.unwritableSinceMs = undefined;
+      backlog.succeed();
       if (backlog.outage?.kind === "unwritable" || timeMs === latestMs) endOutage();
     }
     // An alert that has been evaluated cannot be evaluated again for the sake of ALERTS.
     if (outcome === "unreadable" || (outcome === "unwritable" && rule.kind === "record")) {
-      backlog.resumeAtMs = clock.monotonicMs() + Math.min(this.#plan.intervalMs, HELD_RETRY_MS);
+      backlog.resumeAtMs = retryAtMs();
       return false;
     }
     if (timeMs < latestMs) onBehind(timeMs, "late");
@@ -274,12 +298,13 @@ export class GroupEvaluator {
   }
 
   /**
-   * A rule would see old samples of an earlier rule that is held, or none. If it is late, the same
-   * goes for any other rule that catches up more slowly.
+   * A rule would see old samples of an earlier rule that is held, or none. The same goes for any
+   * other input that is behind. No rule waits for one that is as far on, so none wait for each
+   * other. A rule that goes on inherits the gaps of its inputs.
    */
   #waitsForInput(state: RuleState, attempt: Attempt, held: Set<RuleState>): boolean {
     const { clock, options, inputsOf } = this.#deps;
-    const { backlog } = state;
+    const { backlog, gaps } = state;
     const { timeMs } = attempt;
     const isLate = timeMs < attempt.latestMs || attempt.isOverdue === true;
     const isRead = (rule: Rule): boolean => readsFrom(state.rule, rule, this.#plan.limits);
@@ -287,9 +312,17 @@ export class GroupEvaluator {
     const own = earlier.find(
       (one) => held.has(one) && (one.backlog.owedMs ?? 0) <= timeMs && isRead(one.rule),
     );
-    const others = own === undefined && isLate ? (inputsOf?.(state.rule, this.#plan) ?? []) : [];
-    const input = own?.rule ?? backlog.awaitedOf(others, timeMs, clock, options.forGracePeriodMs);
+    const inputs =
+      own === undefined ? (inputsOf?.(state.rule, this.#plan, { timeMs, isLate }) ?? []) : [];
+    const behind = inputs.filter(({ owedMs }) => owedMs < timeMs);
+    // Or an input that stays behind would delay every evaluation.
+    const hasGivenUp = !isLate && gaps.inputMs >= timeMs - this.#plan.intervalMs;
+    const input =
+      own?.rule ?? backlog.awaitedOf(hasGivenUp ? [] : behind, clock, options.forGracePeriodMs);
     if (input === undefined) {
+      if (behind.length > 0) gaps.lackInput(timeMs);
+      for (const { missedMs } of inputs) gaps.lackInput(missedMs);
+      state.hasInputs = inputs.length > 0;
       if (timeMs >= attempt.latestMs) backlog.endCatchUp();
       return false;
     }
@@ -334,6 +367,10 @@ export class GroupEvaluator {
       state.isNotifying = hasAlerted || isPassing;
       onRule(state, failure && reasonOf(failure.error));
       if (isPassing) return step.isRead ? "unwritable" : "unreadable";
+      // A timeout is not made up, and is no verdict of the rule either.
+      if (failure !== undefined && reasonOf(failure.error) === "operator") {
+        state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
+      }
       // Only a write shows that writes succeed again, and so that alerts may resolve.
       const isUntried = state.rule.kind === "alert" && !step.isRead;
       return isUntried && state.backlog.unwritableSinceMs !== undefined ? "unwritable" : "done";
@@ -341,21 +378,61 @@ export class GroupEvaluator {
   }
 
   async #run(state: RuleState, attempt: Attempt, step: Step): Promise<void> {
-    const { io } = this.#deps;
-    const { stored, offsetMs, limit } = this.#plan;
-    const { signal } = attempt;
-    const timeMs = attempt.timeMs - offsetMs;
-    const result = await this.#query(state, attempt.timeMs, signal);
+    const { clock, options } = this.#deps;
+    const { offsetMs, limit } = this.#plan;
+    const { timeMs, signal } = attempt;
+    const { rule, alerts } = state;
+    const result = await this.#query(state, timeMs, signal);
     step.fetchedSeries = result.fetchedSeries;
     for (const warning of result.warnings) step.warnings.push(warning);
-    let output: Map<string, Sample>;
-    if (state.rule.kind === "alert") {
-      await this.#alert(state, result.samples, attempt, step);
-      output = new Map(state.alerts.samples().map((sample) => [labelsKey(sample.labels), sample]));
-    } else {
-      output = await state.record(result.samples, this.#pace(signal));
+    if (rule.kind === "record") {
+      if (state.recallMs !== undefined) await this.#recall(state, state.recallMs, signal);
+      const output = await state.record(result.samples, this.#pace(signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
+      return await this.#write(state, output, attempt, step);
     }
+    const isComplete = (write: "failed" | "not failed"): boolean =>
+      state.isComplete({ timeMs, offsetMs }, write, clock.nowMs(), options.forOutageToleranceMs);
+    const mayEnd = isComplete("not failed");
+    // A query such as `a unless b` returns too much where samples are missing.
+    const isOver = limit > 0 && result.samples.length > limit;
+    if (isOver && mayEnd) this.#dropAlerts(state, result.samples.length);
+    if (isOver) alerts.ignoreResult();
+    else await this.#advance(state, result.samples, attempt, step);
+    state.alertsAtMs = timeMs;
+    if (!mayEnd) alerts.hold(timeMs);
+    const remaining = alerts.remaining(rule, timeMs);
+    // Alerts that might have ended long ago must not cost the rule all the others.
+    const count = remaining.filter(({ isHeld }) => isHeld === undefined).length;
+    if (limit > 0 && count > limit) this.#dropAlerts(state, count);
+    const output = new Map(alerts.samples(remaining).map((one) => [labelsKey(one.labels), one]));
+    let hasFailed = false;
+    try {
+      await this.#write(state, output, attempt, step);
+    } catch (error) {
+      hasFailed = isTransient(error) || signal.aborted;
+      throw error;
+    } finally {
+      if (mayEnd && (!hasFailed || isComplete("failed"))) alerts.end(rule, timeMs);
+      else alerts.hold(timeMs);
+    }
+    if (isOver) throw overLimit(limit, result.samples.length, "alerts");
+  }
+
+  #dropAlerts({ alerts }: RuleState, count: number): never {
+    alerts.clear();
+    throw overLimit(this.#plan.limit, count, "alerts");
+  }
+
+  /** Also marks the series stale that the rule no longer has. */
+  async #write(
+    state: RuleState,
+    output: ReadonlyMap<string, Sample>,
+    { timeMs, signal }: Attempt,
+    step: Step,
+  ): Promise<void> {
+    const { io } = this.#deps;
+    const { stored, offsetMs } = this.#plan;
     step.isRead = true;
     step.samples = output.size;
     const points: Point[] = [...output.values()];
@@ -366,7 +443,7 @@ export class GroupEvaluator {
     for (const [key, { labels }] of output) series.set(key, labels);
     signal.throwIfAborted();
     try {
-      for (const warning of await io.write(stored.tenant, points, timeMs))
+      for (const warning of await io.write(stored.tenant, points, timeMs - offsetMs))
         step.warnings.push(warning);
     } catch (error) {
       // Some samples may be stored, and some stale markers not.
@@ -375,39 +452,18 @@ export class GroupEvaluator {
     } finally {
       state.series = series;
     }
-    if (step.error !== undefined) throw step.error;
   }
 
-  async #alert(
+  async #advance(
     state: RuleState,
     samples: readonly Sample[],
     attempt: Attempt,
     step: Step,
   ): Promise<void> {
-    const { io, clock, options } = this.#deps;
-    const { externalUrl, forOutageToleranceMs: toleranceMs } = options;
-    const { stored, limit, externalLabels, offsetMs } = this.#plan;
+    const { io, options } = this.#deps;
+    const { externalUrl } = options;
+    const { stored, externalLabels } = this.#plan;
     const { timeMs, signal } = attempt;
-    // Recording rules have missed the same times, so their series are only beginning again.
-    const { missedMs, inputGapEndMs } = state.backlog;
-    const heedsMissed = timeMs < attempt.latestMs || missedMs === timeMs;
-    const gapEndMs = Math.max(inputGapEndMs, heedsMissed ? missedMs : -Infinity);
-    const followsGap = timeMs - gapEndMs <= LOOKBACK_MS;
-    const isHeld = state.backlog.holdsAlerts(followsGap, clock, toleranceMs);
-    const isBlind = isHeld || state.backlog.isBlind(timeMs - offsetMs, toleranceMs);
-    if (isBlind) state.alerts.hold();
-    // A query such as `a unless b` returns too much where samples are missing.
-    if (isBlind && limit > 0 && samples.length > limit) {
-      step.error = overLimit(limit, samples.length, "alerts");
-      state.alertsAtMs = timeMs;
-      return;
-    }
-    const checkLimit = (count: number): void => {
-      if (limit === 0 || count <= limit) return;
-      state.alerts.clear();
-      throw overLimit(limit, count, "alerts");
-    };
-    checkLimit(samples.length);
     const query = async (expr: string): Promise<readonly Sample[]> =>
       (await io.query(stored, { query: expr, timeMs }, signal)).samples;
     const matches = await state.match(
@@ -420,17 +476,11 @@ export class GroupEvaluator {
       state.alerts.restore(await adoptedAlerts(io, this.#plan, state.rule, matches, attempt));
     }
     signal.throwIfAborted();
+    // `absent` would fire on recorded series that are only beginning again.
+    const { gaps, hasInputs, alerts } = state;
     const isResuming =
-      timeMs < attempt.latestMs && timeMs > missedMs && timeMs - missedMs <= LOOKBACK_MS;
-    const mayStart = !isResuming || !this.#deps.inputsOf?.(state.rule, this.#plan).length;
-    state.alerts.advance(
-      state.rule,
-      mayStart ? matches : state.alerts.continued(matches),
-      timeMs,
-      isBlind,
-    );
-    state.alertsAtMs = timeMs;
-    checkLimit(state.alerts.count);
+      hasInputs && timeMs < attempt.latestMs && timeMs > gaps.inputMs && gaps.affect(timeMs);
+    alerts.advance(state.rule, isResuming ? alerts.continued(matches) : matches, timeMs);
   }
 
   async #markOrphans(timeMs: number): Promise<void> {

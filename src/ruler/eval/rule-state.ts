@@ -7,6 +7,7 @@ import { compileTemplate } from "../template/template.ts";
 import type { AlertTemplate, TemplateContext } from "../template/types.ts";
 import { Alerts, type Match } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
+import { Gaps } from "./gaps.ts";
 import { labelsKey, merged, overlaid } from "./label-sets.ts";
 
 export interface Outcome {
@@ -32,6 +33,11 @@ export class RuleState {
   /** Empty for a recording rule. */
   readonly alerts = new Alerts();
   readonly backlog = new Backlog();
+  gaps: Gaps = new Gaps();
+  /** Whether it reads the series of any rule. */
+  hasInputs = false;
+  /** The time that the last owner evaluated last, until `series` has what it wrote. */
+  recallMs: number | undefined;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
   /** Undefined before the first evaluation. */
@@ -44,6 +50,24 @@ export class RuleState {
 
   constructor(rule: Rule) {
     this.rule = rule;
+  }
+
+  /**
+   * Whether the query of an evaluation had all its samples, as far as the ruler can know. Only such
+   * an evaluation ends alerts. No cause holds them for longer than the tolerance.
+   */
+  isComplete(
+    { timeMs, offsetMs }: { readonly timeMs: number; readonly offsetMs: number },
+    write: "failed" | "not failed",
+    nowMs: number,
+    toleranceMs: number,
+  ): boolean {
+    const { gaps } = this;
+    gaps.metSinceMs = gaps.affect(timeMs) ? (gaps.metSinceMs ?? nowMs) : undefined;
+    if (nowMs - (gaps.metSinceMs ?? -Infinity) <= toleranceMs) return false;
+    // Senders cannot write if the rule cannot, and a write that fails does not say since when.
+    const unwritableMs = timeMs - offsetMs - (this.backlog.unwritableSinceMs ?? Infinity);
+    return unwritableMs > toleranceMs || (unwritableMs < 0 && write !== "failed");
   }
 
   /** The samples that a recording rule writes, by `labelsKey`. */

@@ -12,10 +12,14 @@ export interface StoredAlert {
   firedAtMs?: number | undefined;
   resolvedAtMs?: number | undefined;
   keepFiringSinceMs?: number | undefined;
+  /** An incomplete evaluation has kept it, and no query has returned it since. */
+  isHeld?: true | undefined;
 }
 
 export interface AlertState {
   readonly evaluatedAtMs: number;
+  /** The start of a write outage whose backlog senders may still hold. */
+  readonly unwritableSinceMs?: number | undefined;
   /** Every alerting rule of the group, in order. */
   readonly rules: readonly {
     readonly name: string;
@@ -23,6 +27,10 @@ export interface AlertState {
     readonly alerts: readonly StoredAlert[];
     /** Only if the rule is behind the others. */
     readonly evaluatedAtMs?: number | undefined;
+    /** The last time for which its inputs lack samples, while that holds its alerts. */
+    readonly gapMs?: number | undefined;
+    /** Since when gaps have held them. */
+    readonly heldSinceMs?: number | undefined;
   }[];
 }
 
@@ -35,6 +43,7 @@ const time = z.int();
 const alertState = z.object({
   version: z.literal(1),
   evaluatedAtMs: time,
+  unwritableSinceMs: time.optional(),
   rules: z.array(
     z.object({
       name: z.string(),
@@ -48,9 +57,12 @@ const alertState = z.object({
           firedAtMs: time.optional(),
           resolvedAtMs: time.optional(),
           keepFiringSinceMs: time.optional(),
+          isHeld: z.literal(true).optional(),
         }),
       ),
       evaluatedAtMs: time.optional(),
+      gapMs: time.optional(),
+      heldSinceMs: time.optional(),
     }),
   ),
 });
@@ -63,8 +75,8 @@ export function encodeAlertState(state: AlertState): Uint8Array {
 
 /** The decoders throw an Error on anything else than this version's JSON. */
 export function decodeAlertState(bytes: Uint8Array): AlertState {
-  const { evaluatedAtMs, rules } = alertState.parse(JSON.parse(new TextDecoder().decode(bytes)));
-  return { evaluatedAtMs, rules };
+  const { version: _, ...state } = alertState.parse(JSON.parse(new TextDecoder().decode(bytes)));
+  return state;
 }
 
 export function encodeProgress(groups: Progress): Uint8Array {

@@ -1,0 +1,40 @@
+/**
+ * Where the series that a rule reads and writes lack samples because rules were not evaluated.
+ * Times are evaluation times of the rule.
+ */
+import { LOOKBACK_MS } from "./rule-io.ts";
+
+/** The lookback bridges a gap of up to this. Groups that are always slow have such gaps all the time. */
+export const BRIDGED_MS: number = 2 * 60_000;
+
+export class Gaps {
+  /** The last time for which the rule's inputs lack samples. */
+  inputMs = -Infinity;
+  /** Since when every evaluation has met a gap, on the wall clock. */
+  metSinceMs: number | undefined;
+  /** The last run of times that were left out, to the time after it. */
+  #leftOut = { fromMs: 0, toMs: 0 };
+  /** The last time of a run that is not bridged. */
+  #leftOutMs = -Infinity;
+
+  /** The last time for which the rule's own series may lack samples. */
+  get outputMs(): number {
+    return Math.max(this.inputMs, this.#leftOutMs);
+  }
+
+  lackInput(timeMs: number): void {
+    this.inputMs = Math.max(this.inputMs, timeMs);
+  }
+
+  /** The times from `firstMs` to `lastMs` have no result. That says nothing about the inputs. */
+  leaveOut(firstMs: number, lastMs: number, intervalMs: number): void {
+    const fromMs = this.#leftOut.toMs === firstMs ? this.#leftOut.fromMs : firstMs;
+    this.#leftOut = { fromMs, toMs: lastMs + intervalMs };
+    if (lastMs + intervalMs - fromMs > BRIDGED_MS) this.#leftOutMs = lastMs;
+  }
+
+  /** Whether a query at this time may look back into a gap. */
+  affect(timeMs: number): boolean {
+    return timeMs - this.inputMs <= LOOKBACK_MS;
+  }
+}

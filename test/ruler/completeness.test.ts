@@ -1,0 +1,138 @@
+/** Only an evaluation with complete inputs ends an alert. These are the cases that model.test.ts draws rarely or never. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
+
+const ONE = [sample({})];
+const now = (world: World) => secondOf(world.clock.nowMs());
+const starts = (world: World) => [...new Set(world.sent.map((one) => secondOf(one.startsAtMs)))];
+const ends = (world: World) => [
+  ...new Set(
+    world.sent.flatMap((one) =>
+      secondOf(one.endsAtMs) <= one.second ? secondOf(one.endsAtMs) : [],
+    ),
+  ),
+];
+
+/** The alert `A` on `up`, which returns what `script` says, until second 150. */
+async function withAlert(
+  script: (at: number, now: number) => typeof ONE,
+  rule = {},
+  group = {},
+): Promise<World> {
+  const world = new World();
+  world.scripts.set("up", (at) => script(at, now(world)));
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up", ...rule }], { interval: "1m", ...group });
+  await world.until(150);
+  return world;
+}
+
+async function restart(world: World, from: number, to = from, options = {}): Promise<void> {
+  await world.until(from);
+  await world.stop("a");
+  await world.until(to);
+  await world.start("a", options);
+}
+
+test("the first evaluation of a write outage resolves no alert", async () => {
+  const world = await withAlert((at, now) => (at < 150 || now > 400 ? ONE : []));
+  world.writeFault = UNAVAILABLE;
+  await world.until(390);
+  world.writeFault = undefined;
+  await world.until(700);
+  assert.deepEqual([starts(world), ends(world)], [[60], []]);
+});
+
+test("a pending alert keeps its activeAt over a write outage", async () => {
+  const world = await withAlert((at, now) => (at < 240 || now > 400 ? ONE : []), { for: "10m" });
+  world.writeFault = UNAVAILABLE;
+  await world.until(390);
+  world.writeFault = undefined;
+  await world.until(700);
+  assert.deepEqual(starts(world), [660]);
+});
+
+test("two spikes during a hold do not add up to `for`", async () => {
+  const rule = { for: "3m" };
+  const world = await withAlert(
+    (at) => [sample({ i: "steady" }), ...(at === 300 || at === 600 ? ONE : [])],
+    rule,
+  );
+  world.writeFault = UNAVAILABLE;
+  await world.until(700);
+  assert.deepEqual(starts(world), [240]);
+});
+
+test("a next owner waits for the senders that the last one was waiting for", async () => {
+  const world = await withAlert((at, now) => (at < 240 || now > 880 ? ONE : []));
+  world.writeFault = UNAVAILABLE;
+  await world.until(770);
+  world.writeFault = undefined;
+  await restart(world, 790);
+  await world.until(1200);
+  assert.deepEqual([starts(world), ends(world)], [[60], []]);
+});
+
+test("an outage is measured from its start if writes fail only after reads have recovered", async () => {
+  const world = new World();
+  world.scripts.set("up", (at) => {
+    if (now(world) > 150 && now(world) < 700) throw UNAVAILABLE;
+    return at < 240 || now(world) > 950 ? ONE : [];
+  });
+  await world.start("a");
+  await world.put([{ record: "r", expr: "up" }], { interval: "1m" });
+  await world.until(150);
+  world.writeFault = UNAVAILABLE;
+  await world.until(850);
+  world.writeFault = undefined;
+  await world.until(1030);
+  const everyMinute = Array.from({ length: 17 }, (_, at) => [60 + 60 * at, 1]);
+  assert.deepEqual(world.samples("r"), everyMinute);
+});
+
+test("a next owner keeps alerts whose rule has been unreadable for longer than the catch-up", async () => {
+  const world = await withAlert((_, now) => {
+    if (now > 150 && now < 2700) throw UNAVAILABLE;
+    return ONE;
+  });
+  await restart(world, 2600);
+  await world.until(3000);
+  assert.deepEqual([starts(world), ends(world)], [[60], []]);
+});
+
+test("an alert that ended early in a long catch-up is sent as resolved", async () => {
+  const world = await withAlert((at, now) => {
+    if (now > 150 && now < 1500) throw UNAVAILABLE;
+    return at < 240 ? ONE : [];
+  });
+  await world.until(1700);
+  assert.deepEqual(ends(world), [240]);
+});
+
+test("a next owner knows of a gap, and which alerts it holds beyond the limit", async () => {
+  const names = (at: number) => (at < 150 ? ["same", "old"] : at === 780 ? [] : ["same", "new"]);
+  const world = await withAlert(
+    (at) => names(at).map((i) => sample({ i })),
+    { keep_firing_for: "2m" },
+    { limit: 2 },
+  );
+  await restart(world, 150, 630, { maxCatchUpMs: 180_000 });
+  await restart(world, 770);
+  await restart(world, 850);
+  await world.until(1100);
+  assert.deepEqual([starts(world), ends(world)], [[60, 540], [960]]);
+});
+
+test("restarts do not renew the tolerance for an input that never recovers", async () => {
+  const world = new World();
+  const options = { forOutageToleranceMs: 900_000 };
+  world.scripts.set("up", () => Promise.reject(UNAVAILABLE));
+  world.scripts.set("r", (at) => (at < 400 ? ONE : []));
+  await world.start("a", options);
+  await world.put([{ record: "r", expr: "up" }], { interval: "1m", name: "input" });
+  await world.put([{ alert: "A", expr: "r" }], { interval: "1m" });
+  await restart(world, 610, 610, options);
+  await world.until(1300);
+  assert.deepEqual(ends(world), [1200]);
+});

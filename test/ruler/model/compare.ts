@@ -1,0 +1,146 @@
+/** How a run with faults may differ from the same run without them (docs/ruler.md#failures). */
+import { labelValue } from "../../../src/model/labels.ts";
+import { START_MS, secondOf, type World } from "../fixture.ts";
+import { backlogOf, END, type Faults, type Setup, type Span } from "./scenario.ts";
+
+/** A reader that is on time may see another group's series this late, or a late one this early. */
+const SLACK: Readonly<Record<string, number>> = { Direct: 0, Same: 0, Other: 180, Chained: 360 };
+/** The wait for senders and for inputs, the hold after a gap, and keep_firing_for. */
+const RECOVERY = 120 + 120 + 300 + 120 + 60;
+/** The longest query offset and interval. */
+const OFFSET = 420 + 60;
+
+interface History {
+  readonly starts: Set<number>;
+  readonly actives: Set<number>;
+  /** Of resolved notifications. */
+  readonly ends: Set<number>;
+  /** When it was first sent as resolved. */
+  resolvedAt?: number;
+  /** When Alertmanager gave it up because it was not sent again. */
+  readonly expiries: number[];
+  validUntil?: number | undefined;
+}
+
+function newHistory(world: World, name: string, i: string): History {
+  const states = world.samples(`ALERTS_FOR_STATE{alertname="${name}", i="${i}"}`);
+  const actives = states.flatMap(([, at]) => (typeof at === "number" ? at - START_MS / 1000 : []));
+  return { starts: new Set(), actives: new Set(actives), ends: new Set(), expiries: [] };
+}
+
+/** By alert name and series. */
+function historiesOf(world: World): Map<string, History> {
+  const histories = new Map<string, History>();
+  for (const { labels, startsAtMs, endsAtMs, second } of world.sent) {
+    const [name, i] = [labelValue(labels, "alertname"), labelValue(labels, "i")];
+    const history = histories.get(`${name} ${i}`) ?? newHistory(world, name, i);
+    histories.set(`${name} ${i}`, history);
+    const isResolved = secondOf(endsAtMs) <= second;
+    history.starts.add(secondOf(startsAtMs));
+    if (history.validUntil !== undefined && history.validUntil < second) {
+      history.expiries.push(history.validUntil);
+    }
+    history.validUntil = isResolved ? undefined : secondOf(endsAtMs);
+    if (!isResolved) continue;
+    history.ends.add(secondOf(endsAtMs));
+    history.resolvedAt ??= second;
+  }
+  return histories;
+}
+
+/** The outages in which evaluations are given up, or made without their inputs. */
+function lossesOf({ maxCatchUp }: Setup, { outages, events }: Faults, rule: string): Span[] {
+  const readsOtherGroup = ["Other", "Chained", "m"].includes(rule);
+  return outages.flatMap((outage) => {
+    const { kind, from, to } = outage;
+    const isLong = to - from > maxCatchUp - 300;
+    const isLoss = {
+      reads: isLong,
+      down: isLong,
+      writes: isLong || rule !== "r",
+      both: isLong || rule !== "r",
+      input: rule !== "Direct" && (isLong || readsOtherGroup),
+      timeout: rule !== "Direct",
+      // A next owner may not catch up within its budget.
+      slow: rule !== "Direct" && events.some((one) => from - 60 <= one.to && one.from <= to),
+      crawl: rule !== "Direct",
+    }[kind];
+    return isLoss ? { from, to: backlogOf(outage)?.to ?? to } : [];
+  });
+}
+
+function alertFaults(setup: Setup, faults: Faults, expected: World, actual: World): string[] {
+  const found: string[] = [];
+  const [wanted, seen] = [historiesOf(expected), historiesOf(actual)];
+  for (const key of seen.keys()) if (!wanted.has(key)) found.push(`false alert: ${key}`);
+  for (const [key, want] of wanted) {
+    const name = key.split(" ")[0] ?? "";
+    const slack = SLACK[name] ?? 0;
+    const [[start = 0], [active = 0], [end = Infinity]] = [want.starts, want.actives, want.ends];
+    const losses = lossesOf(setup, faults, name);
+    const lossIn = (first: number, last: number): Span | undefined =>
+      losses.findLast(({ from, to }) => from <= last + slack && first - OFFSET <= to + RECOVERY);
+    const got = seen.get(key);
+    const report = (kind: string, text: unknown) => found.push(`${kind}: ${key}, ${String(text)}`);
+    if (got === undefined) {
+      if (lossIn(active, start) === undefined) report("never sent", start);
+      continue;
+    }
+    const differs = (times: Set<number>, time: number): boolean =>
+      [...times].some((one) => Math.abs(one - time) > slack);
+    if (got.starts.size > 1) report("started twice", [...got.starts]);
+    // Evaluations that a new owner cannot make up do not count towards `for`.
+    const mayShift = faults.outages.some(
+      ({ from, to }) => to - from > setup.maxCatchUp - 300 && active <= to && from <= start + slack,
+    );
+    if (got.actives.size > 1 && !mayShift) report("became active twice", [...got.actives]);
+    if (lossIn(active, start) === undefined) {
+      if (differs(got.starts, start)) report("startsAt", `${[...got.starts]} for ${start}`);
+      if (differs(got.actives, active)) report("activeAt", `${[...got.actives]} for ${active}`);
+    }
+    const early = [...got.ends].find((one) => one < end - slack);
+    if (early !== undefined) report("false resolve", `${early} for ${end}`);
+    const isDown = (at: number): boolean =>
+      faults.outages.some(({ kind, from, to }) => kind === "down" && from <= at && at <= to);
+    const expiry = got.expiries.find((at) => at < end && !isDown(at));
+    if (expiry !== undefined) report("expired", expiry);
+    if (end === Infinity) {
+      if (!((got.validUntil ?? 0) > END)) report("not firing", got.validUntil);
+      continue;
+    }
+    if (lossIn(end - 120, end) === undefined && differs(got.ends, end)) {
+      report("endsAt", `${[...got.ends]} for ${end}`);
+    }
+    // An outage that begins before the last one is overcome prolongs the wait.
+    const due = faults.outages.reduce(
+      (at, { from, to }) => (from <= at ? Math.max(at, to + OFFSET + RECOVERY) : at),
+      end + slack + 60,
+    );
+    if ((got.resolvedAt ?? END) > due) report("resolved late", `${got.resolvedAt} for ${end}`);
+  }
+  return found;
+}
+
+/** Of `m` only the series that always exists: it reads another group. */
+function recordFaults(setup: Setup, faults: Faults, expected: World, actual: World): string[] {
+  return [...expected.written].flatMap(([series, samples]) => {
+    if (!series.startsWith("r{") && series !== 'm{i="always"}') return [];
+    const losses = lossesOf(setup, faults, series[0] ?? "");
+    const isOwed = (at: number): boolean =>
+      at < END - 300 && !losses.some(({ from, to }) => from - 120 <= at && at <= to + 240);
+    const got = actual.written.get(series);
+    const wrong = [...samples].find(
+      ([at, value]) => at > 300 && isOwed(at) && got?.get(at) !== value,
+    );
+    return wrong ? `gap: ${series} has ${String(got?.get(wrong[0]))} for ${wrong.join(": ")}` : [];
+  });
+}
+
+export function differences(
+  setup: Setup,
+  faults: Faults,
+  expected: World,
+  actual: World,
+): string[] {
+  return [alertFaults, recordFaults].flatMap((check) => check(setup, faults, expected, actual));
+}
