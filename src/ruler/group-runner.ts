@@ -183,13 +183,15 @@ export class GroupRunner {
     // Senders may not have delivered either. Rules would take the samples that they hold for absent.
     const sinceMs = doneMs + plan.intervalMs;
     const isOutage = nowMs - sinceMs > plan.offsetMs + OUTAGE_MS;
-    const unwritableSinceMs = isCurrent ? alerts?.unwritableSinceMs : undefined;
+    const outage = isCurrent ? alerts?.outage : undefined;
     const dueMs = nowMs + this.#options.forGracePeriodMs;
     for (const one of this.evaluator.rules) {
       one.recallMs = evaluationTimeMs(plan, doneMs);
-      if (unwritableSinceMs !== undefined)
-        one.backlog.inherit("unwritable", unwritableSinceMs, dueMs);
-      else if (isOutage) one.backlog.inherit("unreadable", sinceMs, dueMs);
+      one.gaps.takeOver(one.recallMs + plan.intervalMs);
+      // If writes have recovered, only the wait for senders is left.
+      const kind = outage?.isUnwritable === true ? "unwritable" : "unreadable";
+      if (outage !== undefined || isOutage)
+        one.backlog.inherit(kind, outage?.sinceMs ?? sinceMs, dueMs);
     }
     this.#notify();
   }
@@ -308,7 +310,9 @@ export class GroupRunner {
     if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
     const state = this.evaluator.alertState(timeMs);
     // While progress is held back, only this time keeps a next owner from repeating ended alerts.
-    const isKept = (before.hasAlerts && behind.length > 0) || state.unwritableSinceMs !== undefined;
+    const isKept =
+      (before.hasAlerts && (behind.length > 0 || state.outage !== undefined)) ||
+      state.outage?.isUnwritable === true;
     const alerts = isKept || state.rules.some((one) => one.alerts.length > 0) ? state : undefined;
     if (alerts !== undefined || before.hasAlerts) {
       // A write that fails may still have happened.

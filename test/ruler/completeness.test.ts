@@ -1,4 +1,4 @@
-/** Only an evaluation with complete inputs ends an alert. These are the cases that model.test.ts draws rarely or never. */
+/** When alerts are held: the cases that model.test.ts draws rarely or never. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
@@ -135,4 +135,49 @@ test("restarts do not renew the tolerance for an input that never recovers", asy
   await restart(world, 610, 610, options);
   await world.until(1300);
   assert.deepEqual(ends(world), [1200]);
+});
+
+test("writes that fail every other time hold an alert for no longer than the tolerance", async () => {
+  const world = await withAlert(() => ONE);
+  world.scripts.set("up", (at) => {
+    world.writeFault = at % 120 === 60 ? UNAVAILABLE : undefined;
+    return [];
+  });
+  await world.until(6000);
+  const resolvedAt = world.sent.find((one) => secondOf(one.endsAtMs) <= one.second)?.second ?? 0;
+  // The hold begins at 180, and the evaluation that ends it may wait for senders.
+  assert.ok(resolvedAt > 180 + 3600 && resolvedAt <= 180 + 3600 + 60 + 120, String(resolvedAt));
+});
+
+test("a rule with nothing to write learns from its group that an inherited outage is over", async () => {
+  const world = new World();
+  world.scripts.set("up", () => ONE);
+  world.scripts.set("busy or idle", (at) => (at < 1200 ? ONE : []));
+  await world.start("a");
+  const inputs = [
+    { record: "idle", expr: "none" },
+    { record: "busy", expr: "up" },
+  ];
+  await world.put(inputs, { interval: "1m", name: "input" });
+  await world.put([{ alert: "A", expr: "busy or idle" }], { interval: "1m" });
+  await world.until(150);
+  world.writeFault = UNAVAILABLE;
+  await restart(world, 400);
+  await world.until(500);
+  world.writeFault = undefined;
+  await world.until(1300);
+  assert.deepEqual(ends(world), [1200]);
+});
+
+test("a hold that an owner with a fast clock began lasts no longer than the tolerance", async () => {
+  const world = new World();
+  const options = { forOutageToleranceMs: 600_000 };
+  world.scripts.set("up", () => (now(world) < 150 ? ONE : []));
+  await world.start("a", { ...options, skewMs: 86_400_000 });
+  await world.put([{ alert: "A", expr: "up" }], { interval: "1m" });
+  await world.until(150);
+  world.writeFault = UNAVAILABLE;
+  await restart(world, 250, 250, options);
+  await world.until(1100);
+  assert.deepEqual(ends(world), [960]);
 });

@@ -158,8 +158,10 @@ export class World {
         queries: {
           vector: async (tenant, { query, timeMs }) => {
             this.queries.push({ tenant, query, second: secondOf(timeMs), by: id });
+            const samples = (await this.scripts.get(query)?.(secondOf(timeMs))) ?? [];
+            if (process.isKilled) await new Promise(() => undefined);
             return {
-              samples: (await this.scripts.get(query)?.(secondOf(timeMs))) ?? [],
+              samples,
               warnings: this.isIncomplete() ? [this.warning] : [],
               mayLackSamples: this.isIncomplete(),
             };

@@ -100,6 +100,9 @@ test("the stored formats are those of the fixtures", () => {
   const state = decodeAlertState(fixture("alerts-v1.txt"));
   assert.equal(state.rules[0]?.alerts[0]?.keepFiringSinceMs, 1_700_000_500_000);
   assert.deepEqual(Buffer.from(encodeAlertState(state)), fixture("alerts-v1.txt"));
+  const held = decodeAlertState(fixture("alerts-v1-held.txt"));
+  assert.deepEqual(held.outage, { sinceMs: 1_700_000_440_000, isUnwritable: true });
+  assert.deepEqual(Buffer.from(encodeAlertState(held)), fixture("alerts-v1-held.txt"));
   const progress = decodeProgress(fixture("progress-v1.txt"));
   assert.deepEqual([...progress], [[storedGroup("t", "ns", FULL).id, 1_700_000_510_000]]);
   assert.deepEqual(Buffer.from(encodeProgress(progress)), fixture("progress-v1.txt"));

@@ -138,10 +138,9 @@ export class Backlog {
     this.unwritableSinceMs = this.#recovering = undefined;
   }
 
-  /** What a next owner must know: a write outage lasts until senders have delivered its backlog. */
+  /** What a next owner must know: an outage lasts until senders have delivered its backlog. */
   get undeliveredSinceMs(): number | undefined {
-    const { kind, sinceMs } = this.#recovering ?? {};
-    return this.unwritableSinceMs ?? (kind === "unwritable" ? sinceMs : undefined);
+    return this.unwritableSinceMs ?? this.#recovering?.sinceMs;
   }
 
   /** An outage shorter than the offset hides no sample from a query. */

@@ -10,8 +10,6 @@ export const BRIDGED_MS: number = 2 * 60_000;
 export class Gaps {
   /** The last time for which the rule's inputs lack samples. */
   inputMs = -Infinity;
-  /** Since when every evaluation has met a gap, on the wall clock. */
-  metSinceMs: number | undefined;
   /** The last run of times that were left out, to the time after it. */
   #leftOut = { fromMs: 0, toMs: 0 };
   /** The last time of a run that is not bridged. */
@@ -31,6 +29,11 @@ export class Gaps {
     const fromMs = this.#leftOut.toMs === firstMs ? this.#leftOut.fromMs : firstMs;
     this.#leftOut = { fromMs, toMs: lastMs + intervalMs };
     if (lastMs + intervalMs - fromMs > BRIDGED_MS) this.#leftOutMs = lastMs;
+  }
+
+  /** A run that begins with the first time of a new owner may have begun long before. */
+  takeOver(firstMs: number): void {
+    this.#leftOut = { fromMs: -Infinity, toMs: firstMs };
   }
 
   /** Whether a query at this time may look back into a gap. */

@@ -52,8 +52,8 @@ export interface Attempt {
   readonly shouldRetry: (timeMs: number) => Promise<boolean>;
 }
 
-/** Other than "done": storage failed the rule, or is not known to have recovered. */
-type Outcome = "done" | "unreadable" | "unwritable";
+/** "untried": nothing was written, so a write outage may go on. The others: storage failed the rule. */
+type Outcome = "done" | "untried" | "unreadable" | "unwritable";
 
 /** What one attempt at a rule has come to so far. */
 interface Step {
@@ -76,6 +76,8 @@ export class GroupEvaluator {
   #orphans: readonly Labels[] = [];
   #changes = 0;
   #isRestored = false;
+  /** Whether the last write of any of its rules succeeded. */
+  #isWritable = false;
 
   constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
     this.#plan = plan;
@@ -98,12 +100,19 @@ export class GroupEvaluator {
 
   /** Differs whenever `alertState` has changed in a way that must be stored. */
   get alertsVersion(): string {
-    const rules = this.#rules.map(({ alerts, gaps }) => `${alerts.version}:${gaps.inputMs}`);
-    return `${this.#changes}/${this.#unwritableSinceMs}/${rules.join()}`;
+    const rules = this.#rules.map(
+      ({ alerts, gaps, heldSinceMs }) => `${alerts.version}:${gaps.inputMs}:${heldSinceMs}`,
+    );
+    return `${this.#changes}/${JSON.stringify(this.#outage)}/${rules.join()}`;
   }
 
-  get #unwritableSinceMs(): number {
-    return minOf(this.#rules.map(({ backlog }) => backlog.undeliveredSinceMs ?? Infinity));
+  get #outage(): AlertState["outage"] {
+    const sinceMs = minOf(this.#rules.map(({ backlog }) => backlog.undeliveredSinceMs ?? Infinity));
+    if (sinceMs === Infinity) return undefined;
+    return {
+      sinceMs,
+      isUnwritable: this.#rules.some(({ backlog }) => backlog.unwritableSinceMs !== undefined),
+    };
   }
 
   /** All series that are not marked stale. */
@@ -128,18 +137,15 @@ export class GroupEvaluator {
   alertState(evaluatedAtMs: number): AlertState {
     const rules = this.#rules
       .filter(({ rule }) => rule.kind === "alert")
-      .map(({ rule: { name, labels }, alerts, alertsAtMs, gaps }) => ({
+      .map(({ rule: { name, labels }, alerts, alertsAtMs, gaps, heldSinceMs }) => ({
         name,
         labels,
         alerts: alerts.all,
         ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
-        ...(gaps.affect(Math.max(0, alertsAtMs)) && {
-          gapMs: gaps.inputMs,
-          heldSinceMs: gaps.metSinceMs,
-        }),
+        ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
+        heldSinceMs,
       }));
-    const unwritableSinceMs = this.#unwritableSinceMs;
-    return { evaluatedAtMs, ...(unwritableSinceMs < Infinity && { unwritableSinceMs }), rules };
+    return { evaluatedAtMs, outage: this.#outage, rules };
   }
 
   /**
@@ -159,7 +165,7 @@ export class GroupEvaluator {
       const isTooOld = timeMs - evaluatedAtMs > this.#deps.options.forOutageToleranceMs;
       one.alerts.restore(isTooOld ? [] : alerts);
       one.gaps.lackInput(gapMs);
-      one.gaps.metSinceMs = heldSinceMs;
+      one.heldSinceMs = heldSinceMs;
       one.alertsAtMs = Math.min(timeMs, Math.max(evaluatedAtMs, doneMs));
       one.series = new Map(one.alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
     }
@@ -167,10 +173,12 @@ export class GroupEvaluator {
   }
 
   /** Gives up the times from `firstMs` to `lastMs`: the group is too slow, or they are too old. */
-  giveUp({ gaps }: RuleState, firstMs: number, lastMs: number, why: "slow" | "old"): void {
-    gaps.leaveOut(firstMs, lastMs, this.#plan.intervalMs);
-    // After so long an outage, what the rule reads has the same gap.
-    if (why === "old" && this.#deps.options.maxCatchUpMs > BRIDGED_MS) gaps.lackInput(lastMs);
+  giveUp(state: RuleState, firstMs: number, lastMs: number, why: "slow" | "old"): void {
+    state.gaps.leaveOut(firstMs, lastMs, this.#plan.intervalMs);
+    if (why === "slow" || this.#deps.options.maxCatchUpMs <= BRIDGED_MS) return;
+    // After so long an outage, what the rule reads has the same gap, which starts a new hold.
+    state.gaps.lackInput(lastMs);
+    state.heldSinceMs = undefined;
   }
 
   /** Whether the rule can be read at present. */
@@ -283,7 +291,8 @@ export class GroupEvaluator {
         return true;
       }
     }
-    if (outcome !== "done") backlog.fail(outcome, timeMs, latestMs);
+    if (outcome === "untried") state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
+    else if (outcome !== "done") backlog.fail(outcome, timeMs, latestMs);
     else {
       backlog.succeed();
       if (backlog.outage?.kind === "unwritable" || timeMs === latestMs) endOutage();
@@ -340,7 +349,7 @@ export class GroupEvaluator {
   }
 
   async #evaluateRule(state: RuleState, attempt: Attempt): Promise<Outcome> {
-    const { io, clock, onRule } = this.#deps;
+    const { io, clock, options, onRule } = this.#deps;
     const { timeMs, signal } = attempt;
     for (;;) {
       const step: Step = { isRead: false, samples: 0, warnings: [] };
@@ -372,8 +381,9 @@ export class GroupEvaluator {
         state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
       }
       // Only a write shows that writes succeed again, and so that alerts may resolve.
-      const isUntried = state.rule.kind === "alert" && !step.isRead;
-      return isUntried && state.backlog.unwritableSinceMs !== undefined ? "unwritable" : "done";
+      const isUntried = !this.#isWritable && (state.rule.kind === "record" || !step.isRead);
+      const unwritableMs = timeMs - (state.backlog.unwritableSinceMs ?? -Infinity);
+      return isUntried && unwritableMs <= options.forOutageToleranceMs ? "untried" : "done";
     }
   }
 
@@ -391,9 +401,10 @@ export class GroupEvaluator {
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
       return await this.#write(state, output, attempt, step);
     }
-    const isComplete = (write: "failed" | "not failed"): boolean =>
-      state.isComplete({ timeMs, offsetMs }, write, clock.nowMs(), options.forOutageToleranceMs);
-    const mayEnd = isComplete("not failed");
+    // The invariant: only a complete evaluation ends alerts, unless none was for the whole tolerance.
+    const isHeldTooLong =
+      clock.nowMs() - (state.heldSinceMs ?? Infinity) > options.forOutageToleranceMs;
+    const mayEnd = isHeldTooLong || state.isComplete(timeMs, offsetMs, false);
     // A query such as `a unless b` returns too much where samples are missing.
     const isOver = limit > 0 && result.samples.length > limit;
     if (isOver && mayEnd) this.#dropAlerts(state, result.samples.length);
@@ -413,7 +424,11 @@ export class GroupEvaluator {
       hasFailed = isTransient(error) || signal.aborted;
       throw error;
     } finally {
-      if (mayEnd && (!hasFailed || isComplete("failed"))) alerts.end(rule, timeMs);
+      const isComplete = state.isComplete(timeMs, offsetMs, hasFailed);
+      // A start that a wrong clock has put into the future must not prolong the hold.
+      const sinceMs = Math.min(state.heldSinceMs ?? Infinity, clock.nowMs());
+      state.heldSinceMs = isComplete ? undefined : sinceMs;
+      if (isComplete || isHeldTooLong) alerts.end(rule, timeMs);
       else alerts.hold(timeMs);
     }
     if (isOver) throw overLimit(limit, result.samples.length, "alerts");
@@ -445,7 +460,9 @@ export class GroupEvaluator {
     try {
       for (const warning of await io.write(stored.tenant, points, timeMs - offsetMs))
         step.warnings.push(warning);
+      if (points.length > 0) this.#isWritable = true;
     } catch (error) {
+      this.#isWritable = !isTransient(error);
       // Some samples may be stored, and some stale markers not.
       if (isTransient(error)) for (const [key, labels] of state.series) series.set(key, labels);
       throw error;

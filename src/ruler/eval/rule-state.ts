@@ -44,6 +44,8 @@ export class RuleState {
   last: Outcome | undefined;
   /** The alerts reflect all evaluations up to this time. */
   alertsAtMs = -Infinity;
+  /** Since when no evaluation of an alerting rule has been complete, on the wall clock. */
+  heldSinceMs: number | undefined;
   /** False after a failure that is the rule's own: its alerts then expire, as in Prometheus. */
   isNotifying = true;
   #templates: { readonly rule: Rule; labels: Templates; annotations: Templates } | undefined;
@@ -53,21 +55,12 @@ export class RuleState {
   }
 
   /**
-   * Whether the query of an evaluation had all its samples, as far as the ruler can know. Only such
-   * an evaluation ends alerts. No cause holds them for longer than the tolerance.
+   * Whether the query of an evaluation had all its samples, as far as the ruler can know. Senders
+   * cannot write if the rule cannot, and a write that fails does not say since when.
    */
-  isComplete(
-    { timeMs, offsetMs }: { readonly timeMs: number; readonly offsetMs: number },
-    write: "failed" | "not failed",
-    nowMs: number,
-    toleranceMs: number,
-  ): boolean {
-    const { gaps } = this;
-    gaps.metSinceMs = gaps.affect(timeMs) ? (gaps.metSinceMs ?? nowMs) : undefined;
-    if (nowMs - (gaps.metSinceMs ?? -Infinity) <= toleranceMs) return false;
-    // Senders cannot write if the rule cannot, and a write that fails does not say since when.
-    const unwritableMs = timeMs - offsetMs - (this.backlog.unwritableSinceMs ?? Infinity);
-    return unwritableMs > toleranceMs || (unwritableMs < 0 && write !== "failed");
+  isComplete(timeMs: number, offsetMs: number, hasWriteFailed: boolean): boolean {
+    const isDelivered = timeMs - offsetMs < (this.backlog.unwritableSinceMs ?? Infinity);
+    return isDelivered && !hasWriteFailed && !this.gaps.affect(timeMs);
   }
 
   /** The samples that a recording rule writes, by `labelsKey`. */

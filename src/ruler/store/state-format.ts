@@ -18,8 +18,8 @@ export interface StoredAlert {
 
 export interface AlertState {
   readonly evaluatedAtMs: number;
-  /** The start of a write outage whose backlog senders may still hold. */
-  readonly unwritableSinceMs?: number | undefined;
+  /** While writes fail, and after any outage until senders have had time to deliver. */
+  readonly outage?: { readonly sinceMs: number; readonly isUnwritable: boolean } | undefined;
   /** Every alerting rule of the group, in order. */
   readonly rules: readonly {
     readonly name: string;
@@ -29,7 +29,7 @@ export interface AlertState {
     readonly evaluatedAtMs?: number | undefined;
     /** The last time for which its inputs lack samples, while that holds its alerts. */
     readonly gapMs?: number | undefined;
-    /** Since when gaps have held them. */
+    /** Since when none of its evaluations has been complete. */
     readonly heldSinceMs?: number | undefined;
   }[];
 }
@@ -43,7 +43,7 @@ const time = z.int();
 const alertState = z.object({
   version: z.literal(1),
   evaluatedAtMs: time,
-  unwritableSinceMs: time.optional(),
+  outage: z.object({ sinceMs: time, isUnwritable: z.boolean() }).optional(),
   rules: z.array(
     z.object({
       name: z.string(),
