@@ -1,20 +1,39 @@
 /** How a run with faults may differ from the same run without them (docs/ruler.md#failures). */
 import { labelValue } from "../../../src/model/labels.ts";
 import { START_MS, secondOf, type World } from "../fixture.ts";
-import { backlogOf, END, type Faults, type Setup, type Span } from "./scenario.ts";
+import { backlogOf, type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";
 
 /** A reader that is on time may see another group's series this late, or a late one this early. */
 const SLACK: Readonly<Record<string, number>> = { Direct: 0, Same: 0, Other: 180, Chained: 360 };
-/** The wait for senders and for inputs, the hold after a gap, and keep_firing_for. */
-const RECOVERY = 120 + 120 + 300 + 120 + 60;
-/** The longest query offset and interval. */
-const OFFSET = 420 + 60;
+const INTERVAL = 60;
+/** The longest that a group is without an owner, and the age of its stored progress. */
+const HAND_OVER = 35 + 10;
+
+/** By when a rule is back to normal: it waits for senders and inputs, and then a gap holds it. */
+function recoveredAt({ from, to }: Span, offset: number): number {
+  return to + Math.min((to - from) / 4, 120) + 120 + 300 + offset + INTERVAL;
+}
+
+/** The times of a rule's definition, in seconds. */
+function timesOf({ groups }: Setup, name: string) {
+  const isIt = (rule: Definition): boolean => (rule["alert"] ?? rule["record"]) === name;
+  const group = groups.find(({ rules }) => rules.some(isIt));
+  const definition = { ...group?.more, ...group?.rules.find(isIt) };
+  const seconds = (key: string): number => {
+    const text = String(definition[key] ?? "0s");
+    return Number.parseInt(text, 10) * (text.endsWith("m") ? 60 : 1);
+  };
+  const [offset, interval] = [seconds("query_offset"), seconds("interval")];
+  return { offset, interval, pending: seconds("for"), kept: seconds("keep_firing_for") };
+}
 
 interface History {
   readonly starts: Set<number>;
   readonly actives: Set<number>;
   /** Of resolved notifications. */
   readonly ends: Set<number>;
+  /** When it was first sent. */
+  firedAt?: number;
   /** When it was first sent as resolved. */
   resolvedAt?: number;
   /** When Alertmanager gave it up because it was not sent again. */
@@ -36,6 +55,7 @@ function historiesOf(world: World): Map<string, History> {
     const history = histories.get(`${name} ${i}`) ?? newHistory(world, name, i);
     histories.set(`${name} ${i}`, history);
     const isResolved = secondOf(endsAtMs) <= second;
+    history.firedAt ??= second;
     history.starts.add(secondOf(startsAtMs));
     if (history.validUntil !== undefined && history.validUntil < second) {
       history.expiries.push(history.validUntil);
@@ -50,6 +70,7 @@ function historiesOf(world: World): Map<string, History> {
 
 /** The outages in which evaluations are given up, or made without their inputs. */
 function lossesOf({ maxCatchUp }: Setup, { outages, events }: Faults, rule: string): Span[] {
+  const isAlert = rule in SLACK;
   const readsOtherGroup = ["Other", "Chained", "m"].includes(rule);
   return outages.flatMap((outage) => {
     const { kind, from, to } = outage;
@@ -57,15 +78,18 @@ function lossesOf({ maxCatchUp }: Setup, { outages, events }: Faults, rule: stri
     const isLoss = {
       reads: isLong,
       down: isLong,
-      writes: isLong || rule !== "r",
-      both: isLong || rule !== "r",
+      // Alerting rules go on without the samples that senders hold.
+      writes: isLong || isAlert,
+      both: isLong || isAlert,
       input: rule !== "Direct" && (isLong || readsOtherGroup),
       timeout: rule !== "Direct",
       // A next owner may not catch up within its budget.
       slow: rule !== "Direct" && events.some((one) => from - 60 <= one.to && one.from <= to),
       crawl: rule !== "Direct",
     }[kind];
-    return isLoss ? { from, to: backlogOf(outage)?.to ?? to } : [];
+    // A hand-over may delay an evaluation into the outage.
+    const isMoving = events.some((one) => one.from <= from && from <= one.from + HAND_OVER);
+    return isLoss ? { from: isMoving ? from - HAND_OVER : from, to } : [];
   });
 }
 
@@ -77,15 +101,27 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     const name = key.split(" ")[0] ?? "";
     const slack = SLACK[name] ?? 0;
     const [[start = 0], [active = 0], [end = Infinity]] = [want.starts, want.actives, want.ends];
+    const { offset, pending, kept } = timesOf(setup, name);
     const losses = lossesOf(setup, faults, name);
     const lossIn = (first: number, last: number): Span | undefined =>
-      losses.findLast(({ from, to }) => from <= last + slack && first - OFFSET <= to + RECOVERY);
+      losses.findLast((one) => one.from <= last + slack && first <= recoveredAt(one, offset));
+    // An outage that begins before the last one is overcome prolongs the wait.
+    const dueAt = (time: number, timer: number): number =>
+      faults.outages
+        .filter(({ kind }) => name !== "Direct" || !["input", "timeout", "crawl"].includes(kind))
+        .reduce(
+          (at, one) => (one.from <= at ? Math.max(at, recoveredAt(one, offset) + timer) : at),
+          time + slack + HAND_OVER,
+        );
     const got = seen.get(key);
     const report = (kind: string, text: unknown) => found.push(`${kind}: ${key}, ${String(text)}`);
+    const firingDue = dueAt(start, pending);
     if (got === undefined) {
-      if (lossIn(active, start) === undefined) report("never sent", start);
+      const isLost = lossIn(active, start) !== undefined && end - kept - slack <= firingDue;
+      if (!isLost) report("never sent", start);
       continue;
     }
+    if ((got.firedAt ?? END) > firingDue) report("fired late", `${got.firedAt} for ${start}`);
     const differs = (times: Set<number>, time: number): boolean =>
       [...times].some((one) => Math.abs(one - time) > slack);
     if (got.starts.size > 1) report("started twice", [...got.starts]);
@@ -108,14 +144,10 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
       if (!((got.validUntil ?? 0) > END)) report("not firing", got.validUntil);
       continue;
     }
-    if (lossIn(end - 120, end) === undefined && differs(got.ends, end)) {
+    if (lossIn(end - kept, end) === undefined && differs(got.ends, end)) {
       report("endsAt", `${[...got.ends]} for ${end}`);
     }
-    // An outage that begins before the last one is overcome prolongs the wait.
-    const due = faults.outages.reduce(
-      (at, { from, to }) => (from <= at ? Math.max(at, to + OFFSET + RECOVERY) : at),
-      end + slack + 60,
-    );
+    const due = dueAt(end, kept);
     if ((got.resolvedAt ?? END) > due) report("resolved late", `${got.resolvedAt} for ${end}`);
   }
   return found;
@@ -126,11 +158,26 @@ function recordFaults(setup: Setup, faults: Faults, expected: World, actual: Wor
   return [...expected.written].flatMap(([series, samples]) => {
     if (!series.startsWith("r{") && series !== 'm{i="always"}') return [];
     const losses = lossesOf(setup, faults, series[0] ?? "");
-    const isOwed = (at: number): boolean =>
-      at < END - 300 && !losses.some(({ from, to }) => from - 120 <= at && at <= to + 240);
+    const { offset, interval } = timesOf(setup, series[0] ?? "");
+    // The oldest evaluation that is owed tests whether writes work, so it does not wait for senders.
+    const isProbe = (at: number): boolean =>
+      faults.outages.some(({ kind, from, to }) => {
+        const oldest = to - setup.maxCatchUp;
+        const isOldest = Math.abs(at + offset - oldest) <= interval + HAND_OVER;
+        const isFirst = at + offset <= from + interval;
+        return (kind === "writes" || kind === "both") && from <= at && (isFirst || isOldest);
+      });
+    const isLost = (at: number): boolean =>
+      losses.some(
+        ({ from, to }) =>
+          from - INTERVAL <= at + offset && at <= to + (series[0] === "m" ? 240 : INTERVAL),
+      );
     const got = actual.written.get(series);
+    // A rule whose input has a gap records the gap, with a stale marker.
+    const mayLack = (at: number): boolean => isLost(at) && (series[0] === "m" || !got?.has(at));
     const wrong = [...samples].find(
-      ([at, value]) => at > 300 && isOwed(at) && got?.get(at) !== value,
+      ([at, value]) =>
+        at > 300 && at < END - 300 && got?.get(at) !== value && !isProbe(at) && !mayLack(at),
     );
     return wrong ? `gap: ${series} has ${String(got?.get(wrong[0]))} for ${wrong.join(": ")}` : [];
   });

@@ -6,8 +6,10 @@ export interface Span {
   readonly to: number;
 }
 
+export type Definition = Readonly<Record<string, string | number | boolean>>;
+
 export interface Setup {
-  readonly groups: readonly { name: string; rules: object[]; more: object }[];
+  readonly groups: readonly { name: string; rules: Definition[]; more: Definition }[];
   /** The series of `raw`, by their label `i`. At most three exist at a time. */
   readonly series: ReadonlyMap<string, Span>;
   /** How far back a query of `raw` looks. */
@@ -51,13 +53,13 @@ function dice(seed: number) {
 
 export function drawSetup(seed: number): Setup {
   const { between, oneOf } = dice(seed);
-  const alert = (name: string, expr: string): object => ({
+  const alert = (name: string, expr: string): Definition => ({
     alert: name,
     expr,
     for: oneOf(["0s", "1m", "4m"]),
     keep_firing_for: oneOf(["0s", "0s", "2m"]),
   });
-  const group = (name: string, offsets: readonly string[], rules: object[]) => ({
+  const group = (name: string, offsets: readonly string[], rules: Definition[]) => ({
     name: `${name}${seed}`,
     rules,
     more: {
