@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { check } from "./model/check.ts";
 
-for (let seed = 1; seed <= 10; seed++) {
+// Those above 10 have found faults.
+for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 621]) {
   test(`faults end no alert, keep none for long and leave no gap (seed ${seed})`, async () => {
     assert.deepEqual(await check(seed), []);
   });

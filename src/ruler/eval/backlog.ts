@@ -149,6 +149,8 @@ export class Backlog {
     const outageMs = clock.nowMs() - this.outage.sinceMs;
     this.#recovering = this.outage;
     this.outage = undefined;
+    // Its inputs can only catch up from now on, however long it has waited for them.
+    this.#otherGroupSinceMs = undefined;
     if (outageMs <= offsetMs) return;
     this.resumeAtMs = clock.monotonicMs() + senderWaitMs(outageMs, forGracePeriodMs);
     this.sendersUntilMs = this.resumeAtMs;
