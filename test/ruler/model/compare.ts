@@ -1,7 +1,7 @@
 /** How a run with faults may differ from the same run without them (docs/ruler.md#failures). */
 import { labelValue } from "../../../src/model/labels.ts";
 import { START_MS, secondOf, type World } from "../fixture.ts";
-import { backlogOf, type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";
+import { type Definition, END, type Faults, type Setup, type Span } from "./scenario.ts";
 
 /** A reader that is on time may see another group's series this late, or a late one this early. */
 const SLACK: Readonly<Record<string, number>> = { Direct: 0, Same: 0, Other: 180, Chained: 360 };
@@ -131,8 +131,9 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     );
     if (got.actives.size > 1 && !mayShift) report("became active twice", [...got.actives]);
     if (lossIn(active, start) === undefined) {
-      if (differs(got.starts, start)) report("startsAt", `${[...got.starts]} for ${start}`);
-      if (differs(got.actives, active)) report("activeAt", `${[...got.actives]} for ${active}`);
+      if (differs(got.starts, start)) report("startsAt", `${[...got.starts].join()} for ${start}`);
+      if (differs(got.actives, active))
+        report("activeAt", `${[...got.actives].join()} for ${active}`);
     }
     const early = [...got.ends].find((one) => one < end - slack);
     if (early !== undefined) report("false resolve", `${early} for ${end}`);
@@ -141,11 +142,12 @@ function alertFaults(setup: Setup, faults: Faults, expected: World, actual: Worl
     const expiry = got.expiries.find((at) => at < end && !isDown(at));
     if (expiry !== undefined) report("expired", expiry);
     if (end === Infinity) {
+      if (!key.endsWith(" always")) report("never ends without faults", start);
       if (!((got.validUntil ?? 0) > END)) report("not firing", got.validUntil);
       continue;
     }
     if (lossIn(end - kept, end) === undefined && differs(got.ends, end)) {
-      report("endsAt", `${[...got.ends]} for ${end}`);
+      report("endsAt", `${[...got.ends].join()} for ${end}`);
     }
     const due = dueAt(end, kept);
     if ((got.resolvedAt ?? END) > due) report("resolved late", `${got.resolvedAt} for ${end}`);
@@ -179,7 +181,8 @@ function recordFaults(setup: Setup, faults: Faults, expected: World, actual: Wor
       ([at, value]) =>
         at > 300 && at < END - 300 && got?.get(at) !== value && !isProbe(at) && !mayLack(at),
     );
-    return wrong ? `gap: ${series} has ${String(got?.get(wrong[0]))} for ${wrong.join(": ")}` : [];
+    if (wrong === undefined) return [];
+    return `gap: ${series} has ${JSON.stringify(got?.get(wrong[0]))} for ${JSON.stringify(wrong)}`;
   });
 }
 
