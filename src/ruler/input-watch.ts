@@ -2,9 +2,8 @@
 import type { Clock } from "../base/clock.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
-import { BRIDGED_MS } from "./eval/gaps.ts";
+import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import { namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
-import { LOOKBACK_MS } from "./eval/rule-io.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 

@@ -5,8 +5,9 @@ import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import type { Match } from "./alerts.ts";
+import { LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
-import { LOOKBACK_MS, type RuleIo } from "./rule-io.ts";
+import type { RuleIo } from "./rule-io.ts";
 
 export async function adoptedAlerts(
   io: RuleIo,

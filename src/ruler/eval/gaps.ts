@@ -2,7 +2,8 @@
  * Where the series that a rule reads and writes lack samples because rules were not evaluated.
  * Times are evaluation times of the rule.
  */
-import { LOOKBACK_MS } from "./rule-io.ts";
+
+export const LOOKBACK_MS: number = 5 * 60_000;
 
 /** The lookback bridges a gap of up to this. Groups that are always slow have such gaps all the time. */
 export const BRIDGED_MS: number = 2 * 60_000;

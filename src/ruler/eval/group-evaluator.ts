@@ -1,9 +1,8 @@
 /** Evaluates the rules of one group at given times. When, and who is told, is the runner's matter. */
-import { minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { pause } from "../../base/turns.ts";
-import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { RuleProgress } from "../../rpc/ruler.ts";
@@ -17,6 +16,8 @@ import { labelsKey } from "./label-sets.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { type Pace, RuleState, ruleKey } from "./rule-state.ts";
+import { markStale, retireSeries } from "./stale-series.ts";
+import { alertStateOf, outageOf, restoreAlerts } from "./stored-alerts.ts";
 
 export interface EvaluatorDependencies {
   readonly io: RuleIo;
@@ -103,16 +104,7 @@ export class GroupEvaluator {
     const rules = this.#rules.map(
       ({ alerts, gaps, heldSinceMs }) => `${alerts.version}:${gaps.inputMs}:${heldSinceMs}`,
     );
-    return `${this.#changes}/${JSON.stringify(this.#outage)}/${rules.join()}`;
-  }
-
-  get #outage(): AlertState["outage"] {
-    const sinceMs = minOf(this.#rules.map(({ backlog }) => backlog.undeliveredSinceMs ?? Infinity));
-    if (sinceMs === Infinity) return undefined;
-    return {
-      sinceMs,
-      isUnwritable: this.#rules.some(({ backlog }) => backlog.unwritableSinceMs !== undefined),
-    };
+    return `${this.#changes}/${JSON.stringify(outageOf(this.#rules))}/${rules.join()}`;
   }
 
   /** All series that are not marked stale. */
@@ -135,40 +127,11 @@ export class GroupEvaluator {
   }
 
   alertState(evaluatedAtMs: number): AlertState {
-    const rules = this.#rules
-      .filter(({ rule }) => rule.kind === "alert")
-      .map(({ rule: { name, labels }, alerts, alertsAtMs, gaps, heldSinceMs }) => ({
-        name,
-        labels,
-        alerts: alerts.all,
-        ...(alertsAtMs < evaluatedAtMs && { evaluatedAtMs: Math.max(0, alertsAtMs) }),
-        ...(gaps.affect(Math.max(0, alertsAtMs)) && { gapMs: gaps.inputMs }),
-        heldSinceMs,
-      }));
-    return { evaluatedAtMs, outage: this.#outage, rules };
+    return alertStateOf(this.#rules, evaluatedAtMs);
   }
 
-  /**
-   * Takes over the alerts as they were at `timeMs`. Undefined: there were none. A rule that was
-   * behind continues from its own time, or from `doneMs`, which all rules had reached.
-   */
   restore(state: AlertState | undefined, timeMs: number, doneMs = timeMs): void {
-    const stored = Map.groupBy(state?.rules ?? [], (rule) => ruleKey({ ...rule, kind: "alert" }));
-    for (const one of this.#rules) {
-      if (one.rule.kind !== "alert") continue;
-      const {
-        alerts = [],
-        evaluatedAtMs = timeMs,
-        gapMs = -Infinity,
-        heldSinceMs,
-      } = stored.get(ruleKey(one.rule))?.shift() ?? {};
-      const isTooOld = timeMs - evaluatedAtMs > this.#deps.options.forOutageToleranceMs;
-      one.alerts.restore(isTooOld ? [] : alerts);
-      one.gaps.lackInput(gapMs);
-      one.heldSinceMs = heldSinceMs;
-      one.alertsAtMs = Math.min(timeMs, Math.max(evaluatedAtMs, doneMs));
-      one.series = new Map(one.alerts.samples().map(({ labels }) => [labelsKey(labels), labels]));
-    }
+    restoreAlerts(this.#rules, state, { timeMs, doneMs }, this.#deps.options.forOutageToleranceMs);
     this.#isRestored = true;
   }
 
@@ -507,32 +470,11 @@ export class GroupEvaluator {
       return !this.#rules.some(({ series }) => series.has(key));
     });
     this.#orphans = [];
-    await this.#markStale(ended, timeMs - this.#plan.offsetMs);
+    await markStale(this.#deps.io, this.#plan, ended, timeMs - this.#plan.offsetMs);
   }
 
-  /** Some time after the group was removed: marks its series stale, unless another group continues them. */
-  async retire(lastTimeMs: number, nowMs: number, signal: AbortSignal): Promise<void> {
-    const { io } = this.#deps;
-    const { stored, offsetMs } = this.#plan;
-    const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
-    const lastSampleMs = lastTimeMs - offsetMs;
-    const byName = Map.groupBy(this.series, (labels) => labelValue(labels, METRIC_NAME));
-    for (const [name, series] of byName) {
-      await io.inTurn(stored.tenant, signal, async () => {
-        const query = `{${METRIC_NAME}=${quoteGo(name)}}`;
-        const request = { query, timeMs: nowMs, lookbackMs: nowMs - lastSampleMs };
-        const { samples } = await io.query(own, request, signal);
-        const continued = new Set(samples.map(({ labels }) => labelsKey(labels)));
-        const ended = series.filter((labels) => !continued.has(labelsKey(labels)));
-        await this.#markStale(ended, lastSampleMs + this.#plan.intervalMs);
-      });
-    }
-  }
-
-  /** If it fails, the series end with the lookback instead. */
-  async #markStale(series: readonly Labels[], timeMs: number): Promise<void> {
-    const points = series.map((labels): Point => ({ labels, value: "stale" }));
-    await this.#deps.io.write(this.#plan.stored.tenant, points, timeMs).catch(() => undefined);
+  retire(lastTimeMs: number, nowMs: number, signal: AbortSignal): Promise<void> {
+    return retireSeries(this.#deps.io, this.#plan, this.series, { lastTimeMs, nowMs, signal });
   }
 
   #pace(signal: AbortSignal): Pace {

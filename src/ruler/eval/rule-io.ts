@@ -13,8 +13,6 @@ import type { SeriesAppender, TypedSeries } from "../../write/series.ts";
 import type { TenantMetrics } from "../metrics.ts";
 import type { StoredGroup } from "../store/source.ts";
 
-export const LOOKBACK_MS: number = 5 * 60_000;
-
 export interface Point {
   readonly labels: Labels;
   readonly value: number | Histogram | "stale";

@@ -1,0 +1,40 @@
+/** Ends the series of rules and groups that were removed. */
+import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
+import { quoteGo } from "../../promql/syntax/go-text.ts";
+import type { GroupPlan } from "../plan.ts";
+import { labelsKey } from "./label-sets.ts";
+import type { Point, RuleIo } from "./rule-io.ts";
+
+/** Some time after the group was removed: marks its series stale, unless another group continues them. */
+export async function retireSeries(
+  io: RuleIo,
+  plan: GroupPlan,
+  all: readonly Labels[],
+  { lastTimeMs, nowMs, signal }: { lastTimeMs: number; nowMs: number; signal: AbortSignal },
+): Promise<void> {
+  const { stored, offsetMs } = plan;
+  const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
+  const lastSampleMs = lastTimeMs - offsetMs;
+  const byName = Map.groupBy(all, (labels) => labelValue(labels, METRIC_NAME));
+  for (const [name, series] of byName) {
+    await io.inTurn(stored.tenant, signal, async () => {
+      const query = `{${METRIC_NAME}=${quoteGo(name)}}`;
+      const request = { query, timeMs: nowMs, lookbackMs: nowMs - lastSampleMs };
+      const { samples } = await io.query(own, request, signal);
+      const continued = new Set(samples.map(({ labels }) => labelsKey(labels)));
+      const ended = series.filter((labels) => !continued.has(labelsKey(labels)));
+      await markStale(io, plan, ended, lastSampleMs + plan.intervalMs);
+    });
+  }
+}
+
+/** If it fails, the series end with the lookback instead. */
+export async function markStale(
+  io: RuleIo,
+  plan: GroupPlan,
+  series: readonly Labels[],
+  timeMs: number,
+): Promise<void> {
+  const points = series.map((labels): Point => ({ labels, value: "stale" }));
+  await io.write(plan.stored.tenant, points, timeMs).catch(() => undefined);
+}
