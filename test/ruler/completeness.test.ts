@@ -181,3 +181,17 @@ test("a hold that an owner with a fast clock began lasts no longer than the tole
   await world.until(1100);
   assert.deepEqual(ends(world), [960]);
 });
+
+test("a late evaluation is not given up because reads fail at random for a moment", async () => {
+  const world = await withAlert(
+    (at, now) => {
+      if (at === 120 && now < 242) throw UNAVAILABLE;
+      return ONE;
+    },
+    { for: "2m" },
+    { query_offset: "1m" },
+  );
+  await restart(world, 150, 240);
+  await world.until(400);
+  assert.deepEqual(starts(world), [180]);
+});

@@ -246,7 +246,9 @@ export class GroupEvaluator {
     const failsOnlyThen = async (): Promise<boolean> =>
       outcome === "unreadable" && timeMs < latestMs && (await this.#isReadable(state, attempt));
     // If the present can be read and this time twice cannot, waiting for it would only delay alerts.
-    if (backlog.outage === undefined && (await failsOnlyThen())) {
+    // It has been retried after a pause first, because a change of the ring fails reads at random.
+    const isRetry = backlog.outage === undefined && backlog.undeliveredSinceMs !== undefined;
+    if (isRetry && (await failsOnlyThen())) {
       outcome = await this.#evaluateRule(state, attempt);
       if (await failsOnlyThen()) {
         state.gaps.leaveOut(timeMs, timeMs, this.#plan.intervalMs);
