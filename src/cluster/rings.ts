@@ -175,6 +175,7 @@ export class Rings {
     const { gossip, store } = this.#cluster;
     const member = this.#member("ingester", {
       seeds: gossip && memberlist.joinMembers,
+      walDirectory: gossip && this.#context.config.ingester.wal.dir,
       heartbeatPeriodMs: ring.heartbeatPeriodMs,
       // No member can join a single process, so there is nothing to observe.
       observePeriodMs: this.#cluster.isSingleProcess ? 0 : ring.observePeriodMs,

@@ -9,6 +9,7 @@ import type { Arrival } from "./identity.ts";
 import { stateOf } from "./state.ts";
 import { hasEnded, isStopped, predecessorOf, renamed } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
+import { readWalEnd } from "./wal-end.ts";
 import { quorumOf } from "./write-quorums.ts";
 
 /** After so many heartbeat periods without one, the earlier name of this disk counts as dead. */
@@ -24,6 +25,8 @@ export interface ArrivalOptions {
   readonly tokensFile: string | undefined;
   /** Of an ingester in a cluster: `memberlist.join_members`. Without it, the instance needs no admission. */
   readonly seeds?: readonly string[] | undefined;
+  /** Of an ingester in a cluster. */
+  readonly walDirectory?: string | undefined;
 }
 
 export interface ArrivalDependencies {
@@ -52,14 +55,20 @@ export async function arrive(
   if (!watch.holdsData) return { address, persisted };
   const oldName = (): Instance | undefined =>
     persisted && predecessorOf(watch.descriptor, id, persisted);
-  const last = oldName() ?? watch.descriptor.get(id);
+  const lastEntry = (): Instance | undefined => oldName() ?? watch.descriptor.get(id);
+  const last = lastEntry();
   const isSameVolume =
     persisted?.volumeId !== undefined && persisted.volumeId === (await deps.volumeId());
+  const hasWal =
+    ((await readWalEnd(files, options.walDirectory)) ?? "") >= (persisted?.walEnd ?? "");
+  const hasAllWrites = (entry: Instance | undefined): entry is Instance =>
+    entry !== undefined && hasWal && (isStopped(entry) || isSameVolume);
   const isIntact =
     seeds !== undefined &&
-    last !== undefined &&
-    (isStopped(last) || isSameVolume) &&
-    (await confirmRing(last, isSameVolume, deps));
+    hasAllWrites(last) &&
+    (await confirmRing(last, isSameVolume, deps)) &&
+    // The exchange may have brought a later entry.
+    hasAllWrites(lastEntry());
   const arrival = { address, persisted, quorum: quorumOf(watch.view), seeds, isIntact };
   const found = oldName();
   if (persisted === undefined || found === undefined) return arrival;

@@ -4,7 +4,14 @@ import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
 import type { Entry } from "../ring/lifecycle.ts";
 import { isUnadmitted } from "./admission.ts";
-import { goneBeforeMs, isRepaired, lossesOf, statedGoneBeforeMs } from "./losses.ts";
+import {
+  allLosses,
+  goneBeforeMs,
+  isRepaired,
+  lossesOf,
+  lossMark,
+  statedGoneBeforeMs,
+} from "./losses.ts";
 import { parseQuorums, type Quorum, type ReplicaState, stateOf, withState } from "./state.ts";
 import { displacedProgressMs, hasEnded } from "./succession.ts";
 import { ANY_TENANT } from "./tenant-filter.ts";
@@ -102,7 +109,7 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     progressMs: persisted?.progressMs,
     unverifiedMs: unverifiedMs(predecessor ?? known, arrival, stamp),
   };
-  return {
+  const entry: Instance = {
     id: self.id,
     address: arrival.address,
     zone: self.zone,
@@ -119,6 +126,28 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     tokens,
     tokensUpdatedAtMs: tokens === member?.tokens ? member.tokensUpdatedAtMs : stamp,
   };
+  return { ...entry, metadata: withState(entry.metadata, inheritedRepair(ring, entry, arrival)) };
+}
+
+/** A mark names the instance, so a repaired loss would open again under a new name. */
+function inheritedRepair(
+  ring: RingDescriptor,
+  entry: Instance,
+  { predecessor }: Arrival,
+): ReplicaState {
+  const own = { ...entry, lostDataAtMs: lossAtMs(entry) };
+  const earlier = allLosses(ring).filter(({ id }) => id === own.id || id === predecessor?.id);
+  const isNew = earlier.every(({ lostDataAtMs }) => lostDataAtMs < own.lostDataAtMs);
+  if (own.lostDataAtMs === 0 || isNew) return {};
+  const marks = (list: "closed" | "closedExemplars"): string[] =>
+    earlier.every((loss) => isRepaired(loss, ring, list)) ? [lossMark(own)] : [];
+  return { closed: marks("closed"), closedExemplars: marks("closedExemplars") };
+}
+
+/** For a single process on the disk of a member: until when its peers took samples that this disk may lack; otherwise 0. */
+export function sharedUntilMs({ persisted, seeds }: Arrival): number {
+  const hadPeers = parseQuorums(persisted?.quorums ?? "").some(({ copies }) => copies > 1);
+  return seeds === undefined && hadPeers ? (persisted?.progressMs ?? 0) : 0;
 }
 
 function ownFile({ isCopy, persisted }: Arrival): PersistedTokens | undefined {
@@ -145,9 +174,10 @@ function unverifiedMs(
 function ownLoss(
   ring: RingDescriptor,
   known: Instance | undefined,
-  { kind, takesName, isRestored, persisted, predecessor, address }: Arrival & Identity,
+  arrival: Arrival & Identity,
   nowMs: number,
 ): OwnLoss {
+  const { kind, takesName, isRestored, persisted, predecessor, address } = arrival;
   if (kind === "lost") {
     // After a stop with a flush, the bucket has what the disk had.
     const flushed = known && !takesName && !isRestored ? stateOf(known) : {};
@@ -156,7 +186,7 @@ function ownLoss(
   const repaired = known && persisted === undefined ? repairedLoss(ring, known) : undefined;
   if (repaired !== undefined) return repaired;
   let loss = inheritedLoss(known, predecessor, persisted);
-  const damagedAtMs = persisted?.damagedAtMs ?? 0;
+  const damagedAtMs = Math.max(persisted?.damagedAtMs ?? 0, sharedUntilMs(arrival));
   if (damagedAtMs > loss.lostDataAtMs) loss = { lostDataAtMs: damagedAtMs };
   const uploadedAtMs = persisted?.uploadedDamageAtMs ?? 0;
   if (uploadedAtMs > loss.lostDataAtMs) {

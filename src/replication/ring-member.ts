@@ -12,11 +12,12 @@ import type { RingMetrics } from "../ring/metrics.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Admission } from "./admission.ts";
 import { type ArrivalDependencies, type ArrivalOptions, arrive } from "./arrival.ts";
-import { entryOf, identify } from "./identity.ts";
+import { entryOf, identify, sharedUntilMs } from "./identity.ts";
 import { lossesOf } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
+import { readWalEnd } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
 /** How long `publishState` waits for the notification. Pushes wait for it. */
@@ -59,6 +60,8 @@ export class RingMember {
   #durableProgressMs: number | undefined;
   #progressTimer: Timer | undefined;
   #volumeId: string | undefined;
+  /** Set when it stops. */
+  #walEnd: string | undefined;
   /** The last write of the tokens file failed. */
   #isUnwritten = false;
   #hasNewWrites = false;
@@ -93,7 +96,14 @@ export class RingMember {
         "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
       );
     }
-    this.#onDisk = arrival.persisted;
+    if (sharedUntilMs(arrival) > watch.retainedSinceMs) {
+      logger.warn(
+        { file: tokensFile },
+        "this single process has the data directory of a cluster member, so queries lack the samples of its peers: set -memberlist.join, or delete the file if they have all been flushed",
+      );
+    }
+    // The losses in a copied file are those of the original.
+    this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
     const disk = identify(watch.descriptor, id, arrival).kind;
     const nowMs = watch.nowMs();
@@ -258,6 +268,7 @@ export class RingMember {
       if (finalSleepMs > 0) await new Promise<void>((done) => void clock.after(finalSleepMs, done));
     }
     const isFlushed = drain !== undefined && (await drain());
+    this.#walEnd = await readWalEnd(this.#deps.files, this.#options.walDirectory);
     if (this.#progressTimer !== undefined) await this.#recordProgress();
     this.#isGone = true;
     this.#progressTimer?.cancel();
@@ -349,6 +360,7 @@ export class RingMember {
       damagedAtMs: this.#onDisk?.damagedAtMs,
       uploadedDamageAtMs: this.#onDisk?.uploadedDamageAtMs,
       volumeId: this.#volumeId,
+      walEnd: this.#walEnd,
     });
   }
 

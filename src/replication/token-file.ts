@@ -24,6 +24,8 @@ export interface PersistedTokens {
   readonly uploadedDamageAtMs?: number | undefined;
   /** Of the WAL's directory while the instance last served (sys/volume-id.ts). */
   readonly volumeId?: string | undefined;
+  /** When the instance stopped (wal-end.ts). */
+  readonly walEnd?: string | undefined;
 }
 
 /** Whether the disk was restored to a state older than its ring entry. */
@@ -59,6 +61,7 @@ export async function writeTokenFile(
     damaged_at_ms: file.damagedAtMs,
     uploaded_damage_at_ms: file.uploadedDamageAtMs,
     volume_id: file.volumeId,
+    wal_end: file.walEnd,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -91,7 +94,11 @@ function parseTokens(text: string, path: string): PersistedTokens {
   const [registeredAtMs, progressMs] = [timeOf("registered_at_ms"), timeOf("progress_ms")];
   const damagedAtMs = timeOf("damaged_at_ms");
   const uploadedDamageAtMs = timeOf("uploaded_damage_at_ms");
-  const { write_quorums: quorums, volume_id: volumeId } = content as Record<string, unknown>;
+  const {
+    write_quorums: quorums,
+    volume_id: volumeId,
+    wal_end: walEnd,
+  } = content as Record<string, unknown>;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
   }
@@ -101,6 +108,7 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(damagedAtMs !== undefined && { damagedAtMs }),
     ...(uploadedDamageAtMs !== undefined && { uploadedDamageAtMs }),
     ...(typeof volumeId === "string" && { volumeId }),
+    ...(typeof walEnd === "string" && { walEnd }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),
     registeredAtMs,
   };

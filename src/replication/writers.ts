@@ -27,10 +27,11 @@ export function absentWritersWarning(
   members: readonly Member[],
   minTimeMs: number,
 ): string | undefined {
-  const writer = members
-    .filter(servesReads)
+  // The entry of a stopped member says nothing of what its disk has taken as a single process since.
+  const live = members.filter(servesReads);
+  const writer = live
     .flatMap(({ instance }) => stateOf(instance).absentWriters ?? [])
-    .find((one) => minTimeMs <= one.untilMs && !members.some((m) => isDiskOf(m.instance, one)));
+    .find((one) => minTimeMs <= one.untilMs && !live.some((m) => isDiskOf(m.instance, one)));
   if (writer === undefined) return undefined;
   return `samples may be missing: the single process ${writer.id} wrote to this bucket and has not uploaded all its samples; start it as a member of this cluster, or, if its disk is gone, delete ${PREFIX}${writer.epochMs}.json from the bucket`;
 }

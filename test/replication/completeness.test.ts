@@ -51,6 +51,18 @@ test("an absent writer warns for its time, until its disk is in the ring", () =>
   assert.equal(count((ringOf().members[2] as Member).instance.registeredAtMs, NOW_MS), 0);
 });
 
+test("a stopped member that has run as a single process is an absent writer", () => {
+  const { instance } = ringOf().members[2] as Member;
+  const writer = { epochMs: instance.registeredAtMs, untilMs: NOW_MS, id: "single" };
+  const members = ringOf({ absentWriters: [writer] }).members.map((member, at) =>
+    at === 0
+      ? { ...member, instance: { ...member.instance, registeredAtMs: 1, firstDataAtMs: 1 } }
+      : { ...member, isAlive: false },
+  );
+  const query = { tenant: "t", minTimeMs: NOW_MS, retainedSinceMs: 0 };
+  assert.match(outsideWarnings(members, query).join(), /the single process single wrote/);
+});
+
 test("state keeps the encodings of released versions, and unknown keys", () => {
   const metadata = {
     write_quorums: "1/1@5,2/1@9",

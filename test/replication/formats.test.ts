@@ -62,6 +62,7 @@ test("a tokens file with every key", async () => {
     damagedAtMs: 1_700_000_030_000,
     uploadedDamageAtMs: 1_700_000_040_000,
     volumeId: "0b1c2d3e-0000-4000-8000-000000000001/2049/131073/1699999999000000000",
+    walEnd: "00000042/000000081920",
   };
   assert.deepEqual(await readTokenFile(files, "/d/tokens"), expected);
   await writeTokenFile(files, "/d/again", expected);

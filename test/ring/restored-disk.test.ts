@@ -3,13 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { exemplarLosses, lossMark } from "../../src/replication/losses.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import { stateOf } from "../../src/replication/state.ts";
 import { readTokenFile, writeTokenFile } from "../../src/replication/token-file.ts";
+import { ringOf } from "../../src/ring/descriptor.ts";
+import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { during } from "../app/app-fixture.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
-import { exchange, RingNode, TOKENS_FILE } from "./member-fixture.ts";
+import { exchange, KEY, RingNode, TOKENS_FILE } from "./member-fixture.ts";
 
 class Scene {
   readonly clock = new TestClock();
@@ -32,7 +35,7 @@ class Scene {
     if (this.node !== this.witness) this.node.isCut = true;
     this.node = new RingNode(id, {
       clock: this.clock,
-      member: { seeds: [] },
+      member: { seeds: [], walDirectory: "/wal" },
       ...(disk && { disk }),
     });
     this.node.reaches.add("w");
@@ -272,4 +275,110 @@ test("a single process that unregisters keeps the epoch that names its record in
   const next = new RingNode("a", { clock, member: { seeds: [] }, disk: first.disk });
   await next.join();
   assert.equal(next.self.registeredAtMs, first.self.registeredAtMs);
+});
+
+for (const [how, end] of Object.entries({
+  "a stop": (scene: Scene) => scene.stop(),
+  "a kill": async () => {},
+})) {
+  for (const isRepaired of [true, false]) {
+    test(`a loss that is ${isRepaired ? "repaired" : "open"} stays so under a new name after ${how}`, async () => {
+      const scene = await Scene.start();
+      await scene.restart("a");
+      const closed = isRepaired ? scene.witness.watch.view.losses.map(lossMark) : [];
+      scene.witness.member.setState({ closed, closedExemplars: closed });
+      await end(scene);
+      await scene.restart("renamed", scene.node.disk.copy());
+      const open = isRepaired ? [] : ["renamed"];
+      assert.deepEqual(scene.gone, open);
+      assert.deepEqual(
+        exemplarLosses(scene.witness.watch.descriptor).map(({ id }) => id),
+        open,
+      );
+    });
+  }
+}
+
+test("an earlier repair does not cover the restore of a renamed disk", async () => {
+  const scene = await Scene.start();
+  await scene.restart("a");
+  scene.witness.member.setState({ closed: scene.witness.watch.view.losses.map(lossMark) });
+  const snapshot = scene.node.disk.copy();
+  await scene.push(5);
+  await scene.restart("renamed", snapshot);
+  assert.deepEqual(scene.gone, ["renamed"]);
+});
+
+test("a copy of a running member's disk does not take over that member's loss", async () => {
+  const scene = await Scene.start();
+  const { clock, witness, node } = scene;
+  await during(clock, node.member.reportLoss());
+  const copy = new RingNode("copy", { clock, member: { seeds: [] }, disk: node.disk.copy() });
+  copy.reaches.add("a").add("w");
+  copy.store.mergeRemoteState(node.store.localState());
+  exchange(clock, [witness, copy]);
+  const joined = copy.member.enter("10.0.0.2:9095").then(() => copy.member.ready());
+  await clock.advance(60_000);
+  await joined;
+  scene.node = copy;
+  await scene.restart("copy", copy.disk.copy());
+  assert.deepEqual(scene.gone, ["a"]);
+});
+
+// The tokens file is outside the WAL's directory, and may be on another volume.
+for (const [wal, segments, isVerified] of [
+  ["the same WAL", { "00000001": 9, "00000002": 5 }, true],
+  ["a later WAL", { "00000003": 1 }, true],
+  ["an older last segment", { "00000001": 9, "00000002": 4 }, false],
+  ["the WAL of an earlier run", { "00000001": 9 }, false],
+] as const) {
+  test(`after a clean stop, the latest tokens file with ${wal} ${isVerified ? "vouches" : "is unverified"}`, async () => {
+    const scene = await Scene.start();
+    const write = async (disk: MemoryFileSystem, sizes: Record<string, number>) => {
+      await disk.makeDirectory("/wal");
+      for (const name of await disk.list("/wal")) await disk.remove(`/wal/${name}`);
+      for (const [name, size] of Object.entries(sizes)) {
+        await disk.writeFileAtomic(`/wal/${name}`, new Uint8Array(size));
+      }
+    };
+    await write(scene.node.disk, { "00000001": 9, "00000002": 5 });
+    await scene.stop();
+    const disk = scene.node.disk.copy();
+    await write(disk, segments);
+    await scene.restart("a", disk);
+    assert.equal(stateOf(scene.node.self).unverifiedMs === undefined, isVerified);
+  });
+}
+
+test("a clean stop proves nothing if a peer knows of a later run", async (t) => {
+  const scene = await Scene.start();
+  const { clock, witness } = scene;
+  await scene.stop();
+  const node = new RingNode("a", { clock, member: { seeds: [] }, disk: scene.node.disk.copy() });
+  node.store.mergeRemoteState(witness.store.localState());
+  // A peer that has restarted since may remember the run, but not its progress.
+  const later = { ...scene.node.self, state: "ACTIVE" as const, heartbeatMs: clock.nowMs() };
+  t.mock.method(node.reaches, "has", () => {
+    node.store.update(KEY, RING_VALUE, () => ringOf([later]));
+    return true;
+  });
+  await node.join();
+  assert.notEqual(stateOf(node.self).unverifiedMs, undefined);
+});
+
+test("a member that is started as a single process warns of the samples that only its peers have", async () => {
+  const scene = await Scene.start();
+  const { clock } = scene;
+  scene.node.member.setState({ quorums: [{ copies: 2, zones: 1, untilMs: clock.nowMs() }] });
+  await scene.stop();
+  let { disk } = scene.node;
+  for (let start = 0; start < 2; start++) {
+    const single = new RingNode("a", { clock, disk, watch: { replicationFactor: 1 } });
+    await single.join();
+    assert.match(incompleteness(planReads(single.watch.view), []) ?? "", /a left the ring/);
+    assert.match(JSON.stringify(single.logger), /memberlist.join/);
+    disk = disk.copy();
+  }
+  await scene.restart("a", disk);
+  assert.deepEqual(scene.gone, [], "it is no loss to the cluster");
 });
