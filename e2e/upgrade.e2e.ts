@@ -85,9 +85,11 @@ for (const [fixture, when] of [
       write_quorums: quorums,
       progress_ms: progressMs,
       volume_id: volumeId,
+      wal_end: walEnd,
       ...identity
     } = await readTokens();
     assert.equal(typeof volumeId, "string");
+    assert.match(walEnd, /^\d{8}\/\d{12}$/);
     assert.deepEqual(identity, tokens);
     assert.ok(progressMs > (earlierProgressMs ?? tokens.registered_at_ms));
     assert.match(quorums, /^1\/1@\d+$/);

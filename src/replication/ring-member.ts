@@ -96,7 +96,7 @@ export class RingMember {
         "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
       );
     }
-    if (sharedUntilMs(arrival) > watch.retainedSinceMs) {
+    if (sharedUntilMs(arrival) > Math.max(0, watch.retainedSinceMs)) {
       logger.warn(
         { file: tokensFile },
         "this single process has the data directory of a cluster member, so queries lack the samples of its peers: set -memberlist.join, or delete the file if they have all been flushed",

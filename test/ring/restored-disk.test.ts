@@ -381,4 +381,5 @@ test("a member that is started as a single process warns of the samples that onl
   }
   await scene.restart("a", disk);
   assert.deepEqual(scene.gone, [], "it is no loss to the cluster");
+  assert.doesNotMatch(JSON.stringify(scene.node.logger), /single process/);
 });
