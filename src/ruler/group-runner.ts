@@ -54,6 +54,10 @@ const CLOCK_BEHIND_MS_MAX = 2 * 60_000;
 const OUTAGE_MS = 45_000;
 /** Rewriting unchanged alerts repairs what an earlier owner's late write has replaced. */
 const REWRITE_MS = 5 * 60_000;
+/** Old progress is deleted, so a group with a long interval renews its own. */
+const RENEW_PROGRESS_MS = 30 * 60_000;
+/** After a failed write of alerts, the next waits this many times as long as that one took. */
+const STORE_BACKOFF = 4;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 
@@ -73,6 +77,10 @@ export class GroupRunner {
   /** The last time that was counted, so that the rules of a group count it once. */
   readonly #countedMs = { late: -Infinity, missed: -Infinity };
   #stored = { version: "", atMs: -Infinity, hasAlerts: false };
+  /** On the monotonic clock. */
+  #storeAtMs = -Infinity;
+  /** What a next owner is told. */
+  #progressMs = -Infinity;
   #wake: (() => void) | undefined;
   #isRestored = false;
 
@@ -141,6 +149,7 @@ export class GroupRunner {
     while (!this.#stopped.signal.aborted) {
       const nowMs = clock.nowMs();
       this.#applyPlan(nowMs);
+      this.#renewProgress(nowMs);
       const timeMs = this.#nextTimeMs(nowMs);
       const resumeAtMs = minOf(this.evaluator.behind.map(({ backlog }) => backlog.resumeAtMs));
       const resumeInMs = resumeAtMs - clock.monotonicMs();
@@ -157,15 +166,17 @@ export class GroupRunner {
     const { plan } = this.evaluator;
     const { id } = plan.stored;
     const startMs = clock.monotonicMs();
+    const reachedMs = progress.get(id);
+    const progressMs = reachedMs && evaluationTimeMs(plan, reachedMs);
     // Recording rules alone have state only in a write outage, which holds their progress back.
-    const isBehind = clock.nowMs() - (progress.get(id) ?? Infinity) > plan.intervalMs + OUTAGE_MS;
+    const isBehind = clock.nowMs() - (progressMs ?? Infinity) > plan.intervalMs + OUTAGE_MS;
     const mayHaveState = isBehind || plan.rules.some(({ kind }) => kind === "alert");
     const read = mayHaveState ? await state.readAlerts(id, signal) : { state: undefined };
     const alerts = read?.state;
     signal.throwIfAborted();
     const nowMs = clock.nowMs();
     const storedMs = alerts?.evaluatedAtMs ?? -Infinity;
-    const knownMs = Math.max(progress.get(id) ?? -Infinity, storedMs);
+    const knownMs = Math.max(progressMs ?? -Infinity, storedMs);
     const lastMs = knownMs > nowMs + CLOCK_BEHIND_MS_MAX ? nowMs : knownMs;
     const outageMs = nowMs - lastMs - plan.intervalMs;
     // What could not be read must still be replaced, or a later owner would revive it.
@@ -173,13 +184,13 @@ export class GroupRunner {
     const isCurrent =
       outageMs <= forOutageToleranceMs && lastMs - storedMs <= REWRITE_MS + plan.intervalMs;
     // Some rules may be further back than the alerts.
-    const doneMs = Math.min(progress.get(id) ?? lastMs, lastMs);
+    const doneMs = Math.min(progressMs ?? lastMs, lastMs);
     // Without stored alerts, the series ALERTS_FOR_STATE has the last word: the read may have failed.
     if (isCurrent) this.evaluator.restore(alerts, lastMs, doneMs);
     this.#isRestored = true;
     this.counts.restoreMs = clock.monotonicMs() - startMs;
-    if (lastMs === -Infinity) return state.setProgress(id, this.#doneMs);
-    this.#doneMs = doneMs;
+    if (lastMs === -Infinity) return this.#setProgress(this.#doneMs);
+    this.#doneMs = this.#progressMs = doneMs;
     // Senders may not have delivered either. Rules would take the samples that they hold for absent.
     const sinceMs = doneMs + plan.intervalMs;
     const isOutage = nowMs - sinceMs > plan.offsetMs + OUTAGE_MS;
@@ -295,9 +306,20 @@ export class GroupRunner {
     const { plan, behind } = this.evaluator;
     const owedMs = minOf(behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
     const progressMs = Math.min(timeMs, owedMs - plan.intervalMs);
-    if (await this.#storeAlerts(progressMs))
-      this.#deps.state.setProgress(plan.stored.id, progressMs);
+    if (await this.#storeAlerts(progressMs)) this.#setProgress(progressMs);
     this.#notify();
+  }
+
+  #setProgress(timeMs: number): void {
+    this.#progressMs = timeMs;
+    this.#deps.state.setProgress(this.#plan.stored.id, timeMs);
+  }
+
+  #renewProgress(nowMs: number): void {
+    const { plan } = this.evaluator;
+    const owedMs = evaluationTimeMs(plan, this.#progressMs) + plan.intervalMs;
+    const timeMs = Math.min(nowMs, owedMs - 1);
+    if (timeMs - this.#progressMs > RENEW_PROGRESS_MS) this.#setProgress(timeMs);
   }
 
   /** Whether the bucket has the alerts as they are. */
@@ -308,6 +330,10 @@ export class GroupRunner {
     const timeMs = Math.max(progressMs, maxOf(rules.map(({ alertsAtMs }) => alertsAtMs)));
     const before = this.#stored;
     if (version === before.version && timeMs - before.atMs < REWRITE_MS) return true;
+    const { clock } = this.#deps;
+    const startMs = clock.monotonicMs();
+    // Or a bucket that hangs would make a group with a short interval miss evaluations.
+    if (startMs < this.#storeAtMs) return false;
     const state = this.evaluator.alertState(timeMs);
     // While progress is held back, only this time keeps a next owner from repeating ended alerts.
     const isKept =
@@ -318,6 +344,7 @@ export class GroupRunner {
       // A write that fails may still have happened.
       this.#stored = { version: "", atMs: timeMs, hasAlerts: true };
       if (!(await this.#deps.state.writeAlerts(plan.stored.id, alerts, this.#stopped.signal))) {
+        this.#storeAtMs = clock.monotonicMs() + STORE_BACKOFF * (clock.monotonicMs() - startMs);
         return false;
       }
     }

@@ -22,6 +22,8 @@ export class Alerts {
   version = 0;
   readonly #alerts = new Map<string, StoredAlert>();
   readonly #sentAtMs = new WeakMap<StoredAlert, number>();
+  /** Resolved ones that became active again before they were sent, as in a catch-up. */
+  readonly #replaced = new Map<string, StoredAlert>();
   /** Those that the last result lacked, until `end` or `hold` says what that means. */
   #absent = new Set<StoredAlert>();
   /** The first of the latest evaluations that were all incomplete. */
@@ -66,6 +68,7 @@ export class Alerts {
         this.#setHeld(known, undefined);
         this.#set(known, "keepFiringSinceMs", undefined);
       } else {
+        if (known !== undefined && !this.#sentAtMs.has(known)) this.#replaced.set(key, known);
         this.#alerts.set(key, { ...match, activeAtMs: timeMs });
         this.version++;
       }
@@ -153,6 +156,11 @@ export class Alerts {
       return alert.firedAtMs !== undefined && (sentAtMs + resendDelayMs < timeMs || isClockBack);
     });
     for (const alert of due) this.#sentAtMs.set(alert, timeMs);
+    if (which === "repeats") return due;
+    for (const [key, alert] of this.#replaced) {
+      if (this.#alerts.get(key)?.firedAtMs === undefined) due.push(alert);
+    }
+    this.#replaced.clear();
     return due;
   }
 
