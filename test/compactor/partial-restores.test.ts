@@ -88,6 +88,58 @@ for (const [name, cut] of Object.entries(CUTS)) {
     await settle(tenant, 3);
     assert.equal(await jobsRead(tenant), "a,b");
   });
+
+  for (const restored of ["before", "after"]) {
+    test(`copies restored ${restored} a late merge keep what ${name} cut while downsampling was off`, async () => {
+      const tenant = newTenant();
+      await uploadHours(tenant);
+      await tenant.compactUntil(3);
+      const backup = await saved(tenant, "t/downsampled/");
+      tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: false };
+      await cut(tenant);
+      if (restored === "before") await putAll(tenant, backup);
+      await uploadJob(tenant, "b", 2);
+      await settle(tenant, 3);
+      if (restored === "after") await putAll(tenant, backup);
+      tenant.limits = {
+        ...tenant.limits,
+        compactorDownsamplingEnabled: true,
+        compactorRetentionRawMs: DAY_MS,
+      };
+      await settle(tenant, 3);
+      assert.equal(await jobsRead(tenant), "a,b");
+      tenant.limits = { ...tenant.limits, compactorRetention5mMs: DAY_MS };
+      await settle(tenant, 3);
+      assert.equal(await jobsRead(tenant), "a,b");
+    });
+  }
+
+  test(`a restored 5 m copy that ${name} had cut does not cause the loss of an uncut 1 h copy`, async () => {
+    const tenant = newTenant();
+    tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+    await uploadHours(tenant);
+    await tenant.compactUntil(3);
+    await settle(tenant, 2);
+    const uncut = await backUp(tenant, RESOLUTIONS_MS.hour);
+    await cut(tenant);
+    const backup = await backUp(tenant, RESOLUTIONS_MS.fiveMinutes);
+    const retain5m = async (compactorRetention5mMs: number): Promise<void> => {
+      tenant.limits = { ...tenant.limits, compactorRetention5mMs };
+      await settle(tenant, 3);
+    };
+    await retain5m(DAY_MS);
+    await putAll(tenant, uncut);
+    await retain5m(0);
+    assert.equal(await jobsRead(tenant), "a,b");
+    await putAll(tenant, backup);
+    await settle(tenant, 3);
+    await using api = queryFixture([blocksQueryable(tenant)]);
+    const rest = `time=${START_MS / 1000 + 4 * 3600}&max_source_resolution=1h`;
+    const { body } = await api.get(`query?query=sum(count_over_time(up[6h]))&${rest}`);
+    assert.equal(body.data.result[0].value[1], "240");
+    await retain5m(DAY_MS);
+    assert.equal(await jobsRead(tenant), "a,b");
+  });
 }
 
 test("with downsampling off, restored copies outlive the raw block restored with them", async () => {
@@ -241,3 +293,24 @@ for (const [restored, left] of [
     }
   });
 }
+
+test("a copy from before an earlier rule is replaced once it is found to have nothing more", async () => {
+  const tenant = newTenant();
+  const { limits } = tenant;
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  const backup = await saved(tenant, "t/downsampled/");
+  tenant.limits = { ...limits, compactorDownsamplingEnabled: false };
+  for (const selector of ['{job="none"}', '{job="a"}']) {
+    const compactorSeriesRetention = [{ selector, periodMs: DAY_MS }];
+    tenant.limits = { ...tenant.limits, compactorSeriesRetention };
+    await settle(tenant, 2);
+  }
+  await putAll(tenant, backup);
+  tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  await settle(tenant, 3);
+  assert.deepEqual(
+    (await tenant.blocks()).map(({ stats }) => stats.numSeries),
+    [1, 1, 1],
+  );
+});

@@ -231,3 +231,24 @@ test("a series deletion outlives the ingesters' local blocks, also after an outa
   assert.equal(await pendingAfterUptime(2 * HOUR_MS), 1);
   assert.equal(await pendingAfterUptime(6 * HOUR_MS), 0);
 });
+
+test("copies from before tombstones are replaced, however many merges came in between", async () => {
+  const tenant = new TestTenant();
+  const limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
+  tenant.limits = limits;
+  const block = await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  tenant.limits = { ...limits, compactorDownsamplingEnabled: false };
+  await putTombstones(tenant, block, [60]);
+  for (const hour of [2, 4, 6]) {
+    await uploadHours(tenant, hour * HOUR_MS);
+    await tenant.compactUntil(0);
+  }
+  tenant.limits = limits;
+  await tenant.compactUntil(0);
+  const blocks = await tenant.blocks();
+  assert.deepEqual(
+    blocks.map(({ maxTimeMs }) => maxTimeMs - START_MS),
+    [8 * HOUR_MS, 8 * HOUR_MS, 8 * HOUR_MS],
+  );
+});

@@ -7,6 +7,7 @@ import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
 import type { BlockEdits } from "../plan/edits.ts";
+import { expiryId } from "../plan/expiry.ts";
 import { hintsAfter } from "../plan/hints.ts";
 import type { Job } from "../plan/job.ts";
 import { externalLabels, resolutionOf, shardOf, shardText } from "../plan/stream.ts";
@@ -61,7 +62,7 @@ const ANCESTORS_MAX = 1000;
 /** `tombstones`: the id of those that each input had. `contained`: ULIDs of the compared copies that the output contains. */
 export function originOf(
   job: Job,
-  { deletions, expiry }: BlockEdits,
+  { ids, deletions, expiry }: BlockEdits,
   tombstones: ReadonlyMap<BlockMeta, string>,
   contained: readonly string[],
 ): BlockOrigin {
@@ -75,11 +76,22 @@ export function originOf(
     inputs: job.blocks.map((block) => `${block.ulid} ${tombstones.get(block) ?? ""}`.trim()).sort(),
     ancestors: [...ancestors].slice(0, ANCESTORS_MAX),
     replaces: [
-      ...(isCopy(job) ? (job.outdated ?? []).map(({ ulid }) => ulid) : ulids),
+      ...(isCopy(job) ? (job.outdated ?? []).map(({ ulid }) => ulid) : replacedBy(job, ids)),
       ...contained,
     ],
     edits: isCopy(job) ? (job.blocks[0]?.origin?.edits ?? applied) : applied,
   };
+}
+
+/** The inputs, and what a raw input replaced if this job repeats its edits, so that the output's record still accounts for them. */
+function replacedBy({ blocks }: Job, editIds: readonly string[]): string[] {
+  const earlier = blocks.flatMap((block) => {
+    if (block.origin === undefined || resolutionOf(block) > 0) return [];
+    const { deletions, expiry } = block.origin.edits;
+    const ids = expiry === undefined ? deletions : [...deletions, expiryId(expiry)];
+    return ids.every((id) => editIds.includes(id)) ? block.origin.replaces : [];
+  });
+  return [...new Set([...blocks.map(({ ulid }) => ulid), ...earlier.slice(0, ANCESTORS_MAX)])];
 }
 
 function isCopy({ kind }: Job): boolean {

@@ -2,14 +2,13 @@
  * Which blocks to downsample: raw ones to 5 minutes, those to an hour. A block's turn comes when its day is over and merged, however long
  * the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
  */
-import { copyOf } from "../../blocks/copy-of.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
 import type { Retention } from "./expiry.ts";
 import { type Job, jobOf } from "./job.ts";
 import { isResolutionOver } from "./retention.ts";
 import { groupKey, resolutionOf } from "./stream.ts";
-import { nextResolutionOf, type Successors } from "./successors.ts";
+import { nextResolutionOf, parentOf, type Successors } from "./successors.ts";
 
 export interface DownsamplingOptions {
   /** Ascending; the last is that of finished blocks. */
@@ -53,7 +52,7 @@ export function planDownsampling(
     if (!needsCopy(block, successors, isOver)) return [];
     const older = successors.olderCopies(block, resolutionMs).filter((copy) => {
       // Two versions of a block would replace each other's copies for ever.
-      const parent = resolutionOf(block) === 0 ? copyOf(copy) : copy.origin?.ancestors[0];
+      const parent = parentOf(copy, block);
       const isAnothers = parent !== undefined && parent !== block.ulid && needsItsCopy(parent);
       return !untouchable.has(copy.ulid) && !isAnothers;
     });

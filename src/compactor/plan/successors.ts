@@ -76,15 +76,15 @@ export class Successors {
   }
 
   /**
-   * The copy is of this block or of one that it was made from, so it has nothing that the block has not lost on purpose. One that
-   * has outlived a copy of a later version may be back from a backup, with samples that were lost by mistake.
+   * The copy has nothing that the block has not lost on purpose. A block records only the edits of the job that made it, so that
+   * is known only for a copy of the block, or of one that it records as replaced.
    */
   isOutdatedBy(copy: BlockMeta, block: BlockMeta): boolean {
-    const others = this.olderCopies(block, resolutionOf(copy));
-    if (others.some((other) => isOfLaterVersion(other, copy))) return false;
-    const versions = new Set<string | undefined>([block.ulid, ...(block.origin?.ancestors ?? [])]);
-    const isOfAncestor = versions.has(copyOf(copy)) || versions.has(copy.origin?.ancestors[0]);
-    return isOfAncestor && shareSource(copy, block) && this.#lacksOnlyUnwanted(block, copy);
+    return (
+      areEditsKnownSince(copy, block) &&
+      shareSource(copy, block) &&
+      this.#lacksOnlyUnwanted(block, copy)
+    );
   }
 
   #find(
@@ -126,13 +126,19 @@ function versionsOf(block: BlockMeta): string[] {
   return [rawOf(block) ?? block.ulid, ...(block.origin?.ancestors ?? [])];
 }
 
-function isOfLaterVersion(copy: BlockMeta, other: BlockMeta): boolean {
-  const [parent, ...earlier] = copy.origin?.ancestors ?? [];
-  const isOfEarlier = (own: string | undefined, theirs: string | undefined): boolean =>
-    theirs !== undefined && theirs !== own && earlier.includes(theirs);
-  return (
-    isOfEarlier(copyOf(copy), copyOf(other)) || isOfEarlier(parent, other.origin?.ancestors[0])
-  );
+function areEditsKnownSince(copy: BlockMeta, block: BlockMeta): boolean {
+  const { replaces = [], ancestors = [] } = block.origin ?? {};
+  const parent = parentOf(copy, block);
+  if (parent !== undefined) return parent === block.ulid || replaces.includes(parent);
+  // A 1 h copy of 0.2.0 names only its raw block. Each merge or rewrite raises the level.
+  const raw = copyOf(copy);
+  const isOfAncestor = raw !== undefined && ancestors.includes(raw);
+  return isOfAncestor && block.compaction.level <= copy.compaction.level + 1;
+}
+
+/** What the copy says it was made from, at the resolution of `finer`. */
+export function parentOf(copy: BlockMeta, finer: BlockMeta): string | undefined {
+  return resolutionOf(finer) === 0 ? copyOf(copy) : copy.origin?.ancestors[0];
 }
 
 function shareSource(left: BlockMeta, right: BlockMeta): boolean {
