@@ -81,6 +81,8 @@ export class GroupRunner {
   #storeAtMs = -Infinity;
   /** What a next owner is told. */
   #progressMs = -Infinity;
+  /** The last owner may have evaluated, and sent, up to this time without storing it. */
+  #takenOverMs = -Infinity;
   #wake: (() => void) | undefined;
   #isRestored = false;
 
@@ -167,7 +169,7 @@ export class GroupRunner {
     const { id } = plan.stored;
     const startMs = clock.monotonicMs();
     const reachedMs = progress.get(id);
-    const progressMs = reachedMs && evaluationTimeMs(plan, reachedMs);
+    let progressMs = reachedMs && evaluationTimeMs(plan, reachedMs);
     // Recording rules alone have state only in a write outage, which holds their progress back.
     const isBehind = clock.nowMs() - (progressMs ?? Infinity) > plan.intervalMs + OUTAGE_MS;
     const mayHaveState = isBehind || plan.rules.some(({ kind }) => kind === "alert");
@@ -176,18 +178,25 @@ export class GroupRunner {
     signal.throwIfAborted();
     const nowMs = clock.nowMs();
     const storedMs = alerts?.evaluatedAtMs ?? -Infinity;
+    const storedIntervalMs = Math.max(alerts?.intervalMs ?? 0, plan.intervalMs);
+    if (storedIntervalMs > plan.intervalMs && (reachedMs ?? storedMs) >= storedMs) {
+      // The interval was shortened. Nothing was missed before the next time of the old schedule.
+      const idleMs = evaluationTimeMs(plan, Math.min(nowMs, storedMs + storedIntervalMs - 1));
+      progressMs = Math.max(progressMs ?? idleMs, idleMs);
+    }
     const knownMs = Math.max(progressMs ?? -Infinity, storedMs);
     const lastMs = knownMs > nowMs + CLOCK_BEHIND_MS_MAX ? nowMs : knownMs;
     const outageMs = nowMs - lastMs - plan.intervalMs;
     // What could not be read must still be replaced, or a later owner would revive it.
     this.#stored.hasAlerts = read === undefined || alerts !== undefined;
     const isCurrent =
-      outageMs <= forOutageToleranceMs && lastMs - storedMs <= REWRITE_MS + plan.intervalMs;
+      outageMs <= forOutageToleranceMs && lastMs - storedMs <= REWRITE_MS + storedIntervalMs;
     // Some rules may be further back than the alerts.
     const doneMs = Math.min(progressMs ?? lastMs, lastMs);
     // Without stored alerts, the series ALERTS_FOR_STATE has the last word: the read may have failed.
     if (isCurrent) this.evaluator.restore(alerts, lastMs, doneMs);
     this.#isRestored = true;
+    this.#takenOverMs = evaluationTimeMs(plan, nowMs);
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     if (lastMs === -Infinity) return this.#setProgress(this.#doneMs);
     this.#doneMs = this.#progressMs = doneMs;
@@ -361,7 +370,10 @@ export class GroupRunner {
     const validUntilMs = timeMs + 4 * Math.max(plan.intervalMs, resendDelayMs);
     for (const { rule, alerts, alertsAtMs, isNotifying } of rules) {
       const isTooOld = timeMs - alertsAtMs > forOutageToleranceMs + 2 * plan.intervalMs;
-      const due = isNotifying && !isTooOld ? alerts.takeDue(timeMs, resendDelayMs, which) : [];
+      // Until then, an alert that is resolved here may be firing again in Alertmanager.
+      const isCaughtUp = alertsAtMs >= Math.min(this.#takenOverMs, timeMs);
+      const sending = which === "all" && !isCaughtUp ? "firing" : which;
+      const due = isNotifying && !isTooOld ? alerts.takeDue(timeMs, resendDelayMs, sending) : [];
       if (due.length === 0) continue;
       const generatorUrl = linkTo(plan, rule.expr);
       const notifications = due.map(({ labels, annotations, firedAtMs = 0, resolvedAtMs }) => ({

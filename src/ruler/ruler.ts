@@ -43,7 +43,8 @@ const CHECK_PERIOD_MS = 500;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
 const FIRST_LOAD_WAIT_MS = 2_000;
-const RETIRE_DELAY_MS_MAX = 10 * 60_000;
+/** With a longer interval, the lookback ends a series long before its stale marker would. */
+const RETIRE_INTERVAL_MS_MAX = 30 * 60_000;
 
 export class Ruler implements RulerClient {
   readonly #options: RulerOptions;
@@ -52,7 +53,7 @@ export class Ruler implements RulerClient {
   /** By tenant and group id. */
   readonly #runners = new Map<string, Map<string, GroupRunner>>();
   /** By tenant. */
-  readonly #assignments = new Map<string, Assignment>();
+  readonly #assignments = new Map<string, Assignment & { readonly ids: readonly string[] }>();
   readonly #inputs: InputWatch;
   readonly #ending = new Set<Promise<unknown>>();
   readonly #timers = new Set<Timer>();
@@ -254,7 +255,11 @@ export class Ruler implements RulerClient {
       const groups = new Map(this.#groupsOf(tenant).map((stored) => [stored.id, stored]));
       let plans: GroupPlan[] | undefined;
       const planAll = () => (plans ??= Array.from(groups.values(), (one) => this.#planOf(one)));
-      if (groups.size > 0) this.#assignments.set(tenant, { plans: planAll, ownerOf });
+      for (const id of this.#assignments.get(tenant)?.ids ?? []) {
+        if (!groups.has(id)) state.removeProgress(id);
+      }
+      const ids = [...groups.keys()];
+      if (ids.length > 0) this.#assignments.set(tenant, { plans: planAll, ownerOf, ids });
       else this.#assignments.delete(tenant);
       const before = this.#runners.get(tenant) ?? new Map<string, GroupRunner>();
       const runners = new Map<string, GroupRunner>();
@@ -290,13 +295,13 @@ export class Ruler implements RulerClient {
     const { signal } = this.#stopped;
     const { stored, intervalMs, rules } = runner.plan;
     await runner.stop();
-    state.setProgress(stored.id, undefined);
+    state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert"))
       await state.writeAlerts(stored.id, undefined, signal);
     const { last } = runner.counts;
-    if (last === undefined || signal.aborted) return;
+    if (last === undefined || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
     // By then a renamed group has written the series that it continues.
-    const timer = clock.after(Math.min(2 * intervalMs, RETIRE_DELAY_MS_MAX), () => {
+    const timer = clock.after(2 * intervalMs, () => {
       this.#timers.delete(timer);
       // After a failure the series end with the lookback instead.
       const retired = runner.evaluator

@@ -88,3 +88,29 @@ test("a catch-up that takes over a minute skips to the present, and counts what 
   assert.deepEqual(times(world), [60, 120, 180, 240, 300, 360, 420, 480, 840, 900, 960]);
   assert.equal(ruler.groups[0]?.counts.missed, 5);
 });
+
+for (const [when, failsAt, gap] of [
+  ["before", 150, [120, 360]],
+  ["in", 575, [580, 600]],
+] as const) {
+  test(`a new owner does not repeat a resolution from ${when} an outage of the bucket`, async () => {
+    const world = new World();
+    world.scripts.set("up", (at) => (at >= gap[0] && at < gap[1] ? [] : ONE));
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "up" }]);
+    await world.until(failsAt);
+    const put = world.bucket.put.bind(world.bucket);
+    world.bucket.put = () => Promise.reject(UNAVAILABLE);
+    await world.until(612);
+    world.bucket.put = put;
+    world.kill("a");
+    await world.start("a");
+    await world.until(900);
+    const later = world.sent.filter(({ second }) => second >= 612);
+    assert.deepEqual(
+      later.filter((one) => secondOf(one.endsAtMs) <= one.second),
+      [],
+    );
+    assert.equal(secondOf(later.at(-1)?.startsAtMs ?? 0), gap[1]);
+  });
+}

@@ -9,6 +9,9 @@ import { labelsKey, overlaid } from "./label-sets.ts";
 /** One series of the query's result, with its templates expanded. */
 export type Match = Pick<StoredAlert, "labels" | "annotations" | "value">;
 
+/** "firing": no resolved alerts. "repeats": only alerts that have been sent as they are. */
+export type Sending = "all" | "firing" | "repeats";
+
 /** How long a resolved alert is sent again. */
 const RESOLVED_KEPT_MS = 15 * 60_000;
 
@@ -148,15 +151,16 @@ export class Alerts {
   }
 
   /** Those that have fired, resolved or not been sent for the resend delay. They count as sent. */
-  takeDue(timeMs: number, resendDelayMs: number, which: "all" | "repeats"): StoredAlert[] {
+  takeDue(timeMs: number, resendDelayMs: number, which: Sending): StoredAlert[] {
     const due = this.all.filter((alert) => {
       if (which === "repeats" && !this.#sentAtMs.has(alert)) return false;
+      if (which === "firing" && alert.resolvedAtMs !== undefined) return false;
       const sentAtMs = this.#sentAtMs.get(alert) ?? -Infinity;
       const isClockBack = sentAtMs > timeMs;
       return alert.firedAtMs !== undefined && (sentAtMs + resendDelayMs < timeMs || isClockBack);
     });
     for (const alert of due) this.#sentAtMs.set(alert, timeMs);
-    if (which === "repeats") return due;
+    if (which !== "all") return due;
     for (const [key, alert] of this.#replaced) {
       if (this.#alerts.get(key)?.firedAtMs === undefined) due.push(alert);
     }

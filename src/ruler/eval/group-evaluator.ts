@@ -127,7 +127,7 @@ export class GroupEvaluator {
   }
 
   alertState(evaluatedAtMs: number): AlertState {
-    return alertStateOf(this.#rules, evaluatedAtMs);
+    return { ...alertStateOf(this.#rules, evaluatedAtMs), intervalMs: this.#plan.intervalMs };
   }
 
   restore(state: AlertState | undefined, timeMs: number, doneMs = timeMs): void {

@@ -18,6 +18,8 @@ export interface StoredAlert {
 
 export interface AlertState {
   readonly evaluatedAtMs: number;
+  /** That of the group at that time. */
+  readonly intervalMs?: number | undefined;
   /** While writes fail, and after any outage until senders have had time to deliver. */
   readonly outage?: { readonly sinceMs: number; readonly isUnwritable: boolean } | undefined;
   /** Every alerting rule of the group, in order. */
@@ -43,6 +45,7 @@ const time = z.int();
 const alertState = z.object({
   version: z.literal(1),
   evaluatedAtMs: time,
+  intervalMs: time.optional(),
   outage: z.object({ sinceMs: time, isUnwritable: z.boolean() }).optional(),
   rules: z.array(
     z.object({

@@ -51,6 +51,8 @@ export class StateStore {
   });
   /** Includes groups that have moved on, until their next owner has surely read it. */
   readonly #progress = new Map<string, number>();
+  /** When groups were removed, oldest first. Earlier owners may still have their progress. */
+  readonly #removedMs = new Map<string, number>();
   readonly #flushes = new Serial();
   #flush: { readonly timer: Timer; readonly delayMs: number } | undefined;
   #isOwnRead = false;
@@ -105,6 +107,7 @@ export class StateStore {
         const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
         for (const [id, timeMs] of bytes === undefined ? [] : decodeProgress(bytes)) {
+          if (timeMs <= (this.#removedMs.get(id) ?? -Infinity)) continue;
           latest.set(id, Math.max(timeMs, latest.get(id) ?? 0));
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, timeMs);
         }
@@ -114,11 +117,26 @@ export class StateStore {
     return latest;
   }
 
-  /** Stored within seconds. Undefined: the group no longer exists. */
-  setProgress(id: string, timeMs: number | undefined): void {
-    const delayMs = this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS;
-    if (timeMs === undefined) this.#progress.delete(id);
-    else this.#progress.set(id, timeMs);
+  /** Stored within seconds. */
+  setProgress(id: string, timeMs: number): void {
+    this.#flushWithin(this.#progress.has(id) ? FLUSH_MS : FIRST_FLUSH_MS);
+    this.#progress.set(id, timeMs);
+  }
+
+  /** The group no longer exists. If it is created again, it starts anew. */
+  removeProgress(id: string): void {
+    const nowMs = this.#deps.clock.nowMs();
+    for (const [other, timeMs] of this.#removedMs) {
+      // By then `removeOrphans` has deleted what a dead ruler left.
+      if (timeMs > nowMs - 3 * this.#keptMs) break;
+      this.#removedMs.delete(other);
+    }
+    this.#removedMs.delete(id);
+    this.#removedMs.set(id, nowMs);
+    if (this.#progress.delete(id)) this.#flushWithin(FLUSH_MS);
+  }
+
+  #flushWithin(delayMs: number): void {
     if (this.#flush !== undefined && this.#flush.delayMs <= delayMs) return;
     this.#flush?.timer.cancel();
     this.#flush = { delayMs, timer: this.#deps.clock.after(delayMs, () => void this.flush()) };

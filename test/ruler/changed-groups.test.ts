@@ -1,0 +1,85 @@
+/** Groups that are changed, or deleted and created again. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sample, secondOf, World } from "./fixture.ts";
+
+const ONE = [sample({})];
+
+for (const [interval, restart] of [
+  ["15m", 3250],
+  ["1h", 5000],
+  ["3h", 15_000],
+] as const) {
+  test(`alerts survive a restart that shortens the interval from ${interval}`, async () => {
+    const world = new World();
+    world.scripts.set("up", () => ONE);
+    await world.start("a");
+    const rules = [
+      { alert: "Firing", expr: "up" },
+      { alert: "Pending", expr: "up", for: "1d" },
+    ];
+    await world.put(rules, { interval });
+    await world.until(restart);
+    const starts = () =>
+      world.processes
+        .get("a")
+        ?.ruler.groups[0]?.evaluator.rules.flatMap(({ alerts }) =>
+          alerts.all.map((one) => [one.activeAtMs, one.firedAtMs]),
+        );
+    const before = starts();
+    assert.equal(before?.length, 2);
+    await world.stop("a");
+    await world.put(rules, { interval: "1m" });
+    const { ruler } = await world.start("a");
+    await world.until(restart + 300);
+    assert.deepEqual(starts(), before);
+    assert.equal(ruler.groups[0]?.counts.missed, 0);
+    assert.equal(ruler.groups[0]?.counts.iterations, 5);
+  });
+}
+
+test("a group with a long interval that is deleted and created again loses no sample", async () => {
+  const world = new World();
+  world.scripts.set("up", () => ONE);
+  await world.start("a");
+  const put = () => world.put([{ record: "r", expr: "up" }], { interval: "15m" });
+  world.scripts.set('{__name__="r"}', (at) => (at >= 1500 ? [sample({ __name__: "r" })] : []));
+  await put();
+  await world.until(700);
+  await world.rules.remove("t");
+  await world.all.sync("t");
+  await world.until(720);
+  await put();
+  await world.until(2600);
+  assert.deepEqual(world.samples("r"), [
+    [600, 1],
+    [1500, 1],
+    [2400, 1],
+  ]);
+});
+
+for (const end of ["lives", "is dead"]) {
+  test(`a group that is created again ignores the progress of an earlier owner that ${end}`, async () => {
+    const world = new World();
+    world.scripts.set("up", () => ONE);
+    const put = () => world.put([{ record: "r", expr: "up" }]);
+    await world.start("a");
+    await put();
+    await world.until(100);
+    world.views.set("a", ["b"]).set("b", ["b"]);
+    const { ruler } = await world.start("b");
+    await world.until(200);
+    if (end === "is dead") world.kill("a");
+    await world.until(1801);
+    await world.rules.remove("t");
+    await world.all.sync("t");
+    await world.until(1815);
+    await put();
+    await world.until(1835);
+    assert.deepEqual(world.samples("r").slice(-2), [
+      [1820, 1],
+      [1830, 1],
+    ]);
+    assert.equal(ruler.groups[0]?.counts.missed, 0);
+  });
+}
