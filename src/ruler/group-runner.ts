@@ -58,6 +58,8 @@ const REWRITE_MS = 5 * 60_000;
 const RENEW_PROGRESS_MS = 30 * 60_000;
 /** After a failed write of alerts, the next waits this many times as long as that one took. */
 const STORE_BACKOFF = 4;
+/** A group with a long interval does not wait for its next evaluation to repeat such a write. */
+const STORE_RETRY_MS = 60_000;
 /** Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 
@@ -77,8 +79,9 @@ export class GroupRunner {
   /** The last time that was counted, so that the rules of a group count it once. */
   readonly #countedMs = { late: -Infinity, missed: -Infinity };
   #stored = { version: "", atMs: -Infinity, hasAlerts: false };
-  /** On the monotonic clock. */
+  /** Both on the monotonic clock. */
   #storeAtMs = -Infinity;
+  #retryStoreAtMs = Infinity;
   /** What a next owner is told. */
   #progressMs = -Infinity;
   /** The last owner may have evaluated, and sent, up to this time without storing it. */
@@ -155,9 +158,12 @@ export class GroupRunner {
       const timeMs = this.#nextTimeMs(nowMs);
       const resumeAtMs = minOf(this.evaluator.behind.map(({ backlog }) => backlog.resumeAtMs));
       const resumeInMs = resumeAtMs - clock.monotonicMs();
+      const storeInMs = this.#retryStoreAtMs - clock.monotonicMs();
       if (timeMs <= nowMs) await this.#evaluate(timeMs);
       else if (resumeInMs <= 0) await this.#makeUp();
-      else await this.#sleep(Math.min(timeMs - nowMs, resumeInMs, SLEEP_MS_MAX));
+      else if (storeInMs <= 0)
+        await this.#publish(evaluationTimeMs(this.evaluator.plan, this.#doneMs));
+      else await this.#sleep(Math.min(timeMs - nowMs, resumeInMs, storeInMs, SLEEP_MS_MAX));
     }
   }
 
@@ -315,7 +321,9 @@ export class GroupRunner {
     const { plan, behind } = this.evaluator;
     const owedMs = minOf(behind.map(({ backlog }) => backlog.owedMs ?? Infinity));
     const progressMs = Math.min(timeMs, owedMs - plan.intervalMs);
-    if (await this.#storeAlerts(progressMs)) this.#setProgress(progressMs);
+    const isStored = await this.#storeAlerts(progressMs);
+    if (isStored) this.#setProgress(progressMs);
+    this.#retryStoreAtMs = isStored ? Infinity : this.#deps.clock.monotonicMs() + STORE_RETRY_MS;
     this.#notify();
   }
 

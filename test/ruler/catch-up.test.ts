@@ -114,3 +114,24 @@ for (const [when, failsAt, gap] of [
     assert.equal(secondOf(later.at(-1)?.startsAtMs ?? 0), gap[1]);
   });
 }
+
+test("a group with a long interval stores its alerts once the bucket has recovered", async () => {
+  const world = new World();
+  world.scripts.set("up", (at) => (at < 6000 ? ONE : []));
+  await world.start("a");
+  await world.put([{ alert: "A", expr: "up" }], { interval: "1h" });
+  await world.until(5990);
+  const put = world.bucket.put.bind(world.bucket);
+  world.bucket.put = () => Promise.reject(UNAVAILABLE);
+  await world.until(6100);
+  world.bucket.put = put;
+  await world.until(6300);
+  world.kill("a");
+  await world.start("a");
+  await world.until(6600);
+  const firing = world.sent.filter((one) => secondOf(one.endsAtMs) > one.second);
+  assert.deepEqual(
+    firing.map(({ second }) => second),
+    [2400],
+  );
+});

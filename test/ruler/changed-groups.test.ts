@@ -1,7 +1,7 @@
 /** Groups that are changed, or deleted and created again. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sample, secondOf, World } from "./fixture.ts";
+import { sample, World } from "./fixture.ts";
 
 const ONE = [sample({})];
 
