@@ -160,7 +160,7 @@ test("a copy does not tie its own finer block to an unrelated one", async () => 
   const blocks = await withLineage(stored, new Set(), sourcesOf);
   for (const [resolutionMaxMs, read] of [
     [0, "M12,R1"],
-    [3_600_000, "H12,M1"],
+    [3_600_000, "H1,H12"],
   ] as const) {
     const index = { blocks, deletionMarks: [], updatedAtMs: 0 };
     const plan = planBlocks(index, DAY, { resolutionMaxMs });

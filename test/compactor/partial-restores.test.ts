@@ -314,3 +314,25 @@ test("a copy from before an earlier rule is replaced once it is found to have no
     [1, 1, 1],
   );
 });
+
+test("restored copies beside newer ones do not hide a late sample of the same series", async () => {
+  const tenant = newTenant();
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  const backup = await saved(tenant, "t/downsampled/");
+  await CUTS["a corrected rule"]?.(tenant);
+  const chunks = cutChunks(columnsOf([[START_MS + 90_000, 1]]));
+  const late = [{ labels: { __name__: "up", job: "b" }, chunks }];
+  await tenant.upload(late, { fromMs: 0, toMs: 2 * HOUR_MS });
+  await settle(tenant, 2);
+  tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 2);
+  await putAll(tenant, backup);
+  await settle(tenant, 1);
+  await using api = queryFixture([blocksQueryable(tenant)]);
+  for (const resolution of ["0s", "auto", "5m", "1h"]) {
+    const rest = `time=${START_MS / 1000 + 4 * 3600}&max_source_resolution=${resolution}`;
+    const { body } = await api.get(`query?query=sum(count_over_time(up[6h]))&${rest}`);
+    assert.equal(body.data.result[0].value[1], "241", resolution);
+  }
+});

@@ -50,10 +50,10 @@ export function planBlocks(
   const leaving = leavingBlocks(index);
   const staying = current.filter(({ ulid }) => !marked.has(ulid));
   const { resolutionMaxMs, copiesUntilMs } = choice;
-  const sets = byLineage(current);
-  const outdated = outdatedCopies(current);
+  // A finer block of another set is read beside a copy anyway, so it does not outdate that copy.
+  const sets = byLineage(current).map((set) => ({ set, outdated: outdatedCopies(set) }));
   const choose = (prefersRaw: boolean): BlocksPlan["blocks"] =>
-    sets.flatMap((set) => chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated));
+    sets.flatMap(({ set, outdated }) => chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated));
   const rawFirst = choose(true);
   return {
     blocks:
