@@ -336,3 +336,29 @@ test("restored copies beside newer ones do not hide a late sample of the same se
     assert.equal(body.data.result[0].value[1], "241", resolution);
   }
 });
+
+test("copies that are restored while the wrong rule is still in force return with its correction", async () => {
+  const tenant = newTenant();
+  const { limits } = tenant;
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  const backup = await saved(tenant, "t/downsampled/");
+  const wrong = { ...limits, compactorSeriesRetention: WRONG_RULE };
+  tenant.limits = wrong;
+  await settle(tenant, 3);
+  // After these, no copy records the saved ones, and the raw block is due to be downsampled.
+  for (const compactorDownsamplingEnabled of [true, false]) {
+    tenant.limits = { ...wrong, compactorDownsamplingEnabled };
+    await uploadJob(tenant, "b", 2);
+    await settle(tenant, 2);
+  }
+  await putAll(tenant, backup);
+  tenant.limits = wrong;
+  await tenant.compactor().compact();
+  tenant.limits = { ...limits, compactorRetentionRawMs: DAY_MS };
+  await settle(tenant, 3);
+  assert.equal(await jobsRead(tenant), "a,b");
+  tenant.limits = { ...tenant.limits, compactorRetention5mMs: DAY_MS };
+  await settle(tenant, 3);
+  assert.equal(await jobsRead(tenant), "a,b");
+});

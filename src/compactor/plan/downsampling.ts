@@ -26,11 +26,17 @@ export interface Untouchable {
   readonly successors: Successors;
 }
 
-/** `needsItsCopy`: the block is live, or is marked by retention on the strength of its copy. */
+export interface Parents {
+  /** The block is live, or is marked by retention on the strength of its copy. */
+  readonly needsItsCopy: (ulid: string) => boolean;
+  /** The block is in the bucket, marked or not. */
+  readonly isStored: (ulid: string) => boolean;
+}
+
 export function planDownsampling(
   blocks: readonly BlockMeta[],
   { planned, marked, successors }: Untouchable,
-  needsItsCopy: (ulid: string) => boolean,
+  { needsItsCopy, isStored }: Parents,
   options: DownsamplingOptions,
   nowMs: number,
 ): Job[] {
@@ -56,7 +62,7 @@ export function planDownsampling(
       const isAnothers = parent !== undefined && parent !== block.ulid && needsItsCopy(parent);
       return !untouchable.has(copy.ulid) && !isAnothers;
     });
-    const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block));
+    const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block, isStored));
     const compared = older.filter((copy) => !outdated.includes(copy));
     return [
       jobOf(

@@ -77,9 +77,13 @@ export class Successors {
 
   /**
    * The copy has nothing that the block has not lost on purpose. A block records only the edits of the job that made it, so that
-   * is known only for a copy of the block, or of one that it records as replaced.
+   * is known only for a copy of the block, or of one that it records as replaced. An edit that can be withdrawn also needs the
+   * copy's parent, from which it would be made again.
    */
-  isOutdatedBy(copy: BlockMeta, block: BlockMeta): boolean {
+  isOutdatedBy(copy: BlockMeta, block: BlockMeta, isStored: (ulid: string) => boolean): boolean {
+    const parent = parentOf(copy, block);
+    const isCut = ownDeletions(block, copy).length > 0 || hasOwnExpiry(block, copy);
+    if (isCut && (parent === undefined || !isStored(parent))) return false;
     return (
       areEditsKnownSince(copy, block) &&
       shareSource(copy, block) &&

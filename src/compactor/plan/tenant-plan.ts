@@ -95,8 +95,15 @@ export function planTenant(
   const unreplaced = new Set(current.map(({ ulid }) => ulid));
   const needsItsCopy = (ulid: string): boolean =>
     unreplaced.has(ulid) || marks?.get(ulid)?.cause.reason === "retention";
+  const isStored = (ulid: string): boolean => unreplaced.has(ulid) || marks?.has(ulid) === true;
   const downsampling = options.retention.isDownsampled
-    ? planDownsampling(kept, { planned, marked, successors }, needsItsCopy, options, nowMs)
+    ? planDownsampling(
+        kept,
+        { planned, marked, successors },
+        { needsItsCopy, isStored },
+        options,
+        nowMs,
+      )
     : [];
   return {
     redundant,
