@@ -64,6 +64,7 @@ const causeSchema = z.discriminatedUnion("reason", [
 ]);
 
 const markSchema = z.object({
+  id: z.string().optional(),
   deletion_time: z.number().int(),
   details: z.string().default(""),
   muninn: z.object({ version: z.literal(CAUSE_VERSION), cause: causeSchema }).optional(),
@@ -91,8 +92,8 @@ export function encodeDeletionMark(
   return new TextEncoder().encode(JSON.stringify(json));
 }
 
-/** Undefined: it is corrupt, or of a later version. */
-export function decodeDeletionMark(bytes: Uint8Array): DeletionMark | undefined {
+/** Undefined: it is corrupt, of a later version, or names another block. */
+export function decodeDeletionMark(ulid: string, bytes: Uint8Array): DeletionMark | undefined {
   let value: unknown;
   try {
     value = JSON.parse(new TextDecoder().decode(bytes));
@@ -100,7 +101,7 @@ export function decodeDeletionMark(bytes: Uint8Array): DeletionMark | undefined 
     return undefined;
   }
   const mark = markSchema.safeParse(value).data;
-  if (mark === undefined) return undefined;
+  if (mark === undefined || (mark.id ?? ulid) !== ulid) return undefined;
   const { deletion_time: seconds, details, muninn } = mark;
   return { timeMs: seconds * 1000, details, cause: muninn?.cause ?? causeInDetails(details) };
 }
@@ -135,7 +136,7 @@ export async function readDeletionMark(
       throw error;
     });
     if (bytes === undefined) continue;
-    const mark = decodeDeletionMark(bytes);
+    const mark = decodeDeletionMark(ulid, bytes);
     if (mark !== undefined) return mark;
     found = "unreadable";
   }

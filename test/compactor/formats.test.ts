@@ -34,7 +34,7 @@ test("an origin of a later version, or of another block, is ignored", () => {
 });
 
 test("the cause in deletion-mark.json, version 1", () => {
-  const mark = decodeDeletionMark(text(MARK));
+  const mark = decodeDeletionMark(OLD, text(MARK));
   const expiration = { atMs: 1_767_916_800_000, isBulk: false };
   assert.deepEqual(mark?.cause, { reason: "replaced", successors: [NEW], edits, expiration });
   assert.deepEqual(parsed(encodeDeletionMark(OLD, mark)), JSON.parse(MARK));
@@ -42,8 +42,10 @@ test("the cause in deletion-mark.json, version 1", () => {
 
 test("marks of earlier releases and of other programs", () => {
   const causeOf = (details: string) =>
-    decodeDeletionMark(text(JSON.stringify({ id: OLD, version: 1, details, deletion_time: 1 })))
-      ?.cause;
+    decodeDeletionMark(
+      OLD,
+      text(JSON.stringify({ id: OLD, version: 1, details, deletion_time: 1 })),
+    )?.cause;
   assert.deepEqual(causeOf(`split into ${OLD}, ${NEW}`), {
     reason: "replaced",
     successors: [OLD, NEW],

@@ -53,7 +53,9 @@ export function planBlocks(
   // A finer block of another set is read beside a copy anyway, so it does not outdate that copy.
   const sets = byLineage(current).map((set) => ({ set, outdated: outdatedCopies(set) }));
   const choose = (prefersRaw: boolean): BlocksPlan["blocks"] =>
-    sets.flatMap(({ set, outdated }) => chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated));
+    sets.flatMap(({ set, outdated }) =>
+      chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated),
+    );
   const rawFirst = choose(true);
   return {
     blocks:
