@@ -1,5 +1,7 @@
 /** How far the rules whose series a rule reads have come, whichever ruler runs them. */
 import type { Clock } from "../base/clock.ts";
+import { METRIC_NAME } from "../model/labels.ts";
+import { quoteGo } from "../promql/syntax/go-text.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
@@ -70,16 +72,11 @@ export class InputWatch {
     plan: GroupPlan,
     { timeMs, isLate }: { readonly timeMs: number; readonly isLate: boolean },
   ): RuleProgress[] {
-    const { clock, ownProgress } = this.#deps;
+    const { clock } = this.#deps;
     const { tenant: own, group } = plan.stored;
     return (group.sourceTenants.length > 0 ? group.sourceTenants : [own]).flatMap((tenant) =>
       this.#sourcesOf(reader, plan, tenant).flatMap(({ plan: source, owner, names }) => {
-        const { id } = source.stored;
         const peer = owner === this.#id ? undefined : owner;
-        const progress =
-          peer === undefined
-            ? ownProgress(tenant, id, names)
-            : this.#reportOf(peer, tenant).groups.get(id);
         // The reader meets a sample this much later than it is written.
         const lagMs = plan.offsetMs - source.offsetMs;
         // On time, any sample will do that the lookback still finds.
@@ -87,7 +84,7 @@ export class InputWatch {
         const slackMs = isLate ? 0 : Math.max(0, Math.min(BRIDGED_MS, spareMs));
         const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
         const inputs = (
-          progress?.rules.filter(({ name }) => names.has(name)) ??
+          this.#progressOf(source, peer, names) ??
           Array.from(names, (name) => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
@@ -103,6 +100,21 @@ export class InputWatch {
         return inputs;
       }),
     );
+  }
+
+  /** Whether any rule may still write a series of this removed group, at or before `sampleMs`. */
+  isOwed(removed: GroupPlan, sampleMs: number): boolean {
+    const { tenant } = removed.stored;
+    return removed.rules.some((rule) => {
+      const label = rule.kind === "record" ? METRIC_NAME : `${METRIC_NAME}="ALERTS",alertname`;
+      const reader = { ...rule, expr: `{${label}=${quoteGo(rule.name)}}` };
+      return this.#sourcesOf(reader, removed, tenant).some(({ plan, owner, names }) => {
+        const peer = owner === this.#id ? undefined : owner;
+        if (peer !== undefined) this.#renew(peer, tenant, OTHER_GROUP_POLL_MS);
+        const progress = this.#progressOf(plan, peer, names);
+        return progress?.some(({ owedMs }) => owedMs - plan.offsetMs <= sampleMs) ?? true;
+      });
+    });
   }
 
   /** Drops the reports that no rule asks for any more. */
@@ -128,6 +140,19 @@ export class InputWatch {
     });
     byReader.set(reader, sources);
     return sources;
+  }
+
+  /** Undefined: not known yet. `peer`: the group's owner, unless that is this ruler. */
+  #progressOf(
+    { stored: { tenant, id } }: GroupPlan,
+    peer: string | undefined,
+    names: ReadonlySet<string>,
+  ): RuleProgress[] | undefined {
+    const progress =
+      peer === undefined
+        ? this.#deps.ownProgress(tenant, id, names)
+        : this.#reportOf(peer, tenant).groups.get(id);
+    return progress?.rules.filter(({ name }) => names.has(name));
   }
 
   /** The last one. An old report only understates progress. */

@@ -1,5 +1,6 @@
 /** Keeps a runner for each group that this ruler owns, as groups, limits and the ring change. */
 import type { Registry } from "prom-client";
+import { maxOf } from "../base/arrays.ts";
 import { every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
@@ -45,6 +46,7 @@ const CLEANUP_PERIOD_MS = 3_600_000;
 const FIRST_LOAD_WAIT_MS = 2_000;
 /** With a longer interval, the lookback ends a series long before its stale marker would. */
 const RETIRE_INTERVAL_MS_MAX = 30 * 60_000;
+const RETIRE_POLL_MS = 5_000;
 
 export class Ruler implements RulerClient {
   readonly #options: RulerOptions;
@@ -298,18 +300,28 @@ export class Ruler implements RulerClient {
     state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert"))
       await state.writeAlerts(stored.id, undefined, signal);
-    const { last } = runner.counts;
-    if (last === undefined || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
+    const { evaluator, counts } = runner;
+    // It may have been stopped in the middle of an evaluation.
+    const lastMs = maxOf([counts, ...evaluator.rules].map(({ last }) => last?.timeMs ?? -Infinity));
+    if (lastMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
+    const { plan } = evaluator;
+    const untilMs = clock.monotonicMs() + 2 * intervalMs + this.#options.maxCatchUpMs;
+    const retireIn = (delayMs: number): void => {
+      const timer = clock.after(delayMs, () => {
+        this.#timers.delete(timer);
+        // A marker would take the place of a sample that another group has yet to make up.
+        if (this.#inputs.isOwed(plan, lastMs - plan.offsetMs + plan.intervalMs)) {
+          if (clock.monotonicMs() < untilMs) retireIn(RETIRE_POLL_MS);
+          return;
+        }
+        // After a failure the series end with the lookback instead.
+        const retired = evaluator.retire(lastMs, clock.nowMs(), signal).catch(() => undefined);
+        this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
+      });
+      this.#timers.add(timer);
+    };
     // By then a renamed group has written the series that it continues.
-    const timer = clock.after(2 * intervalMs, () => {
-      this.#timers.delete(timer);
-      // After a failure the series end with the lookback instead.
-      const retired = runner.evaluator
-        .retire(last.timeMs, clock.nowMs(), signal)
-        .catch(() => undefined);
-      this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
-    });
-    this.#timers.add(timer);
+    retireIn(2 * intervalMs);
   }
 
   #forgetIfIdle(tenant: string): void {

@@ -1,7 +1,7 @@
 /** Groups that are changed, or deleted and created again. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sample, World } from "./fixture.ts";
+import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const ONE = [sample({})];
 
@@ -83,3 +83,61 @@ for (const end of ["lives", "is dead"]) {
     assert.equal(ruler.groups[0]?.counts.missed, 0);
   });
 }
+
+/** Lets the ruler read the recorded series `r`. */
+function serveRecorded(world: World): void {
+  world.scripts.set('{__name__="r"}', (at, lookbackMs = 0) => {
+    const last = world.samples("r").findLast(([second]) => second > at - lookbackMs / 1000);
+    return last === undefined || last[1] === "stale" ? [] : [sample({ __name__: "r" })];
+  });
+}
+
+for (const owner of ["a", "b"]) {
+  for (const name of ["g", "renamed"]) {
+    for (const isContinued of [true, false]) {
+      const effect = isContinued ? "loses no sample" : "only delays a stale marker";
+      test(`a late successor ${name} on ruler ${owner} of a group deleted on a ${effect}`, async () => {
+        const world = new World();
+        serveRecorded(world);
+        world.scripts.set("up", () => ONE);
+        world.scripts.set("new", () => {
+          if (secondOf(world.clock.nowMs()) < 150) throw UNAVAILABLE;
+          return isContinued ? ONE : [];
+        });
+        world.views.set("a", ["a"]).set("b", ["a"]);
+        await world.start("a");
+        await world.start("b");
+        await world.put([{ record: "r", expr: "up" }]);
+        await world.until(101);
+        await world.rules.remove("t");
+        await world.all.sync("t");
+        world.views.set("a", [owner]).set("b", [owner]);
+        await world.until(102);
+        await world.put([{ record: "r", expr: "new" }], { name });
+        await world.until(205);
+        const ones = everyTen(10, isContinued ? 200 : 100).map((second) => [second, 1]);
+        assert.deepEqual(world.samples("r"), isContinued ? ones : [...ones, [110, "stale"]]);
+      });
+    }
+  }
+}
+
+test("a group that is deleted in the middle of an evaluation has its series marked stale", async () => {
+  const world = new World();
+  serveRecorded(world);
+  world.scripts.set("up", () => ONE);
+  world.scripts.set("slow", () => new Promise((done) => world.clock.after(4000, () => done(ONE))));
+  await world.start("a");
+  await world.put([
+    { record: "r", expr: "up" },
+    { record: "s", expr: "slow" },
+  ]);
+  await world.until(102);
+  await world.rules.remove("t");
+  await world.all.sync("t");
+  await world.until(200);
+  assert.deepEqual(world.samples("r").slice(-2), [
+    [100, 1],
+    [110, "stale"],
+  ]);
+});

@@ -33,7 +33,10 @@ export const MERGED_WARNING: string =
 
 type Value = TypedSeries["samples"][number]["value"];
 /** `second`: the query's time, from the start. */
-type Script = (second: number) => readonly Sample[] | Promise<readonly Sample[]>;
+type Script = (
+  second: number,
+  lookbackMs?: number,
+) => readonly Sample[] | Promise<readonly Sample[]>;
 
 export function sample(labels: Record<string, string>, value = 1): Sample {
   return { labels: labelsOfRecord(labels), value };
@@ -156,9 +159,9 @@ export class World {
       { maxConcurrent: options.maxConcurrent ?? 4, federationEnabled: true, writeEnabled: true },
       {
         queries: {
-          vector: async (tenant, { query, timeMs }) => {
+          vector: async (tenant, { query, timeMs, lookbackMs }) => {
             this.queries.push({ tenant, query, second: secondOf(timeMs), by: id });
-            const samples = (await this.scripts.get(query)?.(secondOf(timeMs))) ?? [];
+            const samples = (await this.scripts.get(query)?.(secondOf(timeMs), lookbackMs)) ?? [];
             if (process.isKilled) await new Promise(() => undefined);
             return {
               samples,
