@@ -71,6 +71,7 @@ export class GroupRunner {
   readonly #options: RunnerOptions;
   readonly #deps: RunnerDependencies;
   readonly #stopped = new AbortController();
+  readonly #handedOver = new AbortController();
   readonly #loggedErrors = new WeakSet<RuleState>();
   #plan: GroupPlan;
   /** Everything up to this time has been evaluated, given up, or is in the backlog of a rule. */
@@ -129,6 +130,12 @@ export class GroupRunner {
     this.#stopped.abort();
     this.#wake?.();
     return this.ended;
+  }
+
+  /** The next owner sends the alerts. Those queued here could arrive after its newer ones. */
+  handOver(): Promise<void> {
+    this.#handedOver.abort();
+    return this.stop();
   }
 
   /** Undefined until it knows where the last owner stopped. `names`: only these rules. */
@@ -391,7 +398,7 @@ export class GroupRunner {
         endsAtMs: resolvedAtMs ?? validUntilMs,
         generatorUrl,
       }));
-      this.#deps.notifier.send(plan.stored.tenant, notifications);
+      this.#deps.notifier.send(plan.stored.tenant, notifications, this.#handedOver.signal);
     }
   }
 

@@ -285,7 +285,10 @@ export class Ruler implements RulerClient {
       else this.#runners.delete(tenant);
       const ended = [...before]
         .filter(([id]) => !runners.has(id))
-        .map(([id, runner]) => (groups.has(id) ? runner.stop() : this.#remove(runner)));
+        .map(([id, runner]) => {
+          if (!groups.has(id)) return this.#remove(runner);
+          return ownerOf(id) === undefined ? runner.stop() : runner.handOver();
+        });
       if (isUpdated || ended.length > 0) this.#deps.metrics.configUpdates.inc({ user: tenant });
       if (ended.length > 0) this.#track(Promise.all(ended).then(() => this.#forgetIfIdle(tenant)));
     }

@@ -13,7 +13,7 @@ import { AllRulers } from "../../src/ruler/all-rulers.ts";
 import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
 import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../../src/ruler/metrics.ts";
-import type { Notification } from "../../src/ruler/notify/types.ts";
+import type { Notification, Notifier } from "../../src/ruler/notify/types.ts";
 import { Ruler, type RulerOptions } from "../../src/ruler/ruler.ts";
 import { parseRuleGroup } from "../../src/ruler/rules/parse.ts";
 import type { RuleGroup } from "../../src/ruler/rules/types.ts";
@@ -137,7 +137,11 @@ export class World {
 
   async start(
     id: string,
-    options: Partial<RulerOptions> & { maxConcurrent?: number; skewMs?: number } = {},
+    options: Partial<RulerOptions> & {
+      maxConcurrent?: number;
+      skewMs?: number;
+      notifier?: Notifier;
+    } = {},
   ): Promise<Process> {
     const { bucket, logger, deletedTenants } = this;
     const registry = new Registry();
@@ -185,7 +189,7 @@ export class World {
       {
         io,
         state: new StateStore(id, 7_200_000, { bucket, clock, logger, onFailure: () => undefined }),
-        notifier: {
+        notifier: options.notifier ?? {
           send,
           alertmanagers: async () => ({ urls: [], warnings: [] }),
           removeTenant: async () => undefined,

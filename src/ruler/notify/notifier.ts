@@ -40,7 +40,7 @@ export class AlertNotifier implements Notifier {
     };
   }
 
-  send(tenant: string, alerts: readonly Notification[]): void {
+  send(tenant: string, alerts: readonly Notification[], withdrawn?: AbortSignal): void {
     if (alerts.length === 0) return;
     if (this.#isStopped) {
       const fields = { tenant, reason: "shutdown", alerts: alerts.length };
@@ -50,7 +50,7 @@ export class AlertNotifier implements Notifier {
     const notifier = this.#tenants.get(tenant) ?? new TenantNotifier(tenant, this.#shared);
     this.#tenants.set(tenant, notifier);
     this.#removals.delete(tenant);
-    notifier.send(alerts);
+    notifier.send(alerts, withdrawn);
   }
 
   async alertmanagers(tenant: string): Promise<Alertmanagers> {

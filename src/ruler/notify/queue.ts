@@ -6,6 +6,7 @@ export interface QueuedAlert {
   readonly json: string;
   /** On the monotonic clock. */
   readonly expiresAtMs: number;
+  readonly withdrawn?: AbortSignal | undefined;
 }
 
 export type DropReason = "queue-full" | "expired" | "rejected" | "no-alertmanager" | "shutdown";
@@ -45,17 +46,20 @@ export class AlertQueue {
   /** They stay queued until `remove`, so that a failed request cannot reorder states. */
   nextBatch(countMax: number, nowMs: number): QueuedAlert[] {
     const batch: QueuedAlert[] = [];
-    const lengthBefore = this.length;
+    let expired = 0;
     let size = 0;
     for (const alert of this.#alerts.values()) {
       if (batch.length >= countMax || size >= BATCH_SIZE_MAX) break;
-      if (alert.expiresAtMs <= nowMs) this.#delete(alert);
-      else {
+      if (alert.withdrawn?.aborted === true) this.#delete(alert);
+      else if (alert.expiresAtMs <= nowMs) {
+        this.#delete(alert);
+        expired++;
+      } else {
         batch.push(alert);
         size += alert.json.length;
       }
     }
-    this.#onDrop("expired", lengthBefore - this.length);
+    this.#onDrop("expired", expired);
     return batch;
   }
 

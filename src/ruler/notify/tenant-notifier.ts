@@ -45,14 +45,16 @@ export class TenantNotifier {
     shared.metrics.queueCapacity.set(this.#user, shared.options.queueCapacity);
   }
 
-  send(alerts: readonly Notification[]): void {
+  send(alerts: readonly Notification[], withdrawn: AbortSignal | undefined): void {
     const { clock, options, tenant } = this.#context;
     this.#configure(options.tenantConfig(tenant));
     const labelling = this.#labelling;
     if (labelling === undefined) this.#dropped("no-alertmanager", alerts.length);
     else if (this.#destinations.size > 0) {
       const now = { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
-      const encoded = alerts.flatMap((alert) => encodeAlert(alert, labelling, now) ?? []);
+      const encoded = alerts
+        .flatMap((alert) => encodeAlert(alert, labelling, now) ?? [])
+        .map((alert) => ({ ...alert, withdrawn }));
       for (const destination of this.#destinations.values()) destination.add(encoded);
     }
     this.#progress();

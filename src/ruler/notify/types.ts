@@ -21,8 +21,11 @@ export interface Notification {
 
 /** One for all tenants of a process. It has no timers or connections until the first `send`. */
 export interface Notifier {
-  /** Queues the alerts for each of the tenant's Alertmanagers and returns at once. */
-  send(tenant: string, alerts: readonly Notification[]): void;
+  /**
+   * Queues the alerts for each of the tenant's Alertmanagers and returns at once. Once `withdrawn`
+   * aborts, those that are still queued are not sent.
+   */
+  send(tenant: string, alerts: readonly Notification[], withdrawn?: AbortSignal): void;
   /** By the tenant's current settings, whether or not it has sent alerts. */
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** The tenant has no groups here any more: drains its queues, then forgets it and its metrics. */

@@ -23,7 +23,7 @@ export const CONFIG: TenantNotifierConfig = {
 
 /** A notifier on virtual time, whose settings and DNS records a test can change. */
 export class Rig {
-  readonly clock = new TestClock();
+  readonly clock: TestClock;
   readonly logger = new MemoryLogger();
   readonly registry = new Registry();
   readonly fileSystem = new MemoryFileSystem();
@@ -37,7 +37,9 @@ export class Rig {
     http: HttpPoster,
     config: Partial<TenantNotifierConfig>,
     options: Partial<NotifierOptions> = {},
+    clock: TestClock = new TestClock(),
   ) {
+    this.clock = clock;
     this.config = { ...CONFIG, ...config };
     const find = <Found>(records: Map<string, Found>, name: string): Promise<Found> => {
       this.lookups++;
