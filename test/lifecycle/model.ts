@@ -171,6 +171,10 @@ export class Model {
         }
         expiry.mustBeHidden &&= this.#mustExpire(copy, level, settings, nowMs);
       }
+      // A block that the default period no longer expires comes back whole, and the other rules apply anew.
+      const isOverFor = ({ period }: Settings): boolean => isOver(period, nowMs - copy.blockEndMs);
+      if (!isOverFor(this.#settings) || isOverFor(settings)) continue;
+      for (const level of LEVELS) copy.expiry[level].mustBeHidden = false;
     }
     this.#settings = settings;
     this.#changedAtMs = nowMs;
