@@ -11,16 +11,11 @@ const EMPTY_BYTES = 9;
 /** About four million deleted ranges. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
-/** Any size in between is that of a truncated file. */
-function isEmpty(sizeBytes: number): boolean {
-  return sizeBytes === 0 || sizeBytes === EMPTY_BYTES;
-}
-
-/** Undefined: there is no file, or it deletes nothing. */
+/** Undefined: there is no file, or it deletes nothing. A shorter one is truncated, and must be read to fail. */
 export function tombstonesVersion(
   file: TombstonesVersion | undefined,
 ): TombstonesVersion | undefined {
-  if (file === undefined || isEmpty(file.sizeBytes)) return undefined;
+  if (file === undefined || file.sizeBytes === EMPTY_BYTES) return undefined;
   return { sizeBytes: file.sizeBytes, modifiedMs: Math.floor(file.modifiedMs) };
 }
 
@@ -46,6 +41,7 @@ export async function readTombstones(
     const message = `${error.message}; apply them with muninn tool block rewrite`;
     throw new CorruptionError(message, { file, offsetBytes: 0 });
   });
-  if (bytes === undefined || isEmpty(bytes.length)) return undefined;
-  return { tombstones: parseTombstones(bytes, file), sizeBytes: bytes.length };
+  if (bytes === undefined) return undefined;
+  const tombstones = parseTombstones(bytes, file);
+  return tombstones.size === 0 ? undefined : { tombstones, sizeBytes: bytes.length };
 }
