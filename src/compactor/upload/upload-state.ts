@@ -1,5 +1,6 @@
 /** How far an upload is, kept in the block's folder in Mimir's files so that any compactor can go on with it. */
 import { z } from "zod";
+import { CorruptionError } from "../../base/errors.ts";
 import { foldersWithBlock } from "../../blocks/block-listing.ts";
 import { blockFile, UPLOADING_META_FILE, VALIDATION_FILE } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
@@ -30,17 +31,41 @@ export async function readState(
 ): Promise<UploadState> {
   const metaKey = blockFile(tenant, ulid, UPLOADING_META_FILE);
   const metaJson = await bucket.get(metaKey, FILE_BYTES_MAX);
-  const progress = await bucket.get(blockFile(tenant, ulid, VALIDATION_FILE), FILE_BYTES_MAX);
+  const progressKey = blockFile(tenant, ulid, VALIDATION_FILE);
+  const progress = await bucket.get(progressKey, FILE_BYTES_MAX);
   // Last, because the two files are deleted after meta.json is written.
   if ((await foldersWithBlock(bucket, tenant, ulid)).length > 0) return { kind: "complete" };
   if (metaJson === undefined) return { kind: "absent" };
-  const meta = parseBlockMeta(metaJson, metaKey);
+  const meta = decodeMeta(metaJson, metaKey);
+  if (meta?.ulid !== ulid) return corrupt(metaKey);
   if (progress === undefined) return { kind: "uploading", meta };
-  const { LastUpdate, Error: error } = validation.parse(
-    JSON.parse(Buffer.from(progress).toString()),
-  );
+  const decoded = decodeValidation(progress);
+  if (decoded === undefined) return corrupt(progressKey);
+  const { LastUpdate, Error: error } = decoded;
   if (error !== "") return { kind: "failed", error };
   return { kind: nowMs - LastUpdate < HEARTBEAT_TIMEOUT_MS ? "validating" : "interrupted", meta };
+}
+
+/** Not thrown: `start` reads the state too, and must be able to replace it. */
+function corrupt(key: string): UploadState {
+  return { kind: "failed", error: `${key} is corrupt; start the upload again` };
+}
+
+function decodeMeta(bytes: Uint8Array, key: string): BlockMeta | undefined {
+  try {
+    return parseBlockMeta(bytes, key);
+  } catch (error) {
+    if (error instanceof CorruptionError) return undefined;
+    throw error;
+  }
+}
+
+function decodeValidation(bytes: Uint8Array): z.infer<typeof validation> | undefined {
+  try {
+    return validation.parse(JSON.parse(Buffer.from(bytes).toString()));
+  } catch {
+    return undefined;
+  }
 }
 
 export async function writeValidation(

@@ -274,3 +274,20 @@ for (const end of ["stops", "is killed"]) {
     assert.equal(await compactor({ bucket: first.bucket, nowMs }).outcome(), COMPLETE);
   });
 }
+
+for (const [what, file, content] of [
+  ["is truncated", "validation.json", '{"LastUp'],
+  ["is truncated", "uploading-meta.json", ""],
+  ["is another block's", "uploading-meta.json", metaJson()],
+] as const) {
+  test(`an upload whose ${file} ${what} has failed, and can begin again`, async () => {
+    const { call, send, outcome, bucket } = compactor();
+    await send();
+    await bucket.put(`t/${ULID}/${file}`, Buffer.from(content));
+    assert.match(await call("finish"), /^400/);
+    assert.match(await call("check"), new RegExp(`^200 {"result":"failed".*${file}`));
+    await send();
+    assert.equal(await call("finish"), "200");
+    assert.equal(await outcome(), COMPLETE);
+  });
+}
