@@ -111,8 +111,10 @@ export class InputWatch {
       return this.#sourcesOf(reader, removed, tenant).some(({ plan, owner, names }) => {
         const peer = owner === this.#id ? undefined : owner;
         if (peer !== undefined) this.#renew(peer, tenant, OTHER_GROUP_POLL_MS);
-        const progress = this.#progressOf(plan, peer, names);
-        return progress?.some(({ owedMs }) => owedMs - plan.offsetMs <= sampleMs) ?? true;
+        const progress = this.#progressOf(plan, peer, names) ?? [];
+        // A rule that was just added is missing until its group has applied and reported the change.
+        const isUnknown = new Set(progress.map(({ name }) => name)).size < names.size;
+        return isUnknown || progress.some(({ owedMs }) => owedMs - plan.offsetMs <= sampleMs);
       });
     });
   }

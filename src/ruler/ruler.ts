@@ -1,6 +1,5 @@
 /** Keeps a runner for each group that this ruler owns, as groups, limits and the ring change. */
 import type { Registry } from "prom-client";
-import { maxOf } from "../base/arrays.ts";
 import { every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
@@ -303,22 +302,20 @@ export class Ruler implements RulerClient {
     state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert"))
       await state.writeAlerts(stored.id, undefined, signal);
-    const { evaluator, counts } = runner;
-    // It may have been stopped in the middle of an evaluation.
-    const lastMs = maxOf([counts, ...evaluator.rules].map(({ last }) => last?.timeMs ?? -Infinity));
-    if (lastMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
-    const { plan } = evaluator;
+    const { evaluator } = runner;
+    const { plan, lastSampleMs } = evaluator;
+    if (lastSampleMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
     const untilMs = clock.monotonicMs() + 2 * intervalMs + this.#options.maxCatchUpMs;
     const retireIn = (delayMs: number): void => {
       const timer = clock.after(delayMs, () => {
         this.#timers.delete(timer);
         // A marker would take the place of a sample that another group has yet to make up.
-        if (this.#inputs.isOwed(plan, lastMs - plan.offsetMs + plan.intervalMs)) {
+        if (this.#inputs.isOwed(plan, lastSampleMs + plan.intervalMs)) {
           if (clock.monotonicMs() < untilMs) retireIn(RETIRE_POLL_MS);
           return;
         }
         // After a failure the series end with the lookback instead.
-        const retired = evaluator.retire(lastMs, clock.nowMs(), signal).catch(() => undefined);
+        const retired = evaluator.retire(clock.nowMs(), signal).catch(() => undefined);
         this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
       });
       this.#timers.add(timer);

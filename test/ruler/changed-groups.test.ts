@@ -141,3 +141,78 @@ test("a group that is deleted in the middle of an evaluation has its series mark
     [110, "stale"],
   ]);
 });
+
+for (const when of ["during a write", "after its offset was raised", "after it was lowered"]) {
+  test(`a group that is deleted ${when} has its marker an interval after its last sample`, async () => {
+    const world = new World();
+    serveRecorded(world);
+    world.scripts.set("up", () => ONE);
+    if (when === "during a write") world.writeDelayMs = 3000;
+    const rules = [{ record: "r", expr: "up" }];
+    await world.start("a");
+    await world.put(rules, { query_offset: "30s" });
+    await world.until(101);
+    if (when !== "during a write")
+      await world.put(rules, { query_offset: when.endsWith("raised") ? "1m" : "0s" });
+    await world.until(102);
+    await world.rules.remove("t");
+    await world.all.sync("t");
+    await world.until(200);
+    assert.deepEqual(world.samples("r").slice(-2), [
+      [70, 1],
+      [80, "stale"],
+    ]);
+  });
+}
+
+test("a deleted group's rule that is added to a busy group loses no sample", async () => {
+  const world = new World();
+  serveRecorded(world);
+  world.scripts.set("up", () => ONE);
+  world.scripts.set("slow", (at) =>
+    at === 100 ? new Promise((done) => world.clock.after(25_000, () => done(ONE))) : ONE,
+  );
+  const [moved, slow] = [
+    { record: "r", expr: "up" },
+    { record: "s", expr: "slow" },
+  ];
+  await world.start("a");
+  await world.put([moved]);
+  await world.put([slow], { name: "h" });
+  await world.until(101);
+  await world.rules.remove("t", "ns", "g");
+  await world.put([slow, moved], { name: "h" });
+  await world.until(205);
+  assert.deepEqual(
+    world.samples("r"),
+    everyTen(10, 200).map((second) => [second, 1]),
+  );
+});
+
+test("nor if that group is on another ruler, whose last report lacks the rule", async () => {
+  const world = new World();
+  serveRecorded(world);
+  world.scripts.set("up", () => ONE);
+  world.scripts.set("new", () => {
+    if (secondOf(world.clock.nowMs()) < 150) throw UNAVAILABLE;
+    return ONE;
+  });
+  const { ruler } = await world.start("a");
+  await world.start("b");
+  const other = { record: "s", expr: "up" };
+  // Reading `s` gives the first group's owner a report of the second.
+  await world.put([
+    { record: "r", expr: "up" },
+    { record: "reader", expr: "s" },
+  ]);
+  await world.put([other], { name: "h" });
+  await world.until(101);
+  assert.equal(ruler.groups.length, 1);
+  await world.rules.remove("t", "ns", "g");
+  await world.put([other, { record: "r", expr: "new" }], { name: "h" });
+  await world.until(205);
+  assert.deepEqual(
+    world.samples("r"),
+    everyTen(10, 200).map((second) => [second, 1]),
+  );
+});

@@ -75,6 +75,8 @@ export class World {
   readonly processes = new Map<string, Process>();
   progressCalls = 0;
   writeFault: OpError | undefined;
+  /** A write is stored at once, and acknowledged this much later. */
+  writeDelayMs = 0;
   /** Drops samples that are older than the last of their series, as a head does. */
   dropsOutOfOrder = false;
   isIncomplete = (): boolean => false;
@@ -219,7 +221,7 @@ export class World {
     return process;
   }
 
-  #append(series: readonly TypedSeries[]): [] {
+  #append(series: readonly TypedSeries[]): [] | Promise<[]> {
     if (this.writeFault !== undefined) throw this.writeFault;
     for (const { labels, samples } of series) {
       const stored = this.written.get(formatLabels(labels)) ?? new Map<number, Value>();
@@ -230,7 +232,8 @@ export class World {
         if (!stored.has(secondOf(timestampMs))) stored.set(secondOf(timestampMs), value);
       }
     }
-    return [];
+    if (this.writeDelayMs === 0) return [];
+    return new Promise((done) => this.clock.after(this.writeDelayMs, () => done([])));
   }
 }
 

@@ -79,6 +79,7 @@ export class GroupEvaluator {
   #isRestored = false;
   /** Whether the last write of any of its rules succeeded. */
   #isWritable = false;
+  #lastSampleMs = -Infinity;
 
   constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
     this.#plan = plan;
@@ -110,6 +111,17 @@ export class GroupEvaluator {
   /** All series that are not marked stale. */
   get series(): Labels[] {
     return this.#rules.flatMap(({ series }) => [...series.values()]).concat(this.#orphans);
+  }
+
+  /** The sample time of its latest evaluation, or of a write that was stopped before that ended. */
+  get lastSampleMs(): number {
+    return this.#lastSampleMs;
+  }
+
+  #reach(timeMs: number): void {
+    // The clock may have been set back.
+    const beforeMs = Math.min(this.#lastSampleMs, this.#deps.clock.nowMs());
+    this.#lastSampleMs = Math.max(beforeMs, timeMs - this.#plan.offsetMs);
   }
 
   /** Not during an evaluation. */
@@ -179,9 +191,10 @@ export class GroupEvaluator {
   }
 
   /** Rules run in order, and each sees what the earlier ones wrote. Rejects only if the signal aborts. */
-  evaluate(attempt: Attempt): Promise<void> {
+  async evaluate(attempt: Attempt): Promise<void> {
     for (const { backlog } of this.#rules) backlog.owedMs ??= attempt.timeMs;
-    return this.makeUp(attempt);
+    await this.makeUp(attempt);
+    this.#reach(attempt.timeMs);
   }
 
   /** Evaluates what rules owe up to the time of the attempt, oldest first, as far as storage allows. */
@@ -422,6 +435,7 @@ export class GroupEvaluator {
     const series = new Map<string, Labels>();
     for (const [key, { labels }] of output) series.set(key, labels);
     signal.throwIfAborted();
+    this.#reach(timeMs);
     try {
       for (const warning of await io.write(stored.tenant, points, timeMs - offsetMs))
         step.warnings.push(warning);
@@ -475,8 +489,9 @@ export class GroupEvaluator {
     await markStale(this.#deps.io, this.#plan, ended, timeMs - this.#plan.offsetMs);
   }
 
-  retire(lastTimeMs: number, nowMs: number, signal: AbortSignal): Promise<void> {
-    return retireSeries(this.#deps.io, this.#plan, this.series, { lastTimeMs, nowMs, signal });
+  retire(nowMs: number, signal: AbortSignal): Promise<void> {
+    const { lastSampleMs, series } = this;
+    return retireSeries(this.#deps.io, this.#plan, series, { lastSampleMs, nowMs, signal });
   }
 
   #pace(signal: AbortSignal): Pace {

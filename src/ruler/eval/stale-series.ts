@@ -10,11 +10,10 @@ export async function retireSeries(
   io: RuleIo,
   plan: GroupPlan,
   all: readonly Labels[],
-  { lastTimeMs, nowMs, signal }: { lastTimeMs: number; nowMs: number; signal: AbortSignal },
+  { lastSampleMs, nowMs, signal }: { lastSampleMs: number; nowMs: number; signal: AbortSignal },
 ): Promise<void> {
-  const { stored, offsetMs } = plan;
+  const { stored } = plan;
   const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
-  const lastSampleMs = lastTimeMs - offsetMs;
   const byName = Map.groupBy(all, (labels) => labelValue(labels, METRIC_NAME));
   for (const [name, series] of byName) {
     await io.inTurn(stored.tenant, signal, async () => {
