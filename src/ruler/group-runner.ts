@@ -132,9 +132,9 @@ export class GroupRunner {
     return this.ended;
   }
 
-  /** The next owner sends the alerts. Those queued here could arrive after its newer ones. */
+  /** The next owner sends the alerts, if they are stored. Those queued here could arrive after its newer ones. */
   handOver(): Promise<void> {
-    this.#handedOver.abort();
+    if (this.#retryStoreAtMs === Infinity) this.#handedOver.abort();
     return this.stop();
   }
 

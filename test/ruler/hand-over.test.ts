@@ -6,7 +6,11 @@ import { sample, secondOf, World } from "./fixture.ts";
 import { Rig } from "./notify/rig.ts";
 
 /** The group leaves ruler a at second 105. Alertmanager is back at 135, and a notices that later than b. */
-async function received(isActive: (second: number) => boolean, how: "moves" | "is deleted") {
+async function received(
+  isActive: (second: number) => boolean,
+  how: "moves" | "is deleted",
+  { interval = "10s", isBucketDown = false } = {},
+) {
   const world = new World();
   const states: string[] = [];
   world.scripts.set("up", (at) => (isActive(at) ? [sample({})] : []));
@@ -35,7 +39,9 @@ async function received(isActive: (second: number) => boolean, how: "moves" | "i
     );
     await world.start(id, { notifier });
   }
-  await world.put([{ alert: "A", expr: "up" }]);
+  await world.put([{ alert: "A", expr: "up" }], { interval });
+  await world.until(55);
+  if (isBucketDown) world.bucket.get = world.bucket.put = () => Promise.reject(new Error("down"));
   await world.until(105);
   if (how === "moves") world.views.set("a", ["b"]).set("b", ["b"]);
   else await world.rules.remove("t").then(() => world.all.sync("t"));
@@ -61,3 +67,13 @@ for (const [how, start, end, last] of [
     assert.deepEqual(await received((at) => at >= start && at < end, how), last);
   });
 }
+
+test("a queued resolution that could not be stored is still sent", async () => {
+  const states = await received((at) => at < 100, "moves", { isBucketDown: true });
+  assert.deepEqual(states, ["firing 10", "resolved 10"]);
+});
+
+test("so is a firing alert, long before the next owner's first evaluation", async () => {
+  const states = await received(() => true, "moves", { interval: "100s", isBucketDown: true });
+  assert.deepEqual(states, ["firing 100"]);
+});
