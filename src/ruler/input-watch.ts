@@ -1,11 +1,10 @@
 /** How far the rules whose series a rule reads have come, whichever ruler runs them. */
 import type { Clock } from "../base/clock.ts";
 import { METRIC_NAME } from "../model/labels.ts";
-import { quoteGo } from "../promql/syntax/go-text.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
-import { namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
+import { matcherText, namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 
@@ -106,8 +105,8 @@ export class InputWatch {
   isOwed(removed: GroupPlan, sampleMs: number): boolean {
     const { tenant } = removed.stored;
     return removed.rules.some((rule) => {
-      const label = rule.kind === "record" ? METRIC_NAME : `${METRIC_NAME}="ALERTS",alertname`;
-      const reader = { ...rule, expr: `{${label}=${quoteGo(rule.name)}}` };
+      const [metric, label] = rule.kind === "record" ? ["", METRIC_NAME] : ["ALERTS", "alertname"];
+      const reader = { ...rule, expr: `${metric}{${matcherText(label, rule.name)}}` };
       return this.#sourcesOf(reader, removed, tenant).some(({ plan, owner, names }) => {
         const peer = owner === this.#id ? undefined : owner;
         if (peer !== undefined) this.#renew(peer, tenant, OTHER_GROUP_POLL_MS);

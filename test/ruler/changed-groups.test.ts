@@ -1,6 +1,8 @@
 /** Groups that are changed, or deleted and created again. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { parsedQuery } from "../../src/query/planning.ts";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const ONE = [sample({})];
@@ -215,4 +217,23 @@ test("nor if that group is on another ruler, whose last report lacks the rule", 
     world.samples("r"),
     everyTen(10, 200).map((second) => [second, 1]),
   );
+});
+
+test("the queries for a rule's own series parse, whatever its name", async () => {
+  const world = new World();
+  const name = 'a"\\\n\ufffd';
+  world.scripts.set("up", () => ONE);
+  await world.start("a");
+  await world.put([
+    { record: name, expr: "up" },
+    { alert: name, expr: "up" },
+  ]);
+  await world.until(21);
+  await world.rules.remove("t");
+  await world.all.sync("t");
+  await world.until(60);
+  const queries = world.queries.map(({ query }) => query).filter((query) => query.includes("\\n"));
+  assert.equal(queries.length, 2);
+  for (const query of queries)
+    assert.doesNotThrow(() => parsedQuery(query, defaultConfig().limits));
 });

@@ -41,7 +41,8 @@ async function received(
   }
   await world.put([{ alert: "A", expr: "up" }], { interval });
   await world.until(55);
-  if (isBucketDown) world.bucket.get = world.bucket.put = () => Promise.reject(new Error("down"));
+  const down = () => Promise.reject(new Error("down"));
+  if (isBucketDown) Object.assign(world.bucket, { get: down, put: down });
   await world.until(105);
   if (how === "moves") world.views.set("a", ["b"]).set("b", ["b"]);
   else await world.rules.remove("t").then(() => world.all.sync("t"));

@@ -1,12 +1,12 @@
 /** Without stored state, as after a move from Mimir or Prometheus, alerts continue from ALERTS_FOR_STATE. */
 import { METRIC_NAME } from "../../model/labels.ts";
-import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import type { Match } from "./alerts.ts";
 import { LOOKBACK_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
+import { matcherText } from "./rule-inputs.ts";
 import type { RuleIo } from "./rule-io.ts";
 
 export async function adoptedAlerts(
@@ -19,7 +19,7 @@ export async function adoptedAlerts(
   const { stored, offsetMs, intervalMs } = plan;
   const { name, forMs } = rule;
   const request = {
-    query: `ALERTS_FOR_STATE{alertname=${quoteGo(name)}}`,
+    query: `ALERTS_FOR_STATE{${matcherText("alertname", name)}}`,
     timeMs: timeMs - offsetMs,
     lookbackMs: Math.max(LOOKBACK_MS, 2 * intervalMs),
   };

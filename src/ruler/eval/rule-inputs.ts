@@ -4,10 +4,16 @@ import { METRIC_NAME } from "../../model/labels.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import { inputsOf } from "../../promql/syntax/ast.ts";
+import { selectorText } from "../../promql/syntax/printer.ts";
 import { parsedQuery } from "../../query/planning.ts";
 import type { Rule } from "../rules/types.ts";
 
 export type Selectors = readonly (readonly Matcher[])[];
+
+/** One equality matcher as PromQL. */
+export function matcherText(name: string, value: string): string {
+  return selectorText({ metric: "", matchers: [{ type: "=", name, value }] }).slice(1, -1);
+}
 
 /** Throws an OpError if the expression does not parse. */
 export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {

@@ -1,8 +1,8 @@
 /** Ends the series of rules and groups that were removed. */
 import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
-import { quoteGo } from "../../promql/syntax/go-text.ts";
 import type { GroupPlan } from "../plan.ts";
 import { labelsKey } from "./label-sets.ts";
+import { matcherText } from "./rule-inputs.ts";
 import type { Point, RuleIo } from "./rule-io.ts";
 
 /** Some time after the group was removed: marks its series stale, unless another group continues them. */
@@ -17,7 +17,7 @@ export async function retireSeries(
   const byName = Map.groupBy(all, (labels) => labelValue(labels, METRIC_NAME));
   for (const [name, series] of byName) {
     await io.inTurn(stored.tenant, signal, async () => {
-      const query = `{${METRIC_NAME}=${quoteGo(name)}}`;
+      const query = `{${matcherText(METRIC_NAME, name)}}`;
       const request = { query, timeMs: nowMs, lookbackMs: nowMs - lastSampleMs };
       const { samples } = await io.query(own, request, signal);
       const continued = new Set(samples.map(({ labels }) => labelsKey(labels)));
