@@ -13,9 +13,10 @@ import { adoptedAlerts } from "./adopted-alerts.ts";
 import { doubtOf } from "./backlog.ts";
 import { BRIDGED_MS } from "./gaps.ts";
 import { labelsKey } from "./label-sets.ts";
+import { pacer } from "./pace.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
-import { type Pace, RuleState, ruleKey } from "./rule-state.ts";
+import { RuleState, ruleKey } from "./rule-state.ts";
 import { markStale, retireSeries } from "./stale-series.ts";
 import { alertStateOf, outageOf, restoreAlerts } from "./stored-alerts.ts";
 
@@ -67,7 +68,6 @@ interface Step {
 /** A group that is still behind after this time cannot catch up, and skips to the present. */
 export const CATCH_UP_BUDGET_MS = 60_000;
 const HELD_RETRY_MS = 5_000;
-const SLICE_MS = 2;
 
 export class GroupEvaluator {
   #plan: GroupPlan;
@@ -171,7 +171,7 @@ export class GroupEvaluator {
   async #recall(state: RuleState, timeMs: number, signal: AbortSignal): Promise<void> {
     // After a failure they end with the lookback instead.
     const recorded = await this.#query(state, timeMs, signal)
-      .then(({ samples }) => state.record(samples, this.#pace(signal)))
+      .then(({ samples }) => state.record(samples, pacer(this.#deps.clock, signal)))
       .catch(() => new Map<string, Sample>());
     state.series = new Map([...recorded].map(([key, { labels }]) => [key, labels]));
     state.recallMs = undefined;
@@ -375,7 +375,7 @@ export class GroupEvaluator {
     for (const warning of result.warnings) step.warnings.push(warning);
     if (rule.kind === "record") {
       if (state.recallMs !== undefined) await this.#recall(state, state.recallMs, signal);
-      const output = await state.record(result.samples, this.#pace(signal));
+      const output = await state.record(result.samples, pacer(this.#deps.clock, signal));
       if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
       return await this.#write(state, output, attempt, step);
     }
@@ -465,7 +465,7 @@ export class GroupEvaluator {
     const matches = await state.match(
       samples,
       { externalLabels, externalUrl, timeMs, query },
-      { pace: this.#pace(signal), warnings: step.warnings },
+      { pace: pacer(this.#deps.clock, signal), warnings: step.warnings },
     );
     const isFirst = !this.#isRestored && state.alertsAtMs === -Infinity;
     if (isFirst && matches.length > 0) {
@@ -492,18 +492,6 @@ export class GroupEvaluator {
   retire(nowMs: number, signal: AbortSignal): Promise<void> {
     const { lastSampleMs, series } = this;
     return retireSeries(this.#deps.io, this.#plan, series, { lastSampleMs, nowMs, signal });
-  }
-
-  #pace(signal: AbortSignal): Pace {
-    const { clock } = this.#deps;
-    let sinceMs = clock.monotonicMs();
-    return () => {
-      signal.throwIfAborted();
-      if (clock.monotonicMs() - sinceMs < SLICE_MS) return undefined;
-      return pause(clock).then(() => {
-        sinceMs = clock.monotonicMs();
-      });
-    };
   }
 }
 

@@ -9,6 +9,7 @@ import { Alerts, type Match } from "./alerts.ts";
 import { Backlog } from "./backlog.ts";
 import { Gaps } from "./gaps.ts";
 import { labelsKey, merged, overlaid } from "./label-sets.ts";
+import type { Pace } from "./pace.ts";
 
 export interface Outcome {
   readonly timeMs: number;
@@ -19,9 +20,6 @@ export interface Outcome {
   readonly warnings: readonly string[];
   readonly error: string | undefined;
 }
-
-/** Awaited between series, so that a large result does not hold the thread. */
-export type Pace = () => Promise<void> | undefined;
 
 type Templates = readonly (readonly [name: string, template: AlertTemplate])[];
 
