@@ -1,6 +1,6 @@
 /** How far an upload is, kept in the block's folder in Mimir's files so that any compactor can go on with it. */
 import { z } from "zod";
-import { CorruptionError } from "../../base/errors.ts";
+import { CorruptionError, OpError } from "../../base/errors.ts";
 import { foldersWithBlock } from "../../blocks/block-listing.ts";
 import { blockFile, UPLOADING_META_FILE, VALIDATION_FILE } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
@@ -30,9 +30,9 @@ export async function readState(
   nowMs: number,
 ): Promise<UploadState> {
   const metaKey = blockFile(tenant, ulid, UPLOADING_META_FILE);
-  const metaJson = await bucket.get(metaKey, FILE_BYTES_MAX);
+  const metaJson = await readFile(bucket, metaKey);
   const progressKey = blockFile(tenant, ulid, VALIDATION_FILE);
-  const progress = await bucket.get(progressKey, FILE_BYTES_MAX);
+  const progress = await readFile(bucket, progressKey);
   // Last, because the two files are deleted after meta.json is written.
   if ((await foldersWithBlock(bucket, tenant, ulid)).length > 0) return { kind: "complete" };
   if (metaJson === undefined) return { kind: "absent" };
@@ -43,7 +43,19 @@ export async function readState(
   if (decoded === undefined) return corrupt(progressKey);
   const { LastUpdate, Error: error } = decoded;
   if (error !== "") return { kind: "failed", error };
-  return { kind: nowMs - LastUpdate < HEARTBEAT_TIMEOUT_MS ? "validating" : "interrupted", meta };
+  // A heartbeat from a clock that was far ahead must not block the upload until that time.
+  const isAlive = Math.abs(nowMs - LastUpdate) < HEARTBEAT_TIMEOUT_MS;
+  return { kind: isAlive ? "validating" : "interrupted", meta };
+}
+
+/** A file over the limit reads as empty, and so as corrupt. */
+async function readFile(bucket: Bucket, key: string): Promise<Uint8Array | undefined> {
+  try {
+    return await bucket.get(key, FILE_BYTES_MAX);
+  } catch (error) {
+    if (error instanceof OpError && error.code === "object-too-large") return new Uint8Array(0);
+    throw error;
+  }
 }
 
 /** Not thrown: `start` reads the state too, and must be able to replace it. */

@@ -278,6 +278,8 @@ for (const end of ["stops", "is killed"]) {
 for (const [what, file, content] of [
   ["is truncated", "validation.json", '{"LastUp'],
   ["is truncated", "uploading-meta.json", ""],
+  ["is too large", "validation.json", "\0".repeat(9 << 20)],
+  ["is too large", "uploading-meta.json", "\0".repeat(9 << 20)],
   ["is another block's", "uploading-meta.json", metaJson()],
 ] as const) {
   test(`an upload whose ${file} ${what} has failed, and can begin again`, async () => {
@@ -291,3 +293,16 @@ for (const [what, file, content] of [
     assert.equal(await outcome(), COMPLETE);
   });
 }
+
+test("a validation resumes if the compactor that was killed had a clock far ahead", async () => {
+  const { send, call, bucket } = compactor();
+  await send();
+  const heartbeat = JSON.stringify({ LastUpdate: START_MS + 365 * DAY_MS, Error: "" });
+  await bucket.put(`t/${ULID}/validation.json`, Buffer.from(heartbeat));
+  let answer = "";
+  for (let poll = 0; poll < 200 && answer !== COMPLETE; poll++) {
+    answer = await call("check");
+    await settle();
+  }
+  assert.equal(answer, COMPLETE);
+});
