@@ -19,6 +19,7 @@ import {
 } from "./eval/group-evaluator.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
+import type { Removed } from "./eval/stale-series.ts";
 import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
@@ -43,6 +44,7 @@ export interface RunnerDependencies {
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
   readonly inputsOf: InputsOf;
+  readonly retireIfMoved: (removed: Removed) => boolean;
 }
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */

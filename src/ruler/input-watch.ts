@@ -101,20 +101,28 @@ export class InputWatch {
     );
   }
 
-  /** Whether any rule may still write a series of this removed group, at or before `sampleMs`. */
+  /** Whether any rule may still write a series of these removed rules, at or before `sampleMs`. */
   isOwed(removed: GroupPlan, sampleMs: number): boolean {
-    const { tenant } = removed.stored;
-    return removed.rules.some((rule) => {
+    return this.#successorsOf(removed).some(({ plan, owner, names }) => {
+      const peer = owner === this.#id ? undefined : owner;
+      if (peer !== undefined) this.#renew(peer, removed.stored.tenant, OTHER_GROUP_POLL_MS);
+      const progress = this.#progressOf(plan, peer, names) ?? [];
+      // A rule that was just added is missing until its group has applied and reported the change.
+      const isUnknown = new Set(progress.map(({ name }) => name)).size < names.size;
+      return isUnknown || progress.some(({ owedMs }) => owedMs - plan.offsetMs <= sampleMs);
+    });
+  }
+
+  /** Whether another group has a rule with the name of one of these removed rules. */
+  hasMoved(removed: GroupPlan): boolean {
+    return this.#successorsOf(removed).some(({ plan }) => plan.stored.id !== removed.stored.id);
+  }
+
+  #successorsOf(removed: GroupPlan): Source[] {
+    return removed.rules.flatMap((rule) => {
       const [metric, label] = rule.kind === "record" ? ["", METRIC_NAME] : ["ALERTS", "alertname"];
       const reader = { ...rule, expr: `${metric}{${matcherText(label, rule.name)}}` };
-      return this.#sourcesOf(reader, removed, tenant).some(({ plan, owner, names }) => {
-        const peer = owner === this.#id ? undefined : owner;
-        if (peer !== undefined) this.#renew(peer, tenant, OTHER_GROUP_POLL_MS);
-        const progress = this.#progressOf(plan, peer, names) ?? [];
-        // A rule that was just added is missing until its group has applied and reported the change.
-        const isUnknown = new Set(progress.map(({ name }) => name)).size < names.size;
-        return isUnknown || progress.some(({ owedMs }) => owedMs - plan.offsetMs <= sampleMs);
-      });
+      return this.#sourcesOf(reader, removed, removed.stored.tenant);
     });
   }
 

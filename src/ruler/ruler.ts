@@ -8,6 +8,7 @@ import type { Alertmanagers, GroupStatus } from "../query/rules-service.ts";
 import type { GroupProgress, RulerClient, StatusRequest, StatusResponse } from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { type Removed, retireSeries } from "./eval/stale-series.ts";
 import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
 import { type Assignment, InputWatch, type InputWatchDependencies } from "./input-watch.ts";
 import { registerRulerMetrics } from "./metrics.ts";
@@ -27,7 +28,7 @@ export interface RulerOptions extends RunnerOptions {
 }
 
 export interface RulerDependencies
-  extends Omit<RunnerDependencies, "inputsOf">,
+  extends Omit<RunnerDependencies, "inputsOf" | "retireIfMoved">,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
@@ -274,6 +275,11 @@ export class Ruler implements RulerClient {
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
+            retireIfMoved: (removed) => {
+              const hasMoved = this.#inputs.hasMoved(removed.plan);
+              if (hasMoved) this.#retire(removed);
+              return hasMoved;
+            },
           });
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {
           runner.update(this.#planOf(stored));
@@ -295,15 +301,21 @@ export class Ruler implements RulerClient {
 
   /** The group no longer exists. Its firing alerts expire in Alertmanager, as in Prometheus. */
   async #remove(runner: GroupRunner): Promise<void> {
-    const { state, clock } = this.#deps;
+    const { state } = this.#deps;
     const { signal } = this.#stopped;
-    const { stored, intervalMs, rules } = runner.plan;
+    const { stored, rules } = runner.plan;
     await runner.stop();
     state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert"))
       await state.writeAlerts(stored.id, undefined, signal);
-    const { evaluator } = runner;
-    const { plan, lastSampleMs } = evaluator;
+    for (const removed of runner.evaluator.remains) this.#retire(removed);
+  }
+
+  #retire(removed: Removed): void {
+    const { io, clock } = this.#deps;
+    const { signal } = this.#stopped;
+    const { plan, lastSampleMs } = removed;
+    const { stored, intervalMs } = plan;
     if (lastSampleMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
     const untilMs = clock.monotonicMs() + 2 * intervalMs + this.#options.maxCatchUpMs;
     const retireIn = (delayMs: number): void => {
@@ -315,7 +327,7 @@ export class Ruler implements RulerClient {
           return;
         }
         // After a failure the series end with the lookback instead.
-        const retired = evaluator.retire(clock.nowMs(), signal).catch(() => undefined);
+        const retired = retireSeries(io, removed, clock.nowMs(), signal).catch(() => undefined);
         this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
       });
       this.#timers.add(timer);

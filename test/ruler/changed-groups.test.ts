@@ -6,6 +6,7 @@ import { parsedQuery } from "../../src/query/planning.ts";
 import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 
 const ONE = [sample({})];
+const recording = (record: string) => ({ record, expr: "up" });
 
 for (const [interval, restart] of [
   ["15m", 3250],
@@ -236,4 +237,57 @@ test("the queries for a rule's own series parse, whatever its name", async () =>
   assert.equal(queries.length, 2);
   for (const query of queries)
     assert.doesNotThrow(() => parsedQuery(query, defaultConfig().limits));
+});
+
+for (const how of [
+  "is on time",
+  "is late",
+  "is late, and the first is deleted",
+  "lacks its series",
+]) {
+  test(`a rule moves to another group, which ${how}`, async () => {
+    const world = new World();
+    serveRecorded(world);
+    world.scripts.set("up", () => ONE);
+    world.scripts.set("new", () => {
+      if (how.includes("late") && secondOf(world.clock.nowMs()) < 150) throw UNAVAILABLE;
+      if (how.includes("lacks")) return [];
+      return new Promise((done) => world.clock.after(100, () => done(ONE)));
+    });
+    const [kept, other] = [recording("k"), recording("s")];
+    await world.start("a");
+    await world.put([kept, { record: "r", expr: "up" }]);
+    await world.put([other], { name: "h" });
+    await world.until(101);
+    await world.put([kept]);
+    await world.put([other, { record: "r", expr: "new" }], { name: "h" });
+    await world.until(102);
+    if (how.includes("deleted")) await world.rules.remove("t", "ns", "g");
+    await world.all.sync("t");
+    await world.until(205);
+    const ones = everyTen(10, how.includes("lacks") ? 100 : 200).map((second) => [second, 1]);
+    assert.deepEqual(world.samples("r"), how.includes("lacks") ? [...ones, [110, "stale"]] : ones);
+  });
+}
+
+test("an alert on a recorded series does not resolve when its rule moves to another group", async () => {
+  const world = new World();
+  serveRecorded(world);
+  world.scripts.set("up", () => ONE);
+  world.scripts.set("r", (at) =>
+    world.samples("r").findLast(([second]) => second <= at)?.[1] === 1 ? ONE : [],
+  );
+  const [kept, other, moved] = [recording("k"), recording("s"), recording("r")];
+  // The alert's times lie between those of g and h.
+  const shifted = { align_evaluation_time_on_interval: false };
+  await world.start("a");
+  await world.put([kept, moved], shifted);
+  await world.put([other], { ...shifted, name: "h" });
+  await world.put([{ alert: "A", expr: "r" }], { name: "alerts" });
+  await world.until(101);
+  await world.put([other, moved], { ...shifted, name: "h" });
+  await world.put([kept], shifted);
+  await world.until(205);
+  assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
+  assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
 });

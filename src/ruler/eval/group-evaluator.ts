@@ -17,7 +17,7 @@ import { pacer } from "./pace.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { RuleState, ruleKey } from "./rule-state.ts";
-import { markStale, retireSeries } from "./stale-series.ts";
+import { markStale, type Removed, remainsOf } from "./stale-series.ts";
 import { alertStateOf, outageOf, restoreAlerts } from "./stored-alerts.ts";
 
 export interface EvaluatorDependencies {
@@ -34,6 +34,8 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly inputsOf?: InputsOf;
+  /** True: another group may continue these series, so they are marked stale later or never. */
+  readonly retireIfMoved?: (removed: Removed) => boolean;
 }
 
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
@@ -73,12 +75,13 @@ export class GroupEvaluator {
   #plan: GroupPlan;
   #rules: readonly RuleState[] = [];
   readonly #deps: EvaluatorDependencies;
-  /** Series of removed rules, which the next evaluation marks stale. */
-  #orphans: readonly Labels[] = [];
+  /** Removed rules, whose series the next evaluation marks stale. */
+  #orphans: readonly Removed[] = [];
   #changes = 0;
   #isRestored = false;
   /** Whether the last write of any of its rules succeeded. */
   #isWritable = false;
+  /** The sample time of its latest evaluation, or of a write that was stopped before that ended. */
   #lastSampleMs = -Infinity;
 
   constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
@@ -108,14 +111,9 @@ export class GroupEvaluator {
     return `${this.#changes}/${JSON.stringify(outageOf(this.#rules))}/${rules.join()}`;
   }
 
-  /** All series that are not marked stale. */
-  get series(): Labels[] {
-    return this.#rules.flatMap(({ series }) => [...series.values()]).concat(this.#orphans);
-  }
-
-  /** The sample time of its latest evaluation, or of a write that was stopped before that ended. */
-  get lastSampleMs(): number {
-    return this.#lastSampleMs;
+  /** What the group leaves behind if it is removed now. */
+  get remains(): Removed[] {
+    return [remainsOf(this.#plan, this.#rules, this.#lastSampleMs), ...this.#orphans];
   }
 
   #reach(timeMs: number): void {
@@ -133,7 +131,9 @@ export class GroupEvaluator {
       return state;
     });
     const removed = [...before.values()].flat();
-    this.#orphans = this.#orphans.concat(removed.flatMap(({ series }) => [...series.values()]));
+    this.#orphans = this.#orphans.concat(
+      removed.map((one) => remainsOf(this.#plan, [one], this.#lastSampleMs)),
+    );
     this.#plan = plan;
     this.#changes++;
   }
@@ -481,17 +481,16 @@ export class GroupEvaluator {
 
   async #markOrphans(timeMs: number): Promise<void> {
     if (this.#orphans.length === 0) return;
-    const ended = this.#orphans.filter((labels) => {
+    const isEnded = (labels: Labels): boolean => {
       const key = labelsKey(labels);
       return !this.#rules.some(({ series }) => series.has(key));
+    };
+    const ended = this.#orphans.flatMap((orphan) => {
+      const series = orphan.series.filter(isEnded);
+      return this.#deps.retireIfMoved?.({ ...orphan, series }) === true ? [] : series;
     });
     this.#orphans = [];
     await markStale(this.#deps.io, this.#plan, ended, timeMs - this.#plan.offsetMs);
-  }
-
-  retire(nowMs: number, signal: AbortSignal): Promise<void> {
-    const { lastSampleMs, series } = this;
-    return retireSeries(this.#deps.io, this.#plan, series, { lastSampleMs, nowMs, signal });
   }
 }
 

@@ -4,13 +4,31 @@ import type { GroupPlan } from "../plan.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
 import type { Point, RuleIo } from "./rule-io.ts";
+import type { RuleState } from "./rule-state.ts";
 
-/** Some time after the group was removed: marks its series stale, unless another group continues them. */
+/** What a removed group, or the removed rules of one, left behind. */
+export interface Removed {
+  /** Its `rules` are the removed ones. */
+  readonly plan: GroupPlan;
+  readonly series: readonly Labels[];
+  readonly lastSampleMs: number;
+}
+
+export function remainsOf(
+  plan: GroupPlan,
+  states: readonly RuleState[],
+  lastSampleMs: number,
+): Removed {
+  const series = states.flatMap((state) => [...state.series.values()]);
+  return { plan: { ...plan, rules: states.map(({ rule }) => rule) }, series, lastSampleMs };
+}
+
+/** Some time after the removal: marks the series stale, unless another group continues them. */
 export async function retireSeries(
   io: RuleIo,
-  plan: GroupPlan,
-  all: readonly Labels[],
-  { lastSampleMs, nowMs, signal }: { lastSampleMs: number; nowMs: number; signal: AbortSignal },
+  { plan, series: all, lastSampleMs }: Removed,
+  nowMs: number,
+  signal: AbortSignal,
 ): Promise<void> {
   const { stored } = plan;
   const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
