@@ -1,10 +1,11 @@
 /** How far the rules whose series a rule reads have come, whichever ruler runs them. */
 import type { Clock } from "../base/clock.ts";
-import { METRIC_NAME } from "../model/labels.ts";
+import { labelValue, METRIC_NAME } from "../model/labels.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
 import { matcherText, namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
+import type { Removed } from "./eval/stale-series.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 
@@ -101,28 +102,46 @@ export class InputWatch {
     );
   }
 
-  /** Whether any rule may still write a series of these removed rules, at or before `sampleMs`. */
-  isOwed(removed: GroupPlan, sampleMs: number): boolean {
+  /**
+   * Whether a rule that may continue these series has yet to write the time of their stale markers,
+   * or to be evaluated after `sinceMs`.
+   */
+  isOwed(removed: Removed, sinceMs: number): boolean {
+    const sampleMs = removed.lastSampleMs + removed.plan.intervalMs;
     return this.#successorsOf(removed).some(({ plan, owner, names }) => {
       const peer = owner === this.#id ? undefined : owner;
-      if (peer !== undefined) this.#renew(peer, removed.stored.tenant, OTHER_GROUP_POLL_MS);
+      if (peer !== undefined) this.#renew(peer, plan.stored.tenant, OTHER_GROUP_POLL_MS);
       const progress = this.#progressOf(plan, peer, names) ?? [];
       // A rule that was just added is missing until its group has applied and reported the change.
       const isUnknown = new Set(progress.map(({ name }) => name)).size < names.size;
-      return isUnknown || progress.some(({ owedMs }) => owedMs - plan.offsetMs <= sampleMs);
+      // With a longer interval than the lookback, the series have gaps anyway.
+      const firstMs = plan.intervalMs <= LOOKBACK_MS ? sinceMs + plan.intervalMs : -Infinity;
+      const untilMs = Math.max(sampleMs + plan.offsetMs, firstMs);
+      return isUnknown || progress.some(({ owedMs }) => owedMs <= untilMs);
     });
   }
 
-  /** Whether another group has a rule with the name of one of these removed rules. */
-  hasMoved(removed: GroupPlan): boolean {
-    return this.#successorsOf(removed).some(({ plan }) => plan.stored.id !== removed.stored.id);
+  /** Whether a rule of another group may continue these series. */
+  hasMoved(removed: Removed): boolean {
+    return this.#successorsOf(removed).some(
+      ({ plan }) => plan.stored.id !== removed.plan.stored.id,
+    );
   }
 
-  #successorsOf(removed: GroupPlan): Source[] {
+  #successorsOf({ plan: removed, series }: Removed): Source[] {
+    const byName = Map.groupBy(series, (labels) => labelValue(labels, METRIC_NAME));
+    // The labels of an alerting rule are templates.
+    const mayContinue = ({ kind, name, labels: own }: Rule): boolean =>
+      kind === "alert" ||
+      (byName.get(name) ?? []).some((labels) =>
+        own.every((label) => labelValue(labels, label.name) === label.value),
+      );
     return removed.rules.flatMap((rule) => {
       const [metric, label] = rule.kind === "record" ? ["", METRIC_NAME] : ["ALERTS", "alertname"];
       const reader = { ...rule, expr: `${metric}{${matcherText(label, rule.name)}}` };
-      return this.#sourcesOf(reader, removed, removed.stored.tenant);
+      return this.#sourcesOf(reader, removed, removed.stored.tenant).filter(({ plan, names }) =>
+        plan.rules.some((one) => names.has(one.name) && mayContinue(one)),
+      );
     });
   }
 

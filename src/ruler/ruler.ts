@@ -276,7 +276,7 @@ export class Ruler implements RulerClient {
             ...this.#deps,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
             retireIfMoved: (removed) => {
-              const hasMoved = this.#inputs.hasMoved(removed.plan);
+              const hasMoved = this.#inputs.hasMoved(removed);
               if (hasMoved) this.#retire(removed);
               return hasMoved;
             },
@@ -317,12 +317,13 @@ export class Ruler implements RulerClient {
     const { plan, lastSampleMs } = removed;
     const { stored, intervalMs } = plan;
     if (lastSampleMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
+    const sinceMs = clock.nowMs();
     const untilMs = clock.monotonicMs() + 2 * intervalMs + this.#options.maxCatchUpMs;
     const retireIn = (delayMs: number): void => {
       const timer = clock.after(delayMs, () => {
         this.#timers.delete(timer);
-        // A marker would take the place of a sample that another group has yet to make up.
-        if (this.#inputs.isOwed(plan, lastSampleMs + plan.intervalMs)) {
+        // A marker would replace a sample that another group has yet to write, or precede it.
+        if (this.#inputs.isOwed(removed, sinceMs)) {
           if (clock.monotonicMs() < untilMs) retireIn(RETIRE_POLL_MS);
           return;
         }

@@ -16,7 +16,7 @@ import { labelsKey } from "./label-sets.ts";
 import { pacer } from "./pace.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
-import { RuleState, ruleKey } from "./rule-state.ts";
+import { carryOver, type RuleState } from "./rule-state.ts";
 import { markStale, type Removed, remainsOf } from "./stale-series.ts";
 import { alertStateOf, outageOf, restoreAlerts } from "./stored-alerts.ts";
 
@@ -124,13 +124,8 @@ export class GroupEvaluator {
 
   /** Not during an evaluation. */
   update(plan: GroupPlan): void {
-    const before = Map.groupBy(this.#rules, ({ rule }) => ruleKey(rule));
-    this.#rules = plan.rules.map((rule) => {
-      const state = before.get(ruleKey(rule))?.shift() ?? new RuleState(rule);
-      state.rule = rule;
-      return state;
-    });
-    const removed = [...before.values()].flat();
+    const { states, removed } = carryOver(this.#rules, plan.rules);
+    this.#rules = states;
     this.#orphans = this.#orphans.concat(
       removed.map((one) => remainsOf(this.#plan, [one], this.#lastSampleMs)),
     );

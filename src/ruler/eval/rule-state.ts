@@ -124,9 +124,30 @@ export class RuleState {
   }
 }
 
-/** State carries over between rules with the same key, in order. */
+/** State carries over between rules with the same key. */
 export function ruleKey({ kind, name, labels }: Pick<Rule, "kind" | "name" | "labels">): string {
   return `${kind}:${name.length}:${name}:${labelsKey(labels)}`;
+}
+
+/** Of rules with the same key, an unchanged one keeps its state, and the others take the rest in order. */
+export function carryOver(
+  before: readonly RuleState[],
+  rules: readonly Rule[],
+): { states: RuleState[]; removed: RuleState[] } {
+  const exactKey = (rule: Rule): string => JSON.stringify([ruleKey(rule), rule.expr]);
+  const exact = Map.groupBy(before, ({ rule }) => exactKey(rule));
+  const kept = rules.map((rule) => exact.get(exactKey(rule))?.shift());
+  const taken = new Set(kept);
+  const rest = Map.groupBy(
+    before.filter((state) => !taken.has(state)),
+    ({ rule }) => ruleKey(rule),
+  );
+  const states = rules.map((rule, at) => {
+    const state = kept[at] ?? rest.get(ruleKey(rule))?.shift() ?? new RuleState(rule);
+    state.rule = rule;
+    return state;
+  });
+  return { states, removed: [...rest.values()].flat() };
 }
 
 /** Go's `%e` with the fewest digits: "1e+00". */

@@ -1,0 +1,107 @@
+/** Rules that are moved, reordered or edited while others have the same name. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { everyTen, sample, secondOf, World } from "./fixture.ts";
+
+const KEPT = { record: "k", expr: "a" };
+const [A, B] = [
+  { record: "r", expr: "a" },
+  { record: "r", expr: "b" },
+];
+const ones = (seconds: number[]) => seconds.map((second) => [second, 1]);
+
+/** The expressions `a` and `b` return one series each, and the ruler can read what `r` has of them. */
+async function started(): Promise<World> {
+  const world = new World();
+  for (const expr of ["a", "b"]) world.scripts.set(expr, () => [sample({ of: expr })]);
+  world.scripts.set('{__name__="r"}', (at, lookbackMs = 0) =>
+    ["a", "b"].flatMap((of) => {
+      const last = world.samples(`r{of="${of}"}`).at(-1);
+      const isLive = last !== undefined && last[0] > at - lookbackMs / 1000 && last[1] !== "stale";
+      return isLive ? [sample({ __name__: "r", of })] : [];
+    }),
+  );
+  await world.start("a");
+  return world;
+}
+
+for (const [how, before, after] of [
+  ["leaves a namesake", { g: [A, B], h: [KEPT] }, { g: [B], h: [KEPT, A] }],
+  ["is put before a namesake", { g: [KEPT, A], h: [B] }, { g: [KEPT], h: [A, B] }],
+  ["changes places with a namesake", { g: [A, B] }, { g: [B, A] }],
+] as const) {
+  test(`no sample is lost when a rule ${how}`, async () => {
+    const world = await started();
+    for (const [name, rules] of Object.entries(before)) await world.put(rules, { name });
+    await world.until(101);
+    for (const [name, rules] of Object.entries(after)) await world.put(rules, { name });
+    await world.until(205);
+    assert.deepEqual(world.samples('r{of="a"}'), ones(everyTen(10, 200)));
+    assert.deepEqual(world.samples('r{of="b"}'), ones(everyTen(10, 200)));
+  });
+}
+
+test("alerting rules with the same name and labels keep their alerts when reordered", async () => {
+  const world = await started();
+  const rules = ["a", "b"].map((expr) => ({ alert: "A", expr }));
+  await world.put(rules);
+  await world.until(101);
+  await world.put(rules.toReversed());
+  await world.until(205);
+  assert.deepEqual([...new Set(world.sent.map(({ startsAtMs }) => secondOf(startsAtMs)))], [10]);
+  assert.ok(world.sent.every(({ endsAtMs, second }) => secondOf(endsAtMs) > second));
+});
+
+for (const first of ["stays", "is deleted"]) {
+  for (const isContinued of [true, false]) {
+    const effect = isContinued ? "has no gap" : "ends the series that it lacks";
+    test(`a rule that moves to a longer interval ${effect} if its first group ${first}`, async () => {
+      const world = await started();
+      await world.put([KEPT, A]);
+      await world.until(121);
+      await world.put([isContinued ? A : B], { name: "h", interval: "1m" });
+      if (first === "stays") await world.put([KEPT]);
+      else await world.rules.remove("t", "ns", "g");
+      await world.all.sync("t");
+      await world.until(245);
+      const rest = isContinued ? ones([180, 240]) : [[130, "stale"]];
+      assert.deepEqual(world.samples('r{of="a"}'), [...ones(everyTen(10, 120)), ...rest]);
+    });
+  }
+}
+
+for (const how of ["is relabelled", "moves to a group with other labels"]) {
+  test(`a rule that ${how} ends its series at once if no namesake can write them`, async () => {
+    const world = await started();
+    const other = { name: "h", labels: { team: "y" } };
+    await world.put([KEPT, A], { labels: { team: "x" } });
+    await world.put([B], other);
+    await world.until(101);
+    if (how === "is relabelled") await world.put([KEPT, A], { labels: { team: "z" } });
+    else {
+      await world.put([B, A], other);
+      await world.put([KEPT], { labels: { team: "x" } });
+    }
+    // Until the marker is there, a rule such as `sum(r)` counts the series twice.
+    await world.until(111);
+    assert.deepEqual(world.samples('r{of="a", team="x"}').at(-1), [110, "stale"]);
+  });
+}
+
+for (const backAt of [105, 115, 125, 135]) {
+  test(`a rule with a namesake elsewhere is removed at 101 s and put back at ${backAt} s`, async () => {
+    const world = await started();
+    await world.put([KEPT, A]);
+    await world.put([B], { name: "h" });
+    await world.until(101);
+    await world.put([KEPT]);
+    await world.until(backAt);
+    await world.put([KEPT, A]);
+    await world.until(205);
+    assert.deepEqual(
+      world.samples('r{of="a"}').filter(([second]) => second > backAt),
+      ones(everyTen(backAt + 5, 200)),
+    );
+    assert.deepEqual(world.samples('r{of="b"}'), ones(everyTen(10, 200)));
+  });
+}
