@@ -89,10 +89,9 @@ for (const end of ["lives", "is dead"]) {
 
 /** Lets the ruler read the recorded series `r`. */
 function serveRecorded(world: World): void {
-  world.scripts.set('{__name__="r"}', (at, lookbackMs = 0) => {
-    const last = world.samples("r").findLast(([second]) => second > at - lookbackMs / 1000);
-    return last === undefined || last[1] === "stale" ? [] : [sample({ __name__: "r" })];
-  });
+  world.scripts.set('{__name__="r"}', (at, rangeMs) =>
+    world.has("r", at, rangeMs) ? [sample({ __name__: "r" })] : [],
+  );
 }
 
 for (const owner of ["a", "b"]) {

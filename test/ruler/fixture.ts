@@ -32,11 +32,8 @@ export const MERGED_WARNING: string =
   "series that differ only in a label that external labels replace (site) were merged";
 
 type Value = TypedSeries["samples"][number]["value"];
-/** `second`: the query's time, from the start. */
-type Script = (
-  second: number,
-  lookbackMs?: number,
-) => readonly Sample[] | Promise<readonly Sample[]>;
+/** `second`: the query's time, from the start. A selector's script also serves its `last_over_time`. */
+type Script = (second: number, rangeMs?: number) => readonly Sample[] | Promise<readonly Sample[]>;
 
 export function sample(labels: Record<string, string>, value = 1): Sample {
   return { labels: labelsOfRecord(labels), value };
@@ -127,6 +124,13 @@ export class World {
     return [...(this.written.get(series) ?? [])].sort(([a], [b]) => a - b);
   }
 
+  /** Whether an instant query finds the series, or one over a range, which skips stale markers. */
+  has(series: string, at: number, rangeMs?: number): boolean {
+    const past = this.samples(series).filter(([second]) => second <= at);
+    if (rangeMs === undefined) return (past.at(-1)?.[1] ?? "stale") !== "stale";
+    return past.some(([second, value]) => second > at - rangeMs / 1000 && value !== "stale");
+  }
+
   /** Its timers never run again, and nothing is flushed. It stays in the ring. */
   kill(id: string): void {
     must(this.processes.get(id), "it was started").isKilled = true;
@@ -165,9 +169,12 @@ export class World {
       { maxConcurrent: options.maxConcurrent ?? 4, federationEnabled: true, writeEnabled: true },
       {
         queries: {
-          vector: async (tenant, { query, timeMs, lookbackMs }) => {
+          vector: async (tenant, { query, timeMs }) => {
             this.queries.push({ tenant, query, second: secondOf(timeMs), by: id });
-            const samples = (await this.scripts.get(query)?.(secondOf(timeMs), lookbackMs)) ?? [];
+            const [, selector, range] = /^last_over_time\((.*)\[(\d+)ms\]\)$/.exec(query) ?? [];
+            const script = this.scripts.get(selector ?? query);
+            const rangeMs = range === undefined ? undefined : Number(range);
+            const samples = (await script?.(secondOf(timeMs), rangeMs)) ?? [];
             if (process.isKilled) await new Promise(() => undefined);
             return {
               samples,

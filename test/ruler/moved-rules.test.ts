@@ -14,12 +14,10 @@ const ones = (seconds: number[]) => seconds.map((second) => [second, 1]);
 async function started(): Promise<World> {
   const world = new World();
   for (const expr of ["a", "b"]) world.scripts.set(expr, () => [sample({ of: expr })]);
-  world.scripts.set('{__name__="r"}', (at, lookbackMs = 0) =>
-    ["a", "b"].flatMap((of) => {
-      const last = world.samples(`r{of="${of}"}`).at(-1);
-      const isLive = last !== undefined && last[0] > at - lookbackMs / 1000 && last[1] !== "stale";
-      return isLive ? [sample({ __name__: "r", of })] : [];
-    }),
+  world.scripts.set('{__name__="r"}', (at, rangeMs) =>
+    ["a", "b"]
+      .filter((of) => world.has(`r{of="${of}"}`, at, rangeMs))
+      .map((of) => sample({ __name__: "r", of })),
   );
   await world.start("a");
   return world;
@@ -105,3 +103,17 @@ for (const backAt of [105, 115, 125, 135]) {
     assert.deepEqual(world.samples('r{of="b"}'), ones(everyTen(10, 200)));
   });
 }
+
+test("a moved rule's series that ends soon after gets no marker between its samples", async () => {
+  const world = await started();
+  world.scripts.set("brief", (at) => (at < 115 ? [sample({ of: "a" })] : []));
+  await world.put([KEPT, A]);
+  await world.until(101);
+  await world.put([{ record: "r", expr: "brief" }], { name: "h", interval: "6s" });
+  await world.put([KEPT]);
+  await world.until(205);
+  assert.deepEqual(world.samples('r{of="a"}'), [
+    ...ones([...everyTen(10, 100), 102, 108, 114]),
+    [120, "stale"],
+  ]);
+});

@@ -35,9 +35,10 @@ export async function retireSeries(
   const byName = Map.groupBy(all, (labels) => labelValue(labels, METRIC_NAME));
   for (const [name, series] of byName) {
     await io.inTurn(stored.tenant, signal, async () => {
-      const query = `{${matcherText(METRIC_NAME, name)}}`;
-      const request = { query, timeMs: nowMs, lookbackMs: nowMs - lastSampleMs };
-      const { samples } = await io.query(own, request, signal);
+      // A range also finds a series that was continued and has ended since.
+      const range = `[${Math.floor(nowMs - lastSampleMs)}ms]`;
+      const query = `last_over_time({${matcherText(METRIC_NAME, name)}}${range})`;
+      const { samples } = await io.query(own, { query, timeMs: nowMs }, signal);
       const continued = new Set(samples.map(({ labels }) => labelsKey(labels)));
       const ended = series.filter((labels) => !continued.has(labelsKey(labels)));
       await markStale(io, plan, ended, lastSampleMs + plan.intervalMs);
