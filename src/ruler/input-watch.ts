@@ -8,6 +8,7 @@ import { matcherText, namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule
 import type { Removed } from "./eval/stale-series.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
+import type { StoredGroup } from "./store/source.ts";
 
 /** A tenant's groups. Replaced whenever they, its limits or the ring change. */
 export interface Assignment {
@@ -104,21 +105,25 @@ export class InputWatch {
 
   /**
    * Whether a rule that may continue these series has yet to write the time of their stale markers,
-   * or to be evaluated after `sinceMs`.
+   * or to be evaluated since its group was found as it is now. Each call adds to `foundMs`.
    */
-  isOwed(removed: Removed, sinceMs: number): boolean {
+  isOwed(removed: Removed, foundMs: WeakMap<StoredGroup, number>): boolean {
     const sampleMs = removed.lastSampleMs + removed.plan.intervalMs;
-    return this.#successorsOf(removed).some(({ plan, owner, names }) => {
+    const owing = this.#successorsOf(removed).filter(({ plan, owner, names }) => {
       const peer = owner === this.#id ? undefined : owner;
       if (peer !== undefined) this.#renew(peer, plan.stored.tenant, OTHER_GROUP_POLL_MS);
       const progress = this.#progressOf(plan, peer, names) ?? [];
       // A rule that was just added is missing until its group has applied and reported the change.
       const isUnknown = new Set(progress.map(({ name }) => name)).size < names.size;
+      if (!foundMs.has(plan.stored)) foundMs.set(plan.stored, this.#deps.clock.nowMs());
+      // With a longer offset, its first samples are no later than those of the removed rule.
+      const sinceMs = Math.max(foundMs.get(plan.stored) ?? 0, removed.lastSampleMs + plan.offsetMs);
       // With a longer interval than the lookback, the series have gaps anyway.
       const firstMs = plan.intervalMs <= LOOKBACK_MS ? sinceMs + plan.intervalMs : -Infinity;
       const untilMs = Math.max(sampleMs + plan.offsetMs, firstMs);
       return isUnknown || progress.some(({ owedMs }) => owedMs <= untilMs);
     });
+    return owing.length > 0;
   }
 
   /** Whether a rule of another group may continue these series. */
@@ -136,7 +141,9 @@ export class InputWatch {
       (byName.get(name) ?? []).some((labels) =>
         own.every((label) => labelValue(labels, label.name) === label.value),
       );
-    return removed.rules.flatMap((rule) => {
+    // Namesakes have the same successors, and each search may try all their series.
+    const distinct = new Map(removed.rules.map((rule) => [`${rule.kind}:${rule.name}`, rule]));
+    return [...distinct.values()].flatMap((rule) => {
       const [metric, label] = rule.kind === "record" ? ["", METRIC_NAME] : ["ALERTS", "alertname"];
       const reader = { ...rule, expr: `${metric}{${matcherText(label, rule.name)}}` };
       return this.#sourcesOf(reader, removed, removed.stored.tenant).filter(({ plan, names }) =>

@@ -317,18 +317,20 @@ export class Ruler implements RulerClient {
     const { plan, lastSampleMs } = removed;
     const { stored, intervalMs } = plan;
     if (lastSampleMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
-    const sinceMs = clock.nowMs();
+    const foundMs = new WeakMap<StoredGroup, number>();
+    const isOwed = (): boolean => this.#inputs.isOwed(removed, foundMs);
+    // The wait for the groups that exist already starts now.
+    isOwed();
     const untilMs = clock.monotonicMs() + 2 * intervalMs + this.#options.maxCatchUpMs;
     const retireIn = (delayMs: number): void => {
       const timer = clock.after(delayMs, () => {
         this.#timers.delete(timer);
         // A marker would replace a sample that another group has yet to write, or precede it.
-        if (this.#inputs.isOwed(removed, sinceMs)) {
+        if (isOwed()) {
           if (clock.monotonicMs() < untilMs) retireIn(RETIRE_POLL_MS);
           return;
         }
-        // After a failure the series end with the lookback instead.
-        const retired = retireSeries(io, removed, clock.nowMs(), signal).catch(() => undefined);
+        const retired = retireSeries(io, removed, clock.nowMs(), signal);
         this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
       });
       this.#timers.add(timer);

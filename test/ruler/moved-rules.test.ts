@@ -1,6 +1,7 @@
 /** Rules that are moved, reordered or edited while others have the same name. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { OpError } from "../../src/base/errors.ts";
 import { everyTen, sample, secondOf, World } from "./fixture.ts";
 
 const KEPT = { record: "k", expr: "a" };
@@ -116,4 +117,52 @@ test("a moved rule's series that ends soon after gets no marker between its samp
     ...ones([...everyTen(10, 100), 102, 108, 114]),
     [120, "stale"],
   ]);
+});
+
+for (const first of ["stays", "is deleted"]) {
+  for (const isContinued of [true, false]) {
+    const effect = isContinued ? "has no gap" : "ends the series that it lacks";
+    test(`a rule that moves to a longer interval and offset ${effect} if its first group ${first}`, async () => {
+      const world = await started();
+      await world.put([KEPT, A]);
+      await world.until(121);
+      await world.put([isContinued ? A : B], { name: "h", interval: "1m", query_offset: "1m" });
+      if (first === "stays") await world.put([KEPT]);
+      else await world.rules.remove("t", "ns", "g");
+      await world.all.sync("t");
+      await world.until(305);
+      const rest = isContinued ? ones([180, 240]) : [[130, "stale"]];
+      assert.deepEqual(world.samples('r{of="a"}'), [...ones(everyTen(10, 120)), ...rest]);
+    });
+  }
+}
+
+for (const target of ["a new group", "a group with a namesake"]) {
+  test(`a rule that is added to ${target} just after its own was deleted has no gap`, async () => {
+    const world = await started();
+    const other = { name: "h", interval: "1m" };
+    await world.put([A]);
+    if (target !== "a new group") await world.put([B], other);
+    await world.until(115);
+    await world.rules.remove("t", "ns", "g");
+    await world.all.sync("t");
+    await world.until(121);
+    await world.put([B, A], other);
+    await world.until(245);
+    assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 110), 180, 240]));
+  });
+}
+
+test("a query limit that one name exceeds does not cost a deleted group its other markers", async () => {
+  const world = await started();
+  world.scripts.set('{__name__="k"}', () => {
+    throw new OpError("execution", "the query exceeded the maximum number of series");
+  });
+  await world.put([KEPT, A]);
+  await world.until(101);
+  await world.rules.remove("t", "ns", "g");
+  await world.all.sync("t");
+  await world.until(125);
+  assert.deepEqual(world.samples('k{of="a"}').at(-1), [100, 1]);
+  assert.deepEqual(world.samples('r{of="a"}').at(-1), [110, "stale"]);
 });

@@ -34,7 +34,7 @@ export async function retireSeries(
   const own = { ...stored, group: { ...stored.group, sourceTenants: [] } };
   const byName = Map.groupBy(all, (labels) => labelValue(labels, METRIC_NAME));
   for (const [name, series] of byName) {
-    await io.inTurn(stored.tenant, signal, async () => {
+    const retired = io.inTurn(stored.tenant, signal, async () => {
       // A range also finds a series that was continued and has ended since.
       const range = `[${Math.floor(nowMs - lastSampleMs)}ms]`;
       const query = `last_over_time({${matcherText(METRIC_NAME, name)}}${range})`;
@@ -43,6 +43,8 @@ export async function retireSeries(
       const ended = series.filter((labels) => !continued.has(labelsKey(labels)));
       await markStale(io, plan, ended, lastSampleMs + plan.intervalMs);
     });
+    // After a failure, such as a query limit, these series end with the lookback instead.
+    await retired.catch(() => undefined);
   }
 }
 
