@@ -114,14 +114,15 @@ export class InputWatch {
       if (peer !== undefined) this.#renew(peer, plan.stored.tenant, OTHER_GROUP_POLL_MS);
       const progress = this.#progressOf(plan, peer, names) ?? [];
       // A rule that was just added is missing until its group has applied and reported the change.
-      const isUnknown = new Set(progress.map(({ name }) => name)).size < names.size;
+      // Its owner may poll the change much later, so it counts as found only then.
+      if (new Set(progress.map(({ name }) => name)).size < names.size) return true;
       if (!foundMs.has(plan.stored)) foundMs.set(plan.stored, this.#deps.clock.nowMs());
       // With a longer offset, its first samples are no later than those of the removed rule.
       const sinceMs = Math.max(foundMs.get(plan.stored) ?? 0, removed.lastSampleMs + plan.offsetMs);
       // With a longer interval than the lookback, the series have gaps anyway.
       const firstMs = plan.intervalMs <= LOOKBACK_MS ? sinceMs + plan.intervalMs : -Infinity;
       const untilMs = Math.max(sampleMs + plan.offsetMs, firstMs);
-      return isUnknown || progress.some(({ owedMs }) => owedMs <= untilMs);
+      return progress.some(({ owedMs }) => owedMs <= untilMs);
     });
     return owing.length > 0;
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
-import { everyTen, sample, secondOf, World } from "./fixture.ts";
+import { everyTen, groupOf, sample, secondOf, World } from "./fixture.ts";
 
 const KEPT = { record: "k", expr: "a" };
 const [A, B] = [
@@ -166,3 +166,52 @@ test("a query limit that one name exceeds does not cost a deleted group its othe
   assert.deepEqual(world.samples('k{of="a"}').at(-1), [100, 1]);
   assert.deepEqual(world.samples('r{of="a"}').at(-1), [110, "stale"]);
 });
+
+test("a result that may lack samples puts no marker into a continued series", async () => {
+  const world = await started();
+  await world.put([A]);
+  await world.until(121);
+  await world.put([A], { name: "h", interval: "1m" });
+  await world.rules.remove("t", "ns", "g");
+  await world.all.sync("t");
+  await world.until(180.5);
+  world.scripts.set('{__name__="r"}', () => []);
+  world.isIncomplete = () => true;
+  await world.until(200);
+  world.isIncomplete = () => false;
+  await world.until(245);
+  assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 120), 180, 240]));
+});
+
+for (const isContinued of [true, false]) {
+  const effect = isContinued ? "has no marker" : "ends the series that it lacks";
+  test(`a moved rule ${effect} if its new owner polls the change later`, async () => {
+    const world = await started();
+    const { ruler: peer } = await world.start("b");
+    const names = ["g", "h", "i", "j", "k", "l"];
+    for (const name of names) await world.put([KEPT], { name });
+    await world.until(5);
+    const ofPeer = peer.groups.map(({ plan }) => plan.stored.name);
+    const [from, to] = [names.find((name) => !ofPeer.includes(name)), ofPeer[0]];
+    await world.put([KEPT, A], { name: from });
+    await world.until(101);
+    const write = (name: string | undefined, rules: object[]) =>
+      world.rules.put(
+        "t",
+        "ns",
+        groupOf({
+          name,
+          rules,
+          interval: name === to ? "30s" : "10s",
+          align_evaluation_time_on_interval: true,
+        }),
+      );
+    await write(to, [KEPT, isContinued ? A : B]);
+    await write(from, [KEPT]);
+    await world.processes.get("a")?.ruler.sync("t");
+    // The peer polls at 120 s.
+    await world.until(205);
+    const rest = isContinued ? ones([150, 180]) : [[110, "stale"]];
+    assert.deepEqual(world.samples('r{of="a"}'), [...ones(everyTen(10, 100)), ...rest]);
+  });
+}

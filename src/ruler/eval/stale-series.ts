@@ -1,6 +1,7 @@
 /** Ends the series of rules and groups that were removed. */
 import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { GroupPlan } from "../plan.ts";
+import { doubtOf } from "./backlog.ts";
 import { labelsKey } from "./label-sets.ts";
 import { matcherText } from "./rule-inputs.ts";
 import type { Point, RuleIo } from "./rule-io.ts";
@@ -38,8 +39,9 @@ export async function retireSeries(
       // A range also finds a series that was continued and has ended since.
       const range = `[${Math.floor(nowMs - lastSampleMs)}ms]`;
       const query = `last_over_time({${matcherText(METRIC_NAME, name)}}${range})`;
-      const { samples } = await io.query(own, { query, timeMs: nowMs }, signal);
-      const continued = new Set(samples.map(({ labels }) => labelsKey(labels)));
+      const result = await io.query(own, { query, timeMs: nowMs }, signal);
+      if (doubtOf(result) !== undefined) return;
+      const continued = new Set(result.samples.map(({ labels }) => labelsKey(labels)));
       const ended = series.filter((labels) => !continued.has(labelsKey(labels)));
       await markStale(io, plan, ended, lastSampleMs + plan.intervalMs);
     });
