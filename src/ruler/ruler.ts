@@ -318,25 +318,29 @@ export class Ruler implements RulerClient {
     const { stored, intervalMs } = plan;
     if (lastSampleMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
     const foundMs = new WeakMap<StoredGroup, number>();
-    const isOwed = (): boolean => this.#inputs.isOwed(removed, foundMs);
-    // The wait for the groups that exist already starts now.
-    isOwed();
-    const untilMs = clock.monotonicMs() + 2 * intervalMs + this.#options.maxCatchUpMs;
-    const retireIn = (delayMs: number): void => {
+    // By then a renamed group has written the series that it continues.
+    const dueMs = clock.monotonicMs() + 2 * intervalMs;
+    const checkIn = (delayMs: number): void => {
       const timer = clock.after(delayMs, () => {
         this.#timers.delete(timer);
-        // A marker would replace a sample that another group has yet to write, or precede it.
-        if (isOwed()) {
-          if (clock.monotonicMs() < untilMs) retireIn(RETIRE_POLL_MS);
-          return;
-        }
-        const retired = retireSeries(io, removed, clock.nowMs(), signal);
-        this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
+        check();
       });
       this.#timers.add(timer);
     };
-    // By then a renamed group has written the series that it continues.
-    retireIn(2 * intervalMs);
+    const check = (): void => {
+      const leftMs = dueMs - clock.monotonicMs();
+      // A marker would replace a sample that another group has yet to write, or precede it.
+      if (this.#inputs.isOwed(removed, foundMs)) {
+        // Also before they are due: the wait for a rule starts when a check finds it.
+        if (leftMs > 0) checkIn(Math.min(leftMs, RETIRE_POLL_MS));
+        else if (-leftMs < this.#options.maxCatchUpMs) checkIn(RETIRE_POLL_MS);
+      } else if (leftMs > 0) checkIn(leftMs);
+      else {
+        const retired = retireSeries(io, removed, clock.nowMs(), signal);
+        this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
+      }
+    };
+    check();
   }
 
   #forgetIfIdle(tenant: string): void {

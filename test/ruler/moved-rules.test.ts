@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
+import { ownersOf } from "../../src/ruler/ruler-ring.ts";
+import { storedGroup } from "../../src/ruler/store/source.ts";
 import { everyTen, groupOf, sample, secondOf, World } from "./fixture.ts";
 
 const KEPT = { record: "k", expr: "a" };
@@ -213,5 +215,27 @@ for (const isContinued of [true, false]) {
     await world.until(205);
     const rest = isContinued ? ones([150, 180]) : [[110, "stale"]];
     assert.deepEqual(world.samples('r{of="a"}'), [...ones(everyTen(10, 100)), ...rest]);
+  });
+}
+
+for (const owner of ["the same ruler", "another ruler"]) {
+  test(`a group that is renamed onto ${owner} ends the series that it lacks after two intervals`, async () => {
+    const world = await started();
+    await world.start("b");
+    const ownerOf = ownersOf(["a", "b"], "t", 0);
+    const ownerOfName = (name: string) =>
+      ownerOf(storedGroup("t", "ns", groupOf({ name, rules: [A] })).id);
+    const name = ["h", "i", "j", "k"].find(
+      (one) => (ownerOfName(one) === ownerOfName("g")) === (owner === "the same ruler"),
+    );
+    await world.put([A], { interval: "1m" });
+    await world.until(121);
+    await world.rules.remove("t", "ns", "g");
+    await world.put([B], { name, interval: "1m" });
+    // Until the marker is there, a rule such as `sum(r)` counts both series.
+    await world.until(240);
+    assert.deepEqual(world.samples('r{of="a"}'), ones([60, 120]));
+    await world.until(242);
+    assert.deepEqual(world.samples('r{of="a"}'), [...ones([60, 120]), [180, "stale"]]);
   });
 }
