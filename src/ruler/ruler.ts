@@ -330,12 +330,12 @@ export class Ruler implements RulerClient {
     const check = (): void => {
       const leftMs = dueMs - clock.monotonicMs();
       // A marker would replace a sample that another group has yet to write, or precede it.
-      if (this.#inputs.isOwed(removed, foundMs)) {
-        // Also before they are due: the wait for a rule starts when a check finds it.
-        if (leftMs > 0) checkIn(Math.min(leftMs, RETIRE_POLL_MS));
-        else if (-leftMs < this.#options.maxCatchUpMs) checkIn(RETIRE_POLL_MS);
-      } else if (leftMs > 0) checkIn(leftMs);
-      else {
+      const isOwed = this.#inputs.isOwed(removed, foundMs);
+      // Also before they are due: a rule may be added, and its wait starts when a check finds it.
+      if (leftMs > 0) checkIn(Math.min(leftMs, RETIRE_POLL_MS));
+      else if (isOwed) {
+        if (-leftMs < this.#options.maxCatchUpMs) checkIn(RETIRE_POLL_MS);
+      } else {
         const retired = retireSeries(io, removed, clock.nowMs(), signal);
         this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
       }

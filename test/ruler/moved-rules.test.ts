@@ -218,8 +218,13 @@ for (const isContinued of [true, false]) {
   });
 }
 
-for (const owner of ["the same ruler", "another ruler"]) {
-  test(`a group that is renamed onto ${owner} ends the series that it lacks after two intervals`, async () => {
+for (const [owner, how] of [
+  ["the same ruler", "at once"],
+  ["another ruler", "at once"],
+  ["the same ruler", "in two steps"],
+  ["another ruler", "in two steps"],
+]) {
+  test(`a group that is renamed ${how} onto ${owner} ends the series that it lacks after two intervals`, async () => {
     const world = await started();
     await world.start("b");
     const ownerOf = ownersOf(["a", "b"], "t", 0);
@@ -231,6 +236,10 @@ for (const owner of ["the same ruler", "another ruler"]) {
     await world.put([A], { interval: "1m" });
     await world.until(121);
     await world.rules.remove("t", "ns", "g");
+    if (how === "in two steps") {
+      await world.all.sync("t");
+      await world.until(122);
+    }
     await world.put([B], { name, interval: "1m" });
     // Until the marker is there, a rule such as `sum(r)` counts both series.
     await world.until(240);
