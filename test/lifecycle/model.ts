@@ -278,6 +278,13 @@ export class Model {
     }
   }
 
+  /** A downsampled block of this time is damaged, so the finer ones that it allowed to expire may come back. */
+  lostCopy(fromMs: number, untilMs: number): void {
+    for (const { expiry } of this.#within(fromMs, untilMs)) {
+      expiry.raw.mustBeHidden = expiry.fiveMinutes.mustBeHidden = false;
+    }
+  }
+
   /** A block of this time is lost while its marked sources still exist. */
   displaced(fromMs: number, untilMs: number): void {
     this.#hasStranded = true;

@@ -103,7 +103,7 @@ export class Operator {
   }
 
   async damage(what: Damage, pick: number): Promise<void> {
-    const { store } = this.#world;
+    const { store, model } = this.#world;
     // Without meta.json, a block that was never indexed is an abandoned upload.
     const index = await store.get(INDEX_FILE);
     const indexed = index && index.length > NOT_GZIP.length ? gunzipSync(index).toString() : "";
@@ -120,6 +120,7 @@ export class Operator {
     );
     if (what.startsWith("no ")) await store.delete(key);
     else await store.put(key, corrupted(bytes));
+    if (block.folder.includes("/downsampled/")) model.lostCopy(block.minTime, block.maxTime);
     this.#damaged(block.ulid, async () => {
       // It may have been replaced or have expired, and been deleted since.
       const files = await store.keys(`${block.folder}/`);
