@@ -290,9 +290,13 @@ export class Ruler implements RulerClient {
       else this.#runners.delete(tenant);
       const ended = [...before]
         .filter(([id]) => !runners.has(id))
-        .map(([id, runner]) => {
-          if (!groups.has(id)) return this.#remove(runner);
-          return ownerOf(id) === undefined ? runner.stop() : runner.handOver();
+        .map(async ([id, runner]) => {
+          const stored = groups.get(id);
+          if (stored === undefined) return await this.#remove(runner);
+          await (ownerOf(id) === undefined ? runner.stop() : runner.handOver());
+          // The next owner does not know the series of rules removed since the last evaluation.
+          runner.evaluator.update(this.#planOf(stored));
+          for (const removed of runner.evaluator.orphans) this.#retire(removed);
         });
       if (isUpdated || ended.length > 0) this.#deps.metrics.configUpdates.inc({ user: tenant });
       if (ended.length > 0) this.#track(Promise.all(ended).then(() => this.#forgetIfIdle(tenant)));

@@ -248,3 +248,26 @@ for (const [owner, how] of [
     assert.deepEqual(world.samples('r{of="a"}'), [...ones([60, 120]), [180, "stale"]]);
   });
 }
+
+for (const how of ["is removed", "is removed and put back", "moves to another group"]) {
+  test(`a rule ${how} just before its group is handed over`, async () => {
+    const world = await started();
+    const ownerOf = ownersOf(["a", "b"], "t", 0);
+    const name = ["g", "h", "i", "j", "k"].find(
+      (one) => ownerOf(storedGroup("t", "ns", groupOf({ name: one, rules: [A] })).id) === "b",
+    );
+    await world.put([B, A], { name });
+    await world.until(101);
+    await world.put([B], { name });
+    if (how === "moves to another group") await world.put([A], { name: "other" });
+    await world.until(102);
+    const { ruler: peer } = await world.start("b");
+    await world.until(105);
+    assert.ok(peer.groups.some(({ plan }) => plan.stored.name === name));
+    if (how === "is removed and put back") await world.put([B, A], { name });
+    await world.until(205);
+    const rest = how === "is removed" ? [[110, "stale"]] : ones(everyTen(110, 200));
+    assert.deepEqual(world.samples('r{of="a"}'), [...ones(everyTen(10, 100)), ...rest]);
+    assert.deepEqual(world.samples('r{of="b"}'), ones(everyTen(10, 200)));
+  });
+}

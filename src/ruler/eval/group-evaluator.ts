@@ -116,6 +116,11 @@ export class GroupEvaluator {
     return [remainsOf(this.#plan, this.#rules, this.#lastSampleMs), ...this.#orphans];
   }
 
+  /** Of removed rules, until the next evaluation. */
+  get orphans(): readonly Removed[] {
+    return this.#orphans;
+  }
+
   #reach(timeMs: number): void {
     // The clock may have been set back.
     const beforeMs = Math.min(this.#lastSampleMs, this.#deps.clock.nowMs());
