@@ -15,7 +15,7 @@ import type {
   IndexedBlock,
   IndexedDeletionMark,
 } from "./bucket-index.ts";
-import { tombstonesVersion } from "./bucket-tombstones.ts";
+import { withTombstones } from "./bucket-tombstones.ts";
 import { copyOf } from "./copy-of.ts";
 import { type DeletionMark, readDeletionMark } from "./deletion-mark.ts";
 import { readStamp, stampOf } from "./ingested.ts";
@@ -94,12 +94,13 @@ export async function buildBucketIndex(
   const marked = new Set(marks.map(({ ulid }) => ulid));
   const earlier = indexed === "unreadable" ? undefined : indexed;
   const ranges = indexedRanges(earlier);
-  const found = all.map((block) => {
+  const found = await mapConcurrently(all, REQUESTS_MAX, async (block) => {
     const { ulid, files } = block;
     const range = ranges.get(ulid);
     const read = files.has(META_FILE) ? known.get(ulid) : undefined;
     if (read !== undefined) {
-      return "message" in read ? { ...read, ...(range && { range }) } : withTombstones(read, block);
+      if ("message" in read) return { ...read, ...(range && { range }) };
+      return await withTombstones(bucket, read, files.get(TOMBSTONES_FILE), signal);
     }
     const wasComplete =
       indexed === "unreadable"
@@ -148,13 +149,6 @@ async function readDescent(
     if (error instanceof CorruptionError) return undefined;
     throw error;
   }
-}
-
-function withTombstones(known: IndexedBlock, { files }: ListedBlock): IndexedBlock {
-  if (known.tombstones === undefined && !files.has(TOMBSTONES_FILE)) return known;
-  const { tombstones: _, ...block } = known;
-  const tombstones = tombstonesVersion(files.get(TOMBSTONES_FILE));
-  return tombstones === undefined ? block : { ...block, tombstones };
 }
 
 /** Of every block that an index names; undefined for a corrupt one that was never read. */

@@ -42,6 +42,7 @@ const blockSchema = z.object({
   lacks: z.array(z.string()).optional(),
   ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
+  empty_tombstones_ms: time.optional(),
 });
 
 const markSchema = z.object({
@@ -216,7 +217,7 @@ function damaged(name: string, why: string): CorruptionError {
 }
 
 function blockToJson(block: IndexedBlock): BlockJson {
-  const { compactorShardId, labels, tombstones } = block;
+  const { compactorShardId, labels, tombstones, emptyTombstonesMs } = block;
   return {
     block_id: block.ulid,
     min_time: block.minTimeMs,
@@ -236,6 +237,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(block.lacks && { lacks: [...block.lacks] }),
     ...(block.isIngested && { ingested: true }),
+    ...(emptyTombstonesMs !== undefined && { empty_tombstones_ms: emptyTombstonesMs }),
     ...(tombstones && {
       tombstones: { size_bytes: tombstones.sizeBytes, modified_ms: tombstones.modifiedMs },
     }),
@@ -259,6 +261,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.lacks && { lacks: json.lacks }),
     ...(json.ingested && { isIngested: true }),
+    ...(json.empty_tombstones_ms !== undefined && { emptyTombstonesMs: json.empty_tombstones_ms }),
     ...(json.tombstones && {
       tombstones: {
         sizeBytes: json.tombstones.size_bytes,

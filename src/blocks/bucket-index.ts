@@ -49,6 +49,8 @@ export interface IndexedBlock {
   readonly lacks?: readonly string[];
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
+  /** The modification time of a tombstones file that was read and deletes nothing. */
+  readonly emptyTombstonesMs?: number;
 }
 
 export interface TombstonesVersion {

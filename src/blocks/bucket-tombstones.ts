@@ -1,22 +1,60 @@
 /** The `tombstones` file of a block in the bucket. Unlike the other files it can appear or change after the upload. */
 import { CorruptionError, OpError } from "../base/errors.ts";
+import type { FileSystem } from "../base/file-system.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
-import { parseTombstones, type Tombstones } from "../tsdb/block/tombstones.ts";
-import type { TombstonesVersion } from "./bucket-index.ts";
+import { formatTombstones, parseTombstones, type Tombstones } from "../tsdb/block/tombstones.ts";
+import type { ListedFile } from "./block-listing.ts";
+import type { IndexedBlock, TombstonesVersion } from "./bucket-index.ts";
 import { blockFile } from "./layout.ts";
 
 /** Magic number, version and checksum: Prometheus writes such a file into every block. */
-const EMPTY_BYTES = 9;
+const EMPTY = formatTombstones(new Map());
 /** About four million deleted ranges. */
 const MAX_BYTES = 64 * 1024 * 1024;
 
-/** Undefined: there is no file, or it deletes nothing. A shorter one is truncated, and must be read to fail. */
-export function tombstonesVersion(
+/** Undefined: there is no file, or it deletes nothing. One of that size is read, since it may be a longer one that was truncated. */
+async function tombstonesVersion(
   file: TombstonesVersion | undefined,
-): TombstonesVersion | undefined {
-  if (file === undefined || file.sizeBytes === EMPTY_BYTES) return undefined;
+  read: () => Promise<Uint8Array | undefined>,
+): Promise<TombstonesVersion | undefined> {
+  if (file === undefined) return undefined;
+  if (file.sizeBytes === EMPTY.length && Buffer.compare((await read()) ?? EMPTY, EMPTY) === 0) {
+    return undefined;
+  }
   return { sizeBytes: file.sizeBytes, modifiedMs: Math.floor(file.modifiedMs) };
+}
+
+export function listedTombstones(
+  bucket: Bucket,
+  file: ListedFile | undefined,
+  signal?: AbortSignal,
+): Promise<TombstonesVersion | undefined> {
+  return tombstonesVersion(file, async () => file && bucket.get(file.key, MAX_BYTES, signal));
+}
+
+/** Rejects with ENOENT if there is no file. */
+export async function localTombstones(
+  files: FileSystem,
+  path: string,
+): Promise<TombstonesVersion | undefined> {
+  return tombstonesVersion(await files.stat(path), () => files.readFile(path));
+}
+
+/** Brings a block's entry up to date with its listed file. An empty list is read once for each time that it is written. */
+export async function withTombstones(
+  bucket: Bucket,
+  known: IndexedBlock,
+  file: ListedFile | undefined,
+  signal?: AbortSignal,
+): Promise<IndexedBlock> {
+  const { tombstones: last, emptyTombstonesMs, ...block } = known;
+  if (file === undefined)
+    return last === undefined && emptyTombstonesMs === undefined ? known : block;
+  const modifiedMs = Math.floor(file.modifiedMs);
+  if (file.sizeBytes === EMPTY.length && modifiedMs === emptyTombstonesMs) return known;
+  const tombstones = await listedTombstones(bucket, file, signal);
+  return { ...block, ...(tombstones ? { tombstones } : { emptyTombstonesMs: modifiedMs }) };
 }
 
 /** Empty for no tombstones. */

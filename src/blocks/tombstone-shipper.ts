@@ -6,7 +6,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import { formatTombstones, joinedRanges, parseTombstones } from "../tsdb/block/tombstones.ts";
 import { listBlockFiles } from "./block-listing.ts";
-import { readTombstones, tombstonesId, tombstonesVersion } from "./bucket-tombstones.ts";
+import { localTombstones, readTombstones, tombstonesId } from "./bucket-tombstones.ts";
 import { blockFile, DELETION_MARK_FILE, META_FILE } from "./layout.ts";
 
 interface Options {
@@ -39,7 +39,7 @@ export class TombstoneShipper {
       signal?.throwIfAborted();
       const path = `${this.#options.directory}/${ulid}/${TOMBSTONES_FILE}`;
       try {
-        const id = tombstonesId(tombstonesVersion(await this.#deps.files.stat(path)));
+        const id = tombstonesId(await localTombstones(this.#deps.files, path));
         if (id !== "" && id !== this.#seen.get(ulid)) await this.#upload(ulid, path, signal);
         this.#seen.set(ulid, id);
       } catch (error) {

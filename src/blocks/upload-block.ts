@@ -9,7 +9,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { unavailable } from "../objstore/errors.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
-import { tombstonesVersion } from "./bucket-tombstones.ts";
+import { localTombstones } from "./bucket-tombstones.ts";
 import {
   blockDirectory,
   blockFile,
@@ -121,6 +121,6 @@ async function filesOf(files: FileSystem, directory: string): Promise<string[]> 
   const paths = [...segments.map((name) => `${CHUNKS_DIRECTORY}/${name}`), INDEX_FILE];
   const hasTombstones =
     names.includes(TOMBSTONES_FILE) &&
-    tombstonesVersion(await files.stat(`${directory}/${TOMBSTONES_FILE}`)) !== undefined;
+    (await localTombstones(files, `${directory}/${TOMBSTONES_FILE}`)) !== undefined;
   return hasTombstones ? [...paths, TOMBSTONES_FILE] : paths;
 }

@@ -13,7 +13,7 @@ import type { LogFields, Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
-import { tombstonesId, tombstonesVersion } from "../blocks/bucket-tombstones.ts";
+import { localTombstones } from "../blocks/bucket-tombstones.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
@@ -348,8 +348,7 @@ export class MissedDeletions {
 
   async #hasTombstones({ blocks }: Tenant, ulid: string): Promise<boolean> {
     const path = `${blocks.directory(ulid)}/${TOMBSTONES_FILE}`;
-    const found = await unlessMissing(this.#deps.files.stat(path));
-    return found !== undefined && tombstonesId(tombstonesVersion(found)) !== "";
+    return (await unlessMissing(localTombstones(this.#deps.files, path))) !== undefined;
   }
 
   async #loadPending(): Promise<void> {

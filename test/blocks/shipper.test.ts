@@ -184,6 +184,21 @@ test("tombstones go up before meta.json and whenever they change; where they can
   assert.equal(JSON.stringify(port.logger.lines).match(/may remain in the bucket/g)?.length, 1);
 });
 
+test("tombstones that are truncated to the size of an empty list go up with their block", async () => {
+  const empty = formatTombstones(new Map());
+  const whole = formatTombstones(new Map([[1, [{ minTimeMs: 1, maxTimeMs: 1 }]]]));
+  const port = new Port();
+  for (const [index, bytes] of [empty, whole.slice(0, empty.length)].entries()) {
+    await port.write(index + 1);
+    await port.files.writeFileAtomic(`${DIRECTORY}/${ulid(index + 1)}/tombstones`, bytes);
+  }
+  await assert.rejects(port.shipper().ship(), /tombstones/);
+  assert.deepEqual(
+    (await port.keys()).filter((key) => key.endsWith("tombstones")),
+    [`t/${ulid(2)}/tombstones`],
+  );
+});
+
 test("a block is skipped only if uploaded parents span it, not for its sources", async () => {
   const parents = (minTimeMs: number) => [{ ulid: ulid(1), minTimeMs, maxTimeMs: 10 }];
   for (const [history, uploaded] of [

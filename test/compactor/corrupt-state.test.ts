@@ -1,11 +1,13 @@
 /** Small files beside a block that are truncated, or belong to another block. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
+import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
+import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
+import { blocksDigest } from "../../src/blocks/views.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { text } from "../blocks/bucket-fixture.ts";
 import { blocksQueryable, HOUR_MS, TestTenant } from "./fixture.ts";
-import { sampleCounts, uploadHours } from "./small-day.ts";
+import { DAY, listing, sampleCounts, uploadHours } from "./small-day.ts";
 import { settle } from "./stored-data.ts";
 
 test("a deletion mark that names another block deletes nothing", async () => {
@@ -25,22 +27,53 @@ test("tombstones that are truncated to less than an empty list fail queries", as
   await assert.rejects(sampleCounts(blocksQueryable(tenant)), /tombstones/);
 });
 
-test("tombstones that are truncated to nothing fail queries, also after compaction", async () => {
+const WHOLE = formatTombstones(new Map([[1, [{ minTimeMs: 0, maxTimeMs: HOUR_MS }]]]));
+const EMPTY = formatTombstones(new Map());
+
+for (const length of [0, EMPTY.length]) {
+  test(`tombstones that are truncated to ${length} bytes fail queries, also after compaction`, async () => {
+    const tenant = new TestTenant();
+    const ulid = await uploadHours(tenant);
+    await tenant.bucket.put(`t/${ulid}/tombstones`, EMPTY);
+    const compactor = tenant.compactor();
+    await compactor.clean();
+    await tenant.clock.advance(1000);
+    await tenant.bucket.put(`t/${ulid}/tombstones`, WHOLE.slice(0, length));
+    await compactor.clean();
+    await assert.rejects(sampleCounts(blocksQueryable(tenant)), /tombstones/);
+    await uploadHours(tenant, 2 * HOUR_MS);
+    await settle(tenant, 3);
+    await tenant.compactor().clean();
+    await assert.rejects(sampleCounts(blocksQueryable(tenant)), /tombstones/);
+  });
+}
+
+test("truncated tombstones that arrive during a merge stop it", async () => {
   const tenant = new TestTenant();
-  const ulid = await uploadHours(tenant);
-  await uploadHours(tenant, 2 * HOUR_MS);
-  await tenant.bucket.put(`t/${ulid}/tombstones`, new Uint8Array(0));
-  await settle(tenant, 3);
-  await tenant.compactor().clean();
+  const [first, second] = [await uploadHours(tenant), await uploadHours(tenant, 2 * HOUR_MS)];
+  tenant.bucket.before = async ({ key }) => {
+    if (key !== `t/${second}/index`) return;
+    tenant.bucket.before = () => undefined;
+    await tenant.bucket.put(`t/${first}/tombstones`, WHOLE.slice(0, EMPTY.length));
+  };
+  await tenant.compactUntil(0);
   await assert.rejects(sampleCounts(blocksQueryable(tenant)), /tombstones/);
 });
 
-test("a read tells an empty list of tombstones from a file that is truncated to its size", async () => {
-  const { bucket } = new TestTenant();
-  const empty = formatTombstones(new Map());
-  await bucket.put("t/b/tombstones", empty);
-  assert.equal(await readTombstones(bucket, "t", "b"), undefined);
-  const whole = formatTombstones(new Map([[1, [{ minTimeMs: 0, maxTimeMs: HOUR_MS }]]]));
-  await bucket.put("t/b/tombstones", whole.slice(0, empty.length));
-  await assert.rejects(readTombstones(bucket, "t", "b"), /tombstones/);
+test("an empty list of tombstones is read once, and changes nothing for caches", async () => {
+  const tenant = new TestTenant();
+  const ulid = await uploadHours(tenant);
+  const { index: without } = await listing(tenant);
+  await tenant.bucket.put(`t/${ulid}/tombstones`, EMPTY);
+  let reads = 0;
+  tenant.bucket.before = ({ key }) => {
+    if (key.endsWith("/tombstones")) reads++;
+  };
+  let index = without;
+  for (let i = 0; i < 3; i++) {
+    const built = await buildBucketIndex(tenant.bucket, "t", index, { nowMs: 0 });
+    index = await decodeBucketIndex(await encodeBucketIndex(built.index), "index");
+  }
+  assert.equal(reads, 1);
+  assert.equal(blocksDigest(index, DAY), blocksDigest(without, DAY));
 });

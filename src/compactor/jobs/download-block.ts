@@ -1,7 +1,7 @@
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { type ListedFile, type ListedFiles, listBlockFiles } from "../../blocks/block-listing.ts";
-import { tombstonesId, tombstonesVersion } from "../../blocks/bucket-tombstones.ts";
+import { listedTombstones, tombstonesId } from "../../blocks/bucket-tombstones.ts";
 import {
   blockDirectory,
   blockFolders,
@@ -39,7 +39,7 @@ export async function downloadBlock(
 ): Promise<string> {
   await files.makeDirectory(`${directory}/${CHUNKS_DIRECTORY}`);
   const objects = await filesOf(bucket, { tenant, meta }, signal);
-  const tombstones = tombstonesIn(objects);
+  const tombstones = await tombstonesIn(bucket, objects, signal);
   const sizes = new Map(meta.thanos?.files.map(({ path, sizeBytes }) => [path, sizeBytes]));
   for (const [path, object] of objects) {
     if (BLOCK_FILE.test(path)) checkSize(object, sizes.get(path));
@@ -57,11 +57,17 @@ export async function hasChanged(
   signal: AbortSignal,
 ): Promise<boolean> {
   const objects = await filesOf(bucket, block, signal);
-  return objects.has(DELETION_MARK_FILE) || tombstonesIn(objects) !== tombstones;
+  return (
+    objects.has(DELETION_MARK_FILE) || (await tombstonesIn(bucket, objects, signal)) !== tombstones
+  );
 }
 
-function tombstonesIn(objects: ListedFiles): string {
-  return tombstonesId(tombstonesVersion(objects.get(TOMBSTONES_FILE)));
+async function tombstonesIn(
+  bucket: Bucket,
+  objects: ListedFiles,
+  signal: AbortSignal,
+): Promise<string> {
+  return tombstonesId(await listedTombstones(bucket, objects.get(TOMBSTONES_FILE), signal));
 }
 
 async function filesOf(
