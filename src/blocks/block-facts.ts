@@ -44,7 +44,7 @@ function factOf(block: IndexedBlock, isMarked: boolean, replaced: ReadonlySet<st
   const uploaded = Math.floor(uploadedAtMs / 1000);
   const parts = [ulid, minTimeMs, maxTimeMs, uploaded, groupOf(block), tombstonesId(tombstones)];
   // Releases compare the same blocks differently, and the outcome decides which of them a query reads.
-  const lineage = [block.unrelated, block.lacks].map((ulids = []) =>
+  const lineage = [block.unrelated, block.lacks, block.keepsDeleted].map((ulids = []) =>
     ulids
       .filter((other) => !replaced.has(other))
       .sort()

@@ -28,7 +28,7 @@ import {
   isDataFile,
   META_FILE,
 } from "./layout.ts";
-import { type Descent, withLineage } from "./lineage.ts";
+import { changedSince, type Descent, withLineage } from "./lineage.ts";
 import { OUT_OF_ORDER_LABEL, SHARD_LABEL, withoutOwnLabels } from "./own-labels.ts";
 
 /** Requests at the same time. */
@@ -111,9 +111,12 @@ export async function buildBucketIndex(
     return { ulid, message, ...(range && { range }) };
   });
   const damaged = found.filter((one): one is DamagedBlock => one !== undefined && "message" in one);
+  const whole = found.filter(
+    (one): one is IndexedBlock => one !== undefined && !("message" in one),
+  );
   const blocks = await withLineage(
-    found.filter((one): one is IndexedBlock => one !== undefined && !("message" in one)),
-    new Set(unknown.map(({ ulid }) => ulid)),
+    whole,
+    changedSince(previous?.lacksResolutions ? [] : (previous?.blocks ?? []), whole),
     (ulid) => readDescent(bucket, tenant, listed.get(ulid) as ListedBlock, signal),
     comparesAll,
   );

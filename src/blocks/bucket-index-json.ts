@@ -40,6 +40,7 @@ const blockSchema = z.object({
   copy_of: z.string().optional(),
   unrelated: z.array(z.string()).optional(),
   lacks: z.array(z.string()).optional(),
+  keeps_deleted: z.array(z.string()).optional(),
   ingested: z.boolean().optional(),
   tombstones: z.object({ size_bytes: count, modified_ms: time }).optional(),
   empty_tombstones_ms: time.optional(),
@@ -236,6 +237,7 @@ function blockToJson(block: IndexedBlock): BlockJson {
     ...(block.copyOf && { copy_of: block.copyOf }),
     ...(block.unrelated && { unrelated: [...block.unrelated] }),
     ...(block.lacks && { lacks: [...block.lacks] }),
+    ...(block.keepsDeleted && { keeps_deleted: [...block.keepsDeleted] }),
     ...(block.isIngested && { ingested: true }),
     ...(emptyTombstonesMs !== undefined && { empty_tombstones_ms: emptyTombstonesMs }),
     ...(tombstones && {
@@ -260,6 +262,7 @@ function blockFromJson(json: BlockJson): IndexedBlock {
     ...(json.copy_of && { copyOf: json.copy_of }),
     ...(json.unrelated && { unrelated: json.unrelated }),
     ...(json.lacks && { lacks: json.lacks }),
+    ...(json.keeps_deleted && { keepsDeleted: json.keeps_deleted }),
     ...(json.ingested && { isIngested: true }),
     ...(json.empty_tombstones_ms !== undefined && { emptyTombstonesMs: json.empty_tombstones_ms }),
     ...(json.tombstones && {

@@ -47,6 +47,8 @@ export interface IndexedBlock {
   readonly unrelated?: readonly string[];
   /** Of a downsampled block: related finer blocks with sources that it does not have, or from which it may have been cut. */
   readonly lacks?: readonly string[];
+  /** Of a downsampled block: blocks that are no coarser, and from which tombstones deleted samples after this one was made. */
+  readonly keepsDeleted?: readonly string[];
   /** Absent: it has none. */
   readonly tombstones?: TombstonesVersion;
   /** The modification time of a tombstones file that was read and deletes nothing. */

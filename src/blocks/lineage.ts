@@ -3,14 +3,16 @@
  * backfill does not. Only their sources and ancestors tell the two cases apart, and those are too long for the bucket index: the
  * index records the outcome of the comparison instead.
  *
- * A copy is hidden only by its raw block, by a block made from that, or by their copies. Sources decide only where a block has no
- * record. In doubt both are read.
+ * A copy is hidden only by its raw block, by a block made from that, or by their copies, and only if that block has lost nothing
+ * for good that the copy still has. Sources decide only where a block has no record. In doubt both are read.
  */
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
+import { tombstonesId } from "./bucket-tombstones.ts";
 import { groupOf } from "./choose-blocks.ts";
 import { EDIT_HINT, mayBeCut } from "./copy-of.ts";
+import { editsSince, type History, keepsTombstoned, withTombstonesHint } from "./cuts.ts";
 
 /** Each comparison makes one request at a time. */
 const COMPARISONS_MAX = 32;
@@ -26,75 +28,159 @@ interface Pair {
 
 type Relation = "unrelated" | "lacks" | "covers";
 
+interface Outcome {
+  /** Absent between copies of one resolution, which are both read. */
+  readonly relation?: Relation;
+  readonly keepsDeleted: boolean;
+}
+
+/** ULIDs of the blocks that have to be compared again: new ones, those with other tombstones, and copies that may have lost their parent. */
+export function changedSince(
+  before: readonly IndexedBlock[],
+  blocks: readonly IndexedBlock[],
+): Set<string> {
+  const known = new Map(before.map(({ ulid, tombstones }) => [ulid, tombstonesId(tombstones)]));
+  const changed = blocks.filter(
+    ({ ulid, tombstones }) => known.get(ulid) !== tombstonesId(tombstones),
+  );
+  const present = new Set(blocks.map(({ ulid }) => ulid));
+  const came = blocks.filter(({ ulid }) => !known.has(ulid));
+  const moved = new Set([...came, ...before.filter(({ ulid }) => !present.has(ulid))].map(placeOf));
+  const copies = blocks.filter((block) => block.resolutionMs > 0 && moved.has(placeOf(block)));
+  return new Set([...changed, ...copies].map(({ ulid }) => ulid));
+}
+
+/** The same for a block and its copies. */
+function placeOf(block: IndexedBlock): string {
+  return `${block.minTimeMs} ${block.maxTimeMs} ${groupOf(block)}`;
+}
+
 /**
- * Fills in `unrelated` and `lacks`. Pairs of which neither block is in `added` keep their earlier outcome. With `comparesAll`
- * only a block and its own copies do: there are many of those pairs.
+ * Fills in `unrelated`, `lacks` and `keepsDeleted`. Pairs of which neither block is in `changed` keep their earlier outcome. With
+ * `comparesAll` only a block and its own plain copies do: there are many of those pairs.
  */
 export async function withLineage(
   blocks: readonly IndexedBlock[],
-  added: ReadonlySet<string>,
+  changed: ReadonlySet<string>,
   descentOf: (ulid: string) => Promise<Descent | undefined>,
   comparesAll = false,
 ): Promise<IndexedBlock[]> {
-  const pairs = overlappingPairs(blocks);
+  const pairs = overlappingPairs(blocks, true);
   const sourcesBeside = finerSources(pairs, descentOf);
-  const mayHaveBeenCut = async ({ fine, coarse }: Pair): Promise<boolean> => {
-    if (!added.has(fine.ulid) && !added.has(coarse.ulid)) {
-      return coarse.lacks?.includes(fine.ulid) ?? false;
-    }
-    const [fineMeta, coarseMeta] = [await descentOf(fine.ulid), await descentOf(coarse.ulid)];
-    return !fineMeta || !coarseMeta || mayBeCut(coarseMeta, fineMeta);
+  const stored = new Map(blocks.map((block) => [block.ulid, block]));
+  const isKnown = ({ fine, coarse }: Pair): boolean => {
+    if (changed.has(fine.ulid) || changed.has(coarse.ulid)) return false;
+    const isPlain = fine.tombstones === undefined && fine.compactionLevel <= coarse.compactionLevel;
+    return (
+      (isPlain && isCopy({ fine, coarse })) || (coarse.unrelated !== undefined && !comparesAll)
+    );
   };
-  const relationOf = async ({ fine, coarse }: Pair): Promise<Relation> => {
-    if (isCopy({ fine, coarse }))
-      return (await mayHaveBeenCut({ fine, coarse })) ? "lacks" : "covers";
-    if (coarse.unrelated !== undefined && !comparesAll && !added.has(fine.ulid)) {
-      if (coarse.unrelated.includes(fine.ulid)) return "unrelated";
-      return coarse.lacks?.includes(fine.ulid) ? "lacks" : "covers";
-    }
-    // A rewrite keeps the time range. A copy that names its raw block needs no such guess.
-    if (haveSameRange(fine, coarse) && coarse.copyOf === undefined) {
-      if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
-      if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
+  const outcomeOf = async (pair: Pair): Promise<Outcome> => {
+    const { fine, coarse } = pair;
+    const isPeer = fine.resolutionMs === coarse.resolutionMs;
+    if (isKnown(pair)) {
+      const keepsDeleted = coarse.keepsDeleted?.includes(fine.ulid) ?? false;
+      if (isPeer) return { keepsDeleted };
+      if (coarse.unrelated?.includes(fine.ulid)) return { relation: "unrelated", keepsDeleted };
+      return { relation: coarse.lacks?.includes(fine.ulid) ? "lacks" : "covers", keepsDeleted };
     }
     const [fineMeta, coarseMeta] = [await descentOf(fine.ulid), await descentOf(coarse.ulid)];
-    const ofFine = new Set(fineMeta?.compaction.sources);
-    const ofCoarse = new Set(coarseMeta?.compaction.sources);
-    if (!fineMeta || !coarseMeta || ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
-    if (ofFine.isDisjointFrom(ofCoarse)) return "unrelated";
-    // Thanos merges copies, so several finer blocks may stand for one together. Ours are never merged.
-    const hasAll =
-      ofCoarse.isSubsetOf(ofFine) ||
-      (coarse.copyOf === undefined && ofCoarse.isSubsetOf(await sourcesBeside({ fine, coarse })));
-    if (!hasAll) return "unrelated";
-    const relation = ofFine.isSubsetOf(ofCoarse) ? "covers" : "lacks";
-    const { copyOf } = coarse;
-    if (copyOf !== undefined && versionsOf(fine, fineMeta).includes(copyOf)) return relation;
-    // Earlier releases rewrote blocks without a record.
-    const isEdited = isEditedSince(fineMeta, coarseMeta);
-    if (copyOf !== undefined && coarseMeta.origin !== undefined) {
-      // An earlier version, or another one, may lack what was merged or restored into the copy's raw block.
-      return isEdited && fineMeta.origin === undefined ? relation : "unrelated";
+    if (!fineMeta || !coarseMeta)
+      return { keepsDeleted: false, ...(!isPeer && { relation: "lacks" }) };
+    const [block, copy] = [historyOf(fine, fineMeta), historyOf(coarse, coarseMeta)];
+    const keepsDeleted = keepsTombstoned(copy, block);
+    if (isPeer) return { keepsDeleted };
+    if (mayHaveLost(pair, block, copy) && !hasParent(coarse, block, copy, stored)) {
+      return { relation: "unrelated", keepsDeleted };
     }
-    const hasSameSources = relation === "covers" && ofFine.size === ofCoarse.size;
-    // A copy that does not name its raw block still has that block's time range.
-    const isLikely = copyOf === undefined && haveSameRange(fine, coarse);
-    return !hasSameSources || isEdited || isLikely ? relation : "unrelated";
+    const relation = await relationOf(pair, fineMeta, coarseMeta, sourcesBeside);
+    return { relation: keepsDeleted && relation === "covers" ? "lacks" : relation, keepsDeleted };
   };
   const compared = await mapConcurrently(pairs, COMPARISONS_MAX, async (pair) => ({
     ...pair,
-    relation: await relationOf(pair),
+    ...(await outcomeOf(pair)),
   }));
   const byCoarse = Map.groupBy(compared, ({ coarse }) => coarse);
   return blocks.map((block) => {
     const own = byCoarse.get(block);
     if (own === undefined) return block;
-    const named = (wanted: Relation): string[] =>
-      own.filter(({ relation }) => relation === wanted).map(({ fine }) => fine.ulid);
-    const { lacks: _, ...rest } = block;
-    const lacks = named("lacks");
-    return { ...rest, unrelated: named("unrelated"), ...(lacks.length > 0 && { lacks }) };
+    const named = (isWanted: (outcome: Outcome) => boolean): string[] =>
+      own.filter(isWanted).map(({ fine }) => fine.ulid);
+    const { lacks: _, keepsDeleted: __, ...rest } = block;
+    const lacks = named(({ relation }) => relation === "lacks");
+    const keepsDeleted = named((outcome) => outcome.keepsDeleted);
+    return {
+      ...rest,
+      unrelated: named(({ relation }) => relation === "unrelated"),
+      ...(lacks.length > 0 && { lacks }),
+      ...(keepsDeleted.length > 0 && { keepsDeleted }),
+    };
   });
+}
+
+function historyOf({ ulid, tombstones }: IndexedBlock, descent: Descent): History {
+  return withTombstonesHint({ ...descent, ulid }, tombstonesId(tombstones));
+}
+
+function mayHaveLost(pair: Pair, block: History, copy: History): boolean {
+  // Without a record a rewrite forgets earlier edits, but it raises the level.
+  const isRewritten =
+    block.origin === undefined && isCopy(pair) && block.compaction.level > copy.compaction.level;
+  return isRewritten || editsSince(copy, block).length > 0;
+}
+
+/** While the block that a copy was made from is stored, no cut is final: withdrawing it brings that block back. */
+function hasParent(
+  coarse: IndexedBlock,
+  block: History,
+  copy: History,
+  stored: ReadonlyMap<string, IndexedBlock>,
+): boolean {
+  // A copy that names no parent is taken for that of an earlier version with its time range.
+  const named = [...(copy.origin?.ancestors ?? []), ...(block.origin?.ancestors ?? [])];
+  return [coarse.copyOf ?? "", ...named].some((ulid) => {
+    const fine = stored.get(ulid);
+    if (fine === undefined || fine.resolutionMs >= coarse.resolutionMs) return false;
+    if (coarse.copyOf === undefined) return haveSameRange(fine, coarse);
+    const isNamed = copy.origin?.ancestors.includes(ulid) ?? true;
+    return ulid === coarse.copyOf || (isNamed && isCopy({ fine, coarse }));
+  });
+}
+
+async function relationOf(
+  { fine, coarse }: Pair,
+  fineMeta: Descent,
+  coarseMeta: Descent,
+  sourcesBeside: (pair: Pair) => Promise<Set<string>>,
+): Promise<Relation> {
+  if (isCopy({ fine, coarse })) return mayBeCut(coarseMeta, fineMeta) ? "lacks" : "covers";
+  // A rewrite keeps the time range. A copy that names its raw block needs no such guess.
+  if (haveSameRange(fine, coarse) && coarse.copyOf === undefined) {
+    if (fine.source === REWRITTEN_BY_THANOS) return "lacks";
+    if (coarse.source === REWRITTEN_BY_THANOS) return "covers";
+  }
+  const ofFine = new Set(fineMeta.compaction.sources);
+  const ofCoarse = new Set(coarseMeta.compaction.sources);
+  if (ofFine.size === 0 || ofCoarse.size === 0) return "lacks";
+  if (ofFine.isDisjointFrom(ofCoarse)) return "unrelated";
+  // Thanos merges copies, so several finer blocks may stand for one together. Ours are never merged.
+  const hasAll =
+    ofCoarse.isSubsetOf(ofFine) ||
+    (coarse.copyOf === undefined && ofCoarse.isSubsetOf(await sourcesBeside({ fine, coarse })));
+  if (!hasAll) return "unrelated";
+  const relation = ofFine.isSubsetOf(ofCoarse) ? "covers" : "lacks";
+  const { copyOf } = coarse;
+  if (copyOf !== undefined && versionsOf(fine, fineMeta).includes(copyOf)) return relation;
+  // Earlier releases rewrote blocks without a record.
+  const isEdited = isEditedSince(fineMeta, coarseMeta);
+  if (copyOf !== undefined && coarseMeta.origin !== undefined) {
+    // An earlier version, or another one, may lack what was merged or restored into the copy's raw block.
+    return isEdited && fineMeta.origin === undefined ? relation : "unrelated";
+  }
+  const hasSameSources = relation === "covers" && ofFine.size === ofCoarse.size;
+  // A copy that does not name its raw block still has that block's time range.
+  const isLikely = copyOf === undefined && haveSameRange(fine, coarse);
+  return !hasSameSources || isEdited || isLikely ? relation : "unrelated";
 }
 
 /** Reads, once, the sources of all blocks that overlap a pair's copy and have the resolution of its finer block. */
@@ -184,16 +270,19 @@ export function byLineage(blocks: readonly IndexedBlock[]): (readonly IndexedBlo
   return [...new Set(sets.values())];
 }
 
-/** Of the same group and different resolutions. */
-function overlappingPairs(blocks: readonly IndexedBlock[]): Pair[] {
+/** Of the same group and different resolutions. `withPeers`: also copies of one resolution, both ways round. */
+function overlappingPairs(blocks: readonly IndexedBlock[], withPeers = false): Pair[] {
+  const isPair = (fine: IndexedBlock, { resolutionMs }: IndexedBlock): boolean =>
+    fine.resolutionMs < resolutionMs ||
+    (withPeers && resolutionMs > 0 && fine.resolutionMs === resolutionMs);
   const pairs: Pair[] = [];
   for (const group of Map.groupBy(blocks, groupOf).values()) {
     let open: IndexedBlock[] = [];
     for (const block of group.sort((a, b) => a.minTimeMs - b.minTimeMs)) {
       open = open.filter(({ maxTimeMs }) => maxTimeMs > block.minTimeMs);
       for (const other of open) {
-        if (other.resolutionMs < block.resolutionMs) pairs.push({ fine: other, coarse: block });
-        if (other.resolutionMs > block.resolutionMs) pairs.push({ fine: block, coarse: other });
+        if (isPair(other, block)) pairs.push({ fine: other, coarse: block });
+        if (isPair(block, other)) pairs.push({ fine: block, coarse: other });
       }
       open.push(block);
     }

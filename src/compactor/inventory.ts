@@ -14,6 +14,7 @@ import type {
 import { buildBucketIndex, readListedMeta } from "../blocks/bucket-index-builder.ts";
 import { readBucketIndex } from "../blocks/bucket-index-json.ts";
 import { tombstonesId } from "../blocks/bucket-tombstones.ts";
+import { withTombstonesHint } from "../blocks/cuts.ts";
 import { type DeletionMark, readDeletionMark } from "../blocks/deletion-mark.ts";
 import {
   bucketIndexFile,
@@ -28,7 +29,7 @@ import {
 import { type NoCompactReason, whyNotToCompact } from "../blocks/marks.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { withoutBlindEdits, withTombstonesHint } from "./plan/hints.ts";
+import { withoutBlindEdits } from "./plan/hints.ts";
 
 const REQUESTS_MAX = 32;
 const UNSUPPORTED: NoCompactReason = "unsupported-chunk-encoding";

@@ -11,6 +11,7 @@ import type { FileSystem } from "../../base/file-system.ts";
 import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
 import type { Random } from "../../base/random.ts";
 import { newUlid } from "../../base/ulid.ts";
+import { isTombstones } from "../../blocks/cuts.ts";
 import { type BlockUpload, stageBlock, uploadBlock } from "../../blocks/upload-block.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
@@ -19,6 +20,7 @@ import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
 import { type BlockEdits, editsOf, excusedFrom, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import type { Job } from "../plan/job.ts";
+import { recordedEditsSince } from "../plan/successors.ts";
 import { blockSizeBytes, downloadBlock, hasChanged } from "./download-block.ts";
 import { describeOutputs, originOf } from "./outputs.ts";
 import { type ComparedCopy, errorCode, type Task, type TaskFailure } from "./task.ts";
@@ -113,11 +115,14 @@ export class JobRunner {
     const answer = await this.#deps.workshop.run(task, signal);
     if (!answer.ok) return outcomeOfTask(answer);
     if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
-    // Downsampled blocks stand beside their sources. Empty ones too: else the same would be done again, and again.
-    const isBeside = job.kind === "downsample";
-    const origin = originOf(job, inForce, tombstones, answer.contained ?? []);
+    const contained = new Set([...(answer.contained ?? []), ...containedByRecord(job, inForce)]);
+    const ulid = (outputs[0] as MergeOutput).description.ulid;
+    const origin = originOf(job, ulid, inForce, tombstones, [...contained]);
+    // An empty copy keeps the job from being done again. Another empty block is the record that its copies have deleted samples.
+    const keepsEmpty =
+      job.kind === "downsample" || (job.hasCopies === true && origin.cuts?.some(isTombstones));
     const made = answer.blocks
-      .filter(({ stats }) => isBeside || stats.numSeries > 0)
+      .filter(({ stats }) => keepsEmpty || stats.numSeries > 0)
       .map((meta) => ({ ...meta, origin }));
     const uploads = made.map((meta) => uploadOf(tenant, outputs, meta));
     for (const upload of uploads) await stageBlock(upload, this.#deps, signal);
@@ -168,6 +173,16 @@ export class JobRunner {
     if (freeBytes >= neededBytes) return undefined;
     return `${this.#directory} has ${mebibytes(freeBytes)} free, and the job needs ${mebibytes(neededBytes)}`;
   }
+}
+
+/** A comparison cannot tell what tombstones deleted from what is lost, but the record can. */
+function containedByRecord(job: Job, inForce: BlockEdits): string[] {
+  if (job.kind !== "downsample") return [];
+  const isContained = (copy: BlockMeta): boolean | undefined => {
+    const { ids } = excusedFrom(copy, job, inForce);
+    return recordedEditsSince(copy, job.blocks[0] as BlockMeta)?.every((id) => ids.includes(id));
+  };
+  return (job.compared ?? []).filter(isContained).map(({ ulid }) => ulid);
 }
 
 function uploadOf(tenant: string, outputs: readonly MergeOutput[], meta: BlockMeta): BlockUpload {

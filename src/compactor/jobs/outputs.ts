@@ -1,14 +1,14 @@
 import { maxOf } from "../../base/arrays.ts";
 import { compactedSource } from "../../blocks/block-source.ts";
 import { copyOfHint } from "../../blocks/copy-of.ts";
+import { CUTS_MAX, cutsOf, withTombstonesHint } from "../../blocks/cuts.ts";
 import { commonStamp, withStamp } from "../../blocks/ingested.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
 import type { BlockEdits } from "../plan/edits.ts";
-import { expiryId } from "../plan/expiry.ts";
-import { hintsAfter } from "../plan/hints.ts";
+import { hasBeenThrough, hintsAfter } from "../plan/hints.ts";
 import type { Job } from "../plan/job.ts";
 import { externalLabels, resolutionOf, shardOf, shardText } from "../plan/stream.ts";
 
@@ -62,11 +62,18 @@ const ANCESTORS_MAX = 1000;
 /** `tombstones`: the id of those that each input had. `contained`: ULIDs of the compared copies that the output contains. */
 export function originOf(
   job: Job,
+  ulid: string,
   { ids, deletions, expiry }: BlockEdits,
   tombstones: ReadonlyMap<BlockMeta, string>,
   contained: readonly string[],
 ): BlockOrigin {
-  const ulids = job.blocks.map(({ ulid }) => ulid);
+  const ulids = job.blocks.map((block) => block.ulid);
+  const fresh = ids.filter(
+    (id) => !isCopy(job) && !job.blocks.every((block) => hasBeenThrough(block, id)),
+  );
+  const cuts = [
+    ...new Set([...fresh.map((id) => `${id} ${ulid}`), ...inheritedCuts(job, tombstones)]),
+  ];
   const ancestors = new Set([
     ...ulids,
     ...job.blocks.flatMap(({ origin }) => origin?.ancestors ?? []),
@@ -76,22 +83,23 @@ export function originOf(
     inputs: job.blocks.map((block) => `${block.ulid} ${tombstones.get(block) ?? ""}`.trim()).sort(),
     ancestors: [...ancestors].slice(0, ANCESTORS_MAX),
     replaces: [
-      ...(isCopy(job) ? (job.outdated ?? []).map(({ ulid }) => ulid) : replacedBy(job, ids)),
+      ...(isCopy(job) ? (job.outdated ?? []).map((copy) => copy.ulid) : ulids),
       ...contained,
     ],
     edits: isCopy(job) ? (job.blocks[0]?.origin?.edits ?? applied) : applied,
+    ...(cuts.length > 0 && { cuts: cuts.slice(0, CUTS_MAX) }),
   };
 }
 
-/** The inputs, and what a raw input replaced if this job repeats its edits, so that the output's record still accounts for them. */
-function replacedBy({ blocks }: Job, editIds: readonly string[]): string[] {
-  const earlier = blocks.flatMap((block) => {
-    if (block.origin === undefined || resolutionOf(block) > 0) return [];
-    const { deletions, expiry } = block.origin.edits;
-    const ids = expiry === undefined ? deletions : [...deletions, expiryId(expiry)];
-    return ids.every((id) => editIds.includes(id)) ? block.origin.replaces : [];
+/** What was cut from an input comes back if the job also reads all the blocks that it was made from. */
+function inheritedCuts({ blocks }: Job, tombstones: ReadonlyMap<BlockMeta, string>): string[] {
+  const read = new Set(blocks.map(({ ulid }) => ulid));
+  return blocks.flatMap((block) => {
+    const isUndone = block.origin?.inputs.every((input) => read.has(input.split(" ")[0] ?? ""));
+    const undone = new Set(isUndone ? block.origin?.cuts : []);
+    const cuts = cutsOf(withTombstonesHint(block, tombstones.get(block) ?? ""));
+    return cuts.filter((cut) => !undone.has(cut));
   });
-  return [...new Set([...blocks.map(({ ulid }) => ulid), ...earlier.slice(0, ANCESTORS_MAX)])];
 }
 
 function isCopy({ kind }: Job): boolean {

@@ -23,13 +23,6 @@ export function hintsAfter(blocks: readonly BlockMeta[], ids: readonly string[])
   return [...foreign, ...ids.map((id) => HINT + id)].sort();
 }
 
-/** Tombstones count as an edit, so downsampled copies made without them are made again. `id` is empty for none. */
-export function withTombstonesHint(block: BlockMeta, id: string): BlockMeta {
-  if (id === "") return block;
-  const hints = [...(block.compaction.hints ?? []), HINT + id];
-  return { ...block, compaction: { ...block.compaction, hints } };
-}
-
 /** Retention took series out of the block that it did not take out of the other. */
 export function hasOwnExpiry({ compaction }: BlockMeta, other: BlockMeta): boolean {
   return (compaction.hints ?? []).some(

@@ -25,6 +25,8 @@ export interface Job {
   readonly outdated?: readonly BlockMeta[];
   /** For "downsample" and "rewrite": copies without such a record, which the result replaces if it is found to have all of their samples. */
   readonly compared?: readonly BlockMeta[];
+  /** For "merge" and "rewrite": there are coarser blocks of its time and series. */
+  readonly hasCopies?: boolean;
 }
 
 export function jobOf(

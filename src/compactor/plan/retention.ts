@@ -6,10 +6,11 @@
  *     the coarser resolutions that are kept for longer exist, or can be made of what stays.
  */
 import { formatDuration } from "../../base/duration.ts";
+import { hasHadTombstones, keepsTombstoned } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Wishes } from "./edits.ts";
 import { isPast, longestPeriod, type Retention } from "./expiry.ts";
-import { resolutionOf } from "./stream.ts";
+import { resolutionOf, seriesKey } from "./stream.ts";
 import { Successors } from "./successors.ts";
 
 export interface ExpiredBlock {
@@ -57,9 +58,26 @@ export function expiredBlocks(
   const staying = new Map(
     sound.filter(({ ulid }) => !gone.has(ulid)).map((block) => [block.ulid, resolutionOf(block)]),
   );
+  const left = blocks.filter(({ ulid }) => !gone.has(ulid));
   return found.filter(
-    ({ block }) => !block.origin?.ancestors.some((one) => staying.get(one) === resolutionOf(block)),
+    ({ block }) =>
+      !block.origin?.ancestors.some((one) => staying.get(one) === resolutionOf(block)) &&
+      !isLastToKnow(block, left),
   );
+}
+
+/** Without the block, queries would read samples that its tombstones deleted from an older copy, and not know it. */
+function isLastToKnow(block: BlockMeta, left: readonly BlockMeta[]): boolean {
+  if (!hasHadTombstones(block)) return false;
+  const others = left.filter(
+    (other) =>
+      other.minTimeMs < block.maxTimeMs &&
+      other.maxTimeMs > block.minTimeMs &&
+      seriesKey(other) === seriesKey(block),
+  );
+  const knows = (one: BlockMeta, copy: BlockMeta): boolean =>
+    resolutionOf(copy) >= Math.max(1, resolutionOf(one)) && keepsTombstoned(copy, one);
+  return others.some((copy) => knows(block, copy) && !others.some((other) => knows(other, copy)));
 }
 
 /** Tells whether blocks of a resolution, of the same time as the block, have had their time. */

@@ -1,9 +1,10 @@
 /** The coarser copies of blocks: raw samples are downsampled to 5 minutes, those to an hour. */
 import { copyOf, mayBeCut } from "../../blocks/copy-of.ts";
+import { CUTS_MAX, editsSince } from "../../blocks/cuts.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import type { Wishes } from "./edits.ts";
 import { isExpiryInForce } from "./expiry.ts";
-import { hasOwnExpiry, isAsEdited, ownDeletions } from "./hints.ts";
+import { hasBeenThrough, hasOwnExpiry, isAsEdited, ownDeletions } from "./hints.ts";
 import { resolutionOf, seriesKey } from "./stream.ts";
 
 /** The resolution that is made of blocks of this one. */
@@ -75,19 +76,27 @@ export class Successors {
       );
   }
 
+  hasCopies(block: BlockMeta): boolean {
+    return [...NEXT_RESOLUTION_MS.values()].some(
+      (coarserMs) =>
+        coarserMs > resolutionOf(block) && this.olderCopies(block, coarserMs).length > 0,
+    );
+  }
+
   /**
-   * The copy has nothing that the block has not lost on purpose. A block records only the edits of the job that made it, so that
-   * is known only for a copy of the block, or of one that it records as replaced. An edit that can be withdrawn also needs the
-   * copy's parent, from which it would be made again.
+   * The copy has nothing that the block has not lost on purpose. An edit that can be withdrawn must be in force, and needs the
+   * copy's parent, from which the copy would be made again.
    */
   isOutdatedBy(copy: BlockMeta, block: BlockMeta, isStored: (ulid: string) => boolean): boolean {
+    const edits = recordedEditsSince(copy, block);
+    if (edits === undefined) return false;
     const parent = parentOf(copy, block);
-    const isCut = ownDeletions(block, copy).length > 0 || hasOwnExpiry(block, copy);
-    if (isCut && (parent === undefined || !isStored(parent))) return false;
     return (
-      areEditsKnownSince(copy, block) &&
-      shareSource(copy, block) &&
-      this.#lacksOnlyUnwanted(block, copy)
+      edits.length === 0 ||
+      (parent !== undefined &&
+        isStored(parent) &&
+        edits.every((id) => hasBeenThrough(block, id)) &&
+        this.#lacksOnlyUnwanted(block, copy))
     );
   }
 
@@ -130,14 +139,13 @@ function versionsOf(block: BlockMeta): string[] {
   return [rawOf(block) ?? block.ulid, ...(block.origin?.ancestors ?? [])];
 }
 
-function areEditsKnownSince(copy: BlockMeta, block: BlockMeta): boolean {
-  const { replaces = [], ancestors = [] } = block.origin ?? {};
-  const parent = parentOf(copy, block);
-  if (parent !== undefined) return parent === block.ulid || replaces.includes(parent);
-  // A 1 h copy of 0.2.0 names only its raw block. Each merge or rewrite raises the level.
-  const raw = copyOf(copy);
-  const isOfAncestor = raw !== undefined && ancestors.includes(raw);
-  return isOfAncestor && block.compaction.level <= copy.compaction.level + 1;
+/** Apart from tombstones, only these edits have taken samples of the copy from the block. Undefined: no record leads from one to the other. */
+export function recordedEditsSince(copy: BlockMeta, block: BlockMeta): string[] | undefined {
+  const { ancestors = [], cuts = [] } = block.origin ?? {};
+  const parents = [parentOf(copy, block), copyOf(copy)];
+  const isRecorded = [block.ulid, ...ancestors].some((ulid) => parents.includes(ulid));
+  const isKnown = isRecorded && cuts.length < CUTS_MAX && shareSource(copy, block);
+  return isKnown ? editsSince(copy, block) : undefined;
 }
 
 /** What the copy says it was made from, at the resolution of `finer`. */

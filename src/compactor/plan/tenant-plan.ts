@@ -91,7 +91,9 @@ export function planTenant(
   const idle = intact.filter(
     (block) => !busy.has(block) && !replaced.has(block.ulid) && !gone.has(block.ulid),
   );
-  const planned = [...compactions, ...rewrites, ...planComparisons(idle)];
+  const planned = [...compactions, ...rewrites, ...planComparisons(idle)].map((job) =>
+    job.blocks.some((block) => successors.hasCopies(block)) ? { ...job, hasCopies: true } : job,
+  );
   const unreplaced = new Set(current.map(({ ulid }) => ulid));
   const needsItsCopy = (ulid: string): boolean =>
     unreplaced.has(ulid) || marks?.get(ulid)?.cause.reason === "retention";

@@ -53,6 +53,7 @@ const originSchema = z.object({
   ancestors: z.array(z.string()),
   replaces: z.array(z.string()),
   edits: editsSchema,
+  cuts: z.array(z.string()).optional(),
 });
 
 const metaSchema = z.object({
@@ -119,8 +120,8 @@ export function parseBlockMeta(bytes: Uint8Array, file: string): BlockMeta {
 function readOrigin(section: unknown, ulid: string): BlockOrigin | undefined {
   const record = section === undefined ? undefined : originSchema.safeParse(section).data;
   if (record?.block !== ulid) return undefined;
-  const { inputs, ancestors, replaces, edits } = record;
-  return { inputs, ancestors, replaces, edits };
+  const { inputs, ancestors, replaces, edits, cuts } = record;
+  return { inputs, ancestors, replaces, edits, ...(cuts && { cuts }) };
 }
 
 function parseJson(bytes: Uint8Array, file: string): unknown {

@@ -25,6 +25,8 @@ export interface BlockOrigin {
   /** ULIDs of the blocks of the same resolution that this one makes redundant. */
   readonly replaces: readonly string[];
   readonly edits: AppliedEdits;
+  /** The edits and tombstones that this job and those before it applied (blocks/cuts.ts). Absent: none. */
+  readonly cuts?: readonly string[];
 }
 
 /** What was left out on purpose. */

@@ -36,6 +36,7 @@ import { clipSeriesSet } from "./clip.ts";
 import type { BlocksReadMetrics } from "./metrics.ts";
 import {
   damagedBlocksWarnings,
+  keptDeletedWarnings,
   missingBlocksError,
   missingBlocksWarning,
 } from "./missing-blocks.ts";
@@ -214,9 +215,14 @@ export class BlocksReader {
     metrics.gateways.observe(done.gateways.size);
     metrics.refetches.observe(done.refetches);
     // The caller has warned of those in its own plan.
-    const warnings = damagedBlocksWarnings(
-      last.damaged.filter(({ ulid }) => !plan.damaged.some((known) => known.ulid === ulid)),
-    );
+    const warnings = [
+      ...damagedBlocksWarnings(
+        last.damaged.filter(({ ulid }) => !plan.damaged.some((known) => known.ulid === ulid)),
+      ),
+      ...keptDeletedWarnings(
+        [...done.blocks.keys()].filter((ulid) => last.keepingDeleted.has(ulid)),
+      ),
+    ];
     if (missing.length === 0) return { done, warnings };
     metrics.checksFailed.inc();
     // Marking a corrupt block is how an operator accepts its loss.

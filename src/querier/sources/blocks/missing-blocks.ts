@@ -30,6 +30,22 @@ export function damagedBlocksWarnings(damaged: readonly DamagedBlock[]): string[
   ];
 }
 
+export function keptDeletedWarnings(ulids: readonly string[]): string[] {
+  const more = ulids.length - NAMED_MAX;
+  return [
+    ...ulids
+      .toSorted()
+      .slice(0, NAMED_MAX)
+      .map(
+        (ulid) =>
+          `downsampled block ${ulid} may have samples that tombstones deleted: mark it for deletion if its other samples are not needed`,
+      ),
+    ...(more > 0
+      ? [`${more} more downsampled blocks may have samples that tombstones deleted`]
+      : []),
+  ];
+}
+
 export function describeTimes(ranges: readonly ChosenRange[]): string {
   const texts = joined(ranges).map(
     ({ minTimeMs, maxTimeMs }) => `from ${timeText(minTimeMs)} to ${timeText(maxTimeMs)}`,

@@ -18,6 +18,8 @@ export interface BlocksPlan {
   readonly leaving: ReadonlySet<string>;
   /** Damaged blocks that may overlap the range. */
   readonly damaged: readonly DamagedBlock[];
+  /** ULIDs of downsampled blocks that may have samples which tombstones deleted from another block. */
+  readonly keepingDeleted: ReadonlySet<string>;
   /** The last time for which only downsampled blocks are left; undefined if there is none. */
   readonly lacksRawUntilMs: number | undefined;
   /** The plan covers every block uploaded before this time. */
@@ -48,7 +50,12 @@ export function planBlocks(
   );
   const marked = new Set(deletionMarks.map(({ ulid }) => ulid));
   const leaving = leavingBlocks(index);
-  const staying = current.filter(({ ulid }) => !marked.has(ulid));
+  const keepingDeleted = new Set(
+    current
+      .filter(({ keepsDeleted }) => keepsDeleted?.some((ulid) => !replaced.has(ulid)))
+      .map(({ ulid }) => ulid),
+  );
+  const staying = current.filter(({ ulid }) => !marked.has(ulid) && !keepingDeleted.has(ulid));
   const { resolutionMaxMs, copiesUntilMs } = choice;
   // A finer block of another set is read beside a copy anyway, so it does not outdate that copy.
   const sets = byLineage(current).map((set) => ({ set, outdated: outdatedCopies(set) }));
@@ -65,6 +72,7 @@ export function planBlocks(
     lacksRawUntilMs: aggregatesUntilMs({ blocks: rawFirst }),
     listedAtMs: updatedAtMs,
     leaving,
+    keepingDeleted,
     damaged: damagedBlocks.filter(
       (block) => !leaving.has(block.ulid) && (block.range === undefined || overlaps(block.range)),
     ),

@@ -1,0 +1,142 @@
+/** Samples that tombstones deleted from a block must not return from a downsampled copy that was made before. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { openRemoteBlock } from "../../src/cli/tool/bucket/remote-block.ts";
+import type { Limits } from "../../src/model/limits.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
+import { queryFixture } from "../querier/query-fixture.ts";
+import { UP } from "../store-gateway/gateway-fixture.ts";
+import { blocksQueryable, DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
+import { deleteSeries } from "./observed-round.ts";
+import { uploadHours } from "./small-day.ts";
+import { editMeta, putAll, saved, settle } from "./stored-data.ts";
+
+const ON = { compactorDownsamplingEnabled: true };
+const OFF = { compactorDownsamplingEnabled: false };
+const rule = (job: string) => ({
+  compactorSeriesRetention: [{ selector: `{job="${job}"}`, periodMs: DAY_MS }],
+});
+const NO_RULE = { compactorSeriesRetention: [] };
+
+/** Two series of 120 samples, at every resolution. */
+async function downsampledDay() {
+  const tenant = new TestTenant();
+  tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
+  const set = (limits: Partial<Limits>) => {
+    tenant.limits = { ...tenant.limits, ...limits };
+  };
+  set(ON);
+  await uploadHours(tenant);
+  await tenant.compactUntil(3);
+  return {
+    tenant,
+    set,
+    settleWith: (limits: Partial<Limits>) => {
+      set(limits);
+      return settle(tenant, 2);
+    },
+    /** Deletes the first minutes of each series of the raw block. */
+    async putTombstones(...minutes: number[]) {
+      const raw = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === 0);
+      const refs = await (await openRemoteBlock(tenant.bucket, TENANT, raw?.ulid ?? "")).refs(UP);
+      const ranges = minutes.map(
+        (count, i) =>
+          [refs[i] ?? 0, [{ minTimeMs: 0, maxTimeMs: START_MS + count * 60_000 - 1 }]] as const,
+      );
+      await tenant.bucket.put(`t/${raw?.ulid}/tombstones`, formatTombstones(new Map(ranges)));
+    },
+    /** Samples of the first two hours, at every setting. */
+    async expect(wanted: number | RegExp) {
+      await using api = queryFixture([blocksQueryable(tenant)]);
+      for (const resolution of ["0s", "auto", "5m", "1h"]) {
+        const rest = `time=${START_MS / 1000 + 7199.999}&max_source_resolution=${resolution}`;
+        const { body } = await api.get(`query?query=sum(count_over_time(up[6h]))&${rest}`);
+        if (wanted instanceof RegExp) assert.match(String(body.warnings), wanted, resolution);
+        else {
+          const count = Number(body.data.result[0]?.value[1] ?? 0);
+          assert.deepEqual([count, body.warnings], [wanted, undefined], resolution);
+        }
+      }
+    },
+  };
+}
+
+for (const between of ["rule", "deletion"]) {
+  test(`copies from before tombstones are replaced though a ${between} came and went between merges`, async () => {
+    const { tenant, set, settleWith, putTombstones, expect } = await downsampledDay();
+    set(OFF);
+    await putTombstones(60);
+    await uploadHours(tenant, 2 * HOUR_MS);
+    if (between === "deletion") await deleteSeries(tenant, '{job="none"}', 0, DAY_MS);
+    await settleWith(between === "rule" ? rule("none") : {});
+    await settleWith(NO_RULE);
+    await uploadHours(tenant, 4 * HOUR_MS);
+    await settleWith({});
+    await expect(180);
+    await settleWith({ ...ON, compactorRetentionRawMs: DAY_MS });
+    assert.equal((await tenant.blocks()).length, 2);
+    await expect(180);
+  });
+}
+
+test("copies from before tombstones are replaced when a rule cuts a later version of their block", async () => {
+  const { tenant, settleWith, set, putTombstones, expect } = await downsampledDay();
+  set(OFF);
+  await putTombstones(60);
+  await uploadHours(tenant, 2 * HOUR_MS);
+  await settleWith({});
+  await settleWith({ ...ON, ...rule("b") });
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(60);
+});
+
+test("with downsampling off, a block with tombstones is read in place of its copies, and outlives its period", async () => {
+  const { settleWith, putTombstones, expect } = await downsampledDay();
+  await putTombstones(60);
+  await settleWith(OFF);
+  await expect(180);
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(180);
+  await settleWith(ON);
+  await expect(180);
+});
+
+test("copies do not bring back a block of which tombstones and a deletion left nothing", async () => {
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
+  await putTombstones(120);
+  await deleteSeries(tenant, '{job="b"}', 0, DAY_MS);
+  await settleWith({});
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(0);
+});
+
+test("a restored copy with samples that no other block has is kept, and queries warn of its deleted ones", async () => {
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
+  const backup = await saved(tenant, "t/downsampled/");
+  await putTombstones(60);
+  await settleWith(rule("b"));
+  await settleWith(NO_RULE);
+  await expect(60);
+  await putAll(tenant, backup);
+  for (const limits of [
+    {},
+    { compactorRetentionRawMs: DAY_MS },
+    { compactorRetention5mMs: DAY_MS },
+  ]) {
+    await settleWith(limits);
+    await expect(/block \w+ may have samples that tombstones deleted/);
+  }
+});
+
+test("queries warn of a copy without a record that has samples which tombstones deleted", async () => {
+  const { tenant, settleWith, putTombstones, expect } = await downsampledDay();
+  for (const { ulid, thanos } of await tenant.blocks()) {
+    if (thanos?.resolutionMs === 0) continue;
+    await editMeta(tenant, `downsampled/${ulid}`, (meta) => {
+      Object.assign(meta, { muninn: undefined, compaction: { ...meta.compaction, hints: [] } });
+    });
+  }
+  await putTombstones(60);
+  await settleWith({ compactorRetentionRawMs: DAY_MS });
+  await expect(/tombstones deleted/);
+});
