@@ -36,7 +36,7 @@ async function downsampledDay() {
       return settle(tenant, 2);
     },
     /** Deletes the first minutes of each series of the raw block. */
-    async putTombstones(...minutes: number[]) {
+    putTombstones: async (...minutes: number[]) => {
       const raw = (await tenant.blocks()).find(({ thanos }) => thanos?.resolutionMs === 0);
       const refs = await (await openRemoteBlock(tenant.bucket, TENANT, raw?.ulid ?? "")).refs(UP);
       const ranges = minutes.map(
@@ -46,7 +46,7 @@ async function downsampledDay() {
       await tenant.bucket.put(`t/${raw?.ulid}/tombstones`, formatTombstones(new Map(ranges)));
     },
     /** Samples of the first two hours, at every setting. */
-    async expect(wanted: number | RegExp) {
+    expect: async (wanted: number | RegExp) => {
       await using api = queryFixture([blocksQueryable(tenant)]);
       for (const resolution of ["0s", "auto", "5m", "1h"]) {
         const rest = `time=${START_MS / 1000 + 7199.999}&max_source_resolution=${resolution}`;

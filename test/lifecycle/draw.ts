@@ -110,7 +110,67 @@ export function drawLife(seed: number): Life {
   };
   if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...disagreement(dice));
   if (dice.chance(0.3)) steps.splice(dice.between(3, steps.length), 0, ...partialRestore(dice));
-  return life;
+  if (dice.chance(0.08)) return { ...life, settings: {}, steps: tombstones(dice) };
+  return dice.chance(0.08) ? { ...life, steps: [...steps, ...mixedRestore(dice)] } : life;
+}
+
+/** Downsampled days get tombstones, and go through merges and edits before their raw blocks expire. */
+function tombstones(dice: Dice): Step[] {
+  const set = (change: Partial<Settings>): Step => ({ do: "settings", change });
+  const late = (): Step => ({ ...block(dice), endsHoursAgo: dice.between(72, 80) });
+  const rest: Step = { do: "rest" };
+  const change = (): Step[] =>
+    dice.oneOf<Step[]>([
+      [late(), rest],
+      [late(), run(dice)],
+      [deleteSeries(dice), rest],
+      [set({ series: [[selector(dice), 2]] }), rest],
+      [set({ series: [] }), { do: "wait", minutes: 26 * 60 }, rest],
+      [set({ downsampling: dice.chance(0.3) })],
+    ]);
+  return [
+    set({ downsampling: true }),
+    late(),
+    late(),
+    rest,
+    set({ downsampling: dice.chance(0.2) }),
+    { do: "tombstones" },
+    ...Array.from({ length: dice.between(2, 6) }, change).flat(),
+    set({ downsampling: dice.chance(0.7), raw: 2, fiveMinutes: dice.oneOf([0, 2]) }),
+    rest,
+  ];
+}
+
+/** Copies come back from before and after a wrong rule, when their raw blocks are gone. */
+function mixedRestore(dice: Dice): Step[] {
+  const set = (change: Partial<Settings>): Step => ({ do: "settings", change });
+  const rest: Step = { do: "rest" };
+  const destroy: Step[] = [{ do: "wait", minutes: 8 * 24 * 60 }, rest];
+  const restore = (pick: number): Step => ({
+    do: "restore backup",
+    pick,
+    resolutions: [dice.oneOf(["fiveMinutes", "hour"] as const)],
+  });
+  return [
+    set({ downsampling: true, period: 0, series: [], raw: 0, fiveMinutes: 0, hour: 0 }),
+    { ...block(dice), endsHoursAgo: 72 },
+    { do: "back up", afterRest: true },
+    set({ raw: 2 }),
+    rest,
+    set({ series: [[selector(dice), 2]] }),
+    { do: "back up", afterRest: true },
+    set({ fiveMinutes: dice.oneOf([0, 2]) }),
+    ...destroy,
+    ...destroy,
+    set({ series: [], fiveMinutes: 0 }),
+    ...dice
+      .oneOf([
+        [0, 1],
+        [1, 0],
+      ])
+      .map(restore),
+    rest,
+  ];
 }
 
 /** Days change after a backup. Some of its resolutions come back, and the finer ones expire. */

@@ -303,6 +303,16 @@ export const KNOWN_LIVES: Record<string, Life> = {
     [block(), BACK_UP, ...CUT_FOR_GOOD, restore("hour"), REST],
     { settings: { downsampling: true } },
   ),
+  "a 1 h copy from before tombstones is replaced though its 5 m block expires first": life(
+    [
+      block(),
+      REST,
+      { do: "settings", change: { downsampling: false } },
+      { do: "tombstones" },
+      { do: "settings", change: { downsampling: true, raw: 2, fiveMinutes: 2 } },
+    ],
+    { settings: { downsampling: true } },
+  ),
   "a block that is restored with a replaced copy is not downsampled without end": life(
     [
       block(),

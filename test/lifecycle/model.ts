@@ -202,6 +202,10 @@ export class Model {
     for (const deletion of this.#pending.keys()) this.#pending.set(deletion, true);
   }
 
+  tombstoned(): void {
+    for (const copy of this.#copies) copy.deleted = "yes";
+  }
+
   deleteTenant(): void {
     this.#copies = [];
     this.#pending.clear();

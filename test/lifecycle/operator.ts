@@ -248,6 +248,15 @@ export class Operator {
     });
   }
 
+  async putTombstones(): Promise<void> {
+    const { store, model } = this.#world;
+    for (const { folder } of await this.#liveBlocks()) {
+      if (folder.includes("/downsampled/")) continue;
+      await store.put(`${folder}/tombstones`, tombstonesOfAll(await store.get(`${folder}/index`)));
+    }
+    model.tombstoned();
+  }
+
   /** Undoes the latest meddling. */
   async putBack(): Promise<void> {
     await this.#meddled.pop()?.();

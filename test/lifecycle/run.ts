@@ -174,6 +174,10 @@ class Run {
       case "restore backup":
         if (this.#operator.hasDamage) return;
         return await this.#backups.restore(step.pick, step.resolutions);
+      case "tombstones":
+        await this.take({ do: "rest" });
+        await this.#operator.putTombstones();
+        return await this.#rest();
       case "repair":
         return await this.#operator.repair();
       case "meddle":

@@ -124,6 +124,8 @@ export type Step =
       readonly pick: number;
       readonly resolutions: readonly Resolution[];
     }
+  /** Between two rests, on all samples of all raw blocks. Only for lives in which those are all the samples there are. */
+  | { readonly do: "tombstones" }
   | { readonly do: "repair" }
   /** Both end with a cleanup, whose index the readers that do not lag load at once. */
   | { readonly do: "meddle"; readonly how: Meddling; readonly pick: number }

@@ -2,6 +2,7 @@
  * Which blocks to downsample: raw ones to 5 minutes, those to an hour. A block's turn comes when its day is over and merged, however long
  * the block is, so that short ones (the beginning of a cluster, an outage) are not forgotten.
  */
+import { keepsTombstoned } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
 import type { Retention } from "./expiry.ts";
@@ -47,6 +48,7 @@ export function planDownsampling(
   for (const { blocks: inputs, compared = [] } of planned) {
     for (const { ulid } of [...inputs, ...compared]) untouchable.add(ulid);
   }
+  const staying = new Set(blocks.map(({ ulid }) => ulid));
   return blocks.flatMap((block) => {
     const resolutionMs = nextResolutionOf(block);
     if (resolutionMs === undefined || untouchable.has(block.ulid)) return [];
@@ -56,12 +58,23 @@ export function planDownsampling(
     const isWaiting = isFresh(block, options, nowMs) && !isOver(0);
     if (nowMs < dayEndMs + 2 * settlingMs || isWaiting) return [];
     if (!needsCopy(block, successors, isOver)) return [];
-    const older = successors.olderCopies(block, resolutionMs).filter((copy) => {
-      // Two versions of a block would replace each other's copies for ever.
+    // Two versions of a block would replace each other's copies for ever.
+    const ownerOf = (copy: BlockMeta): string | undefined => {
       const parent = parentOf(copy, block);
-      const isAnothers = parent !== undefined && parent !== block.ulid && needsItsCopy(parent);
-      return !untouchable.has(copy.ulid) && !isAnothers;
-    });
+      return parent !== undefined && parent !== block.ulid && needsItsCopy(parent)
+        ? parent
+        : undefined;
+    };
+    const copies = successors.olderCopies(block, resolutionMs);
+    // Only this job replaces a copy with deleted samples, so it waits until that copy's expired parent is gone.
+    const isHeld = (copy: BlockMeta): boolean => {
+      const owner = ownerOf(copy);
+      return owner !== undefined && !staying.has(owner) && keepsTombstoned(copy, block);
+    };
+    if (copies.some(isHeld)) return [];
+    const older = copies.filter(
+      (copy) => !untouchable.has(copy.ulid) && ownerOf(copy) === undefined,
+    );
     const outdated = older.filter((copy) => successors.isOutdatedBy(copy, block, isStored));
     const compared = older.filter((copy) => !outdated.includes(copy));
     return [
