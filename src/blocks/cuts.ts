@@ -1,14 +1,14 @@
 /**
  * What deletions, series retention and tombstones have taken from a block and from its ancestors (docs/formats/replacements.md).
- * A cut is "ID ULID": an edit, and the first block that was without its samples. The ULID matters because a retention rule can be
- * withdrawn and set again under the same ID.
+ * A cut is "ID ULID": an edit, and the block that it took samples from. The ULID matters because that block can be restored,
+ * and a retention rule can be withdrawn and set again under the same ID.
  */
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { copyOf, EDIT_HINT } from "./copy-of.ts";
 
 export type History = Pick<BlockMeta, "ulid" | "compaction" | "origin">;
 
-/** A record of this length may have lost its oldest cuts. */
+/** A record of this length may have lost some cuts. */
 export const CUTS_MAX = 1000;
 
 /** Tombstones count as an edit, so downsampled copies made without them are made again. `id` is empty for none. */

@@ -313,6 +313,19 @@ export const KNOWN_LIVES: Record<string, Life> = {
     ],
     { settings: { downsampling: true } },
   ),
+  "a corrected rule does not bring a copy from before tombstones back into use": life(
+    [
+      block({ endsHoursAgo: 76 }),
+      REST,
+      { do: "settings", change: { downsampling: false } },
+      { do: "tombstones" },
+      { do: "settings", change: { series: [['m{site="us"}', 2]] } },
+      block({ keys: ["a"], endsHoursAgo: 74, hours: 6 }),
+      REST,
+      { do: "undo settings" },
+    ],
+    { hour: 8, settings: { downsampling: true } },
+  ),
   "a block that is restored with a replaced copy is not downsampled without end": life(
     [
       block(),

@@ -116,8 +116,7 @@ export class JobRunner {
     if (!answer.ok) return outcomeOfTask(answer);
     if (await this.#haveChanged(tenant, tombstones, signal)) return { kind: "outdated" };
     const contained = new Set([...(answer.contained ?? []), ...containedByRecord(job, inForce)]);
-    const ulid = (outputs[0] as MergeOutput).description.ulid;
-    const origin = originOf(job, ulid, inForce, tombstones, [...contained]);
+    const origin = originOf(job, inForce, tombstones, [...contained]);
     // An empty copy keeps the job from being done again. Another empty block is the record that its copies have deleted samples.
     const keepsEmpty =
       job.kind === "downsample" || (job.hasCopies === true && origin.cuts?.some(isTombstones));

@@ -1,14 +1,15 @@
 import { maxOf } from "../../base/arrays.ts";
 import { compactedSource } from "../../blocks/block-source.ts";
 import { copyOfHint } from "../../blocks/copy-of.ts";
-import { CUTS_MAX, cutsOf, withTombstonesHint } from "../../blocks/cuts.ts";
+import { CUTS_MAX, cutsOf, isTombstones, withTombstonesHint } from "../../blocks/cuts.ts";
 import { commonStamp, withStamp } from "../../blocks/ingested.ts";
 import { SHARD_LABEL } from "../../blocks/own-labels.ts";
 import type { SeriesShard } from "../../storage/series-shard.ts";
 import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
-import type { BlockEdits } from "../plan/edits.ts";
-import { hasBeenThrough, hintsAfter } from "../plan/hints.ts";
+import { type BlockEdits, lossesOf, NO_EDITS } from "../plan/edits.ts";
+import { expiryId } from "../plan/expiry.ts";
+import { hintsAfter } from "../plan/hints.ts";
 import type { Job } from "../plan/job.ts";
 import { externalLabels, resolutionOf, shardOf, shardText } from "../plan/stream.ts";
 
@@ -62,18 +63,13 @@ const ANCESTORS_MAX = 1000;
 /** `tombstones`: the id of those that each input had. `contained`: ULIDs of the compared copies that the output contains. */
 export function originOf(
   job: Job,
-  ulid: string,
-  { ids, deletions, expiry }: BlockEdits,
+  edits: BlockEdits,
   tombstones: ReadonlyMap<BlockMeta, string>,
   contained: readonly string[],
 ): BlockOrigin {
-  const ulids = job.blocks.map((block) => block.ulid);
-  const fresh = ids.filter(
-    (id) => !isCopy(job) && !job.blocks.every((block) => hasBeenThrough(block, id)),
-  );
-  const cuts = [
-    ...new Set([...fresh.map((id) => `${id} ${ulid}`), ...inheritedCuts(job, tombstones)]),
-  ];
+  const { deletions, expiry } = edits;
+  const ulids = job.blocks.map(({ ulid }) => ulid);
+  const cuts = cutsAfter(job, edits, tombstones);
   const ancestors = new Set([
     ...ulids,
     ...job.blocks.flatMap(({ origin }) => origin?.ancestors ?? []),
@@ -87,19 +83,31 @@ export function originOf(
       ...contained,
     ],
     edits: isCopy(job) ? (job.blocks[0]?.origin?.edits ?? applied) : applied,
-    ...(cuts.length > 0 && { cuts: cuts.slice(0, CUTS_MAX) }),
+    ...(cuts.length > 0 && { cuts }),
   };
 }
 
-/** What was cut from an input comes back if the job also reads all the blocks that it was made from. */
-function inheritedCuts({ blocks }: Job, tombstones: ReadonlyMap<BlockMeta, string>): string[] {
-  const read = new Set(blocks.map(({ ulid }) => ulid));
-  return blocks.flatMap((block) => {
-    const isUndone = block.origin?.inputs.every((input) => read.has(input.split(" ")[0] ?? ""));
-    const undone = new Set(isUndone ? block.origin?.cuts : []);
-    const cuts = cutsOf(withTombstonesHint(block, tombstones.get(block) ?? ""));
-    return cuts.filter((cut) => !undone.has(cut));
+function cutsAfter(
+  job: Job,
+  edits: BlockEdits,
+  tombstones: ReadonlyMap<BlockMeta, string>,
+): string[] {
+  const read = new Set(job.blocks.map(({ ulid }) => ulid));
+  const cuts = job.blocks.flatMap((block) => {
+    const { deletions, expiry } = lossesOf(block, isCopy(job) ? NO_EDITS : edits);
+    const ids = expiry === undefined ? deletions : [...deletions, expiryId(expiry)];
+    // What was cut from an ancestor comes back if the job reads that too.
+    const isLost = (cut: string): boolean => {
+      const from = cut.split(" ")[1] ?? "";
+      return from === block.ulid || !read.has(from);
+    };
+    return [
+      ...ids.map((id) => `${id} ${block.ulid}`),
+      ...cutsOf(withTombstonesHint(block, tombstones.get(block) ?? "")).filter(isLost),
+    ];
   });
+  // Tombstones first: nothing else can tell that a copy has their samples.
+  return [...new Set([...cuts.filter(isTombstones), ...cuts])].slice(0, CUTS_MAX);
 }
 
 function isCopy({ kind }: Job): boolean {
