@@ -249,6 +249,23 @@ export function outdatedCopies(blocks: readonly IndexedBlock[]): ReadonlySet<Ind
   );
 }
 
+/** Leaves out copies with deleted samples that a finer block stands in for, whichever set they would be in. */
+export function withoutStaleCopies(blocks: readonly IndexedBlock[]): readonly IndexedBlock[] {
+  if (blocks.every(({ keepsDeleted }) => keepsDeleted === undefined)) return blocks;
+  const isStale = ({ fine, coarse }: Pair): boolean =>
+    coarse.copyOf !== undefined &&
+    coarse.keepsDeleted?.includes(fine.ulid) === true &&
+    !coarse.unrelated?.includes(fine.ulid) &&
+    fine.minTimeMs <= coarse.minTimeMs &&
+    fine.maxTimeMs >= coarse.maxTimeMs;
+  const stale = new Set(
+    overlappingPairs(blocks)
+      .filter(isStale)
+      .map(({ coarse }) => coarse),
+  );
+  return blocks.filter((block) => !stale.has(block));
+}
+
 /** Splits blocks into sets within which one resolution can stand in for another. */
 export function byLineage(blocks: readonly IndexedBlock[]): (readonly IndexedBlock[])[] {
   if (blocks.every(({ unrelated = [] }) => unrelated.length === 0)) return [blocks];

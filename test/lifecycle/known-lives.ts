@@ -326,6 +326,18 @@ export const KNOWN_LIVES: Record<string, Life> = {
     ],
     { hour: 8, settings: { downsampling: true } },
   ),
+  "copies from before tombstones that two rules cut differently are not read": life(
+    [
+      block({ keys: ["a"], site: "us" }),
+      REST,
+      { do: "settings", change: { downsampling: false } },
+      { do: "tombstones" },
+      { do: "settings", change: { series: [['m{k="b"}', 2]] } },
+      REST,
+      { do: "settings", change: { series: [['{k=~"a|h",site=""}', 2]] } },
+    ],
+    { hour: 15, settings: { downsampling: true } },
+  ),
   "a block that is restored with a replaced copy is not downsampled without end": life(
     [
       block(),

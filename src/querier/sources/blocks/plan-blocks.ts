@@ -7,7 +7,12 @@ import {
   chooseBlocks,
   groupOf,
 } from "../../../blocks/choose-blocks.ts";
-import { byLineage, isUncutCopy, outdatedCopies } from "../../../blocks/lineage.ts";
+import {
+  byLineage,
+  isUncutCopy,
+  outdatedCopies,
+  withoutStaleCopies,
+} from "../../../blocks/lineage.ts";
 import { shardNamed } from "../../../blocks/own-labels.ts";
 import { successionOf } from "../../../blocks/successors.ts";
 import { haveCommonSeries, type SeriesShard } from "../../../storage/series-shard.ts";
@@ -58,7 +63,10 @@ export function planBlocks(
   const staying = current.filter(({ ulid }) => !marked.has(ulid) && !keepingDeleted.has(ulid));
   const { resolutionMaxMs, copiesUntilMs } = choice;
   // A finer block of another set is read beside a copy anyway, so it does not outdate that copy.
-  const sets = byLineage(current).map((set) => ({ set, outdated: outdatedCopies(set) }));
+  const sets = byLineage(withoutStaleCopies(current)).map((set) => ({
+    set,
+    outdated: outdatedCopies(set),
+  }));
   const choose = (prefersRaw: boolean): BlocksPlan["blocks"] =>
     sets.flatMap(({ set, outdated }) =>
       chooseBlocks(set, range, resolutionMaxMs, prefersRaw, outdated),
