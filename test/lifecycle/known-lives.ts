@@ -338,6 +338,20 @@ export const KNOWN_LIVES: Record<string, Life> = {
     ],
     { hour: 15, settings: { downsampling: true } },
   ),
+  "all copies from before tombstones that corrected rules bring back are replaced": life(
+    [
+      block({ keys: ["a", "b", "h"], endsHoursAgo: 74 }),
+      REST,
+      { do: "settings", change: { downsampling: false } },
+      { do: "tombstones" },
+      { do: "settings", change: { series: [['m{site="us"}', 2]] } },
+      REST,
+      { do: "settings", change: { series: [['m{site!="eu"}', 2]] } },
+      REST,
+      { do: "settings", change: { series: [['m{k="b"}', 2]], downsampling: true, raw: 2 } },
+    ],
+    { hour: 10, settings: { downsampling: true } },
+  ),
   "a block that is restored with a replaced copy is not downsampled without end": life(
     [
       block(),

@@ -2,6 +2,7 @@
  * Everything there is to do for one tenant, from what lies in the bucket and the time of day. Pure: every compactor comes to the same
  * plan, and a page can show it.
  */
+import { keepsTombstoned } from "../../blocks/cuts.ts";
 import type { DeletionMark } from "../../blocks/deletion-mark.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type CompactionOptions, isOfTheFuture, planCompactions } from "./compactions.ts";
@@ -98,10 +99,13 @@ export function planTenant(
   const needsItsCopy = (ulid: string): boolean =>
     unreplaced.has(ulid) || marks?.get(ulid)?.cause.reason === "retention";
   const isStored = (ulid: string): boolean => unreplaced.has(ulid) || marks?.has(ulid) === true;
+  // A job that replaced what a redundant copy gives way to, before it is marked, would leave it with its deleted samples.
+  const unmarked = blocks.filter((block) => replaced.has(block.ulid) && !isRaw(block));
+  const waiting = kept.filter((block) => unmarked.some((copy) => keepsTombstoned(copy, block)));
   const downsampling = options.retention.isDownsampled
     ? planDownsampling(
         kept,
-        { planned, marked, successors },
+        { planned, marked: new Set([...marked, ...waiting.map(({ ulid }) => ulid)]), successors },
         { needsItsCopy, isStored },
         options,
         nowMs,
