@@ -185,6 +185,7 @@ export class Cluster {
     const { joinMembers, minJoinBackoffMs } = this.#config;
     const result = await this.#runBootstrap(gossip, Math.min(minJoinBackoffMs, RETRY_MS_MAX));
     const hasPeers = this.#report(result);
+    if (!this.#isStopped) for (const snapshot of this.#snapshots) snapshot.onJoined();
     if (result.decision === "unsynced") void this.#retryBootstrap(gossip);
     else this.#markSynced(gossip);
     if (!hasPeers) this.#joinFirstSender(gossip);
@@ -301,8 +302,8 @@ function snapshotOptions(context: Context): RingSnapshotOptions[] {
   const path = isIngester ? tokensFile(config) : `${config.sidecar.tsdbPath}/muninn`;
   const ageMsMax = config.memberlist.leftIngestersTimeoutMs;
   return [
-    { file: `${path}.ring`, key: RING_KEYS.ingester, ageMsMax },
-    { file: `${path}.sidecar-ring`, key: RING_KEYS.sidecar, ageMsMax },
+    { file: `${path}.ring`, key: RING_KEYS.ingester, ageMsMax, outlastsOutage: isIngester },
+    { file: `${path}.sidecar-ring`, key: RING_KEYS.sidecar, ageMsMax, outlastsOutage: false },
   ];
 }
 

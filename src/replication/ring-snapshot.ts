@@ -19,8 +19,10 @@ export interface RingSnapshotOptions {
   readonly file: string;
   /** Of the ring in the key-value store. */
   readonly key: string;
-  /** An older snapshot is ignored: it could revive instances whose tombstones have expired. */
+  /** An older snapshot could revive instances whose tombstones have expired. */
   readonly ageMsMax: number;
+  /** Use an older one unless the cluster has gone on since. Revived members fail queries, but forgotten ones hide samples. */
+  readonly outlastsOutage: boolean;
 }
 
 export interface RingSnapshotDependencies {
@@ -32,6 +34,8 @@ export interface RingSnapshotDependencies {
 
 /** The age of the file is told by its heartbeats, so they may be only this far behind. */
 const HEARTBEATS_KEPT_MS = 3_600_000;
+/** A member whose heartbeat is this close to the newest one was running when the snapshot was written. */
+const RUNNING_MS = 5 * 60_000;
 
 export class RingSnapshot {
   readonly #options: RingSnapshotOptions;
@@ -41,6 +45,8 @@ export class RingSnapshot {
   #failure = "";
   #writing: Promise<void> | undefined;
   #watch: Watch | undefined;
+  /** Too old to be merged before the join. The file is kept until then. */
+  #old: RingDescriptor | undefined;
 
   constructor(options: RingSnapshotOptions, deps: RingSnapshotDependencies) {
     this.#options = options;
@@ -50,12 +56,23 @@ export class RingSnapshot {
   /** Merges the snapshot into the store, and persists changes from now on. */
   async start(): Promise<void> {
     const { store, clock } = this.#deps;
-    const { key, ageMsMax } = this.#options;
+    const { key, ageMsMax, outlastsOutage } = this.#options;
     const ring = await this.#read();
-    const lastMs = Math.max(0, maxOf([...ring.values()].map(({ heartbeatMs }) => heartbeatMs)));
-    if (lastMs > clock.nowMs() - ageMsMax) store.update(key, RING_VALUE, () => ring);
+    if (lastHeartbeatMs(ring) > clock.nowMs() - ageMsMax) store.update(key, RING_VALUE, () => ring);
+    else if (outlastsOutage && ring.size > 0) this.#old = ring;
     this.#written = ring;
     this.#watch = store.watchKey(key, RING_VALUE, () => this.#keep());
+  }
+
+  /** Call it when the peers that respond have provided their state, and before this member registers. */
+  onJoined(): void {
+    const { store, clock } = this.#deps;
+    const { key, ageMsMax } = this.#options;
+    const old = this.#old;
+    this.#old = undefined;
+    if (old === undefined) return;
+    const hasGoneOn = continues(store.get(key, RING_VALUE), old, clock.nowMs() - ageMsMax);
+    if (!hasGoneOn) store.update(key, RING_VALUE, () => old);
   }
 
   /** Resolves when the last change is on disk. */
@@ -88,6 +105,7 @@ export class RingSnapshot {
   }
 
   #keep(): void {
+    if (this.#old !== undefined) return;
     this.#writing ??= this.#write().finally(() => {
       this.#writing = undefined;
     });
@@ -114,6 +132,22 @@ export class RingSnapshot {
       }
     }
   }
+}
+
+function lastHeartbeatMs(ring: RingDescriptor): number {
+  return Math.max(0, maxOf([...ring.values()].map(({ heartbeatMs }) => heartbeatMs)));
+}
+
+/** Whether a member of `ring` knew all of `old` and has run since, or joined after it and before `establishedMs`. */
+function continues(ring: RingDescriptor, old: RingDescriptor, establishedMs: number): boolean {
+  const lastMs = lastHeartbeatMs(old);
+  return ring.values().some(({ id, state, heartbeatMs, registeredAtMs }) => {
+    if (state === "LEFT" || heartbeatMs <= lastMs) return false;
+    const then = old.get(id);
+    return then?.registeredAtMs === registeredAtMs
+      ? then.heartbeatMs > lastMs - RUNNING_MS
+      : registeredAtMs > lastMs && registeredAtMs < establishedMs;
+  });
 }
 
 function isSameRing(left: RingDescriptor, right: RingDescriptor): boolean {

@@ -12,7 +12,7 @@ import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
-import { grow, NOW_MS } from "./fixture.ts";
+import { grow, instance, NOW_MS } from "./fixture.ts";
 
 const KEY = "collectors/ring";
 const FILE = "/tokens.ring";
@@ -34,7 +34,7 @@ class Process {
       types: [RING_VALUE],
     });
     this.store = store;
-    const options = { file: FILE, key: KEY, ageMsMax: DAY_MS };
+    const options = { file: FILE, key: KEY, ageMsMax: DAY_MS, outlastsOutage: true };
     this.memory = new RingSnapshot(options, { store, files: disk, clock, logger });
   }
 
@@ -80,14 +80,34 @@ test("heartbeats alone are not written", async () => {
   await memory.stop();
 });
 
-test("what is older than tombstones are kept is not brought back", async () => {
-  const disk = new MemoryFileSystem();
-  const late = grow({ count: 2 }).map((one) => ({ ...one, heartbeatMs: NOW_MS - DAY_MS - 1 }));
-  await disk.writeFileAtomic(FILE, encodeRing(ringOf(late)));
-  const process = new Process(disk);
-  await process.memory.start();
-  assert.deepEqual(process.ids, []);
-});
+const OLD_MS = NOW_MS - 3 * DAY_MS;
+for (const [peer, changes, isMerged] of [
+  ["nobody", undefined, true],
+  ["a peer that has run since", { id: "i-000" }, false],
+  ["a peer that joined later, over a day ago", { id: "new", registeredAtMs: OLD_MS + 1 }, false],
+  ["a peer that is new", { id: "new", registeredAtMs: NOW_MS }, true],
+  ["a peer that has lost its disk", { id: "i-000", registeredAtMs: NOW_MS }, true],
+  ["a peer that stopped long before it", { id: "i-001" }, true],
+] as const) {
+  test(`an old snapshot is ${isMerged ? "merged" : "ignored"} if it finds ${peer}`, async () => {
+    const disk = new MemoryFileSystem();
+    const old = grow({ count: 3, tokenCount: 4 }).map((one, at) => ({
+      ...one,
+      registeredAtMs: 1,
+      heartbeatMs: at === 1 ? OLD_MS - DAY_MS : OLD_MS,
+    }));
+    const bytes = encodeRing(ringOf(old));
+    await disk.writeFileAtomic(FILE, bytes);
+    const process = new Process(disk);
+    await process.memory.start();
+    if (changes !== undefined) process.say(instance("", { registeredAtMs: 1, ...changes }));
+    await settle();
+    assert.deepEqual(await disk.readFile(FILE), bytes, "a crash before the join loses nothing");
+    assert.ok(!process.ids.includes("i-002"));
+    process.memory.onJoined();
+    assert.equal(process.ids.includes("i-002"), isMerged);
+  });
+}
 
 test("a damaged file is told, and no reason not to start", async () => {
   const disk = new MemoryFileSystem();
