@@ -27,9 +27,13 @@ export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>
     ...members.flatMap((member) => whyBehind("running", member)),
   ];
   if (busy.length > 0) return { verdict: "wait", reasons: busy };
-  const writers = members.filter(takesWrites).length;
-  if (writers <= view.minSuccess || view.options.replicationFactor <= view.minSuccess) {
-    const copies = Math.min(writers, view.options.replicationFactor);
+  const writers = members.filter(takesWrites);
+  const isNeeded = (member: Member): boolean =>
+    view.countUnits(writers.filter((other) => other !== member)) < view.minSuccess;
+  const copies = Math.min(view.countUnits(writers), view.options.replicationFactor);
+  const isTight =
+    copies < view.minSuccess || (copies === view.minSuccess && members.some(isNeeded));
+  if (isTight || view.options.replicationFactor <= view.minSuccess) {
     const reason = `a write needs ${view.minSuccess} of its ${copies} replicas, so none can be spared`;
     return { verdict: "never", reasons: [reason] };
   }

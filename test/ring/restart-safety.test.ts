@@ -33,3 +33,16 @@ test("where waiting would not help, it says so", () => {
   assert.equal(safety([instance("c")]), "unknown: c runs a release without repair");
   assert.equal(safety([]), "never: a write needs 2 of its 2 replicas, so none can be spared");
 });
+
+test("with zones, every zone that a write needs must have an ingester to spare", () => {
+  const verdict = (...ids: string[]): string => {
+    const all = ids.map((id) =>
+      saying(id, "done 100", { zone: id.slice(0, 1), readOnly: id === "c1" }),
+    );
+    const view = viewOf(alive(...all), { zoneAware: true });
+    return restartSafety({ view, descriptor: ringOf(all) }, new Set()).verdict;
+  };
+  assert.equal(verdict("a1", "a2", "b1", "c1"), "never");
+  assert.equal(verdict("a1", "a2", "b1", "b2", "c1"), "safe");
+  assert.equal(verdict("a1", "b1", "c1", "c2"), "safe");
+});
