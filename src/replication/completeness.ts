@@ -17,9 +17,16 @@ import {
   START_MORE,
   servesReads,
 } from "../ring/ring-view.ts";
-import { type PastQuorum, stateOf } from "./state.ts";
+import { type PastQuorum, type Quorum, stateOf } from "./state.ts";
 import { mayHoldTenant } from "./tenant-filter.ts";
-import { AHEAD_MS, isWeaker, quorumOf, quorumsOf } from "./write-quorums.ts";
+import {
+  AHEAD_MS,
+  isWeaker,
+  mayBeQuorum,
+  quorumOf,
+  quorumsOf,
+  quorumsSince,
+} from "./write-quorums.ts";
 import { absentWritersWarning } from "./writers.ts";
 
 type Replica = Pick<Instance, "id" | "zone">;
@@ -32,6 +39,8 @@ export interface Gap extends Replica {
    * bucket, which vouches in its place.
    */
   readonly cause: "lost" | "unverified" | "flushed";
+  /** Of a loss: the quorums under which its samples were written. */
+  readonly quorums?: readonly Quorum[];
 }
 
 /** Samples on this instance that were written under a weaker quorum than the current one. */
@@ -53,6 +62,8 @@ export interface ReadPlan {
   readonly underReplicated: readonly UnderReplicated[];
   /** Units that may be absent or have a gap, in total. */
   readonly tolerated: number;
+  /** What a write needs today. */
+  readonly quorum: Quorum;
 }
 
 /** `sinceMs`: the start of the look-back; older samples are in the bucket. `minTimeMs`: the start of the query. */
@@ -70,14 +81,18 @@ export function planReads(view: RingView, sinceMs = 0, minTimeMs = sinceMs): Rea
     gaps: gapsOf(view, Math.max(sinceMs, minTimeMs - AHEAD_MS)),
     underReplicated: underReplicated(view, Math.max(sinceMs, minTimeMs)),
     tolerated: view.minSuccess - 1,
+    quorum: quorumOf(view),
   };
 }
 
-function gapsOf({ members, losses }: RingView, sinceMs: number): Gap[] {
+function gapsOf(view: RingView, sinceMs: number): Gap[] {
+  const { members, losses } = view;
   const gaps: Gap[] = [];
   const open = losses.filter(({ isRepaired }) => isRepaired !== true);
-  for (const { id, zone, lostDataAtMs: untilMs, goneBeforeMs = untilMs } of open) {
-    gaps.push({ id, zone, untilMs, cause: goneBeforeMs > sinceMs ? "lost" : "flushed" });
+  for (const loss of open) {
+    const { id, zone, lostDataAtMs: untilMs, goneBeforeMs = untilMs } = loss;
+    const quorums = quorumsSince(stateOf(loss), quorumOf(view), sinceMs);
+    gaps.push({ id, zone, untilMs, quorums, cause: goneBeforeMs > sinceMs ? "lost" : "flushed" });
   }
   // A flush uploads only what the disk has, so an unverified ingester stays one after it has left.
   for (const entry of [...members.map(({ instance }) => instance), ...open]) {
@@ -139,8 +154,12 @@ function gapWarning(plan: ReadPlan, absent: readonly Replica[]): string | undefi
     new Set(replicas.map((replica) => unitOf(plan, replica)));
   const lost = lostGaps(plan);
   const unverified = unverifiedGaps(plan, absent);
+  // The ingesters of a forgotten zone are many units today, but no sample was written to them alone.
+  const areTooMany = (replicas: readonly (Replica & Pick<Gap, "quorums">)[]): boolean =>
+    unitsOf(replicas).size > plan.tolerated &&
+    mayBeQuorum(replicas.map(({ id, zone, quorums = [plan.quorum] }) => ({ id, zone, quorums })));
   const gaps = [lost, [...lost, ...unverified]].find(
-    (some) => some.length > 0 && unitsOf([...some, ...absent]).size > plan.tolerated,
+    (some) => some.length > 0 && areTooMany([...some, ...absent]),
   );
   if (gaps === undefined) return undefined;
   const idsOf = (some: readonly Gap[]): string => [...new Set(some.map(({ id }) => id))].join(", ");

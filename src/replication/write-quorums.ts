@@ -3,6 +3,7 @@
  * publishes the quorums under which it accepted samples, and queries assume the weakest (completeness.ts).
  */
 import type { Limits } from "../model/limits.ts";
+import type { Instance } from "../ring/instance.ts";
 import type { RingView } from "../ring/ring-view.ts";
 import { type PastQuorum, type Quorum, type ReplicaState, stateOf } from "./state.ts";
 
@@ -25,6 +26,35 @@ export function quorumOf({ minSuccess, spansZones }: RingView): Quorum {
 
 export function isWeaker(quorum: Quorum, than: Quorum): boolean {
   return quorum.copies < than.copies || quorum.zones < than.zones;
+}
+
+/** A replica with the quorums under which it may have accepted the samples in question. */
+export interface Acceptor extends Pick<Instance, "id" | "zone"> {
+  readonly quorums: readonly Quorum[];
+}
+
+/** Whether some acknowledged sample may be on these replicas only. */
+export function mayBeQuorum(replicas: readonly Acceptor[]): boolean {
+  const copies = new Set(replicas.map(({ id }) => id)).size;
+  const zones = new Set(replicas.map(({ zone }) => zone)).size;
+  return replicas.some(({ quorums }) => quorums.some((one) => !isWeaker({ copies, zones }, one)));
+}
+
+/**
+ * Those that it has published for samples after `sinceMs`, or else `current`. More copies than today's do not count: their
+ * holders may not be in the ring, as for a member that has become a single process.
+ */
+export function quorumsSince(
+  state: ReplicaState,
+  current: Quorum,
+  sinceMs: number,
+): readonly Quorum[] {
+  const all = quorumsOf(state, current, Number.POSITIVE_INFINITY);
+  const since = all.filter(({ untilMs }) => untilMs > Math.max(0, sinceMs));
+  return (since.length > 0 ? since : [current]).map(({ copies, zones }) => ({
+    copies: Math.min(copies, current.copies),
+    zones: Math.min(zones, current.copies),
+  }));
 }
 
 /** The least that any distributor may wait for: their settings differ during a change. */

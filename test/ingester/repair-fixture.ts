@@ -37,6 +37,7 @@ export interface RepairNode {
 
 export interface RepairClusterOptions {
   readonly count?: number;
+  readonly replicationFactor?: number;
   readonly limits?: Partial<Limits>;
   readonly instanceLimits?: FixtureOptions["instanceLimits"];
   readonly repair?: Partial<RepairOptions>;
@@ -46,13 +47,7 @@ export interface RepairClusterOptions {
 export class RepairCluster {
   readonly clock = new TestClock();
   readonly bucket = new MemoryBucket(this.clock);
-  readonly ring = new Ring({
-    replicas: REPLICA_RULES,
-    replicationFactor: 3,
-    zoneAware: false,
-    heartbeatTimeoutMs: Infinity,
-    shardsMax: 10,
-  });
+  readonly ring: Ring;
   /** Called before each page is served; may throw. */
   onPage: (from: string, to: string, tenant: string, request: RepairPageRequest) => unknown = () =>
     undefined;
@@ -68,6 +63,13 @@ export class RepairCluster {
 
   private constructor(options: RepairClusterOptions) {
     this.#options = options;
+    this.ring = new Ring({
+      replicas: REPLICA_RULES,
+      replicationFactor: options.replicationFactor ?? 3,
+      zoneAware: false,
+      heartbeatTimeoutMs: Infinity,
+      shardsMax: 10,
+    });
   }
 
   /** The ingesters are called "a", "b", and so on. */

@@ -113,6 +113,21 @@ test("two disks lost together are refilled, but stay losses", async () => {
   assert.equal(cluster.ring.view.losses.length, 2);
 });
 
+for (const [copies, losses] of [
+  [2, 2],
+  [3, 0],
+] as const) {
+  test(`at replication factor 5, two lost disks with writes to ${copies} leave ${losses} losses`, async () => {
+    const cluster = await RepairCluster.start({ count: 5, replicationFactor: 5 });
+    for (const id of "bc") {
+      await cluster.replaceDisk(id);
+      cluster.member(id).setState({ quorums: [{ copies, zones: 1, untilMs: NOW }] });
+    }
+    await cluster.untilSafe();
+    assert.equal(cluster.ring.view.losses.length, losses);
+  });
+}
+
 test("only owned series are copied: each ends up on three of five ingesters", async () => {
   const cluster = await RepairCluster.start({ count: 5 });
   await cluster.push("a", "t", samples("m", 200, [NOW - 3 * HOUR_MS]));

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { reasonToKeep } from "../../src/replication/auto-forget.ts";
 import { incompleteness, outsideWarnings, planReads } from "../../src/replication/completeness.ts";
 import { type ReplicaState, stateOf, withState } from "../../src/replication/state.ts";
-import type { Member, RingView } from "../../src/ring/ring-view.ts";
-import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
+import { type Member, RingView } from "../../src/ring/ring-view.ts";
+import { alive, grow, instance as instanceOf, NOW_MS, viewOf } from "../ring/fixture.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -30,9 +30,27 @@ test("an unverified replica counts against the smaller quorum of earlier samples
   const [, second] = view.members as [Member, Member];
   // The replication factor has gone from 3 to 5.
   const earlier = { id: second.instance.id, copies: 2, zones: 1, untilMs: NOW_MS };
-  const plan = { ...planReads(view), tolerated: 2, underReplicated: [earlier] };
+  const plan = {
+    ...planReads(view),
+    tolerated: 2,
+    quorum: { copies: 3, zones: 1 },
+    underReplicated: [earlier],
+  };
   assert.equal(incompleteness(plan, []), undefined);
   assert.match(incompleteness(plan, [second]) ?? "", /fewer copies, and those on i-001/);
+});
+
+test("the ingesters of a forgotten zone count by the quorum that they wrote under", () => {
+  const warning = (zones: number, unread: number) => {
+    const metadata = withState({}, { quorums: [{ copies: 2, zones, untilMs: NOW_MS }] });
+    const losses = ["c1", "c2"].map((id) => ({ id, zone: "c", metadata, lostDataAtMs: NOW_MS }));
+    const members = alive(...["a", "b"].map((zone) => instanceOf(zone, { zone, metadata })));
+    const view = new RingView(members, { replicationFactor: 3, zoneAware: true }, { losses });
+    return incompleteness(planReads(view), view.members.slice(0, unread));
+  };
+  assert.equal(warning(2, 0), undefined);
+  assert.match(warning(2, 1) ?? "", /c1, c2 left the ring.*no response from a/);
+  assert.match(warning(1, 0) ?? "", /c1, c2 left the ring/);
 });
 
 test("an ingester is not forgotten while another is unverified", () => {

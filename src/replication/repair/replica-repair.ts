@@ -2,7 +2,7 @@
 
 import { every, type Timer } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { type Member, servesReads } from "../../ring/ring-view.ts";
+import { type Loss, type Member, servesReads } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
 import type { RepairPeer } from "../../rpc/repair.ts";
 import { hasCapability } from "../capabilities.ts";
@@ -10,6 +10,7 @@ import { allLosses, isRepaired, lossMark } from "../losses.ts";
 import { restartSafety, type SafetyRing } from "../restart-safety.ts";
 import type { RingMember } from "../ring-member.ts";
 import { MARKS_MAX, type RepairState, stateOf } from "../state.ts";
+import { mayBeQuorum, quorumOf, quorumsSince } from "../write-quorums.ts";
 import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
@@ -194,8 +195,17 @@ export class ReplicaRepair {
     const open = openLosses(view, descriptor).filter((loss) => loss.lostDataAtMs > retainedFromMs);
     const gone = open.filter(({ goneBeforeMs = Infinity }) => goneBeforeMs > retainedFromMs);
     const holders = view.members.filter(({ instance }) => instance.hasData);
+    // The loss of an only copy goes on warning after it is closed (losses.ts).
+    const mayHaveCostAllCopies = (losses: readonly Loss[]): boolean =>
+      mayBeQuorum(
+        losses.map((loss) => {
+          const current = quorumOf(view);
+          const quorums = quorumsSince(stateOf(loss), current, retainedFromMs);
+          return { ...loss, quorums: quorums.map((one) => (one.copies > 1 ? one : current)) };
+        }),
+      );
     const canClose =
-      view.countUnits(gone.map((instance) => ({ instance }))) < view.minSuccess &&
+      !mayHaveCostAllCopies(gone) &&
       view.countUnits(holders.filter(({ instance }) => !instance.readOnly)) >= view.minSuccess;
     const closing = (canClose ? open : []).filter((loss) =>
       holders.every(({ instance }) =>
@@ -208,7 +218,7 @@ export class ReplicaRepair {
     const newlyClosed = added.filter((loss) => !state.closed.includes(lossMark(loss)));
     // The bucket has no exemplars or metadata, so for them a flushed disk is a lost one.
     const hasAllExemplars =
-      view.countUnits(open.map((instance) => ({ instance }))) < view.minSuccess &&
+      !mayHaveCostAllCopies(open) &&
       holders.every(({ instance }) => hasCapability(instance, "repair-v2"));
     const exemplars = added
       .filter((loss) =>
