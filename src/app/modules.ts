@@ -53,7 +53,7 @@ import { rulerApiModule, rulerRingModule } from "./ruler-modules.ts";
 import { isRuleFederationOn } from "./ruler-options.ts";
 import { registerRuntimeInfo } from "./runtime-info.ts";
 import { sidecarModules } from "./sidecar-module.ts";
-import { sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
+import { isFlushed, sharesBucket, statePublisher, writerRecords } from "./state-publisher.ts";
 import { blockModules, bucketModules } from "./storage-modules.ts";
 import { TrafficGate } from "./traffic-gate.ts";
 import { usageModule } from "./usage-module.ts";
@@ -170,7 +170,9 @@ export const modules: readonly Module<Parts>[] = [
         },
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
-      const member = rings.ingesterMember();
+      const member = rings.ingesterMember(
+        () => (isSingleProcess || sharesBucket(context)) && isFlushed(part),
+      );
       const own = { rings, member, ingester: part, isSingleProcess };
       const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
       const lifecycler: Lifecycler = new Lifecycler(options, {

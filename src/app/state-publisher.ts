@@ -47,10 +47,16 @@ export function writerRecords(
   { member, ingester, isSingleProcess }: PublisherParts,
   bucket: Bucket,
 ): WriterRecords {
-  const isFlushed = (): boolean =>
-    ingester.oldestUnshippedMs === undefined &&
-    ingester.status.tenants.every(({ minTimeMs }) => minTimeMs === undefined);
-  return new WriterRecords({ isSingleProcess, bucket, member, isFlushed, clock, logger });
+  const deps = { isSingleProcess, bucket, member, clock, logger };
+  return new WriterRecords({ ...deps, isFlushed: () => isFlushed(ingester) });
+}
+
+/** Whether the bucket has every sample of this ingester. */
+export function isFlushed({ oldestUnshippedMs, status }: Ingester): boolean {
+  return (
+    oldestUnshippedMs === undefined &&
+    status.tenants.every(({ minTimeMs }) => minTimeMs === undefined)
+  );
 }
 
 /** False for the default folder, which each member has for itself. */

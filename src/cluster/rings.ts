@@ -170,12 +170,13 @@ export class Rings {
   }
 
   /** The membership of this process's ingester. */
-  ingesterMember(): RingMember {
+  ingesterMember(isFlushed?: RingMemberOptions["isFlushed"]): RingMember {
     const { ring, memberlist } = this.#context.config;
     const { gossip, store } = this.#cluster;
     const member = this.#member("ingester", {
       seeds: gossip && memberlist.joinMembers,
-      walDirectory: gossip && this.#context.config.ingester.wal.dir,
+      walDirectory: this.#context.config.ingester.wal.dir,
+      isFlushed,
       heartbeatPeriodMs: ring.heartbeatPeriodMs,
       // No member can join a single process, so there is nothing to observe.
       observePeriodMs: this.#cluster.isSingleProcess ? 0 : ring.observePeriodMs,

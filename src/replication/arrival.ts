@@ -9,7 +9,7 @@ import type { Arrival } from "./identity.ts";
 import { stateOf } from "./state.ts";
 import { hasEnded, isStopped, predecessorOf, renamed } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, readTokenFile, writeTokenFile } from "./token-file.ts";
-import { readWalEnd } from "./wal-end.ts";
+import { isWalShort } from "./wal-end.ts";
 import { quorumOf } from "./write-quorums.ts";
 
 /** After so many heartbeat periods without one, the earlier name of this disk counts as dead. */
@@ -25,7 +25,7 @@ export interface ArrivalOptions {
   readonly tokensFile: string | undefined;
   /** Of an ingester in a cluster: `memberlist.join_members`. Without it, the instance needs no admission. */
   readonly seeds?: readonly string[] | undefined;
-  /** Of an ingester in a cluster. */
+  /** Of an ingester. */
   readonly walDirectory?: string | undefined;
 }
 
@@ -59,8 +59,7 @@ export async function arrive(
   const last = lastEntry();
   const isSameVolume =
     persisted?.volumeId !== undefined && persisted.volumeId === (await deps.volumeId());
-  const hasWal =
-    ((await readWalEnd(files, options.walDirectory)) ?? "") >= (persisted?.walEnd ?? "");
+  const hasWal = !(persisted && (await isWalShort(files, options.walDirectory, persisted)));
   const hasAllWrites = (entry: Instance | undefined): entry is Instance =>
     entry !== undefined && hasWal && (isStopped(entry) || isSameVolume);
   const isIntact =
@@ -69,7 +68,7 @@ export async function arrive(
     (await confirmRing(last, isSameVolume, deps)) &&
     // The exchange may have brought a later entry.
     hasAllWrites(lastEntry());
-  const arrival = { address, persisted, quorum: quorumOf(watch.view), seeds, isIntact };
+  const arrival = { address, persisted, quorum: quorumOf(watch.view), seeds, isIntact, hasWal };
   const found = oldName();
   if (persisted === undefined || found === undefined) return arrival;
   const fields = { ring: watch.name, instance: id, other: found.id, file: tokensFile };

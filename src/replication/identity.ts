@@ -3,6 +3,7 @@ import { maxOf } from "../base/arrays.ts";
 import type { RingDescriptor } from "../ring/descriptor.ts";
 import { type Instance, isMember, lossAtMs, NO_TOKENS } from "../ring/instance.ts";
 import type { Entry } from "../ring/lifecycle.ts";
+import type { Loss } from "../ring/ring-view.ts";
 import { isUnadmitted } from "./admission.ts";
 import {
   allLosses,
@@ -11,6 +12,7 @@ import {
   lossesOf,
   lossMark,
   statedGoneBeforeMs,
+  unrepairedBeforeMs,
 } from "./losses.ts";
 import { parseQuorums, type Quorum, type ReplicaState, stateOf, withState } from "./state.ts";
 import { displacedProgressMs, hasEnded } from "./succession.ts";
@@ -29,6 +31,8 @@ export interface Arrival {
   readonly isCopy?: boolean;
   /** No write to this disk can have been dropped, and no peer can know a later entry of it than our ring has. */
   readonly isIntact?: boolean;
+  /** False if the WAL lacks records that the tokens file knows of. */
+  readonly hasWal?: boolean;
   /** The current one; absent in rings whose members hold no samples. */
   readonly quorum?: Quorum;
   /** Of an ingester in a cluster: `memberlist.join_members`. */
@@ -97,7 +101,8 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   const tokens = inherited.length > 0 ? inherited : ownTokens;
   const stamp = Math.max(nowMs, (known?.heartbeatMs ?? 0) + 1, (predecessor?.heartbeatMs ?? 0) + 1);
   const epochMs = predecessor === undefined ? member?.registeredAtMs : undefined;
-  const loss = ownLoss(ring, known, { ...arrival, ...identity, persisted }, stamp);
+  const sharedMs = sharedUntilMs(arrival, nowMs);
+  const loss = ownLoss(ring, known, { ...arrival, ...identity, persisted, sharedMs }, stamp);
   // A tokens file is written only once its instance has served.
   const hasData = member?.hasData === true || ownTokens.length > 0;
   const swapped = member && takesName && !isRestored ? displaced(ring, member, arrival) : undefined;
@@ -139,15 +144,50 @@ function inheritedRepair(
   const earlier = allLosses(ring).filter(({ id }) => id === own.id || id === predecessor?.id);
   const isNew = earlier.every(({ lostDataAtMs }) => lostDataAtMs < own.lostDataAtMs);
   if (own.lostDataAtMs === 0 || isNew) return {};
+  // The tombstone of a disk that is back hides the loss that it had before.
+  const hidden = (loss: Loss): Loss =>
+    loss.id === predecessor?.id ? { ...loss, lostDataAtMs: own.lostDataAtMs } : loss;
   const marks = (list: "closed" | "closedExemplars"): string[] =>
-    earlier.every((loss) => isRepaired(loss, ring, list)) ? [lossMark(own)] : [];
+    earlier.every((loss) => isRepaired(loss, ring, list) || isRepaired(hidden(loss), ring, list))
+      ? [lossMark(own)]
+      : [];
   return { closed: marks("closed"), closedExemplars: marks("closedExemplars") };
 }
 
-/** For a single process on the disk of a member: until when its peers took samples that this disk may lack; otherwise 0. */
-export function sharedUntilMs({ persisted, seeds }: Arrival): number {
-  const hadPeers = parseQuorums(persisted?.quorums ?? "").some(({ copies }) => copies > 1);
-  return seeds === undefined && hadPeers ? (persisted?.progressMs ?? 0) : 0;
+/**
+ * For a single process on the disk of a member: until when its peers may have taken samples that this disk lacks; otherwise 0.
+ * They may have run on after this disk stopped, so that is its first start without them.
+ */
+export function sharedUntilMs({ persisted, seeds }: Arrival, nowMs: number): number {
+  if (seeds !== undefined || persisted === undefined) return 0;
+  const { aloneSinceMs, hasPeers, progressMs = 0 } = persisted;
+  if (aloneSinceMs !== undefined) return aloneSinceMs;
+  const startMs = Math.max(Math.ceil(nowMs), progressMs);
+  if (hasPeers) return startMs;
+  // A file of release 0.2.0 tells by its quorums only, also whether that start is long past.
+  const quorums = parseQuorums(persisted.quorums ?? "");
+  const shared = quorums.filter(({ copies }) => copies > 1);
+  if (shared.length === 0) return 0;
+  const lastSharedMs = maxOf(shared.map(({ untilMs }) => untilMs));
+  return quorums.some(({ untilMs }) => untilMs > lastSharedMs) ? progressMs : startMs;
+}
+
+/** The entry's loss as the tokens file keeps it. A tombstone overwrites it in the ring, and the ring forgets. */
+export function lossToPersist(
+  own: Instance,
+  ring: RingDescriptor,
+): Pick<PersistedTokens, "damagedAtMs" | "uploadedDamageAtMs"> {
+  const lostDataAtMs = lossAtMs(own);
+  if (lostDataAtMs === 0) return {};
+  const goneMs = unrepairedBeforeMs(own, ring);
+  // The rest is gone from this disk only, or cost only exemplars and metadata.
+  const hasRest =
+    goneBeforeMs(own) < lostDataAtMs ||
+    (goneMs === 0 && !isRepaired({ ...own, lostDataAtMs }, ring, "closedExemplars"));
+  return {
+    damagedAtMs: Math.ceil(goneMs) || undefined,
+    uploadedDamageAtMs: hasRest ? Math.ceil(lostDataAtMs) : undefined,
+  };
 }
 
 function ownFile({ isCopy, persisted }: Arrival): PersistedTokens | undefined {
@@ -174,7 +214,7 @@ function unverifiedMs(
 function ownLoss(
   ring: RingDescriptor,
   known: Instance | undefined,
-  arrival: Arrival & Identity,
+  arrival: Arrival & Identity & { readonly sharedMs: number },
   nowMs: number,
 ): OwnLoss {
   const { kind, takesName, isRestored, persisted, predecessor, address } = arrival;
@@ -185,16 +225,25 @@ function ownLoss(
   }
   const repaired = known && persisted === undefined ? repairedLoss(ring, known) : undefined;
   if (repaired !== undefined) return repaired;
-  let loss = inheritedLoss(known, predecessor, persisted);
-  const damagedAtMs = Math.max(persisted?.damagedAtMs ?? 0, sharedUntilMs(arrival));
-  if (damagedAtMs > loss.lostDataAtMs) loss = { lostDataAtMs: damagedAtMs };
-  const uploadedAtMs = persisted?.uploadedDamageAtMs ?? 0;
-  if (uploadedAtMs > loss.lostDataAtMs) {
-    loss = { lostDataAtMs: uploadedAtMs, goneBeforeMs: loss.goneBeforeMs ?? loss.lostDataAtMs };
+  const entries = earlierEntries(known, predecessor, persisted);
+  // A later time makes a new mark, which must not open again what repair has closed.
+  let goneMs = Math.max(0, maxOf(entries.map((entry) => unrepairedBeforeMs(entry, ring))));
+  // A new epoch under a name that had data looks like a loss (`lossAtMs`) unless the entry says otherwise.
+  const isStated = entries.some((entry) => statedGoneBeforeMs(entry) !== undefined);
+  let loss: OwnLoss = {
+    lostDataAtMs: Math.max(0, maxOf(entries.map(lossAtMs))),
+    goneBeforeMs: isStated ? goneMs : undefined,
+  };
+  const damagedAtMs = Math.max(persisted?.damagedAtMs ?? 0, arrival.sharedMs);
+  if (damagedAtMs > loss.lostDataAtMs) {
+    loss = { lostDataAtMs: damagedAtMs };
+    goneMs = damagedAtMs;
   }
+  const uploadedAtMs = persisted?.uploadedDamageAtMs ?? 0;
+  if (uploadedAtMs > loss.lostDataAtMs) loss = { lostDataAtMs: uploadedAtMs, goneBeforeMs: goneMs };
   if (predecessor === undefined || hasEnded(predecessor, address)) return loss;
   // A predecessor that has only stopped responding may have accepted its last samples on another copy of this disk.
-  return { lostDataAtMs: nowMs, goneBeforeMs: loss.goneBeforeMs ?? loss.lostDataAtMs };
+  return { lostDataAtMs: nowMs, goneBeforeMs: goneMs };
 }
 
 /** An empty disk under a forgotten name loses nothing more if the old one has been repaired. */
@@ -205,24 +254,19 @@ function repairedLoss(ring: RingDescriptor, known: Instance): OwnLoss | undefine
   return isOpen ? undefined : { lostDataAtMs, goneBeforeMs: 0 };
 }
 
-function inheritedLoss(
+function earlierEntries(
   known: Instance | undefined,
   predecessor: Instance | undefined,
   persisted: PersistedTokens | undefined,
-): OwnLoss {
-  const entries = [known, predecessor]
+): Instance[] {
+  return [known, predecessor]
     .filter((entry) => entry !== undefined)
     .map((entry) =>
-      // A forgotten instance that has its disk brings its samples back.
+      // A removed instance that has its disk brings its samples back. Its tokens file has any earlier loss.
       !isMember(entry) && (entry === predecessor || isDiskOf(entry, persisted))
         ? { ...entry, state: "LEAVING" as const, lostDataAtMs: 0 }
         : entry,
     );
-  if (entries.length === 0) return { lostDataAtMs: 0 };
-  const lostDataAtMs = maxOf(entries.map(lossAtMs));
-  // A new epoch under a name that had data looks like a loss (`lossAtMs`) unless the entry says otherwise.
-  const isStated = entries.some((entry) => statedGoneBeforeMs(entry) !== undefined);
-  return { lostDataAtMs, goneBeforeMs: isStated ? maxOf(entries.map(goneBeforeMs)) : undefined };
 }
 
 /** If disks swap names, the only loss is that of the overwritten entry, and it ends when that disk is back. */

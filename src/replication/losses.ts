@@ -21,8 +21,18 @@ export function allLosses(ring: RingDescriptor): Loss[] {
 /** Those that still matter to queries of samples, by id. */
 export function lossesOf(ring: RingDescriptor): Loss[] {
   return allLosses(ring)
-    .flatMap((loss) => (isRepaired(loss, ring) ? afterRepair(loss) : [loss]))
+    .flatMap((loss) => remainderOf(loss, ring))
     .sort((left, right) => compareText(left.id, right.id));
+}
+
+/** `goneBeforeMs` of an entry, which need not be in the ring, without what repair has made up for. */
+export function unrepairedBeforeMs(instance: Instance, ring: RingDescriptor): number {
+  const [loss] = remainderOf(lossOf(instance, ring), ring);
+  return loss?.goneBeforeMs ?? loss?.lostDataAtMs ?? 0;
+}
+
+function remainderOf(loss: Loss, ring: RingDescriptor): Loss[] {
+  return isRepaired(loss, ring) ? afterRepair(loss) : [loss];
 }
 
 /** Those that may have cost exemplars or metadata, which the bucket never has. */

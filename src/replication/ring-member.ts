@@ -6,18 +6,18 @@ import { OpError } from "../base/errors.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
 import { ringOf, withoutTokens } from "../ring/descriptor.ts";
-import { type Instance, NO_TOKENS } from "../ring/instance.ts";
+import { type Instance, isMember, NO_TOKENS } from "../ring/instance.ts";
 import { type Clearance, Lifecycle, type LifecycleOptions } from "../ring/lifecycle.ts";
 import type { RingMetrics } from "../ring/metrics.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Admission } from "./admission.ts";
 import { type ArrivalDependencies, type ArrivalOptions, arrive } from "./arrival.ts";
-import { entryOf, identify, sharedUntilMs } from "./identity.ts";
-import { lossesOf } from "./losses.ts";
+import { entryOf, identify, lossToPersist, sharedUntilMs } from "./identity.ts";
+import { unrepairedBeforeMs } from "./losses.ts";
 import { quorumsText, type ReplicaState, stateOf, withState } from "./state.ts";
 import { replacedBy } from "./succession.ts";
 import { isOlderThan, type PersistedTokens, writeTokenFile } from "./token-file.ts";
-import { readWalEnd } from "./wal-end.ts";
+import { readWalEnd, readWalId } from "./wal-end.ts";
 import { AHEAD_MS, SINGLE_COPY } from "./write-quorums.ts";
 
 /** How long `publishState` waits for the notification. Pushes wait for it. */
@@ -29,6 +29,8 @@ export interface RingMemberOptions extends LifecycleOptions, ArrivalOptions {
   readonly key: string;
   /** From LEAVING to the final heartbeat, for callers that still have the old ring. */
   readonly finalSleepMs: number;
+  /** Whether the bucket that queriers read has every sample of this ingester. */
+  readonly isFlushed?: (() => boolean) | undefined;
 }
 
 export interface RingMemberDependencies extends ArrivalDependencies {
@@ -59,9 +61,10 @@ export class RingMember {
   #progressMs: number | undefined;
   #durableProgressMs: number | undefined;
   #progressTimer: Timer | undefined;
-  #volumeId: string | undefined;
-  /** Set when it stops. */
-  #walEnd: string | undefined;
+  /** What this process has found out about its disk, for the tokens file. */
+  #disk: Pick<PersistedTokens, "volumeId" | "walId" | "walEnd" | "isFlushed" | "aloneSinceMs"> = {};
+  /** Until it is reported as a loss. */
+  #isWalShort = false;
   /** The last write of the tokens file failed. */
   #isUnwritten = false;
   #hasNewWrites = false;
@@ -96,7 +99,10 @@ export class RingMember {
         "the data directory is older than its entry in the ring, as after a restore: counting it as a lost disk",
       );
     }
-    if (sharedUntilMs(arrival) > Math.max(0, watch.retainedSinceMs)) {
+    const nowMs = watch.nowMs();
+    const sharedMs = sharedUntilMs(arrival, nowMs);
+    this.#disk = { aloneSinceMs: sharedMs || undefined };
+    if (sharedMs > Math.max(0, watch.retainedSinceMs)) {
       logger.warn(
         { file: tokensFile },
         "this single process has the data directory of a cluster member, so queries lack the samples of its peers: set -memberlist.join, or delete the file if they have all been flushed",
@@ -106,7 +112,7 @@ export class RingMember {
     this.#onDisk = arrival.isCopy === true ? undefined : arrival.persisted;
     this.#progressMs = arrival.persisted?.progressMs;
     const disk = identify(watch.descriptor, id, arrival).kind;
-    const nowMs = watch.nowMs();
+    this.#isWalShort = arrival.hasWal === false && this.#onDisk !== undefined && disk !== "lost";
     const entry = entryOf(watch.descriptor, this.#options, nowMs, arrival);
     const instance = this.#lifecycle.enter(watch.descriptor, nowMs, entry);
     logger.info(
@@ -133,7 +139,7 @@ export class RingMember {
   }
 
   /**
-   * Samples on this disk are corrupt. Resolves when that is on disk and rejects if it cannot be, so call it before the evidence
+   * Samples on this disk are corrupt or gone. Resolves when that is on disk and rejects if it cannot be, so call it before the evidence
    * is removed. `isInBucket`: queriers can read them there, as after a flush.
    */
   async reportLoss(isInBucket = false): Promise<void> {
@@ -166,8 +172,20 @@ export class RingMember {
 
   /** Of this instance's losses, only samples before this are neither in the bucket nor repaired. */
   get #goneBeforeMs(): number {
-    const { id } = this.#own;
-    return lossesOf(this.#deps.watch.descriptor).find((loss) => loss.id === id)?.goneBeforeMs ?? 0;
+    return unrepairedBeforeMs(this.#own, this.#deps.watch.descriptor);
+  }
+
+  /** Only after the replay, which refuses a start whose WAL volume is merely not mounted. The evidence lasts until it serves. */
+  async #reportShortWal(): Promise<void> {
+    const isFlushed = this.#onDisk?.isFlushed === true;
+    if (!isFlushed) {
+      this.#deps.logger.warn(
+        { directory: this.#options.walDirectory, file: this.#options.tokensFile },
+        "the write-ahead log is missing or older than the tokens file: its samples count as lost",
+      );
+    }
+    await this.reportLoss(isFlushed);
+    this.#isWalShort = false;
   }
 
   /** `setState` for what others must know at once. Resolves when it is persisted and they are notified, or that takes long. */
@@ -197,8 +215,14 @@ export class RingMember {
 
   /** Call it when the component runs. Resolves when the instance is ACTIVE and the others are notified. */
   async ready(): Promise<void> {
+    if (this.#isWalShort) await this.#reportShortWal();
+    const { seeds, walDirectory } = this.#options;
     // A new WAL directory exists only now.
-    if (this.#options.seeds !== undefined) this.#volumeId = await this.#deps.volumeId();
+    if (walDirectory !== undefined || seeds !== undefined) {
+      const volumeId = seeds && (await this.#deps.volumeId());
+      const walId = await readWalId(this.#deps.files, walDirectory);
+      this.#disk = { ...this.#disk, volumeId, walId };
+    }
     this.#lifecycle.ready();
     this.#step();
     if (!this.#lifecycle.isActive && !this.#isGone) {
@@ -267,8 +291,11 @@ export class RingMember {
       await this.#announce();
       if (finalSleepMs > 0) await new Promise<void>((done) => void clock.after(finalSleepMs, done));
     }
-    const isFlushed = drain !== undefined && (await drain());
-    this.#walEnd = await readWalEnd(this.#deps.files, this.#options.walDirectory);
+    // A flush does not upload what a short WAL lacks.
+    const isFlushed = drain !== undefined && (await drain()) && !this.#isWalShort;
+    const walEnd = await readWalEnd(this.#deps.files, this.#options.walDirectory);
+    const isInBucket = isFlushed || this.#options.isFlushed?.() === true;
+    this.#disk = { ...this.#disk, walEnd, isFlushed: isInBucket || undefined };
     if (this.#progressTimer !== undefined) await this.#recordProgress();
     this.#isGone = true;
     this.#progressTimer?.cancel();
@@ -276,6 +303,8 @@ export class RingMember {
     this.#timer?.cancel();
     this.#listening?.cancel();
     const own = this.#own;
+    // The tombstone's loss is not that of this disk.
+    if (unregister) this.#persistTokens(own);
     const flushedGoneBeforeMs = isFlushed ? this.#goneBeforeMs : undefined;
     const metadata = withState(own.metadata, { flushedGoneBeforeMs });
     this.#publish(this.#lifecycle.finalHeartbeat(watch.nowMs(), { unregister, metadata }));
@@ -341,26 +370,31 @@ export class RingMember {
     this.#timer = this.#deps.clock.after(delayMs, () => this.#step());
   }
 
-  /** Only once it serves, because the file says that there may be data. An instance that unregisters removes it. */
+  /** Only once it serves, because the file says that there may be data. It stays while the disk has any that the bucket lacks. */
   #persistTokens(instance: Instance): void {
-    const { tokens, state, serving, registeredAtMs } = instance;
+    const { holdsData, descriptor } = this.#deps.watch;
+    const { id, tokens, serving, registeredAtMs } = instance;
+    const { quorums, flushedGoneBeforeMs } = stateOf(instance);
+    // No ring outlives a single process, so only the file has its epoch and its losses.
+    const isAlone = this.#options.seeds === undefined;
     if (serving) this.#hasServed = true;
-    if (state === "LEFT") {
-      // No ring outlives a single process, so only the file has its epoch and its losses.
-      const isSingleProcess = this.#deps.watch.holdsData && this.#options.seeds === undefined;
-      return this.#persist(isSingleProcess ? this.#onDisk : undefined);
+    if (!isMember(instance)) {
+      if (!holdsData || (!isAlone && flushedGoneBeforeMs !== undefined)) this.#persist(undefined);
+      return;
     }
     if (!this.#hasServed) return;
-    const { quorums } = stateOf(instance);
+    const { damagedAtMs, uploadedDamageAtMs } =
+      (isAlone ? this.#onDisk : lossToPersist(instance, descriptor)) ?? {};
+    const hasPeers = !isAlone && descriptor.values().some((one) => one.id !== id && isMember(one));
     this.#persist({
       tokens,
       registeredAtMs,
       quorums: quorums && quorumsText(quorums),
       progressMs: this.#progressMs,
-      damagedAtMs: this.#onDisk?.damagedAtMs,
-      uploadedDamageAtMs: this.#onDisk?.uploadedDamageAtMs,
-      volumeId: this.#volumeId,
-      walEnd: this.#walEnd,
+      damagedAtMs,
+      uploadedDamageAtMs,
+      hasPeers: hasPeers || undefined,
+      ...this.#disk,
     });
   }
 

@@ -18,14 +18,22 @@ export interface PersistedTokens {
   readonly quorums?: string | undefined;
   /** Rises with each start in a cluster and while pushes arrive. It is written here first, so the ring never has a later one. */
   readonly progressMs?: number | undefined;
-  /** When samples on this disk were last found corrupt. */
+  /** Samples from before this are missing from this disk, and repair has not made up for them. */
   readonly damagedAtMs?: number | undefined;
-  /** The same for a block that the shared bucket has. */
+  /** The same for a later loss of samples that are in the shared bucket or on other replicas. */
   readonly uploadedDamageAtMs?: number | undefined;
   /** Of the WAL's directory while the instance last served (sys/volume-id.ts). */
   readonly volumeId?: string | undefined;
   /** When the instance stopped (wal-end.ts). */
   readonly walEnd?: string | undefined;
+  /** Of the WAL with which it last served. */
+  readonly walId?: string | undefined;
+  /** It stopped with all samples in the bucket that queriers read. */
+  readonly isFlushed?: true | undefined;
+  /** It last served in a cluster with other ingesters. */
+  readonly hasPeers?: true | undefined;
+  /** Of a single process that was a member: its first start without the peers. */
+  readonly aloneSinceMs?: number | undefined;
 }
 
 /** Whether the disk was restored to a state older than its ring entry. */
@@ -62,6 +70,10 @@ export async function writeTokenFile(
     uploaded_damage_at_ms: file.uploadedDamageAtMs,
     volume_id: file.volumeId,
     wal_end: file.walEnd,
+    wal_id: file.walId,
+    flushed: file.isFlushed,
+    has_peers: file.hasPeers,
+    alone_since_ms: file.aloneSinceMs,
   });
   await files.writeFileAtomic(path, new TextEncoder().encode(text));
 }
@@ -94,10 +106,14 @@ function parseTokens(text: string, path: string): PersistedTokens {
   const [registeredAtMs, progressMs] = [timeOf("registered_at_ms"), timeOf("progress_ms")];
   const damagedAtMs = timeOf("damaged_at_ms");
   const uploadedDamageAtMs = timeOf("uploaded_damage_at_ms");
+  const aloneSinceMs = timeOf("alone_since_ms");
   const {
     write_quorums: quorums,
     volume_id: volumeId,
     wal_end: walEnd,
+    wal_id: walId,
+    flushed,
+    has_peers: hasPeers,
   } = content as Record<string, unknown>;
   if (quorums !== undefined && !isQuorumsText(quorums)) {
     return fail("write_quorums is not a list of quorums");
@@ -109,6 +125,10 @@ function parseTokens(text: string, path: string): PersistedTokens {
     ...(uploadedDamageAtMs !== undefined && { uploadedDamageAtMs }),
     ...(typeof volumeId === "string" && { volumeId }),
     ...(typeof walEnd === "string" && { walEnd }),
+    ...(typeof walId === "string" && { walId }),
+    ...(flushed === true && { isFlushed: true }),
+    ...(hasPeers === true && { hasPeers }),
+    ...(aloneSinceMs !== undefined && { aloneSinceMs }),
     tokens: Uint32Array.from(new Set(numbers)).sort(),
     registeredAtMs,
   };

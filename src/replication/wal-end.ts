@@ -1,8 +1,33 @@
-/** The tokens file is outside the WAL's directory, so it needs the WAL's end to tell whether only that was restored. */
+/** The tokens file is outside the WAL's directory, so it needs the WAL's ID and end to tell whether only that was restored or deleted. */
 import type { FileSystem } from "../base/file-system.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
+import type { PersistedTokens } from "./token-file.ts";
 
 const SIZE_DIGITS = 12;
+const ID_LENGTH = 16;
+
+/** Whether the WAL is shorter than, or another than, the one that the tokens file names. */
+export async function isWalShort(
+  files: FileSystem,
+  directory: string | undefined,
+  { walEnd = "", walId }: PersistedTokens,
+): Promise<boolean> {
+  if (directory === undefined) return false;
+  const [end = "", id] = [await readWalEnd(files, directory), await readWalId(files, directory)];
+  if (end < walEnd) return true;
+  // Segments without an ID were copied without that file.
+  return walId !== undefined && (id === undefined ? end === "" : id !== walId);
+}
+
+/** Every replay leaves one (ingester/wal-pairing.ts), whereas the first segment comes only with a sample. */
+export async function readWalId(
+  files: FileSystem,
+  directory: string | undefined,
+): Promise<string | undefined> {
+  if (directory === undefined) return undefined;
+  const bytes = await files.readFile(`${directory}/~wal-id`).catch(() => undefined);
+  return new TextDecoder().decode(bytes?.subarray(0, ID_LENGTH)) || undefined;
+}
 
 /** The last segment and its size, as text that sorts in the WAL's order. Undefined if there is none or it cannot be read. */
 export async function readWalEnd(

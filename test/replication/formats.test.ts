@@ -63,6 +63,10 @@ test("a tokens file with every key", async () => {
     uploadedDamageAtMs: 1_700_000_040_000,
     volumeId: "0b1c2d3e-0000-4000-8000-000000000001/2049/131073/1699999999000000000",
     walEnd: "00000042/000000081920",
+    walId: "5f0c2a9e41d7b863",
+    isFlushed: true as const,
+    hasPeers: true as const,
+    aloneSinceMs: 1_700_000_070_000,
   };
   assert.deepEqual(await readTokenFile(files, "/d/tokens"), expected);
   await writeTokenFile(files, "/d/again", expected);

@@ -13,56 +13,7 @@ import { during } from "../app/app-fixture.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { exchange, KEY, RingNode, TOKENS_FILE } from "./member-fixture.ts";
-
-class Scene {
-  readonly clock = new TestClock();
-  readonly witness = new RingNode("w", { clock: this.clock });
-  readonly #nodes = [this.witness];
-  node = this.witness;
-  /** Applied to each process before it starts. */
-  prepare: (node: RingNode) => void = () => {};
-
-  static async start(): Promise<Scene> {
-    const scene = new Scene();
-    exchange(scene.clock, scene.#nodes);
-    await scene.witness.join("10.0.0.9:9095");
-    await scene.restart("a");
-    return scene;
-  }
-
-  /** Kills the process, if it runs, and starts another at its address. */
-  async restart(id: string, disk?: MemoryFileSystem): Promise<void> {
-    if (this.node !== this.witness) this.node.isCut = true;
-    this.node = new RingNode(id, {
-      clock: this.clock,
-      member: { seeds: [], walDirectory: "/wal" },
-      ...(disk && { disk }),
-    });
-    this.node.reaches.add("w");
-    this.prepare(this.node);
-    this.node.store.mergeRemoteState(this.witness.store.localState());
-    this.#nodes.push(this.node);
-    await this.node.join();
-    await this.clock.advance(400);
-  }
-
-  async push(seconds: number): Promise<void> {
-    for (let second = 0; second < seconds; second++) {
-      this.node.member.noteWrite();
-      await this.clock.advance(1000);
-    }
-  }
-
-  async stop(): Promise<void> {
-    await during(this.clock, this.node.member.leave({ unregister: false }));
-    await this.clock.advance(400);
-  }
-
-  get gone(): string[] {
-    const { losses } = this.witness.watch.view;
-    return losses.filter(({ goneBeforeMs }) => goneBeforeMs !== 0).map(({ id }) => id);
-  }
-}
+import { Scene } from "./scene.ts";
 
 const SINCE: Record<string, (scene: Scene) => Promise<unknown>> = {
   "pushes and a kill": (scene) => scene.push(5),
@@ -332,7 +283,7 @@ for (const [wal, segments, isVerified] of [
   ["an older last segment", { "00000001": 9, "00000002": 4 }, false],
   ["the WAL of an earlier run", { "00000001": 9 }, false],
 ] as const) {
-  test(`after a clean stop, the latest tokens file with ${wal} ${isVerified ? "vouches" : "is unverified"}`, async () => {
+  test(`after a clean stop, the latest tokens file with ${wal} ${isVerified ? "vouches" : "is a loss"}`, async () => {
     const scene = await Scene.start();
     const write = async (disk: MemoryFileSystem, sizes: Record<string, number>) => {
       await disk.makeDirectory("/wal");
@@ -347,6 +298,7 @@ for (const [wal, segments, isVerified] of [
     await write(disk, segments);
     await scene.restart("a", disk);
     assert.equal(stateOf(scene.node.self).unverifiedMs === undefined, isVerified);
+    assert.deepEqual(scene.gone, isVerified ? [] : ["a"]);
   });
 }
 

@@ -97,11 +97,11 @@ test("one that comes back with an empty disk says so, and a later restart does n
   assert.equal(again.own?.lostDataAtMs, lostAtMs);
 });
 
-test("unregistering: the tombstone is told, the file is gone, nothing beats any more", async () => {
+test("unregistering after a flush: the tombstone is told, the file is gone, nothing beats any more", async () => {
   const clock = new TestClock();
   const node = new RingNode("a", { clock, member: { seeds: [] } });
   await node.join();
-  await node.member.leave({ unregister: true });
+  await node.member.leave({ unregister: true, drain: async () => true });
   assert.deepEqual(node.said.slice(-2), ["LEAVING serving", "LEFT"]);
   assert.equal(await tokensOnDisk(node.disk), undefined);
   node.watch.stop();
