@@ -87,13 +87,11 @@ for (const [fixture, when] of [
       volume_id: volumeId,
       wal_end: walEnd,
       wal_id: walId,
-      flushed,
       ...identity
     } = await readTokens();
     assert.equal(typeof volumeId, "string");
     assert.match(walEnd, /^\d{8}\/\d{12}$/);
     assert.match(walId, /^[0-9a-f]{16}$/);
-    assert.equal(flushed, true);
     assert.deepEqual(identity, tokens);
     assert.ok(progressMs > (earlierProgressMs ?? tokens.registered_at_ms));
     assert.match(quorums, /^1\/1@\d+$/);

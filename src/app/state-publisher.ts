@@ -52,7 +52,10 @@ export function writerRecords(
 }
 
 /** Whether the bucket has every sample of this ingester. */
-export function isFlushed({ oldestUnshippedMs, status }: Ingester): boolean {
+export function isFlushed({
+  oldestUnshippedMs,
+  status,
+}: Pick<Ingester, "oldestUnshippedMs" | "status">): boolean {
   return (
     oldestUnshippedMs === undefined &&
     status.tenants.every(({ minTimeMs }) => minTimeMs === undefined)
