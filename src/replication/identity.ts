@@ -96,6 +96,8 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
   const known = ring.get(self.id);
   const member = known !== undefined && isMember(known) ? known : undefined;
   const before = predecessor ?? member;
+  // Read-only mode ends with the departure that it prepared.
+  const mode = before !== undefined && isMember(before) ? before : undefined;
   const ownTokens = persisted?.tokens ?? NO_TOKENS;
   const inherited = (takesName ? predecessor : before)?.tokens ?? NO_TOKENS;
   const tokens = inherited.length > 0 ? inherited : ownTokens;
@@ -122,8 +124,8 @@ function firstEntry(ring: RingDescriptor, self: Self, nowMs: number, arrival: Ar
     state: tokens.length > 0 ? "JOINING" : "PENDING",
     heartbeatMs: stamp,
     registeredAtMs: isLost ? stamp : (epochMs ?? persisted?.registeredAtMs ?? stamp),
-    readOnly: before?.readOnly ?? false,
-    readOnlyUpdatedAtMs: before?.readOnlyUpdatedAtMs ?? 0,
+    readOnly: mode?.readOnly ?? false,
+    readOnlyUpdatedAtMs: mode?.readOnlyUpdatedAtMs ?? 0,
     serving: false,
     hasData,
     lostDataAtMs: loss.lostDataAtMs,

@@ -188,3 +188,13 @@ test("an upgrade does not move the loss of a single process that was a member lo
   await single.join();
   assert.equal(single.self.lostDataAtMs, progressMs);
 });
+
+for (const id of ["a", "renamed"]) {
+  test(`a read-only member that has unregistered takes writes again as "${id}"`, async () => {
+    const scene = await Scene.start();
+    scene.node.member.setReadOnly(true);
+    await scene.stop({ unregister: true });
+    await scene.restart(id, scene.node.disk.copy());
+    assert.equal(scene.node.self.readOnly, false);
+  });
+}
