@@ -12,6 +12,8 @@ export interface RulerClient {
 
 export interface GroupProgress {
   readonly id: string;
+  /** A digest of the definition that it runs. */
+  readonly version: string;
   readonly rules: readonly RuleProgress[];
 }
 
@@ -19,6 +21,8 @@ export interface RuleProgress {
   readonly name: string;
   /** The first evaluation time that is not done. */
   readonly owedMs: number;
+  /** The sample time of its last evaluation by this ruler and this definition. 0: none. */
+  readonly lastSampleMs: number;
   /** The last time that it gave up, or evaluated without an input. 0: none. */
   readonly missedMs: number;
   /** How much longer it waits for senders' backlogs. */

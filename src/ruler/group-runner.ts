@@ -14,15 +14,15 @@ import { Gaps } from "./eval/gaps.ts";
 import {
   type Attempt,
   CATCH_UP_BUDGET_MS,
+  type EvaluatorDependencies,
   GroupEvaluator,
-  type InputsOf,
 } from "./eval/group-evaluator.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
-import type { Removed } from "./eval/stale-series.ts";
 import { type GroupCounts, newGroupCounts, type TenantMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
+import { versionOf } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
 
@@ -36,15 +36,14 @@ export interface RunnerOptions {
   readonly linkTo: (plan: GroupPlan, expr: string) => string;
 }
 
-export interface RunnerDependencies {
+export interface RunnerDependencies
+  extends Required<Pick<EvaluatorDependencies, "inputsOf" | "isElsewhere" | "onRemoved">> {
   readonly io: RuleIo;
   readonly state: StateStore;
   readonly notifier: Pick<Notifier, "send">;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
-  readonly inputsOf: InputsOf;
-  readonly retireIfMoved: (removed: Removed) => boolean;
 }
 
 /** How long after its time a failed rule is retried while the group's other rules wait. */
@@ -147,10 +146,12 @@ export class GroupRunner {
     const nextMs = evaluationTimeMs(plan, this.#doneMs) + plan.intervalMs;
     return {
       id: plan.stored.id,
+      version: versionOf(plan.stored),
       rules: rules
         .filter(({ rule }) => names?.has(rule.name) ?? true)
-        .map(({ rule, backlog, gaps }) => ({
+        .map(({ rule, backlog, gaps, lastSampleMs }) => ({
           name: rule.name,
+          lastSampleMs,
           missedMs: Math.max(0, gaps.outputMs),
           ...backlog.progress(nextMs, this.#deps.clock),
         })),

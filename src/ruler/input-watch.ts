@@ -1,14 +1,13 @@
-/** How far the rules whose series a rule reads have come, whichever ruler runs them. */
+/** How far the rules that write certain series have come, whichever ruler runs them. */
 import type { Clock } from "../base/clock.ts";
-import { labelValue, METRIC_NAME } from "../model/labels.ts";
 import type { GroupProgress, RuleProgress } from "../rpc/ruler.ts";
 import { OTHER_GROUP_POLL_MS } from "./eval/backlog.ts";
 import { BRIDGED_MS, LOOKBACK_MS } from "./eval/gaps.ts";
-import { matcherText, namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
-import type { Removed } from "./eval/stale-series.ts";
+import { namesReadBy, namesWrittenBy, readsFrom } from "./eval/rule-inputs.ts";
+import { ruleKey } from "./eval/rule-state.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
-import type { StoredGroup } from "./store/source.ts";
+import { versionOf } from "./store/source.ts";
 
 /** A tenant's groups. Replaced whenever they, its limits or the ring change. */
 export interface Assignment {
@@ -83,9 +82,9 @@ export class InputWatch {
         // On time, any sample will do that the lookback still finds.
         const spareMs = LOOKBACK_MS - source.intervalMs + Math.min(0, lagMs);
         const slackMs = isLate ? 0 : Math.max(0, Math.min(BRIDGED_MS, spareMs));
-        const unknown = { owedMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
+        const unknown = { owedMs: 0, lastSampleMs: 0, missedMs: 0, pauseMs: 0, isStuck: false };
         const inputs = (
-          this.#progressOf(source, peer, names) ??
+          this.#progressOf(source, peer, names)?.rules ??
           Array.from(names, (name) => ({ name, ...unknown }))
         ).map((input) => ({
           ...input,
@@ -104,53 +103,40 @@ export class InputWatch {
   }
 
   /**
-   * Whether a rule that may continue these series has yet to write the time of their stale markers,
-   * or to be evaluated since its group was found as it is now. Each call adds to `foundMs`.
+   * The last and the next sample time of the selected rules that write a metric. Never blocks: both
+   * are 0 until the owner reports the definition that this ruler has, as either may poll it later.
    */
-  isOwed(removed: Removed, foundMs: WeakMap<StoredGroup, number>): boolean {
-    const sampleMs = removed.lastSampleMs + removed.plan.intervalMs;
-    const owing = this.#successorsOf(removed).filter(({ plan, owner, names }) => {
+  writersOf(
+    tenant: string,
+    metric: string,
+    isSelected: (rule: Rule) => boolean,
+  ): { readonly lastMs: number; readonly nextMs: number }[] {
+    return this.#groupsWriting(tenant, metric).flatMap((plan) => {
+      const names = new Set(plan.rules.filter(isSelected).map(({ name }) => name));
+      if (names.size === 0) return [];
+      const owner = this.#deps.assignmentOf(tenant)?.ownerOf(plan.stored.id);
       const peer = owner === this.#id ? undefined : owner;
-      if (peer !== undefined) this.#renew(peer, plan.stored.tenant, OTHER_GROUP_POLL_MS);
-      const progress = this.#progressOf(plan, peer, names) ?? [];
-      // A rule that was just added is missing until its group has applied and reported the change.
-      // Its owner may poll the change much later, so it counts as found only then.
-      if (new Set(progress.map(({ name }) => name)).size < names.size) return true;
-      if (!foundMs.has(plan.stored)) foundMs.set(plan.stored, this.#deps.clock.nowMs());
-      // With a longer offset, its first samples are no later than those of the removed rule.
-      const sinceMs = Math.max(foundMs.get(plan.stored) ?? 0, removed.lastSampleMs + plan.offsetMs);
-      // With a longer interval than the lookback, the series have gaps anyway.
-      const firstMs = plan.intervalMs <= LOOKBACK_MS ? sinceMs + plan.intervalMs : -Infinity;
-      const untilMs = Math.max(sampleMs + plan.offsetMs, firstMs);
-      return progress.some(({ owedMs }) => owedMs <= untilMs);
+      if (peer !== undefined) this.#renew(peer, tenant, OTHER_GROUP_POLL_MS);
+      const progress = this.#progressOf(plan, peer, names);
+      if (progress?.version !== versionOf(plan.stored)) return { lastMs: 0, nextMs: 0 };
+      return progress.rules.map(({ lastSampleMs, owedMs }) => ({
+        lastMs: lastSampleMs,
+        nextMs: owedMs - plan.offsetMs,
+      }));
     });
-    return owing.length > 0;
   }
 
-  /** Whether a rule of another group may continue these series. */
-  hasMoved(removed: Removed): boolean {
-    return this.#successorsOf(removed).some(
-      ({ plan }) => plan.stored.id !== removed.plan.stored.id,
-    );
+  /** Whether another group has a rule of the same name and labels. */
+  isElsewhere(rule: Rule, { stored }: GroupPlan): boolean {
+    const isSame = (one: Rule): boolean => one.name === rule.name && ruleKey(one) === ruleKey(rule);
+    return namesWrittenBy(rule)
+      .flatMap((metric) => this.#groupsWriting(stored.tenant, metric))
+      .some((plan) => plan.stored.id !== stored.id && plan.rules.some(isSame));
   }
 
-  #successorsOf({ plan: removed, series }: Removed): Source[] {
-    const byName = Map.groupBy(series, (labels) => labelValue(labels, METRIC_NAME));
-    // The labels of an alerting rule are templates.
-    const mayContinue = ({ kind, name, labels: own }: Rule): boolean =>
-      kind === "alert" ||
-      (byName.get(name) ?? []).some((labels) =>
-        own.every((label) => labelValue(labels, label.name) === label.value),
-      );
-    // Namesakes have the same successors, and each search may try all their series.
-    const distinct = new Map(removed.rules.map((rule) => [`${rule.kind}:${rule.name}`, rule]));
-    return [...distinct.values()].flatMap((rule) => {
-      const [metric, label] = rule.kind === "record" ? ["", METRIC_NAME] : ["ALERTS", "alertname"];
-      const reader = { ...rule, expr: `${metric}{${matcherText(label, rule.name)}}` };
-      return this.#sourcesOf(reader, removed, removed.stored.tenant).filter(({ plan, names }) =>
-        plan.rules.some((one) => names.has(one.name) && mayContinue(one)),
-      );
-    });
+  #groupsWriting(tenant: string, metric: string): GroupPlan[] {
+    const assignment = this.#deps.assignmentOf(tenant);
+    return [...((assignment && this.#indexOf(assignment).writers.get(metric)) ?? [])];
   }
 
   /** Drops the reports that no rule asks for any more. */
@@ -159,12 +145,16 @@ export class InputWatch {
     for (const [key, { atMs }] of this.#reports) if (atMs < beforeMs) this.#reports.delete(key);
   }
 
+  #indexOf(assignment: Assignment): Index {
+    const index = this.#indexes.get(assignment) ?? indexOf(assignment.plans());
+    this.#indexes.set(assignment, index);
+    return index;
+  }
+
   #sourcesOf(reader: Rule, { limits }: GroupPlan, tenant: string): readonly Source[] {
     const assignment = this.#deps.assignmentOf(tenant);
     if (assignment === undefined) return [];
-    const index = this.#indexes.get(assignment) ?? indexOf(assignment.plans());
-    this.#indexes.set(assignment, index);
-    const { writers, byReader } = index;
+    const { writers, byReader } = this.#indexOf(assignment);
     const known = byReader.get(reader);
     if (known !== undefined) return known;
     const plans = namesReadBy(reader, limits)?.flatMap((name) => [...(writers.get(name) ?? [])]);
@@ -183,12 +173,12 @@ export class InputWatch {
     { stored: { tenant, id } }: GroupPlan,
     peer: string | undefined,
     names: ReadonlySet<string>,
-  ): RuleProgress[] | undefined {
+  ): GroupProgress | undefined {
     const progress =
       peer === undefined
         ? this.#deps.ownProgress(tenant, id, names)
         : this.#reportOf(peer, tenant).groups.get(id);
-    return progress?.rules.filter(({ name }) => names.has(name));
+    return progress && { ...progress, rules: progress.rules.filter(({ name }) => names.has(name)) };
   }
 
   /** The last one. An old report only understates progress. */

@@ -8,12 +8,12 @@ import type { Alertmanagers, GroupStatus } from "../query/rules-service.ts";
 import type { GroupProgress, RulerClient, StatusRequest, StatusResponse } from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { type Removed, retireSeries } from "./eval/stale-series.ts";
 import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
 import { type Assignment, InputWatch, type InputWatchDependencies } from "./input-watch.ts";
 import { registerRulerMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { type GroupPlan, planGroup } from "./plan.ts";
+import { Retirement } from "./retirement.ts";
 import { ownersOf } from "./ruler-ring.ts";
 import { groupStatus, isSelected } from "./status.ts";
 import type { StoredGroup } from "./store/source.ts";
@@ -28,7 +28,7 @@ export interface RulerOptions extends RunnerOptions {
 }
 
 export interface RulerDependencies
-  extends Omit<RunnerDependencies, "inputsOf" | "retireIfMoved">,
+  extends Omit<RunnerDependencies, "inputsOf" | "isElsewhere" | "onRemoved">,
     Pick<InputWatchDependencies, "progressOf">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
@@ -44,9 +44,6 @@ const CHECK_PERIOD_MS = 500;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
 const FIRST_LOAD_WAIT_MS = 2_000;
-/** With a longer interval, the lookback ends a series long before its stale marker would. */
-const RETIRE_INTERVAL_MS_MAX = 30 * 60_000;
-const RETIRE_POLL_MS = 5_000;
 
 export class Ruler implements RulerClient {
   readonly #options: RulerOptions;
@@ -57,6 +54,7 @@ export class Ruler implements RulerClient {
   /** By tenant. */
   readonly #assignments = new Map<string, Assignment & { readonly ids: readonly string[] }>();
   readonly #inputs: InputWatch;
+  readonly #retirement: Retirement;
   readonly #ending = new Set<Promise<unknown>>();
   readonly #timers = new Set<Timer>();
   readonly #stopped = new AbortController();
@@ -79,6 +77,12 @@ export class Ruler implements RulerClient {
       ...deps,
       assignmentOf: (tenant) => this.#assignments.get(tenant),
       ownProgress: (tenant, id, names) => this.#runners.get(tenant)?.get(id)?.progress(names),
+    });
+    this.#retirement = new Retirement({
+      ...deps,
+      inputs: this.#inputs,
+      signal: this.#stopped.signal,
+      track: (tenant, work) => this.#track(work.then(() => this.#forgetIfIdle(tenant))),
     });
     registerRulerMetrics(deps.registry, {
       groups: () => this.groups,
@@ -275,11 +279,8 @@ export class Ruler implements RulerClient {
           runner = new GroupRunner(this.#planOf(stored), progress, this.#options, {
             ...this.#deps,
             inputsOf: (reader, plan, evaluation) => this.#inputs.inputsOf(reader, plan, evaluation),
-            retireIfMoved: (removed) => {
-              const hasMoved = this.#inputs.hasMoved(removed);
-              if (hasMoved) this.#retire(removed);
-              return hasMoved;
-            },
+            isElsewhere: (rule, plan) => this.#inputs.isElsewhere(rule, plan),
+            onRemoved: (removed) => this.#retirement.retireNow(removed),
           });
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {
           runner.update(this.#planOf(stored));
@@ -296,7 +297,7 @@ export class Ruler implements RulerClient {
           await (ownerOf(id) === undefined ? runner.stop() : runner.handOver());
           // The next owner does not know the series of rules removed since the last evaluation.
           runner.evaluator.update(this.#planOf(stored));
-          for (const removed of runner.evaluator.orphans) this.#retire(removed);
+          for (const removed of runner.evaluator.orphans) this.#retirement.retireLater(removed);
         });
       if (isUpdated || ended.length > 0) this.#deps.metrics.configUpdates.inc({ user: tenant });
       if (ended.length > 0) this.#track(Promise.all(ended).then(() => this.#forgetIfIdle(tenant)));
@@ -312,39 +313,7 @@ export class Ruler implements RulerClient {
     state.removeProgress(stored.id);
     if (rules.some(({ kind }) => kind === "alert"))
       await state.writeAlerts(stored.id, undefined, signal);
-    for (const removed of runner.evaluator.remains) this.#retire(removed);
-  }
-
-  #retire(removed: Removed): void {
-    const { io, clock } = this.#deps;
-    const { signal } = this.#stopped;
-    const { plan, lastSampleMs } = removed;
-    const { stored, intervalMs } = plan;
-    if (lastSampleMs === -Infinity || intervalMs > RETIRE_INTERVAL_MS_MAX || signal.aborted) return;
-    const foundMs = new WeakMap<StoredGroup, number>();
-    // By then a renamed group has written the series that it continues.
-    const dueMs = clock.monotonicMs() + 2 * intervalMs;
-    const checkIn = (delayMs: number): void => {
-      const timer = clock.after(delayMs, () => {
-        this.#timers.delete(timer);
-        check();
-      });
-      this.#timers.add(timer);
-    };
-    const check = (): void => {
-      const leftMs = dueMs - clock.monotonicMs();
-      // A marker would replace a sample that another group has yet to write, or precede it.
-      const isOwed = this.#inputs.isOwed(removed, foundMs);
-      // Also before they are due: a rule may be added, and its wait starts when a check finds it.
-      if (leftMs > 0) checkIn(Math.min(leftMs, RETIRE_POLL_MS));
-      else if (isOwed) {
-        if (-leftMs < this.#options.maxCatchUpMs) checkIn(RETIRE_POLL_MS);
-      } else {
-        const retired = retireSeries(io, removed, clock.nowMs(), signal);
-        this.#track(retired.then(() => this.#forgetIfIdle(stored.tenant)));
-      }
-    };
-    check();
+    for (const removed of runner.evaluator.remains) this.#retirement.retireLater(removed);
   }
 
   #forgetIfIdle(tenant: string): void {

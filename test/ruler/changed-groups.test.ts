@@ -233,7 +233,8 @@ test("the queries for a rule's own series parse, whatever its name", async () =>
   await world.all.sync("t");
   await world.until(60);
   const queries = world.queries.map(({ query }) => query).filter((query) => query.includes("\\n"));
-  assert.equal(queries.length, 2);
+  // The alerts that it adopts, and the markers of its series, ALERTS and ALERTS_FOR_STATE.
+  assert.equal(queries.length, 4);
   for (const query of queries)
     assert.doesNotThrow(() => parsedQuery(query, defaultConfig().limits));
 });

@@ -128,7 +128,8 @@ export class World {
   has(series: string, at: number, rangeMs?: number): boolean {
     const past = this.samples(series).filter(([second]) => second <= at);
     if (rangeMs === undefined) return (past.at(-1)?.[1] ?? "stale") !== "stale";
-    return past.some(([second, value]) => second > at - rangeMs / 1000 && value !== "stale");
+    const isInRange = (second: number): boolean => Math.round((at - second) * 1000) < rangeMs;
+    return past.some(([second, value]) => isInRange(second) && value !== "stale");
   }
 
   /** Its timers never run again, and nothing is flushed. It stays in the ring. */

@@ -1,6 +1,7 @@
 /** Rules that are moved, reordered or edited while others have the same name. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { ownersOf } from "../../src/ruler/ruler-ring.ts";
 import { storedGroup } from "../../src/ruler/store/source.ts";
@@ -29,6 +30,7 @@ async function started(): Promise<World> {
 for (const [how, before, after] of [
   ["leaves a namesake", { g: [A, B], h: [KEPT] }, { g: [B], h: [KEPT, A] }],
   ["is put before a namesake", { g: [KEPT, A], h: [B] }, { g: [KEPT], h: [A, B] }],
+  ["changes groups with a namesake", { g: [A], h: [B] }, { g: [B], h: [A] }],
   ["changes places with a namesake", { g: [A, B] }, { g: [B, A] }],
 ] as const) {
   test(`no sample is lost when a rule ${how}`, async () => {
@@ -169,20 +171,20 @@ test("a query limit that one name exceeds does not cost a deleted group its othe
   assert.deepEqual(world.samples('r{of="a"}').at(-1), [110, "stale"]);
 });
 
-test("a result that may lack samples puts no marker into a continued series", async () => {
+test("the markers wait for a result that lacks no samples", async () => {
   const world = await started();
-  await world.put([A]);
+  await world.put([A, B]);
   await world.until(121);
   await world.put([A], { name: "h", interval: "1m" });
   await world.rules.remove("t", "ns", "g");
   await world.all.sync("t");
-  await world.until(180.5);
-  world.scripts.set('{__name__="r"}', () => []);
-  world.isIncomplete = () => true;
-  await world.until(200);
-  world.isIncomplete = () => false;
+  await world.until(180);
+  const complete = must(world.scripts.get('{__name__="r"}'), "it is scripted");
+  world.scripts.set('{__name__="r"}', (at, rangeMs) => (at < 200 ? [] : complete(at, rangeMs)));
+  world.isIncomplete = () => secondOf(world.clock.nowMs()) < 200;
   await world.until(245);
   assert.deepEqual(world.samples('r{of="a"}'), ones([...everyTen(10, 120), 180, 240]));
+  assert.deepEqual(world.samples('r{of="b"}'), [...ones(everyTen(10, 120)), [130, "stale"]]);
 });
 
 for (const isContinued of [true, false]) {

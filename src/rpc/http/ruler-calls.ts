@@ -69,12 +69,15 @@ const alertmanagersResponse = z.object({ urls: texts, warnings: texts });
 const ruleProgress = z.object({
   name: z.string(),
   owedMs: z.number(),
+  lastSampleMs: z.number().default(0),
   missedMs: z.number(),
   pauseMs: z.number(),
   isStuck: z.boolean(),
 });
 
-const progressResponse = z.array(z.object({ id: z.string(), rules: z.array(ruleProgress) }));
+const progressResponse = z.array(
+  z.object({ id: z.string(), version: z.string().default(""), rules: z.array(ruleProgress) }),
+);
 
 const textSet = texts.transform((items) => new Set(items));
 

@@ -17,7 +17,6 @@ import { pacer } from "./pace.ts";
 import { readsFrom } from "./rule-inputs.ts";
 import { isTransient, type Point, type RuleIo, type RuleResult, reasonOf } from "./rule-io.ts";
 import { carryOver, type RuleState } from "./rule-state.ts";
-import { markStale, type Removed, remainsOf } from "./stale-series.ts";
 import { alertStateOf, outageOf, restoreAlerts } from "./stored-alerts.ts";
 
 export interface EvaluatorDependencies {
@@ -34,12 +33,23 @@ export interface EvaluatorDependencies {
   /** A rule was evaluated after the next time was due, or has given a time up. */
   readonly onBehind: (timeMs: number, how: "late" | "missed") => void;
   readonly inputsOf?: InputsOf;
-  /** True: another group may continue these series, so they are marked stale later or never. */
-  readonly retireIfMoved?: (removed: Removed) => boolean;
+  /** Whether another group has a rule of the same name and labels. */
+  readonly isElsewhere?: (rule: Rule, plan: GroupPlan) => boolean;
+  /** After the first evaluation without these rules. */
+  readonly onRemoved?: (removed: Removed) => Promise<void>;
+}
+
+/** The series that rules left when they were removed, alone or with their group. */
+export interface Removed {
+  readonly plan: GroupPlan;
+  readonly rules: readonly { readonly rule: Rule; readonly series: readonly Labels[] }[];
+  readonly lastSampleMs: number;
+  /** The time of their stale markers. */
+  readonly markerMs: number;
 }
 
 /** The rules whose series a rule may read, in any group, with their times as the reader's. */
-export type InputsOf = (
+type InputsOf = (
   reader: Rule,
   plan: GroupPlan,
   evaluation: { readonly timeMs: number; readonly isLate: boolean },
@@ -75,8 +85,7 @@ export class GroupEvaluator {
   #plan: GroupPlan;
   #rules: readonly RuleState[] = [];
   readonly #deps: EvaluatorDependencies;
-  /** Removed rules, whose series the next evaluation marks stale. */
-  #orphans: readonly Removed[] = [];
+  #orphans: Removed[] = [];
   #changes = 0;
   #isRestored = false;
   /** Whether the last write of any of its rules succeeded. */
@@ -113,12 +122,18 @@ export class GroupEvaluator {
 
   /** What the group leaves behind if it is removed now. */
   get remains(): Removed[] {
-    return [remainsOf(this.#plan, this.#rules, this.#lastSampleMs), ...this.#orphans];
+    return [this.#remainsOf(this.#rules), ...this.#orphans];
   }
 
   /** Of removed rules, until the next evaluation. */
   get orphans(): readonly Removed[] {
     return this.#orphans;
+  }
+
+  #remainsOf(states: readonly RuleState[]): Removed {
+    const rules = states.map(({ rule, series }) => ({ rule, series: [...series.values()] }));
+    const [plan, lastSampleMs] = [this.#plan, this.#lastSampleMs];
+    return { plan, rules, lastSampleMs, markerMs: lastSampleMs + plan.intervalMs };
   }
 
   #reach(timeMs: number): void {
@@ -129,11 +144,13 @@ export class GroupEvaluator {
 
   /** Not during an evaluation. */
   update(plan: GroupPlan): void {
-    const { states, removed } = carryOver(this.#rules, plan.rules);
+    const { states, removed, edited } = carryOver(this.#rules, plan.rules);
     this.#rules = states;
-    this.#orphans = this.#orphans.concat(
-      removed.map((one) => remainsOf(this.#plan, [one], this.#lastSampleMs)),
-    );
+    // What looks like an edit may be one rule moving out and another moving in.
+    const moved = edited.filter(({ rule }) => this.#deps.isElsewhere?.(rule, plan) === true);
+    if (removed.length + moved.length > 0)
+      this.#orphans.push(this.#remainsOf([...removed, ...moved]));
+    for (const state of moved) state.series = new Map();
     this.#plan = plan;
     this.#changes++;
   }
@@ -195,6 +212,12 @@ export class GroupEvaluator {
     for (const { backlog } of this.#rules) backlog.owedMs ??= attempt.timeMs;
     await this.makeUp(attempt);
     this.#reach(attempt.timeMs);
+    const sampleMs = attempt.timeMs - this.#plan.offsetMs;
+    for (const removed of this.#orphans.splice(0)) {
+      // A longer offset has taken the group back in time.
+      const markerMs = sampleMs > removed.lastSampleMs ? sampleMs : removed.markerMs;
+      await this.#deps.onRemoved?.({ ...removed, markerMs });
+    }
   }
 
   /** Evaluates what rules owe up to the time of the attempt, oldest first, as far as storage allows. */
@@ -221,7 +244,7 @@ export class GroupEvaluator {
           state.gaps.inputMs = inputMs;
           held.add(state);
           continue;
-        }
+        } else state.lastSampleMs = timeMs - this.#plan.offsetMs;
         spentMs += clock.monotonicMs() - startMs;
         state.backlog.owedMs = isLast
           ? undefined
@@ -231,9 +254,7 @@ export class GroupEvaluator {
       // Rules that fail at once do no I/O, so making up would hold the thread.
       if (open.length > 0 && !isTooOld) await pause(clock);
     }
-    if (held.size > 0) return;
-    this.#isRestored = true;
-    await this.#markOrphans(attempt.timeMs);
+    if (held.size === 0) this.#isRestored = true;
   }
 
   /** False: the rule still owes this time, and its `resumeAtMs` says when to try again. */
@@ -477,20 +498,6 @@ export class GroupEvaluator {
     const isResuming =
       hasInputs && timeMs < attempt.latestMs && timeMs > gaps.inputMs && gaps.affect(timeMs);
     alerts.advance(state.rule, isResuming ? alerts.continued(matches) : matches, timeMs);
-  }
-
-  async #markOrphans(timeMs: number): Promise<void> {
-    if (this.#orphans.length === 0) return;
-    const isEnded = (labels: Labels): boolean => {
-      const key = labelsKey(labels);
-      return !this.#rules.some(({ series }) => series.has(key));
-    };
-    const ended = this.#orphans.flatMap((orphan) => {
-      const series = orphan.series.filter(isEnded);
-      return this.#deps.retireIfMoved?.({ ...orphan, series }) === true ? [] : series;
-    });
-    this.#orphans = [];
-    await markStale(this.#deps.io, this.#plan, ended, timeMs - this.#plan.offsetMs);
   }
 }
 

@@ -38,6 +38,8 @@ export class RuleState {
   recallMs: number | undefined;
   /** Written by the last successful evaluation, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
+  /** The sample time of its last evaluation since the group was changed. 0: none. */
+  lastSampleMs = 0;
   /** Undefined before the first evaluation. */
   last: Outcome | undefined;
   /** The alerts reflect all evaluations up to this time. */
@@ -133,7 +135,7 @@ export function ruleKey({ kind, name, labels }: Pick<Rule, "kind" | "name" | "la
 export function carryOver(
   before: readonly RuleState[],
   rules: readonly Rule[],
-): { states: RuleState[]; removed: RuleState[] } {
+): { states: RuleState[]; removed: RuleState[]; edited: RuleState[] } {
   const exactKey = (rule: Rule): string => JSON.stringify([ruleKey(rule), rule.expr]);
   const exact = Map.groupBy(before, ({ rule }) => exactKey(rule));
   const kept = rules.map((rule) => exact.get(exactKey(rule))?.shift());
@@ -145,9 +147,12 @@ export function carryOver(
   const states = rules.map((rule, at) => {
     const state = kept[at] ?? rest.get(ruleKey(rule))?.shift() ?? new RuleState(rule);
     state.rule = rule;
+    state.lastSampleMs = 0;
     return state;
   });
-  return { states, removed: [...rest.values()].flat() };
+  const old = new Set(before);
+  const edited = states.filter((state) => old.has(state) && !taken.has(state));
+  return { states, removed: [...rest.values()].flat(), edited };
 }
 
 /** Go's `%e` with the fewest digits: "1e+00". */

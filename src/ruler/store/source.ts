@@ -46,6 +46,16 @@ export function groupId({ tenant, namespace, name }: GroupName): string {
   return `${tenant}/${hash.digest("hex").slice(0, 32)}`;
 }
 
+const VERSIONS = new WeakMap<RuleGroup, string>();
+
+/** Tells rulers whether they have the same definition of a group. */
+export function versionOf({ group }: StoredGroup): string {
+  const version =
+    VERSIONS.get(group) ?? createHash("sha256").update(JSON.stringify(group)).digest("base64");
+  VERSIONS.set(group, version);
+  return version;
+}
+
 export function storedGroup(tenant: string, namespace: string, group: RuleGroup): StoredGroup {
   const name = { tenant, namespace, name: group.name };
   return { ...name, id: groupId(name), group };

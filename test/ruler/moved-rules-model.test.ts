@@ -1,0 +1,112 @@
+/** Seeded sequences of edits to rules of one name, on several rulers. RULER_SEEDS=1-500 runs more. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SeededRandom } from "../../src/base/random.ts";
+import { groupOf, sample, UNAVAILABLE, World } from "./fixture.ts";
+
+const EXPRS = ["a", "b", "c", "d", "e"];
+const GROUPS = ["g", "h", "i", "j"];
+const seriesOf = (expr: string): string => `r{of="${expr}"}`;
+
+/** Each rule writes one series from the start, is moved about, and may be removed for good. */
+async function run(seed: number): Promise<void> {
+  const random = new SeededRandom(seed);
+  const below = (count: number): number => Math.floor(random.float() * count);
+  const pick = <T>(items: readonly T[]): T => items[below(items.length)] as T;
+  const world = new World();
+  world.dropsOutOfOrder = below(2) === 0;
+  const hasRingChanges = below(3) === 0;
+  for (const expr of EXPRS) world.scripts.set(expr, () => [sample({ of: expr })]);
+  world.scripts.set('{__name__="r"}', (at, rangeMs) =>
+    EXPRS.filter((of) => world.has(seriesOf(of), at, rangeMs)).map((of) =>
+      sample({ __name__: "r", of }),
+    ),
+  );
+  const secondsOf = (expr: string, wanted: 1 | "stale"): number[] =>
+    world.samples(seriesOf(expr)).flatMap(([second, value]) => (value === wanted ? second : []));
+  let started = 0;
+  const start = async (): Promise<void> => {
+    await world.start(`ruler-${started++}`, { skewMs: pick([0, 0, -3_000, 3_000]) });
+    await world.clock.advance(below(60_000));
+  };
+  for (let count = 1 + below(3); count > 0; count--) await start();
+
+  const schedule = () => ({
+    interval: pick(["6s", "10s", "30s", "1m", "2m"]),
+    query_offset: pick(["0s", "0s", "15s", "1m"]),
+    align_evaluation_time_on_interval: below(2) === 0,
+  });
+  const schedules = new Map(GROUPS.map((name) => [name, schedule()]));
+  const homes = new Map(EXPRS.map((expr) => [expr, pick(GROUPS)]));
+  const store = async (name: string, how: "api" | "bucket" = pick(["api", "bucket"])) => {
+    const rules = [...homes]
+      .filter(([, home]) => home === name)
+      .map(([expr]) => ({ record: "r", expr }));
+    if (rules.length === 0 && below(2) === 0) await world.rules.remove("t", "ns", name);
+    else {
+      rules.splice(below(rules.length + 1), 0, { record: "other", expr: "none" });
+      await world.rules.put("t", "ns", groupOf({ name, rules, ...schedules.get(name) }));
+    }
+    if (how === "api") await world.all.sync("t");
+  };
+  /** The stale markers that were there while the rule existed. */
+  const markers = new Map<string, number[]>();
+  const pass = async (ms: number): Promise<void> => {
+    await world.clock.advance(ms);
+    for (const expr of homes.keys()) markers.set(expr, secondsOf(expr, "stale"));
+  };
+  for (const name of GROUPS) await store(name, "api");
+  await pass(150_000);
+
+  for (let step = 0; step < 14; step++) {
+    const [expr, to] = [pick(EXPRS), pick(GROUPS)];
+    const from = homes.get(expr);
+    const action = pick(["move", "move", "move", "remove", "reschedule", "outage", "ring"]);
+    if (action === "move" && from !== undefined) {
+      homes.set(expr, to);
+      await store(to);
+      await pass(pick([0, 0, below(20_000)]));
+      await store(from);
+    } else if (action === "remove" && from !== undefined) {
+      homes.delete(expr);
+      await store(from);
+    } else if (action === "reschedule") {
+      schedules.set(to, schedule());
+      await store(to);
+    } else if (action === "outage") {
+      world.writeFault = world.writeFault === undefined ? UNAVAILABLE : undefined;
+    } else if (action === "ring" && hasRingChanges) {
+      const id = pick([...world.live]);
+      if (world.live.size === 1 || below(3) === 0) await start();
+      else if (below(2) === 0) await world.stop(id);
+      else {
+        world.kill(id);
+        await pass(10_000);
+        world.live.delete(id);
+      }
+    }
+    await pass(pick([0, below(5_000), below(30_000), below(150_000)]));
+  }
+  world.writeFault = undefined;
+  await pass(12 * 60_000);
+
+  // A rule that moves during an outage may pause for longer than the lookback, which ends it anyway.
+  for (const [expr, seconds] of markers) {
+    const samples = secondsOf(expr, 1);
+    for (const marker of seconds) {
+      const before = samples.findLast((second) => second < marker) ?? 0;
+      const after = samples.find((second) => second > marker) ?? Infinity;
+      assert.ok(after - before > 300, `${expr} has a marker between ${before} s and ${after} s`);
+      assert.ok(after < Infinity || !homes.has(expr), `${expr} goes on after its marker`);
+    }
+  }
+  // A ruler that stops takes its pending markers with it.
+  for (const expr of hasRingChanges ? [] : EXPRS.filter((one) => !homes.has(one))) {
+    assert.equal(world.samples(seriesOf(expr)).at(-1)?.[1], "stale", `${expr} has ended`);
+  }
+}
+
+const [first = 1, last = 12] = process.env.RULER_SEEDS?.split("-").map(Number) ?? [];
+for (let seed = first; seed <= last; seed++) {
+  test(`a moved rule gets no stale marker, and a removed one does (seed ${seed})`, () => run(seed));
+}
