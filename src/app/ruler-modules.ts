@@ -183,7 +183,9 @@ export const rulerModules: readonly Module<Parts>[] = [
       );
       const stop = async (): Promise<void> => {
         await part.stop();
-        await Promise.all([parts.rulerRing.leave(), notifier.stop()]);
+        // In this order, so that no queued alert arrives after a newer one of the next owner.
+        await notifier.stop();
+        await parts.rulerRing.leave();
       };
       return { part, start: async () => part.start(), stop };
     },
